@@ -11,7 +11,7 @@
 //!   `collation` (order and case by collation) over `locale`.
 //! - `datetime`, `array`, `range`, `json`, `xml`, `bit` (and bytes), `network`, `geometric`, `enums`,
 //!   `random`, `lsn`, `uuid`, `crypto`.
-//! - Of extensions: `citext`, `cube`, `fuzzy`, `hstore`, `intarray`, `ltree`, `tablefunc`, `trigram`, `unaccent`, `vector`.
+//! - Of extensions: `citext`, `cube`, `document`, `fuzzy`, `hstore`, `intarray`, `ltree`, `tablefunc`, `trigram`, `unaccent`, `vector`.
 //! - Of every type: `any`, `compare`, `distance`, `cast`, `hash`.
 //! - `set`: functions that return rows. `aggregate`: states of the aggregates.
 
@@ -29,6 +29,7 @@ mod crypto;
 mod cube;
 pub mod datetime;
 mod distance;
+pub mod document;
 mod enums;
 pub mod float;
 mod format;

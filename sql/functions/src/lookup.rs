@@ -3,9 +3,9 @@
 use super::set::{self, SetFn, SetTable};
 use super::{
     ScalarFn, Table, any, array, bit, cast, citext, collation, compare, crypto, cube, datetime, distance,
-    enums, float, format, fuzzy, geometric, hash, hstore, intarray, integer, json, lsn, ltree, money,
-    network, numeric, pattern, range, regexp, size, tablefunc, text, textsearch, trigonometry, trigram,
-    unaccent, uuid, vector, xml,
+    document, enums, float, format, fuzzy, geometric, hash, hstore, intarray, integer, json, lsn, ltree,
+    money, network, numeric, pattern, range, regexp, size, tablefunc, text, textsearch, trigonometry,
+    trigram, unaccent, uuid, vector, xml,
 };
 use rustc_hash::FxHashMap;
 use sql_types::Oid;
@@ -34,7 +34,7 @@ const FUNCTION_GROUPS: &[&[Table]] = &[
     ],
     crypto::TABLES,
     // Of extensions.
-    &[citext::TABLE, cube::TABLE, hstore::TABLE, ltree::TABLE],
+    &[citext::TABLE, cube::TABLE, document::TABLE, hstore::TABLE, ltree::TABLE],
     &[fuzzy::TABLE, intarray::TABLE, trigram::TABLE, unaccent::TABLE, vector::TABLE],
 ];
 

@@ -1,7 +1,8 @@
 //! A bound statement becomes a plan: its description for clients, and how to execute it.
 //!
 //! - `table_read`: how to reach the rows of one table: by key, by index, by range, all; `access`: what it chose.
-//!   `terms`: what an inverted index finds. `catalog_read`: the same for system catalogs. `prune`: which partitions are read.
+//!   `terms`: what an inverted index finds; `path_scan`: what a path index does.
+//!   `catalog_read`: the same for system catalogs. `prune`: which partitions are read.
 //!   `operand`: the values that keys are compared with. `custom`: expressions for the values of one execution.
 //! - `select`: SELECT of one table in the row executor. `query`: any other query, and the choice of its executor; `choose` decides
 //!   between the two. `nested`: join order and methods of the row executor. `mixed`: its parts in a plan of the batch executor.
@@ -44,6 +45,7 @@ mod outline;
 mod partition_tree_read;
 mod partition_tree_select;
 mod partitionwise;
+mod path_scan;
 mod predicate;
 pub mod prepare;
 mod prune;
@@ -90,6 +92,7 @@ pub use order::{CallOrder, compare_keys, hash_key, row_key};
 pub use partition_tree_read::{ChildTableRead, PartitionTreeRead, in_child_table};
 pub use partition_tree_select::PartitionTreeSelect;
 pub use partitionwise::{FirstRows, Partitionwise};
+pub use path_scan::PathScan;
 pub use predicate::{conjunction, predicate_cost};
 pub(crate) use prepare::prepare_with;
 pub use prepare::{PlanContext, prepare};
@@ -181,7 +184,7 @@ impl Plan {
                 range.equal.iter().any(|bound| !bound.is_null())
             }
             // Some values have no terms.
-            Access::Terms(_) | Access::Union(_) | Access::Intersection(_) => false,
+            Access::Terms(_) | Access::Paths(_) | Access::Union(_) | Access::Intersection(_) => false,
         };
         match &self.kind {
             PlanKind::Select(_) | PlanKind::PartitionTree(_) => {

@@ -8,12 +8,13 @@
 //!   and the row key otherwise. So a transaction can have a key twice until it is checked.
 //! - The entries of a GIN index, several for a row, and of a GiST index over ranges: see `inverted`.
 //! - The second entries of an index under a linguistic collation: see `collated`.
+//! - The entries of an index over paths of documents, one for each array element: see `path_index`.
 //!
 //! `value` maps types to physical kinds, `nested` has the keys of values with others inside, `codec` is the table, `index` its
 //! indexes, `system` the system columns; `exclusion`: those of exclusion constraints; `current`: what ALTER TYPE leaves as it
 //! was in the rows; `shadow_table`: the table as an ALTER TABLE that is in progress will leave it; `violation`: errors for rows
 //! that break a constraint; `stats`: what is counted of its reads and writes; `partitions`: which partition takes a row;
-//! `columnar`: what it wants of its columnar copy.
+//! `columnar`: what it wants of its columnar copy; `path_column`: parts of jsonb values as columns.
 //! `stale_index`: indexes that an older build has filled by other rules.
 
 mod codec;
@@ -26,6 +27,8 @@ mod index;
 mod inverted;
 mod nested;
 mod partitions;
+mod path_column;
+mod path_index;
 mod shadow_table;
 pub mod stale_index;
 mod stats;
@@ -44,6 +47,8 @@ pub use inverted::{Inverted, Operator, RangeSearch, Search, Side, is_searchable}
 pub(crate) use nested::push_item;
 pub use nested::push_value;
 pub use partitions::{Bounds, KeyPart, KeyRange, KeyValues, PartitionConstraint, Partitions};
+pub use path_column::{PathColumn, PathForm};
+pub use path_index::PathIndex;
 pub use shadow_table::ShadowTable;
 pub use stats::Through;
 pub use system::system_value;

@@ -127,7 +127,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 fn action(names: &Names<'_>, trigger: &Trigger) -> String {
     let function = names.catalog.function(trigger.function).map(|f| function_shown(names, f));
     let function =
-        function.or_else(|| Registry::get().proc(trigger.function).map(|row| quote_identifier(row.name)));
+        function.or_else(|| Registry::get().proc(trigger.function).map(|row| names.function_shown(row)));
     let args: Vec<String> = trigger.args.iter().map(|arg| quote_standard(arg)).collect();
     format!("EXECUTE FUNCTION {}({})", function.unwrap_or_default(), args.join(", "))
 }

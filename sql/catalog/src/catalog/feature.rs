@@ -101,6 +101,7 @@ pub const FEATURES: &[Feature] = &[
     extension!("ltree", "extension-ltree"),
     extension!("pg_stat_statements", "extension-pg_stat_statements"),
     extension!("pg_trgm", "extension-pg_trgm"),
+    extension!("documents", "extension-documents"),
     extension!("tablefunc", "extension-tablefunc"),
     extension!("unaccent", "extension-unaccent"),
     extension!("vector", "extension-vector"),

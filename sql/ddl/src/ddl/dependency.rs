@@ -254,12 +254,7 @@ fn dependents(
             }
             Some(Descriptor::Collation(_)) => of_collation(catalog, oid, &mut add),
             Some(Descriptor::Function(_)) => {
-                for relation in catalog.objects() {
-                    let users = relation.triggers().iter().filter(|trigger| trigger.function == oid);
-                    users.for_each(|trigger| {
-                        add(Object::Trigger(relation.oid(), trigger.oid), DependencyKind::Use)
-                    });
-                }
+                of_trigger_functions(catalog, |function| function == oid, &mut add);
                 let users = stored_queries(catalog)
                     .filter(|(_, query)| query.functions.iter().any(|(_, called)| *called == oid));
                 users.for_each(|(view, _)| add(Object::Whole(view), DependencyKind::Use));
@@ -307,6 +302,7 @@ fn dependents(
                 let over_own = catalog.operators().filter(|operator| is_own(operator.function));
                 over_own.for_each(|operator| add(Object::Whole(operator.oid), DependencyKind::Use));
                 of_text_search(catalog, is_own, &mut add);
+                of_trigger_functions(catalog, is_own, &mut add);
                 let changed = catalog.changed_builtins().filter(|it| is_own(it.object));
                 changed.for_each(|record| add(Object::Whole(record.oid), DependencyKind::Part));
                 for object in catalog.objects() {
@@ -453,6 +449,18 @@ fn of_text_search(
         _ => false,
     });
     users.for_each(|user| add(Object::Whole(user.oid()), DependencyKind::Use));
+}
+
+/// The triggers that call one of some functions.
+fn of_trigger_functions(
+    catalog: &CatalogSnapshot,
+    is_among: impl Fn(Oid) -> bool,
+    add: &mut dyn FnMut(Object, DependencyKind),
+) {
+    for relation in catalog.objects() {
+        let users = relation.triggers().iter().filter(|trigger| is_among(trigger.function));
+        users.for_each(|trigger| add(Object::Trigger(relation.oid(), trigger.oid), DependencyKind::Use));
+    }
 }
 
 fn of_plpgsql(catalog: &CatalogSnapshot, add: &mut dyn FnMut(Object, DependencyKind)) {

@@ -4,7 +4,7 @@
 //!   constraints that wait for that. `sink`: where its rows go; `cursor`: a few at a time. `route`: on which node it runs.
 //!   `counters`: how many rows it has changed.
 //! - `read`: rows of one table, block by block. `search`: many lookups in key order. `catalog`: rows of system catalogs.
-//!   `candidates`: the rows that an inverted index names, from the `postings` of its terms.
+//!   `candidates`: the rows that an inverted index names, from the `postings` of its terms. `multikey`: those of a path index.
 //! - `lock`: locks of rows and tables, and the newest version of a row that changed while it was waited for.
 //!   `child_tables`: those of the partitions that a query reads. `newest`: catalog entries that have come meanwhile.
 //! - `sequence`: the sequence functions inside expressions. `large_object`: bytes without a table.
@@ -23,6 +23,7 @@ pub mod freshness;
 pub mod inner;
 pub mod large_object;
 pub mod lock;
+mod multikey;
 pub mod newest;
 mod postings;
 pub mod read;

@@ -17,7 +17,8 @@
 //! 4. Batches flow (`column`: values in Arrow; `opaque`: those without an Arrow type), and `run`
 //!    sends them to the sink as rows.
 //!
-//! `scan` reads tables, from their rows or from the copies that `columnar` builds. Memory and threads are those of `resources`.
+//! `scan` reads tables, from their rows or from the copies that `columnar` builds; `path_column` takes columns out of jsonb.
+//! Memory and threads are those of `resources`.
 //!
 //! Queries over large tables run in several partitions. What runs more than once inside a query stays in
 //! one: `Apply` changes its parameters (`env`) between runs. `explain` shows what was planned.
@@ -43,6 +44,7 @@ mod lock_rows;
 mod lookup;
 mod lower;
 mod once;
+mod path_column;
 mod physical;
 mod recursive;
 mod requests;

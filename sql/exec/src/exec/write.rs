@@ -7,7 +7,7 @@
 //!   `key_side`: the partitions that its rows are in; `key_value`: its values as the other side's type.
 //!   `referenced_locks`: referenced rows that other nodes lead, in batches.
 //! - `route`: the partition that takes a row.
-//! - `trigger`: fires triggers; `builtin_trigger`: those of PostgreSQL's own.
+//! - `trigger`: fires triggers; `builtin_trigger`: the built-in ones.
 //!   `after`: what waits for the statement's end; `deferred`: for the transaction's.
 
 mod after;

@@ -11,6 +11,7 @@
 //! Locks, in order: the list of tables, a table's slots.
 
 use super::patch::Patch;
+use crate::table::TableCodec;
 use datafusion::arrow::array::ArrayRef;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -19,6 +20,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use storage::engine::Span;
 use txn::Stamp;
+
+/// Beyond so many slots, a table forgets when its empty ones were wanted.
+const MAX_SLOTS: usize = 4096;
 
 /// The cached columns of all tables.
 #[derive(Default)]
@@ -51,9 +55,18 @@ pub struct Table {
 pub enum Slot {
     /// By position in the table.
     Column(usize),
+    /// A path column, by its version.
+    Path(u64),
     Keys,
     Patch,
     Rows,
+}
+
+impl Slot {
+    /// Of the column at a position of a scan.
+    pub(crate) fn of(codec: &TableCodec, position: usize) -> Slot {
+        codec.path_column(position).map_or(Slot::Column(position), |path| Slot::Path(path.id(codec).version))
+    }
 }
 
 /// What a slot holds of one morsel.
@@ -153,6 +166,10 @@ impl Table {
 
     fn touch(&self, wanted: impl Iterator<Item = Slot>, now: u64) {
         if let Some(slots) = &mut *self.slots.lock() {
+            // Queries can name any number of paths.
+            if slots.len() > MAX_SLOTS {
+                slots.retain(|_, column| !column.morsels.is_empty());
+            }
             for slot in wanted {
                 let column = slots.entry(slot).or_default();
                 (column.before, column.last) = (column.last, now);

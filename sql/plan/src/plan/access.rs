@@ -1,7 +1,7 @@
 //! Access paths to the rows of one table, with the values that name them.
 
-use super::TermSearch;
 use super::operand::{Bound, End};
+use super::{PathScan, TermSearch};
 use crate::Result;
 use crate::expr::{Compiled, EvalContext};
 use crate::ir::{Expr, FromIndex, SortKey};
@@ -41,6 +41,8 @@ pub(super) struct Request {
     pub(super) range: FromIndex,
     pub(super) filter: Expr,
     pub(super) order_by: Vec<SortKey>,
+    /// Nothing is known of the rows without those values, as with a filter of documents.
+    pub(super) needs_values: bool,
 }
 
 /// Expressions see no row: constants, parameters, functions of them.
@@ -59,6 +61,8 @@ pub enum Access {
     Index { index: usize, range: RangeBound, is_covering: bool },
     /// The candidates of an inverted index: the filter is evaluated on each.
     Terms(TermSearch),
+    /// The candidates of a path index, each once: the filter is evaluated on each.
+    Paths(Box<PathScan>),
     /// The rows of several access paths, each once and in key order: the filter is evaluated on each.
     Union(Vec<Access>),
     /// The same for the rows that all of them find.
@@ -154,6 +158,7 @@ impl Access {
             Access::Index { index, .. } => Some(*index),
             Access::List(list) => list.index,
             Access::Terms(search) => Some(search.index),
+            Access::Paths(scan) => Some(scan.index),
             _ => None,
         }
     }

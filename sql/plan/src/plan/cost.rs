@@ -5,7 +5,7 @@
 //! decodes.
 
 use super::access::{Access, TableRead};
-use super::custom::fold;
+use super::custom::fold_once;
 use super::size::{Contents, Named};
 use super::table_read::choose;
 use crate::Result;
@@ -169,8 +169,13 @@ impl TableRead {
         let path = self.cheapest_rival(&contents).map_or(AccessPath::Planned, AccessPath::Rival);
         let cost = |read: &TableRead| contents.cost(&read.access, ReaderKind::Row).0;
         let known = cost(self.by(&path));
-        let custom = if known > WORTH { self.custom(&contents, eval)? } else { None };
-        let custom = custom.filter(|custom| (custom.ordered || !self.ordered) && cost(custom) < known / 2.0);
+        let needs_values = self.request.as_ref().is_some_and(|request| request.needs_values);
+        let custom = if known > WORTH || needs_values { self.custom(&contents, eval)? } else { None };
+        let is_better = |custom: &TableRead| match needs_values {
+            true => !custom.access.is_whole() && cost(custom) < known + WORTH,
+            false => cost(custom) < known / 2.0,
+        };
+        let custom = custom.filter(|custom| (custom.ordered || !self.ordered) && is_better(custom));
         Ok(custom.map_or(path, |custom| AccessPath::Custom(Box::new(custom))))
     }
 
@@ -184,7 +189,7 @@ impl TableRead {
     fn custom(&self, contents: &Contents<'_>, eval: &EvalContext<'_>) -> Result<Option<TableRead>> {
         let Some(request) = &self.request else { return Ok(None) };
         let mut filter = request.filter.clone();
-        rewrite::expr(&mut filter, 0, &mut |e, _| fold(e, eval))?;
+        rewrite::expr(&mut filter, 0, &mut |e, _| fold_once(e, eval))?;
         let wanted = self.wanted.clone();
         let mut read =
             choose(&self.codec, request.range, Some(&filter), &request.order_by, self.limited, wanted)?;

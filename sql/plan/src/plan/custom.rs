@@ -1,8 +1,10 @@
 //! Expressions for the parameter values of one execution, as in PostgreSQL's custom plans: `$1 IS NULL OR a = $1` becomes
 //! `a = 7`, and `doc ->> $1` matches an index on `doc ->> 'kind'`.
 
+use super::table_read::depends_on_rows;
 use crate::bind::conjuncts_of;
 use crate::expr::{EvalContext, compile};
+use crate::functions::document;
 use crate::ir::{CastKind, Expr, ExprKind, Rewrite, rewrite};
 use crate::types::Datum;
 use crate::{Oid, Result};
@@ -37,10 +39,39 @@ pub(super) fn fold(e: &mut Expr, eval: &EvalContext<'_>) -> Result<()> {
     Ok(())
 }
 
+/// As `fold`, for a plan that serves one execution only. A filter or sort of documents is also computed if it is only stable,
+/// as with `jsonb_build_object`.
+pub(super) fn fold_once(e: &mut Expr, eval: &EvalContext<'_>) -> Result<()> {
+    let is_open = |part: &Expr| match &part.kind {
+        ExprKind::Call { function, .. } => *function >= Oid::FIRST_USER,
+        kind => matches!(kind, ExprKind::Param(_)),
+    };
+    if let ExprKind::Call { function: document::MATCH | document::SORT_KEY, args, .. } = &mut e.kind
+        && let [_, operand] = &mut args[..]
+        && !matches!(operand.kind, ExprKind::Const(_))
+        && !depends_on_rows(operand)
+        && !rewrite::any(operand, &is_open)
+        && let Ok(value) = compile(operand, &|_| None).and_then(|compiled| compiled.eval(eval, &[]))
+    {
+        operand.kind = ExprKind::Const(value);
+    }
+    fold(e, eval)
+}
+
+/// Whether it is a `doc_match` whose filter is not a constant.
+pub(super) fn is_open_document_filter(e: &Expr) -> bool {
+    let ExprKind::Call { function: document::MATCH, args, .. } = &e.kind else { return false };
+    args.last().is_some_and(|filter| !matches!(filter.kind, ExprKind::Const(_)) && !depends_on_rows(filter))
+}
+
+pub(super) fn has_open_document_filter(filter: &Expr) -> bool {
+    rewrite::any(filter, &is_open_document_filter)
+}
+
 /// The conjuncts of a filter for the values of one execution.
 pub fn with_values(filter: Option<&Expr>, eval: &EvalContext<'_>) -> Result<Vec<Expr>> {
     let mut filter = filter.cloned();
-    filter.iter_mut().try_for_each(|filter| rewrite::expr(filter, 0, &mut |e, _| fold(e, eval)))?;
+    filter.iter_mut().try_for_each(|filter| rewrite::expr(filter, 0, &mut |e, _| fold_once(e, eval)))?;
     Ok(filter.iter().flat_map(conjuncts_of).cloned().collect())
 }
 

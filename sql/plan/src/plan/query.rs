@@ -7,7 +7,7 @@
 
 use super::access::{Access, TableRead};
 use super::cost::{BATCH_START, FETCH, ReaderKind};
-use super::custom::fold;
+use super::custom::{fold, fold_once, is_open_document_filter};
 use super::nested::{NestedPlan, NestedQuery, Rewritten, Sizes, plan_nested, rewritten};
 use super::size::{Contents, rows_of};
 use crate::expr::EvalContext;
@@ -34,7 +34,7 @@ pub struct QueryPlan {
     /// A plan for tables of any size, for what has to be known of a statement before it runs.
     shape: Option<Arc<NestedPlan>>,
     generic: Mutex<Option<Generic>>,
-    /// The generic plan has once cost far more than estimated.
+    /// The generic plan has once cost far more than estimated, or cannot know its filter of documents.
     needs_values: AtomicBool,
 }
 
@@ -129,7 +129,7 @@ impl QueryPlan {
             return Ok(Some(generic));
         }
         let mut custom = Rewritten { query: query.query.clone(), params: query.params };
-        rewrite::query(&mut custom.query, 0, &mut |e, _| fold(e, eval))?;
+        rewrite::query(&mut custom.query, 0, &mut |e, _| fold_once(e, eval))?;
         Ok(plan_nested(&custom, eval, Some(sizes))?.map(Arc::new))
     }
 
@@ -148,7 +148,12 @@ impl QueryPlan {
             return Ok(known);
         }
         let mut folded = Rewritten { query: query.query.clone(), params: query.params };
-        rewrite::query(&mut folded.query, 0, &mut |e, _| fold(e, &EvalContext { params: &[], ..*eval }))?;
+        rewrite::query(&mut folded.query, 0, &mut |e, _| {
+            if is_open_document_filter(e) {
+                self.needs_values.store(true, Ordering::Relaxed);
+            }
+            fold(e, &EvalContext { params: &[], ..*eval })
+        })?;
         let plan = plan_nested(&folded, eval, Some(sizes))?.map(Arc::new);
         *self.generic.lock() = Some(Generic { made_for, plan: plan.clone() });
         Ok(plan)

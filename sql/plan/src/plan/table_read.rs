@@ -3,10 +3,11 @@
 //!
 //! `range`: values for the first columns of a key, and the ends of a range behind them. `list`: several keys at once.
 //! `combined`: several access paths under OR and AND. `sorted`: the order that a path gives.
-//! `collated`: the collation keys of an index.
+//! `collated`: the collation keys of an index. `documents`: filters and sorts of documents.
 
 mod collated;
 mod combined;
+mod documents;
 mod list;
 mod range;
 mod sorted;
@@ -14,7 +15,7 @@ mod sorted;
 use super::TermSearch;
 use super::access::{Access, RangeBound, Request, TableRead};
 use super::cost::ReaderKind;
-use super::custom::{has_optional_predicate, has_parameter};
+use super::custom::{has_open_document_filter, has_optional_predicate, has_parameter};
 use super::predicate::conjunction;
 use super::size::Contents;
 use crate::bind::{conjuncts_of, is_implied, same_over};
@@ -95,13 +96,19 @@ pub fn choose(
                 || index.parts.iter().any(|part| matches!(part.source, IndexSource::Expression(_)))
         })
     };
+    let needs_values =
+        codec.has_documents() && !read.is_single() && filter.is_some_and(has_open_document_filter);
     let may_narrow = |filter: &&Expr| {
         !read.is_single()
-            && (has_optional_predicate(filter) || (has_parameter(filter) && has_computed_index()))
+            && (needs_values
+                || has_optional_predicate(filter)
+                || (has_parameter(filter) && has_computed_index()))
     };
-    let request =
-        |filter: &Expr| Box::new(Request { range, filter: filter.clone(), order_by: order_by.to_vec() });
+    let request = |filter: &Expr| {
+        Box::new(Request { range, filter: filter.clone(), order_by: order_by.to_vec(), needs_values })
+    };
     read.request = filter.filter(may_narrow).map(request);
+    read.forgoes_index |= needs_values && !order_by.is_empty();
     Ok(read)
 }
 
@@ -337,7 +344,7 @@ impl Chooser<'_> {
             all.push(list);
         }
         for (i, index) in self.codec.indexes.iter().enumerate() {
-            if !self.is_usable(i) {
+            if !self.is_usable(i) || index.paths.is_some() {
                 continue;
             }
             if index.inverted.is_some() {
@@ -354,6 +361,7 @@ impl Chooser<'_> {
             all.push(Choice { score, access: Access::Index { index: i, range, is_covering }, consumed });
             all.extend(self.list(Some(i), &parts, &comparisons)?);
         }
+        self.add_document_paths(&mut all)?;
         self.add_intersection(&mut all, &comparisons)?;
         self.add_unions(&mut all)?;
         Ok(all)

@@ -3,10 +3,11 @@
 use super::columnar::ColumnarFormat;
 use super::current::UserTypes;
 use super::index::IndexCodec;
-use super::nested;
+use super::path_column::PathColumn;
 use super::shadow_table::ShadowTable;
 use super::stats::TableCounters;
 use super::value::{any_from_key, from_key, from_row, key_round_trips, phys_kind, push_key, set_row};
+use super::{nested, path_index};
 use crate::catalog::keys::key_kind_of;
 use crate::catalog::{CatalogSnapshot, Column, RowLayout, TableDescriptor, has_nested_key, storage_of};
 use crate::types::{self, Datum, Io, TypeRef};
@@ -87,6 +88,9 @@ pub struct TableCodec {
     user_types: UserTypes,
     /// Those of the table, then what its writers keep of its shadow table.
     pub indexes: Vec<IndexCodec>,
+    /// Of a collection: the position of its documents, whose `_id` is the primary key.
+    pub collection: Option<usize>,
+    pub(super) path_columns: Vec<PathColumn>,
     pub(super) stats: OnceLock<TableCounters>,
     columnar_format: OnceLock<ColumnarFormat>,
 }
@@ -103,6 +107,15 @@ impl TableCodec {
 
     /// Compiles a descriptor. Fails on a key column of a type without key encoding.
     pub fn new(table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<Arc<TableCodec>> {
+        TableCodec::with_path_columns(table, catalog, vec![])
+    }
+
+    /// As `new`, for a scan.
+    pub fn with_path_columns(
+        table: &TableDescriptor,
+        catalog: &CatalogSnapshot,
+        path_columns: Vec<PathColumn>,
+    ) -> Result<Arc<TableCodec>> {
         catalog.reject_unmigrated(table)?;
         let types: Vec<TypeRef> = table.columns.iter().map(|c| catalog.base_type(c.ty)).collect();
         let key = table
@@ -140,9 +153,16 @@ impl TableCodec {
             types,
             key,
             indexes,
+            collection: path_index::collection_column(table, catalog),
+            path_columns,
             stats: OnceLock::new(),
             columnar_format: OnceLock::new(),
         }))
+    }
+
+    /// Whether a filter of documents may find rows by a key or an index.
+    pub fn has_documents(&self) -> bool {
+        self.collection.is_some() || self.indexes.iter().any(|index| index.paths.is_some())
     }
 
     /// Number of slots in a row of values.
@@ -215,6 +235,7 @@ impl TableCodec {
             let codec = codec.ok_or_else(|| SqlError::internal("key of an unknown index"))?;
             for (part, value) in codec.values(key)? {
                 match &value {
+                    KeyDatum::Bytes(key) if codec.paths.is_some() => texts.push(path_index::shown(key)),
                     KeyDatum::Bytes(key) if part.is_inexact => texts.push(super::collated::shown(key)),
                     _ => texts.push(show(part.ty.oid, value)?),
                 }

@@ -4,6 +4,7 @@ use super::codec::{no_key_encoding, position};
 use super::collated::collated_type;
 use super::exclusion::{self, Exclusion};
 use super::inverted::Inverted;
+use super::path_index::PathIndex;
 use super::shadow_table::{Part, ShadowTable};
 use super::stale_index::is_stale;
 use super::value::push_key;
@@ -62,6 +63,7 @@ pub struct IndexCodec {
     /// What its entries are sorted by. An inverted index has none.
     pub parts: Vec<IndexPart>,
     pub inverted: Option<Inverted>,
+    pub paths: Option<PathIndex>,
     /// Rows that do not meet it have no entry.
     pub predicate: Option<IndexExpr>,
     pub(super) nulls_not_distinct: bool,
@@ -127,7 +129,8 @@ impl IndexCodec {
             None => index.columns.clone(),
             Some(_) => exclusion::sorted(index, table, catalog)?.columns,
         };
-        let parts = columns.iter().map(|column| part(column, table, catalog));
+        let parts = columns.iter().map(|column| part(column, table, catalog)).collect::<Result<Vec<_>>>()?;
+        let paths = if exclusion.is_none() { PathIndex::of(&parts)? } else { None };
         let compile_predicate =
             |text: &String| IndexExpr::new(text, Some(TypeRef::of(Oid::BOOL)), table, catalog);
         let predicate = index.predicate.as_ref().map(compile_predicate).transpose()?;
@@ -142,8 +145,9 @@ impl IndexCodec {
             constraint: index.constraint,
             deferral: index.deferral,
             exclusion,
-            parts: parts.collect::<Result<_>>()?,
+            parts,
             inverted,
+            paths,
             predicate,
             nulls_not_distinct: index.nulls_not_distinct,
             prefix,
@@ -167,11 +171,12 @@ impl IndexCodec {
 
     /// The entries of a row: from its values, and the columns' part of its row key.
     pub fn entries(&self, values: &[Datum], row_suffix: &[u8], eval: &EvalContext<'_>) -> Result<Entries> {
-        match (&self.next, &self.inverted) {
-            (Some(next), _) => next.entries(values, row_suffix, eval),
-            (None, Some(inverted)) if self.takes(values, eval)? => inverted.entries(values, row_suffix, eval),
-            (None, Some(_)) => Ok(Entries::new()),
-            (None, None) => Ok(self.entry(values, row_suffix, eval)?.into_iter().collect()),
+        match (&self.next, &self.inverted, &self.paths) {
+            (Some(next), ..) => next.entries(values, row_suffix, eval),
+            (None, None, None) => Ok(self.entry(values, row_suffix, eval)?.into_iter().collect()),
+            _ if !self.takes(values, eval)? => Ok(Entries::new()),
+            (None, Some(inverted), _) => inverted.entries(values, row_suffix, eval),
+            (None, None, Some(paths)) => paths.entries(self, values, row_suffix),
         }
     }
 
@@ -187,7 +192,7 @@ impl IndexCodec {
         row_suffix: &[u8],
         eval: &EvalContext<'_>,
     ) -> Result<Option<Entry>> {
-        if self.next.is_some() || self.inverted.is_some() {
+        if self.next.is_some() || self.inverted.is_some() || self.paths.is_some() {
             return Err(SqlError::internal("one entry of an index that may have several"));
         }
         if !self.takes(values, eval)? {

@@ -96,6 +96,7 @@ impl ShadowTable {
                 exclusion: None,
                 parts: vec![],
                 inverted: None,
+                paths: None,
                 predicate: None,
                 nulls_not_distinct: false,
                 prefix: own.map_or(self.next.prefix(), |own| &own.prefix).to_vec(),

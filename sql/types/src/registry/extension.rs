@@ -87,6 +87,15 @@ pub const ALL: &[Known] = &[
         rows: include_str!("extension/cube.tsv"),
         missing: &[],
     },
+    // PostgreSQL does not have this one, so its rows are written by hand.
+    Known {
+        name: "documents",
+        version: "1.0",
+        comment: "collections of JSON documents with MongoDB's filters and updates",
+        script: include_str!("extension/documents.sql"),
+        rows: include_str!("extension/documents.tsv"),
+        missing: &[],
+    },
     Known {
         name: "earthdistance",
         version: "1.1",

@@ -103,7 +103,11 @@ fn span_of_path(codec: &TableCodec, access: &Access, eval: &EvalContext<'_>) -> 
             KeyItems::Array { before, .. } => before,
             KeyItems::Each(_) => &[],
         },
-        Access::Current(_) | Access::Terms(_) | Access::Union(_) | Access::Intersection(_) => &[],
+        Access::Current(_)
+        | Access::Terms(_)
+        | Access::Paths(_)
+        | Access::Union(_)
+        | Access::Intersection(_) => &[],
     };
     let shared = access.index().map_or(equal.len(), |index| shared_columns(codec, index));
     let mut key = codec.search_key();

@@ -7,6 +7,7 @@ pub(crate) use span::{as_type, whole_key};
 pub(super) use span::{push_value, span_of};
 
 use super::candidates::Candidates;
+use super::multikey::{self, SeenRows};
 use crate::expr::EvalContext;
 use crate::plan::{Access, TableRead};
 use crate::resources::blocking_task::yield_on_network_thread;
@@ -46,6 +47,8 @@ pub struct Cursor {
     counted: Option<Through>,
     /// Its rows are made of index entries.
     is_covering: bool,
+    /// Of an index that may have several entries for a row.
+    seen: Option<Box<SeenRows>>,
 }
 
 enum ReadSource {
@@ -94,6 +97,7 @@ impl Cursor {
             later: vec![].into_iter(),
             counted: None,
             is_covering: false,
+            seen: None,
         };
         if access.arms().is_some() {
             match combined_keys(codec, access, &cursor.view, eval).await? {
@@ -135,6 +139,14 @@ impl Cursor {
                 cursor.is_covering = *is_covering;
                 let span = span_of(codec.indexes[*index].search_key(), range, eval)?;
                 cursor.start_spans(Some(*index), span.into_iter().collect());
+            }
+            Access::Paths(scan) => {
+                // Between the markers and the entries no scan holds the snapshot.
+                cursor.view = cursor.view.clone().pinned();
+                let (spans, repeats) =
+                    Box::pin(multikey::spans(scan, &codec.indexes[scan.index], &cursor.view)).await?;
+                cursor.seen = repeats.then(Box::default);
+                cursor.start_spans(Some(scan.index), spans);
             }
             Access::Terms(_) => match candidates {
                 Some(candidates) => cursor.start(ReadSource::Terms(candidates)),
@@ -251,6 +263,9 @@ impl Cursor {
                 ReadSource::Index { scan, index, entries } => {
                     entries.clear();
                     let more = scan.next_block(rows, BLOCK_BYTES, entries).await.map_err(txn_error)?;
+                    if let Some(seen) = &mut self.seen {
+                        *entries = seen.first_entries(&codec.indexes[*index], entries)?;
+                    }
                     match self.is_covering {
                         true => rows_of_entries(codec, *index, entries, &mut self.block)?,
                         false => {
@@ -383,6 +398,7 @@ pub(crate) fn table_cursor(view: ReadView, span: Span) -> Cursor {
         later: vec![].into_iter(),
         counted: None,
         is_covering: false,
+        seen: None,
     }
 }
 

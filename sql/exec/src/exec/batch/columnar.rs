@@ -2,10 +2,11 @@
 //!
 //! Scans request missing segments (`wish`), and tables with the parameter `columnar` are checked periodically (`start`). One
 //! task of the lowest priority serves both; ANALYZE builds the copy itself (`complete`). `due` finds the key ranges that need
-//! new segments, `build` writes them, and `stored` defines the value formats.
+//! new segments, `build` writes them, `shred` adds paths of jsonb columns, and `stored` defines the value formats.
 
 mod build;
 mod due;
+mod shred;
 pub(super) mod stored;
 
 pub(super) use due::{is_worn, min_rows};

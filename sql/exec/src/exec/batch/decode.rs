@@ -2,7 +2,9 @@
 
 use super::column::ColumnBuilder;
 use super::leaf::ROW_KEY_SLOT;
+use super::path_column;
 use crate::bind::system_column_type;
+use crate::functions::args::bytes;
 use crate::ir::XMIN;
 use crate::table::{TableCodec, system_value};
 use crate::types::numeric::units::Units;
@@ -28,7 +30,7 @@ pub(super) struct RowDecoder {
 impl RowDecoder {
     pub(super) fn new(codec: &TableCodec, positions: &[usize], rows: usize) -> RowDecoder {
         let column = |at: &usize| {
-            let ty = system_type(*at, codec.width()).unwrap_or_else(|| codec.column_type(*at));
+            let ty = scanned_type(codec, *at);
             (*at, ty, ColumnBuilder::new(ty.oid, rows))
         };
         RowDecoder { columns: positions.iter().map(column).collect(), rows: 0, writers: vec![] }
@@ -62,6 +64,26 @@ impl RowDecoder {
                 at += 1;
             }
             for (column, ty, builder) in &mut self.columns {
+                if let Some(path) = codec.path_column(*column) {
+                    let slot = place.and_then(|place| place.get(path.column).copied().flatten());
+                    for (row, reader) in (start..at).zip(&readers) {
+                        match slot {
+                            Some(slot) => {
+                                path_column::push(
+                                    builder,
+                                    path,
+                                    (!reader.is_null(slot)).then(|| reader.bytes(slot)),
+                                )?;
+                            }
+                            None => path_column::push(
+                                builder,
+                                path,
+                                bytes(&codec.absent(block.key(row), path.column)?).ok(),
+                            )?,
+                        }
+                    }
+                    continue;
+                }
                 if *column >= codec.width() {
                     push_system(builder, codec, *column, (block, &self.writers), start..at)?;
                     continue;
@@ -88,6 +110,12 @@ impl RowDecoder {
         self.rows = 0;
         self.columns.iter_mut().map(|(_, _, builder)| builder.finish()).collect()
     }
+}
+
+/// The type of the column at a position of a scan.
+pub(super) fn scanned_type(codec: &TableCodec, at: usize) -> TypeRef {
+    let behind = codec.path_column(at).map(|path| path.ty()).or_else(|| system_type(at, codec.width()));
+    behind.unwrap_or_else(|| codec.column_type(at))
 }
 
 /// The type of a slot behind the table's own columns.

@@ -7,6 +7,7 @@
 //!   Apply.
 //! - `input_order`: sorted subqueries whose order shows in the result.
 //! - `effects`: volatile expressions stay in their places, as a `row_program`. `output`: select list, DISTINCT, ORDER BY.
+//! - `path_columns`: parts of jsonb columns that scans read by themselves.
 //! - `cte`: WITH. Here: a query's clauses in their order, LIMIT.
 //!
 //! A column that planning makes (an aggregate, a subquery's value) gets a range of its own, above `FIRST_MADE`, and replaces
@@ -27,6 +28,7 @@ mod locking;
 mod order;
 mod output;
 mod partition_tree;
+mod path_columns;
 mod row_program;
 mod sample;
 mod set;
@@ -49,6 +51,7 @@ use crate::ir::expand::{FIRST_MADE, expand_ranges};
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, Properties, Query, Rewrite, Target, rewrite};
 use crate::plan::{narrow_shared_ctes, pull_up};
 use crate::resources::error::from_df;
+use crate::table::PathColumn;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use datafusion::common::Column;
@@ -69,6 +72,8 @@ pub(super) struct ScopeColumn {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Scope {
     columns: FxHashMap<(FromIndex, i16), ScopeColumn>,
+    /// Those of `columns` that are path columns.
+    paths: Vec<(FromIndex, i16, PathColumn)>,
     /// The columns are aggregates of all rows: planning an expression over them costs more than computing it.
     is_one_row: bool,
     /// The rows have a required order.

@@ -6,12 +6,13 @@
 //! signature. What has no line runs a row at a time (`scalar`).
 //!
 //! - `input`: arguments, and the loops over them.
-//! - The implementations by type: `integer`, `float`, `numeric`, `datetime`, `text`, `pattern`.
+//! - The implementations by type: `integer`, `float`, `numeric`, `datetime`, `text`, `pattern`, `json`.
 
 mod datetime;
 mod float;
 mod input;
 mod integer;
+mod json;
 mod numeric;
 mod pattern;
 #[cfg(test)]
@@ -63,6 +64,8 @@ const TABLES: &[(Failure, &[Line])] = &[
     (Failure::Possible, text::FALLIBLE),
     (Failure::Never, pattern::SAFE),
     (Failure::Possible, pattern::FALLIBLE),
+    (Failure::Never, json::SAFE),
+    (Failure::Possible, json::FALLIBLE),
 ];
 
 /// The vectorized implementation of a function, if there is one.

@@ -1,9 +1,11 @@
-//! The trigger functions of PostgreSQL's own: `tsvector_update_trigger`, its variant with a column of configurations, and
-//! `suppress_redundant_updates_trigger`.
+//! The built-in trigger functions: `tsvector_update_trigger`, its variant with a column of configurations,
+//! `suppress_redundant_updates_trigger`, and `doc_stamp` of collections.
 
 use crate::catalog::Trigger;
 use crate::exec::access::{Record, Returned, Variables};
 use crate::expr::CallContext;
+use crate::functions::args::{bytes, int8, integer_range, invalid, text};
+use crate::functions::document::{self, collection};
 use crate::types::{self, Datum, TypeRef};
 use crate::words::TriggerTiming;
 use crate::{Oid, Result, SqlError, SqlState, functions};
@@ -15,7 +17,10 @@ const TSVECTOR_UPDATE_COLUMN: Oid = Oid(3753);
 const TO_TSVECTOR: Oid = Oid(3745);
 
 pub fn exists(function: Oid) -> bool {
-    matches!(function, SUPPRESS_REDUNDANT_UPDATES | TSVECTOR_UPDATE | TSVECTOR_UPDATE_COLUMN)
+    matches!(
+        function,
+        SUPPRESS_REDUNDANT_UPDATES | TSVECTOR_UPDATE | TSVECTOR_UPDATE_COLUMN | document::STAMP
+    )
 }
 
 pub(super) fn run(trigger: &Trigger, variables: Variables, call: &CallContext<'_>) -> Result<Returned> {
@@ -30,6 +35,11 @@ pub(super) fn run(trigger: &Trigger, variables: Variables, call: &CallContext<'_
         }
         (SUPPRESS_REDUNDANT_UPDATES, ..) => {
             let message = "suppress_redundant_updates_trigger: must be called before update of each row";
+            Err(SqlError::new(SqlState::TRIGGER_PROTOCOL_VIOLATED, message))
+        }
+        (document::STAMP, old, Some(new)) => stamp(old.as_ref(), new, call).map(Returned::Record),
+        (document::STAMP, ..) => {
+            let message = "doc_stamp: must be called before insert or update of each row";
             Err(SqlError::new(SqlState::TRIGGER_PROTOCOL_VIOLATED, message))
         }
         (_, old, Some(new)) => update_vector(trigger, old.as_ref(), new, call).map(Returned::Record),
@@ -62,6 +72,31 @@ fn column(
         return Ok(at);
     }
     Err(SqlError::new(SqlState::DATATYPE_MISMATCH, format!("column \"{name}\" is not of {shown} type")))
+}
+
+/// Gives a row and its document the same `_id`, and counts its versions.
+fn stamp(old: Option<&Record>, mut new: Record, call: &CallContext<'_>) -> Result<Record> {
+    let id = column(&new, "_id", ("column", "text"), &[Oid::TEXT], call)?;
+    let doc = column(&new, "doc", ("column", "jsonb"), &[Oid::JSONB], call)?;
+    let version = column(&new, "version", ("column", "bigint"), &[Oid::INT8], call)?;
+    let own = if new.values[doc].is_null() { None } else { collection::id_of(bytes(&new.values[doc])?)? };
+    let (own, given) = (own.map(Datum::text), Some(new.values[id].clone()).filter(|id| !id.is_null()));
+    if let Some(old) = old {
+        if own.iter().chain(&given).any(|id_now| text(id_now).ok() != text(&old.values[id]).ok()) {
+            return Err(invalid("the \"_id\" of a document cannot be changed"));
+        }
+        let next = int8(&old.values[version]).unwrap_or(0).checked_add(1);
+        new.values[version] = Datum::Int8(next.ok_or_else(|| integer_range("bigint"))?);
+    } else {
+        let generated = || Datum::text(collection::new_id(call.session.statement_start));
+        new.values[id] = given.or_else(|| own.clone()).unwrap_or_else(generated);
+        new.values[version] = Datum::Int8(int8(&new.values[version]).unwrap_or(1));
+    }
+    if own.is_none() && !new.values[doc].is_null() && !new.values[id].is_null() {
+        new.values[doc] =
+            Datum::Bytes(collection::with_id(bytes(&new.values[doc])?, text(&new.values[id])?)?.into());
+    }
+    Ok(new)
 }
 
 fn update_vector(

@@ -5,9 +5,11 @@ use super::{Contents, EQUAL, UNEQUAL, UNKNOWN_LIST};
 use crate::bind::conjuncts_of;
 use crate::expr::compile;
 use crate::functions::args::bytes;
+use crate::functions::document::bounds::Interval;
 use crate::ir::ExprKind;
 use crate::plan::access::{Access, Edge, Inclusive, KeyItems, KeyList, RangeBound};
 use crate::plan::operand::{Bound, End};
+use crate::plan::path_scan::{PathScan, are_points};
 use crate::statistics::ColumnStatistics;
 use crate::table::IndexSource;
 use crate::types::Datum;
@@ -39,6 +41,7 @@ impl Contents<'_> {
             Access::Key(_) | Access::Current(_) => return Named { rows: 1.0, is_known: true },
             Access::Rows(range) | Access::Index { range, .. } => naming.range(range),
             Access::List(list) => naming.list(list),
+            Access::Paths(scan) => naming.paths(scan),
             Access::Union(arms) => {
                 let add = |all: Named, arm: Named| Named {
                     rows: all.rows + arm.rows,
@@ -178,6 +181,32 @@ impl<'n> Naming<'n> {
             true => ops::Bound::Included(value),
             false => ops::Bound::Excluded(value),
         })
+    }
+
+    /// As if no path were multikey. The statistics are those of each row's first key.
+    fn paths(&mut self, scan: &PathScan) -> f64 {
+        let (bounded, rows) = (scan.intervals(&vec![false; scan.paths()]), self.of.rows);
+        if self.is_unique(bounded.len()) && bounded.iter().all(|keys| are_points(keys)) {
+            return bounded.iter().map(|keys| keys.len() as f64).product::<f64>() / rows;
+        }
+        let datum = |key: &[u8]| Datum::Bytes(bytes::Bytes::copy_from_slice(key));
+        let mut share = 1.0;
+        for (place, keys) in bounded.iter().enumerate() {
+            let column = self.column(place).map(|(_, column)| column);
+            let of = |keys: &Interval| match (column, keys.is_point()) {
+                (Some(column), true) => column.share_equal(Some(&datum(&keys.lo)), rows),
+                (Some(column), false) => {
+                    let (lo, hi) = (datum(&keys.lo), datum(&keys.hi));
+                    column
+                        .share_between(ops::Bound::Included(&lo), ops::Bound::Excluded(&hi), rows)
+                        .unwrap_or(EQUAL)
+                }
+                (None, true) => INDEXED,
+                (None, false) => EQUAL,
+            };
+            share *= keys.iter().map(of).sum::<f64>().min(1.0);
+        }
+        share
     }
 
     fn list(&mut self, list: &KeyList) -> f64 {

@@ -2,6 +2,7 @@
 
 use super::{Chooser, Part, comparable, depends_on_rows};
 use crate::expr::compile;
+use crate::functions::document;
 use crate::ir::{CastKind, Expr, ExprKind, RowCompareOp};
 use crate::plan::access::{Edge, Inclusive, RangeBound};
 use crate::plan::operand::{Bound, Derivation, End, prefix_end};
@@ -185,7 +186,8 @@ impl Chooser<'_> {
     pub(super) fn is_lossy(&self, conjunct: &Expr) -> bool {
         let is_converted =
             |(operand, _, value): (&Expr, Op, &Expr)| !comparable(self.type_of(operand), value.ty.oid);
-        like(conjunct).is_some() || sides(conjunct).is_some_and(is_converted)
+        let is_document_filter = matches!(conjunct.kind, ExprKind::Call { function: document::MATCH, .. });
+        is_document_filter || like(conjunct).is_some() || sides(conjunct).is_some_and(is_converted)
     }
 
     /// Ends of the range that comparisons of rows set: `(a, b) > (1, 2)` over columns that follow each other.

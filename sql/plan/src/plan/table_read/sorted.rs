@@ -13,12 +13,21 @@ impl Chooser<'_> {
 
     /// The number of leading sort keys that the rows are in the order of, and the direction of the read.
     pub(super) fn order(&self, access: &Access) -> (usize, Direction) {
+        if self.order_by.is_empty() {
+            return (0, Direction::Forward);
+        }
+        if let Some(order) = self.document_order(access) {
+            return order;
+        }
         let fixed = match access {
-            _ if self.order_by.is_empty() => return (0, Direction::Forward),
             Access::Key(_) | Access::Current(_) => return (self.order_by.len(), Direction::Forward),
             Access::Rows(range) | Access::Index { range, .. } => range.equal.len(),
             Access::List(KeyList { items: KeyItems::Array { before, .. }, .. }) => before.len(),
-            Access::List(_) | Access::Terms(_) | Access::Union(_) | Access::Intersection(_) => 0,
+            Access::List(_)
+            | Access::Terms(_)
+            | Access::Paths(_)
+            | Access::Union(_)
+            | Access::Intersection(_) => 0,
         };
         let (parts, is_unique) = self.entry_parts(access);
         // A cast that changes no bits may change the order all the same: `citext` as `text`.

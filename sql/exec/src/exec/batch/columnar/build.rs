@@ -1,12 +1,13 @@
 //! Builds a segment from rows.
 
 use super::due::KeyRange;
-use super::stored;
-use crate::Result;
+use super::{shred, stored};
 use crate::exec::batch::decode::RowDecoder;
 use crate::exec::batch::leaf::BATCH_ROWS;
+use crate::exec::batch::path_column;
 use crate::node::SqlNode;
 use crate::table::{ColumnarFormat, TableCodec};
+use crate::{Oid, Result};
 use datafusion::arrow::array::{Array, ArrayRef, BinaryViewArray};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -50,7 +51,7 @@ pub(super) fn next_segment(node: &SqlNode, codec: &TableCodec, key_range: &mut K
     let is_last = key_range.span.hi == codec.span().hi;
     let hi = if is_last { [&gathered.last_key[..], &[0]].concat() } else { key_range.span.hi.clone() };
     key_range.span.lo = segment_builder.peek()?.map_or_else(|| key_range.span.hi.clone(), <[u8]>::to_vec);
-    let is_taken = copies.publish(segment_builder, &hi, format.shape, &gathered.into_columns(codec))?;
+    let is_taken = copies.publish(segment_builder, &hi, format.shape, &gathered.into_columns(codec)?)?;
     node.columnar.segments_built.fetch_add(u64::from(is_taken), Ordering::Relaxed);
     Ok(is_taken)
 }
@@ -81,10 +82,17 @@ fn gather(segment_builder: &mut SegmentBuilder, codec: &TableCodec, max: usize) 
 }
 
 impl Gathered {
-    fn into_columns(self, codec: &TableCodec) -> Vec<NewColumn> {
+    fn into_columns(self, codec: &TableCodec) -> Result<Vec<NewColumn>> {
         let mut columns =
             vec![NewColumn { id: ColumnarFormat::KEYS, format: 0, ascending: true, batches: self.keys }];
         for (at, batches) in codec.live_columns().iter().zip(self.columns) {
+            if codec.column_type(*at).oid == Oid::JSONB {
+                for path in shred::frequent_paths(*at, &batches) {
+                    let values = batches.iter().map(|batch| path_column::extract(&path, batch));
+                    let (format, batches) = stored::to_file(path.ty().oid, values.collect::<Result<_>>()?);
+                    columns.push(NewColumn { id: path.id(codec), format, ascending: false, batches });
+                }
+            }
             let bytes: usize = batches.iter().map(|batch| batch.get_buffer_memory_size()).sum();
             let is_wide = bytes > BLOCK_BYTES.max(self.rows * WIDE_BYTES);
             if let Some(id) = codec.columnar_format().column(*at).filter(|_| !is_wide) {
@@ -92,6 +100,8 @@ impl Gathered {
                 columns.push(NewColumn { id, format, ascending: false, batches });
             }
         }
-        columns
+        columns.sort_by_key(|column| column.id.number);
+        columns.dedup_by_key(|column| column.id.number);
+        Ok(columns)
     }
 }

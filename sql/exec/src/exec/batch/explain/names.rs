@@ -40,13 +40,17 @@ impl Names {
             let plan = scan.plan();
             for (column, at) in plan.columns.iter().zip(&plan.positions) {
                 // Beyond the table's own columns are the row's key and the table's number.
-                let Some(own) = plan.read.codec.table.columns.get(*at) else { continue };
+                let path = plan.read.codec.path_column(*at);
+                let Some(own) = plan.read.codec.table.columns.get(path.map_or(*at, |path| path.column))
+                else {
+                    continue;
+                };
                 let name = &own.name;
                 let shown = match self.qualified {
                     true => format!("{}.{name}", plan.shown.alias),
                     false => name.clone(),
                 };
-                self.known.insert(column.name.clone(), shown);
+                self.known.insert(column.name.clone(), path.map_or(shown.clone(), |path| path.shown(&shown)));
                 self.types.insert(column.name.clone(), column.ty.oid);
             }
         } else if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {

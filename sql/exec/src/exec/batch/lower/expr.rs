@@ -21,6 +21,9 @@ use std::sync::Arc;
 impl Lowerer {
     /// An expression over the columns of `scope`.
     pub(super) fn expr(&self, e: &Expr, scope: &Scope) -> Result<DfExpr> {
+        if let Some(over_paths) = scope.over_paths(e)? {
+            return self.expr(&over_paths, scope);
+        }
         if let Some(native) = self.native(e, scope)? {
             return Ok(native);
         }

@@ -7,10 +7,11 @@ use super::lateral::{inner_items, is_lateral, lateral_order, ranges_of};
 use super::locking::{Pins, column_type};
 use super::order::Sizes;
 use super::partition_tree::PartitionTrees;
+use super::path_columns::wanted_paths;
 use super::row_program::may_wait;
 use super::{Lowered, Lowerer, Rel, Scope};
 use crate::catalog::Descriptor;
-use crate::exec::batch::decode::system_type;
+use crate::exec::batch::decode::scanned_type;
 use crate::exec::batch::leaf::{
     BATCH_ROWS, Leaf, LeafInput, PlanColumn, ROW_KEY_SLOT, ShownScan, TableSource,
 };
@@ -25,7 +26,7 @@ use crate::plan::{
     table_size,
 };
 use crate::resources::error::from_df;
-use crate::table::TableCodec;
+use crate::table::{PathColumn, TableCodec};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 use datafusion::catalog::default_table_source::provider_as_source;
@@ -37,6 +38,7 @@ use std::sync::Arc;
 pub(super) struct FromCx {
     /// Columns that anything in the query reads, by range.
     pub(super) wanted: FxHashMap<FromIndex, Vec<i16>>,
+    paths: FxHashMap<FromIndex, Vec<PathColumn>>,
     /// Conjuncts of WHERE and of inner joins, those that a table took removed.
     pub(super) conjuncts: Vec<Expr>,
     /// Tables that have been read.
@@ -62,6 +64,7 @@ impl Lowerer {
             (Sizes::default(), PartitionTrees { rounds, ..PartitionTrees::default() });
         let mut cx = FromCx {
             wanted: wanted_columns(query)?,
+            paths: wanted_paths(query)?,
             conjuncts: vec![],
             sizes,
             pins,
@@ -256,6 +259,7 @@ impl Lowerer {
         }
         let mut scope = Scope { is_ordered: false, ..left.scope };
         scope.columns.extend(right.scope.columns);
+        scope.paths.extend(right.scope.paths);
         let (mut left, mut right) = (left.plan, right.plan);
         // The rows of a short query keep the order of what is written first: that is the probe side, and the other is the
         // build side.
@@ -422,7 +426,8 @@ impl Lowerer {
         let Descriptor::Table(table) = descriptor else {
             return Err(SqlError::not_built(format!("reading \"{}\"", descriptor.name())));
         };
-        let codec = TableCodec::new(table, &self.env.catalog)?;
+        let paths = cx.paths.remove(&range).unwrap_or_default();
+        let codec = TableCodec::with_path_columns(table, &self.env.catalog, paths)?;
         let mine =
             |e: &Expr| ranges(e) == [range] && !has_subquery(e) && !is_volatile(e) && !reads_system_column(e);
         let mut taken = vec![];
@@ -431,7 +436,7 @@ impl Lowerer {
         }
         let wanted = cx.wanted.get(&range).cloned().unwrap_or_default();
         let width = codec.width();
-        let positions = wanted.iter().map(|n| slot(*n, width)).collect::<Result<Vec<_>>>()?;
+        let mut positions = wanted.iter().map(|n| slot(*n, width)).collect::<Result<Vec<_>>>()?;
         let is_partition_tree = matches!(query.ranges[range.0 as usize].kind, FromKind::PartitionTree(_));
         // Each child table has an access of its own: all predicates are evaluated on what these give.
         let Reached { read, bounds, mut rest } = match is_partition_tree {
@@ -441,16 +446,24 @@ impl Lowerer {
         // A predicate that reads a setting which the statement may change is not pushed down, unless it guards a later predicate.
         let guards = rest.iter().rposition(|e| !self.is_pinned(e) && may_fail(e)).unwrap_or(0);
         cx.conjuncts.extend(rest.extract_if(guards.., |e| self.is_pinned(e)));
-        let columns: Vec<PlanColumn> = positions
+        let mut columns: Vec<PlanColumn> = positions
             .iter()
-            .map(|at| {
-                let ty = system_type(*at, width).unwrap_or_else(|| codec.column_type(*at));
-                PlanColumn { name: self.name("c"), ty }
-            })
+            .map(|at| PlanColumn { name: self.name("c"), ty: scanned_type(&codec, *at) })
             .collect();
         let mut scope = Scope::default();
         for (number, c) in wanted.iter().zip(&columns) {
             scope.add(range, *number, &c.name, c.ty);
+        }
+        if !is_partition_tree
+            && matches!(read.access, Access::Rows(_))
+            && wanted.iter().all(|number| *number > 0)
+        {
+            for (position, path) in codec.path_columns() {
+                let name = self.name("c");
+                scope.add_path(range, path, &name);
+                columns.push(PlanColumn { name, ty: path.ty() });
+                positions.push(position);
+            }
         }
         let (env, client) = (&self.env, self.client.clone());
         let eval = env.eval(&client);
@@ -500,7 +513,8 @@ impl Lowerer {
     /// are evaluated row by row, one after the other.
     fn scan_filters(&self, conjuncts: Vec<Expr>, scope: &Scope) -> Result<Vec<DfExpr>> {
         let mut safe: Option<DfExpr> = None;
-        let mut rest = conjuncts.into_iter().peekable();
+        let over_paths = conjuncts.into_iter().map(|e| Ok(scope.over_paths(&e)?.unwrap_or(e)));
+        let mut rest = over_paths.collect::<Result<Vec<_>>>()?.into_iter().peekable();
         while let Some(next) = rest.peek()
             && let Some(native) = self.native(next, scope)?
         {

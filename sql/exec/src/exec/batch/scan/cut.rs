@@ -48,11 +48,11 @@ pub(super) fn copy_of(codec: &TableCodec, env: &QueryEnv) -> Vec<Arc<Segment>> {
     env.session.node.db.copies().map_or(vec![], |copies| copies.segments(&codec.span()))
 }
 
-/// Whether a segment has the columns at `positions`.
+/// Whether a segment has the columns at `positions`, or the documents that they come from.
 pub(super) fn serves(segment: &Segment, codec: &TableCodec, positions: &[usize]) -> bool {
-    let format = codec.columnar_format();
-    let has = |at: &usize| format.column(*at).is_some_and(|id| segment.contents.chunk(id).is_some());
-    format.mode != Columnar::Off && positions.iter().all(has)
+    let has = |at: usize| codec.column_id(at).is_some_and(|id| segment.contents.chunk(id).is_some());
+    let serves = |at: &usize| has(*at) || codec.path_column(*at).is_some_and(|path| has(path.column));
+    codec.columnar_format().mode != Columnar::Off && positions.iter().all(serves)
 }
 
 pub(super) async fn cut(part: &Part, env: &QueryEnv, memory: &QueryMemory) -> Result<Cut> {
@@ -65,7 +65,7 @@ pub(super) async fn cut(part: &Part, env: &QueryEnv, memory: &QueryMemory) -> Re
     let Some(span) = span else { return Ok(cut) };
     cut.span = span;
     // Columns of the system are in no segment, and have no place that stays when the table gets another column.
-    if !is_allowed(env) || part.positions.iter().any(|at| *at >= codec.width()) {
+    if !is_allowed(env) || part.positions.iter().any(|at| codec.column_id(*at).is_none()) {
         cut.morsels = cut.by_rows(part)?.into_iter().map(Morsel::Rows).collect();
         return Ok(cut);
     }
@@ -152,5 +152,5 @@ impl Cut {
 }
 
 fn slots(part: &Part) -> impl Iterator<Item = Slot> {
-    part.positions.iter().map(|at| Slot::Column(*at))
+    part.positions.iter().map(|at| Slot::of(&part.read.codec, *at))
 }

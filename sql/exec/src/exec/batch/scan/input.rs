@@ -147,7 +147,7 @@ impl Part {
 
     /// The decoded column of that number in a segment.
     pub(super) fn chunk<'c>(&self, contents: &'c Contents, column: usize) -> Option<&'c Chunk> {
-        contents.chunk(self.read.codec.columnar_format().column(self.positions[column])?)
+        contents.chunk(self.read.codec.column_id(self.positions[column])?)
     }
 }
 

@@ -58,14 +58,15 @@ impl MorselReader {
         memory: &Arc<dyn MemoryPool>,
     ) -> Result<MorselReader> {
         let known: Vec<_> =
-            positions.iter().map(|own| table.batches(Slot::Column(*own), at as u64)).collect();
+            positions.iter().map(|own| table.batches(Slot::of(codec, *own), at as u64)).collect();
         let missing = positions.iter().zip(&known).filter(|(_, known)| known.is_none());
         let missing: Vec<usize> = missing.map(|(position, _)| *position).collect();
         let (source, cache_filler) = match table.get(Slot::Rows, at as u64) {
             Some(Cached::Rows(rows)) if missing.is_empty() => (MorselSource::Memory(rows), None),
             _ => {
                 let rows = Rows::open(codec, env, &table.spans[at], &missing).await?;
-                (MorselSource::Rows(Box::new(rows)), Some(CacheFiller::new(table, at, &missing, memory)))
+                let slots = missing.iter().map(|position| Slot::of(codec, *position));
+                (MorselSource::Rows(Box::new(rows)), Some(CacheFiller::new(table, at, slots, memory)))
             }
         };
         Ok(MorselReader { known, batches: 0, rows: 0, source, cache_filler })
@@ -171,14 +172,11 @@ impl CacheFiller {
     fn new(
         table: &Arc<Table>,
         morsel: usize,
-        positions: &[usize],
+        slots: impl Iterator<Item = Slot>,
         memory: &Arc<dyn MemoryPool>,
     ) -> CacheFiller {
-        let column = |position: &usize| {
-            let slot = Slot::Column(*position);
-            NewColumn { slot, before: table.wanted_before(slot), arrays: vec![], bytes: 0 }
-        };
-        let new = positions.iter().map(column).collect();
+        let column = |slot| NewColumn { slot, before: table.wanted_before(slot), arrays: vec![], bytes: 0 };
+        let new = slots.map(column).collect();
         CacheFiller { table: table.clone(), morsel, new, memory: memory.clone() }
     }
 

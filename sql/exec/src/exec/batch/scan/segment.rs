@@ -8,9 +8,10 @@ use super::input::{Filtered, Origin, Part};
 use super::overlay::overlay;
 use super::scan_filter::ScanFilter;
 use crate::exec::batch::columnar::{self, stored};
-use crate::exec::batch::decode::RowDecoder;
+use crate::exec::batch::decode::{RowDecoder, scanned_type};
 use crate::exec::batch::env::QueryEnv;
 use crate::exec::batch::leaf::BATCH_ROWS;
+use crate::exec::batch::path_column;
 use crate::resources::columns::{Cached, Slot};
 use crate::resources::memory::QueryMemory;
 use crate::resources::patch::Patch;
@@ -98,7 +99,7 @@ impl<'r> SegmentRead<'r> {
             sifted.rows += chosen.count_set_bits();
             let mut fetch = |column: usize| {
                 if columns[column].is_none() {
-                    let filed = self.batches(Slot::Column(positions[column]))?;
+                    let filed = self.batches(Some(positions[column]))?;
                     columns[column] = Some(match replacing.get(column) {
                         Some(values) => overlay(filed, &patch.places, values)?,
                         None => filed,
@@ -147,7 +148,7 @@ impl<'r> SegmentRead<'r> {
     /// How many rows lie before a key of the table, and whether the next one has it.
     fn place(&mut self, key: &[u8]) -> Result<(usize, bool)> {
         let (key, rows) = (self.part.read.codec.key_suffix(key), self.segment.contents.rows);
-        let batches = self.keys.take().map_or_else(|| self.batches(Slot::Keys), Ok)?;
+        let batches = self.keys.take().map_or_else(|| self.batches(None), Ok)?;
         let batches = self.keys.insert(batches);
         let key_at = |row: usize| batches[row / BATCH_ROWS].as_binary_view().value(row % BATCH_ROWS);
         let before = partition_point(rows, |row| key_at(row) < key);
@@ -184,29 +185,40 @@ impl<'r> SegmentRead<'r> {
         Ok(patch.with(&delta, &places.collect::<Result<Vec<_>>>()?))
     }
 
-    /// A column, from memory or from the file.
-    fn batches(&mut self, slot: Slot) -> Result<Arc<[ArrayRef]>> {
-        let cached = self.cut.cached.as_ref().and_then(|table| table.batches(slot, self.segment.id));
-        cached.map_or_else(|| self.read(slot), Ok)
+    /// The column at a position, or else the keys, from memory or from the file.
+    fn batches(&mut self, position: Option<usize>) -> Result<Arc<[ArrayRef]>> {
+        let slot = position.map_or(Slot::Keys, |at| Slot::of(&self.part.read.codec, at));
+        if let Some(cached) = self.cached(slot) {
+            return Ok(cached);
+        }
+        let batches = self.read(position)?;
+        self.keep(slot, Cached::Batches(batches.clone()), memory_of(&batches));
+        Ok(batches)
     }
 
-    fn read(&mut self, slot: Slot) -> Result<Arc<[ArrayRef]>> {
-        let codec = &self.part.read.codec;
-        let (id, ty) = match slot {
-            Slot::Column(at) => (codec.columnar_format().column(at), codec.column_type(at).oid),
-            _ => (Some(ColumnarFormat::KEYS), Oid::BYTEA),
+    fn cached(&self, slot: Slot) -> Option<Arc<[ArrayRef]>> {
+        self.cut.cached.as_ref()?.batches(slot, self.segment.id)
+    }
+
+    fn read(&mut self, position: Option<usize>) -> Result<Arc<[ArrayRef]>> {
+        let (codec, segment) = (&self.part.read.codec, self.segment);
+        let (id, ty) = match position {
+            Some(at) => (codec.column_id(at), scanned_type(codec, at).oid),
+            None => (Some(ColumnarFormat::KEYS), Oid::BYTEA),
         };
-        let chunk = id.and_then(|id| self.segment.contents.chunk(id));
-        let chunk = chunk.ok_or_else(|| SqlError::internal("a segment without a column that is read"))?;
+        let Some(chunk) = id.and_then(|id| segment.contents.chunk(id)) else {
+            let path = position.and_then(|at| codec.path_column(at));
+            let path = path.ok_or_else(|| SqlError::internal("a segment without a column that is read"))?;
+            let documents = self.cached(Slot::Column(path.column));
+            let documents = documents.map_or_else(|| self.read(Some(path.column)), Ok)?;
+            return documents.iter().map(|batch| path_column::extract(path, batch)).collect();
+        };
         self.is_read = true;
         let batches = self.segment.column(chunk.id).map_err(|error| {
             self.damage = Some(error);
             SqlError::internal("a damaged segment")
         })?;
-        let batches = batches.into_iter().map(|batch| stored::from_file(ty, chunk.format, batch));
-        let batches: Arc<[ArrayRef]> = batches.collect::<Result<_>>()?;
-        self.keep(slot, Cached::Batches(batches.clone()), memory_of(&batches));
-        Ok(batches)
+        batches.into_iter().map(|batch| stored::from_file(ty, chunk.format, batch)).collect()
     }
 
     /// As far as there is memory for it.

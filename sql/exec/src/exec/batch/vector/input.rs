@@ -3,8 +3,8 @@
 
 use crate::cancel::CancelToken;
 use datafusion::arrow::array::{
-    Array, ArrayRef, ArrowPrimitiveType, AsArray, BooleanArray, PrimitiveArray, StringViewArray,
-    StringViewBuilder,
+    Array, ArrayRef, ArrowPrimitiveType, AsArray, BinaryViewArray, BooleanArray, PrimitiveArray,
+    StringViewArray, StringViewBuilder,
 };
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
 use datafusion::arrow::datatypes::{
@@ -99,6 +99,14 @@ impl<'a> Input<'a> {
 
     pub(super) fn constant_text(&self, at: usize) -> Option<&'a str> {
         Some(self.constant(at)?.as_string_view_opt()?.value(0))
+    }
+
+    pub(super) fn bytes(&self, at: usize) -> Option<&'a BinaryViewArray> {
+        self.column(at)?.as_binary_view_opt()
+    }
+
+    pub(super) fn constant_bytes(&self, at: usize) -> Option<&'a [u8]> {
+        Some(self.constant(at)?.as_binary_view_opt()?.value(0))
     }
 
     pub(super) fn constant_integer(&self, at: usize) -> Option<i32> {

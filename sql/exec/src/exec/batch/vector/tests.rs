@@ -60,6 +60,20 @@ fn word(of: &'static [&'static str]) -> impl Strategy<Value = Datum> {
     proptest::sample::select(of).prop_map(Datum::text)
 }
 
+fn document() -> impl Strategy<Value = Datum> {
+    const TEXTS: &[&str] = &[
+        r#"{"a": 1}"#,
+        r#"{"a": [1, {"aa": null}], "ß": "a text that is not inlined"}"#,
+        r#"{"a": {"$gt": 0}}"#,
+        r#"{"a": null, "aa": {"$unknown": true}}"#,
+        r#"["a", 1]"#,
+        "{}",
+        "1.0",
+    ];
+    proptest::sample::select(TEXTS)
+        .prop_map(|text| Datum::Bytes(crate::types::jsonb::from_text(text).unwrap()))
+}
+
 fn integer(min: i64, max: i64) -> impl Strategy<Value = i64> {
     prop_oneof![8 => -3i64..9, 1 => Just(min), 1 => Just(max), 1 => min..=max]
 }
@@ -81,6 +95,7 @@ fn value(function: &ProcRow, at: usize) -> BoxedStrategy<Datum> {
         Oid::INT2 => integer(i16::MIN.into(), i16::MAX.into()).prop_map(|v| Datum::Int2(v as i16)).boxed(),
         Oid::INT4 => integer(i32::MIN.into(), i32::MAX.into()).prop_map(|v| Datum::Int4(v as i32)).boxed(),
         Oid::INT8 => integer(i64::MIN, i64::MAX).prop_map(Datum::Int8).boxed(),
+        Oid::JSONB => document().boxed(),
         _ if has_unit => word(UNITS).boxed(),
         _ if at == 1 && function.src.contains("regex") => word(EXPRESSIONS).boxed(),
         _ if at == 1 && function.src.contains("like") => pattern().boxed(),

@@ -62,8 +62,8 @@ impl ModifyExecutor<'_, '_> {
                 // Only DO NOTHING comes this far, and looks at no values.
                 return Ok(Some((conflict.row, vec![])));
             }
-            let entry = self.entry(at, values, key)?.filter(|entry| entry.exclusive);
-            unique.extend(entry.map(|entry| UniqueKey::Entry(entry.key.into())));
+            let entries = self.entries(at, values, key)?.into_iter().filter(|entry| entry.exclusive);
+            unique.extend(entries.map(|entry| UniqueKey::Entry(entry.key.into())));
         }
         if matches!(on_conflict.action, ConflictUpdate::Nothing) {
             return Ok(Box::pin(self.first_taken(&mut unique)).await?.map(|key| (key, vec![])));

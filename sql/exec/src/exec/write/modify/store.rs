@@ -36,19 +36,15 @@ impl ModifyExecutor<'_, '_> {
         Ok(())
     }
 
-    pub(super) fn entry(&self, index: usize, values: &[Datum], key: &[u8]) -> Result<Option<Entry>> {
-        let codec = self.codec();
-        codec.indexes[index].entry(values, codec.key_suffix(key), &self.eval)
-    }
-
-    fn entries(&self, index: usize, values: &[Datum], key: &[u8]) -> Result<Entries> {
+    pub(super) fn entries(&self, index: usize, values: &[Datum], key: &[u8]) -> Result<Entries> {
         let codec = self.codec();
         codec.indexes[index].entries(values, codec.key_suffix(key), &self.eval)
     }
 
-    /// The entries that a single row has in an inverted index may fill the buffer.
+    /// The entries that a single row has in an inverted index or a path index may fill the buffer.
     async fn spill_terms(&mut self, index: usize) -> Result<()> {
-        if self.codec().indexes[index].inverted.is_none() {
+        let index = &self.codec().indexes[index];
+        if index.inverted.is_none() && index.paths.is_none() {
             return Ok(());
         }
         Box::pin(self.cx.txn.open(self.cx.node).spill_if_needed()).await.map_err(txn_error)

@@ -1,0 +1,141 @@
+//! Filters, and whether a document matches one. `parse` reads them.
+
+mod parse;
+
+pub(super) use parse::{has_operators, of_object, of_operators};
+
+use super::order::{compare, rank};
+use super::path::{Leaves, Path};
+use super::pattern::Pattern;
+use sql_types::Result;
+use sql_types::types::Numeric;
+use sql_types::types::jsonb::Value;
+use std::cmp::Ordering;
+
+#[derive(Debug)]
+pub struct Filter(pub(super) Node);
+
+#[derive(Debug)]
+pub(super) enum Node {
+    All(Vec<Node>),
+    Any(Vec<Node>),
+    Not(Box<Node>),
+    /// One of the values at the path passes.
+    Test(Path, Test),
+}
+
+/// A stored jsonb value.
+pub(super) type Operand = Vec<u8>;
+
+#[derive(Debug)]
+pub(super) enum Test {
+    /// Only values of the operand's type pass.
+    Compare(Comparison, Operand),
+    /// Ascending.
+    In(Vec<Operand>),
+    Exists,
+    /// By `order::rank`.
+    Type(Vec<u8>),
+    Regex(Box<Pattern>),
+    Mod {
+        divisor: Numeric,
+        remainder: Numeric,
+    },
+    Size(usize),
+    /// `$elemMatch` with operators: an element passes all of them. Their paths are empty.
+    Element(Box<Node>),
+    /// `$elemMatch` with a filter: an element matches it.
+    ElementDocument(Box<Node>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Comparison {
+    Eq,
+    Lt,
+    Lte,
+    Gt,
+    Gte,
+}
+
+impl Filter {
+    pub fn matches(&self, document: Value<'_>) -> Result<bool> {
+        self.0.matches(document)
+    }
+}
+
+impl Node {
+    pub(super) fn matches(&self, document: Value<'_>) -> Result<bool> {
+        self.holds(&|path, test| {
+            let is_of_array = matches!(test, Test::Size(_) | Test::Element(_) | Test::ElementDocument(_));
+            let leaves = if is_of_array { Leaves::Whole } else { Leaves::WithElements };
+            path.any(document, leaves, &mut |value| test.passes(value))
+        })
+    }
+
+    fn holds(&self, leaf: &impl Fn(&Path, &Test) -> Result<bool>) -> Result<bool> {
+        match self {
+            Node::All(parts) => any(parts, |part| Ok(!part.holds(leaf)?)).map(|fails| !fails),
+            Node::Any(parts) => any(parts, |part| part.holds(leaf)),
+            Node::Not(inner) => Ok(!inner.holds(leaf)?),
+            Node::Test(path, test) => leaf(path, test),
+        }
+    }
+
+    /// Visits the parts that all have to hold.
+    pub(super) fn for_each_conjunct<'n>(&'n self, visit: &mut dyn FnMut(&'n Node)) {
+        match self {
+            Node::All(parts) => parts.iter().for_each(|part| part.for_each_conjunct(visit)),
+            Node::Any(parts) if parts.len() == 1 => parts[0].for_each_conjunct(visit),
+            _ => visit(self),
+        }
+    }
+}
+
+impl Test {
+    /// A missing value compares as null.
+    fn passes(&self, found: Option<Value<'_>>) -> Result<bool> {
+        let value = found.unwrap_or(Value::Null);
+        Ok(match (self, value) {
+            (Test::Compare(comparison, operand), _) => {
+                let operand = Value::of(operand);
+                rank(value) == rank(operand) && comparison.accepts(compare(value, operand))
+            }
+            (Test::In(list), _) => list.binary_search_by(|item| compare(Value::of(item), value)).is_ok(),
+            (Test::Exists, _) => found.is_some(),
+            (Test::Type(ranks), _) => found.is_some() && ranks.contains(&rank(value)),
+            (Test::Regex(pattern), Value::String(text)) => pattern.is_match(text)?,
+            (Test::Mod { divisor, remainder }, Value::Number(number)) => {
+                number.to_numeric().trunc(0).rem(divisor)?.compare(remainder).is_eq()
+            }
+            (Test::Size(size), Value::Array(items)) => items.len() == *size,
+            (Test::Element(tests), Value::Array(items)) => {
+                any(items.iter(), |item| tests.holds(&|_, test| test.passes(Some(item))))?
+            }
+            (Test::ElementDocument(filter), Value::Array(items)) => {
+                any(items.iter(), |item| Ok(item.is_container() && filter.matches(item)?))?
+            }
+            _ => false,
+        })
+    }
+}
+
+impl Comparison {
+    pub(super) fn accepts(self, order: Ordering) -> bool {
+        match self {
+            Comparison::Eq => order.is_eq(),
+            Comparison::Lt => order.is_lt(),
+            Comparison::Lte => order.is_le(),
+            Comparison::Gt => order.is_gt(),
+            Comparison::Gte => order.is_ge(),
+        }
+    }
+}
+
+fn any<T>(items: impl IntoIterator<Item = T>, test: impl Fn(T) -> Result<bool>) -> Result<bool> {
+    for item in items {
+        if test(item)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}

@@ -1,0 +1,200 @@
+//! Updates such as `{"$inc": {"total": 1}}`. `parse` reads them; `array` has the operators that change arrays.
+
+mod array;
+mod parse;
+
+use super::filter::{Comparison, Filter, Node, Test};
+use super::order::compare;
+use super::path::{Path, Step};
+use crate::args::invalid;
+use array::ArrayChange;
+use sql_types::types::Numeric;
+use sql_types::types::json::Json;
+use sql_types::types::jsonb::{self, Value};
+use sql_types::{Result, SqlError, SqlState};
+use std::cmp::Ordering;
+
+/// Nulls that an update may add before an element, as in MongoDB.
+const MAX_PADDING: usize = 1_500_000;
+
+/// In the order of their paths, none of which begins with another.
+pub(super) struct Update(Vec<(Path, Change)>);
+
+enum Change {
+    Set(Json),
+    SetOnInsert(Json),
+    Unset,
+    Add(Numeric),
+    Multiply(Numeric),
+    /// `$min` and `$max`: the operand replaces a value to which it has this order.
+    SetIf(Ordering, Vec<u8>),
+    RenameFrom(Path),
+    Array(ArrayChange),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Target {
+    Existing,
+    /// By an upsert.
+    Inserted,
+}
+
+/// What a path meets in a document.
+enum Found<'j> {
+    Value(&'j mut Json),
+    Missing,
+    /// A step cannot be taken: from a scalar, or by name from an array.
+    Blocked,
+}
+
+impl Update {
+    pub(super) fn apply(&self, mut document: Json, target: Target) -> Result<Json> {
+        if !matches!(document, Json::Object(_)) {
+            return Err(invalid("a document must be an object"));
+        }
+        for (path, change) in &self.0 {
+            match change {
+                Change::SetOnInsert(_) if target == Target::Existing => {}
+                Change::Unset => drop(remove(&mut document, path)),
+                Change::RenameFrom(source) => rename(&mut document, source, path)?,
+                _ => match find(&mut document, &path.steps) {
+                    Found::Value(value) => change.apply(value, path)?,
+                    Found::Blocked => return Err(blocked(path)),
+                    Found::Missing => {
+                        change.initial(path)?.map(|value| put(&mut document, path, value)).transpose()?;
+                    }
+                },
+            }
+        }
+        Ok(document)
+    }
+}
+
+impl Change {
+    /// The value of a field that was missing; `None`: it stays so.
+    fn initial(&self, path: &Path) -> Result<Option<Json>> {
+        let mut value = match self {
+            Change::Add(_) | Change::Multiply(_) => Json::Number(Numeric::zero(0)),
+            Change::SetIf(_, operand) => return Ok(Some(jsonb::decode(operand))),
+            Change::Array(change) if !change.adds() => return Ok(None),
+            _ => Json::Array(vec![]),
+        };
+        self.apply(&mut value, path)?;
+        Ok(Some(value))
+    }
+
+    fn apply(&self, value: &mut Json, path: &Path) -> Result<()> {
+        match (self, &mut *value) {
+            (Change::Set(new) | Change::SetOnInsert(new), _) => *value = new.clone(),
+            (Change::Add(operand), Json::Number(number)) => *number = number.add(operand)?,
+            (Change::Multiply(operand), Json::Number(number)) => *number = number.mul(operand)?,
+            (Change::SetIf(order, operand), _) => {
+                if compare(Value::of(operand), Value::of(&jsonb::encode(value)?)) == *order {
+                    *value = jsonb::decode(operand);
+                }
+            }
+            (Change::Array(change), Json::Array(items)) => change.apply(items)?,
+            (Change::Array(_), _) => return Err(invalid(format!("field \"{path}\" is not an array"))),
+            _ => return Err(invalid(format!("field \"{path}\" is not a number"))),
+        }
+        Ok(())
+    }
+}
+
+/// The document that an upsert begins with: the equalities of its filter.
+pub(super) fn seed(filter: &Filter) -> Result<Json> {
+    let mut equalities = vec![];
+    filter.0.for_each_conjunct(&mut |node| match node {
+        Node::Test(path, Test::Compare(Comparison::Eq, value)) => equalities.push((path, value)),
+        Node::Test(path, Test::In(list)) if list.len() == 1 => equalities.push((path, &list[0])),
+        _ => {}
+    });
+    reject_overlap(equalities.iter().map(|(path, _)| *path).collect(), "the filter of an upsert")?;
+    let mut document = Json::Object(vec![]);
+    for (path, value) in equalities {
+        put(&mut document, path, jsonb::decode(value))?;
+    }
+    Ok(document)
+}
+
+fn reject_overlap(mut paths: Vec<&Path>, within: &str) -> Result<()> {
+    paths.sort_unstable_by_key(|path| &path.steps);
+    match paths.windows(2).find(|pair| pair[1].steps.starts_with(&pair[0].steps)) {
+        Some(pair) => Err(invalid(format!("paths \"{}\" and \"{}\" conflict in {within}", pair[0], pair[1]))),
+        None => Ok(()),
+    }
+}
+
+fn blocked(path: &Path) -> SqlError {
+    invalid(format!("path \"{path}\" leads through a value that cannot have such a field"))
+}
+
+fn search(members: &[(String, Json)], step: &Step) -> Result<usize, usize> {
+    members.binary_search_by(|(key, _)| jsonb::key_order(key, &step.key))
+}
+
+fn find<'j>(value: &'j mut Json, steps: &[Step]) -> Found<'j> {
+    let Some((step, rest)) = steps.split_first() else { return Found::Value(value) };
+    let inner = match (value, step.position) {
+        (Json::Object(members), _) => search(members, step).ok().map(|at| &mut members[at].1),
+        (Json::Array(items), Some(at)) => items.get_mut(at),
+        _ => return Found::Blocked,
+    };
+    inner.map_or(Found::Missing, |inner| find(inner, rest))
+}
+
+/// Makes objects of what is missing on the way.
+fn put(mut place: &mut Json, path: &Path, value: Json) -> Result<()> {
+    for step in &path.steps {
+        place = match (place, step.position) {
+            (Json::Object(members), _) => {
+                let at = search(members, step).unwrap_or_else(|at| {
+                    members.insert(at, (step.key.clone(), Json::Object(vec![])));
+                    at
+                });
+                &mut members[at].1
+            }
+            (Json::Array(items), Some(at)) => {
+                if at.saturating_sub(items.len()) > MAX_PADDING {
+                    let message = format!("path \"{path}\" lies too far behind the end of its array");
+                    return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+                }
+                if at >= items.len() {
+                    items.resize(at, Json::Null);
+                    items.push(Json::Object(vec![]));
+                }
+                &mut items[at]
+            }
+            _ => return Err(blocked(path)),
+        };
+    }
+    *place = value;
+    Ok(())
+}
+
+/// An element becomes null, so that the others keep their positions.
+fn remove(document: &mut Json, path: &Path) -> Option<Json> {
+    let (last, before) = path.steps.split_last()?;
+    match find(document, before) {
+        Found::Value(Json::Object(members)) => search(members, last).ok().map(|at| members.remove(at).1),
+        Found::Value(Json::Array(items)) => {
+            Some(std::mem::replace(items.get_mut(last.position?)?, Json::Null))
+        }
+        _ => None,
+    }
+}
+
+fn rename(document: &mut Json, source: &Path, destination: &Path) -> Result<()> {
+    match find(document, &source.steps) {
+        Found::Missing => return Ok(()),
+        Found::Blocked => return Err(blocked(source)),
+        Found::Value(_) => {}
+    }
+    for path in [source, destination] {
+        let mut is_array = |len| matches!(find(document, &path.steps[..len]), Found::Value(Json::Array(_)));
+        if (1..path.steps.len()).any(&mut is_array) {
+            return Err(invalid(format!("$rename cannot take \"{path}\", which lies in an array")));
+        }
+    }
+    remove(document, source).map_or(Ok(()), |value| put(document, destination, value))
+}
