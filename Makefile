@@ -60,6 +60,8 @@ TPCC_ARGS  ?=
 EVENT_ARGS ?=
 MIXED_ARGS ?=
 DOCUMENT_ARGS ?=
+COLLECTION_ARGS ?=
+DOCUMENT_DIFF_ARGS ?=
 COLUMNAR_ARGS ?=
 NESTED_ARGS ?=
 PLAN_DIFF_ARGS ?= --cases 5000
@@ -248,7 +250,9 @@ else
 	@echo "test-dumps: skipped, $(PG_BIN)/pg_dump is not installed"
 endif
 
+DOCUMENT_DIFF = $(WITH) -- python3 -B tests/documents/diff.py
 test-diff:
+	$(DOCUMENT_DIFF) --cases 2000
 ifneq ($(wildcard $(PG_BIN)/postgres),)
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --cases 300 --seed 1
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested --cases 500 --seed 1
@@ -288,6 +292,12 @@ bench-mixed: build
 
 bench-documents: build
 	$(BIN)/bench documents --binary $(PHANTOMDB) $(DOCUMENT_ARGS)
+
+bench-collections: build
+	$(BIN)/with-server -- sh -c '$(WITH) -- bench/collections/run.sh --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(COLLECTION_ARGS)'
+
+document-diff: build
+	$(DOCUMENT_DIFF) $(DOCUMENT_DIFF_ARGS)
 
 columnar-diff: build
 	$(BIN)/system-tests columnar-diff --binary $(PHANTOMDB) $(COLUMNAR_ARGS)
