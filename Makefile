@@ -58,6 +58,7 @@ BENCH_ARGS ?=
 TPCH_ARGS  ?=
 TPCC_ARGS  ?=
 EVENT_ARGS ?=
+POOLING_ARGS ?=
 MIXED_ARGS ?=
 DOCUMENT_ARGS ?=
 COLLECTION_ARGS ?=
@@ -286,6 +287,9 @@ bench-tpcc: build
 
 bench-events: build
 	$(BIN)/bench events --binary $(PHANTOMDB) $(EVENT_ARGS)
+
+bench-pooling: build
+	$(BIN)/bench pooling --binary $(PHANTOMDB) $(POOLING_ARGS)
 
 bench-mixed: build
 	$(BIN)/bench mixed --binary $(PHANTOMDB) $(MIXED_ARGS)

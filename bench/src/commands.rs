@@ -6,6 +6,7 @@ mod cluster_speed;
 mod ddl_speed;
 mod partition_speed;
 mod pgbench;
+mod pooling;
 mod tpcc;
 mod tpch;
 
@@ -23,6 +24,7 @@ pub(crate) enum Command {
     ClusterSpeed(cluster_speed::Options),
     DdlSpeed(ddl_speed::Options),
     PartitionSpeed(partition_speed::Options),
+    Pooling(pooling::Options),
     /// 43 queries over one wide table: quiet, after a restart and beside a writer.
     Events(events::Options),
     /// TPC-C alone and beside a stream of queries over its tables.
@@ -44,6 +46,7 @@ impl Command {
             Command::PartitionSpeed(options) => {
                 partition_speed::run(&options).map_err(|error| error.to_string())?
             }
+            Command::Pooling(options) => pooling::run(&options)?,
             Command::Events(options) => events::run(&options)?,
             Command::Mixed(options) => mixed::run(&options)?,
             Command::Documents(options) => documents::run(&options)?,

@@ -101,9 +101,7 @@ impl Postgres {
     fn command(&self, program: &str) -> Command {
         let mut command = Command::new(self.programs.join(program));
         command.current_dir("/");
-        if let Some((user, group)) = other_user() {
-            command.uid(user).gid(group);
-        }
+        run_unprivileged(&mut command);
         command
     }
 
@@ -176,6 +174,13 @@ fn start_ready(postgres: &Postgres) -> Result<Server, LaunchError> {
 pub fn open_to_others(dir: &Path) -> Result<(), LaunchError> {
     let open = fs::Permissions::from_mode(0o755);
     fs::set_permissions(dir, open).map_err(io_error(format!("opening {} to others", dir.display())))
+}
+
+/// Makes a command run as PostgreSQL's user, if we are root.
+pub fn run_unprivileged(command: &mut Command) {
+    if let Some((user, group)) = other_user() {
+        command.uid(user).gid(group);
+    }
 }
 
 /// User and group to become, if we are root.

@@ -14,7 +14,7 @@ pub use self::cluster::ClusterConfig;
 pub(crate) use self::cluster::{rpc_address, security};
 pub use self::console::{ConsoleConfig, ConsoleMode};
 pub use self::password::Password;
-use crate::{machine, telemetry};
+use crate::{descriptors, machine, telemetry};
 use reqwest::Url;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -110,7 +110,7 @@ pub struct Options {
     /// TOML file of HTTP headers for saga calls, with one table per name in --saga-urls
     #[arg(long, env = "PHANTOMDB_SAGA_HEADERS_FILE", value_name = "FILE")]
     pub saga_headers_file: Option<PathBuf>,
-    /// Maximum number of client connections [default: 1000]
+    /// Maximum number of client connections [default: 1000 to 10000, by --memory and open files]
     #[arg(long, env = "PHANTOMDB_MAX_CONNECTIONS", value_name = "N")]
     pub max_connections: Option<usize>,
     /// How many of these connections are reserved for superusers [default: 3]
@@ -309,7 +309,12 @@ impl Options {
             (None, None) => None,
             _ => return wrong("tls-cert and tls-key go together"),
         };
-        let max_connections = self.max_connections.unwrap_or(1000);
+        let memory = memory(self.memory.as_deref().unwrap_or("25%"))?;
+        let max_connections = self.max_connections.unwrap_or_else(|| {
+            // If the limit cannot be read, the start fails and says so.
+            let files = machine::file_limit().unwrap_or(0);
+            descriptors::default_sessions(memory, files / descriptors::per_client(cluster.is_some()))
+        });
         if max_connections == 0 {
             return wrong("max-connections must be at least 1");
         }
@@ -327,7 +332,7 @@ impl Options {
             http_addr,
             console,
             cluster,
-            memory: memory(self.memory.as_deref().unwrap_or("25%"))?,
+            memory,
             gc_ttl: gc_ttl("gc-ttl", self.gc_ttl.as_deref().unwrap_or("10min"))?,
             btree_gc_ttl: gc_ttl("btree-gc-ttl", self.btree_gc_ttl.as_deref().unwrap_or("10s"))?,
             range_size: self.range_size.as_deref().map(range_size).transpose()?,

@@ -1,11 +1,12 @@
 //! `/metrics`: what every layer counts, written to a `page`; `backups` has those of schedules, `spread` those of gateways.
-//! `history` records some of them for the console's charts.
+//! `pools` has those of pooling. `history` records some of them for the console's charts.
 //!
 //! `docs/metrics.md` and the directory `monitoring` are made from this page, by `tests/reference.rs`.
 
 mod backups;
 pub(crate) mod history;
 mod page;
+mod pools;
 mod spread;
 
 use crate::pgwire::Shared;
@@ -22,6 +23,7 @@ pub(crate) fn page(shared: &Shared) -> String {
     let (mut page, node) = (Page::default(), &shared.role.node.cluster);
     if let Some(services) = shared.role.services() {
         sessions_and_transactions(&mut page, &services);
+        pools::write(&mut page, &services);
         columnar_work(&mut page, &services);
     }
     if let Some(leading) = shared.role.leading() {

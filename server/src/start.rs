@@ -21,7 +21,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tokio::net::{TcpListener, UnixListener};
+use tokio::net::{TcpListener, TcpSocket, UnixListener};
 use tokio::runtime::Handle;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinHandle;
@@ -245,8 +245,7 @@ impl Host for RpcHost {
 /// The configuration with as many clients as there are descriptors for.
 fn with_descriptors(config: &Config) -> Result<(Config, Shares), StartError> {
     let limit = machine::file_limit().map_err(failed)?;
-    // A relayed client needs two descriptors.
-    let (each, wanted) = (if config.cluster.is_some() { 2 } else { 1 }, config.max_connections);
+    let (each, wanted) = (descriptors::per_client(config.cluster.is_some()), config.max_connections);
     let shares = Shares::of(limit, wanted.saturating_mul(each));
     let shares = Shares { sessions: shares.sessions / each, ..shares };
     if shares.sessions < wanted {
@@ -261,7 +260,15 @@ fn with_descriptors(config: &Config) -> Result<(Config, Shares), StartError> {
 }
 
 async fn bind(threads: &NetworkThreads, name: &str, address: SocketAddr) -> Result<TcpListener, StartError> {
-    let bound = threads.accept_runtime().spawn(TcpListener::bind(address)).await.map_err(failed)?;
+    /// Connections that the kernel queues in a storm of logins, up to its own maximum (`somaxconn`).
+    const BACKLOG: u32 = 16_384;
+    let listen = async move {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        socket.set_reuseaddr(true)?;
+        socket.bind(address)?;
+        socket.listen(BACKLOG)
+    };
+    let bound = threads.accept_runtime().spawn(listen).await.map_err(failed)?;
     bound.map_err(|error| StartError(format!("cannot listen on {address} ({name}): {error}")))
 }
 

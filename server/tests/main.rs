@@ -19,6 +19,7 @@ mod older;
 mod parallel;
 mod partition_reads;
 mod plans;
+mod pooling;
 mod priority;
 mod process;
 mod reference;

@@ -43,7 +43,9 @@ async fn no_call_of_many_sessions_and_protocols_is_lost() {
         }));
     }
     futures::future::try_join_all(sessions).await.unwrap();
-    assert_eq!(counted(&client, "calls, rows, plans", "select v from t%").await, ["1600|800|8"]);
+    // Each of the two texts is planned by the sessions that do not find it shared yet.
+    let columns = "calls, rows, plans between 2 and 8";
+    assert_eq!(counted(&client, columns, "select v from t%").await, ["1600|800|t"]);
     let searches = "select idx_scan, idx_tup_fetch from pg_stat_user_tables";
     assert_eq!(one(&client, searches).await, "1600|800");
     let plan = "select plan from pg_stat_statements_plans natural join pg_stat_statements where calls = 1600";

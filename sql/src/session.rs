@@ -13,14 +13,15 @@
 //! - `lifecycle`: the session itself; `role`: who it acts as; `alone`: transactions of the server itself;
 //!   `serialize`: the state for session migration.
 //! - `simple`, `extended`, `call`, `copy`: the protocols. `statements`, `portals`: what they keep by name.
-//! - `execute`: from a statement to its rows, with `plan_cache`, `tables` (their locks) and `job`; `run`: values on the wire.
-//!   `shipping`: the same on a follower.
+//! - `execute`: from a statement to its rows, with `plan_cache` and `shared_plans`, `admission` (its queue), `tables` (their
+//!   locks) and `job`; `run`: values on the wire. `shipping`: the same on a follower.
 //! - `retry`: runs a statement to its commit, with every kind of retry.
 //! - `transaction`: the state machine; `ending`: commit, rollback, failure; `deferred`: actions at commit;
 //!   `serializable`: failing before the commit.
 //! - `logged`: which statements go to the log; `watch`: long transactions and long waits for locks. `counters`: what is counted.
 //! - `utility`: statements that the session executes itself, with `databases` and `as_of` (older snapshots).
 
+mod admission;
 mod alone;
 mod as_of;
 mod call;
@@ -41,6 +42,7 @@ mod role;
 pub mod run;
 mod serializable;
 mod serialize;
+mod shared_plans;
 mod shipping;
 mod simple;
 pub mod statements;

@@ -44,6 +44,11 @@ impl ConnectionLimit {
         Arc::new(ConnectionLimit { max, state: Mutex::default() })
     }
 
+    /// Whether evicted connections have yet to close.
+    pub fn is_exceeded(&self) -> bool {
+        self.state.lock().open > self.max
+    }
+
     pub fn enter(self: &Arc<ConnectionLimit>) -> ConnectionPermit {
         let mut state = self.state.lock();
         let (number, eviction) = (state.next, Arc::new(Eviction::default()));

@@ -112,6 +112,20 @@ impl Page {
         self.register(name, help, MetricType::Counter, [(vec![], sample)]);
     }
 
+    /// A counter of seconds for each value of `label`.
+    pub(super) fn seconds_by<L: AsRef<str>>(
+        &mut self,
+        name: &str,
+        help: &str,
+        label: &'static str,
+        values: impl IntoIterator<Item = (L, Duration)>,
+    ) {
+        let sample = |(of, time): (L, Duration)| {
+            (vec![(label, of.as_ref().to_owned())], Sample::Seconds(time.as_secs_f64()))
+        };
+        self.register(name, help, MetricType::Counter, values.into_iter().map(sample));
+    }
+
     /// `counts` has each time once, in the first bucket whose bound it does not exceed; what follows the last bound's count took
     /// longer than all. `sum` is that of all times.
     pub(super) fn histogram(

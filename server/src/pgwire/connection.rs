@@ -5,18 +5,19 @@
 //! with a message that may compute for long the whole connection moves to the runtime for such work, where it takes no thread
 //! from others (`sql::resources::blocking_task`), and comes back when it is done.
 //!
-//! After an error in the extended protocol messages are skipped up to Sync. While the client is
-//! silent, the loop also waits for notifications, termination and the idle timeouts.
+//! After an error in the extended protocol messages are skipped up to Sync. The wait for a silent client is in `idle`.
 
 use super::connection_log;
 use super::decode;
 use super::encode;
+use super::idle::{REST_INTERVAL, Woken};
 use super::input::{Frame, Input};
 use super::keepalive::TcpKeepalive;
 use super::row::FLUSH_BYTES;
+use super::run::await_admission;
 use super::socket::Socket;
 use super::statements::Timed;
-use crate::proxy::client_connection::{ClientConnection, terminated};
+use crate::proxy::client_connection::ClientConnection;
 use crate::proxy::session_migration::{IdleState, Migration, send};
 use crate::proxy::tunnel::{self, ClientRequest, Handshake, Origin};
 use crate::role::Services;
@@ -29,11 +30,11 @@ use sql::types::Encoding;
 use sql::{SqlError, SqlState};
 use std::future::poll_fn;
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
-use std::time::Duration;
 use tokio::runtime::Handle;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 /// A longer message counts as slow, whatever it requests.
 const SHORT_MESSAGE: usize = 64 << 10;
@@ -56,6 +57,8 @@ pub(crate) struct Connection {
     pub(super) pending_commit: Option<PendingCommit>,
     /// When `statement_timeout` ends what the client has begun.
     pub(super) deadline: Option<Instant>,
+    /// Since when the client is silent, if an idle timeout is set.
+    pub(super) idle_since: Option<Instant>,
     /// The message that runs, if the log may want its duration.
     pub(super) timed: Option<Timed>,
     /// Where the connection is now.
@@ -68,7 +71,9 @@ pub(crate) struct Connection {
 /// Why the message loop on the network thread has returned.
 enum Next {
     /// A message may take long.
-    Apart(Frame, Left),
+    Apart(Box<(Frame, Left)>),
+    /// The client is silent.
+    Rests,
     /// The session continues on another node, or under the next lease.
     Migrates(Migration),
     Ends,
@@ -140,6 +145,7 @@ impl Connection {
             sent: 0,
             pending_commit: None,
             deadline: None,
+            idle_since: None,
             timed: None,
             place: ThreadKind::Network,
             origin: handshake.origin,
@@ -149,26 +155,45 @@ impl Connection {
     }
 
     /// Serves until the client leaves, or the session is ended or has to move. What takes long runs `elsewhere`.
-    pub(crate) async fn serve(mut self, elsewhere: Handle) -> io::Result<Option<ClientConnection>> {
+    ///
+    /// Every connection keeps this future for as long as it lasts, so all steps but `rest` are boxed.
+    pub(crate) async fn serve(
+        mut self: Box<Self>,
+        elsewhere: Handle,
+    ) -> io::Result<Option<Box<ClientConnection>>> {
         self.socket.move_here()?;
         let outcome = loop {
-            match self.serve_here().await {
-                Ok(Next::Apart(frame, left)) => {
-                    let moved = elsewhere.spawn(BlockingTask::new(self.message_apart(frame, left)));
+            let next = Box::pin(self.serve_here()).await;
+            let step = match next {
+                Ok(Next::Apart(message)) => {
+                    let moved = elsewhere.spawn(BlockingTask::new(self.message_apart(message)));
                     let (connection, outcome) = moved.await.map_err(io::Error::other)?;
                     self = connection;
-                    if let Err(error) = outcome {
-                        break Err(error);
-                    }
+                    outcome.map(|()| Woken::Work)
                 }
+                Ok(Next::Rests) => self.rest().await,
                 Ok(Next::Migrates(migration)) => break Ok(Some(migration)),
                 Ok(Next::Ends) => break Ok(None),
+                Err(error) => Err(error),
+            };
+            match step {
+                Ok(Woken::Work | Woken::Timer) => {}
+                Ok(Woken::ClientLeft) => break Ok(None),
                 Err(error) => break Err(error),
             }
         };
+        Box::pin(self.end(outcome, elsewhere)).await
+    }
+
+    /// Closes the session. Returns the client's connection if the session is to migrate.
+    async fn end(
+        self: Box<Self>,
+        outcome: io::Result<Option<Migration>>,
+        elsewhere: Handle,
+    ) -> io::Result<Option<Box<ClientConnection>>> {
         self.revoke_if_ended_here();
         connection_log::left(&self.session, self.has_to_go());
-        let Connection { mut socket, input, out, mut session, origin, .. } = self;
+        let Connection { mut socket, input, out, mut session, origin, .. } = *self;
         let is_short = session.ends_soon();
         let close = async move { session.close().await };
         if is_short {
@@ -179,12 +204,13 @@ impl Connection {
         socket.lease = None;
         Ok(outcome?.map(|Migration { state, destination }| {
             let handshake = Handshake::new(origin, ClientRequest::Resume(state));
-            ClientConnection { destination, ..ClientConnection::new(socket, input, out, handshake) }
+            Box::new(ClientConnection { destination, ..ClientConnection::new(socket, input, out, handshake) })
         }))
     }
 
     /// Handles messages up to one that may take long.
     async fn serve_here(&mut self) -> io::Result<Next> {
+        let (mut rest_timer, mut was_silent) = (pin!(sleep(REST_INTERVAL)), false);
         loop {
             while !self.ending {
                 if self.has_to_go() {
@@ -197,10 +223,14 @@ impl Connection {
                     Ok(Some(mut frame)) => {
                         self.session.handle().cancel.begin();
                         self.idle_state.wake(frame.kind, self.input.body(&frame), self.session.handle());
-                        if let Some(left) = self.message_now(&mut frame) {
+                        let mut left = self.message_now(&mut frame);
+                        if matches!(left, Some(Left::Message)) && self.session.take_refusal() {
+                            left = Box::pin(self.repeat_when_admitted(&frame)).await?;
+                        }
+                        if let Some(left) = left {
                             self.flush_due().await?;
                             if !self.is_short(&frame, &left) {
-                                return Ok(Next::Apart(frame, left));
+                                return Ok(Next::Apart(Box::new((frame, left))));
                             }
                             self.message(&frame, left).await?;
                         }
@@ -214,10 +244,33 @@ impl Connection {
             }
             behind_others().await;
             self.flush_due().await?;
-            if !self.wait().await? {
-                return Ok(Next::Ends);
+            match self.wait(rest_timer.as_mut()).await? {
+                Woken::Work => was_silent = false,
+                Woken::Timer if was_silent => return Ok(Next::Rests),
+                Woken::Timer => {
+                    was_silent = true;
+                    rest_timer.as_mut().reset(Instant::now() + REST_INTERVAL);
+                }
+                Woken::ClientLeft => return Ok(Next::Ends),
             }
         }
+    }
+
+    /// Queues a Query or Parse whose statement is cached, and then takes its fast path again. The slow path would parse it on
+    /// another thread, just when the node is overloaded.
+    async fn repeat_when_admitted(&mut self, frame: &Frame) -> io::Result<Option<Left>> {
+        self.flush_due().await?;
+        let parsed = match (await_admission(self).await?, frame.kind) {
+            (Ok(()), b'Q') => return Ok(self.query_now(frame)),
+            (Err(error), b'Q') => {
+                self.error_in(frame, &error, None);
+                self.ready();
+                return Ok(None);
+            }
+            (Ok(()), _) => self.parse_now(frame),
+            (Err(error), _) => Some(Err(bare(error))),
+        };
+        Ok(self.outcome_now(frame, parsed))
     }
 
     async fn flush_due(&mut self) -> io::Result<()> {
@@ -255,76 +308,7 @@ impl Connection {
         encode::backend_key(&mut self.out, handle.pid, handle.secret);
     }
 
-    /// Waits for bytes; `false`: the client left.
-    async fn wait(&mut self) -> io::Result<bool> {
-        let timeout = self.idle_timeout();
-        let handle = self.session.handle().clone();
-        handle.cancel.set_idle();
-        let expired = async {
-            match &timeout {
-                Some((after, _)) => tokio::time::sleep(*after).await,
-                None => std::future::pending().await,
-            }
-        };
-        tokio::select! {
-            biased;
-            read = self.input.read(&mut self.socket) => return Ok(read? > 0),
-            () = handle.pushed() => {}
-            () = expired => {
-                let (_, error) = timeout.expect("it expired");
-                if error.code() == SqlState::QUERY_CANCELED {
-                    self.error(&error, None);
-                    self.skip_to_sync();
-                } else {
-                    self.fatal(&error);
-                }
-                return Ok(true);
-            }
-        }
-        self.plan_migration();
-        if self.has_to_go() {
-            return Ok(true);
-        }
-        if handle.is_terminated() {
-            self.fatal(&terminated());
-        } else if self.session.txn().phase() == Phase::Idle && handle.has_mail() {
-            self.push_notifications();
-            if self.idle_state.is_idle {
-                self.note_idle();
-            }
-            self.send().await?;
-        }
-        Ok(true)
-    }
-
-    /// How long the client may be silent, and the error that it gets then.
-    fn idle_timeout(&self) -> Option<(Duration, SqlError)> {
-        let live = self.session.settings().live();
-        if let Some(deadline) = self.deadline {
-            // It has begun something, and has not sent the Sync.
-            let error =
-                SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to statement timeout");
-            return Some((deadline.saturating_duration_since(Instant::now()), error));
-        }
-        if self.session.txn().in_block() {
-            let after = live.idle_in_transaction_session_timeout?;
-            let error = SqlError::new(
-                SqlState::IDLE_IN_TRANSACTION_SESSION_TIMEOUT,
-                "terminating connection due to idle-in-transaction timeout",
-            );
-            return Some((after, error));
-        }
-        let after = live.idle_session_timeout?;
-        Some((
-            after,
-            SqlError::new(
-                SqlState::IDLE_SESSION_TIMEOUT,
-                "terminating connection due to idle-session timeout",
-            ),
-        ))
-    }
-
-    fn fatal(&mut self, error: &SqlError) {
+    pub(super) fn fatal(&mut self, error: &SqlError) {
         self.fatal_in(error, None);
     }
 
@@ -411,6 +395,11 @@ impl Connection {
                 format!("unexpected message type {other}"),
             )))),
         };
+        self.outcome_now(frame, done)
+    }
+
+    /// How the fast path of a message of the extended protocol has ended.
+    fn outcome_now(&mut self, frame: &Frame, done: Option<Result<(), Failed>>) -> Option<Left> {
         match done {
             Some(result) => {
                 self.outcome(frame, result);
@@ -444,8 +433,13 @@ impl Connection {
         }
     }
 
-    /// The rest of a message that has to wait.
+    /// The rest of a message that has to wait. Whatever it waits for, its transaction lends its place.
     async fn message(&mut self, frame: &Frame, left: Left) -> io::Result<()> {
+        let session = self.session.handle().clone();
+        session.place.lending(pin!(self.finish_message(frame, left))).await
+    }
+
+    async fn finish_message(&mut self, frame: &Frame, left: Left) -> io::Result<()> {
         match (left, frame.kind) {
             (Left::Message, b'Q') => self.query(frame).await,
             (Left::Message, b'S') => self.sync_and_ready().await,
@@ -489,7 +483,8 @@ impl Connection {
     }
 
     /// `message`, with the connection moved to another thread.
-    async fn message_apart(mut self, frame: Frame, left: Left) -> (Connection, io::Result<()>) {
+    async fn message_apart(mut self: Box<Self>, message: Box<(Frame, Left)>) -> (Box<Self>, io::Result<()>) {
+        let (frame, left) = *message;
         self.place = ThreadKind::Apart;
         let outcome = self.message(&frame, left).await;
         self.place = ThreadKind::Network;
@@ -509,7 +504,7 @@ impl Connection {
     }
 
     /// An error of the extended protocol makes everything up to Sync void.
-    fn skip_to_sync(&mut self) {
+    pub(super) fn skip_to_sync(&mut self) {
         self.skipping = true;
         // A client may wait for the error with a Flush, which is skipped from now on.
         self.due = true;
@@ -588,7 +583,7 @@ impl Connection {
         self.origin.keepalive = tunnel::numbers(requested);
     }
 
-    fn push_notifications(&mut self) {
+    pub(super) fn push_notifications(&mut self) {
         if !self.session.handle().has_mail() {
             return;
         }

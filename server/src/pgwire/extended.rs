@@ -35,8 +35,10 @@ impl Connection {
         };
         let (name, text) = (message.name.to_owned(), Arc::from(message.text));
         let parsed = match self.session.parse(&name, message.text, message.types) {
-            Ok(prepared) => lock_tables(self, prepared).await?,
-            failed => failed,
+            Ok(prepared) if self.session.locks_at_parse(&name, &prepared) => {
+                lock_tables(self, prepared).await?
+            }
+            other => other,
         };
         Ok(parsed.map_err(|error| (error, Some(text))).map(|prepared| {
             self.session.keep_statement(&name, prepared);

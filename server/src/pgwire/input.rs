@@ -5,9 +5,13 @@
 use super::charset;
 use sql::types::Encoding;
 use sql::{SqlError, SqlState};
+use std::future::poll_fn;
 use std::io;
+use std::mem::MaybeUninit;
 use std::ops::Range;
-use tokio::io::{AsyncRead, AsyncReadExt};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use tokio::io::{AsyncRead, AsyncReadExt, ReadBuf};
 
 /// The largest message body, as PostgreSQL bounds it (1 GiB).
 const MAX_MESSAGE: usize = 0x3fff_ffff;
@@ -144,10 +148,32 @@ impl Input {
     /// Reads more; 0 means the client closed the connection. Safe to drop while it waits.
     pub(crate) async fn read(&mut self, socket: &mut (impl AsyncRead + Unpin)) -> io::Result<usize> {
         self.compact();
+        if self.bytes.capacity() == 0 {
+            return poll_fn(|cx| self.poll_first(socket, cx)).await;
+        }
         if self.bytes.capacity() - self.bytes.len() < READ_BYTES / 4 {
             self.bytes.reserve(READ_BYTES);
         }
         socket.read_buf(&mut self.bytes).await
+    }
+
+    /// Reads through the stack, so that a silent connection needs no buffer.
+    fn poll_first(
+        &mut self,
+        socket: &mut (impl AsyncRead + Unpin),
+        cx: &mut Context<'_>,
+    ) -> Poll<io::Result<usize>> {
+        let mut buffer = [MaybeUninit::uninit(); READ_BYTES];
+        let mut read = ReadBuf::uninit(&mut buffer);
+        ready!(Pin::new(socket).poll_read(cx, &mut read))?;
+        self.bytes.extend_from_slice(read.filled());
+        Poll::Ready(Ok(read.filled().len()))
+    }
+
+    /// Frees the buffer, apart from the unconsumed bytes.
+    pub(super) fn release(&mut self) {
+        self.compact();
+        self.bytes.shrink_to_fit();
     }
 
     pub(crate) fn of(bytes: &[u8]) -> Input {
@@ -167,6 +193,21 @@ mod tests {
         let sync = input.frame().unwrap().unwrap();
         assert_eq!((sync.kind, input.body(&sync).len()), (b'S', 0));
         assert_eq!(input.frame().unwrap(), None, "half a message waits for the rest");
+    }
+
+    #[tokio::test]
+    async fn a_released_buffer_stays_free_until_bytes_come_and_loses_none() {
+        let ((mut client, mut server), mut input) = (tokio::io::duplex(64), Input::of(b"S\0\0\0\x04"));
+        assert!(input.frame().unwrap().is_some());
+        input.release();
+        assert!(futures::FutureExt::now_or_never(input.read(&mut server)).is_none());
+        assert_eq!(input.bytes.capacity(), 0);
+        for part in [&b"H\0\0"[..], b"\0\x04"] {
+            tokio::io::AsyncWriteExt::write_all(&mut client, part).await.unwrap();
+            assert_eq!(input.read(&mut server).await.unwrap(), part.len());
+            input.release();
+        }
+        assert_eq!((input.frame().unwrap().unwrap().kind, input.taken()), (b'H', 10));
     }
 
     #[test]

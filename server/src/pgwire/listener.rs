@@ -19,6 +19,7 @@ use crate::role::{Role, Serving};
 use crate::tls::Tls;
 use cluster::net::Link;
 use cluster::net::{ConnectionLimit, ConnectionPermit};
+use futures::FutureExt;
 use futures::future::OptionFuture;
 use parking_lot::RwLock;
 use sql::shared::Peer;
@@ -33,6 +34,10 @@ use tokio::runtime::Handle;
 
 /// Pause after an accept that failed, for want of file descriptors say.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// How long an evicted login keeps its descriptor, to tell its client.
+const EVICTION_GRACE: Duration = Duration::from_millis(50);
+/// Pause after an accept that has evicted a login. It bounds the descriptors in that grace; the rest of a storm queues in the kernel.
+const EVICTION_PAUSE: Duration = Duration::from_millis(1);
 /// How long a relayed client waits for the leader services to start, before its node looks up the leader again.
 const LEASE_START_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -69,9 +74,14 @@ impl Shared {
         tokio::select! {
             done = step => done,
             () = tokio::time::sleep(limit) => timeout("no login in time"),
-            () = std::future::poll_fn(|cx| pass.poll_turned_out(cx)) => timeout("others need its place"),
+            () = evicted(pass).then(|()| tokio::time::sleep(EVICTION_GRACE)) => timeout("others need its place"),
         }
     }
+}
+
+/// Ends when a newer connection has taken the slot of this one, which has not logged in.
+pub(super) async fn evicted(pass: &ConnectionPermit) {
+    std::future::poll_fn(|cx| pass.poll_turned_out(cx)).await;
 }
 
 /// Accepts client connections.
@@ -111,8 +121,8 @@ impl Accepted {
 
 /// The state of a client after the accept phase.
 enum Received {
-    Session(Connection),
-    ClientConnection(ClientConnection),
+    Session(Box<Connection>),
+    ClientConnection(Box<ClientConnection>),
 }
 
 impl Listener {
@@ -126,7 +136,12 @@ impl Listener {
                 }
             };
             match accepted {
-                Ok(accepted) => self.take_client(accepted),
+                Ok(accepted) => {
+                    self.take_client(accepted);
+                    if self.shared.connection_limit.is_exceeded() {
+                        tokio::time::sleep(EVICTION_PAUSE).await;
+                    }
+                }
                 Err(error) => {
                     tracing::warn!(%error, "accept failed");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -183,7 +198,7 @@ impl Listener {
         let (socket, mut origin) = accepted.open()?;
         let (peer, mut input) = (origin.peer, Input::default());
         let tls = login_config.tls.as_ref().filter(|_| peer != Peer::Local);
-        let opened = startup::open(socket, &mut input, tls.map(|tls| &tls.acceptor)).await;
+        let opened = startup::open(socket, &mut input, tls.map(|tls| &tls.acceptor), pass).await;
         let (socket, opened) = opened.inspect_err(|error| super::connection_log::not_opened(peer, error))?;
         if let Some(tls) = tls.filter(|_| socket.is_tls()) {
             origin.is_tls = true;
@@ -217,11 +232,11 @@ impl Listener {
         };
         let Some(services) = role.services().filter(|it| it.of_leader().is_some() || it.lease.is_valid())
         else {
-            return Ok(Some(Received::ClientConnection(client_conn)));
+            return Ok(Some(Received::ClientConnection(Box::new(client_conn))));
         };
         Ok(match login::in_time(client_conn, &self.shared, &services, pass).await? {
             Admitted::Session(connection) => Some(Received::Session(connection)),
-            Admitted::Elsewhere(client_conn) => Some(Received::ClientConnection(client_conn)),
+            Admitted::Elsewhere(client_conn) => Some(Received::ClientConnection(Box::new(client_conn))),
             Admitted::No => None,
         })
     }

@@ -3,7 +3,7 @@
 use super::auth::Rejection;
 use super::connection::Connection;
 use super::keepalive::TcpKeepalive;
-use super::listener::Shared;
+use super::listener::{Shared, evicted};
 use super::startup::Startup;
 use super::{admit, auth, connection_log, encode};
 use crate::access::Method;
@@ -24,7 +24,7 @@ use std::sync::Arc;
 /// The outcome of a login.
 #[expect(clippy::large_enum_variant, reason = "it is taken apart at once")]
 pub(crate) enum Admitted {
-    Session(Connection),
+    Session(Box<Connection>),
     /// Not on this node. The client has heard nothing of it.
     Elsewhere(ClientConnection),
     /// No session starts.
@@ -39,7 +39,7 @@ pub(crate) async fn in_time(
     pass: &ConnectionPermit,
 ) -> io::Result<Admitted> {
     let Some(_login) = services.begin_login() else { return Ok(Admitted::Elsewhere(client_conn)) };
-    let admitted = shared.while_unknown(pass, begin(client_conn, shared, services)).await?;
+    let admitted = shared.while_unknown(pass, begin(client_conn, shared, services, pass)).await?;
     if !matches!(admitted, Admitted::Elsewhere(_)) {
         pass.is_known();
     }
@@ -50,6 +50,7 @@ async fn begin(
     mut client_conn: ClientConnection,
     shared: &Shared,
     services: &Arc<Services>,
+    pass: &ConnectionPermit,
 ) -> io::Result<Admitted> {
     let (origin, want) = (client_conn.handshake.origin.clone(), client_conn.handshake.want.clone());
     let session = match &want {
@@ -65,7 +66,11 @@ async fn begin(
             Err(Some(error)) => Err(error.into()),
         },
         ClientRequest::Start(startup) => {
-            let login = log_in(&mut client_conn, shared, services, startup).await?;
+            let login = tokio::select! {
+                biased;
+                () = evicted(pass) => Err(SqlError::from(Rejected::TooMany).into()),
+                login = log_in(&mut client_conn, shared, services, startup) => login?,
+            };
             login.and_then(|(login, method)| {
                 check_cluster_slots(services, &shared.role.config, &login)?;
                 Ok((start(services, &origin, startup, &login)?, Some(method)))
@@ -94,7 +99,7 @@ async fn begin(
     } else {
         connection.go_on().await?;
     }
-    Ok(Admitted::Session(connection))
+    Ok(Admitted::Session(Box::new(connection)))
 }
 
 async fn log_in(
@@ -127,11 +132,12 @@ fn start(
     startup: &Startup,
     login: &Login,
 ) -> Result<Session, SqlError> {
-    services.sessions.check_limit(login.role, &startup.user, login.connection_limit)?;
     let rank = if login.superuser { Rank::Superuser } else { Rank::Other };
+    let mut entry = services.sessions.enter(Some(Client { address: origin.peer, rank }))?;
+    login.count(&mut entry, &startup.database, &startup.user)?;
     let mut session = Session::new(SessionStart {
         node: services.sql.clone(),
-        entry: services.sessions.enter(Some(Client { address: origin.peer, rank }))?,
+        entry,
         database: login.database,
         database_name: Arc::from(startup.database.as_str()),
         role: login.role,

@@ -4,6 +4,7 @@ use super::connection::{Connection, Sql, ThreadKind};
 use super::copy::copy;
 use super::keepalive::Watch;
 use super::row::{FunctionResult, Rows};
+use super::socket::Socket;
 use crate::proxy::session_migration::send;
 use sql::SqlError;
 use sql::cancel::CancelReason;
@@ -112,6 +113,20 @@ pub(super) async fn function_result(connection: &mut Connection, portal: &mut Po
     within(limit, pin!(session.run(portal, None, &mut sink))).await
 }
 
+/// Queues the session's transaction for admission.
+pub(super) async fn await_admission(connection: &mut Connection) -> io::Result<Sql<()>> {
+    let Connection { session, socket, deadline, place, .. } = connection;
+    let _watch = watch_client(socket, session)?;
+    let limit = deadline.map(|deadline| Limit { deadline, session: session.handle().clone(), place: *place });
+    Ok(within(limit, pin!(session.await_admission())).await)
+}
+
+/// Checks the client's connection every `client_connection_check_interval`, until the result is dropped.
+fn watch_client(socket: &Socket, session: &Session) -> io::Result<Option<Watch>> {
+    let interval = session.settings().live().client_connection_check_interval;
+    interval.map(|every| Watch::begin(socket, every, session.handle().clone())).transpose()
+}
+
 /// Locks the tables of a statement that was just analysed, before the client is sent its columns.
 pub(super) async fn lock_tables(
     connection: &mut Connection,
@@ -121,8 +136,7 @@ pub(super) async fn lock_tables(
     if session.try_lock_analysed(&prepared) {
         return Ok(Ok(prepared));
     }
-    let watch = |every| Watch::begin(socket, every, session.handle().clone());
-    let _watch = session.settings().live().client_connection_check_interval.map(watch).transpose()?;
+    let _watch = watch_client(socket, session)?;
     let _lock_waits = session.watch_lock_waits(&prepared);
     let limit = deadline.map(|deadline| Limit { deadline, session: session.handle().clone(), place: *place });
     Ok(within(limit, pin!(session.lock_analysed(prepared))).await)
@@ -141,8 +155,7 @@ async fn drive(
     };
     let (columns, formats) = (portal.columns.clone(), portal.formats.clone());
     let columns = columns.as_deref().unwrap_or(&[]);
-    let watch = |every| Watch::begin(socket, every, session.handle().clone());
-    let _watch = session.settings().live().client_connection_check_interval.map(watch).transpose()?;
+    let _watch = watch_client(socket, session)?;
     let _lock_waits = session.watch_lock_waits(&portal.prepared);
     let mut left = max_rows;
     loop {

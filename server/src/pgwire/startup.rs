@@ -3,8 +3,11 @@
 use super::cancel::CancelKey;
 use super::decode::BodyReader;
 use super::input::Input;
+use super::listener::evicted;
 use super::socket::Socket;
+use cluster::net::ConnectionPermit;
 use serde::{Deserialize, Serialize};
+use sql::shared::session_registry::Rejected;
 use sql::{SqlError, SqlState};
 use std::io;
 use tokio::io::AsyncWriteExt;
@@ -38,15 +41,20 @@ pub(super) enum Opened {
     Rejected(SqlError),
 }
 
-/// Negotiates until the startup packet is there.
+/// Negotiates until the startup packet is there. A connection that loses its slot meanwhile is rejected with 53300.
 pub(super) async fn open(
     mut socket: Socket,
     input: &mut Input,
     tls: Option<&TlsAcceptor>,
+    pass: &ConnectionPermit,
 ) -> io::Result<(Socket, Opened)> {
+    let too_many = || Opened::Rejected(Rejected::TooMany.into());
     let mut first = [0];
     let is_direct = match socket.tcp() {
-        Some(tcp) => tcp.peek(&mut first).await? == 1 && first[0] == TLS_HANDSHAKE,
+        Some(tcp) => match unless_evicted(pass, tcp.peek(&mut first)).await {
+            Some(peeked) => peeked? == 1 && first[0] == TLS_HANDSHAKE,
+            None => return Ok((socket, too_many())),
+        },
         None => false,
     };
     if is_direct {
@@ -62,8 +70,10 @@ pub(super) async fn open(
                 Ok(None) => {}
                 Err(error) => return Ok((socket, Opened::Rejected(error))),
             }
-            if input.read(&mut socket).await? == 0 {
-                return Ok((socket, Opened::Closed));
+            match unless_evicted(pass, input.read(&mut socket)).await.transpose()? {
+                Some(0) => return Ok((socket, Opened::Closed)),
+                Some(_) => {}
+                None => return Ok((socket, too_many())),
             }
         };
         let packet = input.slice(range).to_vec();
@@ -100,6 +110,14 @@ pub(super) async fn open(
         }
     }
     Ok((socket, Opened::Closed))
+}
+
+async fn unless_evicted<T>(pass: &ConnectionPermit, read: impl Future<Output = T>) -> Option<T> {
+    tokio::select! {
+        biased;
+        read = read => Some(read),
+        () = evicted(pass) => None,
+    }
 }
 
 /// TLS without a request before it: the client must have named the protocol by ALPN.

@@ -79,7 +79,8 @@ impl ThreadHandle {
 
     fn spawn_counted(&self, count: &Arc<AtomicUsize>, task: impl Future<Output = ()> + Send + 'static) {
         count.fetch_add(1, Relaxed);
-        let place = LoadGuard(count.clone());
+        // Unboxed, the task would have room for its future twice.
+        let (place, task) = (LoadGuard(count.clone()), Box::pin(task));
         self.runtime.spawn(async move {
             task.await;
             drop(place);

@@ -120,7 +120,7 @@ impl ClientConnection {
                 Some(Route::Here(services)) => match login::in_time(self, shared, &services, pass).await? {
                     Admitted::Session(connection) => {
                         let Some(moved) = connection.serve(elsewhere.clone()).await? else { return Ok(()) };
-                        (self, leader_wait) = (moved, LeaderWait::default());
+                        (self, leader_wait) = (*moved, LeaderWait::default());
                         continue;
                     }
                     Admitted::Elsewhere(client_conn) => self = client_conn,

@@ -12,12 +12,15 @@ use crate::pgwire::input::Input;
 use crate::pgwire::keepalive::TcpKeepalive;
 use cluster::net::ConnectionPermit;
 use std::io;
+use std::mem::MaybeUninit;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Bytes that are read at once.
+/// Bytes that are read at once, on the stack.
 const READ_BYTES: usize = 32 << 10;
+/// What each direction keeps of its buffer while the session is idle.
+const MAX_IDLE_CAPACITY: usize = 4 << 10;
 /// The minimum of sent bytes retained for replay: more than a stream's window, which is all that a leader may leave unread.
 const REPLAY_BUFFER_BYTES: usize = 640 << 10;
 /// The message with which a client leaves.
@@ -48,7 +51,6 @@ pub(super) struct Relay<'v> {
     client_conn: &'v mut ClientConnection,
     stream: Stream,
     pass: &'v ConnectionPermit,
-    buffer: Box<[u8]>,
     up: Up,
     demultiplexer: Demultiplexer,
     /// For the client, of which it has got `delivered` bytes.
@@ -86,12 +88,11 @@ impl<'v> Relay<'v> {
         pass: &'v ConnectionPermit,
     ) -> Relay<'v> {
         let up = Up { bytes: client_conn.input.take_unread(), first: 0, sent: 0, client_has_closed: false };
-        let (buffer, session) = (vec![0; READ_BYTES].into(), Known { idle_at: Some(0), ..Known::default() });
+        let session = Known { idle_at: Some(0), ..Known::default() };
         Relay {
             client_conn,
             stream,
             pass,
-            buffer,
             up,
             demultiplexer: Demultiplexer::default(),
             down: vec![],
@@ -118,7 +119,13 @@ impl<'v> Relay<'v> {
             }
             match (down, self.poll_up(cx)) {
                 (Poll::Ready(Err(stop)), _) | (_, Poll::Ready(Err(stop))) => return Poll::Ready(stop),
-                (Poll::Pending, Poll::Pending) => return Poll::Pending,
+                (Poll::Pending, Poll::Pending) => {
+                    if self.is_idle() {
+                        self.down.shrink_to(MAX_IDLE_CAPACITY);
+                        self.up.bytes.shrink_to(MAX_IDLE_CAPACITY);
+                    }
+                    return Poll::Pending;
+                }
                 _ => {}
             }
         }
@@ -130,7 +137,8 @@ impl<'v> Relay<'v> {
         if self.session.leaves {
             return Poll::Ready(Err(Stop::LeaderGone));
         }
-        let mut read = ReadBuf::new(&mut self.buffer);
+        let mut buffer = [MaybeUninit::uninit(); READ_BYTES];
+        let mut read = ReadBuf::uninit(&mut buffer);
         ready!(Pin::new(&mut self.stream).poll_read(cx, &mut read)).map_err(|_| Stop::LeaderGone)?;
         if read.filled().is_empty() {
             return Poll::Ready(Err(Stop::LeaderGone));
@@ -165,7 +173,8 @@ impl<'v> Relay<'v> {
             return Poll::Pending;
         }
         up.forget(self.session.idle_at);
-        let mut read = ReadBuf::new(&mut self.buffer);
+        let mut buffer = [MaybeUninit::uninit(); READ_BYTES];
+        let mut read = ReadBuf::uninit(&mut buffer);
         ready!(Pin::new(&mut self.client_conn.socket).poll_read(cx, &mut read))
             .map_err(|_| Stop::ClientGone)?;
         up.bytes.extend_from_slice(read.filled());

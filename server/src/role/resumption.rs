@@ -19,8 +19,8 @@ use txn::{TxnDb, TxnOptions};
 const ROW: &str = "session-resumption";
 /// As long as a leader keeps the sessions of a silent follower.
 const RESUME_WINDOW: Duration = Duration::from_secs(8);
-/// Beyond this the oldest revocations are dropped: four times the default of `max_connections`, and a row of about 40 kB.
-const MAX_REVOKED: usize = 4096;
+/// Beyond this the oldest revocations are dropped: more than the default of `max_connections`, and a row of about 160 kB.
+const MAX_REVOKED: usize = 16_384;
 /// After a write that failed, as on a full disk.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 

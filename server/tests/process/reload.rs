@@ -34,12 +34,13 @@ async fn a_changed_file_takes_effect_and_a_broken_one_does_not() {
     let mut server = Server::start(&dir.path().join("data"), &options);
     shows(&server, "20s").await;
     let first = read_at(&server).await;
+    let slots = value(&server.client().await, "show max_connections").await;
 
     config(&file, "authentication-timeout = '30s'\nmax-connections = 7");
     server.signal(libc::SIGHUP);
     shows(&server, "30s").await;
     assert_ne!(read_at(&server).await, first);
-    assert_eq!(value(&server.client().await, "show max_connections").await, "1000", "needs a new start");
+    assert_eq!(value(&server.client().await, "show max_connections").await, slots, "needs a new start");
 
     config(&file, "authentication-timeout = '40s'\nno-such-key = 1");
     server.signal(libc::SIGHUP);

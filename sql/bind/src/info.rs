@@ -198,7 +198,11 @@ impl SessionInfo {
 
     /// Waits for the sleeps and locks that functions have requested so far. Call it before sending a row that they computed.
     pub async fn settle(&self) -> crate::Result<()> {
-        self.pending_sleep.wait().await;
+        if self.pending_sleep.is_requested() {
+            // Unlike a wait for a lock, a sleep is no sign of overload.
+            self.sessions.find(self.pid).inspect(|session| session.place.lend());
+            self.pending_sleep.wait().await;
+        }
         self.locks.settle(self.lock_timeout()).await
     }
 }
@@ -252,11 +256,12 @@ impl PendingSleep {
         let _ = self.0.fetch_update(order, order, add);
     }
 
+    fn is_requested(&self) -> bool {
+        self.0.load(std::sync::atomic::Ordering::Relaxed) > 0
+    }
+
     /// Sleeps for the time requested so far.
-    pub async fn wait(&self) {
-        if self.0.load(std::sync::atomic::Ordering::Relaxed) == 0 {
-            return;
-        }
+    async fn wait(&self) {
         let micros = self.0.swap(0, std::sync::atomic::Ordering::Relaxed);
         tokio::time::sleep(std::time::Duration::from_micros(micros)).await;
     }

@@ -1,7 +1,7 @@
 //! State that the sessions of a node share. Nothing here runs a statement.
 //!
 //! - `session_registry`: the list of sessions, for cancel, terminate (`signal`) and NOTIFY (`notification`); `activity`: what
-//!   each is doing.
+//!   each is doing. `admission`: how many of their transactions run at once.
 //! - `xids`: transaction ids. `exports`: exported snapshots. `prepared`: prepared transactions.
 //! - `sequence`, `counter`: allocators of unique numbers. `jobs`: online schema changes under way.
 //! - `stats`: statistics counters. `pending_rows`: new rows under exclusion constraints.
@@ -10,6 +10,7 @@
 //! - `system`: the settings of ALTER SYSTEM. `secret`: the login secret.
 
 pub mod activity;
+pub mod admission;
 pub mod backup_values;
 pub mod backups;
 mod cluster;

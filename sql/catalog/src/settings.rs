@@ -6,11 +6,13 @@
 //! - `live`: the typed settings that the hot paths read, with `log` and `tracking`.
 //! - `serialized`: the values, for another node; `snapshot`: for a running statement.
 //! - `defaults`: what the operator has chosen for all clients. `analysis` and `spread` are those of background work.
+//! - `admission`: the limits on active transactions.
 //!
 //! A session's values are two copy-on-write layers: what stays after COMMIT, and what `SET LOCAL`
 //! put over it until the transaction ends. A savepoint or a transaction's start keeps both handles,
 //! so undoing is putting them back.
 
+mod admission;
 mod analysis;
 mod check;
 mod defaults;
@@ -24,6 +26,7 @@ mod spread;
 mod tracking;
 mod value;
 
+pub use admission::max_active_transactions_of;
 pub use analysis::AutoAnalyze;
 pub use check::normal_time_zone;
 pub use defaults::{Defaults, Origins};
@@ -58,7 +61,7 @@ pub fn boolean(text: &str) -> Option<bool> {
 }
 
 use crate::{Result, SqlError, SqlState};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Where a change comes from: it decides which settings may change.
@@ -332,11 +335,10 @@ impl Settings {
         if let Some(map) = &self.pictured {
             return map.clone();
         }
-        let mut map: HashMap<String, String> = HashMap::with_capacity(400);
-        for (id, definition) in definitions() {
-            map.insert(definition.name.to_lowercase(), definition.display(self.value(id)));
-        }
+        let mut map: BTreeMap<String, String> = BTreeMap::new();
         for layer in self.all_layers() {
+            let chosen = layer.known.iter().map(|(id, value)| (id.definition(), value));
+            map.extend(chosen.map(|(setting, value)| (setting.name.to_lowercase(), setting.display(value))));
             map.extend(layer.custom.iter().map(|(k, v)| (k.clone(), v.clone())));
         }
         let map = Arc::new(SettingsSnapshot::new(map));

@@ -2,7 +2,7 @@
 //!
 //! - `bootstrap`: a new directory's objects. `temporary`: what sessions left behind.
 //! - `collector`: garbage collection. `balance`: memory between store and queries. `split`: where ranges split.
-//! - `sagas`: signals and counts of sagas.
+//! - `sagas`: signals and counts of sagas. `plans`: the statements that sessions share. `session_memory`: what sessions hold.
 //! - `followers`: streams to the nodes that run queries for this one. `columnar`: copies that want work.
 
 mod balance;
@@ -10,14 +10,18 @@ mod bootstrap;
 mod collector;
 mod columnar;
 mod followers;
+mod plans;
 mod sagas;
+mod session_memory;
 mod split;
 mod temporary;
 
 pub use columnar::ColumnarWork;
 pub(crate) use followers::Followers;
 pub use followers::{ClosedSnapshot, FollowerConnection};
+pub use plans::{Analysis, AnalysisKey, SharedPlans};
 pub use sagas::{SagaMetrics, Sagas};
+pub use session_memory::{SessionMemory, SessionReservation};
 pub use split::{LoadSplit, NoSplit};
 
 use crate::catalog::{CatalogSnapshot, CatalogStore, Change, ROW_COUNTER_BITS, Requirements};
@@ -40,6 +44,9 @@ use std::sync::Arc;
 use storage::Ts;
 use tokio::sync::watch;
 use txn::{Transaction, TxnDb};
+
+/// The shared plans may take one in so many bytes of the node's memory.
+const PLANS_SHARE: usize = 32;
 
 /// Bounds of the SQL layer of one node.
 #[derive(Clone, Debug)]
@@ -73,6 +80,8 @@ pub struct SqlNode {
     pub sagas: Arc<Sagas>,
     pub system: Arc<SystemSettings>,
     pub functions: Bodies,
+    pub plans: SharedPlans,
+    pub session_memory: SessionMemory,
     pub pending_rows: PendingRows,
     pub followers: Followers,
     pub exported: ExportedSnapshots,
@@ -163,6 +172,8 @@ impl SqlNode {
             sagas: Arc::default(),
             system: Arc::default(),
             functions: Bodies::default(),
+            plans: SharedPlans::new(options.limit_bytes / PLANS_SHARE),
+            session_memory: SessionMemory::default(),
             pending_rows: PendingRows::default(),
             followers: Followers::default(),
             exported: ExportedSnapshots::default(),

@@ -9,6 +9,7 @@ use super::{
 use crate::catalog::{Change, SequenceDescriptor};
 use crate::node::SqlNode;
 use crate::shared::activity::Activity;
+use crate::shared::admission::PoolStats;
 use crate::shared::backups::ScheduleAction;
 use crate::shared::jobs::Job;
 use crate::shared::peers::{AllNodes, MetaLeader, Pending, SessionJobs, block_on};
@@ -207,6 +208,11 @@ impl AllNodes for ClusterClient {
     fn activity(&self) -> Result<Vec<(i32, Activity)>> {
         let all: proto::Sessions = block_on(self.ask(Kind::Activity(Empty {})))?;
         all.sessions.into_iter().map(sessions::activity).collect()
+    }
+
+    fn pools(&self) -> Result<Vec<(Oid, PoolStats)>> {
+        let all: proto::Sessions = block_on(self.ask(Kind::Activity(Empty {})))?;
+        Ok(all.pools.iter().map(sessions::pool).collect())
     }
 
     fn signal(&self, pid: i32, signal: Signal) -> Result<()> {

@@ -3,6 +3,7 @@
 use super::proto::gateway_request::Kind as ToGateway;
 use super::{Local, proto, wire};
 use crate::shared::activity::{Activity, BackendState};
+use crate::shared::admission::PoolStats;
 use crate::shared::{Notification, Peer, Sessions, Signal};
 use crate::{Oid, Result};
 use futures::TryFutureExt;
@@ -10,17 +11,44 @@ use futures::TryFutureExt;
 pub(super) async fn list_all(local: Local) -> Result<proto::Sessions> {
     let others: Vec<proto::Sessions> =
         wire::ask_gateways(&local.node.db, ToGateway::Activity(proto::Empty {})).await?;
-    let mut sessions: Vec<_> =
-        others.into_iter().chain([list(&local.sessions)]).flat_map(|of| of.sessions).collect();
+    let proto::Sessions { mut sessions, mut pools } = list(&local.sessions);
+    for other in others {
+        sessions.extend(other.sessions);
+        pools.extend(other.pools);
+    }
     // One that is moving may be on two nodes; it began later on the new one.
     sessions.sort_by_key(|session| (session.pid, -session.backend_start));
     sessions.dedup_by_key(|session| session.pid);
-    Ok(proto::Sessions { sessions })
+    Ok(proto::Sessions { sessions, pools })
 }
 
 /// Those of this node.
 pub(super) fn list(sessions: &Sessions) -> proto::Sessions {
-    proto::Sessions { sessions: sessions.activity().into_iter().map(put_activity).collect() }
+    proto::Sessions {
+        sessions: sessions.activity().into_iter().map(put_activity).collect(),
+        pools: sessions.pools().into_iter().map(put_pool).collect(),
+    }
+}
+
+fn put_pool((role, stats): (Oid, PoolStats)) -> proto::Pool {
+    let PoolStats { active, idle_in_transaction, idle, queued, limit, waits, wait_micros, timeouts } = stats;
+    proto::Pool {
+        role: role.0,
+        active,
+        idle_in_transaction,
+        idle,
+        queued,
+        limit,
+        waits,
+        wait_micros,
+        timeouts,
+    }
+}
+
+pub(super) fn pool(sent: &proto::Pool) -> (Oid, PoolStats) {
+    let proto::Pool { role, active, idle_in_transaction, idle, queued, limit, waits, wait_micros, timeouts } =
+        *sent;
+    (Oid(role), PoolStats { active, idle_in_transaction, idle, queued, limit, waits, wait_micros, timeouts })
 }
 
 fn put_activity((pid, activity): (i32, Activity)) -> proto::Session {
@@ -46,6 +74,7 @@ fn put_activity((pid, activity): (i32, Activity)) -> proto::Session {
         query_start: activity.query_start,
         state_change: activity.state_change,
         state: state.into(),
+        is_queued: activity.is_queued,
         query: activity.query,
     }
 }
@@ -76,6 +105,7 @@ pub(super) fn activity(sent: proto::Session) -> Result<(i32, Activity)> {
         query_start: sent.query_start,
         state_change: sent.state_change,
         state,
+        is_queued: sent.is_queued,
         query: sent.query,
     };
     Ok((sent.pid, activity))

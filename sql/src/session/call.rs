@@ -80,7 +80,7 @@ impl Session {
             return Ok(known);
         }
         let statement = syntax::parse(&text)?.pop();
-        let prepared = Arc::new(self.analyse(statement, signature.args.clone())?);
+        let prepared = Arc::new(self.analyse_shared(statement, signature.args.clone())?);
         self.analysed.put(&text, signature.args.iter().copied(), Known::Prepared(prepared.clone()));
         Ok(prepared)
     }

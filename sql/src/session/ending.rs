@@ -134,7 +134,10 @@ impl Session {
         };
         match self.txn.handle.take() {
             // Not interruptible: once proposed, a commit's outcome has to be waited for.
-            Some(handle) => handle.commit_then(&self.node, then).await,
+            Some(handle) => {
+                self.entry.handle.place.begin_commit();
+                handle.commit_then(&self.node, then).await
+            }
             None => Ok(then()),
         }
     }
@@ -213,6 +216,7 @@ impl Session {
         self.txn.timeout = None;
         self.txn.savepoints.clear();
         self.portals.end_transaction();
+        self.release_place();
     }
 
     /// A statement failed: an implicit transaction is rolled back, a block goes to its failed state.
@@ -254,6 +258,7 @@ impl Session {
                 if let Some(handle) = self.txn.handle.take() {
                     handle.rollback();
                 }
+                self.release_place();
             }
         }
     }

@@ -12,9 +12,8 @@ use crate::error::Notice;
 use crate::exec::access::freshness::Upcoming;
 use crate::exec::access::newest::may_miss_child_tables;
 use crate::exec::access::{ExecContext, Progress, RowSink};
-use crate::info::PlanSettings;
 use crate::info::effects::Effect;
-use crate::ir::OutputColumn;
+use crate::node::Analysis;
 use crate::plan::PlanKind;
 use crate::settings::{ReadFrom, SettingSource};
 use crate::shared::Phase;
@@ -45,32 +44,30 @@ impl Session {
             let columns = self.utility_columns(session);
             let params = match &**session {
                 SessionStatement::Declare { statement, .. } if statement.has_params() => {
-                    self.analyse(Some((**statement).clone()), declared.clone())?.params
+                    self.analyse(Some((**statement).clone()), declared.clone())?.params.clone()
                 }
                 _ => Vec::new(),
             };
-            return Ok(Prepared {
-                plan: None,
-                copy: None,
+            let statement = Some(statement);
+            return Ok(Prepared::of(Analysis {
+                statement,
                 params,
                 columns,
-                statement: Some(statement),
                 declared,
-                from_sql: false,
-                search_path: Arc::default(),
-                settings: PlanSettings::default(),
-                uses: Arc::default(),
-                counted: Default::default(),
-            });
+                ..Analysis::default()
+            }));
         }
         if let Body::Copy(copy) = &statement.body {
-            let plan = self.plan_copy(copy, &statement)?;
-            let mut prepared = Prepared::empty(declared);
-            prepared.copy = Some(plan);
-            prepared.search_path = self.info.search_path.clone();
-            prepared.settings = self.info.plan_settings();
-            prepared.statement = Some(statement);
-            return Ok(prepared);
+            let copy = Some(self.plan_copy(copy, &statement)?);
+            let analysis = Analysis {
+                statement: Some(statement),
+                params: declared.clone(),
+                declared,
+                search_path: self.info.search_path.clone(),
+                settings: self.info.plan_settings(),
+                ..Analysis::default()
+            };
+            return Ok(Prepared { copy, ..Prepared::of(analysis) });
         }
         self.enter_as_of(&statement)?;
         self.ensure_handle()?;
@@ -80,18 +77,30 @@ impl Session {
         let explained = self.explained(&statement, &info)?;
         let began = now();
         let plan = run::prepare(catalog, info, explained.as_ref().unwrap_or(&statement), &declared)?;
-        let mut prepared = Prepared::planned(statement, plan, declared, search_path, settings);
+        let mut prepared = Prepared::of(Analysis {
+            statement: Some(statement),
+            params: plan.params.clone(),
+            columns: run::columns(&plan),
+            plan: Some(plan),
+            declared,
+            search_path,
+            settings,
+        });
         self.counters.planned(&mut prepared, began);
         Ok(prepared)
     }
 
-    /// The cached statement for the same text and types, if it is still valid.
+    /// The cached statement for the same text and types, if it is still valid: the session's own, or else a shared one.
     pub(super) fn known(&mut self, text: &str, declared: &[Oid]) -> Option<Arc<Prepared>> {
         let settings = self.settings.live().version;
-        match self.analysed.get(text, declared.iter().copied(), settings)? {
-            Known::Prepared(prepared) if self.is_current(&prepared) => Some(prepared),
-            _ => None,
+        if let Some(Known::Prepared(prepared)) = self.analysed.get(text, declared.iter().copied(), settings)
+            && self.is_current(&prepared)
+        {
+            return Some(prepared);
         }
+        let prepared = Arc::new(self.find_shared(text, declared).filter(|shared| self.is_current(shared))?);
+        self.analysed.put(text, declared.iter().copied(), Known::Prepared(prepared.clone()));
+        Some(prepared)
     }
 
     /// Whether a statement may run now, as it was planned.
@@ -113,20 +122,7 @@ impl Session {
 
     /// The statement under the newest catalog. The types inferred at first are the client's contract.
     pub(super) fn replan(&mut self, old: &Prepared) -> Result<Prepared> {
-        let mut fresh = self.analyse(old.statement.clone(), old.params.clone())?;
-        let shape = |columns: &Option<Arc<[OutputColumn]>>| {
-            columns.as_ref().map(|c| c.iter().map(|c| (c.name.clone(), c.ty)).collect::<Vec<_>>())
-        };
-        if shape(&fresh.columns) != shape(&old.columns) {
-            return Err(SqlError::new(
-                SqlState::FEATURE_NOT_SUPPORTED,
-                "cached plan must not change result type",
-            ));
-        }
-        fresh.from_sql = old.from_sql;
-        fresh.uses = old.uses.clone();
-        fresh.counted.get_mut().parameters = old.counted.lock().parameters;
-        Ok(fresh)
+        self.analyse(old.statement.clone(), old.params.clone())?.replacing(old)
     }
 
     pub(super) fn portal(
@@ -186,7 +182,7 @@ impl Session {
         }
         let plan = prepared.plan.as_ref().filter(|plan| plan.is_immediate())?;
         let travels = plan.follower_safe.is_some() && self.settings.live().read_from == ReadFrom::Follower;
-        if travels || !self.lock_now(plan).ok()? {
+        if travels || !self.try_admit() || !self.lock_now(plan).ok()? {
             return None;
         }
         if self.node.db.needs_refresh() {

@@ -13,8 +13,11 @@ impl Session {
     /// Parse of a text that was analysed before. `None`: `parse` does it, and may take long.
     pub fn parse_known(&mut self, name: &str, text: &str, declared: &[Oid]) -> Option<Result<()>> {
         self.begin_command();
-        let prepared = self.known(text, declared).filter(|prepared| self.try_lock_analysed(prepared))?;
+        let prepared = self.known(text, declared)?;
         self.show_text(text);
+        if self.locks_at_parse(name, &prepared) && !self.try_lock_analysed(&prepared) {
+            return None;
+        }
         Some(self.name_free(name).map(|()| self.keep_statement(name, prepared)))
     }
 
@@ -42,7 +45,7 @@ impl Session {
         if let Some(statement) = &statement {
             self.check_allowed(statement)?;
         }
-        let prepared = Arc::new(self.analyse(statement, declared)?);
+        let prepared = Arc::new(self.analyse_shared(statement, declared)?);
         if is_lasting(text, &prepared) {
             let types = prepared.declared.iter().copied();
             self.analysed.put(text, types, Known::Prepared(prepared.clone()));
@@ -80,7 +83,8 @@ impl Session {
         if self.is_current(&prepared) {
             return Ok(prepared);
         }
-        let fresh = Arc::new(self.replan(&prepared)?);
+        let fresh = self.analyse_shared(prepared.statement.clone(), prepared.params.clone())?;
+        let fresh = Arc::new(fresh.replacing(&prepared)?);
         self.statements.put(name, fresh.clone(), self.statement_start);
         Ok(fresh)
     }

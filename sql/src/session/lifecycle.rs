@@ -14,7 +14,7 @@ use crate::exec::access::TxnHandle;
 use crate::info::identity::Modes;
 use crate::info::locks::SessionLocks;
 use crate::info::{SecurityContext, SessionInfo, usable_schemas};
-use crate::node::SqlNode;
+use crate::node::{SessionReservation, SqlNode};
 use crate::privilege::member;
 use crate::settings::{SettingSource, Settings};
 use crate::shared::session_registry::SessionEntry;
@@ -23,6 +23,11 @@ use crate::shared::{Phase, SessionHandle};
 use crate::types::now;
 use crate::{Oid, Result, SqlError};
 use std::sync::Arc;
+
+/// An estimate of a resting session and its connection, without prepared statements.
+const RESTING_BYTES: usize = 12 << 10;
+/// What a session has beyond that while it is in use: buffers, the message loop and its plan cache.
+const WORKING_BYTES: usize = 48 << 10;
 
 /// Who connected to what.
 pub struct SessionStart {
@@ -74,6 +79,9 @@ pub struct Session {
     named_under: u64,
     /// Whether it had temporary objects at that publication of the catalog.
     pub(super) temporary: (u64, bool),
+    memory: SessionReservation,
+    /// `None` while it rests.
+    working_memory: Option<SessionReservation>,
 }
 
 impl Session {
@@ -140,6 +148,8 @@ impl Session {
         let database = start.node.stats.database(start.database, &start.node.catalog);
         database.add(DatabaseCount::Sessions, u64::from(start.entry.has_client()));
         Session {
+            memory: start.node.session_memory.reserve(RESTING_BYTES),
+            working_memory: Some(start.node.session_memory.reserve(WORKING_BYTES)),
             node: start.node,
             entry: start.entry,
             roles: Roles::new(start.role, &info.session_role_name),
@@ -290,18 +300,31 @@ impl Session {
         }
     }
 
+    /// The client is silent: frees what the next statement can rebuild, and recounts the session's memory.
+    pub fn rest(&mut self) {
+        self.analysed = PlanCache::default();
+        self.memory = self.node.session_memory.reserve(RESTING_BYTES + self.statements.bytes());
+        self.working_memory = None;
+    }
+
+    /// Ends `rest`.
+    pub fn wake(&mut self) {
+        self.working_memory = Some(self.node.session_memory.reserve(WORKING_BYTES));
+    }
+
     /// Begins a command: records its start time, opens the implicit transaction.
     pub fn begin_command(&mut self) {
         self.entry.handle.cancel.begin();
         if self.entry.handle.is_terminated() {
             self.entry.handle.interrupt(CancelReason::Shutdown);
         }
+        self.entry.handle.place.reclaim();
         self.statement_start = now();
         if self.txn.phase == Phase::Idle {
             self.follow_defaults();
             self.begin_transaction(Phase::Implicit);
         }
-        self.txn.is_plan_outdated = false;
+        (self.txn.is_plan_outdated, self.txn.was_refused) = (false, false);
         self.follow_catalog();
         self.follow_transaction_timeout();
     }

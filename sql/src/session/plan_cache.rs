@@ -1,4 +1,5 @@
-//! The session's plan cache, keyed by statement text: clients send the same statements repeatedly.
+//! The session's plan cache, keyed by statement text: clients send the same statements repeatedly. It needs no lock, and is
+//! refilled from `shared_plans` after the session has rested.
 //!
 //! A text is looked up as it is, and a plain statement of the simple protocol also without its literals
 //! (`syntax::fingerprint`). The types declared for the parameters are part of the key.
@@ -20,7 +21,7 @@ use storage::Ts;
 /// The maximum number of texts that one session caches; beyond it the cache is cleared.
 const MAX_PLANS: usize = 256;
 /// The maximum length of a text worth caching: longer ones are rarely repeated.
-const MAX_LENGTH: usize = 4096;
+pub(super) const MAX_LENGTH: usize = 4096;
 /// Words that a string literal may use for a time relative to now.
 const RELATIVE_TIME_WORDS: [&str; 4] = ["now", "today", "tomorrow", "yesterday"];
 

@@ -7,6 +7,7 @@ use crate::follower::RunningRemoteQuery;
 use crate::info::objects::{CursorEntry, SessionObjects};
 use crate::info::opened::{Changes, check_room, no_cursor_error};
 use crate::ir::OutputColumn;
+use crate::node::Analysis;
 use crate::syntax::{Body, SessionStatement, TransactionModes};
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
@@ -202,10 +203,10 @@ impl Portals {
         }
         for cursor in opened {
             let portal = Portal {
-                prepared: Arc::new(Prepared {
+                prepared: Arc::new(Prepared::of(Analysis {
                     columns: Some(cursor.columns.clone()),
-                    ..Prepared::empty(vec![])
-                }),
+                    ..Analysis::default()
+                })),
                 columns: Some(cursor.columns),
                 formats: Formats::default(),
                 state: PortalState::Cursor { scroll: false, is_held: false },

@@ -144,6 +144,7 @@ impl Session {
     /// Applies the settings of the database and the role, then those of the startup packet. The former were authorized when
     /// stored; one that is no longer valid is skipped with a warning. The client's must be valid and permitted.
     pub fn apply_startup(&mut self, stored: &[(String, String)], client: &[(String, String)]) -> Result<()> {
+        self.join_pool(stored);
         let source = SettingSource::Startup { superuser: self.info.superuser };
         for (name, value) in stored {
             if let Err(error) = self.begin_with(name, value, SettingSource::Stored) {

@@ -12,6 +12,7 @@ use crate::node::SqlNode;
 use crate::plan::{self, Plan, PlanContext};
 use crate::privilege::Object;
 use crate::privilege::member::{DATABASE_OWNER, MembershipKind, roles_of};
+use crate::shared::session_registry::{Limited, SessionEntry};
 use crate::syntax::{Isolation, Statement};
 use crate::types::{self, Datum, TypeRef, now};
 use crate::words::Privileges;
@@ -121,7 +122,9 @@ pub struct Login {
     verifier: Option<String>,
     may_login: bool,
     /// Sessions that the role may have at once; `None`: any number.
-    pub connection_limit: Option<usize>,
+    connection_limit: Option<usize>,
+    /// The same for the database.
+    database_limit: Option<usize>,
     /// 42501 without CONNECT on the database.
     may_connect: Result<()>,
 }
@@ -131,6 +134,18 @@ impl Login {
     pub fn verifier(&self) -> Option<&str> {
         let in_time = self.valid_until.is_none_or(|until| now() < until);
         self.verifier.as_deref().filter(|_| in_time)
+    }
+
+    /// Counts the session for its role and its database; 53300 if one of them has reached its CONNECTION LIMIT.
+    pub fn count(&self, entry: &mut SessionEntry, database: &str, role: &str) -> Result<()> {
+        entry.count_login(
+            Limited { oid: self.role, name: role, limit: self.connection_limit },
+            Limited { oid: self.database, name: database, limit: self.database_limit },
+        )
+    }
+
+    pub(super) fn without_limits(self) -> Login {
+        Login { connection_limit: None, database_limit: None, ..self }
     }
 
     /// After authentication: 28000 for a role that may not log in, 3D000 for an unknown database.
@@ -196,6 +211,9 @@ pub fn login(node: &SqlNode, database: &str, role: &str) -> Result<Login> {
         connection_limit: known
             .filter(|role| !role.superuser)
             .and_then(|role| usize::try_from(role.connection_limit).ok()),
+        database_limit: place
+            .filter(|_| !known.is_some_and(|role| role.superuser))
+            .and_then(|database| usize::try_from(database.connection_limit?).ok()),
         may_connect,
     })
 }

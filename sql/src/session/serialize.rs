@@ -8,10 +8,9 @@ use super::role::Roles;
 use super::run::{self, Login};
 use super::statements::Prepared;
 use crate::catalog::CatalogSnapshot;
-use crate::info::PlanSettings;
 use crate::info::sequences::SerializedSequences;
 use crate::ir::OutputColumn;
-use crate::node::SqlNode;
+use crate::node::{Analysis, SqlNode};
 use crate::settings::SerializedSettings;
 use crate::shared::session_registry::{Client, Rank};
 use crate::shared::{Peer, Phase, Sessions};
@@ -148,22 +147,17 @@ impl SerializedStatement {
 
     /// Without a plan: the catalog entries that it needs may be gone.
     fn prepared(&self) -> Result<Prepared> {
-        Ok(Prepared {
+        let analysis = Analysis {
             statement: self.written.as_ref().map(Written::statement).transpose()?,
-            plan: None,
-            copy: None,
             params: self.params.clone(),
             columns: self
                 .columns
                 .as_ref()
                 .map(|columns| columns.iter().map(SerializedColumn::column).collect()),
             declared: self.params.clone(),
-            from_sql: self.from_sql,
-            search_path: Arc::default(),
-            settings: PlanSettings::default(),
-            uses: Arc::default(),
-            counted: Default::default(),
-        })
+            ..Analysis::default()
+        };
+        Ok(Prepared { from_sql: self.from_sql, ..Prepared::of(analysis) })
     }
 }
 
@@ -278,23 +272,21 @@ impl Session {
         let (login, database_name, role_name) = check_login(&node, &catalog, serialized_state)?;
         let role = login.role;
         // In a planned migration the session may still count on the node that it has left.
-        if serialized_state.transient.is_none() {
-            sessions.check_limit(role, role_name, login.connection_limit)?;
-        }
+        let login = if serialized_state.transient.is_some() { login.without_limits() } else { login };
         let rank = if login.superuser { Rank::Superuser } else { Rank::Other };
+        let client = Client { address: client, rank };
+        let mut entry = sessions.reenter(client, serialized_state.pid, serialized_state.secret)?;
+        login.count(&mut entry, database_name, role_name)?;
         let mut session = Session::new(SessionStart {
             node,
-            entry: sessions.reenter(
-                Client { address: client, rank },
-                serialized_state.pid,
-                serialized_state.secret,
-            )?,
+            entry,
             database: serialized_state.database,
             database_name: database_name.into(),
             role,
             role_name: role_name.into(),
             superuser: login.superuser,
         });
+        session.join_pool(&login.settings);
         session.settings.resume(&serialized_state.settings)?;
         // No version: its next command brings this leader's.
         session.defaults_seen = Some(u64::MAX);

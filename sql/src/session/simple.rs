@@ -53,12 +53,12 @@ impl Session {
             Some(alike) => alike,
             None => (self.known(text, &[]).filter(|prepared| prepared.params.is_empty())?, vec![]),
         };
+        self.show_text(text);
         if !self.try_lock_analysed(&prepared) {
             return None;
         }
         let params = self.literal_values(&literals, &prepared)?;
         self.portals.remove("");
-        self.show_text(text);
         self.info.objects.set_in_portal(false);
         self.portal(prepared, params, Formats::default()).ok()
     }
@@ -89,7 +89,7 @@ impl Session {
         let mut statements = syntax::parse(&found.text).ok()?;
         let statement = statements.pop().filter(|s| statements.is_empty() && s.as_of.is_none())?;
         let types = found.literals.iter().map(Literal::declared).collect();
-        let mut prepared = self.analyse(Some(statement), types).ok()?;
+        let mut prepared = self.analyse_shared(Some(statement), types).ok()?;
         prepared.counted.get_mut().parameters = Parameters::OfLiterals;
         let plan = prepared.plan.as_ref()?;
         let same_access_path = plan.finds_its_rows() || plan.reads_a_range();
@@ -123,7 +123,10 @@ impl Session {
     pub fn analyse_simple(&mut self, statement: Statement) -> Result<Arc<Prepared>> {
         self.check_allowed(&statement)?;
         let alone = is_alone(&statement).then(|| statement.text.clone());
-        let prepared = Arc::new(self.analyse(Some(statement), Vec::new())?);
+        let prepared = Arc::new(match alone {
+            Some(_) => self.analyse_shared(Some(statement), Vec::new())?,
+            None => self.analyse(Some(statement), Vec::new())?,
+        });
         if let Some(text) = alone
             && is_lasting(&text, &prepared)
         {

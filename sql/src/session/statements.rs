@@ -1,13 +1,12 @@
 //! Prepared statements: one name space for the protocol's Parse and SQL's PREPARE.
 
 use super::counters::Counted;
-use super::run;
 use crate::catalog::CatalogSnapshot;
+use crate::info::SessionInfo;
 use crate::info::objects::{SessionObjects, StatementEntry};
-use crate::info::{PlanSettings, SessionInfo};
 use crate::ir::OutputColumn;
+use crate::node::Analysis;
 use crate::plan::Plan;
-use crate::syntax::Statement;
 use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -17,28 +16,27 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// Statements one session may keep; a client that leaks them gets 53400 before the node runs out of memory.
 const MAX_STATEMENTS: usize = 100_000;
 
-/// An analysed statement, with its description for the client.
+/// A session's part of a named statement: its `Prepared`, and its entries here and in `pg_prepared_statements`.
+const STATEMENT_BYTES: usize = 400;
+
+/// A session's handle on an analysed statement, which other sessions may share. It dereferences to the analysis.
 pub struct Prepared {
-    /// `None`: an empty query string.
-    pub statement: Option<Statement>,
-    /// `None` for what the session executes itself, and until the first use after the session has moved.
-    pub plan: Option<Arc<Plan>>,
+    pub(super) analysis: Arc<Analysis>,
     /// A COPY's plan.
     pub copy: Option<Arc<crate::copy::CopyPlan>>,
-    pub params: Vec<Oid>,
-    /// `None`: no result set.
-    pub columns: Option<Arc<[OutputColumn]>>,
-    /// Types the client declared (0: to be inferred), for replanning after a schema change.
-    pub declared: Vec<Oid>,
     /// Prepared by SQL's PREPARE.
     pub from_sql: bool,
-    /// The search path that resolved its names.
-    pub search_path: Arc<[Oid]>,
-    /// What its plan was made for.
-    pub settings: PlanSettings,
     /// How often it was bound.
     pub uses: Arc<AtomicU64>,
     pub(super) counted: Mutex<Counted>,
+}
+
+impl std::ops::Deref for Prepared {
+    type Target = Analysis;
+
+    fn deref(&self) -> &Analysis {
+        &self.analysis
+    }
 }
 
 impl Prepared {
@@ -46,6 +44,23 @@ impl Prepared {
     pub(super) fn runs(&self) -> Result<&Arc<Plan>> {
         let plan = self.plan.as_ref().or_else(|| self.copy.as_ref().map(|copy| copy.statement()));
         plan.ok_or_else(|| SqlError::internal("a portal without a plan"))
+    }
+
+    /// A new analysis of `old`, to take its place; 0A000 if it has other columns.
+    pub(super) fn replacing(mut self, old: &Prepared) -> Result<Prepared> {
+        let shape = |columns: &Option<Arc<[OutputColumn]>>| {
+            columns.as_ref().map(|c| c.iter().map(|c| (c.name.clone(), c.ty)).collect::<Vec<_>>())
+        };
+        if shape(&self.columns) != shape(&old.columns) {
+            return Err(SqlError::new(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "cached plan must not change result type",
+            ));
+        }
+        self.from_sql = old.from_sql;
+        self.uses = old.uses.clone();
+        self.counted.get_mut().parameters = old.counted.lock().parameters;
+        Ok(self)
     }
 
     /// Whether the plan is still what the statement means, to that role and with that search path.
@@ -127,6 +142,12 @@ impl Statements {
         self.version += 1;
     }
 
+    /// An estimate of their memory. Those who share an analysis each count a part of it.
+    pub(super) fn bytes(&self) -> usize {
+        let share = |analysis: &Arc<Analysis>| analysis.bytes() / Arc::strong_count(analysis);
+        self.named.values().chain(&self.unnamed).map(|own| STATEMENT_BYTES + share(&own.analysis)).sum()
+    }
+
     pub(super) fn version(&self) -> u64 {
         self.version
     }
@@ -158,7 +179,7 @@ impl Prepared {
         let (uses, used_before) = (self.uses.clone(), self.uses.load(Ordering::Relaxed));
         StatementEntry {
             text: self.text(),
-            params: self.params.clone(),
+            params: self.params.as_slice().into(),
             from_sql: self.from_sql,
             uses,
             since,
@@ -166,43 +187,13 @@ impl Prepared {
         }
     }
 
-    /// A statement over an empty query string.
-    pub fn empty(declared: Vec<Oid>) -> Prepared {
-        Prepared {
-            statement: None,
-            plan: None,
-            copy: None,
-            params: declared.clone(),
-            columns: None,
-            declared,
-            from_sql: false,
-            search_path: Arc::default(),
-            settings: PlanSettings::default(),
-            uses: Arc::default(),
-            counted: Default::default(),
-        }
+    pub(super) fn of(analysis: impl Into<Arc<Analysis>>) -> Prepared {
+        let (analysis, uses, counted) = (analysis.into(), Arc::default(), Mutex::default());
+        Prepared { analysis, copy: None, from_sql: false, uses, counted }
     }
 
-    /// A planned statement.
-    pub fn planned(
-        statement: Statement,
-        plan: Arc<Plan>,
-        declared: Vec<Oid>,
-        search_path: Arc<[Oid]>,
-        settings: PlanSettings,
-    ) -> Prepared {
-        Prepared {
-            params: plan.params.clone(),
-            columns: run::columns(&plan),
-            statement: Some(statement),
-            plan: Some(plan),
-            copy: None,
-            declared,
-            from_sql: false,
-            search_path,
-            settings,
-            uses: Arc::default(),
-            counted: Default::default(),
-        }
+    /// A statement over an empty query string.
+    pub fn empty(declared: Vec<Oid>) -> Prepared {
+        Prepared::of(Analysis { params: declared.clone(), declared, ..Analysis::default() })
     }
 }

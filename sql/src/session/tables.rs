@@ -23,6 +23,10 @@ impl Session {
     pub fn try_lock_analysed(&mut self, prepared: &Prepared) -> bool {
         let Some(plan) = &prepared.plan else { return true };
         self.txn.unlocked_plan = None;
+        if !self.try_admit() {
+            self.txn.was_refused = true;
+            return false;
+        }
         if !self.must_lock(plan) {
             self.txn.unlocked_plan = Some(Arc::as_ptr(plan).addr());
         } else if !self
@@ -39,6 +43,12 @@ impl Session {
     /// Waits for the tables of a statement that was just analysed; the statement under their schemas after the wait.
     pub fn lock_analysed(&mut self, mut prepared: Arc<Prepared>) -> BoxFuture<'_, Result<Arc<Prepared>>> {
         Box::pin(async move {
+            if prepared.plan.is_some() && !self.try_admit() {
+                self.await_admission().await?;
+                if self.try_lock_analysed(&prepared) {
+                    return Ok(prepared);
+                }
+            }
             while let Some(plan) = prepared.plan.clone() {
                 if self.must_lock(&plan) {
                     self.with_context(async |cx| wait_for_tables(cx, &plan).await).await?;
@@ -60,13 +70,16 @@ impl Session {
         self.node.catalog.last_published() > plan.catalog.version.0 && self.sees_newest()
     }
 
-    /// Begins the query of a statement: its tables are locked, then it gets its snapshot. A plan that does not fit the catalog
-    /// any more, because it waited or because it was made long ago, is rebuilt.
+    /// Begins the query of a statement: it is admitted, its tables are locked, then it gets its snapshot. A plan that does not
+    /// fit the catalog any more, because it waited or because it was made long ago, is rebuilt.
     pub(super) async fn begin_plan(
         &mut self,
         mut prepared: Arc<Prepared>,
         params: &[Datum],
     ) -> Result<Arc<Prepared>> {
+        if !self.try_admit() {
+            self.await_admission().await?;
+        }
         if let Some(statement) = &prepared.statement {
             self.enter_as_of(statement)?;
         }

@@ -40,6 +40,8 @@ pub struct SessionTxn {
     pub(super) unlocked_plan: Option<usize>,
     /// That plan could not be rebuilt with the same columns and parameters.
     pub(super) is_plan_outdated: bool,
+    /// The statement that was analysed last could not lock its tables, because it has to queue for admission.
+    pub(super) was_refused: bool,
     /// How often its reads were checked ahead of the commit.
     pub(super) read_checks: u8,
     /// The AS OF SYSTEM TIME of the query that has begun it.
@@ -62,6 +64,7 @@ impl Default for SessionTxn {
             has_queried: false,
             unlocked_plan: None,
             is_plan_outdated: false,
+            was_refused: false,
             read_checks: 0,
             as_of: None,
             unsealed: None,

@@ -12,6 +12,7 @@ mod setting;
 mod system;
 mod two_phase;
 
+use super::admission::needs_admission;
 use super::deferred::Deferred;
 use super::lifecycle::Session;
 use super::portals::PortalState;
@@ -77,6 +78,10 @@ impl Session {
             let Some(whole @ Statement { body: Body::Session(statement), .. }) = &prepared.statement else {
                 return Err(SqlError::internal("a portal without a statement of the session"));
             };
+            if needs_admission(whole, statement) && !self.try_admit() {
+                self.await_admission().await?;
+                self.follow_catalog();
+            }
             match &**statement {
                 SessionStatement::Begin { modes, start } => {
                     if let Some(as_of) = &prepared.statement.as_ref().and_then(|s| s.as_of.as_ref()) {

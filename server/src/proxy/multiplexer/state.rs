@@ -15,6 +15,8 @@ pub(super) const WINDOW: usize = 512 << 10;
 pub(super) const MAX_STREAMS: usize = 64;
 /// A buffer that grew beyond this is given back once it is empty.
 const MAX_IDLE_CAPACITY: usize = 2 * MAX_LENGTH;
+/// The same for each stream, of which there may be thousands.
+const MAX_IDLE_LANE_CAPACITY: usize = 4 << 10;
 
 pub(super) struct MultiplexerState {
     pub(super) encoding: Encoding,
@@ -127,7 +129,7 @@ impl MultiplexerState {
     pub(super) fn poll_read(&mut self, cx: &Context<'_>, id: StreamId, into: &mut ReadBuf<'_>) -> Poll<()> {
         let lane = self.lane(id);
         if lane.unread.is_empty() && lane.other == Other::ReadsAndWrites {
-            lane.unread.shrink_to(MAX_IDLE_CAPACITY);
+            lane.unread.shrink_to(MAX_IDLE_LANE_CAPACITY);
             return wait(&mut lane.reader, cx);
         }
         let first = lane.unread.as_slices().0;

@@ -249,6 +249,26 @@ async fn draining_and_stopping_any_node_fails_no_statement_of_the_others() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn pools_and_connection_limits_span_the_gateways() {
+    let nodes = Nodes::three(&["--insecure", "--spread=always"]).await;
+    let [_, a, b] = nodes.parts().await;
+    let (_spread, watcher) = (local_client(&nodes, a).await, local_client(&nodes, b).await);
+    let role = "CREATE ROLE app LOGIN CONNECTION LIMIT 2; ALTER ROLE app SET max_active_transactions = 1";
+    watcher.batch_execute(role).await.unwrap();
+    let login = async |node| connect(nodes.running[&node].login().user("app")).await;
+    let (holder, waiter) = (login(a).await.unwrap(), login(a).await.unwrap());
+    holder.batch_execute("BEGIN; SELECT 1").await.unwrap();
+    let commit = async {
+        becomes(&watcher, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'Admission'", 1).await;
+        becomes(&watcher, "SELECT queued FROM pg_stat_pools WHERE usename = 'app'", 1).await;
+        assert_eq!(code(&login(b).await.unwrap_err()), "53300");
+        holder.batch_execute("COMMIT").await.unwrap();
+    };
+    assert_eq!(tokio::join!(value(&waiter, "SELECT 1"), commit).0, "1");
+    becomes(&watcher, "SELECT waits FROM pg_stat_pools WHERE usename = 'app'", 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_gateway_outlives_its_meta_leader_and_shares_its_limits() {
     let mut nodes = Nodes::three(&["--insecure", "--spread=always", "--max-connections=4"]).await;
     let [leader, a, b] = nodes.parts().await;

@@ -5,13 +5,15 @@ use super::opened::{CursorState, OpenCursors};
 use crate::Oid;
 use crate::types::{self, Datum};
 use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 #[derive(Default)]
 pub struct SessionObjects {
-    statements: Mutex<BTreeMap<Box<str>, StatementEntry>>,
+    /// A B-tree would take half as much again, in each of thousands of sessions.
+    statements: Mutex<FxHashMap<Box<str>, StatementEntry>>,
     pub(super) cursors: Mutex<BTreeMap<Box<str>, CursorEntry>>,
     pub(super) opened: OpenCursors,
     /// The running statement has the unnamed portal: it came by the extended protocol.
@@ -20,7 +22,7 @@ pub struct SessionObjects {
 
 pub struct StatementEntry {
     pub text: Arc<str>,
-    pub params: Vec<Oid>,
+    pub params: Box<[Oid]>,
     pub from_sql: bool,
     pub uses: Arc<AtomicU64>,
     pub since: i64,
@@ -98,7 +100,9 @@ impl SessionObjects {
                 Datum::Int8(0),
             ]
         };
-        self.statements.lock().iter().map(|(name, prepared)| row(name, prepared)).collect()
+        let statements = self.statements.lock();
+        let by_name: BTreeMap<_, _> = statements.iter().collect();
+        by_name.into_iter().map(|(name, prepared)| row(name, prepared)).collect()
     }
 
     /// The rows of `pg_cursors`; `running`: the current statement and its start time.

@@ -1,11 +1,13 @@
 //! `pg_stat_activity`, and the views of sessions beside it.
 
 use super::CatalogCx;
+use super::cluster::{number, reads_all};
 use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, name, named};
 use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
 use crate::shared::activity::{Activity, BackendState, Peer};
+use crate::shared::admission::PoolStats;
 use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result};
 use std::collections::BTreeMap;
@@ -32,8 +34,8 @@ pub(super) fn prepared_statements(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 
 /// `pg_cursors`: the session's own.
 pub(super) fn cursors(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let own = cx.session.sessions.activity().into_iter().find(|(pid, _)| *pid == cx.session.pid);
-    Ok(cx.session.objects.cursor_rows(own.map(|(_, own)| (own.query, cx.session.statement_start))))
+    let own = cx.session.sessions.activity_of(cx.session.pid);
+    Ok(cx.session.objects.cursor_rows(own.map(|own| (own.query, cx.session.statement_start))))
 }
 
 /// The wait event of each session that waits for a lock.
@@ -65,6 +67,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         let seen = may_see(cx, &a);
         let hidden = |value: Datum| if seen { value } else { Datum::Null };
         let wait = match a.state {
+            _ if a.is_queued => Some(("IPC", "Admission")),
             BackendState::Active => lock_waits.get(&pid).map(|event| ("Lock", *event)),
             _ => Some(("Client", "ClientRead")),
         };
@@ -94,6 +97,29 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         ]
     };
     Ok(sessions(cx)?.into_iter().map(row).collect())
+}
+
+/// `pg_stat_pools`: the roles whose activity the session may see.
+pub(super) fn pools(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let reads_all = reads_all(cx);
+    let row = |(role, pool): (Oid, PoolStats)| {
+        let is_seen = reads_all || has_privileges_of(cx.catalog, cx.session.role, role);
+        let known = [
+            ("usesysid", Datum::Oid(role)),
+            ("usename", name(&cx.catalog.role_by_oid(role).filter(|_| is_seen)?.name)),
+            ("sessions", number(pool.sessions())),
+            ("active", number(pool.active)),
+            ("idle_in_transaction", number(pool.idle_in_transaction)),
+            ("idle", number(pool.idle)),
+            ("queued", number(pool.queued)),
+            ("max_active", pool.limit.map_or(Datum::Null, |limit| number(limit.into()))),
+            ("waits", number(pool.waits)),
+            ("wait_time", Datum::Float8(pool.wait_micros as f64 / 1000.0)),
+            ("timeouts", number(pool.timeouts)),
+        ];
+        Some(named(view, &known))
+    };
+    Ok(cx.session.sessions.all_pools()?.into_iter().filter_map(row).collect())
 }
 
 const INET: Oid = Oid(869);

@@ -28,7 +28,7 @@ pub(super) fn databases(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
                 letter(if d.locale.icu.is_some() { 'i' } else { 'c' }),
                 flag(d.is_template()),
                 flag(d.allows_connections()),
-                Datum::Int4(-1),
+                Datum::Int4(d.connection_limit.map_or(-1, u32::cast_signed)),
                 oid(Oid::NONE),
                 oid(Oid::NONE),
                 oid(DEFAULT_TABLESPACE),

@@ -123,6 +123,7 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_stat_database", VirtualSource::Shared(statistics::of_databases)),
     ("pg_stat_database_conflicts", VirtualSource::Shared(statistics::of_databases)),
     ("pg_stat_gssapi", VirtualSource::Computed(activity::gssapi)),
+    ("pg_stat_pools", VirtualSource::Shared(activity::pools)),
     ("pg_stat_progress_analyze", VirtualSource::Empty),
     ("pg_stat_progress_backup", VirtualSource::Shared(backups::progress)),
     ("pg_stat_progress_basebackup", VirtualSource::Empty),

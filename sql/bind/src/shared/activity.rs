@@ -54,6 +54,8 @@ pub struct Activity {
     pub query_start: Option<i64>,
     pub state_change: Option<i64>,
     pub state: BackendState,
+    /// Its statement waits for admission.
+    pub is_queued: bool,
     pub query: String,
 }
 

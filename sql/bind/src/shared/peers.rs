@@ -3,6 +3,7 @@
 //! A method that returns no future blocks its thread for a round trip: SQL functions and system views cannot wait otherwise.
 
 use super::activity::Activity;
+use super::admission::PoolStats;
 use super::backups::ScheduleAction;
 use super::jobs::Job;
 use super::pending_rows::{PendingAnswer, PendingQuery};
@@ -29,6 +30,8 @@ pub type Pending<T> = BoxFuture<'static, Result<T>>;
 /// What concerns all nodes, this one included.
 pub trait AllNodes: Send + Sync {
     fn activity(&self) -> Result<Vec<(i32, Activity)>>;
+    /// One for each role and node.
+    fn pools(&self) -> Result<Vec<(Oid, PoolStats)>>;
     fn signal(&self, pid: i32, signal: Signal) -> Result<()>;
     /// A CancelRequest. Nobody waits for it.
     fn cancel(&self, pid: i32, secret: &[u8]);

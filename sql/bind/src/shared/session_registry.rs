@@ -1,21 +1,27 @@
 //! The sessions of this node: cancelling, terminating and notifying one from another. `across` does that for all nodes.
+//! `logins` counts them by role and database.
 //!
 //! Lock order: `Sessions::table` before a handle's `inbox`; neither is held across an await.
 
 mod across;
+mod logins;
+
+pub use logins::Limited;
 
 use super::Peers;
 use super::activity::{Activity, Peer};
+use super::admission::{Admission, Place, PoolStats};
 use super::configured::Configured;
 use super::notification::Notification;
 use super::peers::Pending;
 use crate::cancel::{CancelReason, CancelToken};
 use crate::types::now;
-use crate::{SqlError, SqlState};
+use crate::{Oid, SqlError, SqlState};
 use futures::task::AtomicWaker;
+use logins::{LoginCounts, RemoteCounts};
 use parking_lot::{Mutex, RwLock};
 use rustc_hash::FxHashMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::pin::Pin;
@@ -34,6 +40,7 @@ pub struct SessionHandle {
     /// The secret that a CancelRequest has to show.
     pub secret: [u8; 4],
     pub cancel: CancelToken,
+    pub place: Place,
     /// Wakes the statement that runs.
     running: AtomicWaker,
     /// Wakes the loop that waits for the client, when `push` has been set.
@@ -59,6 +66,7 @@ impl SessionHandle {
             pid,
             secret,
             cancel: CancelToken::default(),
+            place: Place::default(),
             running: AtomicWaker::new(),
             idle: AtomicWaker::new(),
             push: AtomicBool::new(false),
@@ -84,7 +92,7 @@ impl SessionHandle {
     }
 
     /// The role that logged in.
-    pub fn role(&self) -> crate::Oid {
+    pub fn role(&self) -> Oid {
         self.activity.lock().role
     }
 
@@ -190,12 +198,13 @@ impl SessionHandle {
 
 impl SessionHandle {
     /// Runs `future`, which sends to the client, until it ends or the session is terminated (`None`): a client that
-    /// reads nothing must not keep its session.
+    /// reads nothing must not keep its session, nor its place.
     pub async fn or_terminated<F: Future>(&self, mut future: Pin<&mut F>) -> Option<F::Output> {
         std::future::poll_fn(|cx| {
             if let Poll::Ready(output) = future.as_mut().poll(cx) {
                 return Poll::Ready(Some(output));
             }
+            self.place.lend();
             self.running.register(cx.waker());
             if self.is_terminated() { Poll::Ready(None) } else { Poll::Pending }
         })
@@ -210,6 +219,7 @@ struct Table {
     clients: usize,
     /// How many of those are not superusers.
     others: usize,
+    logins: LoginCounts,
     /// (database, channel) -> listeners.
     listeners: FxHashMap<(u32, Arc<str>), Vec<Arc<SessionHandle>>>,
     closing: bool,
@@ -242,6 +252,8 @@ pub struct Sessions {
     table: RwLock<Table>,
     next_pid: AtomicI32,
     places: ConnectionSlots,
+    admission: Arc<Admission>,
+    remote_logins: Mutex<Option<RemoteCounts>>,
     started: i64,
     configured: RwLock<(i64, Configured)>,
     /// Signals a request to reload the configuration.
@@ -290,6 +302,7 @@ impl Sessions {
         Arc::new(Sessions {
             next_pid: AtomicI32::new(1000),
             places,
+            admission: Arc::new(Admission::new(places.reserved)),
             started: now(),
             configured: RwLock::new((now(), configured)),
             ..Sessions::default()
@@ -348,7 +361,12 @@ impl Sessions {
         }
         let handle = Arc::new(SessionHandle::new(pid, secret, client.map(|client| client.address)));
         table.by_pid.insert(pid, handle.clone());
-        Ok(SessionEntry { sessions: self.clone(), handle, rank: client.map(|client| client.rank) })
+        Ok(SessionEntry {
+            sessions: self.clone(),
+            handle,
+            rank: client.map(|client| client.rank),
+            login: None,
+        })
     }
 
     /// Sets the first process id of new sessions, clear of the ids of sessions that may still migrate here.
@@ -398,10 +416,27 @@ impl Sessions {
         self.table.read().by_pid.get(&pid).cloned()
     }
 
+    fn handles(&self) -> Vec<Arc<SessionHandle>> {
+        self.table.read().by_pid.values().cloned().collect()
+    }
+
+    pub fn admission(&self) -> &Arc<Admission> {
+        &self.admission
+    }
+
+    /// The clients' sessions of this node, by role.
+    pub fn pools(&self) -> BTreeMap<Oid, PoolStats> {
+        self.admission.stats(&self.handles())
+    }
+
+    /// What a session of this node does now.
+    pub fn activity_of(&self, pid: i32) -> Option<Activity> {
+        Some(self.find(pid)?.activity.lock().clone())
+    }
+
     /// What every session of this node does now.
     pub fn activity(&self) -> Vec<(i32, Activity)> {
-        let all: Vec<_> = self.table.read().by_pid.values().cloned().collect();
-        all.iter().map(|handle| (handle.pid, handle.activity.lock().clone())).collect()
+        self.handles().iter().map(|handle| (handle.pid, handle.activity.lock().clone())).collect()
     }
 
     /// Rejects new sessions from now on.
@@ -420,8 +455,7 @@ impl Sessions {
     }
 
     pub fn terminate_all(&self) {
-        let all: Vec<_> = self.table.read().by_pid.values().cloned().collect();
-        all.iter().for_each(|handle| handle.terminate());
+        self.handles().iter().for_each(|handle| handle.terminate());
     }
 
     /// Delivers a committed NOTIFY to the listeners of this node.
@@ -474,6 +508,8 @@ pub struct SessionEntry {
     pub handle: Arc<SessionHandle>,
     /// Of its client, if it has one.
     rank: Option<Rank>,
+    /// The role and the database that it counts for.
+    login: Option<(Oid, Oid)>,
 }
 
 impl SessionEntry {
@@ -484,10 +520,17 @@ impl SessionEntry {
 
 impl Drop for SessionEntry {
     fn drop(&mut self) {
-        self.sessions.unlisten(None, &self.handle);
+        self.handle.place.leave();
         let mut table = self.sessions.table.write();
         table.by_pid.remove(&self.handle.pid);
         table.clients -= usize::from(self.rank.is_some());
         table.others -= usize::from(self.rank == Some(Rank::Other));
+        if let Some((role, database)) = self.login {
+            table.logins.remove(role, database);
+        }
+        drop(table);
+        if self.handle.is_listening() {
+            self.sessions.unlisten(None, &self.handle);
+        }
     }
 }

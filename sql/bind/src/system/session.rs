@@ -192,7 +192,7 @@ fn setval(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
 
 /// What the session shows of itself.
 fn activity(cx: &SystemContext<'_>) -> Option<Activity> {
-    cx.session.sessions.activity().into_iter().find(|(pid, _)| *pid == cx.session.pid).map(|(_, own)| own)
+    cx.session.sessions.activity_of(cx.session.pid)
 }
 
 /// The address of one end of the connection; null without one.

@@ -135,6 +135,11 @@ pub const FEATURES: &[Feature] = &[
         is_in: |object, _| object.triggers().iter().any(|trigger| trigger.function < Oid::FIRST_USER),
     },
     Feature { name: "locales", is_in: |object, catalog| catalog.uses_locales(object) },
+    Feature {
+        // Any number of clients could connect.
+        name: "database-connection-limits",
+        is_in: |object, _| matches!(object, Descriptor::Database(database) if database.connection_limit.is_some()),
+    },
     Feature { name: "range-types", is_in: |object, _| RangeRow::of_user(object.oid()).is_some() },
     Feature {
         name: "casts",

@@ -31,7 +31,8 @@ const DEFAULTS: [(&str, &str); 17] = [
 
 /// PostgreSQL's settings that change what a session does here, in the order of the alphabet. Each has a reader: `Live`, or code
 /// that looks it up by name. The others are accepted, so that clients can set them, and do nothing.
-const ACTING: [&str; 51] = [
+const ACTING: [&str; 53] = [
+    "admission_timeout",
     "application_name",
     "autovacuum",
     "autovacuum_analyze_scale_factor",
@@ -63,6 +64,7 @@ const ACTING: [&str; 51] = [
     "log_min_duration_statement",
     "log_min_error_statement",
     "log_statement",
+    "max_active_transactions",
     "role",
     "row_security",
     "search_path",

@@ -186,7 +186,7 @@ impl Live {
     }
 }
 
-fn millis(value: &str) -> Option<Duration> {
+pub(super) fn millis(value: &str) -> Option<Duration> {
     value.parse().ok().filter(|ms| *ms > 0).map(Duration::from_millis)
 }
 

@@ -1,23 +1,43 @@
 //! The values of all settings at one point in a statement.
 
-use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
+use super::{definitions, find};
+use rustc_hash::FxHashMap;
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock};
+
+/// The built-in defaults, which all sessions share.
+static DEFAULTS: LazyLock<FxHashMap<String, String>> = LazyLock::new(|| {
+    definitions()
+        .map(|(_, setting)| (setting.name.to_lowercase(), setting.display(setting.default)))
+        .collect()
+});
 
 /// Every setting by lower-case name, as SHOW prints it. A copy costs only what `set` has changed: `set_config` may run for
 /// each row.
 #[derive(Clone, Debug, Default)]
 pub struct SettingsSnapshot {
-    base: Arc<HashMap<String, String>>,
+    /// `None` in the internal session, which has no settings.
+    defaults: Option<&'static FxHashMap<String, String>>,
+    /// What the session has over the defaults, sorted by name.
+    session: Arc<[(String, String)]>,
     changed: BTreeMap<String, String>,
 }
 
 impl SettingsSnapshot {
-    pub(super) fn new(values: HashMap<String, String>) -> SettingsSnapshot {
-        SettingsSnapshot { base: Arc::new(values), changed: BTreeMap::new() }
+    pub(super) fn new(session: BTreeMap<String, String>) -> SettingsSnapshot {
+        let session = session.into_iter().collect();
+        SettingsSnapshot { defaults: Some(&DEFAULTS), session, changed: BTreeMap::new() }
     }
 
     pub fn get(&self, name: &str) -> Option<&String> {
-        self.changed.get(name).or_else(|| self.base.get(name))
+        self.chosen(name).or_else(|| self.defaults?.get(name))
+    }
+
+    fn chosen(&self, name: &str) -> Option<&String> {
+        self.changed.get(name).or_else(|| {
+            let at = self.session.binary_search_by(|(known, _)| known.as_str().cmp(name)).ok()?;
+            Some(&self.session[at].1)
+        })
     }
 
     pub fn set(&mut self, name: String, value: String) {
@@ -26,6 +46,22 @@ impl SettingsSnapshot {
 
     /// In no order.
     pub fn iter(&self) -> impl Iterator<Item = (&String, &String)> {
-        self.base.iter().filter(|(name, _)| !self.changed.contains_key(*name)).chain(&self.changed)
+        let defaults = self.defaults.into_iter().flatten();
+        defaults.filter(|(name, _)| self.chosen(name).is_none()).chain(self.all_chosen())
+    }
+
+    fn all_chosen(&self) -> impl Iterator<Item = (&String, &String)> {
+        let session = self.session.iter().map(|(name, value)| (name, value));
+        session.filter(|(name, _)| !self.changed.contains_key(*name)).chain(&self.changed)
+    }
+
+    /// Equal for two sessions only if they analyse statements alike. It has every setting that is not at its default, apart from
+    /// `application_name` and an application's own, which only a running statement reads.
+    pub fn plan_key(&self) -> String {
+        let matters =
+            |name: &str| name != "application_name" && (find(name).is_some() || name.starts_with("plpgsql."));
+        // No name or value has a NUL.
+        let chosen = self.all_chosen().filter(|(name, _)| matters(name));
+        chosen.flat_map(|(name, value)| [name.as_str(), "\0", value.as_str(), "\0"]).collect()
     }
 }

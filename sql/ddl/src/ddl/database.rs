@@ -13,6 +13,8 @@ use crate::syntax::ddl::AlterAction;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
+const CONNECTION_LIMIT: &str = "connection_limit";
+
 pub(super) async fn create(
     name: &ObjectName,
     owner: Option<&RoleName>,
@@ -21,6 +23,7 @@ pub(super) async fn create(
 ) -> Result<&'static str> {
     require_create_db("create", cx)?;
     options.iter().try_for_each(|(option, value)| check_option(option, value))?;
+    let connection_limit = connection_limit(options)?;
     let template = options.iter().find(|(option, _)| option == "template");
     let template = template::named(template.map_or("template1", |(_, name)| name), cx)?;
     let owner = owner.map_or(Ok(cx.info.role), |owner| role::resolve(owner, cx))?;
@@ -29,7 +32,16 @@ pub(super) async fn create(
     let locale = locale::chosen(options, &template, cx)?;
     let oid = cx.node.next_oid().await?;
     let (default_acls, casts) = (template.default_acls.clone(), template.casts.clone());
-    let database = DatabaseDescriptor { oid, name, owner, default_acls, casts, locale, ..Default::default() };
+    let database = DatabaseDescriptor {
+        oid,
+        name,
+        owner,
+        default_acls,
+        casts,
+        locale,
+        connection_limit,
+        ..Default::default()
+    };
     change::create(cx, Descriptor::Database(database)).await?;
     template::copy(template.oid, oid, cx).await?;
     Ok("CREATE DATABASE")
@@ -54,23 +66,49 @@ pub fn is_template(name: &str) -> bool {
 fn check_option(option: &str, value: &str) -> Result<()> {
     let plain: String = value.chars().filter(char::is_ascii_alphanumeric).collect();
     let fits = match option {
-        "template" => true,
+        "template" | CONNECTION_LIMIT => true,
         "encoding" => matches!(&*plain.to_ascii_lowercase(), "utf8" | "unicode" | "6"),
         _ if locale::OPTIONS.contains(&option) => true,
         "strategy" => matches!(&*value.to_ascii_lowercase(), "wal_log" | "file_copy"),
         "tablespace" => value == "pg_default",
-        "connection limit" => value == "-1",
         "allow_connections" => matches!(value, "true" | "on" | "1"),
         "is_template" => matches!(value, "false" | "off" | "0"),
-        _ => {
-            let message = format!("option \"{option}\" not recognized");
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
-        }
+        _ => return Err(unknown_option(option)),
     };
     if fits {
         return Ok(());
     }
     Err(SqlError::not_built(format!("a database with {} {value}", option.to_uppercase())))
+}
+
+/// The value of CONNECTION LIMIT among the options; `None`: no limit.
+fn connection_limit(options: &[(String, String)]) -> Result<Option<u32>> {
+    let invalid = |message| SqlError::new(SqlState::SYNTAX_ERROR, message);
+    let mut values = options.iter().filter(|(option, _)| option == CONNECTION_LIMIT).map(|(_, value)| value);
+    let value = match (values.next(), values.next()) {
+        (_, Some(_)) => return Err(invalid("conflicting or redundant options")),
+        (Some(value), None) if value != "default" => value,
+        _ => return Ok(None),
+    };
+    let limit: i32 = value.parse().map_err(|_| invalid("connection_limit requires an integer value"))?;
+    Ok(u32::try_from(role::connection_limit(limit.into())?).ok())
+}
+
+fn set_options(database: &mut DatabaseDescriptor, options: &[(String, String)]) -> Result<()> {
+    for (option, _) in options {
+        match option.as_str() {
+            CONNECTION_LIMIT => database.connection_limit = connection_limit(options)?,
+            "allow_connections" | "is_template" | "tablespace" => {
+                return Err(SqlError::not_built("this form of ALTER DATABASE"));
+            }
+            _ => return Err(unknown_option(option)),
+        }
+    }
+    Ok(())
+}
+
+fn unknown_option(option: &str) -> SqlError {
+    SqlError::new(SqlState::SYNTAX_ERROR, format!("option \"{option}\" not recognized"))
 }
 
 pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut ExecContext<'_>) -> Result<()> {
@@ -87,6 +125,7 @@ pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut Exec
             }
             database.name = fold(to);
         }
+        AlterAction::SetOptions(options) => set_options(&mut database, options)?,
         AlterAction::OwnerTo(owner) => {
             role::require_member(role::resolve(owner, cx)?, cx)?;
             require_create_db("change owner of", cx)?;

@@ -154,7 +154,7 @@ fn verifier(password: Option<&str>, role: &str) -> Option<String> {
     }
 }
 
-fn connection_limit(limit: i64) -> Result<i32> {
+pub(super) fn connection_limit(limit: i64) -> Result<i32> {
     i32::try_from(limit).ok().filter(|n| *n >= -1).ok_or_else(|| {
         SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("invalid connection limit: {limit}"))
     })

@@ -1,4 +1,4 @@
-//! The store and queries share one memory budget. Memory of the row cache and of open transactions is unavailable to queries,
+//! The store and queries share one memory budget. Memory of the row cache, open transactions and sessions is unavailable to queries,
 //! and so is any use of the process beyond its limit, since some memory is not tracked: batches in flight between operators,
 //! and memory that the allocator retains. The balance is updated a few times per second, to stay off the hot paths.
 
@@ -21,7 +21,10 @@ pub(super) fn start(node: &Arc<SqlNode>) {
             let Some(node) = node.upgrade() else { return };
             let beyond = resident().saturating_sub(node.options.limit_bytes);
             let taken = (WEIGHT * beyond).min(node.options.memory_bytes / 2);
-            node.engine.others_hold(node.db.held_bytes() + taken);
+            // An estimate must not leave the queries nothing.
+            let sessions =
+                (node.session_memory.bytes() + node.plans.bytes()).min(node.options.memory_bytes / 2);
+            node.engine.others_hold(node.db.held_bytes() + sessions.max(taken));
         }
     });
 }

@@ -32,7 +32,7 @@ impl Session {
             .iter()
             .map(|ty| resolve_type(&catalog, &info, ty).map(|ty| ty.oid))
             .collect::<Result<Vec<_>>>()?;
-        let mut prepared = self.analyse(Some(statement.clone()), declared)?;
+        let mut prepared = self.analyse_shared(Some(statement.clone()), declared)?;
         prepared.from_sql = true;
         self.statements.put(name, Arc::new(prepared), self.statement_start);
         done("PREPARE")
@@ -64,7 +64,7 @@ impl Session {
         let text = format!("SELECT {}", list.join(", "));
         let statement = syntax::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?;
         let prepared = self.analyse(Some(statement), Vec::new())?;
-        let plan = prepared.plan.ok_or_else(|| SqlError::internal("a SELECT without a plan"))?;
+        let plan = prepared.plan.clone().ok_or_else(|| SqlError::internal("a SELECT without a plan"))?;
         let mut execution = dispatch::start(&plan, Vec::new());
         let mut row = OneRow(Vec::new());
         match self.execute(&mut execution, None, &mut row).await? {

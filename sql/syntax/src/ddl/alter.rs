@@ -72,7 +72,7 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
                 Ok(action)
             })?,
             ObjectKind::Domain => vec![domain_action(c)?],
-            ObjectKind::Database => return Err(SqlError::not_built("this form of ALTER DATABASE")),
+            ObjectKind::Database => vec![database_options(c)?],
             ObjectKind::Extension if c.take(&["update"]) => {
                 let version = if c.take(&["to"]) { Some(version(c)?) } else { None };
                 vec![AlterAction::Update(version)]
@@ -98,6 +98,27 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         },
     };
     Ok(Some(DdlStatement::Alter { kind, name, if_exists, only, actions }))
+}
+
+/// `[WITH] option [=] value …`.
+fn database_options(c: &mut Cursor<'_>) -> Result<AlterAction> {
+    if matches!(c.word(), Some("set" | "refresh")) {
+        return Err(SqlError::not_built("this form of ALTER DATABASE"));
+    }
+    c.take(&["with"]);
+    let mut options = vec![];
+    while !c.at_end() {
+        let option = database_option(c)?;
+        options.push((option, super::option_value(c)?));
+    }
+    Ok(AlterAction::SetOptions(options))
+}
+
+/// The name of an option of a database, up to its value.
+pub(super) fn database_option(c: &mut Cursor<'_>) -> Result<String> {
+    let option = if c.take(&["connection", "limit"]) { "connection_limit".to_owned() } else { c.label()? };
+    c.take_token(&Token::Eq);
+    Ok(option)
 }
 
 /// An extension's version: a word or a string.

@@ -121,9 +121,7 @@ fn database(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     c.take(&["with"]);
     let (mut owner, mut options) = (None, vec![]);
     while !c.at_end() {
-        let option =
-            if c.take(&["connection", "limit"]) { "connection limit".to_owned() } else { c.label()? };
-        c.take_token(&Token::Eq);
+        let option = alter::database_option(c)?;
         match &*option {
             _ if c.take(&["default"]) => {}
             "owner" => owner = Some(role_name(c)?),

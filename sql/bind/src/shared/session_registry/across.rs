@@ -2,9 +2,11 @@
 
 use super::{Rejected, SessionHandle, Sessions};
 use crate::shared::activity::{Activity, BackendState};
+use crate::shared::admission::PoolStats;
 use crate::shared::peers::AllNodes;
 use crate::shared::{Notification, Peers, Signal};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::Ordering;
 
@@ -17,7 +19,7 @@ impl Sessions {
         self.peers.get_or_init(|| peers.clone());
     }
 
-    fn all_nodes(&self) -> Option<&dyn AllNodes> {
+    pub(super) fn all_nodes(&self) -> Option<&dyn AllNodes> {
         self.peers.get()?.all()
     }
 
@@ -58,14 +60,14 @@ impl Sessions {
             .map(|(_, activity)| activity.role))
     }
 
-    /// Fails with 53300 if a role has reached its connection limit.
-    pub fn check_limit(&self, role: Oid, name: &str, limit: Option<usize>) -> Result<()> {
-        let Some(limit) = limit else { return Ok(()) };
-        if self.all_activity()?.iter().filter(|(_, a)| a.role == role).count() < limit {
-            return Ok(());
+    /// The clients' sessions of the cluster, by role.
+    pub fn all_pools(&self) -> Result<BTreeMap<Oid, PoolStats>> {
+        let Some(all_nodes) = self.all_nodes() else { return Ok(self.pools()) };
+        let mut sums: BTreeMap<Oid, PoolStats> = BTreeMap::new();
+        for (role, stats) in all_nodes.pools()? {
+            sums.entry(role).or_default().add(&stats);
         }
-        let message = format!("too many connections for role \"{name}\"");
-        Err(SqlError::new(SqlState::TOO_MANY_CONNECTIONS, message))
+        Ok(sums)
     }
 
     /// How many other sessions are in a database. The server's own count while they work.

@@ -26,6 +26,9 @@ pub struct DatabaseDescriptor {
     pub comment: Option<String>,
     #[serde(default, skip_serializing_if = "super::DatabaseLocale::is_default")]
     pub locale: super::DatabaseLocale,
+    /// Sessions that it may have at once; `None`: any number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub connection_limit: Option<u32>,
 }
 
 impl DatabaseDescriptor {

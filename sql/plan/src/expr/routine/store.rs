@@ -14,6 +14,7 @@ use crate::{Oid, Result};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use std::borrow::Cow;
+use std::cell::RefCell;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -187,6 +188,21 @@ impl Caller {
     }
 }
 
+/// The number of the caller's `CacheEntry`. Sessions share plans, so a `Site` has other callers than its first, and each asks
+/// for every row: the thread remembers its last answer.
+fn cache_entry_number(cx: &CallContext<'_>) -> Result<u64> {
+    thread_local! {
+        static LAST: RefCell<Option<(Caller, u64)>> = const { RefCell::new(None) };
+    }
+    let known = LAST.with_borrow(|last| last.as_ref().filter(|(caller, _)| caller.is(cx)).map(|last| last.1));
+    if let Some(number) = known {
+        return Ok(number);
+    }
+    let number = cache_entry(cx)?.number;
+    LAST.set(Some((Caller::of(cx), number)));
+    Ok(number)
+}
+
 /// A function that has a body.
 fn with_body(catalog: &CatalogSnapshot, function: Oid) -> Option<&FunctionDescriptor> {
     catalog.function(function).filter(|function| function.language != FunctionLanguage::Internal)
@@ -205,7 +221,12 @@ impl Site {
                 let routine = self.inner.get().and_then(Weak::upgrade);
                 routine.filter(|routine| routine.cache_entry == calls.cache_entry).map(Cow::Owned)
             }
-            None => self.outer.get().filter(|(caller, _)| caller.is(cx)).map(|(_, it)| Cow::Borrowed(it)),
+            None => match self.outer.get() {
+                Some((first, routine)) if first.is(cx) || routine.cache_entry == cache_entry_number(cx)? => {
+                    Some(Cow::Borrowed(routine))
+                }
+                _ => None,
+            },
         };
         if known.is_some() {
             return Ok(known);
