@@ -9,7 +9,8 @@
 //! - `support`: support functions of user-defined aggregates and range types.
 //! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types, `ancestor`: casts to a parent's row type; `collation` and
 //!   `locale`: the order of texts.
-//! - `xml`: the functions of SQL/XML. `typename`: type names; `literal`: constants; `implied`: when one predicate implies another.
+//! - `xml`: the functions of SQL/XML; `json`: the forms of SQL/JSON.
+//! - `typename`: type names; `literal`: constants; `implied`: when one predicate implies another.
 //! - `select`, `with` and its `traversal`, `from` with `table_function`, `group`, `dml` with `assign`, `element` and `conflict`, `merge`:
 //!   whole statements; `stored`: those of views, `updatable` and `view_update`: changes through one; `subfield`: changes of a column's
 //!   fields; `security` and `row_security`: policies.
@@ -33,6 +34,7 @@ mod from;
 mod group;
 mod implied;
 mod inline;
+mod json;
 mod literal;
 mod locale;
 mod locking;
@@ -72,6 +74,7 @@ pub use collation::{collated, no_collation, output_type};
 pub use conflict::no_arbiter;
 pub use group::keys_relied_on;
 pub use implied::{conjuncts_of, is_implied};
+pub use json::{json_operation, json_returning};
 pub(crate) use locale::without_collation;
 pub use locale::{call_collation, call_types, has_own_locale, is_text};
 pub use mention::{Mentions, TextKind, mentions, stored_mentions};

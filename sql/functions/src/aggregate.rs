@@ -27,6 +27,7 @@ use rustc_hash::FxHashMap;
 use spread::NumericSpread;
 pub use spread::Spread;
 use sql_types::registry::Registry;
+use sql_types::types::sql_json::{Keys, Nulls};
 use sql_types::types::{Datum, Interval, Numeric};
 use sql_types::{Oid, Result};
 use std::sync::{Arc, OnceLock};
@@ -146,6 +147,13 @@ fn build() -> Kernels {
     add(k, 3267, || list(ListResult::Jsonb));
     add(k, 3197, || list(ListResult::JsonObject));
     add(k, 3270, || list(ListResult::JsonbObject));
+    // The `_strict` and `_unique` variants, of json and of jsonb.
+    for first in [15_643, 15_647] {
+        add(k, first, || list(ListResult::StrictJson));
+        add(k, first + 1, || list(ListResult::CheckedObject(Nulls::Absent, Keys::Any)));
+        add(k, first + 2, || list(ListResult::CheckedObject(Nulls::Kept, Keys::Unique)));
+        add(k, first + 3, || list(ListResult::CheckedObject(Nulls::Absent, Keys::Unique)));
+    }
     // Those of the extension vector.
     add(k, 16067, || VectorSum::<f32>::new(true));
     add(k, 16068, || VectorSum::<f32>::new(false));

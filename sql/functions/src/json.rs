@@ -6,12 +6,14 @@
 //! - `store`: assignment through subscripts.
 //! - `rows`: a value as rows.
 //! - `path`: jsonpath.
+//! - `standard`: the forms of SQL/JSON.
 
 mod access;
 mod build;
 mod change;
 mod path;
 mod rows;
+pub mod standard;
 mod store;
 
 pub(super) use build::{iso, list, object};

@@ -6,6 +6,7 @@
 //! Subqueries, aggregates and window calls never reach it: planning replaces them with columns.
 //!
 //! `call`: what functions know of their statement; `builtin`: how they are found. `set_function`: those that return rows.
+//! `json`: the forms of SQL/JSON.
 //! `sorted_list`: long IN lists. `domain`: the checks of domains. `routine`: the bodies of user-defined functions.
 //! `stored_calls`: privileges on what checks of domains and partition keys call.
 
@@ -14,6 +15,7 @@ mod call;
 mod compile;
 mod domain;
 mod eval;
+mod json;
 pub mod routine;
 pub mod set_function;
 mod sorted_list;

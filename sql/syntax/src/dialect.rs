@@ -1,6 +1,7 @@
 //! Our dialect of the `sqlparser` crate: PostgreSQL's precedence (gram.y), its reserved words, and the expression forms that
 //! `sqlparser` reads otherwise.
 
+use super::json;
 use super::keywords::{self, KeywordClass};
 use super::rewrite::operator_mark;
 use sqlparser::ast::{
@@ -116,8 +117,8 @@ impl Dialect for PhantomDialect {
         matches!(class_of(keyword), Some(KeywordClass::Reserved | KeywordClass::FunctionOrType))
     }
 
-    fn is_select_item_alias(&self, explicit: bool, keyword: &Keyword, _: &mut Parser) -> bool {
-        explicit || keywords::is_bare_label(&word_of(*keyword))
+    fn is_select_item_alias(&self, explicit: bool, keyword: &Keyword, parser: &mut Parser) -> bool {
+        explicit || keywords::is_bare_label(&word_of(*keyword)) && !json::begins_format(parser)
     }
 
     fn is_column_alias(&self, keyword: &Keyword, _: &mut Parser) -> bool {
@@ -125,8 +126,8 @@ impl Dialect for PhantomDialect {
     }
 
     // SET is not a reserved word, but `UPDATE t SET` must not take it for an alias.
-    fn is_table_alias(&self, keyword: &Keyword, _: &mut Parser) -> bool {
-        *keyword != Keyword::SET && !self.is_reserved_for_identifier(*keyword)
+    fn is_table_alias(&self, keyword: &Keyword, parser: &mut Parser) -> bool {
+        *keyword != Keyword::SET && !self.is_reserved_for_identifier(*keyword) && !json::begins_format(parser)
     }
 
     fn is_table_factor_alias(&self, explicit: bool, keyword: &Keyword, parser: &mut Parser) -> bool {
@@ -257,6 +258,7 @@ fn prefix(parser: &mut Parser) -> Option<Parsed> {
                 }
             });
         }
+        Token::Word(ref word) if json::is_marker(word) => return Some(json::arguments(parser)),
         Token::Word(ref word) => return word_prefix(parser, word, &token),
         Token::LParen if begins_values(parser, 1) || begins_combined_query(parser) => {
             return Some(subquery(parser));
@@ -557,6 +559,7 @@ fn infix(parser: &mut Parser, left: &Expr, precedence: u8) -> Option<Parsed> {
             let collated = |collation| Expr::Collate { expr: Box::new(left.clone()), collation };
             Some(parser.parse_object_name(false).map(collated))
         }
+        Keyword::IS => json::predicate(parser, left).map(Ok),
         Keyword::BETWEEN | Keyword::NOT => between_symmetric(parser, left),
         _ => None,
     }

@@ -115,7 +115,7 @@ impl Form<'_> {
             "distinct" if at > 0 && self.word(at - 1) == "select" && self.word(at + 1) == "from" => {
                 Some(at + 1)
             }
-            "returning" if self.word(0) == "merge" => Some(at),
+            "returning" if self.word(0) == "merge" && !self.is_in_json_form(at) => Some(at),
             "all" if at > 1 && self.word(at - 1) == "by" && self.word(at - 2) == "group" => {
                 let ends = self.tokens.get(at + 1).is_none_or(|t| t.token == Token::RParen);
                 ends.then_some(at + 1)
@@ -173,9 +173,18 @@ impl Form<'_> {
     fn begins_value(&self, at: usize) -> bool {
         match at.checked_sub(1).map(|before| &self.tokens[before].token) {
             Some(Token::DoubleColon) => false,
-            Some(Token::Word(word)) => keywords::class(&word.value) == Some(KeywordClass::Reserved),
+            Some(Token::Word(_)) => match self.word(at - 1) {
+                "returning" => !self.is_in_json_form(at),
+                word => keywords::class(word) == Some(KeywordClass::Reserved),
+            },
             _ => true,
         }
+    }
+
+    /// Whether the innermost parentheses around a position are those of a form of SQL/JSON.
+    fn is_in_json_form(&self, at: usize) -> bool {
+        let name = self.back_from(at).last().unwrap_or(at).checked_sub(2);
+        name.is_some_and(|name| super::json::is_name(self.word(name)))
     }
 
     /// VARIADIC marks the last argument.

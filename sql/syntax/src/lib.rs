@@ -4,7 +4,7 @@
 //! - `split`: cuts a query string into statements and sends each to its parser.
 //! - `rewrite`: clauses that `sqlparser` does not read, in a form that it does; `only`: ONLY; `locking`: FOR UPDATE and
 //!   its relatives among them.
-//! - `xml`: the same for the functions of SQL/XML; `traversal`: for SEARCH and CYCLE.
+//! - `xml`: the same for the functions of SQL/XML; `traversal`: for SEARCH and CYCLE. `json`: the forms of SQL/JSON.
 //! - `as_of`: AS OF SYSTEM TIME. `tablespace`: TABLESPACE. `keys`: what it does not read of indexes and keys.
 //! - `shape`: rejects what only `sqlparser` takes; `form`: what PostgreSQL requires of its own forms.
 //! - `dialect`: precedence, reserved words and expression forms for `sqlparser`.
@@ -32,6 +32,7 @@ mod explain;
 pub mod fingerprint;
 mod form;
 mod identity;
+pub mod json;
 pub mod keys;
 pub mod keywords;
 pub mod lexer;

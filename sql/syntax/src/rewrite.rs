@@ -37,7 +37,7 @@ use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
 
 /// The quote of identifiers that are markers: no name of PostgreSQL has it, and `sqlparser` can show it in a message.
-const MARK: char = '[';
+pub(super) const MARK: char = '[';
 
 /// What is in `AS (column type, …)` without a name.
 pub const FUNCTION: &str = "function";

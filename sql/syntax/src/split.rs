@@ -6,7 +6,7 @@ use super::errors::{from_parser, syntax, too_deep};
 use super::lexer::{end_of, offset_of, tokens};
 use super::rewrite::rewritten;
 use super::shape::check_shape;
-use super::{Body, Statement, access, as_of, backup, copy, ddl, explain, session, tablespace};
+use super::{Body, Statement, access, as_of, backup, copy, ddl, explain, json, session, tablespace};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
@@ -196,7 +196,7 @@ pub(super) fn parse_part<T: Send>(
         let dialect = PhantomDialect;
         let mut parser = Parser::new(&dialect)
             .with_recursion_limit(4 * MAX_NESTING)
-            .with_tokens_with_locations(tokens.to_vec());
+            .with_tokens_with_locations(json::with_markers(tokens));
         let parsed = read(&mut parser);
         let current = next_of(&parser, tokens);
         match parsed {

@@ -33,6 +33,11 @@ impl Oid {
     /// `obj_description(object, 'pg_largeobject')`: these comments lie where no kernel can read them.
     pub const LARGE_OBJECT_DESCRIPTION: Oid = Oid(15_060);
 
+    /// The calls that the forms of SQL/JSON are bound to: immutable, stable, and JSON_TABLE.
+    pub const SQL_JSON: Oid = Oid(15_640);
+    pub const SQL_JSON_STABLE: Oid = Oid(15_641);
+    pub const SQL_JSON_TABLE: Oid = Oid(15_642);
+
     /// Whether a function of that OID works on large objects.
     pub fn is_of_large_objects(self) -> bool {
         matches!(self.0, 715 | 764 | 765 | 767 | 952..=958 | 964 | 1004 | 3170..=3172 | 3457..=3460)

@@ -38,6 +38,7 @@ pub mod order;
 pub mod range;
 pub mod record;
 pub mod scalar;
+pub mod sql_json;
 pub mod text;
 pub mod textsearch;
 pub mod transaction;

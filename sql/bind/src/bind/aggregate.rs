@@ -140,10 +140,7 @@ impl Binder<'_> {
         if shape.distinct {
             args = self.distinct_arguments(row.name, args)?;
         }
-        if shape.distinct
-            && !self.as_written
-            && (row.oid >= Oid::FIRST_USER || SHOWS_ORDER.contains(&row.name))
-        {
+        if shape.distinct && !self.as_written && (row.oid >= Oid::FIRST_USER || shows_order(row.name)) {
             // Distinct values are found by sorting them.
             let sorted = |arg: &Expr| order_by.iter().any(|k| same(as_written(arg), k.value()));
             let rest = args.iter().filter(|a| !matches!(a.kind, ExprKind::Const(_)) && !sorted(a));
@@ -193,9 +190,10 @@ impl Binder<'_> {
     }
 }
 
-/// Aggregates whose result depends on the input order.
-const SHOWS_ORDER: [&str; 6] =
-    ["array_agg", "string_agg", "json_agg", "jsonb_agg", "json_object_agg", "jsonb_object_agg"];
+/// Whether the result of a built-in aggregate depends on the input order.
+fn shows_order(name: &str) -> bool {
+    matches!(name, "array_agg" | "string_agg") || name.starts_with("json")
+}
 
 /// How many queries out an aggregate or GROUPING belongs: to the innermost one whose columns it reads. `None` for any
 /// other expression.

@@ -62,6 +62,12 @@ impl Binder<'_> {
         {
             return Ok(special);
         }
+        if schema.is_none()
+            && name.quote_style.is_none()
+            && let Some(form) = self.json_call(name, call)?
+        {
+            return Ok(form);
+        }
         let needs_domains = self.depends_on_domains(schema, &name.value);
         let outer = std::mem::replace(&mut self.needs_domains, needs_domains);
         let args = self.arguments(call);

@@ -34,6 +34,7 @@ impl Derived {
             | ExprKind::Column(_)
             | ExprKind::Row(_)
             | ExprKind::Subquery(_)
+            | ExprKind::Call { function: Oid::SQL_JSON | Oid::SQL_JSON_STABLE, .. }
             | ExprKind::Field { .. } => {
                 return Derived::Implicit(own);
             }

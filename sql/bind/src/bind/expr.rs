@@ -56,6 +56,9 @@ impl Binder<'_> {
             ast::Expr::IsNotUnknown(e) => self.bool_test(e, BoolTest::NotUnknown, "IS NOT UNKNOWN"),
             ast::Expr::IsDistinctFrom(l, r) => self.distinct_from(l, r, false),
             ast::Expr::IsNotDistinctFrom(l, r) => self.distinct_from(l, r, true),
+            ast::Expr::IsJson { expr, kind, unique_keys, negated } => {
+                self.is_json(expr, kind.as_ref(), unique_keys.as_ref(), *negated)
+            }
             ast::Expr::Between { expr, negated, low, high } => self.between(expr, *negated, low, high),
             ast::Expr::InList { expr, list, negated } => self.in_list(expr, list, *negated),
             ast::Expr::InSubquery { expr, subquery, negated } => {

@@ -23,9 +23,14 @@ use std::borrow::Cow;
 impl Binder<'_> {
     /// A query as a level of its own.
     pub(super) fn query(&mut self, tree: &ast::Query) -> Result<Query> {
+        self.in_own_level(|binder| binder.query_here(tree))
+    }
+
+    /// The query that `bind` makes of a new level.
+    pub(super) fn in_own_level(&mut self, bind: impl FnOnce(&mut Self) -> Result<()>) -> Result<Query> {
         let around = std::mem::replace(&mut self.clause, Clause::Select);
         self.push_level();
-        let outcome = self.query_here(tree).and_then(|()| self.finish_grouping());
+        let outcome = bind(self).and_then(|()| self.finish_grouping());
         let query = self.pop_level();
         self.clause = around;
         outcome.map(|()| query)
@@ -171,7 +176,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    fn push_target(&mut self, expr: Expr, name: String) {
+    pub(super) fn push_target(&mut self, expr: Expr, name: String) {
         let origin = self.origin(&expr);
         self.level().query.targets.push(Target { expr, name, origin, junk: false });
     }

@@ -25,7 +25,7 @@ impl Binder<'_> {
         self.in_subquery(|binder| binder.query(tree))
     }
 
-    fn in_subquery(&mut self, bind: impl FnOnce(&mut Self) -> Result<Query>) -> Result<Query> {
+    pub(super) fn in_subquery(&mut self, bind: impl FnOnce(&mut Self) -> Result<Query>) -> Result<Query> {
         self.level().subquery_clause = Some(self.clause);
         let query = self.not_working_in("a subquery", bind);
         self.level().subquery_clause = None;

@@ -30,6 +30,12 @@ impl Binder<'_> {
             }
             _ => each_array(call(name, args)),
         };
+        if let [only] = &calls[..]
+            && own.is_some_and(|name| mark_of(name).is_none())
+            && let Some(table) = self.json_table(only, alias, ordinality)?
+        {
+            return Ok(table);
+        }
         let named = alias.filter(|a| mark_of(&a.name) != Some(FUNCTION));
         let several = calls.iter().filter(|call| !is_definition(call)).count() > 1;
         let mut functions = Vec::with_capacity(calls.len());

@@ -9,9 +9,10 @@
 //! | `{CONDITION text}` | a CHECK, or the WHERE of an index |
 //! | `{EXPR text}` | index expressions |
 //!
-//! `call` prints calls and operators, `xml` the forms of SQL/XML.
+//! `call` prints calls and operators, `xml` the forms of SQL/XML, `json` those of SQL/JSON.
 
 mod call;
+mod json;
 mod xml;
 
 use super::query::ColumnNames;
@@ -245,7 +246,7 @@ pub fn query_expression(
 /// Whether an index prints the expression without parentheses of its own.
 pub(super) fn is_call(expr: &Expr) -> bool {
     match &expr.kind {
-        ExprKind::Call { operator, .. } => *operator == Oid::NONE,
+        ExprKind::Call { operator, .. } => *operator == Oid::NONE && !json::is_predicate(expr),
         ExprKind::Coalesce(_) | ExprKind::MinMax { .. } | ExprKind::NullIf { .. } | ExprKind::Session(_) => {
             true
         }
@@ -701,7 +702,7 @@ fn is_operator(expr: &Expr) -> bool {
 /// Parents that enclose their operands by themselves.
 fn encloses(parent: &Expr) -> bool {
     match &parent.kind {
-        ExprKind::Call { operator, .. } => *operator == Oid::NONE,
+        ExprKind::Call { operator, .. } => *operator == Oid::NONE && !json::is_predicate(parent),
         ExprKind::Array { .. }
         | ExprKind::Row(_)
         | ExprKind::Coalesce(_)
@@ -727,7 +728,9 @@ fn is_simple(expr: &Expr, parent: &Expr, first: bool) -> bool {
             }
             encloses(parent) || junction(parent) || matches!(parent.kind, ExprKind::Not(_))
         }
-        ExprKind::IsNull { .. }
+        ExprKind::Call { .. } if !json::is_predicate(expr) => true,
+        ExprKind::Call { .. }
+        | ExprKind::IsNull { .. }
         | ExprKind::BoolTest { .. }
         | ExprKind::Distinct { .. }
         | ExprKind::Subquery(_) => {

@@ -427,7 +427,7 @@ impl<'a> Printer<'a> {
         });
     }
 
-    fn sort_keys(&mut self, keys: &'a [SortKey]) {
+    pub(super) fn sort_keys(&mut self, keys: &'a [SortKey]) {
         for (at, key) in keys.iter().enumerate() {
             self.text(if at > 0 { ", " } else { "" });
             self.key(key.value());
@@ -466,7 +466,7 @@ impl<'a> Printer<'a> {
         self.aggregate_filter(call.filter.as_ref());
     }
 
-    fn aggregate_filter(&mut self, filter: Option<&'a Expr>) {
+    pub(super) fn aggregate_filter(&mut self, filter: Option<&'a Expr>) {
         if let Some(filter) = filter {
             self.text(" FILTER (WHERE ");
             self.expr(filter, false);
@@ -482,6 +482,11 @@ impl<'a> Printer<'a> {
         }
         self.arguments(call.function, &call.args);
         self.text(")");
+        self.over(call);
+    }
+
+    /// FILTER and OVER.
+    pub(super) fn over(&mut self, call: &'a WindowCall) {
         self.aggregate_filter(call.filter.as_ref());
         self.text(" OVER (");
         if let Some(Scope::Query(query, ..)) = self.scopes.last()

@@ -2,6 +2,7 @@
 
 use super::AggregateState;
 use crate::{KernelContext, args, json, xml};
+use sql_types::types::sql_json::{Keys, Nulls};
 use sql_types::types::{ArrayDim, ArrayValue, Datum, range};
 use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -71,6 +72,10 @@ pub(super) enum ListResult {
     Jsonb,
     JsonObject,
     JsonbObject,
+    /// An array of the result's type, `json` or `jsonb`, without nulls.
+    StrictJson,
+    /// An object of the result's type.
+    CheckedObject(Nulls, Keys),
     Xml,
 }
 
@@ -164,6 +169,10 @@ impl AggregateState for List {
             ListResult::Jsonb => json::list(cx, &self.rows, true),
             ListResult::JsonObject => json::object(cx, &self.rows, false),
             ListResult::JsonbObject => json::object(cx, &self.rows, true),
+            ListResult::StrictJson => json::standard::array_aggregate(cx, &self.rows),
+            ListResult::CheckedObject(nulls, keys) => {
+                json::standard::object_aggregate(cx, &self.rows, nulls, keys)
+            }
             ListResult::Xml => xml::concat(&self.rows),
         }
     }

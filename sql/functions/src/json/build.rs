@@ -9,7 +9,7 @@ use sql_types::types::{ArrayValue, Datum, Io, Numeric, jsonb, range};
 use sql_types::{Oid, Result, SqlError, SqlState};
 
 /// A SQL value as JSON, as `to_jsonb` makes it.
-fn to_tree(cx: &KernelContext<'_>, ty: Oid, value: &Datum) -> Result<Json> {
+pub(super) fn to_tree(cx: &KernelContext<'_>, ty: Oid, value: &Datum) -> Result<Json> {
     let io = cx.io();
     Ok(match value {
         Datum::Null => Json::Null,
@@ -182,10 +182,10 @@ fn build_object(
         let [key, value] = pair else {
             return Err(invalid("argument list must have even number of elements"));
         };
-        if matches!(key, Datum::Array(_) | Datum::Record(_)) || matches!(ty(at * 2), Oid::JSON | Oid::JSONB) {
-            return Err(invalid("key value must be scalar, not array, composite, or json"));
+        if key.is_null() {
+            return Err(invalid(null_key));
         }
-        let Some(key) = cx.io().to_text(ty(at * 2), key) else { return Err(invalid(null_key)) };
+        let key = key_text(cx, ty(at * 2), key)?;
         if binary {
             members.push((key, to_tree(cx, ty(at * 2 + 1), value)?));
             continue;
@@ -204,7 +204,19 @@ fn build_object(
     Ok(text_of(out))
 }
 
-fn builder_object(cx: &KernelContext<'_>, args: &[Datum], binary: bool) -> Result<Datum> {
+/// A value that is not null as the key of a member.
+pub(super) fn key_text(cx: &KernelContext<'_>, ty: Oid, key: &Datum) -> Result<String> {
+    if matches!(key, Datum::Array(_) | Datum::Record(_)) || matches!(ty, Oid::JSON | Oid::JSONB) {
+        return Err(invalid("key value must be scalar, not array, composite, or json"));
+    }
+    Ok(match key {
+        Datum::Bool(value) => value.to_string(),
+        Datum::Date(_) | Datum::Timestamp(_) => iso(cx, ty, key),
+        _ => cx.io().to_text(ty, key).unwrap_or_default(),
+    })
+}
+
+pub(super) fn builder_object(cx: &KernelContext<'_>, args: &[Datum], binary: bool) -> Result<Datum> {
     if !args.len().is_multiple_of(2) {
         let name = if binary { "jsonb_build_object()" } else { "json_build_object()" };
         return Err(invalid("argument list must have even number of elements")
@@ -222,7 +234,7 @@ fn builder_object(cx: &KernelContext<'_>, args: &[Datum], binary: bool) -> Resul
     build_object(cx, args, &|at| cx.arg_type(at), binary, "{", "}", "key must not be null")
 }
 
-fn builder_array(cx: &KernelContext<'_>, args: &[Datum], binary: bool) -> Result<Datum> {
+pub(super) fn builder_array(cx: &KernelContext<'_>, args: &[Datum], binary: bool) -> Result<Datum> {
     if binary {
         let items = args.iter().enumerate().map(|(at, value)| to_tree(cx, cx.arg_type(at), value));
         return stored(&Json::Array(items.collect::<Result<_>>()?));
@@ -239,7 +251,7 @@ fn builder_array(cx: &KernelContext<'_>, args: &[Datum], binary: bool) -> Result
 }
 
 /// A value on one line, or with its outermost members on lines of their own.
-fn to_json(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+pub(super) fn to_json(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let lines = args.get(1).map(boolean).transpose()?.unwrap_or(false);
     let mut out = Vec::new();
     write(cx, cx.arg_type(0), &args[0], if lines { Layout::Lines } else { Layout::Plain }, &mut out)?;
@@ -281,9 +293,11 @@ fn text_pairs(args: &[Datum]) -> Result<Vec<(String, Option<String>)>> {
 }
 
 fn object_key(key: Option<String>) -> Result<String> {
-    key.ok_or_else(|| {
-        SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "null value not allowed for object key")
-    })
+    key.ok_or_else(null_key)
+}
+
+pub(super) fn null_key() -> SqlError {
+    SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "null value not allowed for object key")
 }
 
 fn json_object(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {

@@ -1,8 +1,10 @@
 //! jsonpath: the functions and operators over `engine`, which runs a path. `temporal`: its dates and times.
+//! `convert`: its other conversions.
 
-mod engine;
+mod convert;
+pub(super) mod engine;
 mod place;
-mod temporal;
+pub(super) mod temporal;
 
 use super::{stored, tree};
 use crate::args::{boolean, text};
@@ -45,7 +47,14 @@ impl<'c> Call<'c> {
     }
 
     fn run(&self) -> Run<'_> {
-        Run { cx: self.cx, zone: self.zone, path: &self.path, root: &self.target, vars: &self.vars }
+        Run {
+            cx: self.cx,
+            zone: self.zone,
+            path: &self.path,
+            root: &self.target,
+            vars: &self.vars,
+            times: &[],
+        }
     }
 
     /// Everything that the path finds; up to the error when errors are silent.

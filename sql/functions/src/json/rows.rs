@@ -170,6 +170,11 @@ fn value_of(
     apply_typmod(ty, read, Coercion::Assignment)
 }
 
+/// A JSON array or object as a value of an array type or a row type.
+pub(super) fn container(cx: &KernelContext<'_>, ty: TypeRef, value: Json) -> Result<Datum> {
+    value_of(cx, ty, JsonSource::Tree(value), None)
+}
+
 fn shape_of<'v>(value: &JsonSource<'v>) -> Result<Shape<'v>> {
     match value {
         JsonSource::Text(text) => JsonSource::Text(text).shape(),

@@ -2,6 +2,7 @@
 
 use super::builtin::{self, Builtin};
 use super::eval::{Callee, Compiled, Node};
+use super::json::JsonCall;
 use super::sorted_list::SortedList;
 use crate::bind::{call_collation, call_types};
 use crate::ir::{
@@ -122,6 +123,9 @@ impl Compiler<'_> {
     }
 
     fn call(&self, function: Oid, args: &[Expr], whole: &Expr) -> Result<Node> {
+        if let Some((call, operands)) = JsonCall::of(whole)? {
+            return Ok(Node::Json { call: call.into(), operands: self.all(operands)? });
+        }
         if function.runs_statements() {
             let types = call_types(args).into();
             return Ok(Node::User { function, types, args: self.all(args)?, site: Box::default() });

@@ -2,6 +2,7 @@
 
 use super::builtin::Builtin;
 use super::call::CallContext;
+use super::json::JsonCall;
 use super::sorted_list::SortedList;
 use super::{DomainRules, routine, special};
 use crate::functions::KernelContext;
@@ -60,6 +61,11 @@ pub(super) enum Node {
         callee: Callee,
         args: Vec<Node>,
         null_is_empty: bool,
+    },
+    /// A form of SQL/JSON.
+    Json {
+        call: Arc<JsonCall>,
+        operands: Vec<Node>,
     },
     /// A user-defined function.
     User {
@@ -240,6 +246,9 @@ impl Evaluation<'_, '_> {
                 callee.invoke(self.cx, &args)
             }
             Node::Call { callee, args } => self.call(callee, &self.all(args, operand)?),
+            Node::Json { call, operands } => {
+                call.value(&self.cx.call, &|at| self.node(&operands[at], operand))
+            }
             Node::User { function, types, args, site } => {
                 routine::call(site, *function, types, &self.all(args, operand)?, &self.cx.call)
             }

@@ -2,6 +2,7 @@
 
 use super::CallContext;
 use super::builtin::{Builtin, set_returning};
+use super::json::JsonCall;
 use super::routine::check_fields;
 use crate::bind::{bind_assignment, call_collation, call_types};
 use crate::expr::{Compiled, EvalContext, Slots, compile};
@@ -35,6 +36,7 @@ enum SetFunctionKind {
     /// Any other expression: one row.
     Scalar,
     User(Oid),
+    JsonTable(Box<JsonCall>),
     Set {
         run: Builtin<Rows>,
         strict: bool,
@@ -49,6 +51,8 @@ pub fn set_function(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
         ExprKind::Call { function, args, .. } if set_returning(*function).is_some() => (*function, args),
         _ => return scalar(expr, slots),
     };
+    let (table, args) =
+        JsonCall::of(expr)?.map_or((None, &args[..]), |(call, operands)| (Some(call), operands));
     let compiled = |kind| {
         Ok(SetFunction {
             kind,
@@ -64,6 +68,9 @@ pub fn set_function(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
             user: None,
         })
     };
+    if let Some(table) = table {
+        return compiled(SetFunctionKind::JsonTable(Box::new(table)));
+    }
     if function >= Oid::FIRST_USER {
         return compiled(SetFunctionKind::User(function));
     }
@@ -105,8 +112,14 @@ pub fn table_function(function: &TableFunction, slots: Slots<'_>) -> Result<SetF
 impl SetFunction {
     /// The values over one row of slots.
     pub(super) fn values(&self, eval: &EvalContext<'_>, row: &[Datum]) -> Result<Values> {
-        let args = self.args.iter().map(|a| a.eval(eval, row)).collect::<Result<Vec<_>>>()?;
+        // JSON_TABLE evaluates a DEFAULT only when a column needs it.
+        let eager = if matches!(self.kind, SetFunctionKind::JsonTable(_)) { &[] } else { &self.args[..] };
+        let args = eager.iter().map(|a| a.eval(eval, row)).collect::<Result<Vec<_>>>()?;
         match self.kind {
+            SetFunctionKind::JsonTable(ref table) => {
+                let rows = table.rows(&eval.call, &|at| self.args[at].eval(eval, row))?;
+                Ok(Box::new(rows.into_iter().map(Ok)))
+            }
             SetFunctionKind::Scalar => self.as_defined(Box::new(args.into_iter().map(Ok)), eval),
             SetFunctionKind::User(function) => {
                 self.as_defined(eval.call.results(function, &self.types, &args)?, eval)

@@ -130,6 +130,7 @@ impl<'c> Look<'c> {
             let is_user_defined = node.ty.oid >= Oid::FIRST_USER || node.ty.oid == Oid::RECORD;
             self.may_check_domains |= match node.kind {
                 ExprKind::Cast { kind: CastKind::Domain(_), .. } => true,
+                _ if crate::bind::json_returning(node).is_some_and(|ty| ty >= Oid::FIRST_USER) => true,
                 ExprKind::Cast { .. } | ExprKind::Call { .. } | ExprKind::SetCall { .. } => is_user_defined,
                 _ => false,
             };

@@ -1,7 +1,9 @@
 //! jsonpath: `$.a[*] ? (@ > 1)`. A value is the path's text as PostgreSQL prints it.
 //!
-//! Binary format: version byte 1, then the text. `parse` reads a path; running one is `sql_functions::json::path`.
+//! Binary format: version byte 1, then the text. `parse` reads a path, and `mutability` says whether an index may use it.
+//! Running one is `sql_functions::json::path`.
 
+mod mutability;
 mod parse;
 
 use super::family::TypeFamily;
@@ -85,7 +87,33 @@ pub enum Step {
     Method(Method),
     /// `.datetime()`, with its template if it has one.
     DateTime(Option<String>),
+    /// `.decimal()`, with its precision and scale if it has them.
+    Decimal(Vec<super::Numeric>),
+    /// `.date()`, `.time()` and the like, with the precision of the seconds.
+    Temporal(TemporalType, Option<super::Numeric>),
     Filter(Expr),
+}
+
+/// The result of a method that converts a string to a date or time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TemporalType {
+    Date,
+    Time,
+    TimeTz,
+    Timestamp,
+    TimestampTz,
+}
+
+impl TemporalType {
+    pub fn method(self) -> &'static str {
+        match self {
+            TemporalType::Date => "date",
+            TemporalType::Time => "time",
+            TemporalType::TimeTz => "time_tz",
+            TemporalType::Timestamp => "timestamp",
+            TemporalType::TimestampTz => "timestamp_tz",
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,6 +125,11 @@ pub enum Method {
     Ceiling,
     Double,
     KeyValue,
+    Bigint,
+    Boolean,
+    Integer,
+    Number,
+    String,
 }
 
 impl Method {
@@ -109,6 +142,11 @@ impl Method {
             Method::Ceiling => "ceiling",
             Method::Double => "double",
             Method::KeyValue => "keyvalue",
+            Method::Bigint => "bigint",
+            Method::Boolean => "boolean",
+            Method::Integer => "integer",
+            Method::Number => "number",
+            Method::String => "string",
         }
     }
 }
@@ -150,6 +188,10 @@ impl Operator {
             Operator::Divide => "/",
             Operator::Modulo => "%",
         }
+    }
+
+    fn is_comparison(self) -> bool {
+        self.binding() == Operator::Equal.binding() && self != Operator::StartsWith
     }
 
     fn binding(self) -> u8 {
@@ -284,6 +326,14 @@ impl Step {
                 put(out, ".datetime(");
                 template.iter().for_each(|template| json::quote(template, out));
                 out.push(b')');
+            }
+            Step::Decimal(modifiers) => {
+                let modifiers: Vec<String> = modifiers.iter().map(ToString::to_string).collect();
+                put(out, &format!(".decimal({})", modifiers.join(",")));
+            }
+            Step::Temporal(ty, precision) => {
+                let precision = precision.as_ref().map(ToString::to_string).unwrap_or_default();
+                put(out, &format!(".{}({precision})", ty.method()));
             }
             Step::Filter(filter) => {
                 put(out, "?(");

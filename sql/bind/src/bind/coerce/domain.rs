@@ -4,10 +4,11 @@ use crate::Oid;
 use crate::bind::collation::output_type;
 use crate::bind::resolve::{Candidate, Found, Routine};
 use crate::bind::scope::Clause;
-use crate::bind::{Binder, ParamTypes};
+use crate::bind::{Binder, ParamTypes, json_operation, json_returning};
 use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor};
 use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Query, SubqueryKind, TableFunction};
 use crate::types::TypeRef;
+use crate::types::sql_json::Operation;
 
 /// The queries around an expression, innermost last.
 struct DomainTrace<'q> {
@@ -36,6 +37,7 @@ impl<'q> DomainTrace<'q> {
             ExprKind::Field { arg, field } => {
                 catalog.row_shape(arg.ty.oid)?.fields.get(position(*field)?)?.ty.oid
             }
+            ExprKind::Call { function: Oid::SQL_JSON | Oid::SQL_JSON_STABLE, .. } => json_returning(value)?,
             ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. } => {
                 catalog.function(*function)?.returns.oid
             }
@@ -89,6 +91,9 @@ impl<'q> DomainTrace<'q> {
     fn of_function(&self, TableFunction { call, spread, .. }: &'q TableFunction, at: usize) -> Option<Oid> {
         if !spread {
             return self.of(call);
+        }
+        if let Some((Operation::Table { root, .. }, _)) = json_operation(call) {
+            return Some(root.all_columns().get(at)?.ty().oid);
         }
         if let Some(shape) = self.catalog.row_shape(call.ty.oid) {
             return Some(shape.fields.get(at)?.ty.oid);

@@ -21,7 +21,7 @@ impl<'a> Printer<'a> {
         if let Some(value) = args.first().filter(|_| operator >= Oid::FIRST_USER) {
             return self.cast(expr, CastKind::Function(function), value, true, true);
         }
-        if self.xml(function, args) {
+        if self.xml(function, args) || self.json(expr) {
             return;
         }
         if function == Oid::LARGE_OBJECT_DESCRIPTION {

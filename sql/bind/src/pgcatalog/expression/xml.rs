@@ -49,7 +49,7 @@ impl<'a> Printer<'a> {
         true
     }
 
-    fn enclosed(&mut self, before: &str, value: &'a Expr, after: &str) {
+    pub(super) fn enclosed(&mut self, before: &str, value: &'a Expr, after: &str) {
         self.text(before);
         self.expr(value, true);
         self.text(after);

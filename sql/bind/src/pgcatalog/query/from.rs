@@ -157,6 +157,16 @@ impl<'a> Printer<'a> {
         self.text(if calls.iter().any(|it| rewrite::any(&it.call, &is_lateral)) { "LATERAL " } else { "" });
         let mut list = self.listed(range).unwrap_or_default();
         match calls {
+            [only] if matches!(only.call.kind, ExprKind::SetCall { function: Oid::SQL_JSON_TABLE, .. }) => {
+                self.expr(&only.call, true);
+                let names = self.column_names().and_then(|names| names.listed(range)).unwrap_or_default();
+                if names.iter().eq(only.columns.iter().map(|(name, _)| name)) {
+                    list.clear();
+                }
+                if list.is_empty() && self.range_shown(query, range) == "json_table" {
+                    return;
+                }
+            }
             [only] if !self.needs_definitions(only) => self.expr(&only.call, true),
             [only] if !ordinality => {
                 self.expr(&only.call, true);

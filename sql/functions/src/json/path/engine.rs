@@ -4,8 +4,8 @@
 //! not raised, as in PostgreSQL. In the lax mode arrays are unwrapped where a step wants their elements, and missing items are
 //! skipped; the strict mode reports both.
 
-use super::place;
 use super::temporal::{self, Zone};
+use super::{convert, place};
 use crate::KernelContext;
 use crate::format::{DateTimeValue, Template};
 use sql_types::types::json::Json;
@@ -14,14 +14,14 @@ use sql_types::types::{Numeric, float};
 use sql_types::{SqlError, SqlState};
 
 /// Why a path ends early.
-pub(super) enum Failure {
+pub(in crate::json) enum Failure {
     /// The value is not as the path expects it: a predicate becomes unknown, and a caller may ignore it.
     Soft(SqlError),
     /// Anything else.
     Hard(SqlError),
 }
 
-type Found<T> = Result<T, Failure>;
+pub(in crate::json) type Found<T> = Result<T, Failure>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Flow {
@@ -36,12 +36,19 @@ struct Item<'j> {
     temporal: Option<DateTimeValue>,
 }
 
+impl<'j> Item<'j> {
+    /// The value, unless it is a date or time.
+    fn untimed(self) -> Option<&'j Json> {
+        self.temporal.is_none().then_some(self.value)
+    }
+}
+
 fn plain(value: &Json) -> Item<'_> {
     Item { value, temporal: None }
 }
 
 /// An owned item.
-type OwnedItem = (Json, Option<DateTimeValue>);
+pub(in crate::json) type OwnedItem = (Json, Option<DateTimeValue>);
 
 type Sink<'s> = &'s mut dyn FnMut(Item<'_>) -> Found<Flow>;
 
@@ -53,12 +60,14 @@ fn soft(code: SqlState, message: impl Into<String>) -> Failure {
 }
 
 /// One run: the path, the value that `$` is, and the variables.
-pub(super) struct Run<'a> {
-    pub(super) cx: &'a KernelContext<'a>,
-    pub(super) zone: Zone,
-    pub(super) path: &'a Path,
-    pub(super) root: &'a Json,
-    pub(super) vars: &'a Json,
+pub(in crate::json) struct Run<'a> {
+    pub(in crate::json) cx: &'a KernelContext<'a>,
+    pub(in crate::json) zone: Zone,
+    pub(in crate::json) path: &'a Path,
+    pub(in crate::json) root: &'a Json,
+    pub(in crate::json) vars: &'a Json,
+    /// For each member of `vars`, the date or time that it is. May be empty.
+    pub(in crate::json) times: &'a [Option<DateTimeValue>],
 }
 
 /// What an expression sees around it.
@@ -77,17 +86,28 @@ type Truth = Option<bool>;
 
 impl Run<'_> {
     /// Puts everything that is found into a list.
-    pub(super) fn collect(&self, found: &mut Vec<Json>) -> Found<()> {
+    pub(in crate::json) fn collect(&self, found: &mut Vec<Json>) -> Found<()> {
+        self.for_each(&mut |item| found.push(item.value.clone()))
+    }
+
+    /// Everything that is found, dates and times with their meaning.
+    pub(in crate::json) fn items(&self) -> Found<Vec<OwnedItem>> {
+        let mut found = Vec::new();
+        self.for_each(&mut |item| found.push((item.value.clone(), item.temporal)))?;
+        Ok(found)
+    }
+
+    fn for_each(&self, visit: &mut dyn FnMut(Item<'_>)) -> Found<()> {
         let scope = Scope { current: plain(self.root), length: None, lenient: self.path.lax };
         self.walk(&self.path.root, scope, &mut |item| {
-            found.push(item.value.clone());
+            visit(item);
             Ok(Flow::More)
         })?;
         Ok(())
     }
 
     /// Whether anything is found. The strict mode looks at everything, for errors.
-    pub(super) fn exists(&self) -> Found<bool> {
+    pub(in crate::json) fn exists(&self) -> Found<bool> {
         let scope = Scope { current: plain(self.root), length: None, lenient: self.path.lax };
         self.finds(&self.path.root, scope)
     }
@@ -111,7 +131,7 @@ impl Run<'_> {
             Expr::Bool(value) => sink(plain(&Json::Bool(*value))),
             Expr::Number(value) => sink(plain(&Json::Number(value.clone()))),
             Expr::Text(text) => sink(plain(&Json::String(text.clone()))),
-            Expr::Variable(name) => sink(plain(self.variable(name)?)),
+            Expr::Variable(name) => sink(self.variable(name)?),
             Expr::Root => sink(plain(self.root)),
             Expr::Current => sink(scope.current),
             Expr::Last => match scope.length {
@@ -145,9 +165,11 @@ impl Run<'_> {
         }
     }
 
-    fn variable(&self, name: &str) -> Found<&Json> {
+    fn variable(&self, name: &str) -> Found<Item<'_>> {
         let members = if let Json::Object(members) = self.vars { &members[..] } else { &[] };
-        members.iter().find(|(own, _)| own == name).map(|(_, value)| value).ok_or_else(|| {
+        let item =
+            |at: usize| Item { value: &members[at].1, temporal: self.times.get(at).copied().flatten() };
+        members.iter().position(|(own, _)| own == name).map(item).ok_or_else(|| {
             let message = format!("could not find jsonpath variable \"{name}\"");
             Failure::Hard(SqlError::new(SqlState::UNDEFINED_OBJECT, message))
         })
@@ -268,15 +290,30 @@ impl Run<'_> {
                 })
             }
             (Step::DateTime(template), _) => {
-                let temporal = datetime(found, template.as_deref())?;
-                let value = &Json::String(temporal::shown(self.cx, temporal));
-                self.steps(rest, Item { value, temporal: Some(temporal) }, scope, lax, sink)
+                self.steps_from_time(rest, datetime(found, template.as_deref())?, scope, sink)
             }
+            (Step::Temporal(ty, precision), _) => {
+                let text = text_for(found, ty.method())?;
+                let temporal = temporal::converted(self.cx, self.zone, text, *ty, precision.as_ref())?;
+                self.steps_from_time(rest, temporal, scope, sink)
+            }
+            (Step::Decimal(modifiers), _) => next(&convert::number("decimal", found.untimed(), modifiers)?),
             (Step::Method(method), _) => match self.method(*method, found, scope)? {
                 Some(value) => next(&value),
                 None => Ok(Flow::More),
             },
         }
+    }
+
+    fn steps_from_time(
+        &self,
+        steps: &[Step],
+        temporal: DateTimeValue,
+        scope: Scope<'_>,
+        sink: Sink<'_>,
+    ) -> Found<Flow> {
+        let value = &Json::String(temporal::shown(self.cx, temporal));
+        self.steps(steps, Item { value, temporal: Some(temporal) }, scope, self.path.lax, sink)
     }
 
     fn elements(
@@ -343,6 +380,10 @@ impl Run<'_> {
             (Method::Double, _) => {
                 return Err(wrong(SqlState::NON_NUMERIC_SQL_JSON_ITEM, "a string or numeric value"));
             }
+            (Method::Bigint | Method::Integer, _) => convert::integer(self.cx, method, found.untimed())?,
+            (Method::Boolean, _) => convert::boolean(self.cx, found.untimed())?,
+            (Method::Number, _) => convert::number(method.name(), found.untimed(), &[])?,
+            (Method::String, _) => convert::string(item)?,
             (Method::KeyValue, _) => return Err(wrong(SqlState::SQL_JSON_OBJECT_NOT_FOUND, "an object")),
             _ => return Err(wrong(SqlState::NON_NUMERIC_SQL_JSON_ITEM, "a numeric value")),
         }))
@@ -512,12 +553,18 @@ fn double(item: &Json) -> Found<Json> {
     Numeric::from_f64(value).map(Json::Number).map_err(Failure::Soft)
 }
 
-/// `.datetime()`. A template that is wrong is no fault of the value.
-fn datetime(item: Item<'_>, template: Option<&str>) -> Found<DateTimeValue> {
-    let (Json::String(text), None) = (item.value, item.temporal) else {
-        let message = "jsonpath item method .datetime() can only be applied to a string";
+/// The string that a method reads a date or time from.
+fn text_for<'j>(item: Item<'j>, method: &str) -> Found<&'j str> {
+    let Some(Json::String(text)) = item.untimed() else {
+        let message = format!("jsonpath item method .{method}() can only be applied to a string");
         return Err(soft(SqlState::INVALID_ARGUMENT_FOR_SQL_JSON_DATETIME_FUNCTION, message));
     };
+    Ok(text)
+}
+
+/// `.datetime()`. A template that is wrong is no fault of the value.
+fn datetime(item: Item<'_>, template: Option<&str>) -> Found<DateTimeValue> {
+    let text = text_for(item, "datetime")?;
     match template {
         Some(template) => Template::new(template).map_err(Failure::Hard)?.read(text).map_err(Failure::Soft),
         None => temporal::recognized(text).map_err(Failure::Soft),

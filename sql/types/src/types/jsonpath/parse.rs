@@ -1,6 +1,9 @@
-//! Reads a jsonpath: a lexer and a parser by precedence.
+//! Reads a jsonpath: a lexer and a parser by precedence. `number`: numeric literals; `method`: item methods.
 
-use super::{Expr, Method, Operator, Path, Step};
+mod method;
+mod number;
+
+use super::{Expr, Operator, Path, Step};
 use crate::types::Numeric;
 use crate::types::io::{invalid_syntax, is_space};
 use crate::{Result, SqlError, SqlState};
@@ -129,37 +132,6 @@ impl Lexer<'_> {
             if c == '\\' { self.escape(&mut out)? } else { out.push(c) }
         }
         Ok(out)
-    }
-
-    fn number(&mut self) -> Result<Token> {
-        let bytes = self.text.as_bytes();
-        let digits = |from: usize| bytes[from..].iter().take_while(|b| b.is_ascii_digit()).count();
-        let start = self.at;
-        let mut end = start + digits(start);
-        if bytes.get(end) == Some(&b'.') {
-            end += 1 + digits(end + 1);
-        }
-        if matches!(bytes.get(end), Some(b'e' | b'E')) {
-            let sign = usize::from(matches!(bytes.get(end + 1), Some(b'+' | b'-')));
-            let exponent = digits(end + 1 + sign);
-            if exponent > 0 {
-                end += 1 + sign + exponent;
-            }
-        }
-        let number = &self.text[start..end];
-        if self.text[end..].starts_with(is_word) {
-            let junk = self.text[end..].chars().next().map_or(end, |c| end + c.len_utf8());
-            let message = format!(
-                "trailing junk after numeric literal at or near \"{}\" of jsonpath input",
-                &self.text[start..junk]
-            );
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
-        }
-        if number.len() > 1 && number.starts_with('0') && number.as_bytes()[1].is_ascii_digit() {
-            return Err(wrong(Some(number)));
-        }
-        self.at = end;
-        Ok(Token::Number(number.to_owned()))
     }
 
     fn quoted(&mut self) -> Result<String> {
@@ -513,30 +485,7 @@ impl Parser<'_> {
         if !self.sign("(") {
             return Ok(Step::Key(key));
         }
-        if key.eq_ignore_ascii_case("datetime") {
-            self.expect("(")?;
-            let template = match self.peek() {
-                Some(Token::Text(template)) => Some(template.clone()),
-                _ => None,
-            };
-            self.at += usize::from(template.is_some());
-            self.expect(")")?;
-            return Ok(Step::DateTime(template));
-        }
-        const METHODS: [Method; 7] = [
-            Method::Type,
-            Method::Size,
-            Method::Abs,
-            Method::Floor,
-            Method::Ceiling,
-            Method::Double,
-            Method::KeyValue,
-        ];
-        let method = METHODS.into_iter().find(|method| key.eq_ignore_ascii_case(method.name()));
-        let method = method.ok_or_else(|| self.unexpected())?;
-        self.expect("(")?;
-        self.expect(")")?;
-        Ok(Step::Method(method))
+        self.method(&key)
     }
 
     fn levels(&mut self) -> Result<Step> {
