@@ -74,7 +74,7 @@ pub use collation::{collated, no_collation, output_type};
 pub use conflict::no_arbiter;
 pub use group::keys_relied_on;
 pub use implied::{conjuncts_of, is_implied};
-pub use json::{json_operation, json_returning};
+pub use json::{evaluate_json_operands, json_operation, json_returning};
 pub(crate) use locale::without_collation;
 pub use locale::{call_collation, call_types, has_own_locale, is_text};
 pub use mention::{Mentions, TextKind, mentions, stored_mentions};

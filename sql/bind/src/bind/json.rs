@@ -19,7 +19,8 @@ use crate::types::sql_json::{Format, Operation};
 use crate::types::typmod::is_pseudo;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
-use sqlparser::ast::{self, Function, FunctionArguments};
+use sqlparser::ast::helpers::attached_token::AttachedToken;
+use sqlparser::ast::{self, Function, FunctionArg, FunctionArgExpr, FunctionArguments};
 
 /// The operation and the operands of a form; `None` for any other expression.
 pub fn json_operation(call: &Expr) -> Option<(Operation, &[Expr])> {
@@ -46,6 +47,34 @@ pub fn json_returning(call: &Expr) -> Option<Oid> {
     }
 }
 
+/// For a planner that cuts an expression into steps: lets `evaluate` replace each operand of a form by its slot. The operation
+/// stays a constant, and each DEFAULT first gets a CASE that keeps it from being evaluated without need.
+pub fn evaluate_json_operands(
+    form: &mut Expr,
+    evaluate: &mut dyn FnMut(&mut Expr) -> Result<()>,
+) -> Result<()> {
+    let operation = json_operation(form).map(|(operation, _)| operation);
+    let (Some(operation), ExprKind::Call { function, args, .. }) = (operation, &mut form.kind) else {
+        return Err(SqlError::internal("not a form of SQL/JSON"));
+    };
+    let operands = &mut args[1..];
+    let eager = match &operation {
+        Operation::Query { variables, .. } => 2 + variables.len(),
+        _ => operands.len(),
+    };
+    operands[..eager].iter_mut().try_for_each(&mut *evaluate)?;
+    let nulls = operands[eager..].iter().map(|default| Expr::constant(Datum::Null, default.ty));
+    let known: Vec<Expr> = operands[..eager].iter().cloned().chain(nulls).collect();
+    for (at, default) in operands.iter_mut().enumerate().skip(eager) {
+        let test = Operation::NeedsOperand(at, Box::new(operation.clone()));
+        let is_needed = call(*function, &test, known.clone(), TypeRef::of(Oid::BOOL), None)?;
+        let arms = vec![(is_needed, default.clone())];
+        default.kind = ExprKind::Case { operand: None, arms, otherwise: None };
+        evaluate(default)?;
+    }
+    Ok(())
+}
+
 /// The arguments of the call that an operation becomes.
 fn arguments(operation: &Operation, operands: Vec<Expr>) -> Result<Vec<Expr>> {
     let text = serde_json::to_string(operation).map_err(|error| SqlError::internal(error.to_string()))?;
@@ -68,6 +97,31 @@ fn error(code: SqlState, message: impl Into<String>, at: Offset) -> SqlError {
 
 fn near(token: &str, at: Offset) -> SqlError {
     error(SqlState::SYNTAX_ERROR, format!("syntax error at or near \"{token}\""), at)
+}
+
+/// Where the grammar of a form fails on so many plain arguments.
+fn unexpected_token(name: &str, count: usize) -> &'static str {
+    match (name, count) {
+        ("json_table", _) => "(",
+        (_, 0 | 1) => ")",
+        _ => ",",
+    }
+}
+
+/// The call with each argument `t.*` as an expression, if it has one.
+fn with_whole_rows(call: &Function) -> Option<Function> {
+    let row_of = |arg: &FunctionArg| match arg {
+        FunctionArg::Unnamed(FunctionArgExpr::QualifiedWildcard(name)) => {
+            Some(ast::Expr::QualifiedWildcard(name.clone(), AttachedToken::empty()))
+        }
+        _ => None,
+    };
+    let FunctionArguments::List(list) = &call.args else { return None };
+    list.args.iter().find_map(row_of)?;
+    let plain = |row| FunctionArg::Unnamed(FunctionArgExpr::Expr(row));
+    let args = list.args.iter().map(|arg| row_of(arg).map_or_else(|| arg.clone(), plain)).collect();
+    let list = ast::FunctionArgumentList { args, ..list.clone() };
+    Some(Function { args: FunctionArguments::List(list), ..call.clone() })
 }
 
 /// The encoding of a FORMAT clause in upper case, if it has one.
@@ -93,10 +147,11 @@ impl Binder<'_> {
         if !written::is_name(&name.value) || is_plain && self.is_ordinary(&name.value, &list.args, at) {
             return Ok(None);
         }
-        let behind = end_of(name.span);
+        let (behind, with_rows) = (end_of(name.span), with_whole_rows(call));
+        let call = with_rows.as_ref().unwrap_or(call);
         let bound = match written::form_of(&name.value, call) {
-            None if list.args.is_empty() => Err(near(")", behind.map(|at| at + 1))),
-            None => return Ok(None),
+            None if name.value == "json_object" || self.is_stored() => return Ok(None),
+            None => Err(near(unexpected_token(&name.value, list.args.len()), behind)),
             Some(Form::Table { .. }) => Err(near("(", behind)),
             Some(_) if !call.within_group.is_empty() => Err(near("within", at)),
             Some(Form::ObjectAggregate(key, value, options)) => {
@@ -125,7 +180,7 @@ impl Binder<'_> {
 
     /// Whether a call without clauses means a user-defined function, or a field of a row. A stored definition has recorded its
     /// functions, so one that is created later does not capture a form.
-    fn is_ordinary(&mut self, name: &str, args: &[ast::FunctionArg], at: Offset) -> bool {
+    fn is_ordinary(&mut self, name: &str, args: &[FunctionArg], at: Offset) -> bool {
         // The condition of a new trigger is traced to find its functions.
         let is_new = !self.is_stored() || matches!(self.names, Naming::Traced(TextKind::Trigger(_), _));
         if self.stored_function(at).is_some()
@@ -133,7 +188,7 @@ impl Binder<'_> {
         {
             return true;
         }
-        let [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(ast::Expr::Identifier(row)))] = args else {
+        let [FunctionArg::Unnamed(FunctionArgExpr::Expr(ast::Expr::Identifier(row)))] = args else {
             return false;
         };
         let fields = self.column(row).ok().and_then(|row| self.fields_of(&row));

@@ -17,6 +17,7 @@ use sql_types::types::Datum;
 use sql_types::types::jsonpath::Path;
 use sql_types::types::sql_json::Operation;
 use sql_types::{Oid, Result, SqlError};
+use std::cell::Cell;
 use table::RowPattern;
 
 /// Evaluates the operand at a position. `KernelContext::args` has the types of all.
@@ -34,7 +35,9 @@ impl Program {
     /// `second` is the second operand, if it is a constant.
     pub fn new(operation: Operation, second: Option<&Datum>) -> Result<Program> {
         let (path, pattern) = match (&operation, second) {
-            (Operation::Query { .. }, Some(Datum::Text(path))) => (Some(Path::parse(path)?), None),
+            (Operation::Query { .. } | Operation::NeedsOperand(..), Some(Datum::Text(path))) => {
+                (Some(Path::parse(path)?), None)
+            }
             (Operation::Table { root, .. }, _) => (None, Some(RowPattern::new(root)?)),
             _ => (None, None),
         };
@@ -43,12 +46,16 @@ impl Program {
 
     /// The result of any operation but JSON_TABLE.
     pub fn value(&self, cx: &KernelContext<'_>, operands: Operands<'_>) -> Result<Datum> {
+        self.run(&self.operation, cx, operands)
+    }
+
+    fn run(&self, operation: &Operation, cx: &KernelContext<'_>, operands: Operands<'_>) -> Result<Datum> {
         let all = || (0..cx.args.len()).map(operands).collect::<Result<Vec<_>>>();
         let strict = |run: &dyn Fn(Datum) -> Result<Datum>| match operands(0)? {
             Datum::Null => Ok(Datum::Null),
             value => run(value),
         };
-        match &self.operation {
+        match operation {
             Operation::Output(_) | Operation::Serialize => operands(0),
             Operation::Input(_) => strict(&|value| construct::input(cx, &value)),
             Operation::Predicate(item, keys) => strict(&|value| construct::is_json(cx, &value, *item, *keys)),
@@ -65,6 +72,16 @@ impl Program {
                 let parsed = self.path.is_none().then(|| Path::parse(text(&path)?)).transpose()?;
                 let path = self.path.as_ref().or(parsed.as_ref()).ok_or_else(misplaced)?;
                 Evaluation::new(cx, operands, variables, 2)?.extract(extraction, path, &tree(&context)?, None)
+            }
+            Operation::NeedsOperand(wanted, query) => {
+                let is_needed = Cell::new(false);
+                let watched = |at: usize| {
+                    is_needed.set(is_needed.get() || at == *wanted);
+                    operands(at)
+                };
+                // The query itself follows, and raises any error.
+                let _ = self.run(query, cx, &watched);
+                Ok(Datum::Bool(is_needed.get()))
             }
             Operation::Table { .. } => Err(misplaced()),
         }

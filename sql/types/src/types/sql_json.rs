@@ -25,6 +25,8 @@ pub enum Operation {
         variables: Vec<String>,
         extraction: Extraction,
     },
+    /// Whether a `Query` over the same operands would evaluate this one, a DEFAULT expression.
+    NeedsOperand(usize, Box<Operation>),
     /// Operands: the context item, the variables, the DEFAULT expressions.
     Table {
         variables: Vec<String>,

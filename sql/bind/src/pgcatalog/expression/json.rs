@@ -143,7 +143,12 @@ impl<'a> Printer<'a> {
             } else {
                 ""
             });
-            self.item(operand, true);
+            match &operand.kind {
+                ExprKind::Const(Datum::Text(key)) if at % 2 == 0 && operand.ty.oid == Oid::TEXT => {
+                    self.text(&quote_standard(key));
+                }
+                _ => self.item(operand, true),
+            }
         }
     }
 

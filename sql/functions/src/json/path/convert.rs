@@ -1,4 +1,4 @@
-//! The item methods that convert between numbers, strings and booleans. Any failure is one of the value, unless noted.
+//! The item methods that convert between numbers, strings and booleans. All their errors are soft.
 
 use super::engine::{Failure, Found};
 use crate::KernelContext;
@@ -62,7 +62,7 @@ pub(super) fn string(item: &Json) -> Found<Json> {
     }
 }
 
-/// `.number()` and `.decimal()`. A precision or scale that `numeric` does not have is a hard error.
+/// `.number()` and `.decimal()`.
 pub(super) fn number(method: &str, item: Option<&Json>, modifiers: &[Numeric]) -> Found<Json> {
     let text = text_of(item, method)?;
     let number = Numeric::parse(&text).map_err(|_| invalid(&text, method, "numeric"))?;
@@ -77,6 +77,6 @@ pub(super) fn number(method: &str, item: Option<&Json>, modifiers: &[Numeric]) -
             wrong(format!("{what} of jsonpath item method .{method}() is out of range for type integer"))
         })
     });
-    let typmod = typmod_in(Oid::NUMERIC, &modifiers.collect::<Found<Vec<_>>>()?).map_err(Failure::Hard)?;
+    let typmod = typmod_in(Oid::NUMERIC, &modifiers.collect::<Found<Vec<_>>>()?).map_err(Failure::Soft)?;
     number.apply_typmod(typmod).map(Json::Number).map_err(|_| invalid(&text, method, "numeric"))
 }

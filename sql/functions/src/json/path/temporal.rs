@@ -6,7 +6,7 @@ use crate::KernelContext;
 use crate::format::{DateTimeValue, Template};
 use crate::json::iso;
 use sql_types::types::datetime::calendar::timestamp_is_valid;
-use sql_types::types::datetime::{MICROS_PER_DAY, MICROS_PER_SECOND, round_micros, zone};
+use sql_types::types::datetime::{MICROS_PER_DAY, MICROS_PER_SECOND, abbreviation, round_micros, zone};
 use sql_types::types::jsonpath::TemporalType;
 use sql_types::types::{Datum, Numeric, TimeTz};
 use sql_types::{Oid, Result, SqlError, SqlState};
@@ -31,9 +31,17 @@ static FORMS: LazyLock<Vec<Template>> = LazyLock::new(|| {
     forms.iter().filter_map(|form| Template::new(form).ok()).collect()
 });
 
-/// A string in one of the forms of ISO 8601.
+/// A string in one of the forms of ISO 8601. Its zone may be an abbreviation, such as `Z`.
 pub(super) fn recognized(text: &str) -> Result<DateTimeValue> {
-    FORMS.iter().find_map(|form| form.read(text).ok()).ok_or_else(|| {
+    let read = |text: &str| FORMS.iter().find_map(|form| form.read(text).ok());
+    let with_abbreviation = || {
+        let (time, name) = text.split_at(text.trim_end_matches(|c: char| c.is_ascii_alphabetic()).len());
+        abbreviation::all().find(|(known, _)| known.eq_ignore_ascii_case(name))?;
+        let value = read(time).filter(|value| value.time.is_some() && value.offset.is_none())?;
+        let offset = zone::named_offset_of_local(name, local(value) as i64).ok()?;
+        Some(DateTimeValue { offset: Some(offset.into()), ..value })
+    };
+    read(text).or_else(with_abbreviation).ok_or_else(|| {
         let message = format!("datetime format is not recognized: \"{text}\"");
         SqlError::new(SqlState::INVALID_ARGUMENT_FOR_SQL_JSON_DATETIME_FUNCTION, message)
             .with_hint("Use a datetime template argument to specify the input data format.")

@@ -105,6 +105,7 @@ impl<'e> Evaluation<'e> {
         };
         value.map_err(|failure| match failure {
             Failure::Hard(error) => error,
+            Failure::Soft(error) if how.on_error == Behavior::Error => error,
             Failure::Soft(error) => {
                 let keyword = behavior.keyword();
                 let message =

@@ -7,6 +7,7 @@ use super::RowExprs;
 use super::by_query::{columns_of, over_given, over_row, target_column};
 use super::default::identity_sequence;
 use super::effects::{Effect, has_side_effects};
+use crate::bind::evaluate_json_operands;
 use crate::catalog::{CatalogSnapshot, NEXTVAL};
 use crate::expr::Compiled;
 use crate::ir::{BoolTest, Expr, ExprKind, FromColumn, Query, SubqueryId, SubqueryKind, Target, rewrite};
@@ -143,6 +144,9 @@ impl StepBuilder<'_> {
             }),
             ExprKind::And(items) => self.short_circuit(items, guard, |e| test(e, BoolTest::NotFalse)),
             ExprKind::Or(items) => self.short_circuit(items, guard, |e| test(e, BoolTest::NotTrue)),
+            ExprKind::Call { function: Oid::SQL_JSON | Oid::SQL_JSON_STABLE, .. } => {
+                evaluate_json_operands(expr, &mut |operand| self.evaluate(operand, guard).map(drop))
+            }
             _ => {
                 let mut is_operand = false;
                 rewrite::replace(expr, &mut |e| {

@@ -2,7 +2,9 @@
 
 use super::expr::{is_volatile, ranges};
 use super::from::{has_subquery, reads_system_column};
+use super::row_program::may_wait;
 use super::{Lowerer, Rel};
+use crate::bind::json_operation;
 use crate::exec::batch::key::key_expr;
 use crate::exec::batch::unary::{UnaryNode, Work};
 use crate::ir::rewrite::{self, fingerprint};
@@ -11,7 +13,8 @@ use crate::plan::{choose, conjunction, conjuncts_of};
 use crate::resources::error::from_df;
 use crate::table::TableCodec;
 use crate::types::TypeRef;
-use crate::{Oid, Result};
+use crate::types::sql_json::Operation;
+use crate::{Oid, Result, SqlError};
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlan, LogicalPlanBuilder, SortExpr, lit};
 
 impl Lowerer {
@@ -65,10 +68,12 @@ impl Lowerer {
                 ExprKind::Call { function, .. } => function.runs_statements() || call.ty.oid == Oid::RECORD,
                 ref kind => matches!(kind, ExprKind::SetCall { .. }),
             };
+            let eager = eager_arguments(call)?;
             if !stays_in_place {
                 values.push(call);
             } else if let ExprKind::Call { args, .. } | ExprKind::SetCall { args, .. } = &mut call.kind {
-                values.extend(args.iter_mut().filter(|arg| has_subquery(arg) || self.is_pinned(arg)));
+                let args = args.iter_mut().take(eager);
+                values.extend(args.filter(|arg| has_subquery(arg) || self.is_pinned(arg)));
             }
         }
         self.row_program(rel, vec![], values)
@@ -238,4 +243,18 @@ pub(super) fn is_prelude(plan: &LogicalPlan) -> bool {
             && plan.inputs().into_iter().all(is_one_row)
     }
     is_one_row(plan) && is_lazy(plan)
+}
+
+/// How many arguments of a call are evaluated before it. JSON_TABLE evaluates a DEFAULT for each value that needs it, where
+/// nothing can wait.
+fn eager_arguments(call: &Expr) -> Result<usize> {
+    let Some((Operation::Table { variables, .. }, operands)) = json_operation(call) else {
+        return Ok(usize::MAX);
+    };
+    let defaults = &operands[1 + variables.len()..];
+    if defaults.iter().any(may_wait) {
+        return Err(SqlError::not_built("a DEFAULT of JSON_TABLE that changes a sequence or waits"));
+    }
+    // The operation and the context item come first.
+    Ok(2 + variables.len())
 }

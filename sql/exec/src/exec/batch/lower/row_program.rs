@@ -3,6 +3,7 @@
 
 use super::expr::columns_of;
 use super::{Lowerer, Rel, Scope};
+use crate::bind::evaluate_json_operands;
 use crate::catalog::NEXTVAL;
 use crate::exec::batch::leaf::PlanColumn;
 use crate::exec::batch::row_program::{RowProgram, Step, is_true};
@@ -113,6 +114,9 @@ impl ProgramBuilder<'_> {
                     self.program.steps.push(Step::FetchSequence(slot));
                 }
                 Ok(vec![])
+            }
+            ExprKind::Call { function: Oid::SQL_JSON | Oid::SQL_JSON_STABLE, .. } => {
+                evaluate_json_operands(e, &mut |operand| self.evaluate(operand).map(drop)).map(|()| vec![])
             }
             _ => rewrite::children(e, &mut |child| self.evaluate(child).map(drop)).map(|()| vec![]),
         }
