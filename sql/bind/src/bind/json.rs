@@ -15,12 +15,17 @@ use super::stored::Naming;
 use crate::ir::{Expr, ExprKind, Offset};
 use crate::syntax::json::{self as written, Form};
 use crate::syntax::lexer::{end_of, offset_of};
+use crate::syntax::too_deep;
 use crate::types::sql_json::{Format, Operation};
 use crate::types::typmod::is_pseudo;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::helpers::attached_token::AttachedToken;
 use sqlparser::ast::{self, Function, FunctionArg, FunctionArgExpr, FunctionArguments};
+
+/// Levels of a form with its operands. One pair of parentheses makes up to six, so the parser's limit does not keep its
+/// evaluation within the stack.
+const MAX_LEVELS: usize = 1000;
 
 /// The operation and the operands of a form; `None` for any other expression.
 pub fn json_operation(call: &Expr) -> Option<(Operation, &[Expr])> {
@@ -175,7 +180,10 @@ impl Binder<'_> {
                 self.json_query(context, path, &passing, extraction, at)
             }
         };
-        bound.map(Some)
+        match bound? {
+            form if form.size().0 > MAX_LEVELS => Err(too_deep()),
+            form => Ok(Some(form)),
+        }
     }
 
     /// Whether a call without clauses means a user-defined function, or a field of a row. A stored definition has recorded its

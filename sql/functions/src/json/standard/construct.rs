@@ -19,7 +19,7 @@ fn text_of<'v>(cx: &KernelContext<'_>, value: &'v Datum) -> Result<Cow<'v, str>>
         Datum::Bytes(bytes) => {
             let utf8 = sql_types::types::Encoding::UTF8;
             utf8.verify(bytes)?;
-            Ok(utf8.decode(bytes)?.into())
+            utf8.decode(bytes)
         }
         other => text(other).map(Cow::from),
     }
