@@ -149,6 +149,7 @@ impl Binder<'_> {
         let is_string = matches!(self.category(base.oid).0, 'S' | 'V');
         match value.ty.oid {
             Oid::JSONB => Ok(value),
+            _ if self.domain_of(&value) == Some(returning.oid) => Ok(value),
             _ if matches!(value.kind, ExprKind::Const(Datum::Null)) => {
                 Ok(self.in_domain(Expr::constant(Datum::Null, base), returning))
             }
