@@ -215,6 +215,15 @@ pub const FEATURES: &[Feature] = &[
         name: "renamed-objects-in-expressions",
         is_in: |object, _| object.any_expression(|text| Bindings::of(text).renamed),
     },
+    Feature {
+        // Such a definition could not be parsed, or would call a user-defined function of the same name.
+        name: "sql-json",
+        is_in: |object, _| {
+            let is_used = crate::syntax::json::is_used;
+            object.any_expression(|text| is_used(text, &[]))
+                || object.stored_queries().iter().any(|query| is_used(&query.text, &query.functions))
+        },
+    },
     // These are not catalog records, so the code that first writes one registers the feature.
     LARGE_OBJECTS_FEATURE,
     COMMIT_MARKS,
