@@ -16,6 +16,10 @@ var (
 	ErrDeadlineExceeded = errors.New("phantomdb: the transaction did not commit before its deadline")
 	// ErrTransactionAborted means that the function returned nil after one of its statements had failed.
 	ErrTransactionAborted = errors.New("phantomdb: the transaction was rolled back, because its function ignored a failed statement")
+	// ErrVersionConflict means that the document was updated or deleted since it was read.
+	ErrVersionConflict = errors.New("phantomdb: the document does not have the expected version")
+	// ErrInvalid is wrapped by the error for a name, filter, update or limit that a [Collection] refuses to send.
+	ErrInvalid = errors.New("phantomdb: invalid argument")
 )
 
 // OutcomeUnknownError means that the transaction may have committed. Pass Key to [Client.Resolve] within a day to find out.

@@ -1,5 +1,6 @@
 import pg from 'pg';
 import { Cluster } from './cluster.js';
+import { Collection } from './collection.js';
 import { parseUrl } from './nodes.js';
 import { Sagas } from './sagas.js';
 import { TIMEOUT_MS, enclosing, resolveCommit, runTransaction, savepoint } from './transaction.js';
@@ -38,6 +39,13 @@ class Pool extends pg.Pool {
    * @returns {any}
    */
   connect(callback) {
+    if (!callback || this.idleCount <= this.waitingCount) return this.#connectToAny(callback);
+    // `query` will get an idle connection. The promises of a failover would add over 5 % to a point query.
+    super.connect((error, client, release) => (error ? this.#connectToAny(callback) : callback(error, client, release)));
+  }
+
+  /** @param {any} [callback] */
+  #connectToAny(callback) {
     const connected = this.#cluster.failover(() => super.connect());
     return callback ? void connected.then((client) => callback(undefined, client, client.release), callback) : connected;
   }
@@ -89,6 +97,15 @@ export class Client {
     const scope = enclosing(this.#cluster);
     if (scope) return savepoint(scope, () => run(scope.session.connection));
     return runTransaction(this.#cluster, () => this.#acquire(), run, options);
+  }
+
+  /**
+   * @template {object} [T=Record<string, any>] The type of the documents, which is not checked at run time.
+   * @param {string} name
+   * @returns {Collection<T>}
+   */
+  collection(name) {
+    return new Collection(this, this.#cluster, name);
   }
 
   /**

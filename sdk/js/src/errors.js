@@ -33,3 +33,12 @@ export class TransactionAborted extends Error {
     super('the transaction was rolled back, because its function ignored a failed statement');
   }
 }
+
+/** `replace` has changed nothing, because the document was updated or deleted since it was read. */
+export class VersionConflict extends Error {
+  name = 'VersionConflict';
+
+  constructor() {
+    super('the document does not have the expected version');
+  }
+}

@@ -1,10 +1,15 @@
 // The PhantomDB client, over node-postgres.
 //
 // `client` borrows connections from a pool, which `cluster` fills from the healthy `nodes`. `transaction` decides whether a failed
-// attempt is retried, resolved or thrown. `sequelize` applies the same rules to the ORM's transactions.
+// attempt is retried, resolved or thrown. `sequelize` applies the same rules to the ORM's transactions. `collection` has documents, and
+// `field` and `operators` make their filters and updates.
 
 export { Client, connect } from './client.js';
-export { DeadlineExceeded, OutcomeUnknown, TransactionAborted } from './errors.js';
+export { Collection } from './collection.js';
+export { DeadlineExceeded, OutcomeUnknown, TransactionAborted, VersionConflict } from './errors.js';
+export { Field, field } from './field.js';
+export { Decimal } from './json.js';
+export { Filter, Update, and, not, or } from './operators.js';
 export { Sagas } from './sagas.js';
 
 /** @typedef {import('./client.js').ClientOptions} ClientOptions */
@@ -13,3 +18,18 @@ export { Sagas } from './sagas.js';
 /** @typedef {import('./sagas.js').Saga} Saga */
 /** @typedef {import('./sagas.js').SagaState} SagaState */
 /** @typedef {import('./sagas.js').SagaStep} SagaStep */
+/** @typedef {import('./operators.js').Where} Where */
+/** @typedef {import('./operators.js').Key} Key */
+/** @typedef {import('./collection.js').FindOptions} FindOptions */
+/**
+ * @template T
+ * @typedef {import('./collection.js').Document<T>} Document
+ */
+/**
+ * @template T
+ * @typedef {import('./collection.js').Page<T>} Page
+ */
+/**
+ * @template T
+ * @typedef {import('./collection.js').Change<T>} Change
+ */

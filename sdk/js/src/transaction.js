@@ -85,7 +85,20 @@ async function inScope(cluster, session, run) {
 }
 
 /**
- * Runs a nested call. Concurrent ones take turns, because savepoints form a stack.
+ * Concurrent calls take turns, because savepoints form a stack, and a rollback to one would undo the others' statements.
+ * @template T
+ * @param {Scope} scope
+ * @param {() => Promise<T>} run
+ * @returns {Promise<T>}
+ */
+export function inTurn(scope, run) {
+  const result = scope.lastChild.then(run);
+  scope.lastChild = result.catch(() => {});
+  return result;
+}
+
+/**
+ * Runs a nested call.
  * @template T
  * @param {Scope} scope
  * @param {() => T | Promise<T>} run
@@ -93,7 +106,7 @@ async function inScope(cluster, session, run) {
  */
 export function savepoint(scope, run) {
   const { connection } = scope.session;
-  const result = scope.lastChild.then(async () => {
+  return inTurn(scope, async () => {
     await connection.query('SAVEPOINT phantomdb');
     try {
       const value = await inScope(scope.cluster, scope.session, run);
@@ -105,8 +118,6 @@ export function savepoint(scope, run) {
       throw error;
     }
   });
-  scope.lastChild = result.catch(() => {});
-  return result;
 }
 
 /** Exponential backoff with full jitter. */
@@ -117,6 +128,15 @@ function* backoff() {
 /** @param {unknown} error */
 function sqlState(error) {
   return causes(error).find((cause) => cause.severity && cause.code)?.code;
+}
+
+/**
+ * Whether a read that has failed outside a transaction may succeed in another attempt. Only the server's errors have a SQLSTATE.
+ * @param {unknown} error
+ */
+export function isTransient(error) {
+  const state = sqlState(error);
+  return state === undefined || CONFLICTS.includes(state) || LOSSES.includes(state);
 }
 
 /**

@@ -30,6 +30,12 @@ export class Client {
      */
     transaction<T>(run: (connection: pg.ClientBase) => T | Promise<T>, options?: TransactionOptions): Promise<T>;
     /**
+     * @template {object} [T=Record<string, any>] The type of the documents, which is not checked at run time.
+     * @param {string} name
+     * @returns {Collection<T>}
+     */
+    collection<T extends object = Record<string, any>>(name: string): Collection<T>;
+    /**
      * Whether the transaction behind an `OutcomeUnknown` has committed. After false it never will.
      * @param {string} key
      * @param {number} [timeout] Milliseconds.
@@ -58,3 +64,4 @@ import { Cluster } from './cluster.js';
 import pg from 'pg';
 import { Sagas } from './sagas.js';
 import type { TransactionOptions } from './transaction.js';
+import { Collection } from './collection.js';

@@ -17,3 +17,7 @@ export class OutcomeUnknown extends Error {
 export class TransactionAborted extends Error {
     constructor();
 }
+/** `replace` has changed nothing, because the document was updated or deleted since it was read. */
+export class VersionConflict extends Error {
+    constructor();
+}

@@ -4,13 +4,26 @@
  */
 export function enclosing(cluster: Cluster): Scope | undefined;
 /**
- * Runs a nested call. Concurrent ones take turns, because savepoints form a stack.
+ * Concurrent calls take turns, because savepoints form a stack, and a rollback to one would undo the others' statements.
+ * @template T
+ * @param {Scope} scope
+ * @param {() => Promise<T>} run
+ * @returns {Promise<T>}
+ */
+export function inTurn<T>(scope: Scope, run: () => Promise<T>): Promise<T>;
+/**
+ * Runs a nested call.
  * @template T
  * @param {Scope} scope
  * @param {() => T | Promise<T>} run
  * @returns {Promise<T>}
  */
 export function savepoint<T>(scope: Scope, run: () => T | Promise<T>): Promise<T>;
+/**
+ * Whether a read that has failed outside a transaction may succeed in another attempt. Only the server's errors have a SQLSTATE.
+ * @param {unknown} error
+ */
+export function isTransient(error: unknown): boolean;
 /**
  * Runs attempts until one commits.
  * @template H, T

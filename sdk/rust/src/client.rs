@@ -156,6 +156,11 @@ impl Client {
     }
 }
 
+/// Whether a read that has failed outside a transaction may succeed in another attempt. Only the server's errors have a code.
+pub(crate) fn is_transient(error: &tokio_postgres::Error) -> bool {
+    error.code().is_none_or(|code| CONFLICTS.contains(&code.code()) || LOSSES.contains(&code.code()))
+}
+
 fn classify(error: BoxError, is_committing: bool, is_broken: bool) -> Failure {
     let is_drivers = find::<tokio_postgres::Error>(&*error).is_some();
     match find::<DbError>(&*error).map(DbError::code) {
@@ -170,7 +175,7 @@ fn classify(error: BoxError, is_committing: bool, is_broken: bool) -> Failure {
 }
 
 /// Closes a connection that may still run a statement, instead of returning it to the pool.
-struct DiscardOnDrop(Option<Object<Manager>>);
+pub(crate) struct DiscardOnDrop(pub(crate) Option<Object<Manager>>);
 
 impl Drop for DiscardOnDrop {
     fn drop(&mut self) {
@@ -189,7 +194,9 @@ impl managed::Manager for Manager {
     type Error = Error;
 
     async fn create(&self) -> Result<ClientWrapper, Error> {
-        let (client, task) = self.cluster.connect(&self.startup_options).await.map_err(Error::Failed)?;
+        // This future is large, and each `Pool::get` would move it.
+        let (client, task) =
+            Box::pin(self.cluster.connect(&self.startup_options)).await.map_err(Error::Failed)?;
         Ok(ClientWrapper::new(client, task))
     }
 

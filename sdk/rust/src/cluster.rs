@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use tokio_postgres_rustls::MakeRustlsConnect;
@@ -74,11 +74,18 @@ impl Cluster {
         config.options(format!("{} {options}", config.get_options().unwrap_or_default()).trim());
         let connecting = timeout(self.node_timeout, config.connect(self.tls.clone()));
         let (client, connection) = connecting.await.map_err(io::Error::from)??;
+        let (mut watcher, is_running) = oneshot::channel::<()>();
         let task = tokio::spawn(async move {
+            let _is_running = is_running;
             // The client sees a failure as a closed connection.
+            let _ = connection.await;
+        });
+        // In the connection's own task, this would be polled at each message.
+        let abort = task.abort_handle();
+        tokio::spawn(async move {
             tokio::select! {
-                _ = connection => {}
-                () = node.falls_silent() => {}
+                () = watcher.closed() => {}
+                () = node.falls_silent() => abort.abort(),
             }
         });
         Ok((client, task))

@@ -22,6 +22,10 @@ pub enum Error {
     },
     /// The function returned `Ok` after one of its statements had failed, so the transaction was rolled back.
     TransactionAborted,
+    /// A collection has refused to send a name, document, filter, update or limit.
+    Invalid(String),
+    /// The document was updated or deleted since it was read.
+    VersionConflict,
 }
 
 impl Error {
@@ -39,7 +43,8 @@ pub(crate) fn find<'e, E: StdError + 'static>(error: &'e (dyn StdError + 'static
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Error::Config(problem) => f.write_str(problem),
+            Error::Config(problem) | Error::Invalid(problem) => f.write_str(problem),
+            Error::VersionConflict => f.write_str("the document does not have the expected version"),
             Error::Failed(_) => f.write_str("the database call has failed"),
             Error::DeadlineExceeded(_) => f.write_str("the transaction did not commit before its deadline"),
             Error::OutcomeUnknown { key: None } => f.write_str("the outcome of the commit is unknown"),

@@ -3,6 +3,7 @@
 //!
 //! A [`Client`] borrows connections from a pool, which `cluster` fills from the healthy `nodes`. `transaction` decides whether a
 //! failed attempt is retried, resolved or returned. The feature `diesel` applies the same rules to Diesel.
+//! [`documents`] has collections.
 
 #![warn(missing_docs)]
 
@@ -10,6 +11,7 @@ mod client;
 mod cluster;
 #[cfg(feature = "diesel")]
 pub mod diesel;
+pub mod documents;
 mod error;
 mod nodes;
 pub mod sagas;
@@ -19,4 +21,4 @@ mod url;
 pub use client::{BoxFuture, Client, Manager, Options, Pool};
 pub use error::{BoxError, Error};
 pub use transaction::{Isolation, OnRetry, Retry, TransactionOptions};
-pub use {deadpool_postgres, rustls, tokio_postgres};
+pub use {deadpool_postgres, rustls, serde_json, tokio_postgres};

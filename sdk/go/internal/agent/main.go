@@ -28,6 +28,9 @@ type request struct {
 	Discover, Resolve       bool
 	Saga                    int64
 	Steps                   []step
+	Step                    step
+	Query, Side             string
+	Count                   int
 	Isolation               pgx.TxIsoLevel
 	ReadOnly                bool          `json:"read_only"`
 	Timeout                 time.Duration `json:"timeout_ms"`
@@ -38,7 +41,9 @@ type step struct {
 	SQL, Swallow, Saga, Key string
 	Fail, Cancel            bool
 	Nested                  []step
-	Transfer, Args          []int
+	Transfer                []int
+	Collection, Call        string
+	Args                    json.RawMessage
 }
 
 // handle is a transaction of pgx or GORM.
@@ -109,7 +114,7 @@ func open(ctx context.Context, r request) (err error) {
 	return err
 }
 
-func transaction(ctx context.Context, options phantomdb.TxOptions, steps []step) (result string, err error) {
+func transaction(ctx context.Context, options phantomdb.TxOptions, steps []step) (result any, err error) {
 	run := func(ctx context.Context, h handle) (err error) {
 		for _, step := range steps {
 			if result, err = runStep(ctx, h, step); err != nil {
@@ -126,7 +131,7 @@ func transaction(ctx context.Context, options phantomdb.TxOptions, steps []step)
 	return result, err
 }
 
-func runStep(ctx context.Context, h handle, s step) (string, error) {
+func runStep(ctx context.Context, h handle, s step) (any, error) {
 	switch {
 	case s.SQL != "":
 		return h.value(ctx, s.SQL)
@@ -145,8 +150,11 @@ func runStep(ctx context.Context, h handle, s step) (string, error) {
 		}
 		return "", h.note(ctx, s.Transfer[0])
 	case s.Saga != "":
-		id, err := client.Sagas().Start(ctx, s.Saga, s.Key, s.Args[0], s.Args[1])
+		args := decode[[2]int](s.Args)
+		id, err := client.Sagas().Start(ctx, s.Saga, s.Key, args[0], args[1])
 		return strconv.FormatInt(id, 10), err
+	case s.Collection != "":
+		return callCollection(ctx, s)
 	case s.Cancel:
 		return h.value(ctx, "SELECT pg_sleep(3600)::text")
 	}
@@ -190,6 +198,12 @@ func serve(r request, retries *int) (any, error) {
 		var value string
 		err := map[string]*pgxpool.Pool{"query": client.Pool, "follower": client.Follower}[r.Op].QueryRow(ctx, r.SQL).Scan(&value)
 		return value, err
+	case "collection":
+		return callCollection(ctx, r.Step)
+	case "open_driver":
+		return nil, openDriver(ctx, r.URL)
+	case "time":
+		return timeQueries(ctx, r)
 	case "nodes":
 		return client.Nodes(), nil
 	case "resolve":
@@ -209,6 +223,7 @@ func describe(err error) map[string]any {
 	kinds := map[string]error{
 		"deadline": phantomdb.ErrDeadlineExceeded, "aborted": phantomdb.ErrTransactionAborted,
 		"application": errApplication, "canceled": context.Canceled,
+		"version": phantomdb.ErrVersionConflict, "invalid": phantomdb.ErrInvalid,
 	}
 	for kind, target := range kinds {
 		if errors.Is(err, target) {

@@ -2,23 +2,36 @@
 
 `Client` and `AsyncClient` borrow connections from a pool, which `_cluster` fills from the healthy nodes. `_transaction` decides
 whether a failed attempt is retried, resolved or raised, and `_watchdog` enforces its deadline. `phantomdb.django` and
-`phantomdb.sqlalchemy` apply the same rules to an ORM's transaction.
+`phantomdb.sqlalchemy` apply the same rules to an ORM's transaction. `_collection` has documents, and `_operators` their filters
+and updates.
 """
 
 from ._async_client import AsyncClient, connect_async
 from ._client import Client, connect
-from ._errors import DeadlineExceeded, Error, OutcomeUnknown, TransactionAborted
+from ._collection import AsyncCollection, Collection
+from ._errors import DeadlineExceeded, Error, OutcomeUnknown, TransactionAborted, VersionConflict
+from ._operators import Field, Filter, Key, Update, Where
 from ._sagas import AsyncSagas, Saga, Sagas, SagaState, SagaStep
+from ._statements import Change, Document, FindOptions, Page
 from ._transaction import Isolation, Retry, TransactionOptions
 
 __all__ = [
     "AsyncClient",
+    "AsyncCollection",
     "AsyncSagas",
+    "Change",
     "Client",
+    "Collection",
     "DeadlineExceeded",
+    "Document",
     "Error",
+    "Field",
+    "Filter",
+    "FindOptions",
     "Isolation",
+    "Key",
     "OutcomeUnknown",
+    "Page",
     "Retry",
     "Saga",
     "SagaState",
@@ -26,6 +39,9 @@ __all__ = [
     "Sagas",
     "TransactionAborted",
     "TransactionOptions",
+    "Update",
+    "VersionConflict",
+    "Where",
     "connect",
     "connect_async",
 ]

@@ -3,15 +3,19 @@
 import contextlib
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
-from typing import Any, TypeVar
+from typing import Any, TypeVar, overload
 
 import psycopg
 from psycopg_pool import AsyncConnectionPool
 from typing_extensions import Self, Unpack
 
 from ._cluster import NODE_TIMEOUT, Cluster, parse
+from ._collection import AsyncCollection
+from ._json import ParseFloat, float_or_decimal
 from ._pool import POOL_SIZE, RECONNECT_SECONDS, follower_params
+from ._runner import AsyncRunner
 from ._sagas import AsyncSagas
+from ._statements import Statements
 from ._transaction import (
     TIMEOUT,
     Attempt,
@@ -19,6 +23,7 @@ from ._transaction import (
     TransactionOptions,
     committing,
     enclosing_connection,
+    is_in_attempt,
     note_rollback,
     resolve_async,
 )
@@ -31,6 +36,9 @@ class AsyncConnection(psycopg.AsyncConnection[Any]):
     """Differs from psycopg's only in that it tells the running attempt of a commit or rollback."""
 
     async def commit(self) -> None:
+        # The pool also commits each connection that it gets back.
+        if not is_in_attempt():
+            return await super().commit()
         with committing(self):
             await super().commit()
 
@@ -101,6 +109,18 @@ class AsyncClient:
                 await self.pool.putconn(connection)
 
         return await Transaction(self._cluster, options).run_async(run)
+
+    @overload
+    def collection(self, name: str, *, parse_float: ParseFloat = ...) -> AsyncCollection[dict[str, Any]]: ...
+
+    @overload
+    def collection(self, name: str, type: Callable[..., T], *, parse_float: ParseFloat = ...) -> AsyncCollection[T]: ...
+
+    def collection(
+        self, name: str, type: Callable[..., Any] = dict, *, parse_float: ParseFloat = float_or_decimal
+    ) -> AsyncCollection[Any]:
+        """`type`, such as a `TypedDict` or a dataclass, is called with a document's members as keyword arguments."""
+        return AsyncCollection(Statements(name, type, parse_float), AsyncRunner(self._cluster, self.pool, self.transaction))
 
     async def resolve(self, key: str, timeout: float = TIMEOUT) -> bool:
         """Whether the transaction behind an `OutcomeUnknown` has committed. After False it never will."""

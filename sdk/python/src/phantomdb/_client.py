@@ -3,15 +3,19 @@
 import contextlib
 import time
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any, TypeVar, overload
 
 import psycopg
 from psycopg_pool import ConnectionPool
 from typing_extensions import Self, Unpack
 
 from ._cluster import NODE_TIMEOUT, Cluster, parse
+from ._collection import Collection
+from ._json import ParseFloat, float_or_decimal
 from ._pool import POOL_SIZE, RECONNECT_SECONDS, follower_params
+from ._runner import Runner
 from ._sagas import Sagas
+from ._statements import Statements
 from ._transaction import (
     TIMEOUT,
     Attempt,
@@ -19,6 +23,7 @@ from ._transaction import (
     TransactionOptions,
     committing,
     enclosing_connection,
+    is_in_attempt,
     note_rollback,
     resolve,
 )
@@ -30,6 +35,9 @@ class Connection(psycopg.Connection[Any]):
     """Differs from psycopg's only in that it tells the running attempt of a commit or rollback."""
 
     def commit(self) -> None:
+        # The pool also commits each connection that it gets back.
+        if not is_in_attempt():
+            return super().commit()
         with committing(self):
             super().commit()
 
@@ -99,6 +107,18 @@ class Client:
                 self.pool.putconn(connection)
 
         return Transaction(self._cluster, options).run(run)
+
+    @overload
+    def collection(self, name: str, *, parse_float: ParseFloat = ...) -> Collection[dict[str, Any]]: ...
+
+    @overload
+    def collection(self, name: str, type: Callable[..., T], *, parse_float: ParseFloat = ...) -> Collection[T]: ...
+
+    def collection(
+        self, name: str, type: Callable[..., Any] = dict, *, parse_float: ParseFloat = float_or_decimal
+    ) -> Collection[Any]:
+        """`type`, such as a `TypedDict` or a dataclass, is called with a document's members as keyword arguments."""
+        return Collection(Statements(name, type, parse_float), Runner(self._cluster, self.pool, self.transaction))
 
     def resolve(self, key: str, timeout: float = TIMEOUT) -> bool:
         """Whether the transaction behind an `OutcomeUnknown` has committed. After False it never will."""

@@ -29,3 +29,10 @@ class TransactionAborted(Error):
 
     def __str__(self) -> str:
         return "the transaction was rolled back, because its function ignored a failed statement"
+
+
+class VersionConflict(Error):
+    """`replace` has changed nothing, because the document was updated or deleted since it was read."""
+
+    def __str__(self) -> str:
+        return "the document does not have the expected version"

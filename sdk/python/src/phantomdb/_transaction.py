@@ -72,10 +72,16 @@ class Phase(enum.Enum):
 _enclosing: ContextVar[tuple["Attempt[Any]", ...]] = ContextVar("phantomdb_attempts", default=())
 
 
+def is_in_attempt() -> bool:
+    return bool(_enclosing.get())
+
+
 def enclosing_connection(cluster: Cluster) -> AnyConnection | None:
     """The connection of the transaction that the caller is in. A task can inherit an attempt and outlive it."""
-    attempts = (attempt for attempt in reversed(_enclosing.get()) if attempt.cluster is cluster)
-    return next((attempt.connection for attempt in attempts if attempt.phase is Phase.RUNNING), None)
+    for attempt in reversed(_enclosing.get()):
+        if attempt.cluster is cluster and attempt.phase is Phase.RUNNING:
+            return attempt.connection
+    return None
 
 
 def driver_error(error: BaseException | None) -> psycopg.Error | None:

@@ -1,5 +1,8 @@
 //! The agent (see `sdk/test/agent.py`) for the Rust client and Diesel.
 
+mod documents;
+mod overhead;
+
 use diesel::prelude::*;
 use diesel::result::{DatabaseErrorKind, Error as DieselError};
 use phantomdb_client::sagas::{self, Repair};
@@ -54,6 +57,8 @@ fn run_steps<'a>(tx: &'a mut Transaction<'_>, steps: Value) -> BoxFuture<'a, Res
                 let [first, second] = numbers(&step["args"]).map(|number| number.to_string());
                 let id = sagas::start(tx, name, &[Some(&first), Some(&second)], step["key"].as_str()).await?;
                 result = id.to_string().into();
+            } else if step["collection"].is_string() {
+                result = documents::call(tx, step).await?;
             } else if step["cancel"] == true {
                 tx.batch_execute("SELECT pg_sleep(3600)").await?;
             } else {
@@ -138,6 +143,9 @@ async fn serve(request: &Value, retries: Arc<AtomicU32>) -> Result<Value, BoxErr
             let pool = if op == "query" { client.pool() } else { client.follower() };
             pool.get().await?.query_one(text(&request["sql"]), &[]).await?.get::<_, String>(0).into()
         }
+        "collection" => documents::call(&client, &request["step"]).await?,
+        "open_driver" => overhead::open_driver(text(&request["url"]))?,
+        "time" => overhead::time(&client, request).await?,
         "nodes" => client.nodes().into(),
         "resolve" => client.resolve(text(&request["key"]), Duration::from_secs(120)).await?.into(),
         _ => saga(&client, text(&request["call"]), request["saga"].as_i64().unwrap()).await?,
@@ -162,6 +170,8 @@ fn describe(error: &BoxError) -> Value {
     let kind = match error.downcast_ref() {
         Some(Error::DeadlineExceeded(_)) => "deadline".to_owned(),
         Some(Error::TransactionAborted) => "aborted".to_owned(),
+        Some(Error::Invalid(_)) => "invalid".to_owned(),
+        Some(Error::VersionConflict) => "version".to_owned(),
         Some(Error::OutcomeUnknown { key: given }) => {
             key.clone_from(given);
             "unknown".to_owned()

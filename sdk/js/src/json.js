@@ -1,0 +1,72 @@
+// JSON that rounds no number.
+
+/** A number with fewer digits always survives as a double. */
+const LONG_NUMBER = /[\d.]{16}/;
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.]*/g;
+
+/** A number with a fraction that a double cannot hold, as its digits. */
+export class Decimal {
+  /** @param {string} text A number in JSON's syntax. */
+  constructor(text) {
+    /** @readonly */
+    this.text = String(text);
+    if (!/^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i.test(this.text)) throw new RangeError('a Decimal needs a number in JSON syntax');
+    Object.freeze(this);
+  }
+
+  toString() {
+    return this.text;
+  }
+
+  /** `JSON.stringify` cannot write the digits as a number. */
+  toJSON() {
+    return this.text;
+  }
+}
+
+/**
+ * As `JSON.stringify`, but it takes `bigint` and `Decimal`, and throws where that would write something else than the value.
+ * @param {any} value
+ * @returns {string}
+ */
+export function stringify(value) {
+  if (typeof value === 'bigint' || value instanceof Decimal) return String(value);
+  if (value instanceof Date) value = value.toISOString();
+  else if (typeof value?.toJSON === 'function') value = value.toJSON();
+  if (value === null || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value)) return JSON.stringify(value);
+  if (Array.isArray(value)) return `[${Array.from(value, stringify).join()}]`;
+  const kind = Object.prototype.toString.call(value).slice(8, -1);
+  if (kind !== 'Object') throw new TypeError(`${kind === 'Number' ? value : kind} cannot be written as JSON`);
+  return object(Object.entries(value).flatMap(([key, member]) => (member === undefined ? [] : [[key, stringify(member)]])));
+}
+
+/**
+ * Keeps the order of the members, which an object does not for keys such as "2".
+ * @param {Iterable<[string, string]>} members The values are JSON.
+ */
+export function object(members) {
+  return `{${Array.from(members, ([key, json]) => `${JSON.stringify(key)}:${json}`).join()}}`;
+}
+
+/**
+ * Reads the text of a jsonb, which has neither exponents nor NUL. So NUL can mark the numbers that pass the parser as strings.
+ * @param {string} text
+ * @returns {any}
+ */
+export function parse(text) {
+  if (!LONG_NUMBER.test(text)) return JSON.parse(text);
+  const marked = text.replace(STRING_OR_NUMBER, (token) => (token[0] === '"' || isExact(token) ? token : `"\\u0000${token}"`));
+  return JSON.parse(marked, (_, value) => {
+    if (typeof value !== 'string' || value[0] !== '\0') return value;
+    return value.includes('.') ? new Decimal(value.slice(1)) : BigInt(value.slice(1));
+  });
+}
+
+/**
+ * Whether the nearest double is a safe integer, or prints as the same number.
+ * @param {string} token
+ */
+function isExact(token) {
+  const digits = (/** @type {string} */ text) => /[1-9](\d*[1-9])?/.exec(text.split('e')[0].replace('.', ''))?.[0];
+  return token.includes('.') ? digits(token) === digits(String(Number(token))) : Number.isSafeInteger(Number(token));
+}

@@ -1,0 +1,73 @@
+"""Runs a collection's statement in the caller's transaction, or else in one of its own.
+
+A read first tries without a transaction, which saves two round trips.
+"""
+
+from collections.abc import Awaitable, Callable
+from typing import Any, TypeVar, cast
+
+import psycopg
+from psycopg.rows import tuple_row
+from psycopg_pool import AsyncConnectionPool, ConnectionPool
+
+from ._cluster import Cluster
+from ._statements import Statement
+from ._transaction import CONFLICTS, LOSSES, enclosing_connection
+
+R = TypeVar("R")
+
+
+def is_transient(error: psycopg.Error, connection: psycopg.BaseConnection[Any]) -> bool:
+    return connection.broken or error.sqlstate in CONFLICTS or error.sqlstate in LOSSES
+
+
+class Runner:
+    def __init__(self, cluster: Cluster, pool: ConnectionPool[psycopg.Connection[Any]], transaction: Callable[..., Any]) -> None:
+        self._cluster, self._pool, self._transaction = cluster, pool, transaction
+
+    def run(self, statement: Statement[R]) -> R:
+        def execute(connection: "psycopg.Connection[Any]") -> R:
+            cursor = psycopg.RawCursor(connection, row_factory=tuple_row).execute(statement.text.encode(), statement.params)
+            return statement.convert([] if cursor.rownumber is None else cursor.fetchall(), cursor.rowcount)
+
+        if (enclosing := enclosing_connection(self._cluster)) is not None:
+            return execute(cast("psycopg.Connection[Any]", enclosing))
+        if statement.read_only:
+            connection = self._pool.getconn()
+            try:
+                return execute(connection)
+            except psycopg.Error as error:
+                if not is_transient(error, connection):
+                    raise
+            finally:
+                self._pool.putconn(connection)
+        return cast(R, self._transaction(execute, read_only=statement.read_only))
+
+
+class AsyncRunner:
+    def __init__(
+        self,
+        cluster: Cluster,
+        pool: AsyncConnectionPool[psycopg.AsyncConnection[Any]],
+        transaction: Callable[..., Awaitable[Any]],
+    ) -> None:
+        self._cluster, self._pool, self._transaction = cluster, pool, transaction
+
+    async def run(self, statement: Statement[R]) -> R:
+        async def execute(connection: "psycopg.AsyncConnection[Any]") -> R:
+            cursor = psycopg.AsyncRawCursor(connection, row_factory=tuple_row)
+            await cursor.execute(statement.text.encode(), statement.params)
+            return statement.convert([] if cursor.rownumber is None else await cursor.fetchall(), cursor.rowcount)
+
+        if (enclosing := enclosing_connection(self._cluster)) is not None:
+            return await execute(cast("psycopg.AsyncConnection[Any]", enclosing))
+        if statement.read_only:
+            connection = await self._pool.getconn()
+            try:
+                return await execute(connection)
+            except psycopg.Error as error:
+                if not is_transient(error, connection):
+                    raise
+            finally:
+                await self._pool.putconn(connection)
+        return cast(R, await self._transaction(execute, read_only=statement.read_only))
