@@ -10,6 +10,9 @@ Requests and responses are lines of JSON with an `id`. The agent serves requests
 | `nodes` | | the known addresses |
 | `resolve` | `key` | a boolean |
 | `saga` | `call` (`wait`, `get`, `steps`, `retry`, `skip`, `abort`), `saga` | the state, or the number of steps |
+| `collection` | `step` | that of a collection step, outside a transaction |
+| `open_driver` | `url` | opens the bare driver's pool, for `time` |
+| `time` | `query` (`row`, `document`), `side` (`driver`, `library`), `count` | the nanoseconds of each point query |
 
 | Step | Does |
 |---|---|
@@ -20,21 +23,36 @@ Requests and responses are lines of JSON with an `id`. The agent serves requests
 | `{"transfer": [id, source, target]}` | reads two accounts, moves 1 between them, and adds a row to the ledger |
 | `{"saga": name, "args": […], "key": …}` | starts a saga, and gives its ID as text |
 | `{"cancel": true}` | runs `SELECT pg_sleep(3600)`, which the request `cancel` cancels in the language's own way |
+| `{"collection": name, "call": …, "args": {…}}` | calls a method of a collection, by Python's names |
 
-A failure has `error` (`deadline`, `unknown`, `aborted`, `application`, `canceled`, a SQLSTATE or `other`), `message` with all its
-causes, and `key` for `unknown`.
+A filter, an operation of an update and a sort key are `[method, field, arguments…]`, or `["and" | "or" | "not", filters…]`, or
+`["trusted", value]`. A filter may also be an object of fields and values. Numbers must not be rounded on the way.
+
+A failure has `error` (`deadline`, `unknown`, `aborted`, `application`, `canceled`, `invalid`, `version`, a SQLSTATE or `other`),
+`message` with all its causes, and `key` for `unknown`.
 """
 
 import itertools
 import json
+import re
 import subprocess
 import threading
+import time
 from concurrent.futures import Future
+from decimal import Decimal
 from typing import Any
 
 from cluster import TIMEOUT
 
 Response = dict[str, Any]
+
+
+def encode(value: object) -> str:
+    return re.sub(r'"#([-\d.]+)"', r"\1", json.dumps(value, default=lambda number: f"#{number:f}"))
+
+
+def decode(text: str) -> Any:
+    return json.loads(text, parse_float=Decimal)
 
 
 class Agent:
@@ -50,7 +68,7 @@ class Agent:
         with self._lock:
             number = next(self._ids)
             future = self._pending[number] = Future()
-            print(json.dumps({"id": number, "op": op, **fields}), file=self._process.stdin)
+            print(encode({"id": number, "op": op, **fields}), file=self._process.stdin)
         return future
 
     def call(self, op: str, **fields: object) -> Response:
@@ -71,6 +89,10 @@ class Agent:
     def transaction(self, *steps: object, **options: object) -> Response:
         return self.begin(*steps, **options).result(2 * TIMEOUT)
 
+    def cpu_seconds(self) -> float:
+        """The clock's ID is what Linux's `clock_getcpuclockid` returns."""
+        return time.clock_gettime(~self._process.pid << 3 | 2)
+
     def close(self) -> None:
         self._process.kill()
         self._process.wait()
@@ -78,7 +100,7 @@ class Agent:
     def _read(self) -> None:
         assert self._process.stdout
         for line in self._process.stdout:
-            response = json.loads(line)
+            response = decode(line)
             self._pending.pop(response["id"]).set_result(response)
         for future in list(self._pending.values()):
             future.set_exception(RuntimeError("the agent has exited"))

@@ -1,10 +1,12 @@
-"""Installs each library from a git URL into a new project, and runs the first example of its README. It tests HEAD."""
+"""Installs each library into new projects, from git (at HEAD) and from its package, and runs the first example of its README."""
 
 import os
 import re
 import subprocess
 import sys
+import time
 from pathlib import Path
+from typing import NamedTuple
 
 from cluster import Cluster
 
@@ -16,43 +18,64 @@ func main() {{
 if err != nil {{ log.Fatal(err) }}
 }}
 """
-# By library: the example's file, its frame, and the commands of the README.
+
+
+class Project(NamedTuple):
+    """The commands are the README's."""
+
+    file: str
+    frame: str
+    from_git: str
+    from_package: str
+    run: str
+
+
+VENV = '"$PYTHON" -m venv --without-pip venv; "$PYTHON" -m pip --python venv install -q --no-compile "psycopg[binary]"'
+NPM = "echo {} >package.json; npm install --prefer-offline --no-audit --no-fund"
+GO_MOD = "go mod init example; go mod edit -replace phantomdb/sdk/go="
+CARGO = "cargo init --vcs none --name example; cargo add"
 PROJECTS = {
-    "python": (
+    "python": Project(
         "example.py",
         "{}",
-        '"$PYTHON" -m venv venv; venv/bin/pip install -q "git+$URL#subdirectory=sdk/python" "psycopg[binary]"; '
+        f'{VENV} "git+$URL#subdirectory=sdk/python"',
+        f'{VENV} "$DIST"/*.whl',
         "venv/bin/python example.py",
     ),
-    "js": ("example.mjs", "{}", 'echo {} >package.json; npm install --no-audit --no-fund "git+$URL"; node example.mjs'),
-    "go": (
+    "js": Project("example.mjs", "{}", f'{NPM} "git+$URL"', f'{NPM} "$DIST"/*.tgz', "node example.mjs"),
+    "go": Project(
         "main.go",
         GO_PROGRAM,
-        'git clone -q "$URL" ../phantomdb; go mod init example; go mod edit -replace phantomdb/sdk/go=../phantomdb/sdk/go; '
+        f'git clone -q "$URL" ../phantomdb; {GO_MOD}../phantomdb/sdk/go',
+        f'"$PYTHON" -m zipfile -e "$DIST"/phantomdb-go-*.zip ..; {GO_MOD}../phantomdb-go',
         "go mod tidy; go run .",
     ),
-    "rust": (
+    "rust": Project(
         "main.rs",
         "{}",
-        'cargo init --vcs none --name example; cargo add --git "$URL" phantomdb-client; '
-        "cargo add tokio --features macros,rt-multi-thread; CARGO_PROFILE_DEV_DEBUG=false cargo run -q -j1",
+        f'{CARGO} --git "$URL" phantomdb-client',
+        f'tar -xzmf "$DIST"/*.crate -C ..; {CARGO} --path ../phantomdb-client-*',
+        "cargo add tokio --features macros,rt-multi-thread; CARGO_PROFILE_DEV_DEBUG=false cargo run -q",
     ),
 }
 
 
 def check(cluster: Cluster, cache: Path, libraries: list[str]) -> None:
-    repository = cluster.directory / "repository.git"
+    repository, dist = cluster.directory / "repository.git", cluster.directory / "dist"
     subprocess.run(["git", "clone", "-q", "--bare", SDK.parent, repository], check=True)
-    env = os.environ | {"URL": repository.as_uri(), "DATABASE_URL": cluster.url(), "PYTHON": sys.executable}
+    subprocess.run([SDK / "test" / "run.sh", "package", dist], check=True, stdout=subprocess.DEVNULL)
+    env = os.environ | {"URL": repository.as_uri(), "DIST": str(dist), "DATABASE_URL": cluster.url(), "PYTHON": sys.executable}
     env["CARGO_TARGET_DIR"] = str(cache / "rust")
     for library in libraries:
-        file, frame, commands = PROJECTS[library]
+        project = PROJECTS[library]
         example = re.findall(r"```\w+\n(.*?)```", (SDK / library / "README.md").read_text(), re.DOTALL)[0]
-        project = cluster.directory / f"project-{library}"
-        project.mkdir()
-        (project / file).write_text(frame.format(example))
-        cluster.sql("DROP TABLE IF EXISTS visits")
-        done = subprocess.run(["sh", "-ec", commands], cwd=project, env=env, capture_output=True, text=True)
-        assert done.returncode == 0, f"{library}: {done.stderr}"
-        assert cluster.value("SELECT count(*) FROM visits") == 1
-        print(f"ok    {library:13}installed from git", flush=True)
+        for source, install in (("git", project.from_git), ("package", project.from_package)):
+            began, directory = time.monotonic(), cluster.directory / f"{library}-from-{source}"
+            directory.mkdir()
+            (directory / project.file).write_text(project.frame.format(example))
+            cluster.sql("DROP TABLE IF EXISTS visits")
+            command = ["sh", "-ec", f"{install}; {project.run}"]
+            done = subprocess.run(command, cwd=directory, env=env, capture_output=True, text=True)
+            assert done.returncode == 0, f"{library} from {source}: {done.stderr}"
+            assert cluster.value("SELECT count(*) FROM visits") == 1
+            print(f"ok    {library:13}{f'from {source}':20}{time.monotonic() - began:5.1f} s", flush=True)

@@ -30,6 +30,8 @@ class Proxy:
         self.address = f"127.0.0.1:{self._listener.getsockname()[1]}"
         self.next_cut: Cut | None = None
         """Applies to the next COMMIT, which resets it."""
+        self.trigger = COMMIT
+        """What counts as COMMIT."""
         self.release = threading.Event()
         threading.Thread(target=self._accept, daemon=True).start()
 
@@ -51,7 +53,7 @@ class Proxy:
     def _requests(self, client: socket.socket, server: socket.socket, muted: threading.Event) -> None:
         with contextlib.suppress(OSError):
             while data := client.recv(1 << 16):
-                if self.next_cut is None or not COMMIT.search(data):
+                if self.next_cut is None or not self.trigger.search(data):
                     server.sendall(data)
                     continue
                 cut, self.next_cut = self.next_cut, None

@@ -1,9 +1,9 @@
 #!/bin/sh
-# Tests the client libraries. Python and JavaScript are installed outside the checkout, from the packages that a user would get.
+# Tests the client libraries. Each is installed outside the checkout, from the package that a user would get.
 #
 #   run.sh PHANTOMDB [OPTIONS]   the scenarios; see main.py
 #   run.sh lint                  linters and type checkers; with UPDATE_GOLDEN=1 it rewrites sdk/js/types
-#   run.sh package DIRECTORY     the wheel and the npm tarball
+#   run.sh package DIRECTORY     the wheel, the npm tarball, the Go module and the crate
 set -eu
 : "${1:?usage: run.sh PHANTOMDB [OPTIONS] | lint | package DIRECTORY}"
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -28,6 +28,25 @@ pip() {
 }
 wheel() { pip wheel --no-deps --wheel-dir "$1" "$sdk/python"; }
 tarball() { (cd "$root" && npm pack --silent --pack-destination "$1"); }
+go_module() (
+    version=$(sed -n 's/^version = "\(.*\)"/\1/p' "$sdk/rust/Cargo.toml")
+    rm -rf "$cache/phantomdb-go"
+    cp -R "$sdk/go" "$cache/phantomdb-go"
+    python3 -m zipfile -c "$1/phantomdb-go-$version.zip" "$cache/phantomdb-go"
+    rm -r "$cache/phantomdb-go"
+)
+crate() {
+    rm -rf "$cache/rust/package"
+    cargo_in "$sdk/rust" package --no-verify --allow-dirty
+    cp "$cache"/rust/package/*.crate "$1"
+}
+# $1 is the crate's directory, and $2 a subcommand of cargo.
+cargo_in() (
+    cd "$1"
+    subcommand=$2
+    shift 2
+    CARGO_TARGET_DIR=$cache/rust cargo "$subcommand" --quiet --locked -j1 --all-features "$@"
+)
 
 install_python() {
     rm -rf "$cache/wheel"
@@ -42,17 +61,30 @@ install_js() (
     rm -rf node_modules/phantomdb node_modules/.package-lock.json
     npm install --loglevel=error --no-package-lock --prefer-offline --ignore-scripts --no-audit --no-fund
 )
+install_go() {
+    rm -rf "$cache/go-module"
+    mkdir "$cache/go-module"
+    go_module "$cache/go-module"
+    python3 -m zipfile -e "$cache"/go-module/*.zip "$cache/go-module"
+}
+install_rust() {
+    rm -rf "$cache/crate"
+    mkdir -p "$cache/crate/source"
+    crate "$cache/crate"
+    # A crate's files have a fixed time, which would hide a change from cargo.
+    tar -xzmf "$cache"/crate/*.crate -C "$cache/crate/source" --strip-components 1
+}
 install() {
     if_changed install_python "$sdk/python" "$sdk/test/requirements.txt"
     if_changed install_js "$sdk/js" "$root/package.json" "$sdk/test/package.json"
-    cp "$sdk/test/agents/agent.mjs" "$cache/js"
+    cp "$sdk"/test/agents/*.mjs "$cache/js"
 }
 
 lint_js() (
     cd "$cache/js"
     rm -rf src types
     cp -R "$sdk/js/src" "$sdk/js/tsconfig.json" "$root/clients/node/eslint.config.mjs" .
-    node_modules/.bin/eslint src agent.mjs
+    node_modules/.bin/eslint src agent.mjs documents.mjs
     node_modules/.bin/tsc
     if [ -n "${UPDATE_GOLDEN:-}" ]; then
         rm -rf "$sdk/js/types"
@@ -65,13 +97,6 @@ lint_go() (
     ! gofmt -l . | grep . || exit 1
     go vet ./...
 )
-# $1 is a subcommand of cargo.
-cargo_sdk() (
-    cd "$sdk/rust"
-    subcommand=$1
-    shift
-    CARGO_TARGET_DIR=$cache/rust cargo "$subcommand" --quiet --locked -j1 --all-features "$@"
-)
 
 case $1 in
     lint)
@@ -80,17 +105,23 @@ case $1 in
         lint_js
         lint_go
         cargo fmt --manifest-path "$sdk/rust/Cargo.toml" -- --check
-        cargo_sdk clippy --all-targets -- -D warnings
+        cargo_in "$sdk/rust" clippy --all-targets -- -D warnings
         ;;
     package)
         mkdir -p "${2:?usage: run.sh package DIRECTORY}"
         wheel "$2"
         tarball "$(realpath "$2")"
+        go_module "$2"
+        crate "$2"
         ;;
     *)
         install
-        (cd "$sdk/go" && go build -buildvcs=false -o "$cache/go-agent" ./internal/agent)
-        cargo_sdk build --example agent
+        if_changed install_go "$sdk/go"
+        if_changed install_rust "$sdk/rust"
+        (cd "$cache/go-module/phantomdb-go" && go build -buildvcs=false -o "$cache/go-agent" ./internal/agent)
+        # Unoptimized code would say nothing about the overhead.
+        case " $* " in *" --overhead "*) profile=release ;; *) profile=dev ;; esac
+        cargo_in "$cache/crate/source" build --example agent --profile $profile
         exec "$cache/venv/bin/python" "$sdk/test/main.py" "$cache" "$@"
         ;;
 esac

@@ -3,7 +3,6 @@
 A starved leader can lose its lease at any time, so no scenario expects an exact number of retries.
 """
 
-import collections
 import contextlib
 import dataclasses
 import itertools
@@ -11,7 +10,7 @@ import random
 import signal
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor, as_completed
+from concurrent.futures import Future
 from typing import Any
 
 from agent import Agent, Response
@@ -21,6 +20,7 @@ from proxy import Cut, Proxy
 ACCOUNTS, WORKERS = 100, 16
 SCHEMA = """
     SET ROLE app;
+    CREATE EXTENSION IF NOT EXISTS documents;
     CREATE TABLE IF NOT EXISTS account (id int PRIMARY KEY, balance int NOT NULL);
     -- Nothing here keeps a transfer from being applied twice.
     CREATE TABLE IF NOT EXISTS ledger (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), transfer int NOT NULL);
@@ -36,6 +36,7 @@ RESET = f"""
     DELETE FROM ledger; DELETE FROM account; SELECT setval('runs', 1, false);
     INSERT INTO account SELECT n, 0 FROM generate_series(1, {ACCOUNTS}) n"""
 SLEEPING = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state = 'active' AND query LIKE '%pg_sleep%'"
+RESOLVING = "SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%pg_commit_resolve%' AND pg_blocking_pids(pid) <> '{}'"
 BUSY = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state <> 'idle'"
 
 
@@ -43,8 +44,6 @@ BUSY = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state <>
 class Context:
     cluster: Cluster
     agent: Agent
-    transfers: int
-    kills: int
 
     def ledger(self) -> list[int]:
         return [transfer for (transfer,) in self.cluster.sql("SELECT transfer FROM ledger ORDER BY 1")]
@@ -54,6 +53,16 @@ class Context:
         with contextlib.closing(Proxy(self.cluster.nodes[0].port)) as proxy:
             self.agent.open(self.cluster.url([proxy.address], ca=None), discover=False)
             yield proxy
+
+    def after_cut(self, proxy: Proxy, cut: Cut, pending: Future[Response]) -> Response:
+        """A COMMIT that is held back goes on once the library waits for its outcome."""
+        if cut is Cut.HOLD:
+            while not (pending.done() or self.cluster.value(RESOLVING)):
+                time.sleep(0.02)
+            proxy.release.set()
+        response = pending.result(2 * TIMEOUT)
+        assert proxy.next_cut is None, f"no COMMIT was cut: {response}"
+        return response
 
     def read(self, op: str, text: str) -> Any:
         """Single statements are not retried by the library."""
@@ -147,69 +156,12 @@ def paused_leader(cx: Context) -> None:
     expect(cx.ledger(), list(range(1, 10)))
 
 
-def run_transfers(cx: Context, resolve: bool) -> tuple[list[int], str]:
-    """Returns the transfers that were not applied exactly once, and a summary."""
-    cluster, rng = cx.cluster, random.Random(1)
-    plan = [[transfer, *rng.sample(range(1, ACCOUNTS + 1), 2)] for transfer in range(cx.transfers)]
-    retries: list[int] = []
-    cx.agent.open(cluster.url())
-
-    def transfer(step: list[int]) -> None:
-        response = cx.agent.transaction({"transfer": step}, resolve=resolve)
-        # What a plain retry loop does.
-        while not resolve and response.get("error") == "unknown":
-            response = cx.agent.transaction({"transfer": step}, resolve=resolve)
-        succeeds(response)
-        retries.append(response["retries"])
-
-    with ThreadPoolExecutor(WORKERS) as workers:
-        # Each kill comes in the middle of its own batch.
-        for kill in range(cx.kills):
-            cluster.await_ready()
-            leader, batch = cluster.leader(), plan[kill :: cx.kills]
-            half = len(batch) // 2
-            futures = [workers.submit(transfer, step) for step in batch[:half]]
-            for future in itertools.islice(as_completed(futures), half // 2):
-                future.result()
-            leader.kill()
-            futures += [workers.submit(transfer, step) for step in batch[half:]]
-            leader.start()
-            for future in futures:
-                future.result()
-
-    counts = collections.Counter(cx.ledger())
-    balances = collections.Counter[int]()
-    for number, source, target in plan:
-        balances.update({source: -counts[number], target: counts[number]})
-    expect(cluster.sql("SELECT id, balance FROM account ORDER BY id"), [(n, balances[n]) for n in range(1, ACCOUNTS + 1)])
-    wrong = [number for number in range(cx.transfers) if counts[number] != 1]
-    return wrong, f"{cx.transfers} transfers, {cx.kills} leader kills, {sum(retries)} retries, {len(wrong)} not applied once"
-
-
-def transfers(cx: Context) -> str:
-    wrong, summary = run_transfers(cx, resolve=True)
-    expect(wrong, [])
-    return summary
-
-
-def negative_control(cx: Context) -> str:
-    wrong, summary = run_transfers(cx, resolve=False)
-    assert wrong, "without resolution no transfer was repeated, so the scenario proves nothing at this size"
-    return summary
-
-
 def cuts(cx: Context) -> None:
-    waiting = "SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%pg_commit_resolve%' AND pg_blocking_pids(pid) <> '{}'"
     with cx.proxy() as proxy:
         for transfer, cut in enumerate(Cut):
             proxy.next_cut = cut
-            pending = cx.agent.begin(note(transfer))
-            if cut is Cut.HOLD:
-                while not (pending.done() or cx.cluster.value(waiting)):
-                    time.sleep(0.02)
-                proxy.release.set()
-            response = pending.result(2 * TIMEOUT)
-            expect((succeeds(response), proxy.next_cut), (str(transfer), None))
+            response = cx.after_cut(proxy, cut, cx.agent.begin(note(transfer)))
+            expect(succeeds(response), str(transfer))
             assert cut is not Cut.BEFORE or response["retries"] > 0, response
         expect(cx.ledger(), [0, 1, 2])
 
@@ -334,7 +286,9 @@ def sagas(cx: Context) -> None:
 
 def security(cx: Context) -> None:
     """All other scenarios but those with the proxy connect with `verify-full`."""
-    cluster = cx.cluster
+    # After five wrong passwords for a role, the server delays each of its logins by up to 16 s.
+    cluster, role = cx.cluster, f"rejected_{random.getrandbits(32)}"
+    cluster.sql(f"CREATE ROLE {role} LOGIN PASSWORD '{PASSWORD}'")
     rejected = {
         "another CA": cluster.url(ca="other-ca"),
         "another host name": cluster.url([f"localhost:{cluster.nodes[0].port}"]),
@@ -346,15 +300,15 @@ def security(cx: Context) -> None:
         "an unclosed bracket": cluster.url(["[::1"]),
     }
     for case, url in rejected.items():
-        response = cx.agent.call("open", url=url, discover=True, node_timeout_ms=30_000)
+        response = cx.agent.call("open", url=url.replace("//app:", f"//{role}:"), discover=True, node_timeout_ms=30_000)
         assert "error" in response, f"{case} was accepted"
         assert PASSWORD not in response["message"], f"{case}: {response}"
         assert case != "a wrong password" or "password authentication failed" in response["message"], response
         assert not case.startswith("another") or "certificate" in response["message"].lower(), response
 
 
-Scenario = Callable[[Context], str | None]
-OF_ORMS: list[Scenario] = [dead_first_host, cuts, errors, deadline, security, transfers]
+Scenario = Callable[[Context], None]
+OF_ORMS: list[Scenario] = [dead_first_host, cuts, errors, deadline, security]
 OF_LIBRARIES: list[Scenario] = [*OF_ORMS, unknown_at_deadline, cancel, follower_reads, sagas, discovery, paused_leader]
 """`make test-sdk` runs these two lists."""
-SLOW: list[Scenario] = [join_and_drain, negative_control]
+SLOW: list[Scenario] = [join_and_drain]

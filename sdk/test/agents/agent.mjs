@@ -1,13 +1,15 @@
 // The agent (see ../agent.py) for the JavaScript client and Sequelize.
 import { createInterface } from 'node:readline';
 import { inspect } from 'node:util';
+import pg from 'pg';
 import { connect } from 'phantomdb';
 import { createSequelize, transaction } from 'phantomdb/sequelize';
 import { DataTypes } from 'sequelize';
+import { callCollection, decode, encode } from './documents.mjs';
 
 const POOL_SIZE = 16;
 const firstValue = (rows) => Object.values(rows[0])[0];
-let client, sequelize, canceler;
+let client, sequelize, canceler, barePool;
 
 class ApplicationError extends Error {}
 
@@ -58,6 +60,7 @@ async function runSteps(handle, steps) {
     else if (step.nested) await library.transaction((inner) => runSteps(inner, step.nested)).catch(() => {});
     else if (step.transfer) await library.transfer(handle, step.transfer);
     else if (step.saga) result = await client.sagas.start(step.saga, step.args, { key: step.key });
+    else if (step.collection) result = await callCollection(client, step);
     else if (step.cancel) await library.value(handle, 'SELECT pg_sleep(3600)');
   }
   return result;
@@ -80,6 +83,26 @@ const operations = {
   follower: ({ sql }) => driver.value(client.follower, sql),
   nodes: () => client.nodes,
   resolve: ({ key }) => client.resolve(key),
+  collection: ({ step }) => callCollection(client, step),
+  open_driver({ url }) {
+    barePool?.end();
+    barePool = new pg.Pool({ connectionString: url });
+  },
+  async time({ query, side, count }) {
+    const [pool, points] = [side === 'driver' ? barePool : client.pool, client.collection('points')];
+    const fetch = async (text, key) => (await pool.query(text, [key])).rows[0];
+    const queries = {
+      row: () => fetch('SELECT balance FROM account WHERE id = $1', 1),
+      document: () => (side === 'driver' ? fetch('SELECT doc, version FROM points WHERE _id = $1', '1') : points.get('1')),
+    };
+    const nanoseconds = [];
+    while (nanoseconds.length < count) {
+      const began = process.hrtime.bigint();
+      if (!(await queries[query]())) throw new Error('no row');
+      nanoseconds.push(Number(process.hrtime.bigint() - began));
+    }
+    return nanoseconds;
+  },
   async saga({ call, saga }) {
     const result = await client.sagas[call](String(saga), call === 'wait' ? undefined : 'a test');
     return Array.isArray(result) ? result.length : (result?.state ?? result);
@@ -88,14 +111,15 @@ const operations = {
 
 function describe(error) {
   const kinds = { DeadlineExceeded: 'deadline', OutcomeUnknown: 'unknown', TransactionAborted: 'aborted', AbortError: 'canceled' };
+  Object.assign(kinds, { VersionConflict: 'version', RangeError: 'invalid' });
   const kind = error instanceof ApplicationError ? 'application' : (kinds[error.name] ?? (error.parent ?? error).code ?? 'other');
   return { error: kind, message: inspect(error, { depth: 10 }), key: error.key };
 }
 
 createInterface({ input: process.stdin }).on('line', async (line) => {
-  const request = JSON.parse(line);
+  const request = decode(line);
   let retries = 0;
   const run = async () => ({ result: await operations[request.op](request, () => retries++) });
   const response = await run().catch(describe);
-  console.log(JSON.stringify({ id: request.id, retries, ...response }));
+  console.log(encode({ id: request.id, retries, ...response }));
 }).on('close', () => process.exit());

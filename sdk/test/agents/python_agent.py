@@ -2,20 +2,26 @@
 
 import asyncio
 import contextlib
+import functools
 import inspect
 import json
 import logging
 import sys
+import time
 import traceback
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
 
 import phantomdb
 import psycopg
+import psycopg_pool
+import python_documents
 
 POOL_SIZE = 16
 BALANCE = "SELECT balance FROM account WHERE id = %s"
 SET_BALANCE = "UPDATE account SET balance = %s WHERE id = %s"
+POINT = "SELECT doc, version FROM points WHERE _id = %s"
 NOTE = "INSERT INTO ledger (transfer) VALUES (%s)"
 
 
@@ -32,7 +38,7 @@ def saga_result(value):
 
 
 class Blocking:
-    client = None
+    client = driver = None
 
     def open(self, request):
         if self.client:
@@ -60,6 +66,8 @@ class Blocking:
                     self.transfer(handle, *transfer)
                 case {"saga": name, "args": args, "key": key}:
                     result = str(self.client.sagas.start(name, *args, key=key))
+                case {"collection": _}:
+                    result = python_documents.call(self.client, step)
                 case {"cancel": True}:
                     self.sleeping = handle
                     self.value(handle, "SELECT pg_sleep(3600)")
@@ -98,6 +106,35 @@ class Blocking:
     def saga(self, request):
         return saga_result(self.call_saga(request))
 
+    def collection(self, request):
+        return python_documents.call(self.client, request["step"])
+
+    def open_driver(self, request):
+        if self.driver:
+            self.driver.close()
+        self.driver = psycopg_pool.ConnectionPool(request["url"], min_size=1, kwargs={"autocommit": True}, open=True)
+
+    def point_query(self, request):
+        """A function that runs it once."""
+        source = self.driver if request["side"] == "driver" else self.client
+        if request["query"] == "row":
+            return functools.partial(self.fetch, source, BALANCE, 1)
+        if source is self.driver:
+            return functools.partial(self.fetch, source, POINT, "1")
+        return functools.partial(self.client.collection("points").get, "1")
+
+    def fetch(self, source, text, key):
+        with source.connection() as connection:
+            return connection.execute(text, [key]).fetchone()
+
+    def time(self, request):
+        query, nanoseconds = self.point_query(request), []
+        for _ in range(request["count"]):
+            began = time.perf_counter_ns()
+            assert query()
+            nanoseconds.append(time.perf_counter_ns() - began)
+        return nanoseconds
+
 
 class Async(Blocking):
     async def open(self, request):
@@ -130,6 +167,8 @@ class Async(Blocking):
                     await connection.execute(NOTE, [number])
                 case {"saga": name, "args": args, "key": key}:
                     result = str(await self.client.sagas.start(name, *args, key=key))
+                case {"collection": _}:
+                    result = await python_documents.call(self.client, step)
                 case {"cancel": True}:
                     self.sleeping = asyncio.current_task()
                     await self.value(connection, "SELECT pg_sleep(3600)")
@@ -154,6 +193,27 @@ class Async(Blocking):
 
     async def saga(self, request):
         return saga_result(await self.call_saga(request))
+
+    async def collection(self, request):
+        return await python_documents.call(self.client, request["step"])
+
+    async def open_driver(self, request):
+        if self.driver:
+            await self.driver.close()
+        self.driver = psycopg_pool.AsyncConnectionPool(request["url"], min_size=1, kwargs={"autocommit": True}, open=False)
+        await self.driver.open(wait=True)
+
+    async def fetch(self, source, text, key):
+        async with source.connection() as connection:
+            return await (await connection.execute(text, [key])).fetchone()
+
+    async def time(self, request):
+        query, nanoseconds = self.point_query(request), []
+        for _ in range(request["count"]):
+            began = time.perf_counter_ns()
+            assert await query()
+            nanoseconds.append(time.perf_counter_ns() - began)
+        return nanoseconds
 
 
 def sqlalchemy_agent():
@@ -262,6 +322,8 @@ def describe(error):
         phantomdb.DeadlineExceeded: "deadline",
         phantomdb.OutcomeUnknown: "unknown",
         phantomdb.TransactionAborted: "aborted",
+        phantomdb.VersionConflict: "version",
+        ValueError: "invalid",
         ApplicationError: "application",
         asyncio.CancelledError: "canceled",
         psycopg.errors.QueryCanceled: "canceled",
@@ -282,14 +344,14 @@ async def serve(agent, request):
         response = {"result": await call}
     except (Exception, asyncio.CancelledError) as error:
         response = describe(error)
-    print(json.dumps({"id": request["id"], "retries": len(retries), **response}), flush=True)
+    print(python_documents.encode({"id": request["id"], "retries": len(retries), **response}), flush=True)
 
 
 async def main(agent):
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(2 * POOL_SIZE))
     tasks = set()
     while line := await asyncio.to_thread(sys.stdin.readline):
-        tasks.add(task := asyncio.create_task(serve(agent, json.loads(line))))
+        tasks.add(task := asyncio.create_task(serve(agent, json.loads(line, parse_float=Decimal))))
         task.add_done_callback(tasks.discard)
 
 
