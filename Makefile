@@ -97,7 +97,7 @@ help:
 	@echo "make demo       start a temporary server with sample data (make cluster: three nodes)"
 	@echo "make test       everything that CI runs (make test-full: on the release build, with the slow variants)"
 	@echo "make server     the optimized server (make build: with the test and benchmark programs)"
-	@echo "make package    a .deb, a tar.gz, the wheel and the npm tarball in $(DIST)"
+	@echo "make package    a .deb, a tar.gz and the client libraries in $(DIST)"
 	@echo "make bench      pgbench and TPC-H on PhantomDB and its peers"
 	@echo "While you edit (CONTRIBUTING.md):"
 	@echo "make t          Rust tests: CRATE=sql-functions T=name, or IN='--test server' T=name"
