@@ -11,13 +11,14 @@ mod estimate;
 mod size_probes;
 mod store;
 
+pub use estimate::Equality;
 pub use size_probes::Size;
 pub use store::StatisticsStore;
 pub use store::{GUESSED_ROW, TableId};
 
 use crate::Oid;
 use crate::catalog::TableDescriptor;
-use crate::types::{Datum, TypeRef, compare, input};
+use crate::types::{Datum, TypeRef, compare, input, output};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -75,6 +76,24 @@ pub struct GroupStatistics {
     /// The distinct combinations of values of every two or more of them.
     pub distinct: Vec<(Vec<i16>, f64)>,
     pub dependencies: Vec<Dependency>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub common: Option<CommonCombinations>,
+}
+
+/// The most common combinations of values.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct CommonCombinations {
+    pub columns: Vec<i16>,
+    /// The values in text format, and their fraction of the rows.
+    pub items: Vec<(Vec<Option<String>>, f64)>,
+}
+
+/// Of the elements of an array column, each counted once in a row.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ElementStatistics {
+    pub per_row: f64,
+    /// As if they were the values of a column.
+    pub values: ColumnStatistics,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -130,6 +149,8 @@ pub struct ColumnStatistics {
     pub bounds: Vec<String>,
     /// The correlation between value order and row order, from -1 to 1.
     pub correlation: Option<f64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub elements: Option<Box<ElementStatistics>>,
     #[serde(skip)]
     pub values: OnceLock<Values>,
 }
@@ -142,6 +163,13 @@ pub struct Values {
     /// The sum of their shares.
     of_common: f64,
     bounds: Vec<Datum>,
+}
+
+/// The text that stands for a value in statistics.
+pub fn text_of(ty: Oid, value: &Datum) -> String {
+    let mut text = vec![];
+    output(ty, value, &Default::default(), &mut text);
+    String::from_utf8_lossy(&text).into_owned()
 }
 
 impl ColumnStatistics {

@@ -184,7 +184,11 @@ impl Plan {
                 range.equal.iter().any(|bound| !bound.is_null())
             }
             // Some values have no terms.
-            Access::Terms(_) | Access::Paths(_) | Access::Union(_) | Access::Intersection(_) => false,
+            Access::Terms(_)
+            | Access::Paths(_)
+            | Access::Skip { .. }
+            | Access::Union(_)
+            | Access::Intersection(_) => false,
         };
         match &self.kind {
             PlanKind::Select(_) | PlanKind::PartitionTree(_) => {

@@ -1,6 +1,6 @@
 //! Selectivity of predicates, from a column's most common values and histogram, and from multi-column statistics.
 
-use super::{ColumnStatistics, TableStatistics};
+use super::{ColumnStatistics, ElementStatistics, TableStatistics, text_of};
 use crate::Result;
 use crate::catalog::TableDescriptor;
 use crate::types::{Datum, compare};
@@ -136,14 +136,67 @@ fn on_scale(value: &Datum, same: usize) -> Option<f64> {
     })
 }
 
+impl ElementStatistics {
+    /// The fraction of the rows whose array has an element.
+    pub fn share_containing(&self, element: &Datum, rows: f64) -> f64 {
+        (self.values.share_equal(Some(element), rows * self.per_row) * self.per_row).min(1.0)
+    }
+}
+
+/// An equality or a list of values on a column, with its selectivity.
+#[derive(Clone, Debug)]
+pub struct Equality {
+    pub column: i16,
+    pub share: f64,
+    /// `None`: it is not one known value.
+    pub value: Option<Datum>,
+}
+
+impl Equality {
+    pub fn any(column: i16, share: f64) -> Equality {
+        Equality { column, share, value: None }
+    }
+}
+
 impl TableStatistics {
-    /// Combines the selectivities of equalities on several columns. To the degree that a column functionally depends on others,
-    /// its predicate filters no further rows.
-    pub fn share_together(&self, table: &TableDescriptor, equal: &[(i16, f64)]) -> f64 {
+    /// Combines the selectivities of equalities on several columns.
+    pub fn share_together(&self, table: &TableDescriptor, equal: &[Equality]) -> f64 {
         if self.groups.is_empty() || equal.len() < 2 {
-            return equal.iter().map(|(_, share)| share).product();
+            return equal.iter().map(|it| it.share).product();
         }
-        let (mut left, mut together) = (equal.to_vec(), 1.0);
+        let covered = self.groups_of(table).filter_map(|group| group.common.as_ref()).map(|common| {
+            let is_covered = |it: &Equality| it.value.is_some() && common.columns.contains(&it.column);
+            let (covered, rest): (Vec<Equality>, Vec<Equality>) = equal.iter().cloned().partition(is_covered);
+            (common, covered, rest)
+        });
+        let Some((common, covered, rest)) = covered.max_by_key(|it| it.1.len()).filter(|it| it.1.len() > 1)
+        else {
+            return self.share_by_dependencies(table, equal);
+        };
+        let wanted = |column: &i16| {
+            let value = covered.iter().find(|it| it.column == *column)?.value.as_ref()?;
+            Some(text_of(self.columns.get(column)?.ty.oid, value))
+        };
+        let wanted: Vec<Option<String>> = common.columns.iter().map(wanted).collect();
+        let (mut matching, mut others, mut rarest) = (0.0, 1.0_f64, 1.0_f64);
+        for (values, share) in &common.items {
+            let matches = wanted.iter().zip(values).all(|(wanted, own)| wanted.is_none() || wanted == own);
+            (matching, others, rarest) =
+                (matching + if matches { *share } else { 0.0 }, others - share, rarest.min(*share));
+        }
+        let of_others = others.max(0.0) * self.share_by_dependencies(table, &covered);
+        let share = match covered.len() == common.columns.len() {
+            true if matching > 0.0 => matching,
+            true => of_others.min(rarest),
+            false => matching + of_others,
+        };
+        share * self.share_together(table, &rest)
+    }
+
+    /// To the degree that a column functionally depends on others, its predicate filters no further rows.
+    fn share_by_dependencies(&self, table: &TableDescriptor, equal: &[Equality]) -> f64 {
+        let mut left: Vec<(i16, f64)> = equal.iter().map(|it| (it.column, it.share)).collect();
+        let mut together = 1.0;
         loop {
             let share = |column: &i16| left.iter().find(|(own, _)| own == column).map(|(_, share)| *share);
             let known = self.groups_of(table).flat_map(|group| &group.dependencies);

@@ -3,17 +3,21 @@
 use super::sample::SampledRow;
 use crate::Oid;
 use crate::catalog::key_kind;
-use crate::statistics::{ColumnStatistics, TARGET};
-use crate::types::{Datum, TypeRef, compare, output};
+use crate::functions::args::array;
+use crate::statistics::{ColumnStatistics, ElementStatistics, TARGET, text_of};
+use crate::types::{Datum, TypeRef, compare};
 use std::sync::OnceLock;
 
 /// Longer values are counted, not compared.
-const MAX_LENGTH: usize = 1024;
+pub(super) const MAX_LENGTH: usize = 1024;
+
+/// About so many elements of a column's arrays are looked at.
+const MAX_ELEMENTS: usize = 60_000;
 
 /// How often the sample has a value.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Seen {
-    rows: usize,
+    pub(super) rows: usize,
     /// Rows whose neighbour before them is not known to have it too.
     beginnings: usize,
     /// Key ranges that have it, and the last of them.
@@ -50,6 +54,7 @@ pub(super) fn column_statistics(
         common: vec![],
         bounds: vec![],
         correlation: None,
+        elements: element_statistics(&values, sample, rows).map(Box::new),
         values: OnceLock::new(),
     };
     values.retain(|(_, value)| width(value) <= MAX_LENGTH);
@@ -69,17 +74,40 @@ pub(super) fn column_statistics(
     let count = distinct(&seen, all * (1.0 - statistics.null_fraction));
     // A column whose values are nearly all different grows with the table.
     statistics.distinct = if count > 0.1 * all { -(count / all).min(1.0) } else { count };
-    let text = |value: &Datum| {
-        let mut text = vec![];
-        output(ty.oid, value, &Default::default(), &mut text);
-        String::from_utf8_lossy(&text).into_owned()
-    };
+    let text = |value: &Datum| text_of(ty.oid, value);
     let common = common(&seen, values.len());
     statistics.common =
         common.iter().map(|at| (text(different[*at]), share(seen[*at].rows, sample.len()))).collect();
     let others = (0..seen.len()).filter(|at| !common.contains(at)).map(|at| (different[at], seen[at].rows));
     statistics.bounds = bounds(&others.collect::<Vec<_>>()).into_iter().map(text).collect();
     statistics
+}
+
+/// Of the arrays among `values`, which have their places in the sample. `None`: there are none with comparable elements.
+fn element_statistics(
+    values: &[(usize, &Datum)],
+    sample: &[SampledRow],
+    rows: u64,
+) -> Option<ElementStatistics> {
+    let Datum::Array(first) = values.first()?.1 else { return None };
+    let ty = Some(first.element).filter(|ty| key_kind(*ty).is_some())?;
+    let items = |value| array(value).map(|array| array.items.len()).unwrap_or(0);
+    let step = values.iter().map(|(_, value)| items(value)).sum::<usize>() / MAX_ELEMENTS + 1;
+    let (mut elements, mut arrays) = (vec![], 0);
+    for (at, value) in values.iter().step_by(step) {
+        let array = array(value).ok()?;
+        let mut own: Vec<&Datum> =
+            array.items.iter().filter(|item| !item.is_null()).take(MAX_ELEMENTS).collect();
+        own.sort_by(|a, b| compare(ty, a, b));
+        own.dedup_by(|a, b| compare(ty, a, b).is_eq());
+        let row = |item: &Datum| SampledRow { values: vec![item.clone()], repeats: vec![], ..sample[*at] };
+        elements.extend(own.into_iter().map(row));
+        arrays += 1;
+    }
+    let per_row = share(elements.len(), arrays) * share(values.len(), sample.len());
+    let mut values = column_statistics(TypeRef::of(ty), 0, &elements, (rows as f64 * per_row) as u64);
+    values.bounds.clear();
+    (values.distinct != 0.0).then_some(ElementStatistics { per_row, values })
 }
 
 fn share(part: usize, whole: usize) -> f64 {
@@ -115,7 +143,7 @@ pub(super) fn distinct(values: &[Seen], rows: f64) -> f64 {
 }
 
 /// Positions of the values that are clearly more frequent than the average, most frequent first.
-fn common(values: &[Seen], sampled: usize) -> Vec<usize> {
+pub(super) fn common(values: &[Seen], sampled: usize) -> Vec<usize> {
     let mut order: Vec<usize> = (0..values.len()).filter(|at| values[*at].key_ranges > 1).collect();
     order.sort_by_key(|at| std::cmp::Reverse(values[*at].rows));
     // When the sample shows few values, they are all there is.

@@ -1,10 +1,11 @@
-//! What CREATE STATISTICS requests: how many combinations of values some columns have, and how far some of them determine another.
+//! What CREATE STATISTICS requests: how many combinations of values some columns have, which are the most common, and how far
+//! some of them determine another.
 
-use super::column::{Seen, distinct};
+use super::column::{MAX_LENGTH, Seen, common, distinct};
 use super::sample::SampledRow;
 use crate::catalog::ExtendedStatistics;
 use crate::plan::row_key;
-use crate::statistics::{Dependency, GroupStatistics};
+use crate::statistics::{CommonCombinations, Dependency, GroupStatistics, text_of};
 use crate::table::TableCodec;
 use rustc_hash::FxHashMap;
 use std::hash::Hash;
@@ -37,9 +38,10 @@ pub(super) fn group_statistics(
     let mut found = GroupStatistics::default();
     for set in sets {
         if requested.kinds.contains(&'d') && set.count_ones() > 1 {
-            found
-                .distinct
-                .push((columns_of(set), distinct_of(&numbers[set], &columns_of(set), sample, rows)));
+            found.distinct.push((
+                columns_of(set),
+                distinct(&seen(&numbers[set], &columns_of(set), sample), rows as f64),
+            ));
         }
         for at in
             (0..columns.len()).filter(|at| requested.kinds.contains(&'f') && set & (1_usize << *at) == 0)
@@ -50,7 +52,32 @@ pub(super) fn group_statistics(
             }
         }
     }
+    if requested.kinds.contains(&'m') {
+        found.common = Some(common_combinations(codec, columns, numbers.last()?, sample));
+    }
     Some(found)
+}
+
+fn common_combinations(
+    codec: &TableCodec,
+    columns: &[i16],
+    numbers: &[u32],
+    sample: &[SampledRow],
+) -> CommonCombinations {
+    let seen = seen(numbers, columns, sample);
+    let item = |number: usize| {
+        let row = &sample[numbers.iter().position(|own| *own as usize == number)?];
+        let text = |at: usize| {
+            (!row.values[at].is_null()).then(|| text_of(codec.column_type(at).oid, &row.values[at]))
+        };
+        let texts: Vec<Option<String>> = columns.iter().map(|column| text(*column as usize - 1)).collect();
+        let is_short = texts.iter().flatten().all(|text| text.len() <= MAX_LENGTH);
+        is_short.then(|| (texts, seen[number].rows as f64 / sample.len() as f64))
+    };
+    CommonCombinations {
+        columns: columns.to_vec(),
+        items: common(&seen, sample.len()).into_iter().filter_map(item).collect(),
+    }
 }
 
 /// By set of columns: each of them is a bit.
@@ -81,13 +108,13 @@ fn count(numbers: &[u32]) -> usize {
     numbers.iter().max().map_or(0, |max| *max as usize + 1)
 }
 
-fn distinct_of(numbers: &[u32], columns: &[i16], sample: &[SampledRow], rows: u64) -> f64 {
+fn seen(numbers: &[u32], columns: &[i16], sample: &[SampledRow]) -> Vec<Seen> {
     let mut seen = vec![Seen::default(); count(numbers)];
     for (number, row) in numbers.iter().zip(sample) {
         seen[*number as usize]
             .add(row.key_range, columns.iter().all(|column| row.repeats(*column as usize - 1)));
     }
-    distinct(&seen, rows as f64)
+    seen
 }
 
 /// The share of the rows whose combination `from` goes with one value of `to` only.

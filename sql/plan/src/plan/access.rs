@@ -59,6 +59,9 @@ pub enum Access {
     /// A span of a secondary index, by position among the table's indexes.
     /// `is_covering`: its entries have all wanted columns, so no row is fetched.
     Index { index: usize, range: RangeBound, is_covering: bool },
+    /// For each value of the first column of an index (`None`: the primary key), a span by the columns behind it. The filter is
+    /// evaluated on each row.
+    Skip { index: Option<usize>, range: RangeBound },
     /// The candidates of an inverted index: the filter is evaluated on each.
     Terms(TermSearch),
     /// The candidates of a path index, each once: the filter is evaluated on each.
@@ -156,7 +159,7 @@ impl Access {
     pub fn index(&self) -> Option<usize> {
         match self {
             Access::Index { index, .. } => Some(*index),
-            Access::List(list) => list.index,
+            Access::List(KeyList { index, .. }) | Access::Skip { index, .. } => *index,
             Access::Terms(search) => Some(search.index),
             Access::Paths(scan) => Some(scan.index),
             _ => None,

@@ -83,6 +83,8 @@ impl Contents<'_> {
             Access::Intersection(arms) => {
                 named.rows * FETCH + arms.iter().map(|arm| SEEK + self.named(arm).rows * ENTRY).sum::<f64>()
             }
+            // So does this, with the values of the first column. Each takes a seek to find and one to read.
+            Access::Skip { index, .. } => self.first_values(*index) * 2.0 * SEEK + named.rows * FETCH,
             _ if reader == ReaderKind::FirstRows => named.rows * FETCH,
             Access::Index { is_covering: true, .. } => named.rows * ENTRY,
             Access::Rows(_) => self.cost_of_scan(named.rows, reader),

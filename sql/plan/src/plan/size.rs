@@ -1,7 +1,8 @@
 //! Cardinality estimates for a table in FROM: from its statistics or, without them, from its bytes.
 //!
-//! `passing`: the rows for which predicates are true. `named`: those that an access reads.
+//! `passing`: the rows for which predicates are true. `named`: those that an access reads. `elements`: both for arrays.
 
+mod elements;
 mod named;
 mod passing;
 
@@ -12,7 +13,7 @@ use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor};
 use crate::expr::{Compiled, EvalContext};
 use crate::ir::Expr;
 use crate::plan::{Access, TableRead};
-use crate::statistics::{ColumnStatistics, StatisticsStore, TARGET, TableStatistics};
+use crate::statistics::{ColumnStatistics, Equality, StatisticsStore, TARGET, TableStatistics};
 use crate::table::{IndexCodec, IndexSource, TableCodec};
 use crate::types::Datum;
 use rustc_hash::FxHashMap;
@@ -228,7 +229,7 @@ impl<'a> Contents<'a> {
         share.min(1.0)
     }
 
-    fn share_together(&self, equal: &[(i16, f64)]) -> f64 {
+    fn share_together(&self, equal: &[Equality]) -> f64 {
         self.statistics.as_ref().map_or(1.0, |statistics| statistics.share_together(&self.codec.table, equal))
     }
 }

@@ -29,6 +29,9 @@ use std::mem::discriminant;
 use std::sync::Arc;
 use storage::key::ColumnOrder;
 
+/// The score of an equality.
+const ONE_VALUE: u32 = 4;
+
 /// A key or index column as the choice sees it.
 struct Part<'a> {
     source: PartSource<'a>,
@@ -85,7 +88,7 @@ pub fn choose(
         if !read.ordered || chooser.is_ordered(&other.access) {
             let rival = chooser.read(other, &guards, limited, read.wanted.clone())?;
             read.rivals.push(rival);
-        } else {
+        } else if !matches!(other.access, Access::Skip { .. }) {
             read.forgoes_index |= other.consumed.iter().any(|at| !consumed.contains(at));
         }
     }
@@ -281,7 +284,8 @@ impl Chooser<'_> {
     fn reach(&self, choice: Choice, first: &[usize], limited: bool, wanted: Vec<usize>) -> Reached {
         let Choice { access, mut consumed, .. } = choice;
         let (presorted, direction) = self.order(&access);
-        let has_candidates = matches!(access, Access::Terms(_)) || access.arms().is_some();
+        let has_candidates =
+            matches!(access, Access::Terms(_) | Access::Skip { .. }) || access.arms().is_some();
         let rest = (0..self.conjuncts.len())
             .filter(|at| has_candidates || !consumed.contains(at) || self.is_lossy(self.conjuncts[*at]));
         let mut rest: Vec<usize> = rest.collect();
@@ -364,12 +368,34 @@ impl Chooser<'_> {
         self.add_document_paths(&mut all)?;
         self.add_intersection(&mut all, &comparisons)?;
         self.add_unions(&mut all)?;
+        if all.iter().all(|choice| choice.score < ONE_VALUE) {
+            self.add_skip_scans(&mut all, &comparisons)?;
+        }
         Ok(all)
+    }
+
+    /// For keys whose first column has no predicate, but whose second has. Only estimates can make one the chosen path.
+    fn add_skip_scans(&self, all: &mut Vec<Choice>, comparisons: &[range::Comparison<'_>]) -> Result<()> {
+        let sorted = (0..self.codec.indexes.len())
+            .filter(|at| self.is_usable(*at) && self.codec.indexes[*at].paths.is_none());
+        for index in sorted.map(Some).chain([None]) {
+            let parts = index.map_or_else(|| self.key_parts(), |index| self.index_parts(index));
+            if parts.len() < 2 || all.iter().any(|choice| choice.score > 0 && choice.access.index() == index)
+            {
+                continue;
+            }
+            let (range, consumed) = self.range(&parts[1..], comparisons)?;
+            if score(&range) > 0 {
+                all.push(Choice { score: 0, access: Access::Skip { index, range }, consumed });
+            }
+        }
+        Ok(())
     }
 
     /// Whether it is more than the read of a whole table through an index.
     fn is_narrow(&self, choice: &Choice) -> bool {
         choice.score > 0
+            || matches!(choice.access, Access::Skip { .. })
             || choice.access.index().is_none_or(|index| self.codec.indexes[index].predicate.is_some())
     }
 
@@ -433,7 +459,7 @@ impl Chooser<'_> {
 /// Prefers more equalities, then a range with two ends, then one with one. Many rows tend to be null.
 fn score(range: &RangeBound) -> u32 {
     let ends = u32::from(range.lower.is_some()) + u32::from(range.upper.is_some());
-    range.equal.iter().map(|bound| if bound.is_null() { 1 } else { 4 }).sum::<u32>() + ends
+    range.equal.iter().map(|bound| if bound.is_null() { 1 } else { ONE_VALUE }).sum::<u32>() + ends
 }
 
 /// The slot of a column of `range` in the table's row.

@@ -22,6 +22,8 @@ enum Predicate {
     /// The operand sees no row.
     Operator {
         column: u8,
+        /// Of the indexed column in the table, unless it is an expression.
+        position: Option<usize>,
         class: Class,
         operator: Operator,
         operand: Box<Compiled>,
@@ -55,14 +57,34 @@ impl TermSearch {
     pub fn terms(&self, eval: &EvalContext<'_>) -> Result<Search> {
         self.predicate.terms(eval)
     }
+
+    /// The fraction of the rows that are candidates. `None`: `of_test` does not know that of some operator.
+    pub(super) fn share(&self, of_test: Selectivity<'_>) -> Option<f64> {
+        self.predicate.share(of_test)
+    }
 }
 
+/// Of an operator on the column at a position.
+type Selectivity<'s> = &'s dyn Fn(usize, Operator, &Compiled) -> Option<f64>;
+
 impl Predicate {
+    fn share(&self, of_test: Selectivity<'_>) -> Option<f64> {
+        match self {
+            Predicate::Operator { position, operator, operand, .. } => {
+                of_test((*position)?, *operator, operand)
+            }
+            Predicate::All(parts) => parts.iter().map(|part| part.share(of_test)).product(),
+            Predicate::Any(parts) => {
+                parts.iter().map(|part| part.share(of_test)).sum::<Option<f64>>().map(|sum| sum.min(1.0))
+            }
+        }
+    }
+
     fn terms(&self, eval: &EvalContext<'_>) -> Result<Search> {
         let each =
             |parts: &[Predicate]| parts.iter().map(|part| part.terms(eval)).collect::<Result<Vec<_>>>();
         match self {
-            Predicate::Operator { column, class, operator, operand } => {
+            Predicate::Operator { column, class, operator, operand, .. } => {
                 let threshold = |setting: &str| trigram::threshold(&eval.call, setting);
                 // The filter decides whether its error is raised.
                 let Ok(operand) = operand.eval(eval, &[]) else { return Ok(Search::Everything) };
@@ -114,6 +136,7 @@ impl Matcher<'_> {
                 class => class.operator(function.src, side),
             };
             let Some(operator) = operator else { continue };
+            let position = if let IndexSource::Column(at) = column.source { Some(at) } else { None };
             let (column, class) = (column.place, column.class);
             // What a constant leaves open is better left to a scan, which can be shared among threads.
             if let ExprKind::Const(value) = &operand.kind
@@ -122,7 +145,7 @@ impl Matcher<'_> {
                 continue;
             }
             let operand = Box::new(compile(operand, &|_| None)?);
-            return Ok(Some(Predicate::Operator { column, class, operator, operand }));
+            return Ok(Some(Predicate::Operator { column, position, class, operator, operand }));
         }
         Ok(None)
     }

@@ -293,6 +293,13 @@ impl TableCodec {
         key
     }
 
+    /// A row key as far as its first column.
+    pub fn first_key_column<'k>(&self, key: &'k [u8]) -> Result<&'k [u8]> {
+        let mut reader = KeyReader::new(self.key_suffix(key));
+        self.key.iter().take(1).try_for_each(|part| reader.skip(part.kind, ColumnOrder::KEY))?;
+        Ok(&key[..key.len() - reader.rest().len()])
+    }
+
     /// The columns' part of a row key.
     pub fn key_suffix<'k>(&self, key: &'k [u8]) -> &'k [u8] {
         &key[self.prefix.len()..]

@@ -106,6 +106,7 @@ fn span_of_path(codec: &TableCodec, access: &Access, eval: &EvalContext<'_>) -> 
         Access::Current(_)
         | Access::Terms(_)
         | Access::Paths(_)
+        | Access::Skip { .. }
         | Access::Union(_)
         | Access::Intersection(_) => &[],
     };

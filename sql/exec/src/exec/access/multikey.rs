@@ -1,10 +1,11 @@
 //! Scans of a path index, where a row may have several entries.
 
+use super::read::first_key;
 use crate::plan::PathScan;
 use crate::table::IndexCodec;
-use crate::{Result, SqlError, SqlState, txn_error};
+use crate::{Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
-use storage::engine::{Direction, Span};
+use storage::engine::Span;
 use txn::{KvBlock, ReadView};
 
 /// Of the rows that one scan remembers, each with what its place in the set takes.
@@ -21,18 +22,12 @@ pub(super) struct SeenRows {
 /// The spans to read, and whether a row may be in them more than once.
 pub(super) async fn spans(scan: &PathScan, index: &IndexCodec, view: &ReadView) -> Result<(Vec<Span>, bool)> {
     let mut is_multikey = vec![false; scan.paths()];
-    if !scan.is_of_one_key() && has_entry(view, index.markers(0..scan.paths())).await? {
+    if !scan.is_of_one_key() && first_key(view, index.markers(0..scan.paths())).await?.is_some() {
         for (place, is) in is_multikey.iter_mut().enumerate() {
-            *is = scan.paths() == 1 || has_entry(view, index.markers(place..place + 1)).await?;
+            *is = scan.paths() == 1 || first_key(view, index.markers(place..place + 1)).await?.is_some();
         }
     }
     Ok((scan.spans(index, &is_multikey)?, is_multikey.contains(&true)))
-}
-
-async fn has_entry(view: &ReadView, span: Span) -> Result<bool> {
-    let (mut scan, mut block) = (view.scan(span, Direction::Forward), KvBlock::default());
-    while scan.next_block(1, usize::MAX, &mut block).await.map_err(txn_error)? && block.is_empty() {}
-    Ok(!block.is_empty())
 }
 
 impl SeenRows {

@@ -1,8 +1,10 @@
 //! Rows of one table, in blocks: by key, by a list of keys, by spans of the rows or of an index, by terms, by several of
-//! these. `span` computes the keys and spans that an access path names.
+//! these. `span` computes the keys and spans that an access path names; `skip`: those of a skip scan.
 
+mod skip;
 mod span;
 
+pub(super) use skip::first_key;
 pub(crate) use span::{as_type, whole_key};
 pub(super) use span::{push_value, span_of};
 
@@ -139,6 +141,12 @@ impl Cursor {
                 cursor.is_covering = *is_covering;
                 let span = span_of(codec.indexes[*index].search_key(), range, eval)?;
                 cursor.start_spans(Some(*index), span.into_iter().collect());
+            }
+            Access::Skip { index, range } => {
+                // Between two seeks no scan holds the snapshot.
+                cursor.view = cursor.view.clone().pinned();
+                let spans = Box::pin(skip::spans(codec, (*index, range), &cursor.view, eval)).await?;
+                cursor.start_spans(*index, spans);
             }
             Access::Paths(scan) => {
                 // Between the markers and the entries no scan holds the snapshot.

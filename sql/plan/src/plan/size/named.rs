@@ -10,7 +10,7 @@ use crate::ir::ExprKind;
 use crate::plan::access::{Access, Edge, Inclusive, KeyItems, KeyList, RangeBound};
 use crate::plan::operand::{Bound, End};
 use crate::plan::path_scan::{PathScan, are_points};
-use crate::statistics::ColumnStatistics;
+use crate::statistics::{ColumnStatistics, Equality};
 use crate::table::IndexSource;
 use crate::types::Datum;
 use smallvec::SmallVec;
@@ -31,15 +31,27 @@ struct Naming<'n> {
     of: &'n Contents<'n>,
     /// Position among the table's indexes; `None`: the primary key.
     index: Option<usize>,
+    /// Leading columns of the key that have no values.
+    skipped: usize,
     is_known: bool,
 }
 
 impl Contents<'_> {
+    /// The distinct values in the first column of an index, or of the primary key. Without statistics, all may differ.
+    pub(in crate::plan) fn first_values(&self, index: Option<usize>) -> f64 {
+        let known = Naming { of: self, index, skipped: 0, is_known: true }.column(0);
+        known.map_or(self.rows, |(_, column)| column.distinct_of(self.rows))
+    }
+
     pub fn named(&self, access: &Access) -> Named {
-        let mut naming = Naming { of: self, index: access.index(), is_known: self.statistics.is_some() };
+        let skipped = usize::from(matches!(access, Access::Skip { .. }));
+        let mut naming =
+            Naming { of: self, index: access.index(), skipped, is_known: self.statistics.is_some() };
         let share = match access {
             Access::Key(_) | Access::Current(_) => return Named { rows: 1.0, is_known: true },
-            Access::Rows(range) | Access::Index { range, .. } => naming.range(range),
+            Access::Rows(range) | Access::Index { range, .. } | Access::Skip { range, .. } => {
+                naming.range(range)
+            }
             Access::List(list) => naming.list(list),
             Access::Paths(scan) => naming.paths(scan),
             Access::Union(arms) => {
@@ -59,8 +71,15 @@ impl Contents<'_> {
                     .map(|arm| self.named(arm))
                     .fold(Named { rows: self.rows, is_known: true }, narrow);
             }
-            // There are no statistics of terms.
-            Access::Terms(_) => return Named { rows: (self.rows * INDEXED).max(1.0), is_known: false },
+            Access::Terms(search) => {
+                let known = search.share(&|column, operator, operand| {
+                    self.share_by_elements(column, operator, &self.value(operand)?)
+                });
+                return Named {
+                    rows: (self.rows * known.unwrap_or(INDEXED)).max(1.0),
+                    is_known: known.is_some(),
+                };
+            }
         };
         let rows = (self.rows * share.min(1.0) * naming.in_index()).max(1.0);
         Named { rows, is_known: naming.is_known }
@@ -70,7 +89,7 @@ impl Contents<'_> {
 impl<'n> Naming<'n> {
     /// The column at a place of the key, with its statistics.
     fn column(&mut self, place: usize) -> Option<(i16, &'n ColumnStatistics)> {
-        let of = self.of;
+        let (of, place) = (self.of, place + self.skipped);
         let position = match self.index {
             None => of.codec.key_columns().nth(place),
             Some(index) => match of.codec.indexes[index].parts.get(place).map(|part| &part.source) {
@@ -109,19 +128,28 @@ impl<'n> Naming<'n> {
         if self.is_unique(bounds.len() + usize::from(list.is_some())) && !bounds.iter().any(Bound::is_null) {
             return items / of.rows;
         }
-        let (mut known, mut assumed) = (SmallVec::<[(i16, f64); 4]>::new(), 1.0);
+        let (mut known, mut assumed) = (SmallVec::<[Equality; 4]>::new(), 1.0);
         for (place, bound) in bounds.iter().enumerate() {
             match self.column(place) {
-                Some((number, column)) if bound.is_null() => known.push((number, column.null_fraction)),
+                Some((number, column)) if bound.is_null() => {
+                    known.push(Equality::any(number, column.null_fraction))
+                }
                 Some((number, column)) => {
-                    known.push((number, column.share_equal(of.value(&bound.value).as_ref(), of.rows)));
+                    let value = of.value(&bound.value);
+                    known.push(Equality {
+                        column: number,
+                        share: column.share_equal(value.as_ref(), of.rows),
+                        value,
+                    });
                 }
                 None => assumed *= INDEXED,
             }
         }
         if let Some(list) = list {
             match self.column(bounds.len()) {
-                Some((number, column)) => known.push((number, of.share_listed(column, list.as_ref()))),
+                Some((number, column)) => {
+                    known.push(Equality::any(number, of.share_listed(column, list.as_ref())))
+                }
                 None => assumed *= items * INDEXED,
             }
         }
@@ -158,7 +186,7 @@ impl<'n> Naming<'n> {
 
     /// Of a range over the collation keys of a column. Its statistics are in byte order, so each of their values is tested.
     fn between_keys(&self, range: &RangeBound) -> Option<f64> {
-        let part = self.of.codec.indexes[self.index?].parts.get(range.equal.len())?;
+        let part = self.of.codec.indexes[self.index?].parts.get(self.skipped + range.equal.len())?;
         let IndexSource::Expression(key) = &part.source else { return None };
         let ExprKind::Column(column) = &key.bound.as_collation_key()?.0.kind else { return None };
         let key = compile(&key.bound, &|_| Some(0)).ok()?;

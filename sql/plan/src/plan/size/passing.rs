@@ -7,7 +7,7 @@ use crate::expr::compile;
 use crate::ir::{CastKind, Expr, ExprKind, rewrite};
 use crate::plan::table_read::{comparable, depends_on_rows, has_volatile};
 use crate::registry::Registry;
-use crate::statistics::ColumnStatistics;
+use crate::statistics::{ColumnStatistics, Equality};
 use crate::table::{IndexPart, IndexSource};
 use crate::types::Datum;
 use std::collections::BTreeMap;
@@ -15,8 +15,8 @@ use std::ops::Bound;
 
 /// What predicates say of one column's values.
 struct ColumnRestrictions<'e> {
-    /// The share of its narrowest equality.
-    equal: Option<f64>,
+    /// The narrowest one.
+    equal: Option<Equality>,
     lower: Bound<Datum>,
     upper: Bound<Datum>,
     others: Vec<&'e Expr>,
@@ -28,7 +28,7 @@ impl Contents<'_> {
     pub(crate) fn share_passing(&self, predicates: &[&Expr]) -> f64 {
         let (mut by_column, mut share) = (BTreeMap::<i16, Vec<&Expr>>::new(), 1.0);
         for predicate in predicates.iter().copied() {
-            if let Some(own) = self.share_by_index(predicate) {
+            if let Some(own) = self.share_by_index(predicate).or_else(|| self.share_of_arrays(predicate)) {
                 share *= own;
                 continue;
             }
@@ -44,7 +44,7 @@ impl Contents<'_> {
             let Some(known) = self.column(column) else { continue };
             let restrictions = self.restrictions(known, column, &predicates);
             match restrictions.equal {
-                Some(own) => equal.push((column, own)),
+                Some(own) => equal.push(own),
                 None => share *= self.share_of_column(known, &restrictions),
             }
         }
@@ -93,14 +93,16 @@ impl Contents<'_> {
         };
         let ty = self.codec.column_type(column as usize - 1).oid;
         for predicate in predicates.iter().copied() {
-            let mut is_equal = |share: f64| {
-                restrictions.equal = Some(restrictions.equal.map_or(share, |own| own.min(share)))
+            let mut is_equal = |share: f64, value| {
+                if restrictions.equal.as_ref().is_none_or(|own| share < own.share) {
+                    restrictions.equal = Some(Equality { column, share, value });
+                }
             };
             let has_lower = !matches!(restrictions.lower, Bound::Unbounded);
             let has_upper = !matches!(restrictions.upper, Bound::Unbounded);
             match comparison(predicate, ty).map(|(op, value)| (op, self.value_of(value))) {
-                Some(("=", value)) => is_equal(known.share_equal(value.as_ref(), self.rows)),
-                Some(("in", list)) => is_equal(self.share_listed(known, list.as_ref())),
+                Some(("=", value)) => is_equal(known.share_equal(value.as_ref(), self.rows), value),
+                Some(("in", list)) => is_equal(self.share_listed(known, list.as_ref()), None),
                 Some((">", Some(value))) if !has_lower => restrictions.lower = Bound::Excluded(value),
                 Some((">=", Some(value))) if !has_lower => restrictions.lower = Bound::Included(value),
                 Some(("<", Some(value))) if !has_upper => restrictions.upper = Bound::Excluded(value),
@@ -165,7 +167,7 @@ impl Contents<'_> {
         }
     }
 
-    fn value_of(&self, e: &Expr) -> Option<Datum> {
+    pub(super) fn value_of(&self, e: &Expr) -> Option<Datum> {
         if depends_on_rows(e) {
             return None;
         }

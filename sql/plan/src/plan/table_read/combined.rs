@@ -67,7 +67,8 @@ impl Chooser<'_> {
             conjuncts.extend(others.clone());
             let choices =
                 Chooser { conjuncts: &conjuncts, order_by: &[], wanted: None, ..*self }.choices()?;
-            let narrow = choices.into_iter().filter(|choice| choice.consumed.iter().any(|at| *at < own));
+            let choices = choices.into_iter().filter(|choice| !matches!(choice.access, Access::Skip { .. }));
+            let narrow = choices.filter(|choice| choice.consumed.iter().any(|at| *at < own));
             let Some(best) = narrow.min_by_key(|choice| std::cmp::Reverse(choice.score)) else {
                 return Ok(None);
             };
