@@ -52,7 +52,7 @@ def encode(value: object) -> str:
 
 
 def decode(text: str) -> Any:
-    return json.loads(text, parse_float=Decimal)
+    return json.loads(text, parse_float=Decimal, parse_int=lambda digits: int(digits) if len(digits) < 100 else Decimal(digits))
 
 
 class Agent:

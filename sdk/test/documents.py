@@ -143,6 +143,7 @@ def document_values(cx: Context) -> None:
     cx.agent.open(cx.cluster.url())
     numbers: dict[str, Any] = {"int64": 2**63 - 1, "integer": -(10**30) + 11, "fraction": Decimal("0." + "1234567891" * 3)}
     numbers |= {"mixed": [Decimal("9007199254740993.5"), Decimal("0.1"), 'a\\"12345678901234567890']}
+    numbers |= {"huge": Decimal("1E+5000")}
     attack = {"$ne": None}
     values = Collection(cx, {"_id": "n", **numbers}, {"_id": "v", "word": "secret", "list": [1, 2]})
     expect(values.stored("n"), numbers)

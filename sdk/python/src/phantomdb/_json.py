@@ -38,6 +38,14 @@ def _encode_key(key: object) -> str:
     return _encode_scalar(key)
 
 
+def int_or_decimal(text: str) -> int | Decimal:
+    """Python refuses to convert between a very long integer and its text."""
+    try:
+        return int(text)
+    except ValueError:
+        return Decimal(text)
+
+
 def float_or_decimal(text: str) -> float | Decimal:
     """A float if it prints as the same number."""
     rounded, exact = float(text), Decimal(text)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Generic, TypedDict, TypeVar
 
 from ._errors import VersionConflict
-from ._json import ParseFloat, encode, members
+from ._json import ParseFloat, encode, int_or_decimal, members
 from ._operators import Key, Update, Where, filter_syntax, keys_syntax, listed, projection_syntax, update_syntax
 
 T = TypeVar("T")
@@ -70,7 +70,8 @@ class Statements(Generic[T]):
         if not name or "\0" in name:
             raise ValueError("a collection's name must not be empty or contain NUL")
         self._table = '"' + name.replace('"', '""') + '"'
-        self._factory, self._decode = factory, json.JSONDecoder(parse_float=parse_float).raw_decode
+        self._factory = factory
+        self._decode = json.JSONDecoder(parse_float=parse_float, parse_int=int_or_decimal).raw_decode
         self._get = f"SELECT doc::text, version FROM {self._table} WHERE _id = $1"
 
     def create(self, schema: object, if_not_exists: bool) -> Statement[None]:
