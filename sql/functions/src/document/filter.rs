@@ -81,6 +81,22 @@ impl Node {
         }
     }
 
+    /// What it says of every document, if empty lists decide that.
+    pub(super) fn constant(&self) -> Option<bool> {
+        let (parts, decisive) = match self {
+            Node::All(parts) => (parts, false),
+            Node::Any(parts) => (parts, true),
+            Node::Not(inner) => return inner.constant().map(|holds| !holds),
+            Node::Test(_, test) => return matches!(test, Test::In(list) if list.is_empty()).then_some(false),
+        };
+        let known: Vec<Option<bool>> = parts.iter().map(Node::constant).collect();
+        if known.contains(&Some(decisive)) {
+            Some(decisive)
+        } else {
+            (!known.contains(&None)).then_some(!decisive)
+        }
+    }
+
     /// Visits the parts that all have to hold.
     pub(super) fn for_each_conjunct<'n>(&'n self, visit: &mut dyn FnMut(&'n Node)) {
         match self {

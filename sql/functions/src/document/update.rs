@@ -109,6 +109,10 @@ pub(super) fn seed(filter: &Filter) -> Result<Json> {
         Node::Test(path, Test::In(list)) if list.len() == 1 => equalities.push((path, &list[0])),
         _ => {}
     });
+    // MongoDB has simplified such a filter before it looks for them.
+    if filter.0.constant() == Some(false) {
+        equalities.clear();
+    }
     reject_overlap(equalities.iter().map(|(path, _)| *path).collect(), "the filter of an upsert")?;
     let mut document = Json::Object(vec![]);
     for (path, value) in equalities {
