@@ -79,10 +79,13 @@ pub fn run(program: &Path, target: &Target, cell: Cell, seconds: u32) -> Result<
     parse(&text).ok_or_else(|| format!("pgbench printed something unknown:\n{text}"))
 }
 
+/// A thread of pgbench polls all its sockets for each reply. With a thousand, that takes as much CPU as the server does.
+const CLIENTS_PER_THREAD: u32 = 25;
+
 /// The command line of one cell.
 pub fn command(program: &Path, target: &Target, cell: Cell, seconds: u32) -> Command {
     let mut command = connect(program, target);
-    let threads = cell.clients.min(2);
+    let threads = cell.clients.min(2).max(cell.clients / CLIENTS_PER_THREAD);
     command.args(["-n", "-b", &name(cell.script), "-M", &name(cell.protocol)]);
     command.args(["-c", &cell.clients.to_string(), "-j", &threads.to_string(), "-T", &seconds.to_string()]);
     command.arg(&target.database);

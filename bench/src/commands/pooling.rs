@@ -45,7 +45,7 @@ pub(crate) struct Options {
     #[arg(long, value_delimiter = ',', default_value = "16,64,500,2000")]
     clients: Vec<u32>,
     /// Seconds of each run.
-    #[arg(long, default_value_t = 8)]
+    #[arg(long, default_value_t = 20)]
     seconds: u32,
     /// Runs with each number of clients on each server; the median counts.
     #[arg(long, default_value_t = 1)]
