@@ -103,7 +103,8 @@ class Round:
         for _ in range(self.random.choice([1, 1, 1, 2])):
             path = self.random.choice(preferred) if preferred and self.random.random() < 0.6 else self.path()
             if depth > 0 and self.random.random() < 0.15:
-                found[self.random.choice(["$and", "$or", "$or", "$nor"])] = self.some(lambda: self.filter(depth - 1, preferred), 1, 3)
+                arms = self.some(lambda: self.filter(depth - 1, preferred), 1, 3)
+                found[self.random.choice(["$and", "$or", "$or", "$nor"])] = arms
             else:
                 found[path] = self.operand() if self.random.random() < 0.3 else self.operators(depth)
         return found

@@ -1,6 +1,6 @@
 """Runs generated cases on PhantomDB, in a collection without indexes and in one with them, and compares with MongoDB's answers.
 
-Those are recorded as digests in mongodb.txt, a line for each round. With --mongodb it asks a running server, and shows its answers.
+Those are recorded as digests in mongodb.txt, a line for each round. With --mongodb it asks a running server.
 """
 import argparse
 import hashlib
@@ -139,7 +139,8 @@ def compare(ours, mongodb, seed):
         expected = RECORDED.read_text().splitlines()[seed].split()
     for step, ((case, answer), theirs) in enumerate(zip(answers(ours, seed), expected, strict=True)):
         if digest(answer) != (digest(theirs) if mongodb else theirs):
-            print(f"round {seed}, step {step}: {json.dumps(case)}\n  PhantomDB {json.dumps(answer)}\n  MongoDB   {json.dumps(theirs)}")
+            print(f"round {seed}, step {step}: {json.dumps(case)}")
+            print(f"  PhantomDB {json.dumps(answer)}\n  MongoDB   {json.dumps(theirs)}")
             return max(step - 1, 0)
     ours.end_round()
     return CASES_PER_ROUND
