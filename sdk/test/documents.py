@@ -143,7 +143,7 @@ def document_values(cx: Context) -> None:
     cx.agent.open(cx.cluster.url())
     numbers: dict[str, Any] = {"int64": 2**63 - 1, "integer": -(10**30) + 11, "fraction": Decimal("0." + "1234567891" * 3)}
     numbers |= {"mixed": [Decimal("9007199254740993.5"), Decimal("0.1"), 'a\\"12345678901234567890']}
-    numbers |= {"huge": Decimal("1E+5000")}
+    numbers |= {"huge": 10**4000}
     attack = {"$ne": None}
     values = Collection(cx, {"_id": "n", **numbers}, {"_id": "v", "word": "secret", "list": [1, 2]})
     expect(values.stored("n"), numbers)
@@ -152,6 +152,8 @@ def document_values(cx: Context) -> None:
     expect([values.ids([operator, "fraction", numbers["fraction"]]) for operator in ("gte", "gt")], ["n", ""])
     change = values.result("find_and_modify", filter={"_id": "n"}, update=[["inc", "integer", 10**29 + 1]])
     expect([values.stored("n")["integer"], change["after"]["value"]["integer"]], [-9 * 10**29 + 12] * 2)
+    change = values.result("find_and_modify", filter={"_id": "n"}, update=[["mul", "huge", 10**4000]])
+    expect(change["after"]["value"]["huge"], Decimal("1E+8000"))
 
     filters = [{"word": attack}, ["eq", "word", attack], ["in", "word", [attack]], ["all", "list", [{"$elemMatch": attack}]]]
     expect([values.ids(filter) for filter in filters], [""] * 4)
