@@ -1,7 +1,7 @@
 //! Statements over rows that another node leads: how many messages they send, and that the savings change no result.
 
 use super::nodes::{Nodes, metric};
-use super::spread::{becomes, error, local_client};
+use super::spread::{becomes, error, local_client, move_leader};
 use crate::process::harness::{code, comes, value};
 use tokio_postgres::Client;
 
@@ -22,7 +22,7 @@ impl Cluster {
         let admin = local_client(&nodes, leader).await;
         value(&admin, "CREATE TABLE items (k int PRIMARY KEY, n int, u int, UNIQUE (k, u))").await;
         let range = value(&admin, "SELECT pg_split_range('items', 1)").await;
-        value(&admin, &format!("SELECT pg_move_leader({range}, {far})")).await;
+        move_leader(&admin, &range, far).await;
         Cluster { nodes, admin, near, far }
     }
 

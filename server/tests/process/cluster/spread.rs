@@ -42,6 +42,16 @@ async fn counters(client: &Client) -> [String; 2] {
     [second, value(client, "SELECT pg_split_range('counters', 3)").await]
 }
 
+/// A new cluster refuses until a heartbeat has shown that its replicas are in place.
+pub(super) async fn move_leader(client: &Client, range: &str, node: u64) {
+    let statement = format!("SELECT pg_move_leader({range}, {node})");
+    let moved = async || match client.simple_query(&statement).await {
+        Err(error) if error.as_db_error().is_some_and(|it| it.message().ends_with("for now")) => None,
+        result => Some(result.unwrap()),
+    };
+    comes("a move of the leader", moved).await;
+}
+
 fn leader_of(range: &str) -> String {
     format!("SELECT leader FROM pg_ranges WHERE id = {range}")
 }
@@ -125,7 +135,7 @@ async fn leaders_move_under_load_from_any_node_and_fail_no_statement() {
     let admin = local_client(&nodes, leader).await;
     let [second, third] = counters(&admin).await;
     let load = Load::start(&nodes, &[leader, a, b]).await;
-    value(&admin, &format!("SELECT pg_move_leader({second}, {a})")).await;
+    move_leader(&admin, &second, a).await;
     let remote = local_client(&nodes, b).await;
     for (node, client) in [a, b, leader].into_iter().cycle().zip([&admin, &remote].repeat(6)) {
         value(client, &format!("SELECT pg_move_leader({third}, {node})")).await;
@@ -164,7 +174,7 @@ async fn a_session_follows_its_data_unnoticed() {
     let before = value(&client, state).await;
     let write = "UPDATE counters SET n = n + 1 WHERE k = 2 RETURNING pg_backend_node()";
     for node in [b, leader, b, a] {
-        value(&admin, &format!("SELECT pg_move_leader({range}, {node})")).await;
+        move_leader(&admin, &range, node).await;
         let follows = async || {
             assert_eq!(value(&bound, write).await, a.to_string());
             (value(&client, write).await == node.to_string()).then_some(())
@@ -180,7 +190,7 @@ async fn the_death_of_a_gateway_ends_only_its_transactions() {
     let [leader, a, b] = nodes.parts().await;
     let admin = local_client(&nodes, leader).await;
     let [range, _] = counters(&admin).await;
-    value(&admin, &format!("SELECT pg_move_leader({range}, {a})")).await;
+    move_leader(&admin, &range, a).await;
     let (idle, busy, other) = (nodes.client(b).await, nodes.client(b).await, local_client(&nodes, b).await);
     let write = "UPDATE counters SET n = n + 1 WHERE k = 2 RETURNING pg_backend_node()";
     for client in [&idle, &busy] {
@@ -205,7 +215,7 @@ async fn a_session_leaves_a_gateway_that_hangs() {
     let [leader, a, b] = nodes.parts().await;
     let admin = local_client(&nodes, leader).await;
     let [range, _] = counters(&admin).await;
-    value(&admin, &format!("SELECT pg_move_leader({range}, {a})")).await;
+    move_leader(&admin, &range, a).await;
     let (client, write) =
         (nodes.client(b).await, "UPDATE counters SET n = 1 WHERE k = 2 RETURNING pg_backend_node()");
     becomes(&client, write, a).await;
