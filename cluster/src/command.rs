@@ -5,6 +5,8 @@
 //! | 1 | a write batch (`storage::engine::batch`) | applied to the engine |
 //! | 2 | id of the new range, varint · key | the range gives its keys from `key` on to a new range |
 //! | 3 | id of the new range, varint · spans, counted as in a `descriptor` | the range gives its keys in the spans to a new range |
+//! | 4 | the range's version, varint · a command 2 or 3 | the same, for a range that has ceded spans |
+//! | 5 | source range, its index, its version, this range's version, varint ×4 · spans | the range takes these keys of the source |
 //!
 //! An entry without data is raft's own, made when a leader is elected; a change of the replicas is an entry of another
 //! kind, in raft's own encoding. An unknown version stops the
@@ -17,18 +19,21 @@ use storage::engine::batch::{get_varint, put_varint};
 use storage::engine::{RangeId, WriteBatch};
 
 use crate::descriptor::{put_spans, read_spans};
-use crate::{Error, Result, SplitAt};
+use crate::{Error, Result, SpanSet, SplitAt};
 
 const WRITE: u8 = 1;
 const SPLIT: u8 = 2;
 const SPLIT_SPANS: u8 = 3;
-const NEWEST: u8 = SPLIT_SPANS;
+const SPLIT_OF_VERSION: u8 = 4;
+const MOVE_SPANS: u8 = 5;
+const NEWEST: u8 = MOVE_SPANS;
 
 /// What an entry does to its range.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Command {
     Write(WriteBatch),
     Split(Split),
+    MoveSpans(MoveSpans),
     Replicas(ConfChangeV2),
 }
 
@@ -37,6 +42,39 @@ pub(crate) enum Command {
 pub(crate) struct Split {
     pub(crate) at: SplitAt,
     pub(crate) child: RangeId,
+    /// Of the range that splits, if it [has ceded](crate::Descriptor::has_ceded) spans.
+    pub(crate) version: Option<u64>,
+}
+
+/// The range takes some keys of another one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct MoveSpans {
+    /// Its index is at or above that of every entry which has touched the spans.
+    pub(crate) source: Prerequisite,
+    pub(crate) target_version: u64,
+    pub(crate) spans: SpanSet,
+}
+
+/// How far a replica must have come in a range before it may apply an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Prerequisite {
+    pub(crate) range: RangeId,
+    pub(crate) index: u64,
+    pub(crate) version: u64,
+}
+
+/// What an entry of `range` needs of other logs. Nearly all need nothing, and are not decoded for that.
+pub(crate) fn prerequisites(range: RangeId, entry: &Entry) -> Result<Vec<Prerequisite>> {
+    let is_command = entry.entry_type == EntryType::EntryNormal;
+    if !is_command || !matches!(entry.data.first(), Some(&(SPLIT_OF_VERSION | MOVE_SPANS))) {
+        return Ok(vec![]);
+    }
+    let own = |version| Prerequisite { range, index: 0, version };
+    Ok(match Command::decode(range, &entry.data)? {
+        Command::Split(split) => split.version.map(own).into_iter().collect(),
+        Command::MoveSpans(moved) => vec![moved.source, own(moved.target_version)],
+        Command::Write(_) | Command::Replicas(_) => vec![],
+    })
 }
 
 impl Command {
@@ -48,15 +86,12 @@ impl Command {
                 out.extend_from_slice(batch.as_bytes());
                 out
             }
-            Command::Split(Split { at: SplitAt::Key(key), child }) => {
-                let mut out = vec![SPLIT];
-                put_varint(&mut out, child.0);
-                out.extend_from_slice(key);
-                out
-            }
-            Command::Split(Split { at: SplitAt::Spans(spans), child }) => {
-                let mut out = vec![SPLIT_SPANS];
-                put_varint(&mut out, child.0);
+            Command::Split(split) => put_split(split),
+            Command::MoveSpans(MoveSpans { source, target_version, spans }) => {
+                let mut out = vec![MOVE_SPANS];
+                for number in [source.range.0, source.index, source.version, *target_version] {
+                    put_varint(&mut out, number);
+                }
                 put_spans(&mut out, spans);
                 out
             }
@@ -80,22 +115,55 @@ impl Command {
         match data.split_first() {
             None => Ok(Command::Write(WriteBatch::new())),
             Some((&WRITE, batch)) => Ok(Command::Write(WriteBatch::from_bytes(batch.to_vec())?)),
-            Some((&version @ (SPLIT | SPLIT_SPANS), rest)) => {
+            Some((&(SPLIT | SPLIT_SPANS | SPLIT_OF_VERSION), _)) => {
                 let malformed = storage::Error::Malformed { what: "split of a range" };
-                Ok(Command::Split(read_split(version, rest).ok_or(malformed)?))
+                Ok(Command::Split(read_split(data).ok_or(malformed)?))
+            }
+            Some((&MOVE_SPANS, rest)) => {
+                let malformed = storage::Error::Malformed { what: "move of spans" };
+                Ok(Command::MoveSpans(read_move(rest).ok_or(malformed)?))
             }
             Some((&found, _)) => Err(Error::NewerCommand { range, found, supported: NEWEST }),
         }
     }
 }
 
-fn read_split(version: u8, mut rest: &[u8]) -> Option<Split> {
+fn put_split(Split { at, child, version }: &Split) -> Vec<u8> {
+    let mut out = vec![];
+    if let Some(version) = version {
+        out.push(SPLIT_OF_VERSION);
+        put_varint(&mut out, *version);
+    }
+    out.push(if matches!(at, SplitAt::Key(_)) { SPLIT } else { SPLIT_SPANS });
+    put_varint(&mut out, child.0);
+    match at {
+        SplitAt::Key(key) => out.extend_from_slice(key),
+        SplitAt::Spans(spans) => put_spans(&mut out, spans),
+    }
+    out
+}
+
+fn read_split(mut data: &[u8]) -> Option<Split> {
+    let mut version = None;
+    if let Some(rest) = data.strip_prefix(&[SPLIT_OF_VERSION]) {
+        data = rest;
+        version = Some(get_varint(&mut data)?);
+    }
+    let (&kind, mut rest) = data.split_first()?;
     let child = RangeId(get_varint(&mut rest)?);
-    let at = match version {
+    let at = match kind {
         SPLIT => SplitAt::Key(rest.to_vec()),
-        _ => SplitAt::Spans(read_spans(&mut rest).filter(|_| rest.is_empty())?),
+        SPLIT_SPANS => SplitAt::Spans(read_spans(&mut rest).filter(|_| rest.is_empty())?),
+        _ => return None,
     };
-    Some(Split { at, child })
+    Some(Split { at, child, version })
+}
+
+fn read_move(mut rest: &[u8]) -> Option<MoveSpans> {
+    let [range, index, version, target_version] = [(); 4].map(|()| get_varint(&mut rest));
+    let source = Prerequisite { range: RangeId(range?), index: index?, version: version? };
+    let spans = read_spans(&mut rest).filter(|_| rest.is_empty())?;
+    Some(MoveSpans { source, target_version: target_version?, spans })
 }
 
 #[cfg(test)]
@@ -107,11 +175,16 @@ mod tests {
     fn entries_read_back_and_unknown_versions_are_rejected() {
         let mut batch = WriteBatch::new();
         batch.put(Space::Data, b"k", b"v");
-        let split = |at| Command::Split(Split { at, child: RangeId(300) });
+        let split = |at| Command::Split(Split { at, child: RangeId(300), version: None });
+        let of_version = Split { at: SplitAt::Key("m".into()), child: RangeId(9), version: Some(7) };
+        let source = Prerequisite { range: RangeId(3), index: 20, version: 6 };
+        let moved = MoveSpans { source, target_version: 8, spans: crate::spans::parse("a-c") };
         let cases = [
             (Command::Write(batch), &b"\x01\x00\x01k\x01v"[..]),
             (split(SplitAt::Key("m".into())), b"\x02\xac\x02m"),
             (split(SplitAt::Spans(crate::spans::parse("a-c m-"))), b"\x03\xac\x02\x02\x01a\x01c\x01m\x00"),
+            (Command::Split(of_version), b"\x04\x07\x02\x09m"),
+            (Command::MoveSpans(moved), b"\x05\x03\x14\x06\x08\x01\x01a\x01c"),
         ];
         for (command, picture) in cases {
             let bytes = Bytes::from(command.encode());
@@ -120,9 +193,10 @@ mod tests {
         }
         let own = Command::decode(RangeId(2), &Bytes::new()).unwrap();
         assert_eq!(own, Command::Write(WriteBatch::new()));
-        let newer = Bytes::from_static(b"\x04");
-        assert!(matches!(Command::decode(RangeId(2), &newer), Err(Error::NewerCommand { found: 4, .. })));
-        for bad in [&b"\x01\x00\x01"[..], b"\x02\xff", b"\x03\x07\x02\x01a\x01c", b"\x03\x07\x00x"] {
+        let newer = Bytes::from_static(b"\x06");
+        assert!(matches!(Command::decode(RangeId(2), &newer), Err(Error::NewerCommand { found: 6, .. })));
+        let splits = [&b"\x02\xff"[..], b"\x03\x07\x02\x01a\x01c", b"\x03\x07\x00x", b"\x04\x07\x04\x07"];
+        for bad in splits.into_iter().chain([&b"\x01\x00\x01"[..], b"\x05\x03\x14\x06\x08"]) {
             assert!(Command::decode(RangeId(2), &Bytes::from_static(bad)).is_err());
         }
     }

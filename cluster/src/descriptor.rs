@@ -1,12 +1,13 @@
-//! The descriptor of a range: its spans, its replicas and their epochs. Replicated state of its own group.
+//! The descriptor of a range: its spans, its replicas and their epochs. Replicated state of its own group, except that an entry
+//! of another group can take spans away (`driver::move_spans`).
 //!
 //! Format, integers are LEB128 varints:
 //!
 //! | field | bytes | meaning |
 //! |---|---|---|
-//! | format | 1 | 1: one span. 2: several, which builds without the format feature `span-sets` cannot read |
+//! | format | 1 | 1: one span. 2: several (format feature `span-sets`). 3: as 2, of a range that has ceded spans (`span-moves`) |
 //! | range | varint | id of the range and its group |
-//! | spans | varint | how many follow; in format 2 only |
+//! | spans | varint | how many follow; not in format 1 |
 //! | span | varint, n, varint, n | lower and upper bound (user keys); an empty upper bound is open |
 //! | conf version, version | varint ×2 | epochs: of the replica set, of the spans |
 //! | replicas | varint | how many follow |
@@ -14,12 +15,13 @@
 
 use raft::eraftpb::{ConfChangeType, ConfChangeV2, ConfState};
 use storage::engine::batch::{get_varint, put_varint};
-use storage::engine::{RangeId, Span, WriteBatch};
+use storage::engine::{AnySnapshot, RangeId, Span, WriteBatch};
 
 use crate::{NodeId, Result, Route, SpanSet, keys};
 
 const ONE_SPAN: u8 = 1;
 const SPAN_SET: u8 = 2;
+const HAS_CEDED: u8 = 3;
 /// Replicas a descriptor can name: bounds what a decoder allocates.
 const MAX_REPLICAS: u64 = 64;
 
@@ -52,6 +54,8 @@ pub struct Descriptor {
     pub conf_version: u64,
     /// Rises with every change of the spans.
     pub version: u64,
+    /// Spans have moved from it to another range, so its own log does not order all of its versions.
+    pub has_ceded: bool,
     pub replicas: Vec<Replica>,
 }
 
@@ -68,7 +72,7 @@ impl Descriptor {
     /// A range with one voter.
     pub(crate) fn first(range: RangeId, span: Span, node: NodeId) -> Descriptor {
         let replicas = vec![Replica { node, replica: 1, role: Role::Voter }];
-        Descriptor { range, spans: span.into(), conf_version: 1, version: 1, replicas }
+        Descriptor { range, spans: span.into(), conf_version: 1, version: 1, has_ceded: false, replicas }
     }
 
     /// What is left of this range, and a new one on the same nodes with the other keys. `None`: one of them would be empty.
@@ -76,7 +80,20 @@ impl Descriptor {
         let (kept, spans) = self.halves(at)?;
         let parent = Descriptor { spans: kept, version: self.version + 1, ..self.clone() };
         let replicas = self.replicas.iter().zip(1..).map(|(r, replica)| Replica { replica, ..*r }).collect();
-        Some((parent, Descriptor { range: child, spans, conf_version: 1, version: 1, replicas }))
+        let child =
+            Descriptor { range: child, spans, conf_version: 1, version: 1, has_ceded: false, replicas };
+        Some((parent, child))
+    }
+
+    /// This range and `target`, after its keys in `spans` have moved there. `None`: that would be none of its keys, or all.
+    pub fn cede(&self, spans: &SpanSet, target: &Descriptor) -> Option<(Descriptor, Descriptor)> {
+        if [keys::META, target.range].contains(&self.range) || target.range == keys::META {
+            return None;
+        }
+        let (kept, given) = self.halves(&SplitAt::Spans(spans.clone()))?;
+        let source = Descriptor { spans: kept, version: self.version + 1, has_ceded: true, ..self.clone() };
+        let spans = target.spans.iter().chain(given.iter()).cloned().collect();
+        Some((source, Descriptor { spans, version: target.version + 1, ..target.clone() }))
     }
 
     /// Whether a split leaves keys on both sides. One that does not must not be proposed: no replica could apply it.
@@ -157,8 +174,17 @@ impl Descriptor {
     /// The batch that stores it.
     pub(crate) fn stored(&self) -> WriteBatch {
         let mut batch = WriteBatch::new();
-        keys::put(&mut batch, keys::descriptor(self.range), &self.encode());
+        self.put(&mut batch);
         batch
+    }
+
+    pub(crate) fn put(&self, batch: &mut WriteBatch) {
+        keys::put(batch, keys::descriptor(self.range), &self.encode());
+    }
+
+    /// As an engine holds it; a range that was just bootstrapped has none.
+    pub fn load(engine: &AnySnapshot, range: RangeId) -> Result<Option<Descriptor>> {
+        keys::get(engine, &keys::descriptor(range))?.map(|bytes| Descriptor::decode(&bytes)).transpose()
     }
 
     /// Names this range as it is now.
@@ -172,10 +198,15 @@ impl Descriptor {
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut out = vec![if self.spans.len() == 1 { ONE_SPAN } else { SPAN_SET }];
+        let format = match self.spans.len() {
+            _ if self.has_ceded => HAS_CEDED,
+            1 => ONE_SPAN,
+            _ => SPAN_SET,
+        };
+        let mut out = vec![format];
         put_varint(&mut out, self.range.0);
-        match &self.spans[..] {
-            [span] => put_span(&mut out, span),
+        match format {
+            ONE_SPAN => put_span(&mut out, &self.spans[0]),
             _ => put_spans(&mut out, &self.spans),
         }
         put_varint(&mut out, self.conf_version);
@@ -200,7 +231,7 @@ fn read(bytes: &[u8]) -> Option<Descriptor> {
     let range = RangeId(get_varint(&mut rest)?);
     let spans = match format {
         ONE_SPAN => read_span(&mut rest)?.into(),
-        SPAN_SET => read_spans(&mut rest)?,
+        SPAN_SET | HAS_CEDED => read_spans(&mut rest)?,
         _ => return None,
     };
     let conf_version = get_varint(&mut rest)?;
@@ -211,7 +242,14 @@ fn read(bytes: &[u8]) -> Option<Descriptor> {
     }
     let replicas = (0..count).map(|_| read_replica(&mut rest)).collect::<Option<Vec<_>>>()?;
     let is_whole = rest.is_empty() && !spans.is_empty();
-    is_whole.then_some(Descriptor { range, spans, conf_version, version, replicas })
+    is_whole.then_some(Descriptor {
+        range,
+        spans,
+        conf_version,
+        version,
+        has_ceded: format == HAS_CEDED,
+        replicas,
+    })
 }
 
 pub(crate) fn put_spans(out: &mut Vec<u8>, spans: &SpanSet) {
@@ -286,6 +324,20 @@ mod tests {
             assert!(Descriptor::decode(&bytes[..cut]).is_err(), "cut at {cut}");
         }
         assert!(Descriptor::decode(b"\x02\x02\x00\x01\x01\x00").is_err(), "no span");
+    }
+
+    #[test]
+    fn spans_move_to_another_range_but_not_all_of_them() {
+        let range = |id, spans| Descriptor::first(RangeId(id), parse(spans)[0].clone(), NodeId(1));
+        let (source, target) = range(2, "a-m").cede(&parse("k-p"), &range(3, "m-")).unwrap();
+        assert_eq!((&source.spans, &target.spans), (&parse("a-k"), &parse("k-")));
+        assert_eq!((source.version, target.version, target.has_ceded), (2, 2, false));
+        assert_eq!(source.encode(), b"\x03\x02\x01\x01a\x01k\x01\x02\x01\x01\x01\x00");
+        assert_eq!(Descriptor::decode(&source.encode()).unwrap(), source);
+        for (spans, target) in [("a-", &target), ("x-", &target), ("c-d", &source), ("c-d", &range(1, "x-"))]
+        {
+            assert_eq!(source.cede(&parse(spans), target), None, "{spans}");
+        }
     }
 
     #[test]

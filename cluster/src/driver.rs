@@ -2,7 +2,8 @@
 //!
 //! In one iteration the driver steps events into their groups, appends their new entries to the log (`append`), syncs once for
 //! all groups and notifies them. It then applies the committed entries to the engine as one batch (`apply`) and replies to the
-//! waiters. `split` splits a range. `cut` truncates the log, earlier when the `disk` fills up. `open` restarts a node: it
+//! waiters. `split` splits a range, and `move_spans` gives keys to another one, in the order of their
+//! `prerequisites`. `cut` truncates the log, earlier when the `disk` fills up. `open` restarts a node: it
 //! compares engine, log and groups, and replays the log.
 //!
 //! In a cluster, `elect` wins the meta group and then all others, and `lease_state` begins and ends the lease. The leader
@@ -29,7 +30,9 @@ mod follow_up;
 mod gateway;
 mod install;
 mod lease_state;
+mod move_spans;
 mod open;
+mod prerequisites;
 mod quiesce;
 mod recover;
 mod replicas;
@@ -56,7 +59,7 @@ use crate::snapshot::{AppliedIndexes, Inbox};
 use crate::transport::{Frame, Transport};
 use crate::{
     Applied, Env, Lease, Liveness, Members, NodeId, ProposeError, RangeHandler, Ranges, ReserveOptions,
-    Result, Route, SplitAt, Term, Tso,
+    Result, Route, SpanSet, SplitAt, Term, Tso,
 };
 pub(crate) use disk::durable_indexes;
 pub use follow_up::{Follower, Followers};
@@ -81,6 +84,14 @@ pub enum Event<W> {
         child: RangeId,
         waiter: W,
     },
+    /// See [`Leader::move_spans`](crate::Leader::move_spans).
+    MoveSpans {
+        term: Term,
+        source: Route,
+        target: Route,
+        spans: SpanSet,
+        waiter: W,
+    },
     /// See [`Leader::delegate`](crate::Leader::delegate).
     Delegate {
         term: Term,
@@ -102,6 +113,7 @@ pub enum Event<W> {
     Accept {
         epoch: Arc<Lease>,
         range: RangeId,
+        version: u64,
         waiter: W,
     },
     /// See [`Gateway::give_back`](crate::Gateway::give_back).
@@ -151,7 +163,7 @@ impl<W> Event<W> {
             Event::Reach { waiter, .. } | Event::Install { waiter, .. } => Some(waiter),
             Event::Delegate { waiter, .. } | Event::Reclaim { waiter, .. } => Some(waiter),
             Event::Accept { waiter, .. } | Event::GiveBack { waiter, .. } => Some(waiter),
-            Event::ProposeInEpoch { waiter, .. } => Some(waiter),
+            Event::ProposeInEpoch { waiter, .. } | Event::MoveSpans { waiter, .. } => Some(waiter),
             _ => None,
         }
     }
@@ -205,6 +217,10 @@ pub enum InjectedBug {
     ReleaseBeforeGrantsExpire,
     /// A reclaimed range is served as soon as it is won.
     ReclaimBeforeApplied,
+    /// A replica applies a move of spans before the source's entries that precede it.
+    MoveOvertakesSource,
+    /// A gateway serves a range before it knows that spans have left it.
+    LeadsCededSpans,
 }
 
 /// What a driver is made of.
@@ -294,6 +310,7 @@ pub struct Driver<W> {
     lease_state: LeaseState,
     delegations: delegate::Delegations<W>,
     gateway: gateway::GatewayState<W>,
+    span_move: Option<move_spans::SpanMove<W>>,
     timers: elect::Timers,
     /// Snapshots in transit to followers, or just arrived there.
     transfers: BTreeMap<NodeId, follow_up::Transfer>,
@@ -318,6 +335,7 @@ struct Work<W> {
     /// What was appended last, until it is synced.
     unsynced: Option<append::Task>,
     commits: VecDeque<(RangeId, Entry)>,
+    blocked: prerequisites::Blocked,
     /// What was found while applying was tried and the engine was full: not looked up twice.
     iteration: Vec<apply::Committed<W>>,
     /// How far the engine is durable, to be passed on to the log.
@@ -335,6 +353,7 @@ impl<W> Default for Work<W> {
             task: append::Task::default(),
             unsynced: None,
             commits: VecDeque::new(),
+            blocked: BTreeMap::new(),
             iteration: vec![],
             durable: vec![],
             install: None,
@@ -352,13 +371,17 @@ impl<W> Driver<W> {
                 self.offer(term, route, Command::Write(batch), waiter)
             }
             Event::Split { term, route, at, child, waiter } => {
-                self.offer(term, route, Command::Split(Split { at, child }), waiter);
+                let version = self.shared.ranges.get(route.range).filter(|d| d.has_ceded).map(|d| d.version);
+                self.offer(term, route, Command::Split(Split { at, child, version }), waiter);
+            }
+            Event::MoveSpans { term, source, target, spans, waiter } => {
+                self.move_spans(term, [source, target], spans, waiter);
             }
             Event::Delegate { term, range, to, waiter } => self.delegate(term, range, to, waiter),
             Event::Reclaim { term, range, waiter } => self.reclaim(term, range, waiter),
             Event::BeginEpoch(epoch) => self.begin_epoch(epoch),
             Event::EpochEnded => self.check_epoch(),
-            Event::Accept { epoch, range, waiter } => self.accept(&epoch, range, waiter),
+            Event::Accept { epoch, range, version, waiter } => self.accept(&epoch, range, version, waiter),
             Event::GiveBack { epoch, range, waiter } => self.give_back(&epoch, range, waiter),
             Event::ProposeInEpoch { epoch, route, batch, waiter } => match self.is_epoch(&epoch) {
                 true => self.admit(route, Command::Write(batch), waiter),
@@ -494,7 +517,9 @@ impl<W> Driver<W> {
     fn is_current(&self, route: Route) -> bool {
         let Some(version) = route.version else { return true };
         let unchanged = self.shared.ranges.get(route.range).is_some_and(|d| d.version == version);
-        unchanged && self.groups.get(&route.range).is_some_and(|group| !group.is_splitting())
+        unchanged
+            && !self.is_moving_spans(route.range)
+            && self.groups.get(&route.range).is_some_and(|group| !group.is_splitting())
     }
 
     fn reply(&mut self, origin: Origin<W>, result: Result<Applied, ProposeError>) {

@@ -288,6 +288,10 @@ impl<W> Group<W> {
         self.applied_index() == self.last_index()
     }
 
+    pub(crate) fn has_unapplied_commits(&self) -> bool {
+        self.applied_index() < self.raw.raft.raft_log.committed
+    }
+
     pub(crate) fn applied_index(&self) -> u64 {
         self.raw.raft.raft_log.applied
     }

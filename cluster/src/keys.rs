@@ -44,7 +44,7 @@ pub fn range_local(range: RangeId, tag: u8) -> Vec<u8> {
     key
 }
 
-pub(crate) fn descriptor(range: RangeId) -> Vec<u8> {
+pub fn descriptor(range: RangeId) -> Vec<u8> {
     range_local(range, DESCRIPTOR)
 }
 

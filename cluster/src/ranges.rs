@@ -14,7 +14,7 @@ use crate::spans::ends_before;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Route {
     pub range: RangeId,
-    /// The version of the spans in which the proposer found its keys; a range that has split meanwhile rejects the proposal.
+    /// The version of the spans in which the proposer found its keys; a range whose spans have changed since rejects the proposal.
     /// `None`: the keys belong to the range itself, and no split moves them.
     pub version: Option<u64>,
 }
@@ -57,6 +57,14 @@ impl Table {
         let entry = self.by_key.get(self.rank(key).checked_sub(1)?)?;
         Some((span_of(entry), &entry.0)).filter(|(span, _)| span.contains(key))
     }
+
+    /// A range comes once for each of its spans.
+    fn overlapping(&self, span: &Span) -> impl Iterator<Item = &Arc<Descriptor>> {
+        let from = self.by_key[self.rank(&span.lo).saturating_sub(1)..].iter();
+        from.take_while(|entry| span.hi.is_empty() || span_of(entry).lo < span.hi)
+            .filter(|entry| span_of(entry).meets(span))
+            .map(|(range, _)| range)
+    }
 }
 
 /// See the module documentation.
@@ -78,6 +86,16 @@ impl Ranges {
         self.0.load().find(key).map(|(_, range)| range.clone())
     }
 
+    /// As `find`, for its id alone.
+    pub fn id_of(&self, key: &[u8]) -> Option<RangeId> {
+        self.0.load().find(key).map(|(_, range)| range.range)
+    }
+
+    /// Whether every range that holds keys of a span satisfies the predicate.
+    pub fn all_overlapping(&self, span: &Span, holds: impl Fn(&Descriptor) -> bool) -> bool {
+        self.0.load().overlapping(span).all(|range| holds(range))
+    }
+
     /// Whether some range has several spans.
     pub fn has_span_sets(&self) -> bool {
         let table = self.0.load();
@@ -87,11 +105,7 @@ impl Ranges {
     /// The ranges that hold keys of a span, each once, in the order of their first keys there.
     pub fn overlapping(&self, span: &Span) -> Vec<Arc<Descriptor>> {
         let (table, mut seen) = (self.0.load(), BTreeSet::new());
-        let from = table.by_key[table.rank(&span.lo).saturating_sub(1)..].iter();
-        from.take_while(|entry| span.hi.is_empty() || span_of(entry).lo < span.hi)
-            .filter(|entry| span_of(entry).meets(span) && seen.insert(entry.0.range))
-            .map(|(range, _)| range.clone())
-            .collect()
+        table.overlapping(span).filter(|range| seen.insert(range.range)).cloned().collect()
     }
 
     /// The ranges of keys of tables, which ascend and are not none; `None` when one is not on this node.
@@ -178,6 +192,7 @@ mod tests {
             spans: parse(spans),
             conf_version: 1,
             version: 1,
+            has_ceded: false,
             replicas: vec![],
         }));
         let route = |id| Route { range: RangeId(id), version: Some(1) };

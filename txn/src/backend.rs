@@ -9,7 +9,7 @@ pub(crate) use node::result;
 
 use std::time::Duration;
 
-use cluster::{Descriptor, ProposeError, Ranges, Route, SplitAt, Spread};
+use cluster::{Descriptor, ProposeError, Ranges, Route, SpanSet, SplitAt, Spread};
 use futures::future::BoxFuture;
 use storage::Ts;
 use storage::engine::{AnyEngine, AnySnapshot, Engine as _, Span, WriteBatch};
@@ -27,7 +27,7 @@ const DISK_FULL_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) enum Rejected {
     /// Too much is queued: the batch has not been taken, and may be retried shortly.
     Busy,
-    /// The range has split: the batch has not been taken, and its keys have to be looked up again.
+    /// The range's spans have changed: the batch has not been taken, and its keys have to be looked up again.
     Moved,
     /// The batch has not been and will not be applied.
     Not(crate::Error),
@@ -72,6 +72,15 @@ pub(crate) trait Backend: Send + Sync + 'static {
         _parent: &'a Descriptor,
         _at: SplitAt,
     ) -> BoxFuture<'a, cluster::Result<()>> {
+        Box::pin(async { Err(ProposeError::LeadershipLost.into()) })
+    }
+    /// Gives some keys of a range to another one. Only the leaseholder can.
+    fn move_spans(
+        &self,
+        _source: Route,
+        _target: Route,
+        _spans: SpanSet,
+    ) -> BoxFuture<'_, cluster::Result<()>> {
         Box::pin(async { Err(ProposeError::LeadershipLost.into()) })
     }
     /// Whether a batch may name staged files. Other nodes would not have them.

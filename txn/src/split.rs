@@ -1,8 +1,8 @@
-//! Splits of ranges, for the layer that knows which keys belong together.
+//! Splits of ranges and moves of spans between them, for the layer that knows which keys belong together.
 
 use std::sync::Arc;
 
-use cluster::{Descriptor, Ranges, SpanSet, SplitAt};
+use cluster::{Descriptor, Ranges, Route, SpanSet, SplitAt};
 
 use crate::backend::QUEUE_PAUSE;
 use crate::db::off_thread;
@@ -18,11 +18,19 @@ impl TxnDb {
     /// was read, or is not served yet. The caller may look it up again at once.
     pub async fn split_range(self: &Arc<Self>, parent: &Descriptor, at: SplitAt) -> Result<bool> {
         let (db, range, parent) = (self.clone(), parent.range, parent.clone());
-        self.with_range_here(range, async move { db.split_here(&parent, at).await }).await
+        let split = async move { db.has_happened(db.backend.split_range(&parent, at).await).await };
+        self.with_ranges_here([range].into(), split).await
     }
 
-    async fn split_here(&self, parent: &Descriptor, at: SplitAt) -> Result<bool> {
-        match self.backend.split_range(parent, at).await {
+    /// Gives the keys of `source` that lie in `spans` to `target`. `false` as for `split_range`.
+    pub async fn move_spans(self: &Arc<Self>, source: Route, target: Route, spans: SpanSet) -> Result<bool> {
+        let db = self.clone();
+        let moved = async move { db.has_happened(db.backend.move_spans(source, target, spans).await).await };
+        self.with_ranges_here([source.range, target.range].into(), moved).await
+    }
+
+    async fn has_happened(&self, change: cluster::Result<()>) -> Result<bool> {
+        match change {
             Ok(()) => Ok(true),
             Err(error) if error.retry() && !self.backend.is_over() => {
                 self.backend.pause(QUEUE_PAUSE).await;

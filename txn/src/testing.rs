@@ -105,6 +105,7 @@ impl TestNode {
             spans: all.into(),
             conf_version: 1,
             version: 1,
+            has_ceded: false,
             replicas: vec![],
         }]);
         let node = Arc::new(TestNode {

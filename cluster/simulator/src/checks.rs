@@ -10,7 +10,7 @@ use cluster::{Descriptor, NodeId};
 use storage::engine::{AnySnapshot, Engine as _, Iter as _, RangeId, ReadMode, Snapshot as _, Space, Span};
 
 use crate::host::Process;
-use crate::ledger::{id_of, key};
+use crate::ledger::{id_of, is_descriptor, key};
 use crate::report::Counter;
 use crate::world::{Verdict, World};
 
@@ -25,7 +25,7 @@ fn scan(engine: &AnySnapshot, space: Space, span: &Span, mut each: impl FnMut(&[
     }
 }
 
-/// The hash of all that a range holds, and its markers.
+/// The hash of all that a range holds besides its descriptor, and its markers.
 fn contents(engine: &AnySnapshot, range: RangeId) -> (u32, Vec<u64>) {
     let (mut hash, mut markers, next) = (0, vec![], RangeId(range.0 + 1));
     let ours = Span { lo: key(range, 0), hi: key(next, 0) };
@@ -33,7 +33,9 @@ fn contents(engine: &AnySnapshot, range: RangeId) -> (u32, Vec<u64>) {
     scan(engine, Space::Intent, &ours, |key, _| markers.push(id_of(key)));
     for span in [ours, own] {
         scan(engine, Space::Data, &span, |key, value| {
-            hash = crc32c::crc32c_append(crc32c::crc32c_append(hash, key), value);
+            if !is_descriptor(key) {
+                hash = crc32c::crc32c_append(crc32c::crc32c_append(hash, key), value);
+            }
         });
     }
     (hash.wrapping_add(markers.len() as u32), markers)
@@ -102,7 +104,11 @@ impl World {
         let engine = host.engine.snapshot();
         let audited = host.applied_indexes().into_iter().try_for_each(|(range, state)| {
             let (hash, markers) = contents(&engine, range);
-            self.ledger.state(range, state.applied, hash, markers)
+            let descriptor = Descriptor::load(&engine, range).expect("memory does not fail");
+            let replicas = descriptor.as_ref().map(|it| format!("{} {:?}", it.conf_version, it.replicas));
+            let hash = crc32c::crc32c_append(hash, replicas.unwrap_or_default().as_bytes());
+            self.ledger.state(range, state.applied, hash, markers)?;
+            descriptor.iter().try_for_each(|descriptor| self.ledger.spans(&engine, descriptor))
         });
         audited.and_then(|()| tiles(process)).map_err(|why| format!("node {}: {why}", node.0))?;
         self.count(Counter::Audit);

@@ -33,6 +33,7 @@ pub enum FaultKind {
     RestartAround,
     HandOver,
     Split,
+    MoveSpans,
     Member,
     Resize,
     LoseVoter,
@@ -40,7 +41,7 @@ pub enum FaultKind {
 }
 
 /// With their weights.
-const KINDS: [(FaultKind, usize); 23] = [
+const KINDS: [(FaultKind, usize); 24] = [
     (FaultKind::NetworkFaults, 10),
     (FaultKind::Partition, 6),
     (FaultKind::OneWay, 5),
@@ -60,6 +61,7 @@ const KINDS: [(FaultKind, usize); 23] = [
     (FaultKind::RestartAround, 2),
     (FaultKind::HandOver, 5),
     (FaultKind::Split, 5),
+    (FaultKind::MoveSpans, 10),
     (FaultKind::Member, 12),
     (FaultKind::Resize, 3),
     (FaultKind::LoseVoter, 7),
@@ -160,6 +162,7 @@ impl World {
             FaultKind::RestartAround => return self.restart_around(node, lasts),
             FaultKind::HandOver => return self.hand_over(),
             FaultKind::Split => return self.split(),
+            FaultKind::MoveSpans => return self.move_spans(),
             FaultKind::Member => return self.change_member(),
             FaultKind::Resize => {
                 self.operator.nodes = self.random(MIN_NODES as u64..MAX_NODES as u64 + 1) as usize

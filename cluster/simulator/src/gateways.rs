@@ -39,6 +39,7 @@ pub struct Gateways {
 pub struct Delegation {
     number: u64,
     range: RangeId,
+    version: u64,
     pub to: Pid,
     epoch: Arc<Lease>,
     requested_at: u64,
@@ -88,7 +89,9 @@ impl World {
         for range in Vec::from_iter(self.gateways.delegated.keys().copied()) {
             self.next_stage(range, needs_all)?;
         }
-        match !needs_all && !self.load.is_quiet && self.chance(self.gateways.delegates) {
+        // As in `txn`, a range that moves spans is not delegated.
+        let may_delegate = !needs_all && self.load.moves_spans != Some(pid);
+        match may_delegate && !self.load.is_quiet && self.chance(self.gateways.delegates) {
             true => self.delegate(pid),
             false => Ok(()),
         }
@@ -137,7 +140,9 @@ impl World {
         let Some((range, to)) = self.pick(&ranges).zip(self.pick(&fit)) else { return Ok(()) };
         let epoch = self.process(to).and_then(|process| process.epoch.clone()).expect("it is valid");
         self.gateways.count += 1;
-        let delegation = Delegation { number: self.gateways.count, range, to, epoch, requested_at: self.now };
+        let version = shared.ranges.get(range).expect("it was just listed").version;
+        let delegation =
+            Delegation { number: self.gateways.count, range, version, to, epoch, requested_at: self.now };
         self.gateways.delegated.insert(range, (delegation, Stage::Delegating));
         self.request(range, Stage::Delegating)?;
         if self.chance(50) { self.request(range, Stage::Accepting) } else { Ok(()) }
@@ -173,12 +178,13 @@ impl World {
     pub fn request(&mut self, range: RangeId, stage: Stage) -> Verdict {
         let Some(entry) = self.gateways.delegated.get_mut(&range) else { return Ok(()) };
         (entry.0.requested_at, entry.1) = (self.now, stage);
-        let (Delegation { to, epoch, .. }, waiter) = (entry.0.clone(), Waiter::Move(entry.0.clone(), stage));
+        let (Delegation { to, epoch, version, .. }, waiter) =
+            (entry.0.clone(), Waiter::Move(entry.0.clone(), stage));
         let (leader, term) = self.gateways.leader.expect("it has delegated the range");
         self.log_event(format_args!("range {} and node {}: {stage:?}", range.0, to.node.0));
         match stage {
             Stage::Delegating => self.post(leader, Event::Delegate { term, range, to: to.node, waiter }),
-            Stage::Accepting => self.post(to, Event::Accept { epoch, range, waiter }),
+            Stage::Accepting => self.post(to, Event::Accept { epoch, range, version, waiter }),
             Stage::GivingBack => {
                 self.gateways.accepted.retain(|it| it.range != range || !Arc::ptr_eq(&it.epoch, &epoch));
                 self.post(to, Event::GiveBack { epoch, range, waiter })

@@ -39,6 +39,7 @@ pub enum Waiter {
         version: u64,
         child: RangeId,
     },
+    MoveSpans,
     Member(Counter),
     Move(Delegation, Stage),
     /// With the commands that were acknowledged when the applied indexes were taken.

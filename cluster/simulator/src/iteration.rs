@@ -198,6 +198,10 @@ impl World {
                 self.ledger.split(parent, version, child, applied.index);
                 self.count(Counter::Split);
             }
+            (Waiter::MoveSpans, _) => {
+                self.load.moves_spans.take_if(|moving| *moving == pid);
+                reply.into_iter().for_each(|_| self.count(Counter::SpanMove));
+            }
             (Waiter::Reach(applied_indexes, commands), Ok(_)) => {
                 return self.reached(pid.node, &applied_indexes, &commands);
             }
@@ -214,9 +218,12 @@ fn of_task(event: Event<Ticket>) -> Event<Waiter> {
     match event {
         Propose { term, route, batch, waiter } => Propose { term, route, batch, waiter: task(waiter) },
         Split { term, route, at, child, waiter } => Split { term, route, at, child, waiter: task(waiter) },
+        MoveSpans { term, source, target, spans, waiter } => {
+            MoveSpans { term, source, target, spans, waiter: task(waiter) }
+        }
         Delegate { term, range, to, waiter } => Delegate { term, range, to, waiter: task(waiter) },
         Reclaim { term, range, waiter } => Reclaim { term, range, waiter: task(waiter) },
-        Accept { epoch, range, waiter } => Accept { epoch, range, waiter: task(waiter) },
+        Accept { epoch, range, version, waiter } => Accept { epoch, range, version, waiter: task(waiter) },
         GiveBack { epoch, range, waiter } => GiveBack { epoch, range, waiter: task(waiter) },
         ProposeInEpoch { epoch, route, batch, waiter } => {
             ProposeInEpoch { epoch, route, batch, waiter: task(waiter) }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use cluster::{NodeId, ProposeError, Route, Term};
+use cluster::{Descriptor, NodeId, ProposeError, Route, SpanSet, Term, keys};
 use storage::Ts;
 use storage::engine::{AnySnapshot, Op, RangeId, ReadMode, Snapshot as _, Space, WriteBatch};
 
@@ -49,6 +49,8 @@ pub struct Ledger {
     /// Hashes by range and index: of the batch there, and of the state behind it.
     batches: BTreeMap<(RangeId, u64), u32>,
     states: BTreeMap<(RangeId, u64), u32>,
+    /// By range and version.
+    spans: BTreeMap<(RangeId, u64), SpanSet>,
     /// The longest sequence of markers that an engine has shown.
     markers: BTreeMap<RangeId, Vec<u64>>,
 }
@@ -59,6 +61,10 @@ pub fn key(range: RangeId, number: u64) -> Vec<u8> {
 
 pub fn id_of(marker: &[u8]) -> u64 {
     u64::from_be_bytes(*marker.last_chunk().expect("a marker ends with an id"))
+}
+
+pub fn is_descriptor(key: &[u8]) -> bool {
+    keys::owner(key).is_some_and(|range| key.starts_with(&keys::descriptor(range)))
 }
 
 impl Ledger {
@@ -105,7 +111,9 @@ impl Ledger {
 
     /// A handler has been notified of a batch.
     pub fn applied(&mut self, range: RangeId, index: u64, batch: &WriteBatch) -> Verdict {
-        let hash = crc32c::crc32c(batch.as_bytes());
+        // The spans in a descriptor also depend on how far other ranges are applied: `spans` checks them.
+        let is_descriptor = |op| matches!(op, Op::Put { key, .. } if is_descriptor(key));
+        let hash = if batch.iter().any(is_descriptor) { 0 } else { crc32c::crc32c(batch.as_bytes()) };
         if *self.batches.entry((range, index)).or_insert(hash) != hash {
             return Err(format!("I2: another node has applied another entry {index} of range {}", range.0));
         }
@@ -215,6 +223,23 @@ impl Ledger {
             *longest = markers;
         }
         Ok(())
+    }
+
+    /// An engine holds this descriptor.
+    pub fn spans(&mut self, engine: &AnySnapshot, range: &Descriptor) -> Verdict {
+        let (id, version) = (range.range, range.version);
+        if *self.spans.entry((id, version)).or_insert_with(|| range.spans.clone()) != range.spans {
+            return Err(format!("I2: range {} had other spans in version {version}", id.0));
+        }
+        let is_older = |command: &Command| {
+            matches!(command.fate, CommandState::Applied | CommandState::Acknowledged { .. })
+                && command.route.range == id
+                && command.route.version.is_some_and(|routed| routed < version)
+        };
+        match (0..).zip(&self.commands).find(|(at, command)| is_older(command) && !self.holds(engine, *at)) {
+            Some((at, _)) => Err(format!("I9: range {} has version {version} before command {at}", id.0)),
+            None => Ok(()),
+        }
     }
 
     /// Only the outcomes of the commands and the timestamps are retained.

@@ -20,6 +20,7 @@
 //! | I6 | Nothing of one lease is applied after the next began to serve, whose floor is above all timestamps before. |
 //! | I7 | Timestamps strictly increase. |
 //! | I8 | A range that is accepted or reclaimed holds all that earlier leaders ever commit. |
+//! | I9 | A replica applies a change of a range's spans behind all commands that were routed before it. |
 //! | I14 | A follower that has reached applied indexes holds all that they name. |
 //! | L1 | While a majority of the voters runs and is connected, every range commits within 10 s. |
 

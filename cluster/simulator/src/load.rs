@@ -25,6 +25,8 @@ pub struct Load {
     /// Somebody waits for commits: every range gets a command, often.
     pub is_probing: bool,
     splits: u64,
+    /// The leaseholder that has been asked for a move of spans, until it replies.
+    pub moves_spans: Option<Pid>,
     /// Commands that name a staged file.
     files: Vec<(u64, String)>,
 }
@@ -171,5 +173,26 @@ impl World {
         let child = RangeId(FIRST_DATA.0 + self.load.splits);
         let waiter = Waiter::Split { parent: route.range, version: route.version.unwrap_or(0), child };
         self.post(pid, Event::Split { term, route, at, child, waiter })
+    }
+
+    pub fn move_spans(&mut self) -> Verdict {
+        // Splits use other bounds.
+        let key = vec![3, self.random(0..256) as u8, u8::MAX];
+        let Some(leader) = self.leader().filter(|leader| self.load.moves_spans != Some(leader.pid)) else {
+            return Ok(());
+        };
+        let (pid, term) = (leader.pid, leader.lease.as_ref().expect("it leads").term());
+        let ranges = &leader.driver.shared().ranges;
+        let source = ranges.find(&key).expect("the ranges tile the keys");
+        let mut targets = Vec::from_iter(ranges.all().range(FIRST_DATA..).map(|(_, range)| range.route()));
+        targets.retain(|target| target.range != source.range);
+        let Some(target) = self.pick(&targets) else { return Ok(()) };
+        let spans = match source.spans.span_of(&key).filter(|_| source.spans.len() > 1 && self.chance(50)) {
+            Some(whole) => whole.clone().into(),
+            None => Span { hi: [&key[..], &[1]].concat(), lo: key }.into(),
+        };
+        self.load.moves_spans = Some(pid);
+        let source = source.route();
+        self.post(pid, Event::MoveSpans { term, source, target, spans, waiter: Waiter::MoveSpans })
     }
 }

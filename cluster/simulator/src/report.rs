@@ -17,7 +17,7 @@ counters! {
     WholePartition, OneWayPartition, RingPartition, Muffled, Skewed,
     Pause, Drift, WallClockJump, DiskStall, LoopStall, DiskFull, AppendRejected,
     Kill, CleanStop, PowerCut, PowerCutOfAll, CutAtDiskOperation, CutBeforeSync, CrashInLeaseAck, CrashInInstall,
-    HandOver, Split, Join, Drain, Decommission, Recommission, Removal, DeadVoterReplaced,
+    HandOver, Split, SpanMove, Join, Drain, Decommission, Recommission, Removal, DeadVoterReplaced,
     Snapshot, SnapshotFailed, Checkpoint,
     Lease, Commit, Rejected, Unknown, OldLeaseRejected, FilesRejected, Timestamp, LeaseRead, Reached, Audit,
     // Only in runs with gateways.

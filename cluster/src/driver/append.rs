@@ -207,6 +207,7 @@ impl<W> Driver<W> {
         for range in ranges {
             let Some(mut old) = self.groups.remove(&range) else { continue };
             self.work.commits.retain(|(of, _)| *of != range);
+            self.work.blocked.remove(&range);
             let mut group = self.open_group(range, old.applied_index())?;
             let logged = group.last_index();
             let fate = |index| if index > logged { ProposeError::DiskFull } else { ProposeError::Unknown };
@@ -227,6 +228,7 @@ impl<W> Driver<W> {
             self.yield_leadership();
         }
         rejected.into_iter().for_each(|(origin, error)| self.reply(origin, Err(error)));
+        self.advance_span_move();
         Ok(())
     }
 

@@ -3,6 +3,7 @@
 use raft::eraftpb::{ConfChangeV2, Entry};
 use storage::engine::{ApplyState, Engine as _, Op, RangeId, WriteBatch};
 
+use super::move_spans::Moved;
 use super::split::Halves;
 use super::{Driver, InjectedBug};
 use crate::command::Command;
@@ -33,6 +34,7 @@ impl<W> Committed<W> {
 /// What an entry makes of its range, besides writing its batch.
 enum Change {
     Split(Halves),
+    Move(Moved),
     Replicas(ConfChangeV2, Descriptor),
 }
 
@@ -41,7 +43,7 @@ impl<W> Driver<W> {
     /// repeated.
     pub(super) fn apply(&mut self) -> Result<()> {
         while !self.work.iteration.last().is_some_and(Committed::ends_iteration)
-            && let Some((range, entry)) = self.work.commits.pop_front()
+            && let Some((range, entry)) = self.next_commit()?
         {
             let committed = self.committed(range, &entry)?;
             self.work.iteration.push(committed);
@@ -54,21 +56,42 @@ impl<W> Driver<W> {
             self.applied_one(committed)?;
         }
         self.shared.apply_states.notified();
+        self.unblock()?;
+        self.advance_span_move();
         self.open_when_gathered()
     }
 
-    /// Applies entries of the log to the engine alone: no group is open yet.
-    pub(super) fn replay_entries(&self, range: RangeId, entries: impl Iterator<Item = Entry>) -> Result<()> {
-        let mut iteration = vec![];
+    /// Applies entries of the log to the engine alone, while they are ready: the group is not open yet. Returns how many.
+    pub(super) fn replay_entries(
+        &self,
+        range: RangeId,
+        entries: impl Iterator<Item = Entry>,
+    ) -> Result<usize> {
+        let (mut iteration, mut count) = (vec![], 0);
         for entry in entries {
             let command = Command::of_entry(range, &entry)?;
             // The first descriptor of a range is written like any other key.
             if !matches!(command, Command::Write(_)) {
-                self.write(&std::mem::take(&mut iteration))?;
+                self.replay_iteration(std::mem::take(&mut iteration))?;
+            }
+            if !self.is_ready(range, &entry)? {
+                break;
             }
             iteration.push(self.effects(range, &entry, command)?);
+            count += 1;
         }
-        self.write(&iteration)
+        self.replay_iteration(iteration).map(|()| count)
+    }
+
+    fn replay_iteration(&self, entries: Vec<Committed<W>>) -> Result<()> {
+        self.write(&entries)?;
+        for committed in entries {
+            // The source may be open already.
+            if let Some(Change::Move(moved)) = committed.change {
+                self.has_moved(moved);
+            }
+        }
+        Ok(())
     }
 
     fn write(&self, entries: &[Committed<W>]) -> Result<()> {
@@ -110,6 +133,10 @@ impl<W> Driver<W> {
                 let halves = self.halves(range, &split)?;
                 (halves.shrink(), Some(Change::Split(halves)))
             }
+            Command::MoveSpans(command) => {
+                let moved = self.moved(range, &command)?;
+                (moved.stored(), Some(Change::Move(moved)))
+            }
             Command::Replicas(change) => {
                 let descriptor = self.descriptor(range)?.changed(&change);
                 (descriptor.stored(), Some(Change::Replicas(change, descriptor)))
@@ -123,6 +150,11 @@ impl<W> Driver<W> {
         let Committed { range, state, batch, change, origin, begins_leadership } = committed;
         match change {
             Some(Change::Split(halves)) => self.has_split(halves)?,
+            Some(Change::Move(moved)) => {
+                // A gateway may be waiting to serve it.
+                self.touch(moved.source());
+                self.has_moved(moved);
+            }
             Some(Change::Replicas(change, descriptor)) => self.replicas_changed(&change, descriptor)?,
             None => {}
         }

@@ -92,7 +92,7 @@ impl<W> Driver<W> {
                 ProposeError::CannotDelegate
             }
             None => ProposeError::NotLeader,
-            Some(group) if group.is_splitting() => ProposeError::RangeChanged,
+            Some(group) if group.is_splitting() || self.is_moving_spans(range) => ProposeError::RangeChanged,
             Some(_) => {
                 let delegation = Delegation { to, since: self.env.mono(), phase: Phase::Draining(waiter) };
                 self.delegations.ranges.insert(range, delegation);

@@ -123,7 +123,7 @@ impl<W> Driver<W> {
         let lease_ack = self.shared.liveness.lease_ack();
         if meta.is_only_voter() {
             // After a restart, a learner may still be a gateway on a grant of the process before.
-            if meta.is_alone() || lease_ack.until <= now {
+            if lease_ack.until <= now || meta.is_alone() && !meta.may_have_more_replicas() {
                 self.with_group(META, |meta| meta.campaign(now));
             }
             return;

@@ -48,6 +48,8 @@ impl<W> Default for GatewayState<W> {
 enum Phase<W> {
     Accepting {
         until: Duration,
+        /// Of the range's spans. They leave it by an entry of another log, which may be behind.
+        version: u64,
         waiters: Vec<W>,
     },
     Serving,
@@ -128,13 +130,16 @@ impl<W> Driver<W> {
         self.gateway.epoch.as_ref().is_some_and(|own| !own.is_over() && (is_any || Arc::ptr_eq(own, epoch)))
     }
 
-    pub(super) fn accept(&mut self, epoch: &Arc<Lease>, range: RangeId, waiter: W) {
+    pub(super) fn accept(&mut self, epoch: &Arc<Lease>, range: RangeId, version: u64, waiter: W) {
         if !self.is_epoch(epoch) {
             return self.replies.push((waiter, Err(ProposeError::LeadershipLost)));
         }
         match self.gateway.ranges.get_mut(&range) {
             _ if range <= FIRST_DATA => self.replies.push((waiter, Err(ProposeError::CannotDelegate))),
-            Some(Phase::Accepting { waiters, .. }) => waiters.push(waiter),
+            Some(Phase::Accepting { waiters, version: wanted, .. }) => {
+                *wanted = version.max(*wanted);
+                waiters.push(waiter);
+            }
             // The meta leader may have reclaimed it since, unknown to this node.
             Some(Phase::Serving | Phase::Draining(_)) => {
                 self.replies.push((waiter, Err(ProposeError::CannotDelegate)))
@@ -143,7 +148,7 @@ impl<W> Driver<W> {
                 // It may not have heard yet that a term in which it led is over.
                 self.drop_range(range, ProposeError::NotLeader);
                 let until = self.env.mono() + ACCEPT_TIMEOUT;
-                self.gateway.ranges.insert(range, Phase::Accepting { until, waiters: vec![waiter] });
+                self.gateway.ranges.insert(range, Phase::Accepting { until, version, waiters: vec![waiter] });
                 if let Some(offer) = self.gateway.offers.remove(&range) {
                     self.on_timeout_now(range, offer);
                 }
@@ -202,9 +207,13 @@ impl<W> Driver<W> {
             return;
         };
         let is_begun = group.leads() && group.leadership == Leadership::Begun;
+        let has_version = |version: u64| {
+            self.shared.ranges.get(range).is_some_and(|own| own.version >= version)
+                || self.injected == Some(InjectedBug::LeadsCededSpans)
+        };
         match phase {
             Phase::Serving | Phase::Draining(_) if !group.leads() => self.end_epoch(),
-            Phase::Accepting { .. } if is_begun => {
+            Phase::Accepting { version, .. } if is_begun && has_version(*version) => {
                 let meta_leader = self.meta_leader();
                 self.with_group(range, |group| {
                     group.leadership = Leadership::Served;

@@ -84,6 +84,7 @@ impl<W> Driver<W> {
         self.timers.gathers_since = None;
         self.leave_gateway();
         if self.lease().is_none() || !self.is_alone() {
+            self.abandon_span_move();
             self.leave_groups(|group| group.range != META);
             self.lease_state = LeaseState::Gathering;
         }
@@ -232,6 +233,7 @@ impl<W> Driver<W> {
         self.tso.close();
         self.shared.followers.store(Arc::default());
         self.end_delegations();
+        self.abandon_span_move();
         self.leave_groups(|_| true);
     }
 

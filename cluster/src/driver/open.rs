@@ -1,5 +1,5 @@
 //! Node startup: engine and log are compared, what the engine has lost is replayed from the log, and only then is a group
-//! opened, so that raft never sees an engine behind its commit index.
+//! opened, so that raft sees an engine behind its commit index only where an entry lacks its `prerequisites`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use storage::log::{GroupState, HardState, LogBatch};
 use super::disk::DiskState;
 use super::{Driver, InjectedBug, LeaseState, Parts, Shared, Work};
 use crate::group::{Group, GroupLog, to_raft};
-use crate::keys::{self, FIRST_DATA, META};
+use crate::keys::{FIRST_DATA, META};
 use crate::limits::REPLAY_CHUNK_BYTES;
 use crate::{Descriptor, Error, Liveness, NodeId, Result};
 
@@ -46,6 +46,7 @@ impl<W> Driver<W> {
             lease_state: LeaseState::Following,
             delegations: Default::default(),
             gateway: Default::default(),
+            span_move: None,
             timers: Default::default(),
             transfers: BTreeMap::new(),
             catch_up: Default::default(),
@@ -77,21 +78,32 @@ impl<W> Driver<W> {
         network.inbox.clear()
     }
 
-    /// Opens every group, in the order of their ids: a range is born by an entry of one with a smaller id. One
-    /// whose birth is in the log but not known as committed is opened when that is applied.
+    /// Opens every group. The replay of one may have to wait for that of a later one.
     pub(super) fn open_all(&mut self) -> Result<()> {
         self.quiesce.wake();
+        loop {
+            let before = self.applied();
+            self.open_each()?;
+            if !self.groups.values().any(Group::has_unapplied_commits) || self.applied() == before {
+                break;
+            }
+        }
+        self.shared.liveness.opened(self.groups.get(&META).map(Group::term));
+        self.load_members()
+    }
+
+    /// In the order of their ids: a range is born by an entry of one with a smaller id. One whose birth is in the log but not
+    /// known as committed is opened when that is applied.
+    fn open_each(&mut self) -> Result<()> {
         let mut next = RangeId(0);
         loop {
             let groups = self.log.lock().groups();
-            let Some(range) = groups.into_iter().find(|range| *range >= next) else { break };
+            let Some(range) = groups.into_iter().find(|range| *range >= next) else { return Ok(()) };
             next = RangeId(range.0 + 1);
             if range <= FIRST_DATA || self.engine.snapshot().state(range)?.is_some() {
                 self.open_range(range)?;
             }
         }
-        self.shared.liveness.opened(self.groups.get(&META).map(Group::term));
-        self.load_members()
     }
 
     /// Replays what the engine lacks of a range, and opens its group.
@@ -100,7 +112,11 @@ impl<W> Driver<W> {
         self.shared.apply_states.opened(range, self.engine.snapshot().state(range)?.unwrap_or_default());
         self.shared.ranges.put(self.stored_descriptor(range)?);
         let group = self.open_group(range, applied)?;
+        let is_blocked = group.has_unapplied_commits();
         self.groups.insert(range, group);
+        if is_blocked {
+            self.touch(range);
+        }
         Ok(())
     }
 
@@ -117,10 +133,8 @@ impl<W> Driver<W> {
         Group::open(self.node, log, applied)
     }
 
-    /// The descriptor as the engine holds it; a range that was just bootstrapped has none.
     pub(super) fn stored_descriptor(&self, range: RangeId) -> Result<Option<Descriptor>> {
-        let stored = keys::get(&self.engine.snapshot(), &keys::descriptor(range))?;
-        stored.map(|bytes| Descriptor::decode(&bytes)).transpose()
+        Descriptor::load(&self.engine.snapshot(), range)
     }
 
     pub(super) fn descriptor(&self, range: RangeId) -> Result<Descriptor> {
@@ -178,8 +192,12 @@ impl<W> Driver<W> {
                 let what = format!("entry {low} is missing from the raft log");
                 return Err(Error::Mismatch { range, what });
             }
-            applied += entries.len() as u64;
-            self.replay_entries(range, entries.into_iter().map(to_raft))?;
+            let (count, replayed) =
+                (entries.len(), self.replay_entries(range, entries.into_iter().map(to_raft))?);
+            applied += replayed as u64;
+            if replayed < count {
+                break;
+            }
         }
         tracing::info!(range = range.0, from = held, to = applied, "replayed");
         Ok(applied)

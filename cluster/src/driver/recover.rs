@@ -1,7 +1,7 @@
 //! When a majority is lost permanently: one node's disk becomes a cluster of its own.
 //!
 //! Every entry of its log counts as committed, since any of them may have been acknowledged. What only the others had is
-//! lost. The others are removed, and the caller gives the cluster a new name (`Identity::secede`).
+//! lost, and with it the entries that have it as a prerequisite. The others are removed, and the caller gives the cluster a new name (`Identity::secede`).
 
 use storage::Ts;
 use storage::engine::{ApplyState, Engine as _, RangeId, Snapshot as _, WriteBatch};
@@ -48,6 +48,7 @@ impl<W> Driver<W> {
     pub fn recover_alone(mut self) -> Result<()> {
         self.commit_everything()?;
         self.open_all()?;
+        self.drop_blocked_entries()?;
         let mut iteration: Vec<(RangeId, WriteBatch, ApplyState)> = vec![];
         for (range, descriptor) in self.shared.ranges.all() {
             let mut descriptor = (*descriptor).clone();
@@ -68,6 +69,20 @@ impl<W> Driver<W> {
             &iteration.iter().map(|(range, batch, state)| (*range, batch, *state)).collect::<Vec<_>>(),
         )?;
         Ok(self.engine.checkpoint()?)
+    }
+
+    /// Ends each log before the first entry that can never be applied.
+    fn drop_blocked_entries(&mut self) -> Result<()> {
+        self.engine.checkpoint()?;
+        let (mut log, mut batch) = (self.log.lock(), LogBatch::new());
+        for group in self.groups.values().filter(|group| group.has_unapplied_commits()) {
+            let state = self.engine.snapshot().state(group.range)?.unwrap_or_default();
+            let hard_state = log.state(group.range).map(|state| state.hard_state).unwrap_or_default();
+            batch.install_snapshot(group.range, state.applied, state.term);
+            batch.hard_state(group.range, HardState { commit: state.applied, ..hard_state });
+        }
+        log.append(&batch)?;
+        Ok(log.sync()?)
     }
 
     fn commit_everything(&mut self) -> Result<()> {

@@ -1,7 +1,7 @@
 //! The leader's view of the other replicas of a group, and membership changes.
 
-use raft::eraftpb::{ConfChangeV2, Message, MessageType};
-use raft::{Progress, ProgressState};
+use raft::eraftpb::{ConfChangeV2, EntryType, Message, MessageType};
+use raft::{GetEntriesContext, Progress, ProgressState};
 
 use super::report::NUMBER_BYTES;
 use super::{Group, Leadership};
@@ -11,6 +11,13 @@ impl<W> Group<W> {
     /// Whether there is no other replica, not even a learner.
     pub(crate) fn is_alone(&self) -> bool {
         self.others().next().is_none() && self.is_voter()
+    }
+
+    /// Whether entries that are not applied change the replicas. After a crash they may have been applied before.
+    pub(crate) fn may_have_more_replicas(&self) -> bool {
+        let log = &self.raw.raft.raft_log;
+        let tail = log.entries(log.applied + 1, None, GetEntriesContext::empty(false));
+        tail.ok().is_none_or(|tail| tail.iter().any(|entry| entry.entry_type != EntryType::EntryNormal))
     }
 
     /// The other replicas, each with the index up to which it holds this leader's log.

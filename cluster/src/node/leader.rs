@@ -9,7 +9,7 @@ use storage::engine::{RangeId, WriteBatch};
 use super::mailbox::Ticket;
 use super::{Node, Proposal};
 use crate::driver::Event;
-use crate::{Descriptor, Lease, NodeId, ProposeError, Result, Route, SplitAt, keys};
+use crate::{Descriptor, Lease, NodeId, ProposeError, Result, Route, SpanSet, SplitAt, keys};
 
 /// See the module documentation. When the lease is over everything is rejected with `LeadershipLost`.
 #[derive(Clone)]
@@ -106,6 +106,12 @@ impl Leader {
         let (term, route) = (self.lease.term(), parent.route());
         self.submit(|waiter| Event::Split { term, route, at, child, waiter }).await?;
         Ok(child)
+    }
+
+    /// Gives the keys of `source` that lie in `spans` to `target`. Needs the format feature `span-moves`. `RangeChanged` when
+    /// either range has changed since it was read, or the source would be left without keys. `NotLeader` when one is delegated.
+    pub fn move_spans(&self, source: Route, target: Route, spans: SpanSet) -> Proposal {
+        self.submit(|waiter| Event::MoveSpans { term: self.lease.term(), source, target, spans, waiter })
     }
 
     /// Takes `count` ids that nobody has taken before from the replicated allocator `name`, which

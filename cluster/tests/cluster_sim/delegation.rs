@@ -7,6 +7,7 @@ use simulator::gateways::Stage;
 use simulator::host::{Ending, SMALL_DISK_BYTES};
 use simulator::report::{Counter, Report};
 use simulator::world::{MS, SECOND, Verdict, World};
+use storage::engine::RangeId;
 
 use crate::runs::{idle, leading_node, quiesce, storms, wait_for_commits};
 
@@ -135,4 +136,31 @@ pub(crate) fn hand_over_with_gateways(world: &mut World) -> Verdict {
         0 => quiesce(world),
         open => Err(format!("a hand-over has left {open} proposals open")),
     }
+}
+
+/// Spans move again and again, while followers lag in single ranges, restart, and become gateways.
+pub(crate) fn spans_move_past_lagging_logs(world: &mut World) -> Verdict {
+    found_with_ranges(world)?;
+    world.start_gateways(20, 20);
+    for _ in 0..25 {
+        let (leader, nodes) = (leading_node(world)?, world.nodes());
+        let followers = Vec::from_iter(nodes.into_iter().filter(|node| *node != leader));
+        let follower = world.pick(&followers).ok_or("there is no follower")?;
+        let range = RangeId(FIRST_DATA.0 + world.random(0..4));
+        world.net.skewed.insert((follower, range));
+        for _ in 0..6 {
+            world.move_spans()?;
+            world.run_for(50 * MS)?;
+            world.audit_all()?;
+        }
+        if world.chance(20) {
+            world.end(follower, Ending::Kill, 50 * MS)?;
+            world.run_for(100 * MS)?;
+        }
+        world.net.skewed.clear();
+        wait_for_commits(world, 10 * SECOND)?;
+    }
+    world.gateways.delegates = 0;
+    world.gateways.recalls = 100;
+    quiesce(world)
 }

@@ -20,7 +20,8 @@ use simulator::report::{Counter, Report, Times};
 use simulator::world::{MS, SECOND, Verdict, World};
 
 use crate::delegation::{
-    gateway_dies, hand_over_with_gateways, long_delegation, planned_moves, storms_with_gateways,
+    gateway_dies, hand_over_with_gateways, long_delegation, planned_moves, spans_move_past_lagging_logs,
+    storms_with_gateways,
 };
 use crate::recovery::lose_majority;
 use crate::repairs::{repairs, stop_others_when_ready};
@@ -227,6 +228,13 @@ fn delegation_bugs_are_caught() {
     caught_in(storms_with_gateways, InjectedBug::EpochUnchecked, &["I6"]);
     caught_in(storms_with_gateways, InjectedBug::ReleaseBeforeGrantsExpire, &["valid epoch"]);
     caught_in(storms_with_gateways, InjectedBug::ReclaimBeforeApplied, &["I6", "I8"]);
+}
+
+#[test]
+fn spans_move_in_the_order_of_their_logs() {
+    passes(seeds(CALM_PART), spans_move_past_lagging_logs);
+    caught_in(spans_move_past_lagging_logs, InjectedBug::MoveOvertakesSource, &["I9"]);
+    caught_in(spans_move_past_lagging_logs, InjectedBug::LeadsCededSpans, &["I9"]);
 }
 
 fn caught(bug: InjectedBug, words: &[&str]) {

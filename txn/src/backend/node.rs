@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cluster::{
     Applied, Descriptor, Gateway, Leader, Lease, Node, Proposal, ProposeError, RangeHandler, Ranges, Route,
-    SplitAt, keys,
+    SpanSet, SplitAt, keys,
 };
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, select};
@@ -49,6 +49,10 @@ impl Backend for Leader {
 
     fn split_range<'a>(&'a self, parent: &'a Descriptor, at: SplitAt) -> BoxFuture<'a, cluster::Result<()>> {
         Leader::split_range(self, parent, at).map(|child| child.map(drop)).boxed()
+    }
+
+    fn move_spans(&self, source: Route, target: Route, spans: SpanSet) -> BoxFuture<'_, cluster::Result<()>> {
+        Leader::move_spans(self, source, target, spans).map(|moved| Ok(moved.map(drop)?)).boxed()
     }
 
     fn loads_files(&self) -> bool {

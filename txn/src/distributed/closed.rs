@@ -1,7 +1,7 @@
 //! Up to which timestamp this node's replica is complete, by index and range, for the ranges that other nodes lead.
 //!
 //! An entry says that every commit of the index up to its timestamp is decided, and applied here. That stays true whoever leads
-//! the range later. It also holds for a later version of the range, which has fewer keys.
+//! the range later. It says nothing about another version of the range, which may have other keys.
 
 use cluster::Descriptor;
 use cluster::proto::txn::{Applied, ClosedIndex};
@@ -26,7 +26,7 @@ impl ClosedIndexes {
     pub(super) fn covers(&self, prefix: &[u8], range: &Descriptor, ts: Ts) -> bool {
         let indexes = self.0.read();
         let entries = [prefix, ALL_INDEXES].into_iter().filter_map(|of| indexes.get(of)?.get(&range.range));
-        entries.copied().any(|(version, closed)| version <= range.version && ts <= closed)
+        entries.copied().any(|(version, closed)| version == range.version && ts <= closed)
     }
 
     /// The replica holds what `index` names.
@@ -38,7 +38,7 @@ impl ClosedIndexes {
         let by_range = indexes.entry(index.prefix.to_vec()).or_default();
         for Applied { range, version, .. } in &index.ranges {
             let known = by_range.entry(RangeId(*range)).or_insert((*version, ts));
-            if known.1 < ts {
+            if *known < (*version, ts) {
                 *known = (*version, ts);
             }
         }

@@ -1,10 +1,11 @@
-//! Deadlocks whose waits lie on several nodes. Each node finds its own at once; the meta leader looks for the others periodically.
+//! Deadlocks whose waits lie on several nodes. Each node finds its own at once; the meta leader looks for the others periodically,
+//! and more often for a while after it has found one.
 //!
 //! Reports of several nodes are not of one instant, and may show a cycle that never was. So the meta leader asks twice, and
 //! believes only waits that have lasted from one report to the next. The victim is the request that began last, as on one node.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use cluster::proto::txn::request::Kind;
@@ -14,10 +15,14 @@ use futures::{pin_mut, poll};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+use super::epoch::RENEW_INTERVAL;
 use super::{lock_report, wire};
 use crate::injected::Bug;
 use crate::lock::TxnId;
 use crate::{DeadlockEdge, Error, Result, TxnDb};
+
+/// The pause after a search that has found a cycle. It grows by an eighth after each that has not, up to `RENEW_INTERVAL`.
+const MIN_SEARCH_PAUSE: Duration = Duration::from_millis(2);
 
 /// The requests of this node's sessions that wait, wherever they do.
 #[derive(Default)]
@@ -96,17 +101,30 @@ pub(super) fn break_wait(db: &TxnDb, wait: BreakWait) {
     }
 }
 
-/// At the meta leader: breaks the cycles that there are.
-pub(super) async fn detect(db: &Arc<TxnDb>) {
-    let at_gateways: usize = db.epochs().iter().map(|epoch| epoch.waiting() as usize).sum();
-    let is_possible = at_gateways > 0 && at_gateways + db.participant.locks.waiting() > 1;
-    if !is_possible || db.participant.injected.has(Bug::DeadlocksStayLocal) {
-        return;
+/// At the meta leader, for as long as its lease lasts.
+pub(super) async fn search(db: Weak<TxnDb>) {
+    let mut pause = RENEW_INTERVAL;
+    while let Some(paused) = db.upgrade().map(|db| db.backend.pause(pause)) {
+        paused.await;
+        let Some(db) = db.upgrade().filter(|db| !db.backend.is_over()) else { return };
+        // The gateways' counts are as old as their renewals.
+        let at_gateways: usize = db.epochs().iter().map(|epoch| epoch.waiting() as usize).sum();
+        let is_possible = at_gateways > 0 && at_gateways + db.participant.locks.waiting() > 1;
+        let is_due =
+            (is_possible || pause < RENEW_INTERVAL) && !db.participant.injected.has(Bug::DeadlocksStayLocal);
+        pause = match is_due && break_cycles(&db).await {
+            true => MIN_SEARCH_PAUSE,
+            false => (pause + pause / 8).min(RENEW_INTERVAL),
+        };
     }
+}
+
+/// Returns whether there may have been any.
+async fn break_cycles(db: &Arc<TxnDb>) -> bool {
     let request = ReportLocks { with_objects: false };
     let first = lock_report::collect(db, request).await;
     if find_cycle(&first.edges.iter().collect::<Vec<_>>()).is_none() {
-        return;
+        return false;
     }
     for (epoch, wait) in resolve(&first, &lock_report::collect(db, request).await) {
         match db.epoch_of(epoch) {
@@ -115,6 +133,7 @@ pub(super) async fn detect(db: &Arc<TxnDb>) {
             None => {}
         }
     }
+    true
 }
 
 /// What to tell which epoch, so that no cycle of the edges in both reports is left.

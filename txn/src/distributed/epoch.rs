@@ -132,6 +132,7 @@ pub(super) fn join(db: &Arc<TxnDb>, channel: Arc<Channel>, joined: &OnceLock<Arc
     channel.spawn(run(db.clone(), epoch));
     if *number == 1 {
         channel.spawn(monitor(Arc::downgrade(db)));
+        channel.spawn(deadlock::search(Arc::downgrade(db)));
     }
     Ok(Joined { epoch: *number, floor: floor.0, holds })
 }
@@ -171,7 +172,7 @@ async fn run(db: Arc<TxnDb>, epoch: Arc<Epoch>) {
     tracing::info!(node = channel.peer().0, epoch = number, "a gateway has left");
 }
 
-/// What concerns all gateways, for as long as the lease lasts.
+/// Gathers the ranges whenever replication needs that, for as long as the lease lasts.
 async fn monitor(db: Weak<TxnDb>) {
     while let Some(pause) = db.upgrade().map(|db| db.backend.pause(RENEW_INTERVAL)) {
         pause.await;
@@ -180,9 +181,6 @@ async fn monitor(db: Weak<TxnDb>) {
             tracing::info!("gathering all ranges: replication needs them at the meta leader");
             // It fails only when the lease ends.
             drop(db.gather().await);
-        }
-        if db.peers.is_spread() {
-            deadlock::detect(&db).await;
         }
     }
 }

@@ -2,13 +2,14 @@
 //!
 //! | Lock | Taken at, in this order |
 //! |---|---|
-//! | a row | the session's node; unless that leads the range, the meta leader; the range's leader |
+//! | a row | the range's leader; on the way back, the meta leader and the session's node |
+//! | a row, without waiting | the same in reverse, which needs no message if the row is held nearby |
 //! | a table, up to ROW EXCLUSIVE; anything temporary | the session's node, after its turn (`queue`) |
 //! | a table in SHARE UPDATE EXCLUSIVE mode; an advisory key | the meta leader; the session's node |
 //! | a table, in a mode that excludes writers | the meta leader; all other gateways; the session's node; confirmed at the meta leader |
 //!
-//! So when a gateway dies, the meta leader has the row locks of every session that lives. A request for a row starts again when
-//! the routing table has changed meanwhile.
+//! So when a gateway dies, the meta leader has the row locks of every session that lives. A request for a row holds nothing while
+//! it waits, so others pass it as on one node. It starts again when the routing table has changed meanwhile.
 
 pub(crate) mod queue;
 
@@ -60,6 +61,20 @@ struct Request<'r> {
     modes: Modes,
     /// Without a timeout: the session's node keeps the time.
     wait: WaitPolicy,
+}
+
+/// The common case of `acquire`: a free row that this node leads. Returns what was held before.
+pub(crate) fn try_lock_row_here(db: &TxnDb, owner: TxnId, key: &Key, modes: Modes) -> Option<Modes> {
+    let (generation, participant) = (db.peers.routing.generation(), &db.participant);
+    if modes.of_row() == 0 || !db.leads_key(key) {
+        return None;
+    }
+    let before = participant.locks.try_acquire(owner, key, modes)?.before;
+    if db.peers.routing.generation() == generation && participant.large.len() == 0 {
+        return Some(before);
+    }
+    Undo::new(db, owner, modes).add(key, before);
+    None
 }
 
 /// At the session's node. `None`: it was skipped.
@@ -136,6 +151,10 @@ impl<'r> Request<'r> {
         !self.db.peers.is_gateway() || LockObject::of_key(self.key).is_none()
     }
 
+    fn may_wait(self) -> bool {
+        matches!(self.wait, WaitPolicy::Wait { .. })
+    }
+
     fn is_own(self) -> bool {
         self.owner.epoch() == self.db.peers.epoch()
     }
@@ -165,18 +184,22 @@ impl<'r> Request<'r> {
     }
 
     async fn follow_route(self) -> Result<Option<Grant>> {
-        let Some(before) = self.here().await? else { return Ok(None) };
-        let Some(peer) = self.db.lead_of(self.key).peer().cloned() else {
-            return Ok(Some(Grant { before, newest: None }));
+        let before = self.db.participant.locks.held(self.owner, self.key);
+        let is_held = self.is_own() && before.contains(self.modes);
+        let Some(peer) = self.db.lead_of(self.key).peer().filter(|_| !is_held).cloned() else {
+            return Ok(self.here().await?.map(|before| Grant { before, newest: None }));
         };
-        if self.is_own() && before.contains(self.modes) {
-            return Ok(Some(Grant { before, newest: None }));
-        }
         if self.is_misrouted() {
             return Err(Error::NotLeader);
         }
+        if !self.may_wait() && self.here().await?.is_none() {
+            return Ok(None);
+        }
         let Locked { is_granted, newest } = peer.call(self.message()).await?;
-        Ok(is_granted.then(|| Grant { before, newest: newest.map(|version| self.db.observed(version)) }))
+        if !is_granted || self.may_wait() && self.here().await?.is_none() {
+            return Ok(None);
+        }
+        Ok(Some(Grant { before, newest: newest.map(|version| self.db.observed(version)) }))
     }
 
     async fn lock_object(self, scope: Scope) -> Result<Option<Grant>> {

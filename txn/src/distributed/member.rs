@@ -36,7 +36,7 @@ pub(crate) trait LeaderNode: Member {
 pub(crate) trait GatewayNode: Member {
     fn renew(&self, sent: Duration, granted: Duration);
     fn end(&self);
-    fn accept(&self, range: RangeId) -> Outcome;
+    fn accept(&self, range: RangeId, version: u64) -> Outcome;
     fn give_back(&self, range: RangeId) -> Outcome;
 }
 
@@ -106,8 +106,8 @@ impl GatewayNode for Gateway {
         Gateway::end(self);
     }
 
-    fn accept(&self, range: RangeId) -> Outcome {
-        Gateway::accept(self, range).boxed()
+    fn accept(&self, range: RangeId, version: u64) -> Outcome {
+        Gateway::accept(self, range, version).boxed()
     }
 
     fn give_back(&self, range: RangeId) -> Outcome {

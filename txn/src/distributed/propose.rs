@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Propose};
-use cluster::{Descriptor, Ranges, Route, SplitAt};
+use cluster::{Descriptor, Ranges, Route, SpanSet, SplitAt};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use storage::Ts;
@@ -143,6 +143,10 @@ impl Backend for RoutedBackend {
 
     fn split_range<'a>(&'a self, parent: &'a Descriptor, at: SplitAt) -> BoxFuture<'a, cluster::Result<()>> {
         self.local.split_range(parent, at)
+    }
+
+    fn move_spans(&self, source: Route, target: Route, spans: SpanSet) -> BoxFuture<'_, cluster::Result<()>> {
+        self.local.move_spans(source, target, spans)
     }
 
     fn loads_files(&self) -> bool {

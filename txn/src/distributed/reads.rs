@@ -52,7 +52,7 @@ impl TxnDb {
 
     /// Whether snapshots from now on see every acknowledged commit of a span, without a `refresh`.
     pub fn is_fresh(&self, span: &Span) -> bool {
-        self.leads(span) || self.peers.read_leases.holds(index_of(span).0)
+        self.leads(span) || self.peers.read_leases.holds(prefix_of(span))
     }
 
     /// Raises this node's snapshot to a timestamp that the oracle has issued.
@@ -111,8 +111,9 @@ impl TxnDb {
     }
 
     fn is_complete(&self, span: &Span, ts: Ts) -> bool {
-        let (prefix, ranges) = (index_of(span).0, self.backend.ranges().overlapping(span));
-        ranges.iter().all(|range| range.range == META || self.has_closed(prefix, range, ts))
+        let is_closed =
+            |range: &Descriptor| range.range == META || self.has_closed(prefix_of(span), range, ts);
+        self.backend.ranges().all_overlapping(span, is_closed)
     }
 
     fn has_closed(&self, prefix: &[u8], range: &Descriptor, ts: Ts) -> bool {
@@ -209,12 +210,17 @@ impl TxnDb {
     }
 }
 
-/// The prefix and the span of the index that holds a span, or of all indexes.
-fn index_of(span: &Span) -> (&[u8], Span) {
-    let prefix = match key::coverage(span) {
+/// The prefix of the index that holds a span, or that of all indexes.
+fn prefix_of(span: &Span) -> &[u8] {
+    match key::coverage(span) {
         Coverage::Index(_) => key::index_prefix(&span.lo),
         Coverage::All => ALL_INDEXES,
-    };
+    }
+}
+
+/// With the span of that index.
+fn index_of(span: &Span) -> (&[u8], Span) {
+    let prefix = prefix_of(span);
     (prefix, key::span_of_prefix(prefix))
 }
 

@@ -58,7 +58,7 @@ impl RoutingTable {
         if storage::key::is_unlogged(key) {
             return &Lead::Here;
         }
-        db.backend.ranges().find(key).map_or(&self.default, |found| self.of_range(found.range))
+        db.backend.ranges().id_of(key).map_or(&self.default, |range| self.of_range(range))
     }
 
     pub(super) fn gateways(&self) -> impl Iterator<Item = &Peer> {
@@ -139,7 +139,7 @@ impl TxnDb {
             return true;
         }
         let table = self.peers.routing.table();
-        self.backend.ranges().overlapping(span).iter().all(|found| table.of_range(found.range).is_here())
+        self.backend.ranges().all_overlapping(span, |found| table.of_range(found.range).is_here())
     }
 
     pub(crate) fn leads_key(&self, key: &[u8]) -> bool {
@@ -152,7 +152,7 @@ impl TxnDb {
 
     /// Whether a key is one of a range's.
     pub(super) fn is_in(&self, range: RangeId, key: &[u8]) -> bool {
-        self.backend.ranges().find(key).is_some_and(|found| found.range == range)
+        self.backend.ranges().id_of(key) == Some(range)
     }
 
     /// Waits before a request is repeated that has met a range between two leaders. Fails when there will be no answer.

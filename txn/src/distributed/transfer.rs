@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use cluster::keys::{FIRST_DATA, META};
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Holds, Recall};
-use cluster::{NodeId, ProposeError, SpanSet};
+use cluster::{Descriptor, NodeId, ProposeError, SpanSet};
 use futures::future::try_join_all;
 use parking_lot::Mutex;
 use storage::engine::RangeId;
@@ -105,10 +105,10 @@ impl TxnDb {
         table.leads.iter().filter_map(|(range, lead)| Some((*range, lead.peer()?.channel.peer()))).collect()
     }
 
-    /// At the meta leader: brings a range here, where it stays until `work` has ended. Neither can be cancelled.
-    pub(crate) async fn with_range_here<T: Send + 'static>(
+    /// At the meta leader: brings ranges here, where they stay until `work` has ended. Neither can be cancelled.
+    pub(crate) async fn with_ranges_here<T: Send + 'static>(
         self: &Arc<Self>,
-        range: RangeId,
+        ranges: BTreeSet<RangeId>,
         work: impl Future<Output = Result<T>> + Send + 'static,
     ) -> Result<T> {
         if self.peers.is_gateway() {
@@ -116,8 +116,12 @@ impl TxnDb {
         }
         let db = self.clone();
         Uncancellable::new(async move {
-            let _claim = db.peers.moves.claim(range).await;
-            recall(&db, range).await?;
+            // In ascending order, so that two callers cannot wait for each other.
+            let mut claims = vec![];
+            for range in ranges {
+                claims.push(db.peers.moves.claim(range).await);
+                recall(&db, range).await?;
+            }
             work.await
         })
         .await
@@ -189,13 +193,13 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
     node.reclaim(range).await.map_err(loop_error)?;
     drain(db, range).await;
     super::read_lease::recall_for_range(db, range).await;
-    let spans = spans_of(db, range);
+    let Descriptor { spans, version, .. } = &*descriptor(db, range);
     let accepted = db.peers.routing.change(|table| {
         table.leads.insert(range, Lead::At(peer.clone()));
         // The gateway has the locks of its own sessions, and will not report their end.
-        db.participant.locks.release_where(|key, owner| owner.epoch() == peer.epoch && is_row(&spans, key));
-        let holds = row_locks(db, &spans, |_| true);
-        peer.call::<()>(Kind::Lead(proto::Lead { range: range.0, holds }))
+        db.participant.locks.release_where(|key, owner| owner.epoch() == peer.epoch && is_row(spans, key));
+        let holds = row_locks(db, spans, |_| true);
+        peer.call::<()>(Kind::Lead(proto::Lead { range: range.0, holds, version: *version }))
     });
     let delegated = match node.delegate(range, peer.channel.peer()).await {
         Ok(_) => accepted.await,
@@ -213,7 +217,7 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
 /// The range is claimed.
 async fn recall(db: &TxnDb, range: RangeId) -> Result<()> {
     let Lead::At(peer) = db.peers.routing.of_range(range) else { return Ok(()) };
-    let spans = spans_of(db, range).iter().map(wire::put_span).collect();
+    let spans = descriptor(db, range).spans.iter().map(wire::put_span).collect();
     if peer.call::<()>(Kind::Recall(Recall { range: range.0, spans })).await.is_err() {
         peer.channel.close();
         if let Some(epoch) = db.epoch_of(peer.epoch) {
@@ -233,7 +237,7 @@ pub(super) async fn accept(db: &TxnDb, lead: proto::Lead) -> Result<()> {
         table.leads.insert(range, Lead::Arriving(meta_leader.clone()));
         locks::install(db, lead.holds);
     });
-    db.peers.gateway_node()?.accept(range).await.map_err(loop_error)?;
+    db.peers.gateway_node()?.accept(range, lead.version).await.map_err(loop_error)?;
     db.peers.routing.change(|table| table.leads.insert(range, Lead::Here));
     Ok(())
 }
@@ -269,9 +273,9 @@ async fn drain(db: &TxnDb, range: RangeId) {
     }
 }
 
-/// At the meta leader. They do not change while the range is claimed.
-fn spans_of(db: &TxnDb, range: RangeId) -> SpanSet {
-    db.backend.ranges().get(range).expect("only a range that exists is moved").spans.clone()
+/// At the meta leader. Its spans do not change while the range is claimed.
+fn descriptor(db: &TxnDb, range: RangeId) -> Arc<Descriptor> {
+    db.backend.ranges().get(range).expect("only a range that exists is moved")
 }
 
 fn is_row(spans: &SpanSet, key: &[u8]) -> bool {

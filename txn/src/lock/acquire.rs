@@ -40,6 +40,9 @@ impl TxnDb {
             }
             self.release(owner, [(key, before)].into_iter(), None);
         }
+        if let Some(before) = locks::try_lock_row_here(self, owner, key, modes) {
+            return Ok(Some(Grant { before, newest: None }));
+        }
         Box::pin(locks::acquire(self, owner, key, modes, wait)).await
     }
 

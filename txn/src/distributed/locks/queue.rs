@@ -92,8 +92,4 @@ impl Request<'_> {
             false => Ok(None),
         }
     }
-
-    fn may_wait(self) -> bool {
-        matches!(self.wait, WaitPolicy::Wait { .. })
-    }
 }

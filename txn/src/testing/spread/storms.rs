@@ -102,8 +102,15 @@ fn assert_covers(reports: &[Report], once_a_seed: &[&str]) {
     let mut total = Report::default();
     reports.iter().for_each(|report| total.add_all(report));
     eprintln!("{} runs\n{total}", reports.len());
-    let common =
-        ["commits across ranges", "commits in one range", "commits of gateways", "audits", "moves", "splits"];
+    let common = [
+        "commits across ranges",
+        "commits in one range",
+        "commits of gateways",
+        "audits",
+        "moves",
+        "splits",
+        "span moves",
+    ];
     for what in common.iter().chain(once_a_seed).filter(|_| reports.len() >= 8) {
         assert!(total.get(what) >= reports.len() as u64, "too few {what}");
     }

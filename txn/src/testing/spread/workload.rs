@@ -1,4 +1,4 @@
-//! Random sessions on every node, and an operator who splits ranges and moves their leaders.
+//! Random sessions on every node, and an operator who splits ranges and moves their spans and leaders.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -22,7 +22,7 @@ use crate::reserved::span_of;
 use crate::testing::report::Report;
 use crate::{
     Direction, Error, Isolation, Key, KvBlock, LatestSource, LockMode, LockScope, LockSession, Result,
-    TableMode, Transaction, TxnOptions,
+    TableMode, Transaction, TxnDb, TxnOptions,
 };
 
 const SESSIONS_PER_NODE: usize = 3;
@@ -153,6 +153,9 @@ impl Workload {
                     split(&db, &key).await?;
                     self.count("splits");
                 }
+                if self.chance(25) && self.move_span(&db).await? {
+                    self.count("span moves");
+                }
                 db.move_leader(db.ranges().find(&key).expect("ranges tile the keys").range, to).await
             };
             match moved.await {
@@ -161,6 +164,14 @@ impl Workload {
                 Err(error) => assert!(self.has_faults, "a move has failed without a fault: {error}"),
             }
         }
+    }
+
+    /// One account goes to the range of another one.
+    async fn move_span(&self, db: &Arc<TxnDb>) -> Result<bool> {
+        let keys = [self.any_key(), self.any_key()];
+        let [source, target] =
+            keys.each_ref().map(|key| db.ranges().find(key).expect("ranges tile the keys").route());
+        db.move_spans(source, target, span_of(&keys[0]).into()).await
     }
 
     fn begin(&self) -> Running<'_> {
