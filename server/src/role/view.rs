@@ -14,7 +14,7 @@ use sql::node::SqlOptions;
 use sql::shared::{Cluster, NodeRole, NodeRow, RangeRow, Stream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use storage::engine::{Engine as _, RangeId, Snapshot as _};
+use storage::engine::{ApplyState, Engine as _, RangeId, Snapshot as _};
 
 /// Who knows where ranges are led and sessions run.
 pub(super) enum Source {
@@ -129,16 +129,27 @@ impl Cluster for View {
     }
 
     fn split_range(&self, parent: Route, given: SpanSet) -> BoxFuture<'_, sql::Result<()>> {
-        async move {
-            let Source::Gateway(client) = &self.source else {
-                return Err(sql::txn_error(txn::Error::NotLeader));
-            };
-            let state = client.split(parent, &given).await?;
-            // If the replica is late, the caller finds the same descriptor and asks again.
-            let _ = self.cluster.reach(vec![(parent.range, state)]).await;
-            Ok(())
+        async move { self.reach(parent, self.client()?.split(parent, &given).await?).await }.boxed()
+    }
+
+    fn move_spans(&self, source: Route, target: Route, spans: SpanSet) -> BoxFuture<'_, sql::Result<()>> {
+        async move { self.reach(target, self.client()?.move_spans(source, target, &spans).await?).await }
+            .boxed()
+    }
+}
+
+impl View {
+    fn client(&self) -> sql::Result<&MetaLeaderClient> {
+        match &self.source {
+            Source::Gateway(client) => Ok(client),
+            _ => Err(sql::txn_error(txn::Error::NotLeader)),
         }
-        .boxed()
+    }
+
+    /// If the replica is late, the caller finds the same descriptor and asks again.
+    async fn reach(&self, route: Route, state: ApplyState) -> sql::Result<()> {
+        let _ = self.cluster.reach(vec![(route.range, state)]).await;
+        Ok(())
     }
 }
 

@@ -1,5 +1,5 @@
-//! Carries out the `planner`'s decisions, at the meta leader and for one lease. It alone moves leaders and starts splits by size
-//! or load.
+//! Carries out the `planner`'s decisions, at the meta leader and for one lease. It alone moves leaders, starts splits by size
+//! or load, and keeps table groups together.
 
 use super::planner::{Action, Decision, NodeLoad, Picture, Planner};
 use super::{CpuMeter, Directory};
@@ -36,6 +36,8 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 const SPLIT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const SPLIT_CHECK_BYTES: u64 = 16 << 20;
 const MAX_SPLIT_CHECK_INTERVALS: u64 = 60;
+/// How soon after a change of the catalog new storage joins its table group.
+const ALIGN_INTERVAL: Duration = Duration::from_millis(500);
 /// Without `--range-size`. A split pays only if it can move work, so this holds only while the cluster is spread.
 const SPREAD_RANGE_BYTES: u64 = 512 << 20;
 /// How long `pg_move_leader` waits for a node to become a gateway that can lead.
@@ -100,6 +102,7 @@ impl Balancer {
         if self.net.is_some() {
             tokio::spawn(self.stopped.clone().run_until_cancelled_owned(self.clone().balance(sql.clone())));
         }
+        tokio::spawn(self.stopped.clone().run_until_cancelled_owned(self.clone().align(sql.clone())));
         if self.net.is_some() || range_size.is_some() {
             let splits = self.clone().split_large(sql.clone(), range_size);
             tokio::spawn(self.stopped.clone().run_until_cancelled_owned(splits));
@@ -359,6 +362,22 @@ impl Balancer {
     fn record(&self, Decision { action, reason }: Decision) {
         self.decisions[action as usize].fetch_add(1, Relaxed);
         tracing::info!(action = action.name(), reason, "the balancer has decided");
+    }
+
+    async fn align(self: Arc<Self>, sql: Arc<SqlNode>) {
+        let mut aligned = None;
+        loop {
+            sleep(ALIGN_INTERVAL).await;
+            let catalog = Some(sql.catalog.last_published());
+            if aligned == catalog {
+                continue;
+            }
+            match sql.align_ranges().await {
+                Ok(is_done) => aligned = catalog.filter(|_| is_done),
+                Err(_) if self.leader.lease().is_over() => return,
+                Err(error) => tracing::debug!(%error, "new storage has not joined its table group yet"),
+            }
+        }
     }
 
     async fn split_large(self: Arc<Self>, sql: Arc<SqlNode>, range_size: Option<u64>) {

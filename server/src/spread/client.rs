@@ -70,10 +70,30 @@ impl MetaLeaderClient {
 
     /// Returns the state that the range has reached, whether it has split now or had before.
     pub(crate) async fn split(&self, parent: Route, given: &SpanSet) -> sql::Result<ApplyState> {
-        let spans =
-            given.iter().map(|it| proto::split::Span { lo: it.lo.clone().into(), hi: it.hi.clone().into() });
-        let split = proto::Split { range: parent.range.0, version: parent.version, spans: spans.collect() };
-        let outcome = self.act(Kind::Split(split)).await?;
+        let split =
+            proto::Split { range: parent.range.0, version: parent.version, spans: encode_spans(given) };
+        self.change_spans(Kind::Split(split)).await
+    }
+
+    /// Returns the state that the target has reached, whether or not the spans have moved.
+    pub(crate) async fn move_spans(
+        &self,
+        source: Route,
+        target: Route,
+        spans: &SpanSet,
+    ) -> sql::Result<ApplyState> {
+        self.change_spans(Kind::MoveSpans(proto::MoveSpans {
+            source: source.range.0,
+            source_version: source.version,
+            target: target.range.0,
+            target_version: target.version,
+            spans: encode_spans(spans),
+        }))
+        .await
+    }
+
+    async fn change_spans(&self, kind: Kind) -> sql::Result<ApplyState> {
+        let outcome = self.act(kind).await?;
         Ok(ApplyState { applied: outcome.applied_index, term: outcome.applied_term })
     }
 
@@ -84,6 +104,13 @@ impl MetaLeaderClient {
         let code = SqlState::of_user(&error.sqlstate).unwrap_or(SqlState::INTERNAL_ERROR);
         Err(error.hint.into_iter().fold(SqlError::new(code, error.message), SqlError::with_hint))
     }
+}
+
+fn encode_spans(spans: &SpanSet) -> Vec<proto::split::Span> {
+    spans
+        .iter()
+        .map(|span| proto::split::Span { lo: span.lo.clone().into(), hi: span.hi.clone().into() })
+        .collect()
 }
 
 fn decode_node(node: proto::status::Node) -> NodeRow {

@@ -3,11 +3,11 @@
 use super::Balancer;
 use crate::role::{LeaseStart, Services};
 use bytes::Bytes;
-use cluster::NodeId;
 use cluster::proto::server::request::Kind;
 use cluster::proto::server::required::Refusal;
 use cluster::proto::server::{self as proto, Outcome, Request, Required, Resumable};
 use cluster::rpc::{Channel, Handler, Service};
+use cluster::{NodeId, Route, SpanSet};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use prost::Message;
@@ -63,6 +63,7 @@ async fn respond(services: &Services, body: Bytes) -> Option<Vec<u8>> {
             let moved = leader.balancer.move_leader(RangeId(it.range), NodeId(it.node)).await;
             outcome(moved.map(|()| Outcome::default()))
         }
+        Kind::MoveSpans(it) => outcome(move_spans(services, &leader.balancer, it).await),
         Kind::Split(it) => outcome(split(services, &leader.balancer, it).await),
     })
 }
@@ -82,11 +83,27 @@ async fn require(services: &Services, name: &str) -> Result<(), Refusal> {
 async fn split(services: &Services, balancer: &Balancer, split: proto::Split) -> sql::Result<Outcome> {
     let (db, range) = (&services.sql.db, RangeId(split.range));
     if let Some(parent) = db.ranges().get(range).filter(|parent| Some(parent.version) == split.version) {
-        let given = split.spans.into_iter().map(|span| Span { lo: span.lo.into(), hi: span.hi.into() });
-        db.split_range(&parent, SplitAt::Spans(given.collect())).await.map_err(sql::txn_error)?;
+        db.split_range(&parent, SplitAt::Spans(decode_spans(split.spans))).await.map_err(sql::txn_error)?;
     }
-    let state =
-        balancer.leader().apply_state(range).ok_or_else(|| sql::SqlError::internal("a split of no range"))?;
+    applied(balancer, range)
+}
+
+async fn move_spans(services: &Services, balancer: &Balancer, it: proto::MoveSpans) -> sql::Result<Outcome> {
+    let source = Route { range: RangeId(it.source), version: it.source_version };
+    let target = Route { range: RangeId(it.target), version: it.target_version };
+    services.sql.db.move_spans(source, target, decode_spans(it.spans)).await.map_err(sql::txn_error)?;
+    applied(balancer, target.range)
+}
+
+fn decode_spans(spans: Vec<proto::split::Span>) -> SpanSet {
+    spans.into_iter().map(|span| Span { lo: span.lo.into(), hi: span.hi.into() }).collect()
+}
+
+fn applied(balancer: &Balancer, range: RangeId) -> sql::Result<Outcome> {
+    let state = balancer
+        .leader()
+        .apply_state(range)
+        .ok_or_else(|| sql::SqlError::internal("a change of no range"))?;
     Ok(Outcome { error: None, applied_index: state.applied, applied_term: state.term })
 }
 

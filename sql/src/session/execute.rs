@@ -9,7 +9,6 @@ use super::statements::Prepared;
 use super::{run, utility};
 use crate::dispatch::{self, Execution};
 use crate::error::Notice;
-use crate::exec::access::freshness::Upcoming;
 use crate::exec::access::newest::may_miss_child_tables;
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::info::effects::Effect;
@@ -185,16 +184,8 @@ impl Session {
         if travels || !self.try_admit() || !self.lock_now(plan).ok()? {
             return None;
         }
-        if self.node.db.needs_refresh() {
-            self.ensure_handle().and_then(|()| self.refresh_info()).ok()?;
-            if !self
-                .txn
-                .handle
-                .as_ref()?
-                .is_fresh_for(&self.node, Upcoming { plan, params, info: &self.info })
-            {
-                return None;
-            }
+        if self.node.db.needs_refresh() && !self.is_fresh_for(prepared, params).ok()? {
+            return None;
         }
         self.start_query().and_then(|()| self.refresh_info()).ok()?;
         if !self.is_current(prepared) || may_miss_child_tables(plan, &self.node) {

@@ -7,6 +7,7 @@ use super::lifecycle::Session;
 use super::run;
 use super::statements::Prepared;
 use crate::Result;
+use crate::exec::access::TxnHandle;
 use crate::exec::access::freshness::Upcoming;
 use crate::exec::access::lock::wait_for_tables;
 use crate::exec::access::newest::{learn_child_tables, may_miss_child_tables};
@@ -91,7 +92,10 @@ impl Session {
             if !self.lock_now(plan)? {
                 Box::pin(self.with_context(async |cx| wait_for_tables(cx, plan).await)).await?;
             }
-            if self.node.db.needs_refresh() && !self.refresh_snapshot(&prepared, params).await? {
+            if self.node.db.needs_refresh()
+                && !self.is_fresh_for(&prepared, params)?
+                && !self.refresh_snapshot(&prepared, params).await?
+            {
                 continue;
             }
             if may_miss_child_tables(plan, &self.node) {
@@ -118,6 +122,19 @@ impl Session {
         }
     }
 
+    /// Whether a statement needs no word from another node before its snapshot.
+    pub(super) fn is_fresh_for(&mut self, prepared: &Prepared, params: &[Datum]) -> Result<bool> {
+        self.ensure_handle()?;
+        if !self.txn.handle.as_ref().expect("ensured above").may_be_stale(&self.node) {
+            return Ok(true);
+        }
+        // The values of a key may depend on the statement's time, and the settings.
+        self.refresh_info()?;
+        let statement = Upcoming { plan: prepared.runs()?, params, info: &self.info };
+        let is_fresh = |handle: &TxnHandle| handle.is_fresh_for(&self.node, statement);
+        Ok(prepared.copy.is_none() && self.txn.handle.as_ref().is_some_and(is_fresh))
+    }
+
     /// Lets the statement's snapshot see what other nodes have committed. `false`: meanwhile it has come to need locks that are not
     /// free.
     fn refresh_snapshot<'a>(
@@ -126,17 +143,15 @@ impl Session {
         params: &'a [Datum],
     ) -> BoxFuture<'a, Result<bool>> {
         Box::pin(async move {
-            self.ensure_handle()?;
-            let (plan, handle) = (prepared.runs()?, self.txn.handle.as_ref().expect("ensured above"));
-            if handle.may_be_stale(&self.node) {
-                // The values of a key may depend on the statement's time, and the settings.
-                self.refresh_info()?;
-                let statement =
-                    prepared.copy.is_none().then_some(Upcoming { plan, params, info: &self.info });
-                let refresh =
-                    self.txn.handle.as_ref().expect("ensured above").refresh_for(&self.node, statement);
-                self.entry.handle.or_interrupt(pin!(refresh)).await??;
-            }
+            let plan = prepared.runs()?;
+            let statement = prepared.copy.is_none().then_some(Upcoming { plan, params, info: &self.info });
+            let refresh = self
+                .txn
+                .handle
+                .as_ref()
+                .expect("`is_fresh_for` has made one")
+                .refresh_for(&self.node, statement);
+            self.entry.handle.or_interrupt(pin!(refresh)).await??;
             self.lock_now(plan)
         })
     }

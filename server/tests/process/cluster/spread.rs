@@ -185,6 +185,42 @@ async fn a_session_follows_its_data_unnoticed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_migration_keeps_tenants_in_their_ranges() {
+    let mut nodes = Nodes::three(ALWAYS).await;
+    let [leader, a, b] = nodes.parts().await;
+    let (admin, client) = (local_client(&nodes, leader).await, local_client(&nodes, a).await);
+    counters(&admin).await;
+    let load = Load::start(&nodes, &[leader, a, b]).await;
+    let migration = "CREATE TABLE notes (k int, id int, body text, PRIMARY KEY (k, id));
+        INSERT INTO notes SELECT k, id, 'note' FROM generate_series(1, 3) k, generate_series(1, 100) id;
+        ALTER TABLE notes ADD FOREIGN KEY (k) REFERENCES counters;
+        CREATE INDEX ON notes (k DESC, body);
+        CREATE TABLE log (k int REFERENCES counters)";
+    let spans = "SELECT count(*) FROM pg_range_spans";
+    let keys =
+        "SELECT string_agg(start_key::text || end_key::text, '' ORDER BY id) FROM pg_ranges WHERE id > 2";
+    value(&client, migration).await;
+    becomes(&client, spans, 4 * 3).await;
+    assert_eq!(value(&client, "SELECT count(*) FROM notes WHERE body = 'note'").await, "300");
+    let of_table =
+        "SELECT range_id FROM pg_range_spans WHERE table_name = 'counters'::regclass AND start_value = '2'";
+    let (range, before) = (value(&client, of_table).await, value(&client, keys).await);
+    // A split does not wait for the balancer.
+    value(&client, "BEGIN; TRUNCATE notes").await;
+    assert_eq!(value(&client, "SELECT pg_split_range('notes', 2)").await, range);
+    value(&client, "COMMIT; DROP TABLE notes, log").await;
+    comes("the return of dropped spans", async || (value(&client, keys).await != before).then_some(())).await;
+    load.verify(&admin).await;
+    value(&client, &migration.replace("notes", "drafts")).await;
+    becomes(&client, spans, 4 * 3).await;
+    nodes.kill(b);
+    nodes.start(b);
+    let restarted = local_client(&nodes, b).await;
+    assert_eq!(value(&restarted, "SELECT count(*) FROM pg_ranges").await, "4");
+    assert_eq!(value(&restarted, spans).await, "12");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_death_of_a_gateway_ends_only_its_transactions() {
     let mut nodes = Nodes::three(ALWAYS).await;
     let [leader, a, b] = nodes.parts().await;

@@ -35,6 +35,11 @@ pub trait Cluster: Send + Sync {
     fn split_range(&self, _parent: Route, _given: SpanSet) -> BoxFuture<'_, Result<()>> {
         Box::pin(async { Err(SqlError::internal("only a gateway asks for a split")) })
     }
+
+    /// The same for `TxnDb::move_spans`.
+    fn move_spans(&self, _source: Route, _target: Route, _spans: SpanSet) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async { Err(SqlError::internal("only a gateway asks for a move of spans")) })
+    }
 }
 
 impl dyn Cluster {

@@ -42,6 +42,9 @@ pub const SYSTEM_SETTINGS: Feature = Feature { name: "alter-system", is_in: |_, 
 /// Older builds cannot read the descriptor of a range of several spans, nor the split that makes one.
 pub const SPAN_SETS: Feature = Feature { name: "span-sets", is_in: |_, _| false };
 
+/// Older builds cannot apply a move of spans from one range to another.
+pub const SPAN_MOVES: Feature = Feature { name: "span-moves", is_in: |_, _| false };
+
 /// Older builds would compute other entries for some expression indexes (`table::stale_index`).
 pub const INDEX_EXPRESSIONS: Feature = Feature { name: "index-expressions-1", is_in: |_, _| false };
 
@@ -231,6 +234,7 @@ pub const FEATURES: &[Feature] = &[
     PREPARED_SERIALIZABLE,
     SYSTEM_SETTINGS,
     SPAN_SETS,
+    SPAN_MOVES,
     Feature {
         // Sessions would begin with other settings.
         name: "settings-of-roles-in-databases",

@@ -5,13 +5,16 @@
 //! - A table without a primary key joins the group of its first foreign key that refers to such a column.
 //! - An index is a `member` if it begins with its table's column of the group.
 //!
-//! Groups follow from the catalog alone, and nothing of them is stored. `row_ids` places rows that have no key.
+//! Groups follow from the catalog alone, and nothing of them is stored. `row_ids` places rows that have no key, and `align`
+//! storage that is newer than the group's splits.
 
+mod align;
 mod member;
 mod row_ids;
 #[cfg(test)]
 mod tests;
 
+pub use align::{SpanMove, SpanParts};
 pub use member::{GroupMember, GroupValue};
 pub use row_ids::ROW_COUNTER_BITS;
 

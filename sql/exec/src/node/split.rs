@@ -1,8 +1,9 @@
 //! Splits ranges so that the rows of a table group with one value stay together.
 //!
 //! `function` is `pg_split_range`. `size` and `load` choose where to split by themselves. `row_id` places the rows of tables
-//! without a primary key.
+//! without a primary key, and `align` the storage that is newer than its group's splits.
 
+mod align;
 mod function;
 mod load;
 mod row_id;

@@ -4,11 +4,12 @@
 //! owns some slices of each such table, and new rows take the first of them. A split hands slices to the new range and
 //! moves no row. Slice 0 has the rows from before the first split, and those of ranges that own no slice.
 
-use super::{GroupValue, KeylessTable, TableGroup};
+use super::{GroupValue, KeylessTable, SpanMove, SpanParts, TableGroup};
 use crate::Oid;
+use std::collections::BTreeSet;
 use std::ops::Range;
-use storage::engine::Span;
-use storage::key::{ColumnOrder, KeyReader, KeyWriter, prefix_end};
+use storage::engine::{RangeId, Span};
+use storage::key::{ColumnOrder, KeyReader, KeyWriter, prefix_end, prefix_span};
 use txn::SpanSet;
 
 /// The low bits of a row id.
@@ -50,6 +51,31 @@ impl TableGroup {
 }
 
 impl KeylessTable {
+    /// Each of `ranges` that holds none of the table gets an equal share from the range that has most slices.
+    pub(super) fn share_row_ids(
+        &self,
+        ranges: &BTreeSet<RangeId>,
+        parts_of: &dyn Fn(&Span) -> SpanParts,
+    ) -> Vec<SpanMove> {
+        let parts = parts_of(&prefix_span(&self.prefix));
+        let lacking =
+            Vec::from_iter(ranges.difference(&parts.iter().map(|(range, _)| *range).collect()).copied());
+        let owned = parts.into_iter().filter_map(|(range, span)| Some((range, self.slices(&span.into())?)));
+        let Some((source, slices)) = owned.max_by_key(|(_, slices)| slices.end - slices.start) else {
+            return vec![];
+        };
+        let share = (slices.end - slices.start) / (lacking.len() as i64 + 1);
+        let given = |(target, nth): (RangeId, i64)| {
+            let first = slices.end - nth * share;
+            SpanMove {
+                source,
+                target,
+                span: Span { lo: self.slice_start(first), hi: self.slice_start(first + share) },
+            }
+        };
+        lacking.into_iter().zip(1..).filter(|_| share > 0).map(given).collect()
+    }
+
     fn slice_start(&self, slice: i64) -> Vec<u8> {
         if slice == SLICES {
             return prefix_end(&self.prefix);

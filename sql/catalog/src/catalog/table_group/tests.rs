@@ -1,6 +1,6 @@
 use super::*;
 use crate::catalog::{Column, ForeignKey, IndexColumn};
-use storage::engine::Span;
+use storage::engine::{RangeId, Span};
 use storage::key::{KeyKind, KeyWriter};
 
 const FIRST: u32 = Oid::FIRST_USER.0;
@@ -113,4 +113,70 @@ fn each_range_gets_row_ids_of_its_own_in_any_order_of_splits() {
         let others = [1, 3, u64::from(FIRST + 2), UNLOGGED_SIDS + 3];
         assert!(others.iter().all(|storage| ranges[0].contains(&table_prefix(*storage, 0))));
     }
+}
+
+/// Ranges by id, of which the first holds all other keys.
+struct Layout(Vec<SpanSet>);
+
+impl Layout {
+    /// Only the warehouses are split, at 10 and 20.
+    fn new(group: &TableGroup) -> Layout {
+        let mut layout = Layout(vec![Span { lo: vec![3], hi: vec![] }.into()]);
+        for at in [10, 20] {
+            layout.split(layout.0.len() - 1, group.first().span_from(&value(at)).unwrap());
+        }
+        layout
+    }
+
+    fn split(&mut self, range: usize, span: Span) {
+        let given = self.0[range].intersection(&span.into());
+        self.0[range] = self.0[range].difference(&given);
+        self.0.push(given);
+    }
+
+    fn parts(&self, span: &Span) -> SpanParts {
+        let held =
+            (0..).zip(&self.0).map(|(id, held)| (RangeId(id), held.intersection(&span.clone().into())));
+        let mut parts: SpanParts =
+            held.flat_map(|(id, held)| Vec::from_iter(held.iter().map(|span| (id, span.clone())))).collect();
+        parts.sort_by_key(|(_, span)| span.lo.clone());
+        parts
+    }
+
+    fn align(&mut self, group: &TableGroup) {
+        for SpanMove { source, target, span } in group.misplaced(&|span| self.parts(span)) {
+            let (source, target) = (source.0 as usize, target.0 as usize);
+            self.0[source] = self.0[source].difference(&span.clone().into());
+            self.0[target] = self.0[target].iter().cloned().chain([span]).collect();
+        }
+        assert_eq!(group.misplaced(&|span| self.parts(span)), []);
+    }
+
+    fn range_of(&self, key: &[u8]) -> usize {
+        self.0.iter().position(|held| held.contains(key)).unwrap()
+    }
+}
+
+#[test]
+fn later_members_follow_the_splits_of_their_group() {
+    let group = TableGroup::of(&catalog(), Oid(FIRST + 1)).unwrap();
+    let mut layout = Layout::new(&group);
+    layout.align(&group);
+    for member in &group.members {
+        let ranges = [9, 10, 19, 20].map(|of_row| layout.range_of(&member.key_of(&value(of_row)).unwrap()));
+        assert_eq!(ranges, [0, 1, 1, 2], "{member:?}");
+    }
+    let row_ids: BTreeSet<_> =
+        layout.0.iter().map(|held| group.first_row_id(Oid(FIRST + 4), held).unwrap()).collect();
+    assert_eq!(row_ids.len(), 3);
+}
+
+#[test]
+fn a_split_by_size_within_one_value_stays() {
+    let group = TableGroup::of(&catalog(), Oid(FIRST + 1)).unwrap();
+    let (mut layout, stock) = (Layout::new(&group), &group.members[1]);
+    layout.align(&group);
+    let middle = [&stock.key_of(&value(15)).unwrap()[..], b"\x80\x07"].concat();
+    layout.split(1, Span { lo: middle, hi: vec![] });
+    assert_eq!(group.misplaced(&|span| layout.parts(span)), []);
 }

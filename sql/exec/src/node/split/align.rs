@@ -1,0 +1,108 @@
+//! Moves spans after a change of the catalog: new storage joins the ranges of its table group, and dropped storage leaves them.
+
+use super::SqlNode;
+use crate::catalog::keys::index_prefixes;
+use crate::catalog::{Descriptor, SPAN_MOVES, SpanMove, SpanParts, TableGroup};
+use crate::{Oid, Result, txn_error};
+use std::collections::BTreeMap;
+use storage::engine::{RangeId, Span};
+use storage::key::{prefix_span, split_table_prefix, table_prefix};
+use txn::SpanSet;
+
+impl SqlNode {
+    /// At the meta leader. `false`: it has to be repeated, because ranges have changed meanwhile or a member is too old.
+    pub async fn align_ranges(&self) -> Result<bool> {
+        if !self.db.ranges().has_span_sets() {
+            return Ok(true);
+        }
+        let groups = self.table_groups();
+        let misplaced =
+            groups.iter().filter(|group| !group.is_one_span()).flat_map(|group| self.misplaced(group));
+        let moves = misplaced.chain(self.dropped_spans()).collect();
+        self.move_spans(moves).await
+    }
+
+    /// Before a split of the group, which would otherwise give new storage ranges of its own.
+    pub(super) async fn align_group(&self, group: &TableGroup) -> Result<()> {
+        if self.db.ranges().has_span_sets() {
+            self.move_spans(self.misplaced(group)).await?;
+        }
+        Ok(())
+    }
+
+    fn misplaced(&self, group: &TableGroup) -> Vec<SpanMove> {
+        group.misplaced(&|span| self.parts_of(span))
+    }
+
+    fn parts_of(&self, span: &Span) -> SpanParts {
+        let (mut parts, mut rest) = (vec![], span.clone());
+        while let Some((route, part)) = self.db.ranges().first_part(&rest).filter(|_| rest.lo != rest.hi) {
+            rest.lo = part.hi.clone();
+            parts.push((route.range, part));
+        }
+        parts
+    }
+
+    /// They go to the range around them, so that descriptors do not grow with each TRUNCATE.
+    fn dropped_spans(&self) -> Vec<SpanMove> {
+        let (ranges, live) = (self.db.ranges(), self.live_storage());
+        let dropped = |source: RangeId, span: &Span| {
+            let (table, _) = split_table_prefix(&span.lo)
+                .ok()
+                .filter(|(table, _)| table.sid >= Oid::FIRST_USER.0.into())?;
+            let behind_indexes = table_prefix(table.sid, u32::MAX);
+            let next_live = live.get(live.partition_point(|live| live.hi <= span.lo));
+            let is_dropped = !span.hi.is_empty()
+                && span.hi < behind_indexes
+                && !next_live.is_some_and(|live| live.meets(span));
+            let target = ranges.find(&behind_indexes).filter(|_| is_dropped)?.range;
+            Some(SpanMove { source, target, span: span.clone() })
+        };
+        let all = ranges.all();
+        all.values()
+            .flat_map(|range| range.spans.iter().filter_map(|span| dropped(range.range, span)))
+            .collect()
+    }
+
+    fn live_storage(&self) -> SpanSet {
+        let mut prefixes = vec![];
+        for catalog in self.catalog.all() {
+            for object in catalog.objects() {
+                let Descriptor::Table(table) = &**object else { continue };
+                prefixes.push(table_prefix(table.storage_id, 0));
+                prefixes.extend(catalog.indexes_of(table.oid).flat_map(|index| index_prefixes(table, index)));
+            }
+        }
+        prefixes.iter().map(|prefix| prefix_span(prefix)).collect()
+    }
+
+    /// One move for each pair of ranges. A range keeps what would leave it empty.
+    async fn move_spans(&self, moves: Vec<SpanMove>) -> Result<bool> {
+        let mut by_ranges: BTreeMap<[RangeId; 2], Vec<Span>> = BTreeMap::new();
+        for SpanMove { source, target, span } in moves {
+            by_ranges.entry([source, target]).or_default().push(span);
+        }
+        let mut has_moved_all = true;
+        for (ranges, spans) in by_ranges {
+            let spans: SpanSet = spans.into_iter().collect();
+            let [Some(source), Some(target)] = ranges.map(|range| self.db.ranges().get(range)) else {
+                continue;
+            };
+            if source.cede(&spans, &target).is_none() {
+                continue;
+            }
+            match self.options.requirements.require(&SPAN_MOVES) {
+                Err(storage::Error::NewerThanNode { .. }) => return Ok(false),
+                required => required?,
+            }
+            let (source, target) = (source.route(), target.route());
+            match self.db.meta_leader() {
+                Some(_) => self.options.cluster.move_spans(source, target, spans).await?,
+                None => {
+                    has_moved_all &= self.db.move_spans(source, target, spans).await.map_err(txn_error)?
+                }
+            }
+        }
+        Ok(has_moved_all)
+    }
+}
