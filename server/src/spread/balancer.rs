@@ -20,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
+use storage::Ts;
 use storage::engine::RangeId;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -365,15 +366,16 @@ impl Balancer {
     }
 
     async fn align(self: Arc<Self>, sql: Arc<SqlNode>) {
-        let mut aligned = None;
+        let mut aligned = Ts::ZERO;
         loop {
             sleep(ALIGN_INTERVAL).await;
-            let catalog = Some(sql.catalog.last_published());
+            let catalog = Ts(sql.catalog.last_published());
             if aligned == catalog {
                 continue;
             }
-            match sql.align_ranges().await {
-                Ok(is_done) => aligned = catalog.filter(|_| is_done),
+            match sql.align_ranges(aligned).await {
+                Ok(true) => aligned = catalog,
+                Ok(false) => {}
                 Err(_) if self.leader.lease().is_over() => return,
                 Err(error) => tracing::debug!(%error, "new storage has not joined its table group yet"),
             }

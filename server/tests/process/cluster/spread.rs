@@ -213,6 +213,10 @@ async fn a_migration_keeps_tenants_in_their_ranges() {
     load.verify(&admin).await;
     value(&client, &migration.replace("notes", "drafts")).await;
     becomes(&client, spans, 4 * 3).await;
+    // No table keeps its storage.
+    value(&client, "TRUNCATE counters CASCADE").await;
+    value(&client, "ALTER TABLE counters ALTER k TYPE bigint").await;
+    becomes(&client, spans, 4 * 3).await;
     nodes.kill(b);
     nodes.start(b);
     let restarted = local_client(&nodes, b).await;

@@ -53,6 +53,15 @@ impl History {
         undo.push_back(Undo { committed, changes: undone });
     }
 
+    /// The descriptors that commits after `ts` have replaced or removed.
+    pub(super) fn replaced_since(&self, ts: Ts) -> Vec<Arc<Descriptor>> {
+        let undo = self.undo.lock();
+        let changes = undo.iter().rev().take_while(|undo| undo.committed > ts).flat_map(|undo| &undo.changes);
+        changes
+            .filter_map(|change| if let Change::Put(old) = change { Some(old.clone()) } else { None })
+            .collect()
+    }
+
     /// The catalog of a database as of a timestamp. `None`: it is older than what the node found at its start.
     pub(super) fn as_of(&self, now: &All, database: Oid, ts: Ts) -> Option<Arc<CatalogSnapshot>> {
         let current = now.get(&database)?;

@@ -147,6 +147,11 @@ impl CatalogStore {
         self.history.as_of(&self.databases.load(), database, ts)
     }
 
+    /// The descriptors that commits after `ts` have replaced or removed, as far as this node remembers.
+    pub fn replaced_since(&self, ts: Ts) -> Vec<Arc<Descriptor>> {
+        self.history.replaced_since(ts)
+    }
+
     /// Waits until `as_of` knows of all commits up to `ts`, which is sealed.
     pub async fn await_published(&self, ts: Ts) {
         if self.last_published() < ts.0 {

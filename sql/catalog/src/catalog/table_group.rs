@@ -33,6 +33,8 @@ pub struct TableGroup {
     members: Vec<GroupMember>,
     /// The tables whose rows lie under row ids.
     keyless: Vec<KeylessTable>,
+    /// The rows of its tables before they were truncated or rewritten.
+    predecessors: Vec<GroupMember>,
 }
 
 #[derive(Clone, Debug)]
@@ -68,7 +70,7 @@ impl TableGroup {
         let mut stored: Vec<_> = tables.iter().filter(|(table, _)| table.partitioned.is_none()).collect();
         stored.sort_by_key(|(table, _)| (table.key_columns.is_empty(), table.storage_oid()));
         stored.first().filter(|(table, _)| !table.key_columns.is_empty())?;
-        let mut group = TableGroup { members: vec![], keyless: vec![] };
+        let mut group = TableGroup { members: vec![], keyless: vec![], predecessors: vec![] };
         for &(table, column) in stored {
             let (ty, prefix) = (type_of(catalog, table, column)?, table_prefix(table.storage_id, 0));
             let kind = key_kind_of(ty.oid, catalog)?;
@@ -127,6 +129,13 @@ impl TableGroup {
     pub fn split(&self, held: &SpanSet, value: &GroupValue) -> Option<SpanSet> {
         let given = held.intersection(&self.spans_from(value));
         if given.is_empty() || held.difference(&given).difference(&self.keyless_spans()).is_empty() {
+            return None;
+        }
+        // Storage that has just been replaced may still lie in the range.
+        let begins_there = |member: &GroupMember| {
+            member.key_of(value).is_some_and(|key| held.iter().any(|span| span.lo == key))
+        };
+        if held.intersection(&self.spans()) == given && self.members.iter().any(begins_there) {
             return None;
         }
         Some(given.iter().cloned().chain(self.row_ids_to_give(held, value)).collect())

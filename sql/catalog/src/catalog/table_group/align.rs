@@ -1,12 +1,16 @@
 //! Finds the storage that has come to a group after its splits: new tables and indexes, and those that were truncated or rewritten.
 //!
-//! The table with the most splits at values says which range holds which *shard*, an interval of values. Another member's keys of
+//! The table with the most splits at values, in its present or a replaced storage, says which range holds which *shard*, an interval of values. Another member's keys of
 //! a shard go there if they lie in one range that also has that member's keys of another shard. So moves only ever divide a member
 //! further, and never undo a split by size.
 
-use super::{GroupMember, GroupValue, TableGroup};
+use super::{GroupMember, GroupValue, TableGroup, key_class, type_of};
+use crate::catalog::keys::key_kind_of;
+use crate::catalog::{CatalogSnapshot, Descriptor};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use storage::engine::{RangeId, Span};
+use storage::key::table_prefix;
 use txn::SpanSet;
 
 /// A span, cut where its range changes.
@@ -27,11 +31,36 @@ struct Shard {
 }
 
 impl TableGroup {
+    /// Lets the splits outlast the storage of all its tables. `replaced`: earlier descriptors of any objects.
+    pub fn with_predecessors(
+        mut self,
+        replaced: &[Arc<Descriptor>],
+        catalog: &CatalogSnapshot,
+    ) -> TableGroup {
+        let predecessor = |old: &Arc<Descriptor>| {
+            let Descriptor::Table(old) = &**old else { return None };
+            let now = catalog.table(old.oid).filter(|now| now.storage_id != old.storage_id)?;
+            let member = self.members.iter().find(|it| it.table == now.oid && it.index.is_none())?;
+            let column = old.key_columns.first().filter(|first| now.key_columns.first() == Some(first))?;
+            let ty =
+                type_of(catalog, old, *column).filter(|ty| key_class(ty.oid) == key_class(member.ty.oid))?;
+            let (kind, prefix) = (key_kind_of(ty.oid, catalog)?, table_prefix(old.storage_id, 0));
+            Some(GroupMember { ty, kind, prefix, ..member.clone() })
+        };
+        self.predecessors = replaced.iter().filter_map(predecessor).collect();
+        self
+    }
+
     pub fn misplaced(&self, parts_of: &dyn Fn(&Span) -> SpanParts) -> Vec<SpanMove> {
         let tables = self.members.iter().filter(|member| member.index.is_none());
-        // Of equal ones, that of the oldest storage.
-        let shards =
-            tables.rev().map(|table| table.shards(parts_of)).max_by_key(Vec::len).unwrap_or_default();
+        // Of equal ones, that of the oldest present storage.
+        let shards = self
+            .predecessors
+            .iter()
+            .chain(tables.rev())
+            .map(|table| table.shards(parts_of))
+            .max_by_key(Vec::len)
+            .unwrap_or_default();
         if shards.len() < 2 {
             return vec![];
         }

@@ -177,6 +177,6 @@ fn a_split_by_size_within_one_value_stays() {
     let (mut layout, stock) = (Layout::new(&group), &group.members[1]);
     layout.align(&group);
     let middle = [&stock.key_of(&value(15)).unwrap()[..], b"\x80\x07"].concat();
-    layout.split(1, Span { lo: middle, hi: vec![] });
+    layout.split(1, Span { lo: middle, hi: stock.span().hi });
     assert_eq!(group.misplaced(&|span| layout.parts(span)), []);
 }

@@ -2,30 +2,36 @@
 
 use super::SqlNode;
 use crate::catalog::keys::index_prefixes;
-use crate::catalog::{Descriptor, SPAN_MOVES, SpanMove, SpanParts, TableGroup};
+use crate::catalog::{CatalogSnapshot, Descriptor, SPAN_MOVES, SpanMove, SpanParts, TableGroup};
 use crate::{Oid, Result, txn_error};
 use std::collections::BTreeMap;
+use storage::Ts;
 use storage::engine::{RangeId, Span};
 use storage::key::{prefix_span, split_table_prefix, table_prefix};
 use txn::SpanSet;
 
 impl SqlNode {
-    /// At the meta leader. `false`: it has to be repeated, because ranges have changed meanwhile or a member is too old.
-    pub async fn align_ranges(&self) -> Result<bool> {
+    /// At the meta leader, for the changes of the catalog after `since`. `false`: it has to be repeated, because it has moved
+    /// spans or could not.
+    pub async fn align_ranges(&self, since: Ts) -> Result<bool> {
         if !self.db.ranges().has_span_sets() {
             return Ok(true);
         }
-        let groups = self.table_groups();
-        let misplaced =
-            groups.iter().filter(|group| !group.is_one_span()).flat_map(|group| self.misplaced(group));
-        let moves = misplaced.chain(self.dropped_spans()).collect();
-        self.move_spans(moves).await
+        let (replaced, mut moves) = (self.catalog.replaced_since(since), vec![]);
+        for catalog in self.catalog.all() {
+            for group in TableGroup::all(&catalog) {
+                moves.extend(self.misplaced(&group.with_predecessors(&replaced, &catalog)));
+            }
+        }
+        // Dropped storage shows the splits until its successor has them.
+        Ok(!self.move_spans(moves).await? && !self.move_spans(self.dropped_spans()).await?)
     }
 
     /// Before a split of the group, which would otherwise give new storage ranges of its own.
-    pub(super) async fn align_group(&self, group: &TableGroup) -> Result<()> {
+    pub(super) async fn align_group(&self, group: &TableGroup, catalog: &CatalogSnapshot) -> Result<()> {
         if self.db.ranges().has_span_sets() {
-            self.move_spans(self.misplaced(group)).await?;
+            let group = group.clone().with_predecessors(&self.catalog.replaced_since(Ts::ZERO), catalog);
+            self.move_spans(self.misplaced(&group)).await?;
         }
         Ok(())
     }
@@ -76,13 +82,13 @@ impl SqlNode {
         prefixes.iter().map(|prefix| prefix_span(prefix)).collect()
     }
 
-    /// One move for each pair of ranges. A range keeps what would leave it empty.
+    /// One move for each pair of ranges. A range keeps what would leave it empty. Returns whether any was due.
     async fn move_spans(&self, moves: Vec<SpanMove>) -> Result<bool> {
         let mut by_ranges: BTreeMap<[RangeId; 2], Vec<Span>> = BTreeMap::new();
         for SpanMove { source, target, span } in moves {
             by_ranges.entry([source, target]).or_default().push(span);
         }
-        let mut has_moved_all = true;
+        let mut was_due = false;
         for (ranges, spans) in by_ranges {
             let spans: SpanSet = spans.into_iter().collect();
             let [Some(source), Some(target)] = ranges.map(|range| self.db.ranges().get(range)) else {
@@ -91,18 +97,17 @@ impl SqlNode {
             if source.cede(&spans, &target).is_none() {
                 continue;
             }
+            was_due = true;
             match self.options.requirements.require(&SPAN_MOVES) {
-                Err(storage::Error::NewerThanNode { .. }) => return Ok(false),
+                Err(storage::Error::NewerThanNode { .. }) => break,
                 required => required?,
             }
             let (source, target) = (source.route(), target.route());
             match self.db.meta_leader() {
                 Some(_) => self.options.cluster.move_spans(source, target, spans).await?,
-                None => {
-                    has_moved_all &= self.db.move_spans(source, target, spans).await.map_err(txn_error)?
-                }
+                None => drop(self.db.move_spans(source, target, spans).await.map_err(txn_error)?),
             }
         }
-        Ok(has_moved_all)
+        Ok(was_due)
     }
 }
