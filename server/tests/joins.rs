@@ -72,6 +72,14 @@ async fn indexes_are_combined_and_have_statistics(client: &Client) {
     assert!(either.contains("BitmapOr"), "{either}");
     let covered = plan(client, "select id from task where team = 1").await;
     assert!(covered.contains("Index Only Scan"), "{covered}");
+    for index in ["index on sale (shop)", "unique index on sale (code)"] {
+        let table = "begin; create table sale (id int primary key, shop int, code int, amount numeric)";
+        client.batch_execute(&format!("{table}; create {index} include (amount)")).await.unwrap();
+        let column = if index.contains("shop") { "shop" } else { "code" };
+        let shown = plan(client, &format!("select amount from sale where {column} between 1 and 2")).await;
+        assert!(shown.contains("Index Only Scan"), "{shown}");
+        client.batch_execute("rollback").await.unwrap();
+    }
     for (kind, path) in [(1, "Index Scan"), (2, "Seq Scan")] {
         let shown = plan(client, &format!("select doc from task where doc ->> 'kind' = '{kind}'")).await;
         assert!(shown.contains(path), "{shown}");
@@ -83,6 +91,52 @@ async fn the_arms_of_an_or_give_join_keys_and_bounds(client: &Client) {
     reads_at_most(client, &format!("select count(*) from task t, team m where {arms}"), "4", 210).await;
     let absorbed = "select count(*) from team m left join task t on t.id = m.id + 19999 or (t.id = m.id + 19999 and owner = 1)";
     assert_eq!(one(client, absorbed).await, "200");
+}
+
+async fn predicates_of_other_shapes_find_their_rows(client: &Client) {
+    let prepare = "prepare numbered (int) as select max(id) from (select id, rank() over (order by id) n from task) s where n < $1";
+    let log = "create table log as select id, state::varchar from task; create index on log (id) where state <> 'done'; analyze log";
+    client.batch_execute(&format!("{prepare}; {log}")).await.unwrap();
+    for (sql, expected, max) in [
+        ("select count(*) from log where state in ('open', 'new')", "4", 4),
+        ("select count(*) from log where ctid in (select ctid from log where state = 'open')", "4", 8),
+        ("select count(*) from task where state similar to 'op%'", "4", 4),
+        ("select count(*) from task where not (id > 20)", "20", 20),
+        ("select count(*) from task where state ~ '^op.n$'", "4", 4),
+        ("select count(*) from task where starts_with(state, 'op')", "4", 4),
+        ("select count(*) from task where case when 7 is null then true else team = 7 end", "100", 100),
+        ("select count(*) from task where team = coalesce(7, team)", "100", 100),
+        ("select count(*) from task group by team having team = 7 and count(*) > 1", "100", 100),
+        (
+            "select max(id) from (select id, row_number() over (order by id) n from task) s where n <= 3",
+            "3",
+            64,
+        ),
+        ("execute numbered (4)", "3", 64),
+        ("execute numbered (-1)", "null", 64),
+        ("select count(*) from task where id in (select id from team where id < 9 except select 3)", "7", 15),
+        (
+            "select id from task where ctid in (select ctid from task where state = 'open' order by id limit 1)",
+            "5000",
+            5,
+        ),
+        (
+            "select count(*) from task where ctid = any (array(select ctid from task where state = 'open'))",
+            "4",
+            8,
+        ),
+    ] {
+        reads_at_most(client, sql, expected, max).await;
+    }
+}
+
+async fn a_table_has_the_size_that_its_transaction_gave_it(client: &Client) {
+    let fill =
+        "begin; create table fresh (id int primary key); insert into fresh select generate_series(1, 3000)";
+    client.batch_execute(fill).await.unwrap();
+    let shown = one(client, "explain select * from fresh").await;
+    assert!(shown.contains("rows=3000 "), "{shown}");
+    client.batch_execute("rollback").await.unwrap();
 }
 
 async fn a_lateral_subquery_runs_once_for_each_value(client: &Client) {
@@ -192,6 +246,8 @@ async fn joins_are_planned_by_cost() {
     indexes_are_combined_and_have_statistics(&client).await;
     the_arms_of_an_or_give_join_keys_and_bounds(&client).await;
     a_lateral_subquery_runs_once_for_each_value(&client).await;
+    predicates_of_other_shapes_find_their_rows(&client).await;
+    a_table_has_the_size_that_its_transaction_gave_it(&client).await;
     guards_keep_errors_away(&client).await;
     each_step_is_measured(&client).await;
     an_aggregate_in_a_correlated_subquery_runs_once(&client).await;

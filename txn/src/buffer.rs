@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use smallvec::SmallVec;
 use storage::engine::{Direction, Span};
 use storage::mvcc::{self, TxnTag, Version};
@@ -21,6 +22,9 @@ use crate::{Key, key_changes};
 
 /// Bytes that a write costs beside its key and row: its place in the map, and two allocations.
 const WRITE_OVERHEAD: usize = 200;
+
+/// `approx_keys` ignores so many writes.
+const UNCOUNTED_WRITES: usize = 64;
 
 /// A place in the sequence of a transaction's writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -80,6 +84,8 @@ pub(crate) struct Buffer {
     log: Vec<(Position, Key)>,
     /// How often all writes have moved elsewhere.
     generation: u64,
+    /// By prefix: its keys, and the position from which they are counted again.
+    counts: Mutex<BTreeMap<Vec<u8>, (usize, u64)>>,
 }
 
 impl Buffer {
@@ -214,6 +220,21 @@ impl Buffer {
             Direction::Forward => range.filter_map(visible).take(n).collect(),
             Direction::Reverse => range.rev().filter_map(visible).take(n).collect(),
         }
+    }
+
+    /// About how many keys with a prefix are written. They are counted again when there may be half as many more.
+    pub(crate) fn approx_keys(&self, prefix: &[u8]) -> usize {
+        if self.keys.len() <= UNCOUNTED_WRITES {
+            return 0;
+        }
+        let mut counts = self.counts.lock();
+        if let Some((count, _)) = counts.get(prefix).filter(|(_, until)| self.next < *until) {
+            return *count;
+        }
+        let from = self.keys.range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded));
+        let count = from.take_while(|(key, _)| key.starts_with(prefix)).count();
+        counts.insert(prefix.to_vec(), (count, self.next + (UNCOUNTED_WRITES + count / 2) as u64));
+        count
     }
 
     /// Every key with all its writes, oldest first.

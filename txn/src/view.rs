@@ -69,6 +69,11 @@ impl ReadView {
         ReadView { pin: Some(Arc::new(db.btree_gc.hold(ts))), db, ts, overlay, reads: None }
     }
 
+    /// About how many keys with a prefix its own transaction has written and still holds in memory.
+    pub fn approx_own_keys(&self, prefix: &[u8]) -> usize {
+        self.overlay.as_ref().map_or(0, |overlay| overlay.buffer.read().approx_keys(prefix))
+    }
+
     pub(crate) fn recorded(mut self, reads: Option<Arc<ReadSet>>) -> ReadView {
         self.reads = reads;
         self

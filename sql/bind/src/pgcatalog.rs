@@ -74,7 +74,7 @@ pub(crate) use views::{builtin_index_definition, view_definition};
 
 use crate::Oid;
 use crate::bind::Names;
-use crate::catalog::{CatalogSnapshot, Descriptor};
+use crate::catalog::{CatalogSnapshot, Descriptor, VirtualTable, virtual_tables};
 use crate::info::SessionInfo;
 use crate::shared::SequenceState;
 use crate::statistics::StatisticsStore;
@@ -91,6 +91,8 @@ pub struct CatalogCx<'a> {
     pub sequences: &'a SequenceStates,
     /// What ANALYZE found, for the tables that show it.
     pub statistics: Option<&'a StatisticsStore>,
+    /// Only the rows of objects with this name are wanted (`source::BY_NAME`).
+    pub name: Option<&'a str>,
 }
 
 impl<'a> CatalogCx<'a> {
@@ -99,11 +101,20 @@ impl<'a> CatalogCx<'a> {
         Names { catalog: self.catalog, session: self.session }
     }
 
-    /// What `pick` takes of the catalog's objects, by OID.
+    fn wants(&self, name: &str) -> bool {
+        self.name.is_none_or(|wanted| wanted == name)
+    }
+
+    /// The wanted ones of the built-in relations.
+    fn virtual_tables(&self) -> impl Iterator<Item = &'static VirtualTable> {
+        virtual_tables().iter().filter(|table| self.wants(table.name))
+    }
+
+    /// What `pick` takes of the wanted objects, by OID.
     fn all<T>(&self, pick: impl Fn(&'a Descriptor) -> Option<T>) -> Vec<T> {
-        let catalog = self.catalog;
+        let wanted = self.catalog.objects().filter(|object| self.wants(object.name()));
         let mut found: Vec<(Oid, T)> =
-            catalog.objects().filter_map(|object| Some((object.oid(), pick(object)?))).collect();
+            wanted.filter_map(|object| Some((object.oid(), pick(object)?))).collect();
         found.sort_unstable_by_key(|(oid, _)| *oid);
         found.into_iter().map(|(_, picked)| picked).collect()
     }

@@ -1,7 +1,7 @@
 //! ANALYZE: a random `sample` of a table's rows, then from it the statistics of each `column`, of each indexed `expression` and of each `group` of columns
 //! that CREATE STATISTICS names. A table with others below it gets those of all their rows, from the same pass.
 //!
-//! The statement reads every row. Auto-analyze (`automatic`) samples only some key ranges of a large table (`key_ranges`).
+//! Of a large table only some key ranges are read (`key_ranges`). For auto-analyze (`automatic`), a table is large much sooner.
 
 pub mod automatic;
 mod column;
@@ -27,13 +27,15 @@ use txn::ReadView;
 
 /// A table up to this size is read whole in about the time that key ranges of it take.
 const WHOLE: Budget = Budget { rows: 500_000, bytes: 64 << 20 };
+/// The statement reads so much of a table for an exact count of its rows: a few seconds.
+const WHOLE_ON_REQUEST: Budget = Budget { rows: 10_000_000, bytes: 2 << 30 };
 /// How far a count of the rows may be from their estimate and still be believed.
 const BELIEVED: f64 = 0.1;
 
 /// How much of a table is read.
 #[derive(Clone, Copy)]
 enum Extent {
-    All,
+    Requested,
     /// `counted`: its rows by the counters, which miss changes before the node became the leader.
     Bounded {
         counted: u64,
@@ -51,7 +53,7 @@ pub async fn analyze(
     cancel: CancelToken,
 ) -> Result<Vec<(Oid, i64)>> {
     let mut pass =
-        Pass { node, catalog, wanted, extent: Extent::All, view: view.pinned(), cancel, done: vec![] };
+        Pass { node, catalog, wanted, extent: Extent::Requested, view: view.pinned(), cancel, done: vec![] };
     pass.gather(&TableCodec::of(catalog, table)?.table).await?;
     Ok(pass.done)
 }
@@ -104,7 +106,7 @@ impl Pass<'_> {
         }
         let mut all = own.clone();
         let extent = match self.extent {
-            Extent::All => Extent::All,
+            Extent::Requested => Extent::Requested,
             Extent::Bounded { .. } => Extent::Bounded { counted: 0 },
         };
         for child in self.catalog.partition_tree(table.oid).into_iter().skip(1) {
@@ -121,10 +123,10 @@ impl Pass<'_> {
         // The same rows give the same statistics, and so the same plans.
         let random = || StdRng::seed_from_u64(seed_of(&codec.table.name));
         let (budget, counted) = match extent {
-            Extent::All => (None, 0),
-            Extent::Bounded { counted } => (Some(WHOLE), counted),
+            Extent::Requested => (WHOLE_ON_REQUEST, 0),
+            Extent::Bounded { counted } => (WHOLE, counted),
         };
-        if counted <= WHOLE.rows
+        if counted <= budget.rows
             && let Some(sample) = Sample::of_all(&codec, view, budget, random(), cancel).await?
         {
             return Ok(sample);

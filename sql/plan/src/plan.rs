@@ -47,6 +47,7 @@ mod partition_tree_select;
 mod partitionwise;
 mod path_scan;
 mod predicate;
+mod prefix;
 pub mod prepare;
 mod prune;
 mod pull_up;

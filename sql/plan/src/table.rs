@@ -7,6 +7,7 @@
 //! - An entry of a deferrable unique key: the index columns are followed by 0 where the row key is the value, by 1
 //!   and the row key otherwise. So a transaction can have a key twice until it is checked.
 //! - The entries of a GIN index, several for a row, and of a GiST index over ranges: see `inverted`.
+//! - INCLUDE columns: see `covering`.
 //! - The second entries of an index under a linguistic collation: see `collated`.
 //! - The entries of an index over paths of documents, one for each array element: see `path_index`.
 //!
@@ -40,6 +41,7 @@ pub use codec::TableCodec;
 pub use codec::{RowEncoder, layout_columns};
 pub use collated::is_collated;
 pub use columnar::{Columnar, ColumnarFormat};
+pub use covering::can_store_included;
 pub use exclusion::Exclusion;
 pub use index::{Entries, Entry, IndexCodec, IndexPart, IndexSource};
 pub(crate) use inverted::{Class, InvertedColumn};

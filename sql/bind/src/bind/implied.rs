@@ -1,7 +1,7 @@
 //! Whether a query's filters imply the predicate of a partial index, so that the index has every row that the query wants.
 
 use super::walk::same_over;
-use crate::ir::{CastKind, Expr, ExprKind, FromIndex};
+use crate::ir::{ArrayElementCast, CastKind, Expr, ExprKind, FromIndex};
 use crate::registry::Registry;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, types};
@@ -24,17 +24,39 @@ fn implies(filter: &Expr, part: &Expr, range: FromIndex) -> bool {
         ExprKind::IsNull { arg, negated: true } => strict_operands(filter)
             .into_iter()
             .any(|operand| same_over(operand, arg, range) || same_over(relabelled(operand), arg, range)),
-        ExprKind::ArrayOp { operator, all: false, left, array, .. } if operator_name(*operator) == "=" => {
-            comparison(filter)
-                .is_some_and(|given| same_over(given.operand, left, range) && given.is_among(array))
-        }
-        _ => match (comparison(filter), comparison(part)) {
-            (Some(given), Some(wanted)) if same_over(given.operand, wanted.operand, range) => {
-                given.guarantees(&wanted)
+        _ => match constants_of(filter) {
+            Some((operand, false, values)) => {
+                values.iter().all(|value| Comparison { operand, op: "=", value }.implies(part, range))
             }
-            _ => false,
+            _ => comparison(filter).is_some_and(|given| given.implies(part, range)),
         },
     }
+}
+
+/// The operand of `IN` or `NOT IN`, whether it is the latter, and the items of its list.
+fn constants_of(expr: &Expr) -> Option<(&Expr, bool, Vec<Expr>)> {
+    let ExprKind::ArrayOp { operator, all, left, array, .. } = &expr.kind else { return None };
+    let (array, element) = match &array.kind {
+        ExprKind::Cast { kind: CastKind::ArrayElements(ArrayElementCast::Relabel), arg, .. }
+            if left.ty.oid == Oid::TEXT =>
+        {
+            (arg, Some(left.ty))
+        }
+        _ => (array, None),
+    };
+    let values = match &array.kind {
+        _ if operator_name(*operator) != if *all { "<>" } else { "=" } => return None,
+        ExprKind::Array { items, nested: false, .. } => items.clone(),
+        ExprKind::Const(Datum::Array(list)) => {
+            list.items.iter().map(|item| Expr::constant(item.clone(), TypeRef::of(list.element))).collect()
+        }
+        _ => return None,
+    };
+    Some((
+        left,
+        *all,
+        values.into_iter().map(|value| Expr { ty: element.unwrap_or(value.ty), ..value }).collect(),
+    ))
 }
 
 /// What cannot be null where a comparison holds. A composite value has a meaning of its own for IS NOT NULL.
@@ -80,19 +102,19 @@ fn comparison(expr: &Expr) -> Option<Comparison<'_>> {
     let ExprKind::Call { operator, args, .. } = &expr.kind else { return None };
     let [operand, value] = &args[..] else { return None };
     let op = Registry::get().operator(*operator)?.name;
-    matches!(op, "=" | "<" | "<=" | ">" | ">=").then_some(Comparison { operand, op, value })
+    matches!(op, "=" | "<>" | "<" | "<=" | ">" | ">=").then_some(Comparison { operand, op, value })
 }
 
 impl Comparison<'_> {
-    /// Whether it is an equality with one of the constants of a list.
-    fn is_among(&self, list: &Expr) -> bool {
-        let is_it = |value: &Expr| self.op == "=" && self.guarantees(&Comparison { value, ..*self });
-        match &list.kind {
-            ExprKind::Array { items, .. } => items.iter().any(is_it),
-            ExprKind::Const(Datum::Array(list)) => {
-                list.items.iter().any(|item| is_it(&Expr::constant(item.clone(), TypeRef::of(list.element))))
-            }
-            _ => false,
+    fn implies(&self, part: &Expr, range: FromIndex) -> bool {
+        let list = constants_of(part);
+        let holds = |operand, op, value| {
+            same_over(self.operand, operand, range) && self.guarantees(&Comparison { operand, op, value })
+        };
+        match &list {
+            Some((operand, false, values)) => values.iter().any(|value| holds(operand, "=", value)),
+            Some((operand, true, values)) => values.iter().all(|value| holds(operand, "<>", value)),
+            None => comparison(part).is_some_and(|wanted| holds(wanted.operand, wanted.op, wanted.value)),
         }
     }
 
@@ -107,7 +129,8 @@ impl Comparison<'_> {
         }
         let order = types::compare(self.value.ty.oid, mine, others);
         match (self.op, other.op) {
-            ("=", "=") => order.is_eq(),
+            ("=", "=") | ("<>", "<>") => order.is_eq(),
+            ("=", "<>") => order.is_ne(),
             ("=" | "<", "<") => order.is_lt() || (self.op == "<" && order.is_eq()),
             ("=" | "<" | "<=", "<=") => order.is_le(),
             ("<=", "<") => order.is_lt(),

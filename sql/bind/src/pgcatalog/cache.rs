@@ -1,7 +1,8 @@
 //! The cache of system catalog rows. They are computed once, with an index on each column that a query has looked up.
 //!
 //! Rows that depend only on the schema are cached for all sessions, for the most recently used catalog versions. Rows that also
-//! depend on the session (its settings, its role's privileges) are computed for each query.
+//! depend on the session (its settings, its role's privileges) are computed for each query. A query that names one
+//! object gets only its rows, unless all are cached.
 
 use super::{CatalogCx, source};
 use crate::catalog::builtin::Row;
@@ -19,8 +20,6 @@ use storage::Ts;
 const MAX_ROWS: usize = 30_000;
 /// If a key matches this few rows, no other key is tried.
 const FEW: usize = 4;
-/// In a database with more objects than this, the rows of one object are computed separately.
-const MANY_OBJECTS: usize = 1000;
 
 /// Catalogs whose rows depend only on the schema, the search path and the statistics.
 const SCHEMA_CATALOGS: &[&str] = &[
@@ -176,27 +175,27 @@ impl CatalogCache {
         let builtin = source::builtin_rows(table, cx.catalog);
         let of_schema = source::is_builtin(table) || SCHEMA_CATALOGS.contains(&table.name);
         let is_cached = table.schema == Oid::PG_CATALOG && of_schema;
-        if !is_cached && builtin.is_none() {
-            return Ok(Arc::new(CatalogRows::new(source::rows(table, cx)?, &table.columns)));
-        }
-        let seen = if builtin.is_some() { CacheKey::default() } else { CacheKey::of(cx) };
-        if let Some(rows) = self.find(table.oid, &seen) {
+        let seen = match builtin {
+            Some(_) => Some(CacheKey::default()),
+            None => is_cached.then(|| CacheKey::of(cx)),
+        };
+        if let Some(rows) = seen.as_ref().and_then(|seen| self.find(table.oid, seen)) {
             return Ok(rows);
         }
-        if cx.catalog.objects().size_hint().0 > MANY_OBJECTS {
-            let found = keys.iter().find_map(|key| match key.values[..] {
-                [Datum::Oid(oid)] => source::rows_of(table, cx, key.position, oid),
-                _ => None,
-            });
-            if let Some(rows) = found {
-                return Ok(Arc::new(CatalogRows { whole: false, ..CatalogRows::new(rows?, &table.columns) }));
-            }
+        let of_one_object = keys.iter().find_map(|key| match &key.values[..] {
+            [value] => source::rows_of(table, cx, key.position, value),
+            _ => None,
+        });
+        if let Some(rows) = of_one_object {
+            return Ok(Arc::new(CatalogRows { whole: false, ..CatalogRows::new(rows?, &table.columns) }));
         }
         let rows = Arc::new(match builtin {
             Some(rows) => CatalogRows::new(rows, &table.columns),
             None => CatalogRows::new(source::rows(table, cx)?, &table.columns),
         });
-        self.keep(CacheEntry { relation: table.oid, seen, rows: rows.clone() });
+        if let Some(seen) = seen {
+            self.keep(CacheEntry { relation: table.oid, seen, rows: rows.clone() });
+        }
         Ok(rows)
     }
 

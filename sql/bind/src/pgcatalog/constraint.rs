@@ -113,13 +113,11 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
         Oid::NONE => builtin::rows("pg_constraint").to_vec(),
         _ => Vec::new(),
     };
-    for table in tables(cx) {
-        if only == Oid::NONE || table.oid == only {
-            of_table(cx, table, &mut rows);
-        }
-    }
     if only == Oid::NONE {
+        tables(cx).into_iter().for_each(|table| of_table(cx, table, &mut rows));
         of_domains(cx, &mut rows);
+    } else if let Some(table) = cx.catalog.table(only) {
+        of_table(cx, table, &mut rows);
     }
     Ok(rows)
 }

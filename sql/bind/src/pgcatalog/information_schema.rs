@@ -22,9 +22,7 @@ use super::{CatalogCx, sequence};
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::acl::is_secret;
 use crate::catalog::builtin::value::{name, optional, yes};
-use crate::catalog::{
-    AclItem, CheckOption, Column, Descriptor, Membership, TableDescriptor, ViewDescriptor, virtual_tables,
-};
+use crate::catalog::{AclItem, CheckOption, Column, Descriptor, Membership, TableDescriptor, ViewDescriptor};
 use crate::privilege::Object;
 use crate::privilege::member::{has_privileges_of, is_member};
 use crate::types::{Datum, format_type};
@@ -123,13 +121,14 @@ pub(super) fn tables(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         ]
     };
     let mut rows = Vec::new();
-    for t in virtual_tables().iter().filter(|t| cx.session.superuser || !is_secret(t)) {
+    for t in cx.virtual_tables().filter(|t| cx.session.superuser || !is_secret(t)) {
         let kind = if t.kind == 'v' { "VIEW" } else { "BASE TABLE" };
         rows.push(row(name(t.schema_name()), t.name, kind, t.kind == 'r'));
     }
     for t in all_tables(cx) {
         if sees_relation(cx, t.owner, t.acl.as_ref(), &t.columns, TO_SEE) {
-            rows.push(row(optional(names.schema(t.schema)), &t.name, "BASE TABLE", true));
+            let kind = if cx.catalog.is_temporary(t.schema) { "LOCAL TEMPORARY" } else { "BASE TABLE" };
+            rows.push(row(optional(names.schema(t.schema)), &t.name, kind, true));
         }
     }
     for v in own_views(cx) {
@@ -165,8 +164,7 @@ pub(super) fn views(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             instead(TriggerEvent::Insert),
         ]
     };
-    let builtin =
-        virtual_tables().iter().filter(|t| t.kind == 'v' && (cx.session.superuser || !is_secret(t)));
+    let builtin = cx.virtual_tables().filter(|t| t.kind == 'v' && (cx.session.superuser || !is_secret(t)));
     let mut rows: Vec<Row> = builtin.map(|t| row(name(t.schema_name()), t.name, Datum::Null, None)).collect();
     for v in own_views(cx) {
         if sees_relation(cx, v.owner, v.acl.as_ref(), &v.columns, TO_SEE) {

@@ -9,7 +9,6 @@ use crate::catalog::builtin::value::{count, flag, letter, name, oid, optional, t
 use crate::catalog::builtin::{self, Row, rows_of};
 use crate::catalog::{
     CatalogSnapshot, Descriptor, Persistence, TableDescriptor, VirtualTable, virtual_table_by_oid,
-    virtual_tables,
 };
 use crate::oid::derived;
 use crate::privilege::{builtin_acl, extension_acl};
@@ -139,10 +138,9 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     if only != Oid::NONE {
         return Ok(one(only).into_iter().collect());
     }
-    let builtin = virtual_tables().iter().map(|table| table.oid);
-    let indexes = builtin_indexes().iter().map(|index| index.oid);
-    let mut own: Vec<Oid> = cx.catalog.objects().map(|d| d.oid()).collect();
-    own.sort_unstable();
+    let builtin = cx.virtual_tables().map(|table| table.oid);
+    let indexes = builtin_indexes().iter().filter(|index| cx.wants(index.name)).map(|index| index.oid);
+    let own = cx.all(|object| Some(object.oid()));
     Ok(builtin.chain(indexes).chain(own).filter_map(one).collect())
 }
 

@@ -9,6 +9,7 @@ use super::{
 };
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{CatalogSnapshot, VirtualTable};
+use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
 
 type RowsFor = fn(&VirtualTable, &CatalogCx<'_>) -> Result<Vec<Row>>;
@@ -245,6 +246,20 @@ const INFORMATION_SCHEMA: &[(&str, VirtualSource)] = &[
     ("views", VirtualSource::Computed(information_schema::views)),
 ];
 
+/// Columns with the name of the object that a row is computed from.
+const BY_NAME: &[(&str, &str)] = &[
+    ("columns", "table_name"),
+    ("key_column_usage", "table_name"),
+    ("pg_class", "relname"),
+    ("pg_indexes", "tablename"),
+    ("pg_proc", "proname"),
+    ("pg_tables", "tablename"),
+    ("pg_views", "viewname"),
+    ("table_constraints", "table_name"),
+    ("tables", "table_name"),
+    ("views", "table_name"),
+];
+
 /// The source of a relation; a relation without an entry is not implemented.
 pub fn of(table: &VirtualTable) -> VirtualSource {
     let lines = if table.schema == Oid::PG_CATALOG { PG_CATALOG } else { INFORMATION_SCHEMA };
@@ -282,15 +297,26 @@ pub fn rows(table: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     }
 }
 
-/// The rows that belong to one object, if they are cheaper to compute than all.
-pub fn rows_of(
+/// The rows that it has, roughly.
+pub fn usual_size(table: &VirtualTable, catalog: &CatalogSnapshot) -> usize {
+    let grows = matches!(of(table), VirtualSource::Keyed(..));
+    table.usual_size() + if grows { catalog.objects().size_hint().0 } else { 0 }
+}
+
+/// At least the rows with one value in a column, if they are cheaper to compute than all.
+pub(super) fn rows_of(
     table: &VirtualTable,
     cx: &CatalogCx<'_>,
     position: usize,
-    oid: Oid,
+    value: &Datum,
 ) -> Option<Result<Vec<Row>>> {
-    match of(table) {
-        VirtualSource::Keyed(rows, key) if key == position && oid != Oid::NONE => Some(rows(cx, oid)),
+    match (of(table), value) {
+        (VirtualSource::Keyed(rows, key), Datum::Oid(oid)) if key == position && *oid != Oid::NONE => {
+            Some(rows(cx, *oid))
+        }
+        (_, Datum::Text(name)) if BY_NAME.contains(&(table.name, table.columns.get(position)?.name)) => {
+            Some(rows(table, &CatalogCx { name: Some(name), ..*cx }))
+        }
         _ => None,
     }
 }

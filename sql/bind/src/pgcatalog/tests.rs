@@ -8,8 +8,13 @@ use crate::info::SessionInfo;
 #[test]
 fn rows_have_a_value_for_each_column() {
     let (catalog, session) = (CatalogSnapshot::default(), SessionInfo::neutral());
-    let cx =
-        CatalogCx { catalog: &catalog, session: &session, sequences: &Default::default(), statistics: None };
+    let cx = CatalogCx {
+        catalog: &catalog,
+        session: &session,
+        sequences: &Default::default(),
+        statistics: None,
+        name: None,
+    };
     let mut filled = 0;
     for table in virtual_tables() {
         let Ok(rows) = source::rows(table, &cx) else { continue };

@@ -6,7 +6,7 @@ use super::{CatalogCx, deparse, relation};
 use crate::bind::{self, BindContext, Names, ParamTypes};
 use crate::catalog::builtin::value::{flag, name, optional};
 use crate::catalog::builtin::{self, Row};
-use crate::catalog::{Descriptor, StoredQuery, ViewDescriptor, virtual_table_by_oid, virtual_tables};
+use crate::catalog::{Descriptor, StoredQuery, ViewDescriptor, virtual_table_by_oid};
 use crate::ir::Query;
 use crate::pgcatalog::query;
 use crate::quote::quote_identifier;
@@ -15,7 +15,7 @@ use crate::{Oid, Result};
 
 pub(super) fn tables(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let names = cx.names();
-    let builtin = virtual_tables().iter().filter(|t| t.kind == 'r').map(|t| {
+    let builtin = cx.virtual_tables().filter(|t| t.kind == 'r').map(|t| {
         let space = if t.shared { name("pg_global") } else { Datum::Null };
         let (schema, owner) = (name(t.schema_name()), name("postgres"));
         let (index, rules) = (flag(t.has_index), flag(false));
@@ -45,8 +45,8 @@ pub(super) fn own_views<'a>(cx: &CatalogCx<'a>) -> Vec<&'a ViewDescriptor> {
 /// The built-in views are computed here, so they have no query to show: their definition is null.
 pub(super) fn views(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let names = cx.names();
-    let builtin = virtual_tables()
-        .iter()
+    let builtin = cx
+        .virtual_tables()
         .filter(|t| t.kind == 'v')
         .map(|t| vec![name(t.schema_name()), name(t.name), name("postgres"), Datum::Null]);
     let own = own_views(cx).into_iter().map(|v| {
@@ -83,6 +83,9 @@ pub(super) fn indexes(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         else {
             continue;
         };
+        if !cx.wants(table.name) {
+            continue;
+        }
         let space = if table.shared { name("pg_global") } else { Datum::Null };
         let definition = optional(builtin_index_definition(&names, *index));
         rows.push(vec![name(table.schema_name()), name(table.name), name(index_name), space, definition]);

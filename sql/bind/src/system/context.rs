@@ -41,7 +41,13 @@ impl<'a> SystemContext<'a> {
     /// For the rows of system catalogs that show neither sequences nor statistics.
     pub(super) fn catalog_cx(&self) -> CatalogCx<'a> {
         static NONE: LazyLock<SequenceStates> = LazyLock::new(SequenceStates::default);
-        CatalogCx { catalog: self.catalog, session: self.session, sequences: &NONE, statistics: None }
+        CatalogCx {
+            catalog: self.catalog,
+            session: self.session,
+            sequences: &NONE,
+            statistics: None,
+            name: None,
+        }
     }
 }
 

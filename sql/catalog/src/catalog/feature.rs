@@ -187,6 +187,11 @@ pub const FEATURES: &[Feature] = &[
         name: "collated-indexes",
         is_in: |object, _| matches!(object, Descriptor::Index(index) if index.collation_keys),
     },
+    Feature {
+        // Entries would be written without these columns, whose values would be taken for row keys.
+        name: "included-columns",
+        is_in: |object, _| matches!(object, Descriptor::Index(index) if index.stores_included),
+    },
     PARTITION_TREES,
     SAGA_OBJECTS,
     Feature {

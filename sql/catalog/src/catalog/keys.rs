@@ -97,14 +97,15 @@ pub fn entries_prefix(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<u
     table_prefix(table.storage_id, index.number)
 }
 
-/// What the keys of an index's entries with collation keys begin with (`table::collated`), if it has those.
-pub fn collated_prefix(table: &TableDescriptor, index: &IndexDescriptor) -> Option<Vec<u8>> {
+/// What the keys of an index's second entries begin with (`table::collated`, `table::covering`), if it has those.
+pub fn second_prefix(table: &TableDescriptor, index: &IndexDescriptor) -> Option<Vec<u8>> {
     /// The numbers of indexes are OIDs at most, which lack this bit.
-    const COLLATED: u32 = 1 << 31;
-    index.collation_keys.then(|| table_prefix(table.storage_id, index.number | COLLATED))
+    const SECOND: u32 = 1 << 31;
+    let has_second = index.collation_keys || (index.stores_included && index.unique);
+    has_second.then(|| table_prefix(table.storage_id, index.number | SECOND))
 }
 
 /// The prefixes of all that is stored for an index.
 pub fn index_prefixes(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<Vec<u8>> {
-    std::iter::once(entries_prefix(table, index)).chain(collated_prefix(table, index)).collect()
+    std::iter::once(entries_prefix(table, index)).chain(second_prefix(table, index)).collect()
 }

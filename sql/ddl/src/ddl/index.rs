@@ -18,7 +18,7 @@ use crate::quote::quote_identifier;
 use crate::registry::{Registry, extension};
 use crate::syntax::keys::{index_option, unmarked};
 use crate::table::stale_index::depends_on_version;
-use crate::table::{is_collated, is_searchable};
+use crate::table::{can_store_included, is_collated, is_searchable};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
@@ -474,6 +474,7 @@ pub(super) fn for_build(
     let catalog = cx.txn.catalog().snapshot();
     let mut index = index.rebuilt(table, catalog);
     index.collation_keys = is_collated(&index, table, catalog)?;
+    index.stores_included = can_store_included(&index);
     if depends_on_version(&index, table, catalog)? {
         cx.node.options.requirements.require(&INDEX_EXPRESSIONS)?;
     }

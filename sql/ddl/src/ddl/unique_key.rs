@@ -171,6 +171,7 @@ pub(super) async fn primary_key(
         table: table.oid,
         number: 0,
         collation_keys: false,
+        stores_included: false,
         ..new
     };
     table.primary_key = oid;

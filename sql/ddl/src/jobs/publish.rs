@@ -106,6 +106,7 @@ impl<'a> End<'a> {
                 number: index.number,
                 inverted: index.inverted,
                 collation_keys: index.collation_keys,
+                stores_included: index.stores_included,
                 expression_version: index.expression_version,
                 ..old
             };

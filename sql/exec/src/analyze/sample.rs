@@ -67,7 +67,7 @@ impl Sample {
     pub(super) async fn of_all(
         codec: &Arc<TableCodec>,
         view: &ReadView,
-        budget: Option<Budget>,
+        budget: Budget,
         mut random: StdRng,
         cancel: &CancelToken,
     ) -> Result<Option<Sample>> {
@@ -76,7 +76,7 @@ impl Sample {
         while scan.next_block(4096, 4 << 20, &mut block).await.map_err(txn_error)? {
             cancel.check()?;
             bytes += block.bytes();
-            if budget.is_some_and(|budget| sample.rows > budget.rows || bytes > budget.bytes) {
+            if sample.rows > budget.rows || bytes > budget.bytes {
                 return Ok(None);
             }
             let codec = codec.clone();

@@ -38,7 +38,7 @@ mod sink;
 mod transaction;
 pub(crate) mod variables;
 
-pub(crate) use catalog::CatalogSource;
+pub(crate) use catalog::{CatalogReads, CatalogSource};
 pub use context::ExecContext;
 pub use context::check_domain;
 pub use counters::RowChange;

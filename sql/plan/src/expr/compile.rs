@@ -4,6 +4,7 @@ use super::builtin::{self, Builtin};
 use super::eval::{Callee, Compiled, Node};
 use super::json::JsonCall;
 use super::sorted_list::SortedList;
+use super::special::map_array;
 use crate::bind::{call_collation, call_types};
 use crate::ir::{
     ARRAY_STORE, ArrayElementCast, CastKind, ColumnRef, Expr, ExprKind, FromIndex, HSTORE_STORE, JSONB_STORE,
@@ -67,9 +68,7 @@ impl Compiler<'_> {
             ExprKind::MinMax { greatest, args, .. } => {
                 Node::MinMax { greatest: *greatest, ty: expr.ty.oid, args: self.all(args)? }
             }
-            ExprKind::Array { element, items, nested } => {
-                Node::Array { element: *element, items: self.all(items)?, nested: *nested }
-            }
+            ExprKind::Array { element, items, nested } => array(*element, self.all(items)?, *nested),
             ExprKind::Row(fields) => Node::Row {
                 types: fields.iter().map(|f| f.ty.oid).collect(),
                 fields: self.all(fields)?,
@@ -87,16 +86,15 @@ impl Compiler<'_> {
                 left: self.all(left)?,
                 right: self.all(right)?,
             },
-            ExprKind::ArrayOp { operator, all, left, array, .. }
-                if let Some(list) = SortedList::of(*operator, *all, array) =>
-            {
-                Node::Among { left: self.boxed(left)?, list: Box::new(list) }
-            }
-            ExprKind::ArrayOp { function, all, left, array, .. } => {
+            ExprKind::ArrayOp { function, operator, all, left, array, .. } => {
+                let items = self.boxed(array)?;
+                if let Some(list) = SortedList::of(*operator, *all, &items) {
+                    return Ok(Node::Among { left: self.boxed(left)?, list: Box::new(list) });
+                }
                 // The function gets elements.
                 let element = Registry::get().array_element(array.ty.oid).map_or(array.ty, TypeRef::of);
                 let callee = callee(*function, [&**left, &Expr::constant(Datum::Null, element)], Oid::BOOL)?;
-                Node::ArrayOp { callee, all: *all, left: self.boxed(left)?, array: self.boxed(array)? }
+                Node::ArrayOp { callee, all: *all, left: self.boxed(left)?, array: items }
             }
             ExprKind::Subscript { arg, subscripts } => self.subscript(arg, subscripts)?,
             ExprKind::Field { arg, field } => Node::Field {
@@ -191,6 +189,9 @@ impl Compiler<'_> {
                 cast_call(function, Node::CaseOperand, from_element, target, explicit)?
             }
         };
+        if let (Node::CaseOperand, Node::Const(list @ Datum::Array(_))) = (&item, &array) {
+            return map_array(list, to_element, |value| Ok(value.clone())).map(Node::Const);
+        }
         Ok(Node::ArrayCast { element: to_element, item: Box::new(item), arg: Box::new(array) })
     }
 
@@ -217,6 +218,15 @@ impl Compiler<'_> {
             })
             .collect::<Result<Vec<_>>>()?;
         Ok(Node::Slice { arg, bounds })
+    }
+}
+
+/// An array of constants is built once.
+fn array(element: Oid, items: Vec<Node>, nested: bool) -> Node {
+    let constant = |item: &Node| if let Node::Const(value) = item { Some(value.clone()) } else { None };
+    match items.iter().map(constant).collect::<Option<_>>().filter(|_| !nested) {
+        Some(values) => Node::Const(Datum::array(element, values)),
+        None => Node::Array { element, items, nested },
     }
 }
 

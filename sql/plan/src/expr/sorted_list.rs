@@ -1,12 +1,12 @@
 //! `IN` and `NOT IN` with a long list of constants: a binary search in place of a comparison with each.
 
+use super::eval::Node;
 use crate::Oid;
-use crate::ir::{Expr, ExprKind};
 use crate::registry::Registry;
 use crate::types::{Datum, compare};
 
 /// Shorter lists are compared item by item.
-const MIN_ITEMS: usize = 16;
+const MIN_ITEMS: usize = 8;
 
 #[derive(Clone, Debug)]
 pub(super) struct SortedList {
@@ -19,28 +19,21 @@ pub(super) struct SortedList {
 
 impl SortedList {
     /// Of `= ANY` or `<> ALL`, for the types of keys.
-    pub(super) fn of(operator: Oid, all: bool, array: &Expr) -> Option<SortedList> {
+    pub(super) fn of(operator: Oid, all: bool, array: &Node) -> Option<SortedList> {
+        let Node::Const(Datum::Array(list)) = array else { return None };
         let operator = Registry::get().operator(operator)?;
         let is_key = matches!(operator.left, Oid::INT2 | Oid::INT4 | Oid::INT8 | Oid::TEXT | Oid::UUID);
         let is_integer = |ty| matches!(ty, Oid::INT2 | Oid::INT4 | Oid::INT8);
         let is_alike =
             operator.left == operator.right || (is_integer(operator.left) && is_integer(operator.right));
-        if !is_key || !is_alike || operator.name != if all { "<>" } else { "=" } {
+        if list.items.len() < MIN_ITEMS
+            || !is_key
+            || !is_alike
+            || operator.name != if all { "<>" } else { "=" }
+        {
             return None;
         }
-        let constant = |item: &Expr| match &item.kind {
-            ExprKind::Const(value) => Some(widened(value)),
-            _ => None,
-        };
-        let mut items: Vec<Datum> = match &array.kind {
-            ExprKind::Const(Datum::Array(list)) if list.items.len() >= MIN_ITEMS => {
-                list.items.iter().map(widened).collect()
-            }
-            ExprKind::Array { items, nested: false, .. } if items.len() >= MIN_ITEMS => {
-                items.iter().map(constant).collect::<Option<_>>()?
-            }
-            _ => return None,
-        };
+        let mut items: Vec<Datum> = list.items.iter().map(widened).collect();
         let (ty, has_null) = (
             if is_integer(operator.left) { Oid::INT8 } else { operator.left },
             items.iter().any(Datum::is_null),

@@ -90,6 +90,8 @@ pub enum KeyItems {
     Array { before: Vec<Bound>, array: Bound },
     /// `a = 1 AND b = 2 OR a = 3 AND b = 4`.
     Each(Vec<Vec<Bound>>),
+    /// A `ctid` or an array of them, which are encoded keys. They name candidates: the predicate is still evaluated.
+    Tids(Compiled),
 }
 
 /// Equality on a prefix of the columns, then at most one range on the columns behind it.
@@ -147,6 +149,13 @@ impl Access {
         }
     }
 
+    pub(super) fn tids(&self) -> Option<&Compiled> {
+        match self {
+            Access::List(KeyList { items: KeyItems::Tids(tids), .. }) => Some(tids),
+            _ => None,
+        }
+    }
+
     /// The access paths that it combines.
     pub fn arms(&self) -> Option<&[Access]> {
         match self {
@@ -178,6 +187,14 @@ impl TableRead {
         self.filter = self.recheck.take().or(self.filter.take());
         self.access = Access::Current(cursor.to_owned());
         (self.rivals, self.request) = (vec![], None);
+    }
+
+    /// Makes it the read of the rows with some values of `ctid`.
+    pub(super) fn find_by_tids(&mut self, tids: Compiled) {
+        self.filter = self.recheck.take().or(self.filter.take());
+        let columns = self.codec.key_columns().len();
+        self.access =
+            Access::List(KeyList { index: None, columns, whole: true, items: KeyItems::Tids(tids) });
     }
 
     /// Whether it finds one row at most.

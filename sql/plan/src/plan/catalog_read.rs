@@ -1,10 +1,11 @@
 //! Access paths for a system catalog: by the values of one column, or all of them.
 
+use crate::bind::conjuncts_of;
 use crate::catalog::builtin::Row;
-use crate::catalog::virtual_table_by_oid;
+use crate::catalog::{CatalogSnapshot, virtual_table_by_oid};
 use crate::expr::{Compiled, EvalContext, compile};
 use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex};
-use crate::pgcatalog::{CatalogRows, KeyValues};
+use crate::pgcatalog::{CatalogRows, KeyValues, source};
 use crate::plan::table_read::{depends_on_rows, slot_of};
 use crate::registry::Registry;
 use crate::types::{Datum, TypeRef};
@@ -21,12 +22,12 @@ pub struct CatalogRead {
     pub filter: Option<Compiled>,
 }
 
-/// A column, and what it has to be equal to: one value, or one of an array's.
+/// A column, and the values that it has to be equal to one of.
 #[derive(Debug)]
 pub struct CatalogKey {
     pub position: usize,
-    pub value: Compiled,
-    pub listed: bool,
+    /// Each with whether it is an array of values.
+    values: Vec<(Compiled, bool)>,
     /// What it comes from, as EXPLAIN shows it.
     pub predicate: Expr,
 }
@@ -36,9 +37,10 @@ impl CatalogRead {
     pub fn choose(relation: Oid, range: FromIndex, predicates: Vec<Expr>) -> Result<CatalogRead> {
         let slots = |column| slot_of(column, range, usize::from(u16::MAX));
         let key = |e: &Expr| {
-            let (position, value, listed) = equality(e, range)?;
-            let value = compile(value, &|_| None);
-            Some(value.map(|value| CatalogKey { position, value, listed, predicate: e.clone() }))
+            let (position, values) = alternatives(e, range)?;
+            let values = values.into_iter().map(|(value, listed)| Ok((compile(value, &|_| None)?, listed)));
+            let values = values.collect::<Result<_>>();
+            Some(values.map(|values| CatalogKey { position, values, predicate: e.clone() }))
         };
         let keys = predicates.iter().filter_map(key).collect::<Result<_>>()?;
         let filter = match predicates.is_empty() {
@@ -51,11 +53,14 @@ impl CatalogRead {
     /// What the key columns may be equal to.
     pub fn values(&self, eval: &EvalContext<'_>) -> Result<Vec<KeyValues>> {
         let values = |key: &CatalogKey| {
-            let values = match key.value.eval(eval, &[])? {
-                Datum::Array(list) if key.listed => list.items.clone(),
-                _ if key.listed => vec![],
-                value => vec![value],
-            };
+            let mut values = vec![];
+            for (value, listed) in &key.values {
+                match value.eval(eval, &[])? {
+                    Datum::Array(list) if *listed => values.extend_from_slice(&list.items),
+                    _ if *listed => {}
+                    value => values.push(value),
+                }
+            }
             Ok(KeyValues { position: key.position, values })
         };
         self.keys.iter().map(values).collect()
@@ -86,22 +91,27 @@ impl CatalogRead {
 }
 
 /// How many rows of a system catalog predicates over it alone may let through, and how many have to be looked at.
-pub(super) fn expected(relation: Oid, range: FromIndex, predicates: &[&Expr]) -> (f64, f64) {
+pub(super) fn expected(
+    relation: Oid,
+    range: FromIndex,
+    predicates: &[&Expr],
+    catalog: &CatalogSnapshot,
+) -> (f64, f64) {
     let Some(table) = virtual_table_by_oid(relation) else { return (1.0, 1.0) };
-    let size = table.usual_size() as f64;
+    let size = source::usual_size(table, catalog) as f64;
     let mut looks = size;
     let mut share = 1.0;
     for predicate in predicates {
-        let Some((position, _, listed)) = equality(predicate, range) else {
+        let Some((position, values)) = alternatives(predicate, range) else {
             share *= OTHER;
             continue;
         };
         let few = match table.columns.get(position) {
-            Some(column) if column.name == "oid" => 1.0,
+            Some(column) if UNIQUE_COLUMNS.contains(&column.name) => 1.0,
             Some(column) if matches!(column.ty.oid, Oid::OID | Oid::NAME | Oid::TEXT) => FEW,
             _ => size / FEW,
         };
-        looks = looks.min(if listed { 2.0 * few } else { few });
+        looks = looks.min(values.iter().map(|(_, listed)| if *listed { 2.0 * few } else { few }).sum());
     }
     (looks, (looks * share).max(0.1))
 }
@@ -109,6 +119,24 @@ pub(super) fn expected(relation: Oid, range: FromIndex, predicates: &[&Expr]) ->
 /// Rows of a catalog that have one name or belong to one object, and the share that another predicate lets through.
 const FEW: f64 = 8.0;
 const OTHER: f64 = 0.5;
+/// Columns that few rows, if any, have the same value in.
+const UNIQUE_COLUMNS: [&str; 9] =
+    ["oid", "relname", "reltype", "nspname", "typname", "rolname", "indexrelid", "rngtypid", "rngmultitypid"];
+
+/// An `equality`, or an OR whose arms each have one on the same column. These are evaluated unguarded, so they must be plain values.
+fn alternatives(e: &Expr, range: FromIndex) -> Option<(usize, Vec<(&Expr, bool)>)> {
+    let ExprKind::Or(arms) = &e.kind else {
+        return equality(e, range).map(|(position, value, listed)| (position, vec![(value, listed)]));
+    };
+    let of_arm = |arm| {
+        let mut equalities = conjuncts_of(arm).into_iter().filter_map(|e| equality(e, range));
+        equalities.find(|(_, value, _)| matches!(value.kind, ExprKind::Const(_) | ExprKind::Param(_)))
+    };
+    let found: Vec<_> = arms.iter().map(of_arm).collect::<Option<_>>()?;
+    let position =
+        found.first().map(|first| first.0).filter(|first| found.iter().all(|it| it.0 == *first))?;
+    Some((position, found.into_iter().map(|(_, value, listed)| (value, listed)).collect()))
+}
 
 /// `column = value`, `value = column` and `column = ANY (array)`, with values that need no row.
 fn equality(e: &Expr, range: FromIndex) -> Option<(usize, &Expr, bool)> {

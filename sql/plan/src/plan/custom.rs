@@ -13,6 +13,7 @@ use crate::{Oid, Result};
 pub(super) fn fold(e: &mut Expr, eval: &EvalContext<'_>) -> Result<()> {
     let decides = matches!(e.kind, ExprKind::Or(_));
     let is = |e: &Expr, wanted: bool| matches!(e.kind, ExprKind::Const(Datum::Bool(own)) if own == wanted);
+    let is_null = |e: &Expr| matches!(e.kind, ExprKind::Const(Datum::Null));
     match &mut e.kind {
         ExprKind::Param(number) => {
             if let Some(value) = eval.params.get(usize::from(*number) - 1) {
@@ -28,10 +29,27 @@ pub(super) fn fold(e: &mut Expr, eval: &EvalContext<'_>) -> Result<()> {
                 e.kind = parts.pop().map_or(ExprKind::Const(Datum::Bool(!decides)), |only| only.kind);
             }
         }
+        ExprKind::Case { operand: None, arms, otherwise } => {
+            arms.retain(|(when, _)| !is(when, false) && !is_null(when));
+            match arms.first_mut() {
+                Some((when, then)) if is(when, true) => e.kind = then.kind.clone(),
+                Some(_) => {}
+                None => e.kind = otherwise.take().map_or(ExprKind::Const(Datum::Null), |value| value.kind),
+            }
+        }
+        ExprKind::Coalesce(items) => {
+            let mut candidates = items.iter().filter(|item| !is_null(item));
+            if let Some(first) = candidates.next()
+                && (matches!(first.kind, ExprKind::Const(_)) || candidates.next().is_none())
+            {
+                e.kind = first.kind.clone();
+            }
+        }
         ExprKind::Call { function, .. } if *function >= Oid::FIRST_USER => {}
         ExprKind::Call { .. }
         | ExprKind::Cast { kind: CastKind::Function(_) | CastKind::Relabel | CastKind::Length, .. }
         | ExprKind::Array { .. }
+        | ExprKind::MinMax { .. }
         | ExprKind::IsNull { .. }
         | ExprKind::Not(_) => evaluate(e, eval),
         _ => {}
@@ -91,11 +109,15 @@ fn evaluate(e: &mut Expr, eval: &EvalContext<'_>) {
     }
 }
 
-/// Whether an arm of an OR, or a part of one, is true or false for all rows alike.
+/// Whether an arm of an OR, a part of one, or the choice of a CASE or COALESCE is the same for all rows.
 pub(super) fn has_optional_predicate(filter: &Expr) -> bool {
     let reads_no_row = |e: &Expr| !rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(_)));
     rewrite::any(filter, &|e| match &e.kind {
         ExprKind::Or(arms) => arms.iter().flat_map(conjuncts_of).any(reads_no_row),
+        ExprKind::Case { operand: None, arms, .. } => {
+            !reads_no_row(e) && arms.iter().any(|(when, _)| reads_no_row(when))
+        }
+        ExprKind::Coalesce(items) => !reads_no_row(e) && items.first().is_some_and(reads_no_row),
         _ => false,
     })
 }

@@ -5,7 +5,7 @@
 //! parameters, and is a parameter for all expressions. So a table is read by the key or index that its predicates name, and a
 //! subquery finds the row around it among its parameters.
 //!
-//! 1. Rewrites: `cte` inlines WITH queries, `union` makes an item of a union, `sets` of functions that return sets, `extremes`
+//! 1. Rewrites: `cte` inlines WITH queries, `union` makes an item of a set operation, `sets` of functions that return sets, `extremes`
 //!    turns `min` and `max` into first rows.
 //! 2. `from` lists items and predicates, with `semi_join` and `lift` for subqueries in WHERE and `equality` for what follows.
 //! 3. `order` searches the join orders. `step` joins one item by lookups or a hash table, `path` finds its access paths, and
@@ -205,7 +205,7 @@ fn sort_by_distinct_keys(query: &mut Query) {
 /// Plans a query whose rows begin with `given` values.
 fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> Result<Option<NestedQuery>> {
     let catalog = planner.catalog;
-    let mut rest = union::wrapped(query);
+    let mut rest = union::wrapped(query, catalog);
     sets::move_to_from(&mut rest)?;
     extremes::look_at_ends(&mut rest, catalog)?;
     if !planner.spend(0) || !fits(&rest, catalog) {

@@ -1,5 +1,6 @@
 //! The value that a key column is compared with, and how it follows from a predicate's operand.
 
+use super::prefix::PatternSyntax;
 use crate::expr::{Compiled, EvalContext};
 use crate::types::Datum;
 use crate::{Oid, Result};
@@ -26,8 +27,8 @@ pub enum Derivation {
     Value,
     /// The null of `IS NULL`.
     Null,
-    /// An end of the texts that begin as a `LIKE` pattern does.
-    Prefix(End),
+    /// An end of the texts that begin as a pattern does.
+    Prefix(PatternSyntax, End),
     /// A date or timestamp of another type than the column's. `cast` converts slot 0.
     Time { cast: Box<Compiled>, has_zone: bool, end: End },
 }
@@ -47,10 +48,10 @@ impl Bound {
             // The filter decides whether its error is raised.
             (_, Err(_)) => None,
             (_, Ok(Datum::Null)) => Some(Datum::Null),
-            (Derivation::Prefix(end), Ok(Datum::Text(pattern))) => {
-                prefix_end(&pattern, *end).map(Datum::text)
+            (Derivation::Prefix(syntax, end), Ok(Datum::Text(pattern))) => {
+                syntax.prefix_end(&pattern, *end).map(Datum::text)
             }
-            (Derivation::Prefix(_), Ok(_)) => None,
+            (Derivation::Prefix(..), Ok(_)) => None,
             (Derivation::Time { cast, has_zone: true, end }, Ok(Datum::Timestamp(at))) => {
                 local_end(cast, at, *end, eval)
             }
@@ -61,18 +62,6 @@ impl Bound {
     pub(super) fn is_null(&self) -> bool {
         matches!(self.derivation, Derivation::Null)
     }
-}
-
-/// The first text that a pattern may match, or one behind the last.
-pub(super) fn prefix_end(pattern: &str, end: End) -> Option<String> {
-    let (mut prefix, mut chars) = (String::new(), pattern.chars());
-    while let Some(next) = chars.next().filter(|next| !matches!(next, '%' | '_')) {
-        // A pattern that ends in its escape character fails, on a row that it reaches.
-        prefix.push(if next == '\\' { chars.next()? } else { next });
-    }
-    let last = prefix.pop()?;
-    prefix.push(if end == End::Lower { last } else { (last..=char::MAX).nth(1)? });
-    Some(prefix)
 }
 
 /// The local date or time of an instant. Near a change of the zone's offset, the wider of the results under both offsets.
@@ -90,25 +79,5 @@ fn local_end(cast: &Compiled, at: i64, end: End, eval: &EvalContext<'_>) -> Opti
     match cast.eval(eval, &[Datum::Timestamp(at)]).ok()? {
         Datum::Date(_) => i32::try_from(widest).ok().map(Datum::Date),
         _ => Some(Datum::Timestamp(widest)),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn ends(pattern: &str) -> [Option<String>; 2] {
-        [End::Lower, End::Upper].map(|end| prefix_end(pattern, end))
-    }
-
-    #[test]
-    fn a_prefix_ends_at_the_first_wildcard() {
-        assert_eq!(ends("abc%d"), [Some("abc".into()), Some("abd".into())]);
-        assert_eq!(ends("a\\%_"), [Some("a%".into()), Some("a&".into())]);
-        assert_eq!(ends("\u{d7ff}%"), [Some("\u{d7ff}".into()), Some("\u{e000}".into())]);
-        assert_eq!(ends("a\u{10ffff}"), [Some("a\u{10ffff}".into()), None]);
-        for open in ["%a", "_", "", "a\\"] {
-            assert_eq!(ends(open), [None, None], "{open}");
-        }
     }
 }

@@ -81,6 +81,7 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     if !query.locking.is_empty() {
         query.ranges.iter_mut().for_each(give_from);
     }
+    push_down::move_having(query, catalog);
     reduce_outer_joins(query);
     let mut merged = vec![];
     for range in (0..query.ranges.len() as u32).map(FromIndex) {

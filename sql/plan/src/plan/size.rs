@@ -119,7 +119,7 @@ fn rows_by(
         Some(statistics) => statistics.rows.min(DENSEST * store.guess(view, &codec.span())?),
         None => store.guess(view, &codec.span())?,
     };
-    Ok(rows.max(1.0))
+    Ok(rows.max(view.approx_own_keys(codec.prefix()) as f64).max(1.0))
 }
 
 /// The statistics of a table's rows, with the parameter values of one execution.

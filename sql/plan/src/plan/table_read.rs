@@ -220,6 +220,11 @@ pub fn reach_cheapest(
 
 /// As `reach`, by the access path that a read takes.
 pub fn reach_as(read: &TableRead, range: FromIndex, conjuncts: &[Expr]) -> Result<Reached> {
+    if let Some(tids) = read.access.tids() {
+        let mut reached = reach(&read.codec, range, &[], Indexes::Primary)?;
+        reached.read.find_by_tids(tids.clone());
+        return Ok(Reached { rest: conjuncts.to_vec(), ..reached });
+    }
     let kind = |access: &Access| (discriminant(access), access.index());
     reach_by(&read.codec, range, conjuncts, |_, others| {
         others.iter().position(|other| kind(&other.access) == kind(&read.access))
@@ -328,7 +333,7 @@ impl Chooser<'_> {
         if limited && all[best].score == 0 && !self.order_by.is_empty() {
             best = all.iter().position(|choice| self.is_ordered(&choice.access)).unwrap_or(best);
         }
-        let best = self.collated_for(&all, best).unwrap_or(best);
+        let best = self.second_entries_for(&all, best).unwrap_or(best);
         Ok((all.remove(best), all))
     }
 

@@ -66,9 +66,7 @@ impl<'c> RowEncoder<'c> {
 
     /// Appends the row and begins the next one.
     pub fn finish(&mut self, out: &mut Vec<u8>) -> Result<()> {
-        self.row.finish(out).map_err(|_| {
-            SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "row is too big: the limit is 64 MB")
-        })
+        self.row.finish(out).map_err(|_| row_too_big())
     }
 }
 
@@ -132,9 +130,9 @@ impl TableCodec {
         let mut indexes = vec![];
         for index in catalog.indexes_of(table.oid).filter(|index| index.has_entries()) {
             let codec = IndexCodec::new(index, table, catalog)?;
-            let collated = codec.collated(index, table, catalog)?;
+            let second = codec.second(index, table, catalog)?;
             // Whoever looks for an index by its OID finds the first.
-            indexes.extend(std::iter::once(codec).chain(collated));
+            indexes.extend(std::iter::once(codec).chain(second));
         }
         // The shadow table's own codec has none.
         let shadow_table =
@@ -293,6 +291,18 @@ impl TableCodec {
         key
     }
 
+    /// The key of the row that a `ctid` names; `None`: it is no such key. Of a row id it has only the counter.
+    pub fn key_of_tid(&self, tid: &Datum) -> Option<Vec<u8>> {
+        let Datum::Bytes(padded) = tid else { return None };
+        if self.has_row_id() {
+            let counter = i64::from_be_bytes([&[0, 0], &padded[..]].concat().try_into().ok()?);
+            return self.row_key(&[], counter).ok();
+        }
+        let mut reader = KeyReader::new(padded);
+        self.key.iter().try_for_each(|part| reader.skip(part.kind, ColumnOrder::KEY)).ok()?;
+        Some(self.key_from_suffix(&padded[..padded.len() - reader.rest().len()]))
+    }
+
     /// A row key as far as its first column.
     pub fn first_key_column<'k>(&self, key: &'k [u8]) -> Result<&'k [u8]> {
         let mut reader = KeyReader::new(self.key_suffix(key));
@@ -442,6 +452,10 @@ fn text_of(ty: Oid, value: &Datum) -> String {
 
 pub(super) fn position(number: i16) -> usize {
     usize::try_from(number - 1).expect("column numbers of descriptors start at 1")
+}
+
+pub(super) fn row_too_big() -> SqlError {
+    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "row is too big: the limit is 64 MB")
 }
 
 pub(super) fn no_key_encoding(ty: Oid) -> SqlError {

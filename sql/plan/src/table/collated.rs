@@ -2,7 +2,7 @@
 //!
 //! Such an index has two entries for a row. The first is that of any other index, with texts in byte order: it serves equality,
 //! uniqueness and foreign keys, which therefore never depend on collation data. The second has `collation_key(text, collation)` in
-//! place of each such text, is never unique, and lies under `collated_prefix`. Writers and the planner see these entries as
+//! place of each such text, is never unique, and lies under `second_prefix`. Writers and the planner see these entries as
 //! another index, on expressions, with the same OID and name.
 //!
 //! Where texts with different bytes can be equal (`CatalogSnapshot::inexact_collation`), the first entry has the key already, and
@@ -12,9 +12,10 @@
 //! a new flag in `IndexDescriptor` and a new feature. It has to clear `collation_keys` before it writes the table, so that an
 //! older node that comes to lead no longer reads these entries.
 
+use super::covering::Included;
 use super::index::{IndexCodec, IndexExpr, IndexPart, IndexSource, source_of};
 use crate::bind::{is_text, output_type};
-use crate::catalog::keys::collated_prefix;
+use crate::catalog::keys::second_prefix;
 use crate::catalog::{AccessMethod, CatalogSnapshot, IndexColumn, IndexDescriptor, TableDescriptor};
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex};
 use crate::types::TypeRef;
@@ -64,20 +65,25 @@ fn collation_of(
 
 impl IndexCodec {
     /// The second entries of the index that this codec is of; `None`: it has none.
-    pub(super) fn collated(
+    pub(super) fn second(
         &self,
         index: &IndexDescriptor,
         table: &TableDescriptor,
         catalog: &CatalogSnapshot,
     ) -> Result<Option<IndexCodec>> {
-        let Some(prefix) = collated_prefix(table, index) else { return Ok(None) };
+        let Some(prefix) =
+            second_prefix(table, index).filter(|_| self.paths.is_none() || index.collation_keys)
+        else {
+            return Ok(None);
+        };
         let (mut parts, mut has_keys) = (self.parts.clone(), false);
         for (part, column) in parts.iter_mut().zip(&index.columns) {
             if let Some(collation) = collation_of(column, &part.source, part.ty, catalog) {
                 (*part, has_keys) = (part.keyed(collation, table)?, true);
             }
         }
-        Ok(has_keys.then(|| IndexCodec {
+        Ok((has_keys || index.stores_included && index.unique).then(|| IndexCodec {
+            included: Included::of(index, table, catalog).filter(|_| self.paths.is_none()),
             unique: false,
             constraint: Oid::NONE,
             deferral: Deferral::default(),

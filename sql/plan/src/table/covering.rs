@@ -1,9 +1,59 @@
 //! Index-only scans: rows that are made of an index's entries, for reads of no other columns.
+//!
+//! The INCLUDE columns are the value of an entry, in the format of a row. A unique index needs its values for row keys, so it gets
+//! second entries, which are not unique and lie under `second_prefix`.
 
-use super::value::{from_key, key_round_trips};
+use super::codec::position;
+use super::current::UserTypes;
+use super::value::{from_key, key_round_trips, phys_kind, set_row};
 use super::{IndexSource, TableCodec};
 use crate::Result;
-use crate::types::Datum;
+use crate::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, TableDescriptor};
+use crate::types::{Datum, TypeRef};
+use std::sync::Arc;
+use storage::row::{Layout, Presence, RowReader, RowWriter};
+
+/// Whether the index would store INCLUDE columns if it were built now.
+pub fn can_store_included(index: &IndexDescriptor) -> bool {
+    let is_sorted = index.method == AccessMethod::Btree && !index.holds_rows() && index.exclusion.is_empty();
+    is_sorted && !index.include.is_empty()
+}
+
+/// The INCLUDE columns of an index.
+#[derive(Debug)]
+pub(super) struct Included {
+    /// Positions among the table's columns.
+    columns: Vec<usize>,
+    types: Vec<TypeRef>,
+    user_types: UserTypes,
+    layout: Layout,
+}
+
+impl Included {
+    pub(super) fn of(
+        index: &IndexDescriptor,
+        table: &TableDescriptor,
+        catalog: &CatalogSnapshot,
+    ) -> Option<Arc<Included>> {
+        index.stores_included.then(|| {
+            let columns: Vec<usize> = index.include.iter().copied().map(position).collect();
+            let types: Vec<TypeRef> =
+                columns.iter().map(|at| catalog.base_type(table.columns[*at].ty)).collect();
+            let layout = Layout::new(0, types.iter().map(|ty| phys_kind(ty.oid)));
+            Arc::new(Included { user_types: UserTypes::of(&types, catalog), columns, types, layout })
+        })
+    }
+
+    pub(super) fn encode(&self, values: &[Datum]) -> Result<Vec<u8>> {
+        let (mut row, mut bytes) = (RowWriter::new(&self.layout), vec![]);
+        for (place, (column, ty)) in self.columns.iter().zip(&self.types).enumerate() {
+            let stored = self.user_types.stored(ty.oid, &values[*column]);
+            set_row(&mut row, place, stored.as_ref().unwrap_or(&values[*column]), ty.oid);
+        }
+        row.finish(&mut bytes).map_err(|_| super::codec::row_too_big())?;
+        Ok(bytes)
+    }
+}
 
 impl TableCodec {
     /// Whether the entries of an index give these columns exactly. Those of the primary key are in each entry.
@@ -14,7 +64,8 @@ impl TableCodec {
         };
         wanted.iter().all(|&column| {
             let is_there = is_indexed(column) || self.is_only_in_key(column);
-            is_there && key_round_trips(self.column_type(column).oid)
+            let is_included = self.indexes[index].included.iter().any(|it| it.columns.contains(&column));
+            is_included || (is_there && key_round_trips(self.column_type(column).oid))
         })
     }
 
@@ -22,7 +73,7 @@ impl TableCodec {
     pub fn row_of_entry(
         &self,
         index: usize,
-        key: &[u8],
+        (key, value): (&[u8], &[u8]),
         values: &mut [Datum],
         row: &mut Vec<u8>,
     ) -> Result<()> {
@@ -31,6 +82,13 @@ impl TableCodec {
                 && key_round_trips(self.column_type(column).oid)
             {
                 values[column] = from_key(value, part.ty.oid)?;
+            }
+        }
+        if let Some(included) = &self.indexes[index].included {
+            let stored = RowReader::new(&included.layout, value)?;
+            for (place, &column) in included.columns.iter().enumerate() {
+                let is_null = stored.presence(place) != Presence::Value;
+                values[column] = if is_null { Datum::Null } else { self.value(&stored, place, column)? };
             }
         }
         row.clear();

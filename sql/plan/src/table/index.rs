@@ -2,6 +2,7 @@
 
 use super::codec::{no_key_encoding, position};
 use super::collated::collated_type;
+use super::covering::Included;
 use super::exclusion::{self, Exclusion};
 use super::inverted::Inverted;
 use super::path_index::PathIndex;
@@ -66,6 +67,7 @@ pub struct IndexCodec {
     pub paths: Option<PathIndex>,
     /// Rows that do not meet it have no entry.
     pub predicate: Option<IndexExpr>,
+    pub(super) included: Option<Arc<Included>>,
     pub(super) nulls_not_distinct: bool,
     pub(super) prefix: Vec<u8>,
     /// It is no index of the table, but something of the shadow table.
@@ -145,6 +147,7 @@ impl IndexCodec {
             constraint: index.constraint,
             deferral: index.deferral,
             exclusion,
+            included: Included::of(index, table, catalog).filter(|_| !index.unique && paths.is_none()),
             parts,
             inverted,
             paths,
@@ -222,7 +225,8 @@ impl IndexCodec {
             return Ok(Some(Entry { key, value: row_suffix.to_vec(), exclusive }));
         }
         key.extend_from_slice(row_suffix);
-        Ok(Some(Entry { key, value: vec![], exclusive }))
+        let value = self.included.as_ref().map_or(Ok(vec![]), |included| included.encode(values))?;
+        Ok(Some(Entry { key, value, exclusive }))
     }
 
     /// Whether several rows may have a unique key until it is checked.
@@ -260,7 +264,7 @@ impl IndexCodec {
 
     /// The columns' part of the row key that an entry points at.
     pub fn row_suffix<'e>(&self, key: &'e [u8], value: &'e [u8]) -> Result<&'e [u8]> {
-        if !value.is_empty() {
+        if self.included.is_none() && !value.is_empty() {
             return Ok(value);
         }
         let mut reader = KeyReader::new(&key[self.prefix.len()..]);

@@ -87,6 +87,7 @@ impl ShadowTable {
         std::iter::once(None).chain(indexes).map(|index| {
             let own = index.map(|at| &self.next.indexes[at]);
             IndexCodec {
+                included: None,
                 oid: own.map_or(self.next.table.primary_key, |own| own.oid),
                 name: own.map_or(&self.next.table.name, |own| &own.name).clone(),
                 unique: false,

@@ -4,7 +4,7 @@ use super::{all_tables, database, own_views, sees, sees_column};
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::acl::is_secret;
 use crate::catalog::builtin::value::{name, optional, yes};
-use crate::catalog::{Column, Identity, TableDescriptor, virtual_tables};
+use crate::catalog::{Column, Identity, TableDescriptor};
 use crate::pgcatalog::expression::{self, StoredExprKind, Style};
 use crate::pgcatalog::updatable::{self, Triggers};
 use crate::pgcatalog::{CatalogCx, types};
@@ -204,7 +204,7 @@ fn format_type_without_length(ty: Oid) -> String {
 pub(in crate::pgcatalog) fn columns(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let names = cx.names();
     let mut rows = Vec::new();
-    for table in virtual_tables().iter().filter(|t| cx.session.superuser || !is_secret(t)) {
+    for table in cx.virtual_tables().filter(|t| cx.session.superuser || !is_secret(t)) {
         for column in &table.columns {
             let shown = Shown {
                 schema: name(table.schema_name()),

@@ -70,6 +70,9 @@ pub struct IndexDescriptor {
     /// an older build has none until it is rebuilt.
     #[serde(default)]
     pub collation_keys: bool,
+    /// Its entries hold the INCLUDE columns (`table::covering`). An index created by an older build lacks them until it is rebuilt.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stores_included: bool,
 }
 
 impl IndexDescriptor {

@@ -1,7 +1,7 @@
 //! REINDEX: the entries are rebuilt, in new storage.
 
 use super::{current, for_build};
-use crate::catalog::{Descriptor, TableDescriptor};
+use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
 use crate::ddl::names::{self, parts};
 use crate::ddl::{change, online, rewrite, truncate};
 use crate::exec::access::{ExecContext, Steps};
@@ -79,7 +79,8 @@ pub async fn rebuild_index(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
 async fn upgrade_partitioned(oid: Oid, table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
     let Some(old) = cx.txn.catalog().snapshot().index(oid).cloned() else { return Ok(()) };
     let new = for_build(cx, table, old.clone())?;
-    if (new.inverted, new.collation_keys) == (old.inverted, old.collation_keys) {
+    let entries = |index: &IndexDescriptor| (index.inverted, index.collation_keys, index.stores_included);
+    if entries(&new) == entries(&old) {
         return Ok(());
     }
     cx.txn.catalog().snapshot().reject_unmigrated(table)?;

@@ -236,6 +236,7 @@ fn free_name(name: &str, (old, new): (&str, &str), is_taken: impl Fn(&str) -> bo
 fn is_computed(index: &IndexDescriptor) -> bool {
     // A user-defined collation of the same name may have another locale here.
     index.collation_keys
+        || index.stores_included
         || index.predicate.is_some()
         || index.columns.iter().any(|column| column.expr.is_some())
 }

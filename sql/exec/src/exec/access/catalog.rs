@@ -8,7 +8,8 @@ use crate::node::SqlNode;
 use crate::pgcatalog::{CatalogCx, CatalogRows, KeyValues, SequenceStates};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
-use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use txn::ReadView;
 
 /// What such rows are computed from.
@@ -19,9 +20,38 @@ pub struct CatalogSource<'a> {
     pub info: &'a SessionInfo,
 }
 
+/// A statement that has read a relation by keys so often, and once for every few objects, gets all its rows.
+const MIN_PARTIAL_READS: usize = 64;
+const OBJECTS_PER_READ: usize = 4;
+
+/// What a statement has read of one relation.
+#[derive(Default)]
+pub struct CatalogReads {
+    whole: OnceLock<Arc<CatalogRows>>,
+    partial: AtomicUsize,
+}
+
 impl CatalogSource<'_> {
     /// All rows of a relation, or at least those with the values of `keys`.
-    pub async fn rows(&self, relation: Oid, keys: &[KeyValues]) -> Result<Arc<CatalogRows>> {
+    pub async fn rows(
+        &self,
+        relation: Oid,
+        keys: &[KeyValues],
+        reads: &CatalogReads,
+    ) -> Result<Arc<CatalogRows>> {
+        if let Some(whole) = reads.whole.get() {
+            return Ok(whole.clone());
+        }
+        let max_partial = MIN_PARTIAL_READS + self.catalog.objects().size_hint().0 / OBJECTS_PER_READ;
+        // The pages of large objects are too many to read all.
+        let has_pages = relation == large_object::PG_LARGEOBJECT;
+        let is_partial = has_pages || reads.partial.fetch_add(1, Ordering::Relaxed) < max_partial;
+        let rows = self.computed(relation, if is_partial { keys } else { &[] }).await?;
+        let is_whole = rows.is_whole() && (!has_pages || keys.is_empty());
+        Ok(if is_whole { reads.whole.get_or_init(|| rows).clone() } else { rows })
+    }
+
+    async fn computed(&self, relation: Oid, keys: &[KeyValues]) -> Result<Arc<CatalogRows>> {
         if let Some(descriptor) = self.catalog.sequence(relation) {
             let state = self.node.sequences.state(self.view, descriptor).await?;
             let row = vec![Datum::Int8(state.last), Datum::Int8(0), Datum::Bool(state.called)];
@@ -41,6 +71,7 @@ impl CatalogSource<'_> {
             session: self.info,
             sequences: &states,
             statistics: Some(&self.node.statistics),
+            name: None,
         };
         let rows = self.node.catalogs.rows(table, &cx, keys)?;
         Ok(match of_large_objects {

@@ -101,7 +101,7 @@ fn span_of_path(codec: &TableCodec, access: &Access, eval: &EvalContext<'_>) -> 
         Access::Rows(range) | Access::Index { range, .. } => &range.equal,
         Access::List(list) => match &list.items {
             KeyItems::Array { before, .. } => before,
-            KeyItems::Each(_) => &[],
+            KeyItems::Each(_) | KeyItems::Tids(_) => &[],
         },
         Access::Current(_)
         | Access::Terms(_)

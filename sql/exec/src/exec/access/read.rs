@@ -125,7 +125,12 @@ impl Cursor {
                 return Err(SqlError::internal("a cursor's row is looked up by its change"));
             }
             Access::List(list) => {
-                let keys = listed(codec, list, eval)?;
+                let mut keys = listed(codec, list, eval)?;
+                if list.whole && codec.has_row_id() {
+                    // Between two seeks no scan holds the snapshot.
+                    cursor.view = cursor.view.clone().pinned();
+                    keys = Box::pin(skip::in_each_slice(codec, &keys, &cursor.view)).await?;
+                }
                 if list.whole {
                     cursor.start_keys(keys.into_iter().map(Key::from).collect());
                 } else {
@@ -370,7 +375,7 @@ fn row_keys(codec: &TableCodec, index: &IndexCodec, entries: &KvBlock) -> Result
 fn rows_of_entries(codec: &TableCodec, index: usize, entries: &KvBlock, out: &mut KvBlock) -> Result<()> {
     let (mut values, mut row) = (vec![Datum::Null; codec.width()], vec![]);
     for (key, value) in entries.iter() {
-        codec.row_of_entry(index, key, &mut values, &mut row)?;
+        codec.row_of_entry(index, (key, value), &mut values, &mut row)?;
         out.push(&codec.key_from_suffix(codec.indexes[index].row_suffix(key, value)?), &row);
     }
     Ok(())

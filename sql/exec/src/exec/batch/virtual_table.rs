@@ -4,7 +4,7 @@ use super::env::QueryEnv;
 use super::leaf::BatchBuilder;
 use super::requests::Request;
 use crate::catalog::builtin::Row;
-use crate::exec::access::CatalogSource;
+use crate::exec::access::{CatalogReads, CatalogSource};
 use crate::ir::RowLock;
 use crate::pgcatalog::{CatalogRows, KeyValues};
 use crate::plan::CatalogRead;
@@ -14,7 +14,6 @@ use datafusion::arrow::array::RecordBatch;
 use rustc_hash::FxHashSet;
 use std::fmt;
 use std::sync::Arc;
-use tokio::sync::OnceCell;
 
 /// How one query reads one of them.
 pub(super) struct VirtualRead {
@@ -23,8 +22,7 @@ pub(super) struct VirtualRead {
     pub(super) columns: Vec<i16>,
     /// Only of `pg_class`, whose first column is the OID.
     pub(super) lock: Option<RowLock>,
-    /// All rows, computed once however often the query requests them.
-    pub(super) all: OnceCell<Arc<CatalogRows>>,
+    pub(super) reads: CatalogReads,
 }
 
 impl fmt::Debug for VirtualRead {
@@ -68,21 +66,13 @@ impl VirtualRead {
     }
 
     async fn rows(&self, keys: &[KeyValues], env: &QueryEnv) -> Result<Arc<CatalogRows>> {
-        if let Some(all) = self.all.get() {
-            return Ok(all.clone());
-        }
         let source = CatalogSource {
             node: &env.session.node,
             view: &env.view,
             catalog: &env.catalog,
             info: &env.info,
         };
-        let rows = source.rows(self.read.relation, keys).await?;
-        if rows.is_whole() {
-            // Another partition may have been first; its rows are the same.
-            let _ = self.all.set(rows.clone());
-        }
-        Ok(rows)
+        source.rows(self.read.relation, keys, &self.reads).await
     }
 }
 

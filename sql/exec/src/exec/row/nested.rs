@@ -17,10 +17,10 @@ mod window;
 
 pub use measure::{Measured, Measurements, Stage};
 
+use crate::exec::access::CatalogReads;
 use crate::exec::access::{ExecContext, child_tables};
 use crate::exec::batch::GivenRows;
 use crate::expr::{CallContext, Compiled, EvalContext};
-use crate::pgcatalog::CatalogRows;
 use crate::plan::{RowRun, TableUse};
 use crate::resources::{HeldBytes, bytes_of};
 use crate::types::Datum;
@@ -134,7 +134,7 @@ struct Search<'s, 'c> {
     /// The last round of the innermost recursive query.
     work_table: Arc<Vec<Row>>,
     /// System catalogs that were read.
-    catalogs: FxHashMap<Oid, Arc<CatalogRows>>,
+    catalogs: FxHashMap<Oid, CatalogReads>,
     /// Child tables that were read.
     child_tables: Vec<TableUse>,
 }

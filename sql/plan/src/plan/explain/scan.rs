@@ -38,6 +38,7 @@ pub fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo)
             )
         }
         Through::Table => ("Seq Scan", None),
+        Through::PrimaryKey if shown.read.access.tids().is_some() => ("Tid Scan", None),
         Through::PrimaryKey if shown.read.access.arms().is_some() => ("Bitmap Heap Scan", None),
         Through::PrimaryKey => {
             ("Index Scan", catalog.index(table.primary_key).map(|index| index.name.clone()))

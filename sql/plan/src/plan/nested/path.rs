@@ -14,16 +14,16 @@ use crate::Result;
 use crate::bind::conjuncts_of;
 use crate::expr::table_function;
 use crate::ir::{
-    Expr, ExprKind, FromIndex, FromItem, FromKind, Query, ROW_KEY, SortKey, TableFunction, rewrite,
+    CTID, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, ROW_KEY, SortKey, TableFunction, rewrite,
 };
 use crate::plan::PartitionTreeRead;
 use crate::plan::access::Access;
 use crate::plan::catalog_read::{CatalogRead, expected};
-use crate::plan::cost::{BATCH_ROW, ROW, SEEK};
+use crate::plan::cost::{BATCH_ROW, FETCH, ROW, SEEK};
 use crate::plan::custom::has_parameter;
 use crate::plan::pull_up::count;
 use crate::plan::size::{Contents, DISTINCT};
-use crate::plan::table_read::{Costed, choose, costed, sortable_keys};
+use crate::plan::table_read::{Costed, choose, costed, depends_on_rows, sortable_keys};
 use crate::registry::Registry;
 use crate::table::TableCodec;
 use crate::types::Datum;
@@ -33,7 +33,7 @@ use std::sync::Arc;
 /// Rows of a function, a work table or a data-modifying CTE.
 const FEW_ROWS: f64 = 10.0;
 /// The selectivity of a predicate on something without statistics.
-const EQUAL: f64 = 0.1;
+pub(super) const EQUAL: f64 = 0.1;
 const OTHER: f64 = 0.333;
 /// What the batch executor spends on a system catalog, which it builds whole, and on planning a table.
 const BATCH_CATALOG: f64 = 50_000.0;
@@ -209,13 +209,19 @@ impl Request<'_> {
     fn table(&self, codec: &Arc<TableCodec>) -> Result<Paths> {
         let ((own, rest), contents) = (self.own_predicates()?, self.planner.contents(codec)?);
         let own: Vec<&Expr> = own.iter().collect();
-        let (cheapest, sorted) = costed(codec, &own, &self.own_keys()?, &self.wanted(), &contents)?;
+        let (mut cheapest, sorted) = costed(codec, &own, &self.own_keys()?, &self.wanted(), &contents)?;
+        let batch_cost = self.batch_cost(&contents, &cheapest.read.access, cheapest.rows);
+        if let Some((tids, rows)) = rest.iter().find_map(|predicate| self.tids(&predicate.expr))
+            && cheapest.cost > SEEK + rows * FETCH
+        {
+            cheapest.read.find_by_tids(constant(tids)?);
+            cheapest = Costed { cost: SEEK + rows * FETCH, rows, presorted: 0, ..cheapest };
+        }
         self.note_selectivity(codec, &own, &contents);
         if cheapest.bounds.len() < own.len() {
             let bounds: Vec<&Expr> = cheapest.bounds.iter().map(|at| own[*at]).collect();
             self.note_selectivity(codec, &bounds, &contents);
         }
-        let batch_cost = self.batch_cost(&contents, &cheapest.read.access, cheapest.rows);
         let min_rows = if cheapest.read.is_single() { self.min_matches(&contents)? } else { 0.0 };
         let path = |Costed { read, cost, rows, presorted, .. }| {
             let startup = if read.access.arms().is_some() { cost / 2.0 } else { SEEK.min(cost) };
@@ -227,6 +233,24 @@ impl Request<'_> {
             )
         };
         Ok((path(cheapest)?, sorted.map(path).transpose()?))
+    }
+
+    /// What the item's `ctid` is equal to, a value or an array, with the rows that this names.
+    fn tids<'e>(&self, predicate: &'e Expr) -> Option<(&'e Expr, f64)> {
+        let own = |e: &Expr| self.item.columns.get(slot(e)?.checked_sub(self.item.at)?);
+        let is_ctid = |e: &Expr| own(e).is_some_and(|(number, _)| *number == CTID);
+        let (operator, tids, rows) = match &predicate.kind {
+            ExprKind::Call { operator, args, .. } => match &args[..] {
+                [column, tid] | [tid, column] if is_ctid(column) => (operator, tid, 1.0),
+                _ => return None,
+            },
+            ExprKind::ArrayOp { operator, all: false, left, array, .. } if is_ctid(left) => {
+                (operator, &**array, FEW_ROWS)
+            }
+            _ => return None,
+        };
+        let is_given = !depends_on_rows(tids) && !rewrite::any(tids, &|e| own(e).is_some());
+        (is_given && Registry::get().operator(*operator)?.name == "=").then_some((tids, rows))
     }
 
     fn batch_cost(&self, contents: &Contents<'_>, access: &Access, rows: f64) -> f64 {
@@ -294,7 +318,8 @@ impl Request<'_> {
 
     fn catalog(&self, relation: crate::Oid) -> Result<Rc<Path>> {
         let (own, rest) = self.own_predicates()?;
-        let (looks, rows) = expected(relation, FromIndex(0), &own.iter().collect::<Vec<_>>());
+        let (looks, rows) =
+            expected(relation, FromIndex(0), &own.iter().collect::<Vec<_>>(), self.planner.catalog);
         let source = NestedSource::Catalog(CatalogRead::choose(relation, FromIndex(0), own)?);
         let cost = Cost { once: 0.0, startup: ROW, run: looks };
         self.path(

@@ -1,9 +1,11 @@
 //! Subqueries in expressions: their results are parameters behind the columns of the outer row.
 
-use super::path::inner_query;
+use super::equality::sides;
+use super::path::{EQUAL, inner_query};
 use super::planner::{Cost, Demand, Planner};
 use super::source::InnerQuery;
 use super::{constant, parameter};
+use crate::bind::conjuncts_of;
 use crate::expr::{Compiled, row_comparison};
 use crate::ir::rewrite::{self, GuardedSubquery};
 use crate::ir::{Expr, ExprKind, Query, RowCompareOp, SubqueryId, SubqueryKind};
@@ -114,6 +116,10 @@ impl<'c> SubPlanBuilder<'c> {
             Question::Compared { hashed: Some(_), .. } => cost.run,
             Question::Array { .. } | Question::Compared { .. } => cost.run + inner.query.rows,
         };
+        let is_equality = |e: &Expr| sides(e, self.planner.catalog).is_some();
+        if guard.iter().flat_map(conjuncts_of).any(is_equality) {
+            cost = Cost { startup: cost.startup * EQUAL, run: cost.run * EQUAL, ..cost };
+        }
         let guard = guard.as_ref().map(constant).transpose()?;
         taken.push(NestedSubPlan { question, guard, inner, cost });
         let result_param = parameter(self.known)?;

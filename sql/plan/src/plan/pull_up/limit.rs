@@ -1,15 +1,19 @@
-//! LIMIT goes below window functions that look at no row after the current one and its peers, in the query's own order.
+//! LIMIT goes below window functions that look at no row after the current one and its peers, in the query's own order. So does
+//! the limit that a predicate on `row_number()` or `rank()` implies.
 
 use super::enclose::{enclose, expand_joins};
-use crate::Result;
 use crate::bind::same_expr;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{
-    Distinct, Expr, ExprKind, FrameBound, FrameMode, FromItem, FromKind, Query, Rewrite, SortKey, WindowCall,
-    rewrite,
+    CastKind, ColumnRef, Distinct, Expr, ExprKind, FrameBound, FrameMode, FromIndex, FromItem, FromKind,
+    Query, Rewrite, SortKey, WindowCall, rewrite,
 };
 use crate::registry::Registry;
-use crate::types::Datum;
+use crate::types::{Datum, TypeRef};
+use crate::{Oid, Result};
+
+/// `btint8cmp`.
+const COMPARE_INT8: Oid = Oid(842);
 
 pub(super) fn push_limit(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     if query.windows.is_empty() || !looks_back(query) || is_limited_below(query) {
@@ -36,6 +40,55 @@ pub(super) fn push_limit(query: &mut Query, catalog: &CatalogSnapshot) -> Result
     };
     query.from = vec![FromItem::Range(enclose(query, inner)?)];
     Ok(())
+}
+
+/// For a predicate `n <= count` on `range`, where its query `inner` numbers its rows as `n`.
+pub(super) fn push_rank_limit(
+    predicate: &Expr,
+    range: FromIndex,
+    inner: &mut Query,
+    catalog: &CatalogSnapshot,
+) -> Result<()> {
+    let is_plain = inner.order_by.is_empty() && inner.limit.is_none() && inner.offset.is_none();
+    let Some((column, max)) = upper_bound(predicate).filter(|_| is_plain) else { return Ok(()) };
+    let is_own = column.levels_up == 0 && column.range == range;
+    let output = usize::try_from(column.column - 1).ok().and_then(|at| inner.targets.get(at));
+    let Some(ExprKind::Window(call)) = output.filter(|_| is_own).map(|it| &it.expr.kind) else {
+        return Ok(());
+    };
+    let order_by = inner.windows[call.window as usize].order_by.clone();
+    inner.with_ties = match Registry::get().proc(call.function).map(|row| row.name) {
+        Some("row_number") => false,
+        Some("rank") if !order_by.is_empty() => true,
+        _ => return Ok(()),
+    };
+    (inner.order_by, inner.limit) = (order_by, Some(max));
+    push_limit(inner, catalog)?;
+    (inner.order_by, inner.limit, inner.with_ties) = (vec![], None, false);
+    Ok(())
+}
+
+/// The column of `column <= value`, `<` or `=`, and the value as a LIMIT.
+fn upper_bound(predicate: &Expr) -> Option<(ColumnRef, Expr)> {
+    let ExprKind::Call { operator, args, .. } = &predicate.kind else { return None };
+    let (column, value) = match (Registry::get().operator(*operator)?.name, &args[..]) {
+        ("<" | "<=" | "=", [Expr { kind: ExprKind::Column(column), .. }, value]) => (*column, value),
+        (">" | ">=" | "=", [value, Expr { kind: ExprKind::Column(column), .. }]) => (*column, value),
+        _ => return None,
+    };
+    let bigint = |kind| Expr::new(kind, TypeRef::of(Oid::INT8));
+    let constant = |rows| bigint(ExprKind::Const(Datum::Int8(rows)));
+    let value = match (&value.kind, value.ty.oid) {
+        (ExprKind::Const(_), _) => return Some((column, constant(count(value)?))),
+        (ExprKind::Param(_), Oid::INT8) => value.clone(),
+        (ExprKind::Param(_), ty @ (Oid::INT2 | Oid::INT4)) => {
+            let kind = CastKind::Function(Registry::get().cast(ty, Oid::INT8)?.function);
+            bigint(ExprKind::Cast { kind, arg: Box::new(value.clone()), explicit: false })
+        }
+        _ => return None,
+    };
+    let args = vec![value, constant(0)];
+    Some((column, bigint(ExprKind::MinMax { greatest: true, function: COMPARE_INT8, args })))
 }
 
 /// LIMIT plus OFFSET, if each row of FROM gives one of the result and the sum is known before any is read.

@@ -1,6 +1,7 @@
 //! Subqueries in FROM that could not be merged get the predicates on them: to choose their keys by, and to do nothing for a row
 //! that a predicate rejects. Below groups, windows and DISTINCT go only those that reject whole groups or partitions.
 
+use super::limit::push_rank_limit;
 use super::{FromPosition, both, place_of};
 use crate::Result;
 use crate::bind::{conjuncts_of, runs_statements, same_expr};
@@ -31,6 +32,7 @@ pub(super) fn push_predicates(query: &mut Query, catalog: &CatalogSnapshot) -> R
         }
         for predicate in predicates {
             push_into(predicate, range, inner, catalog)?;
+            push_rank_limit(predicate, range, inner, catalog)?;
         }
         if matches!(query.from[..], [FromItem::Range(_)]) && properties.allows(Rewrite::PushPredicate) {
             query.filter = move_side_effects(query.filter.take(), range, inner, catalog)?;
@@ -39,6 +41,24 @@ pub(super) fn push_predicates(query: &mut Query, catalog: &CatalogSnapshot) -> R
     }
     let sides = query.set_op.iter_mut().flat_map(|set_op| [&mut set_op.left, &mut set_op.right]);
     sides.into_iter().try_for_each(|side| push_predicates(side, catalog))
+}
+
+/// What HAVING says of the keys alone is evaluated before the groups are made.
+pub(super) fn move_having(query: &mut Query, catalog: &CatalogSnapshot) {
+    let is_of_keys = |e: &Expr| {
+        let needs_group = |e: &Expr| {
+            matches!(e.kind, ExprKind::Aggregate(_) | ExprKind::Grouping(_) | ExprKind::Subquery(_))
+        };
+        !rewrite::any(e, &needs_group) && e.properties(Some(catalog)).allows(Rewrite::Unguard)
+    };
+    if !query.group_by.is_empty()
+        && query.grouping_sets.is_none()
+        && query.having.iter().flat_map(conjuncts_of).any(is_of_keys)
+        && query.properties(Some(catalog)).allows(Rewrite::Move)
+    {
+        let (moved, rest) = query.having.iter().flat_map(conjuncts_of).cloned().partition(is_of_keys);
+        (query.filter, query.having) = (both(query.filter.take(), all_of(moved)), all_of(rest));
+    }
 }
 
 /// The conjuncts that every joined row passes.

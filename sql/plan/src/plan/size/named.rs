@@ -241,6 +241,7 @@ impl<'n> Naming<'n> {
         match &list.items {
             KeyItems::Array { before, array } => self.equal(before, Some(array)),
             KeyItems::Each(items) => items.iter().map(|bounds| self.equal(bounds, None)).sum(),
+            KeyItems::Tids(_) => 1.0 / self.of.rows,
         }
     }
 

@@ -4,6 +4,7 @@ use super::{Choice, Chooser, Part, PartSource};
 use crate::Oid;
 use crate::bind::{is_text, same_over};
 use crate::ir::{CastKind, Expr, ExprKind};
+use crate::plan::access::Access;
 
 impl Chooser<'_> {
     /// Whether an expression of the query is the collation key that a column holds.
@@ -28,12 +29,16 @@ impl Chooser<'_> {
         (is_alike && is_same).then_some(collation)
     }
 
-    /// The access path by the collation keys of the same index as `best`, if it is as narrow and only it gives the order.
-    pub(super) fn collated_for(&self, all: &[Choice], best: usize) -> Option<usize> {
+    /// The access path by the second entries of the same index as `best`, if it is as narrow, and only it gives the order or has
+    /// the INCLUDE columns.
+    pub(super) fn second_entries_for(&self, all: &[Choice], best: usize) -> Option<usize> {
         let oid = |choice: &Choice| choice.access.index().map(|at| self.codec.indexes[at].oid);
-        let best = Some(&all[best]).filter(|best| oid(best).is_some() && !self.is_ordered(&best.access))?;
+        let best = Some(&all[best]).filter(|best| oid(best).is_some())?;
+        let merits = |Choice { access, .. }: &Choice| {
+            (self.is_ordered(access), matches!(access, Access::Index { is_covering: true, .. }))
+        };
         all.iter().position(|other| {
-            oid(other) == oid(best) && other.score == best.score && self.is_ordered(&other.access)
+            oid(other) == oid(best) && other.score == best.score && merits(other) > merits(best)
         })
     }
 }

@@ -3,9 +3,10 @@
 use super::{Chooser, Part, comparable, depends_on_rows};
 use crate::expr::compile;
 use crate::functions::document;
-use crate::ir::{CastKind, Expr, ExprKind, RowCompareOp};
+use crate::ir::{BoolTest, CastKind, Expr, ExprKind, RowCompareOp};
 use crate::plan::access::{Edge, Inclusive, RangeBound};
-use crate::plan::operand::{Bound, Derivation, End, prefix_end};
+use crate::plan::operand::{Bound, Derivation, End};
+use crate::plan::prefix::PatternSyntax;
 use crate::registry::{Registry, TypeKind};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
@@ -97,10 +98,10 @@ impl Chooser<'_> {
         part: &Part<'_>,
         end: End,
     ) -> Result<Option<(&'e Expr, Derivation)>> {
-        if let Some((operand, pattern)) = like(expr) {
-            let is_open = matches!(&pattern.kind, ExprKind::Const(Datum::Text(text)) if prefix_end(text, end).is_none());
+        if let Some((operand, syntax, pattern)) = pattern_match(expr) {
+            let is_open = matches!(&pattern.kind, ExprKind::Const(Datum::Text(text)) if syntax.prefix_end(text, end).is_none());
             let fits = comparable(part.ty, Oid::TEXT) && self.is(operand, part) && !is_open;
-            return Ok(fits.then_some((pattern, Derivation::Prefix(end))));
+            return Ok(fits.then_some((pattern, Derivation::Prefix(syntax, end))));
         }
         let is_time = |ty| matches!(ty, Oid::DATE | Oid::TIMESTAMP | Oid::TIMESTAMPTZ);
         let Some((operand, op, value)) = sides(expr).filter(|_| is_time(part.ty)) else { return Ok(None) };
@@ -187,7 +188,7 @@ impl Chooser<'_> {
         let is_converted =
             |(operand, _, value): (&Expr, Op, &Expr)| !comparable(self.type_of(operand), value.ty.oid);
         let is_document_filter = matches!(conjunct.kind, ExprKind::Call { function: document::MATCH, .. });
-        is_document_filter || like(conjunct).is_some() || sides(conjunct).is_some_and(is_converted)
+        is_document_filter || pattern_match(conjunct).is_some() || sides(conjunct).is_some_and(is_converted)
     }
 
     /// Ends of the range that comparisons of rows set: `(a, b) > (1, 2)` over columns that follow each other.
@@ -218,16 +219,21 @@ impl Chooser<'_> {
     }
 }
 
-/// `operand op value`, with a value that needs no row.
+/// `operand op value`, with a value that needs no row. Also `NOT (operand op value)`, since keys have a total order.
 fn sides(expr: &Expr) -> Option<(&Expr, Op, &Expr)> {
+    let (expr, holds) = match &expr.kind {
+        ExprKind::Not(arg) | ExprKind::BoolTest { arg, test: BoolTest::False } => (&**arg, false),
+        ExprKind::BoolTest { arg, test: BoolTest::True } => (&**arg, true),
+        _ => (expr, true),
+    };
     let ExprKind::Call { operator, args, .. } = &expr.kind else { return None };
     let [left, right] = &args[..] else { return None };
-    let op = match Registry::get().operator(*operator)?.name {
-        "=" => Op::Eq,
-        "<" => Op::Lt,
-        "<=" => Op::Le,
-        ">" => Op::Gt,
-        ">=" => Op::Ge,
+    let op = match (Registry::get().operator(*operator)?.name, holds) {
+        ("=", true) | ("<>", false) => Op::Eq,
+        ("<", true) | (">=", false) => Op::Lt,
+        ("<=", true) | (">", false) => Op::Le,
+        (">", true) | ("<=", false) => Op::Gt,
+        (">=", true) | ("<", false) => Op::Ge,
         _ => return None,
     };
     match (depends_on_rows(left), depends_on_rows(right)) {
@@ -237,12 +243,12 @@ fn sides(expr: &Expr) -> Option<(&Expr, Op, &Expr)> {
     }
 }
 
-/// `operand LIKE pattern`, with a pattern that needs no row.
-fn like(expr: &Expr) -> Option<(&Expr, &Expr)> {
+/// `operand LIKE pattern` and its kin, with a pattern that needs no row.
+fn pattern_match(expr: &Expr) -> Option<(&Expr, PatternSyntax, &Expr)> {
     let ExprKind::Call { function, args, .. } = &expr.kind else { return None };
     let [operand, pattern] = &args[..] else { return None };
-    let is_like = Registry::get().proc(*function)?.src == "textlike";
-    (is_like && !depends_on_rows(pattern)).then_some((operand, pattern))
+    let syntax = PatternSyntax::of_function(Registry::get().proc(*function)?.src)?;
+    (!depends_on_rows(pattern)).then_some((operand, syntax, pattern))
 }
 
 fn row_comparison(expr: &Expr) -> Option<RowComparison<'_>> {

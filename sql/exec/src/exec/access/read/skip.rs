@@ -1,6 +1,7 @@
 //! A skip scan finds each value of a key's first column with a seek, and reads one span below it.
 
 use super::span_of;
+use crate::catalog::ROW_COUNTER_BITS;
 use crate::expr::EvalContext;
 use crate::plan::RangeBound;
 use crate::table::TableCodec;
@@ -38,6 +39,24 @@ pub(super) async fn spans(
         rest.lo = prefix_end(value);
     }
     Ok(spans)
+}
+
+/// The row ids with the counters of `keys`, ascending, in each slice of the table that has rows (`ROW_COUNTER_BITS`).
+pub(super) async fn in_each_slice(
+    codec: &TableCodec,
+    keys: &[Vec<u8>],
+    view: &ReadView,
+) -> Result<Vec<Vec<u8>>> {
+    let (mut rest, mut found) = (codec.span(), vec![]);
+    while let Some(first) = first_key(view, rest.clone()).await? {
+        let start = codec.row_id(&first)? >> ROW_COUNTER_BITS << ROW_COUNTER_BITS;
+        for key in keys {
+            found.push(codec.row_key(&[], start | codec.row_id(key)?)?);
+        }
+        let Some(next) = start.checked_add(1 << ROW_COUNTER_BITS) else { break };
+        rest.lo = codec.row_key(&[], next)?;
+    }
+    Ok(found)
 }
 
 pub(in crate::exec::access) async fn first_key(view: &ReadView, span: Span) -> Result<Option<Vec<u8>>> {

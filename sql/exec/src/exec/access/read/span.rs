@@ -180,6 +180,10 @@ pub(super) fn listed(codec: &TableCodec, list: &KeyList, eval: &EvalContext<'_>)
                 }
             }
         }
+        KeyItems::Tids(tids) => match tids.eval(eval, &[])? {
+            Datum::Array(tids) => keys.extend(tids.items.iter().filter_map(|tid| codec.key_of_tid(tid))),
+            tid => keys.extend(codec.key_of_tid(&tid)),
+        },
         KeyItems::Each(items) => {
             for bounds in items {
                 let mut key = start();

@@ -39,7 +39,7 @@ impl Lowerer {
             scope.add(range, *number, &c.name, c.ty);
         }
         let lock = query.lock_on(range).copied().filter(|_| relation == PG_CLASS);
-        let read = VirtualRead { read, columns: numbers, lock, all: Default::default() };
+        let read = VirtualRead { read, columns: numbers, lock, reads: Default::default() };
         let source = LeafInput::Virtual(Arc::new(read));
         let plan = self.scan(Leaf { source, columns, env: self.env.clone() })?;
         Ok(Rel { plan, scope })

@@ -287,18 +287,9 @@ impl Search<'_, '_> {
 
     async fn catalog(&mut self, table: &NestedTable, read: &CatalogRead, row: &Row) -> Found<Vec<Tuple>> {
         let keys = read.values(&self.over(row))?;
-        let rows = match self.catalogs.get(&read.relation) {
-            Some(rows) => rows.clone(),
-            None => {
-                let (catalog, info) = (self.call.catalog, self.call.session);
-                let source = CatalogSource { node: self.cx.node, view: &self.view, catalog, info };
-                let rows = source.rows(read.relation, &keys).await?;
-                if rows.is_whole() {
-                    self.catalogs.insert(read.relation, rows.clone());
-                }
-                rows
-            }
-        };
+        let (catalog, info) = (self.call.catalog, self.call.session);
+        let source = CatalogSource { node: self.cx.node, view: &self.view, catalog, info };
+        let rows = source.rows(read.relation, &keys, self.catalogs.entry(read.relation).or_default()).await?;
         let mut tuples = vec![];
         let looks = read.each(&rows, &keys, &self.over(row), &mut |found| {
             tuples.push(picked(table, found));
