@@ -101,6 +101,11 @@ async fn predicates_of_other_shapes_find_their_rows(client: &Client) {
         ("select count(*) from log where state in ('open', 'new')", "4", 4),
         ("select count(*) from log where ctid in (select ctid from log where state = 'open')", "4", 8),
         ("select count(*) from task where state similar to 'op%'", "4", 4),
+        (
+            "select id from task where team > 150 or (team = 150 and id > 19800) order by team, id limit 2",
+            "19949 150",
+            200,
+        ),
         ("select count(*) from task where not (id > 20)", "20", 20),
         ("select count(*) from task where state ~ '^op.n$'", "4", 4),
         ("select count(*) from task where starts_with(state, 'op')", "4", 4),

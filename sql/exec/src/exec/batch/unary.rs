@@ -361,6 +361,9 @@ impl ExecutionPlan for UnaryExec {
     ) -> DfResult<Arc<Statistics>> {
         let rows = match (&*self.recipe.work, inputs[0].num_rows.get_value()) {
             (Work::ProjectSet(_), Some(1)) => Precision::Inexact(FUNCTION_ROWS),
+            (Work::RowProgram(_) | Work::Barrier | Work::KeepOrder, Some(rows @ ..=FUNCTION_ROWS)) => {
+                Precision::Inexact(*rows)
+            }
             _ => Precision::Absent,
         };
         Ok(Arc::new(Statistics::new_unknown(&self.schema()).with_num_rows(rows)))

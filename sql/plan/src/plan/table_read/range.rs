@@ -1,9 +1,10 @@
 //! Comparisons of a filter with the first columns of a key.
 
 use super::{Chooser, Part, comparable, depends_on_rows};
+use crate::bind::conjuncts_of;
 use crate::expr::compile;
 use crate::functions::document;
-use crate::ir::{BoolTest, CastKind, Expr, ExprKind, RowCompareOp};
+use crate::ir::{BoolTest, CastKind, Expr, ExprKind, Rewrite, RowCompareOp};
 use crate::plan::access::{Edge, Inclusive, RangeBound};
 use crate::plan::operand::{Bound, Derivation, End};
 use crate::plan::prefix::PatternSyntax;
@@ -82,6 +83,9 @@ impl Chooser<'_> {
     fn implied_edges(&self, part: &Part<'_>, range: &mut RangeBound, used: &mut Vec<usize>) -> Result<()> {
         for (conjunct, expr) in self.conjuncts.iter().enumerate() {
             for end in [End::Lower, End::Upper] {
+                if let Some(widest) = self.widest_end(expr, part, end) {
+                    range.add(end, Edge { values: vec![bound(&widest, part)?], inclusive: Inclusive::Yes });
+                }
                 let Some((value, derivation)) = self.implied(expr, part, end)? else { continue };
                 let values = vec![Bound { derivation, ..bound(value, part)? }];
                 if range.add(end, Edge { values, inclusive: Inclusive::Yes }) {
@@ -90,6 +94,26 @@ impl Chooser<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The end that all arms of an OR stay within, as in keyset pagination: `a > $1 OR (a = $2 AND id > $3)`.
+    fn widest_end(&self, expr: &Expr, part: &Part<'_>, end: End) -> Option<Expr> {
+        let ExprKind::Or(arms) = &expr.kind else { return None };
+        // Other shapes may leave wide gaps between their arms, and are better read as a union.
+        let of_arm = |arm| {
+            let conjuncts = conjuncts_of(arm);
+            let mut own =
+                conjuncts.iter().filter_map(|e| self.comparison(0, e)).filter(|it| self.is(it.operand, part));
+            let only = own.next().filter(|_| own.next().is_none())?;
+            let fits = if only.op == Op::Eq { conjuncts.len() > 1 } else { only.op.end() == end };
+            (fits && only.value.properties(None).allows(Rewrite::Unguard)).then_some(only)
+        };
+        let found: Vec<Comparison<'_>> = arms.iter().map(of_arm).collect::<Option<_>>()?;
+        // Equalities alone are a list of keys.
+        let ty = found.iter().find(|it| it.op != Op::Eq)?.value.ty;
+        let args = found.iter().map(|it| (it.value.ty.oid == ty.oid).then(|| it.value.clone()));
+        let (greatest, function) = (end == End::Upper, Oid::NONE);
+        Some(Expr::new(ExprKind::MinMax { greatest, function, args: args.collect::<Option<_>>()? }, ty))
     }
 
     fn implied<'e>(
