@@ -69,6 +69,7 @@ impl<W> Driver<W> {
             let peer_views = self.peer_views();
             self.pass_on_leads();
             self.follow_up();
+            self.ask_for_commits();
             self.yield_if_stalled();
             self.send_truncation_point();
             self.place_replicas();

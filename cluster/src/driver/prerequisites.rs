@@ -10,6 +10,8 @@ use storage::engine::{Engine as _, RangeId, Snapshot as _};
 
 use super::{Driver, InjectedBug};
 use crate::command::prerequisites;
+use crate::group::Group;
+use crate::keys::META;
 use crate::{Descriptor, Result};
 
 /// Committed entries by range. The first of each is not ready.
@@ -40,6 +42,18 @@ impl<W> Driver<W> {
             self.work.blocked.entry(range).or_default().push_back(entry);
         }
         Ok(None)
+    }
+
+    /// With every heartbeat. The prerequisite of a blocked entry may be in an idle range, whose commit index a restart has lost.
+    pub(super) fn ask_for_commits(&mut self) {
+        if !self.work.blocked.is_empty() {
+            for range in
+                self.ranges_where(|group| group.range != META && !group.leads() && group.has_uncommitted())
+            {
+                self.with_group(range, Group::report_commit);
+            }
+            self.quiesce.wake();
+        }
     }
 
     /// After entries were applied.

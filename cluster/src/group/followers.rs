@@ -96,6 +96,31 @@ impl<W> Group<W> {
         }
     }
 
+    /// Whether it holds entries without knowing that they are committed.
+    pub(crate) fn has_uncommitted(&self) -> bool {
+        self.raw.raft.raft_log.committed < self.last_index()
+    }
+
+    /// Tells the leader, whoever that is, how far this follower knows the log to be committed. A restart may have set that back,
+    /// and a leader says nothing to a follower that once knew all.
+    pub(crate) fn report_commit(&mut self) {
+        let commit = self.raw.raft.raft_log.committed;
+        for node in Vec::from_iter(self.others().map(|(node, _)| node)) {
+            self.send(
+                node,
+                Message { msg_type: MessageType::MsgHeartbeatResponse, commit, ..Message::default() },
+            );
+        }
+    }
+
+    /// The other end of `report_commit`. Raft itself only raises what it knows of a follower.
+    pub(super) fn take_commit_report(&mut self, message: &Message) {
+        let is_report = message.msg_type == MessageType::MsgHeartbeatResponse && message.context.is_empty();
+        if let Some(progress) = self.raw.raft.mut_prs().get_mut(message.from).filter(|_| is_report) {
+            progress.committed_index = progress.committed_index.min(message.commit);
+        }
+    }
+
     /// Queues a message that raft has no call for.
     pub(super) fn send(&mut self, to: NodeId, message: Message) {
         let raft = &mut self.raw.raft;

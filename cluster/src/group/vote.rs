@@ -47,6 +47,7 @@ impl<W> Group<W> {
     /// Steps a message of another replica. `stagger` keeps the candidacies of the nodes apart.
     pub(crate) fn receive(&mut self, message: Message, now: Duration, stagger: Duration) {
         self.take_report(&message);
+        self.take_commit_report(&message);
         if self.is_stale_heartbeat_response(&message) {
             return;
         }

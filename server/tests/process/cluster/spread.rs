@@ -219,6 +219,7 @@ async fn a_migration_keeps_tenants_in_their_ranges() {
     becomes(&client, spans, 4 * 3).await;
     nodes.kill(b);
     nodes.start(b);
+    // No write tells it what is committed in the ranges that the moves have gone through.
     let restarted = local_client(&nodes, b).await;
     assert_eq!(value(&restarted, "SELECT count(*) FROM pg_ranges").await, "4");
     assert_eq!(value(&restarted, spans).await, "12");

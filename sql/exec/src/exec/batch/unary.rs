@@ -21,13 +21,11 @@ use datafusion::arrow::array::{RecordBatch, RecordBatchOptions, UInt32Array};
 use datafusion::arrow::compute::take_record_batch;
 use datafusion::arrow::datatypes::{Field, Schema};
 use datafusion::catalog::Session;
-use datafusion::common::stats::Precision;
 use datafusion::common::tree_node::TreeNodeRecursion;
-use datafusion::common::{Column, DFSchemaRef, Result as DfResult, Statistics};
+use datafusion::common::{Column, DFSchemaRef, Result as DfResult};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::{Expr, LogicalPlan, UserDefinedLogicalNodeCore};
 use datafusion::physical_expr::{OrderingRequirements, PhysicalExpr};
-use datafusion::physical_plan::statistics::{ChildStats, StatisticsArgs};
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, Distribution, ExecutionPlan, ExecutionPlanProperties, Partitioning,
     PlanProperties,
@@ -40,9 +38,6 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{self, AtomicUsize};
-
-/// The rows of a function, as PostgreSQL assumes them.
-const FUNCTION_ROWS: usize = 1000;
 
 /// What the operator does; it reads the columns that the node names, in that order.
 #[derive(Debug)]
@@ -347,26 +342,6 @@ impl ExecutionPlan for UnaryExec {
             true => vec![Distribution::UnspecifiedDistribution],
             false => vec![Distribution::SinglePartition],
         }
-    }
-
-    fn child_stats_requests(&self, partition: Option<usize>) -> Vec<ChildStats> {
-        vec![ChildStats::At(partition)]
-    }
-
-    /// Without an estimate for a function in FROM, DataFusion would build a join's hash table of the other side.
-    fn statistics_from_inputs(
-        &self,
-        inputs: &[Arc<Statistics>],
-        _: &StatisticsArgs,
-    ) -> DfResult<Arc<Statistics>> {
-        let rows = match (&*self.recipe.work, inputs[0].num_rows.get_value()) {
-            (Work::ProjectSet(_), Some(1)) => Precision::Inexact(FUNCTION_ROWS),
-            (Work::RowProgram(_) | Work::Barrier | Work::KeepOrder, Some(rows @ ..=FUNCTION_ROWS)) => {
-                Precision::Inexact(*rows)
-            }
-            _ => Precision::Absent,
-        };
-        Ok(Arc::new(Statistics::new_unknown(&self.schema()).with_num_rows(rows)))
     }
 
     fn benefits_from_input_partitioning(&self) -> Vec<bool> {
