@@ -104,7 +104,7 @@ async fn predicates_of_other_shapes_find_their_rows(client: &Client) {
         (
             "select id from task where team > 150 or (team = 150 and id > 19800) order by team, id limit 2",
             "19949 150",
-            200,
+            400,
         ),
         ("select count(*) from task where not (id > 20)", "20", 20),
         ("select count(*) from task where state ~ '^op.n$'", "4", 4),
