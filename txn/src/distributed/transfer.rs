@@ -196,9 +196,10 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
     let Descriptor { spans, version, .. } = &*descriptor(db, range);
     let accepted = db.peers.routing.change(|table| {
         table.leads.insert(range, Lead::At(peer.clone()));
-        // The gateway has the locks of its own sessions, and will not report their end.
+        // The gateway has the locks of its own sessions, and will not report their end. Their release grants waiting requests,
+        // which start again: so it comes second.
+        let holds = row_locks(db, spans, |owner| owner.epoch() != peer.epoch);
         db.participant.locks.release_where(|key, owner| owner.epoch() == peer.epoch && is_row(spans, key));
-        let holds = row_locks(db, spans, |_| true);
         peer.call::<()>(Kind::Lead(proto::Lead { range: range.0, holds, version: *version }))
     });
     let delegated = match node.delegate(range, peer.channel.peer()).await {

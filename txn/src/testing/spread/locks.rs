@@ -73,6 +73,22 @@ fn a_deadlock_over_three_nodes_fails_the_last_request() {
     passes(seeds(3), deadlock_of_rows);
 }
 
+/// The meta leader grants the request when it forgets the holder, and has not seen the cancel yet.
+#[test]
+fn a_request_that_is_cancelled_while_its_range_moves_to_its_node_holds_nothing() {
+    passes(seeds(3), |cluster| {
+        let ([leader, gateway, _], row) = (cluster.spread(), key(0, 0));
+        let (holder, mut other) = (cluster.update(gateway, &[key(0, 0)], "new"), cluster.begin(gateway));
+        let mut waits = Box::pin(other.lock_row(&row, LockMode::Update, WAIT));
+        assert!(cluster.try_for(gateway, SECOND, waits.as_mut()).is_none());
+        drop(waits);
+        cluster.move_leader(&row, gateway);
+        drop((holder, other));
+        cluster.await_cleanup();
+        assert!(!is_row_locked(cluster, leader, &row));
+    });
+}
+
 #[test]
 fn a_deadlock_between_a_table_and_an_advisory_key_is_found() {
     passes(seeds(3), |cluster| {
