@@ -103,8 +103,10 @@ impl CatalogRows {
             }
         }
         let Some((_, index, hashes)) = min else { return self.rows.iter().try_for_each(visit) };
-        let places = hashes.iter().filter_map(|hash| index.get(hash)).flatten();
-        places.map(|at| &self.rows[*at as usize]).try_for_each(visit)
+        let mut places: Vec<&u32> = hashes.iter().filter_map(|hash| index.get(hash)).flatten().collect();
+        // Applications rely on the order of a catalog's rows, as MediaWiki does on that of a key's columns.
+        places.sort_unstable();
+        places.into_iter().map(|at| &self.rows[*at as usize]).try_for_each(visit)
     }
 
     fn type_of(&self, position: usize) -> Oid {
