@@ -6,7 +6,7 @@
 //!   over all column families: after a crash the files hold a prefix of the iterations. `persisted` reads
 //!   `meta` bypassing the memtables.
 //! - `read` has snapshots and cursors. Every apply publishes a `View`, so that taking a snapshot is
-//!   a pointer copy; point reads reuse pooled cursors.
+//!   a pointer copy; point reads and short scans reuse pooled cursors.
 //! - `pinned` holds cursors and snapshots that keep the database open: unsafe code, as is `malloc`'s one call.
 //! - `gc` drops covered versions while RocksDB compacts, `purge` finds those that are left of a deleted key; `reclaim` gives the
 //!   space of removed spans back.

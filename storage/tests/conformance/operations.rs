@@ -52,6 +52,20 @@ fn check_point_reads(rng: &mut SmallRng, snapshot: &impl Snapshot, model: &Model
     }
 }
 
+fn keys_from_memory(
+    snapshot: &impl Snapshot,
+    span: &Span,
+    is_backward: bool,
+) -> storage::Result<Vec<Vec<u8>>> {
+    let (mut iter, mut keys) = (snapshot.iter(Space::Data, span, ReadMode::CacheOnly)?, vec![]);
+    let mut more = if is_backward { iter.seek_lt(&[0xFF; 20])? } else { iter.seek_ge(&[])? };
+    while more {
+        keys.push(iter.key().to_vec());
+        more = if is_backward { iter.prev()? } else { iter.next()? };
+    }
+    Ok(keys)
+}
+
 fn check_spans(rng: &mut SmallRng, snapshot: &impl Snapshot, model: &Model) {
     for _ in 0..10 {
         let span = Span { lo: random_key(rng), hi: random_key(rng) };
@@ -63,6 +77,17 @@ fn check_spans(rng: &mut SmallRng, snapshot: &impl Snapshot, model: &Model) {
         let mut back = backwards(snapshot, Space::Data, &span);
         back.reverse();
         assert!(back == expected, "{span:?}");
+
+        // From memory an engine may use a cursor that has read another span, or another snapshot.
+        let mut keys: Vec<_> = expected.iter().map(|(key, _)| key.clone()).collect();
+        let is_backward = !span.hi.is_empty() && rng.random_bool(0.5);
+        if is_backward {
+            keys.reverse();
+        }
+        match keys_from_memory(snapshot, &span, is_backward) {
+            Err(storage::Error::WouldBlock) => {}
+            found => assert_eq!(found.unwrap(), keys, "{span:?}"),
+        }
 
         let mut iter = snapshot.iter(Space::Data, &span, ReadMode::Block).unwrap();
         let at = random_key(rng);

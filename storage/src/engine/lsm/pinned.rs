@@ -1,6 +1,7 @@
 //! RocksDB's snapshots and iterators borrow the database; these keep it alive instead, so that they
 //! can be kept, sent and pooled. The only unsafe code of the engine.
 
+use std::ptr::NonNull;
 use std::sync::Arc;
 
 use rocksdb::{DB, DBRawIteratorWithThreadMode, ReadOptions, SnapshotWithThreadMode};
@@ -46,13 +47,40 @@ impl PinnedSnapshot {
                 iter,
             )
         };
-        PinnedIter { iter, store: self.store.clone() }
+        PinnedIter { iter, bounds: None, store: self.store.clone() }
+    }
+
+    /// As `iter`, with bounds that `PinnedIter::set_bounds` can move.
+    pub(super) fn bounded_iter(&self, family: ColumnFamilyId, mut options: ReadOptions) -> PinnedIter {
+        let (mut lower, mut upper) = (vec![0; BOUND_BYTES], vec![0; BOUND_BYTES]);
+        let address = |bound: &mut Vec<u8>| NonNull::new(bound.as_mut_ptr().cast()).expect("it is allocated");
+        let bounds = BoundBuffers { lower: address(&mut lower), upper: address(&mut upper) };
+        options.set_iterate_lower_bound(lower);
+        options.set_iterate_upper_bound(upper);
+        PinnedIter { bounds: Some(bounds), ..self.iter(family, options) }
     }
 }
+
+/// The length of a bound that can be moved. The library has no way to change it.
+pub(super) const BOUND_BYTES: usize = 128;
+
+pub(super) type Bound = [u8; BOUND_BYTES];
+
+/// The memory of an iterator's bounds. Its `ReadOptions` own that and never touch it, and RocksDB reads it during each call.
+struct BoundBuffers {
+    lower: NonNull<Bound>,
+    upper: NonNull<Bound>,
+}
+
+// SAFETY: the buffers go with their iterator, and are written only under an exclusive borrow of it.
+unsafe impl Send for BoundBuffers {}
+// SAFETY: a shared borrow gives no access to them.
+unsafe impl Sync for BoundBuffers {}
 
 /// An iterator that holds its database open. Fields drop in order: the iterator before the store.
 pub(super) struct PinnedIter {
     iter: DBRawIteratorWithThreadMode<'static, DB>,
+    bounds: Option<BoundBuffers>,
     store: Arc<Store>,
 }
 
@@ -63,6 +91,17 @@ impl PinnedIter {
 
     pub(super) fn get<'a>(&'a self) -> &'a DBRawIteratorWithThreadMode<'a, DB> {
         &self.iter
+    }
+
+    /// Of a `bounded_iter`; it needs a seek afterwards. RocksDB allows this, and its stress test does it.
+    pub(super) fn set_bounds(&mut self, lower: &Bound, upper: &Bound) {
+        let buffers = self.bounds.as_ref().expect("only a bounded iterator is moved");
+        // SAFETY: the vectors have this length, and a move does not reallocate them. `self.iter` owns them until its drop, and no
+        // call into RocksDB runs on it meanwhile.
+        unsafe {
+            buffers.lower.write(*lower);
+            buffers.upper.write(*upper);
+        }
     }
 
     pub(super) fn seek(&mut self, key: &[u8]) {

@@ -1,7 +1,7 @@
 //! Snapshots and cursors.
 //!
-//! A `View` is the database after a certain number of changes (its version). Point reads use cursors
-//! from a pool, one slot per thread: making a cursor costs as much as the seek itself. A pooled cursor
+//! A `View` is the database after a certain number of changes (its version). Point reads and short scans (`scan`) use
+//! cursors from a pool, one slot per thread: making a cursor costs as much as the seek itself. A pooled cursor
 //! is used for a view only when it shows exactly that version:
 //! - it was made for or brought to the same version, or
 //! - it is refreshed to the newest state, and `started` says before and after the refresh that no
@@ -10,17 +10,20 @@
 //!
 //! Otherwise a cursor is made from the view's snapshot.
 
+mod scan;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::{Mutex, MutexGuard};
 use rocksdb::{ReadOptions, ReadTier};
 
-use super::super::{ApplyState, Iter, RangeId, ReadMode, Snapshot, Space, Span, Value};
+use super::super::{ApplyState, RangeId, ReadMode, Snapshot, Space, Span, Value};
 use super::pinned::{PinnedIter, PinnedSnapshot};
 use super::store::{self, ColumnFamilyId, Store};
 use crate::mvcc::{self, SUFFIX};
 use crate::{Result, Ts};
+pub use scan::LsmIter;
 
 /// Pool slots: threads that read at the same time without making cursors.
 const SLOTS: usize = 64;
@@ -33,13 +36,15 @@ pub(super) struct Shared {
     pool: Vec<Mutex<Slot>>,
     /// Changes begun so far; the opening is the first.
     started: AtomicU64,
+    /// How often the pool has been emptied.
+    emptied: AtomicU64,
     store: Arc<Store>,
 }
 
 impl Shared {
     pub(super) fn new(store: Arc<Store>) -> Shared {
         let pool = (0..SLOTS).map(|_| Mutex::default()).collect();
-        Shared { pool, started: AtomicU64::new(1), store }
+        Shared { pool, started: AtomicU64::new(1), emptied: AtomicU64::new(0), store }
     }
 
     /// The version that the last change has made, or makes; never 0.
@@ -54,9 +59,10 @@ impl Shared {
 
     /// Drops the pooled cursors that nobody is using right now.
     pub(super) fn forget_cursors(&self) {
+        self.emptied.fetch_add(1, Ordering::SeqCst);
         for slot in &self.pool {
             if let Some(mut slot) = slot.try_lock() {
-                slot.cursors = Default::default();
+                *slot = Slot::default();
             }
         }
     }
@@ -135,14 +141,7 @@ impl Snapshot for LsmSnapshot {
     }
 
     fn iter(&self, space: Space, span: &Span, mode: ReadMode) -> Result<LsmIter> {
-        let empty = !span.hi.is_empty() && span.hi <= span.lo;
-        let mut options = read_options(mode);
-        options.set_total_order_seek(true);
-        options.set_iterate_lower_bound(&span.lo[..]);
-        if !span.hi.is_empty() && !empty {
-            options.set_iterate_upper_bound(&span.hi[..]);
-        }
-        Ok(LsmIter { iter: self.view.snapshot.iter(space.into(), options), empty })
+        Ok(LsmIter::open(&self.view, space, span, mode))
     }
 
     fn state(&self, range: RangeId) -> Result<Option<ApplyState>> {
@@ -163,11 +162,13 @@ fn read_options(mode: ReadMode) -> ReadOptions {
     options
 }
 
-/// What one thread keeps for its point reads.
+/// What one thread keeps for its reads.
 #[derive(Default)]
 struct Slot {
     /// One for `ReadMode::Block`, one for `ReadMode::CacheOnly`.
     cursors: [Option<Cursor>; 2],
+    /// Idle cursors for scans.
+    scans: Vec<Cursor>,
     /// Memory of the key to seek.
     key: Vec<u8>,
 }
@@ -240,61 +241,5 @@ impl Cursor {
                 Ok(None)
             }
         }
-    }
-}
-
-/// A cursor bounded by a span. It pins files and memory: keep it for seconds at most.
-pub struct LsmIter {
-    iter: PinnedIter,
-    /// The span holds no key; RocksDB does not take bounds in the wrong order.
-    empty: bool,
-}
-
-impl LsmIter {
-    fn landed(&self) -> Result<bool> {
-        if self.iter.get().valid() {
-            return Ok(true);
-        }
-        self.iter.get().status().map_err(|e| self.iter.store().error("read", e))?;
-        Ok(false)
-    }
-}
-
-impl Iter for LsmIter {
-    fn seek_ge(&mut self, key: &[u8]) -> Result<bool> {
-        if self.empty {
-            return Ok(false);
-        }
-        self.iter.seek(key);
-        self.landed()
-    }
-
-    fn seek_lt(&mut self, key: &[u8]) -> Result<bool> {
-        if self.empty {
-            return Ok(false);
-        }
-        self.iter.seek_for_prev(key);
-        if self.iter.get().key() == Some(key) {
-            self.iter.prev();
-        }
-        self.landed()
-    }
-
-    fn next(&mut self) -> Result<bool> {
-        self.iter.next();
-        self.landed()
-    }
-
-    fn prev(&mut self) -> Result<bool> {
-        self.iter.prev();
-        self.landed()
-    }
-
-    fn key(&self) -> &[u8] {
-        self.iter.get().key().unwrap_or_default()
-    }
-
-    fn value(&self) -> &[u8] {
-        self.iter.get().value().unwrap_or_default()
     }
 }
