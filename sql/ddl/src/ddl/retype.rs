@@ -148,6 +148,7 @@ async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[ColumnChange<'
     }
     table.layouts.clear();
     set_layout(&mut table);
+    keep_implicit_casts(cx, &old.table, &mut table).await?;
     index::add_collation_keys(cx, &old.table, &table).await?;
     if let [Conversion { at, text, value: Ok(expr), is_wider }] = &conversions[..]
         && may_succeed(cx, &old.table, *at, expr, *is_wider)
@@ -177,6 +178,38 @@ async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[ColumnChange<'
     }
     rewrite::rewrite_rows(cx, &old, table, &values).await?;
     Ok(values.into_iter().map(|(at, _)| at).collect())
+}
+
+/// Spells out the casts in the checks and indexes that read a retyped column, as PostgreSQL does: `price / 2` remains a division
+/// of `numeric` when `price` becomes an integer. For the rows of `old` they mean the same, so their writers may go on.
+async fn keep_implicit_casts(
+    cx: &mut ExecContext<'_>,
+    old: &TableDescriptor,
+    new: &mut TableDescriptor,
+) -> Result<()> {
+    let catalog = cx.txn.catalog().shared().clone();
+    let retyped = old.columns.iter().zip(&new.columns).filter(|(old, new)| old.ty.oid != new.ty.oid);
+    let retyped: Vec<i16> = retyped.map(|(column, _)| column.number).collect();
+    let respell = |cx: &ExecContext<'_>, text: &mut String| -> Result<bool> {
+        let reads = retyped.iter().any(|column| stored::StoredText::new(text).reads(&catalog, old, *column));
+        if reads {
+            *text = stored::stored_text(cx, stored::spelling(cx, old, text), Some(old))?;
+        }
+        Ok(reads)
+    };
+    for check in &mut new.checks {
+        respell(cx, &mut check.expr)?;
+    }
+    for mut index in catalog.indexes_of(old.oid).cloned() {
+        let mut is_changed = false;
+        for text in index.columns.iter_mut().filter_map(|c| c.expr.as_mut()).chain(&mut index.predicate) {
+            is_changed |= respell(cx, text)?;
+        }
+        if is_changed {
+            change::replace(cx, Descriptor::Index(index)).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Gives a column of `new` its type; `None`: the values that it has in `table` are good as they are.
