@@ -30,10 +30,13 @@ use std::sync::OnceLock;
 #[derive(Debug)]
 pub struct Registry {
     types: &'static [TypeRow],
+    types_by_oid: FxHashMap<Oid, &'static TypeRow>,
     types_by_name: FxHashMap<&'static str, &'static TypeRow>,
     procs: &'static [ProcRow],
+    procs_by_oid: FxHashMap<Oid, &'static ProcRow>,
     procs_by_name: FxHashMap<&'static str, Vec<&'static ProcRow>>,
     operators: &'static [OperatorRow],
+    operators_by_oid: FxHashMap<Oid, &'static OperatorRow>,
     operators_by_name: FxHashMap<&'static str, Vec<&'static OperatorRow>>,
     extension_procs: FxHashMap<&'static str, Vec<&'static ProcRow>>,
     extension_operators: FxHashMap<&'static str, Vec<&'static OperatorRow>>,
@@ -65,15 +68,18 @@ impl Registry {
         let extension_operators = operators.iter().filter(|row| row.namespace == Oid::NONE);
         Registry {
             types,
+            types_by_oid: types.iter().map(|row| (row.oid, row)).collect(),
             types_by_name: types
                 .iter()
                 .filter(|row| row.namespace == Oid::PG_CATALOG)
                 .map(|row| (row.name, row))
                 .collect(),
             procs,
+            procs_by_oid: procs.iter().map(|row| (row.oid, row)).collect(),
             // Those of information_schema have names of their own.
             procs_by_name: by_name(own_procs, |row| row.name),
             operators,
+            operators_by_oid: operators.iter().map(|row| (row.oid, row)).collect(),
             operators_by_name: by_name(own_operators, |row| row.name),
             extension_procs: by_name(extension_procs, |row| row.name),
             extension_operators: by_name(extension_operators, |row| row.name),
@@ -89,7 +95,7 @@ impl Registry {
 
     /// A built-in type by OID.
     pub fn type_by_oid(&self, oid: Oid) -> Option<&'static TypeRow> {
-        find(self.types, oid, |row| row.oid)
+        self.types_by_oid.get(&oid).copied()
     }
 
     /// A type of `pg_catalog` by its catalog name (`int4`, `_text`, `"char"` without quotes).
@@ -114,7 +120,7 @@ impl Registry {
 
     /// A built-in function by OID, `information_schema`'s included.
     pub fn proc(&self, oid: Oid) -> Option<&'static ProcRow> {
-        find(self.procs, oid, |row| row.oid)
+        self.procs_by_oid.get(&oid).copied()
     }
 
     /// Every built-in function, by OID.
@@ -140,7 +146,7 @@ impl Registry {
 
     /// An operator by OID.
     pub fn operator(&self, oid: Oid) -> Option<&'static OperatorRow> {
-        find(self.operators, oid, |row| row.oid)
+        self.operators_by_oid.get(&oid).copied()
     }
 
     /// Every built-in operator, by OID.

@@ -28,12 +28,33 @@ pub(crate) fn date_out(days: i32, fmt: &OutputFormat, out: &mut Vec<u8>) {
     let (year, month, day) = calendar::civil_of_days(i64::from(days));
     let date = Civil { year, month, day, ..Civil::default() };
     match (fmt.date_style, fmt.date_order) {
-        (DateStyle::Iso, _) => put!(out, "{:04}-{month:02}-{day:02}", shown_year(year)),
+        (DateStyle::Iso, _) => iso_date(&date, out),
         (DateStyle::Postgres, DateOrder::Dmy) => put!(out, "{day:02}-{month:02}-{:04}", shown_year(year)),
         (DateStyle::Postgres, _) => put!(out, "{month:02}-{day:02}-{:04}", shown_year(year)),
         _ => numeric_date(&date, fmt, out),
     }
     era(year, out);
+}
+
+/// A number that is not negative, in at least `N` digits. ISO is the style of every driver, and `write!` costs several times this.
+fn padded<const N: usize>(value: i64, out: &mut Vec<u8>) {
+    let (mut digits, mut rest) = ([b'0'; N], value);
+    for digit in digits.iter_mut().rev() {
+        *digit += rest.rem_euclid(10) as u8;
+        rest /= 10;
+    }
+    if rest > 0 {
+        put!(out, "{rest}");
+    }
+    out.extend_from_slice(&digits);
+}
+
+fn iso_date(c: &Civil, out: &mut Vec<u8>) {
+    padded::<4>(shown_year(c.year), out);
+    for field in [c.month, c.day] {
+        out.push(b'-');
+        padded::<2>(field, out);
+    }
 }
 
 /// SQL's `mm/dd/yyyy` and German `dd.mm.yyyy`.
@@ -63,7 +84,11 @@ fn era(year: i64, out: &mut Vec<u8>) {
 
 /// hh:mm:ss with the fraction's trailing zeros cut.
 fn clock(c: &Civil, out: &mut Vec<u8>) {
-    put!(out, "{:02}:{:02}:{:02}", c.hour, c.minute, c.second);
+    padded::<2>(c.hour, out);
+    for field in [c.minute, c.second] {
+        out.push(b':');
+        padded::<2>(field, out);
+    }
     fraction(c.micros, out);
 }
 
@@ -72,7 +97,8 @@ pub(crate) fn fraction(micros: i64, out: &mut Vec<u8>) {
     if micros == 0 {
         return;
     }
-    put!(out, ".{micros:06}");
+    out.push(b'.');
+    padded::<6>(micros, out);
     while out.last() == Some(&b'0') {
         out.pop();
     }
@@ -90,7 +116,8 @@ pub(crate) fn timetz_out(value: TimeTz, _fmt: &OutputFormat, out: &mut Vec<u8>) 
 /// `+hh[:mm[:ss]]` of seconds east.
 pub fn offset(seconds: i32, out: &mut Vec<u8>) {
     let size = seconds.abs();
-    put!(out, "{}{:02}", if seconds < 0 { '-' } else { '+' }, size / 3600);
+    out.push(if seconds < 0 { b'-' } else { b'+' });
+    padded::<2>(i64::from(size / 3600), out);
     if size % 3600 != 0 {
         put!(out, ":{:02}", size / 60 % 60);
         if size % 60 != 0 {
@@ -117,7 +144,10 @@ pub(crate) fn timestamptz_out(micros: i64, fmt: &OutputFormat, out: &mut Vec<u8>
 fn date_and_time(c: &Civil, zone: Option<(i32, i64)>, fmt: &OutputFormat, out: &mut Vec<u8>) {
     let year = shown_year(c.year);
     match fmt.date_style {
-        DateStyle::Iso => put!(out, "{year:04}-{:02}-{:02} ", c.month, c.day),
+        DateStyle::Iso => {
+            iso_date(c, out);
+            out.push(b' ');
+        }
         DateStyle::Postgres => {
             put!(out, "{} ", DAYS[calendar::day_of_week(c.days()) as usize]);
             let month = MONTHS[(c.month - 1) as usize];
