@@ -231,7 +231,8 @@ impl TableCodec {
         } else {
             let codec = self.indexes.iter().find(|i| i.oid == index);
             let codec = codec.ok_or_else(|| SqlError::internal("key of an unknown index"))?;
-            for (part, value) in codec.values(key)? {
+            for found in codec.values(key) {
+                let (part, value) = found?;
                 match &value {
                     KeyDatum::Bytes(key) if codec.paths.is_some() => texts.push(path_index::shown(key)),
                     KeyDatum::Bytes(key) if part.is_inexact => texts.push(super::collated::shown(key)),

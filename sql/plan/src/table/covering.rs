@@ -12,6 +12,7 @@ use crate::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, TableDescri
 use crate::types::{Datum, TypeRef};
 use std::sync::Arc;
 use storage::row::{Layout, Presence, RowReader, RowWriter};
+use txn::KvBlock;
 
 /// Whether the index would store INCLUDE columns if it were built now.
 pub fn can_store_included(index: &IndexDescriptor) -> bool {
@@ -69,29 +70,36 @@ impl TableCodec {
         })
     }
 
-    /// Writes a row with the columns of an entry. The others of `values` stay null.
-    pub fn row_of_entry(
-        &self,
-        index: usize,
-        (key, value): (&[u8], &[u8]),
-        values: &mut [Datum],
-        row: &mut Vec<u8>,
-    ) -> Result<()> {
-        for (part, value) in self.indexes[index].values(key)? {
-            if let IndexSource::Column(column) = part.source
-                && key_round_trips(self.column_type(column).oid)
-            {
-                values[column] = from_key(value, part.ty.oid)?;
-            }
+    /// Appends a row for each entry of an index. The columns that the entry lacks are null.
+    pub fn rows_of_entries(&self, index: usize, entries: &KvBlock, out: &mut KvBlock) -> Result<()> {
+        if entries.is_empty() {
+            return Ok(());
         }
-        if let Some(included) = &self.indexes[index].included {
-            let stored = RowReader::new(&included.layout, value)?;
-            for (place, &column) in included.columns.iter().enumerate() {
-                let is_null = stored.presence(place) != Presence::Value;
-                values[column] = if is_null { Datum::Null } else { self.value(&stored, place, column)? };
+        let (index, mut encoder) = (&self.indexes[index], self.encoder()?);
+        let (mut row_key, mut row) = (self.prefix().to_vec(), vec![]);
+        for (key, value) in entries.iter() {
+            for found in index.values(key) {
+                let (part, value) = found?;
+                if let IndexSource::Column(column) = part.source
+                    && key_round_trips(self.column_type(column).oid)
+                {
+                    encoder.set(column, &from_key(value, part.ty.oid)?);
+                }
             }
+            if let Some(included) = &index.included {
+                let stored = RowReader::new(&included.layout, value)?;
+                for (place, &column) in included.columns.iter().enumerate() {
+                    if stored.presence(place) == Presence::Value {
+                        encoder.set(column, &self.value(&stored, place, column)?);
+                    }
+                }
+            }
+            row.clear();
+            encoder.finish(&mut row)?;
+            row_key.truncate(self.prefix().len());
+            row_key.extend_from_slice(index.row_suffix(key, value)?);
+            out.push(&row_key, &row);
         }
-        row.clear();
-        self.encode_row(values, row)
+        Ok(())
     }
 }

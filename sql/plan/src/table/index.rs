@@ -257,9 +257,12 @@ impl IndexCodec {
     }
 
     /// The key encoding of each part of an entry's key.
-    pub(super) fn values<'k>(&self, key: &'k [u8]) -> Result<Vec<(&IndexPart, KeyDatum<'k>)>> {
+    pub(super) fn values<'k>(
+        &self,
+        key: &'k [u8],
+    ) -> impl Iterator<Item = Result<(&IndexPart, KeyDatum<'k>)>> {
         let mut reader = KeyReader::new(&key[self.prefix.len()..]);
-        self.parts.iter().map(|part| Ok((part, reader.read(part.kind, part.order)?))).collect()
+        self.parts.iter().map(move |part| Ok((part, reader.read(part.kind, part.order)?)))
     }
 
     /// The columns' part of the row key that an entry points at.

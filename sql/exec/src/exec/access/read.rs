@@ -280,7 +280,7 @@ impl Cursor {
                         *entries = seen.first_entries(&codec.indexes[*index], entries)?;
                     }
                     match self.is_covering {
-                        true => rows_of_entries(codec, *index, entries, &mut self.block)?,
+                        true => codec.rows_of_entries(*index, entries, &mut self.block)?,
                         false => {
                             fetch_rows(&self.view, codec, &codec.indexes[*index], entries, &mut self.block)
                                 .await?
@@ -370,15 +370,6 @@ fn row_keys(codec: &TableCodec, index: &IndexCodec, entries: &KvBlock) -> Result
         .iter()
         .map(|(key, value)| Ok(Key::from(codec.key_from_suffix(index.row_suffix(key, value)?))))
         .collect()
-}
-
-fn rows_of_entries(codec: &TableCodec, index: usize, entries: &KvBlock, out: &mut KvBlock) -> Result<()> {
-    let (mut values, mut row) = (vec![Datum::Null; codec.width()], vec![]);
-    for (key, value) in entries.iter() {
-        codec.row_of_entry(index, (key, value), &mut values, &mut row)?;
-        out.push(&codec.key_from_suffix(codec.indexes[index].row_suffix(key, value)?), &row);
-    }
-    Ok(())
 }
 
 /// The rows that index entries point at.
