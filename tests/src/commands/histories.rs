@@ -210,7 +210,6 @@ fn measure(
     let part = |of: u64, round: u64| of * (round + 1) / rounds - of * round / rounds;
     let mut faults = faults(options).into_iter();
     let all_faults = faults.len() as u64;
-    // These counters restart with each lease.
     let remote = || Ok::<_, LaunchError>([site.count(FORWARDED)?, site.count(SPANNING)?]);
     let before = options.spread.then(remote).transpose()?;
     for round in 0..rounds {

@@ -60,8 +60,9 @@ struct Struck {
     kills: usize,
     pauses: usize,
     cuts: Vec<Observation>,
-    /// What nodes had counted when they were killed.
-    earlier_counts: BTreeMap<&'static str, u64>,
+    /// The last sample of each node's counters. They restart with the node, and some with each lease.
+    samples: BTreeMap<(usize, &'static str), u64>,
+    totals: BTreeMap<&'static str, u64>,
 }
 
 impl Site {
@@ -80,7 +81,8 @@ impl Site {
     pub fn bootstrap(mut cluster: Cluster) -> Result<Site, LaunchError> {
         cluster.bootstrap()?;
         let targets = cluster.targets();
-        let struck = Struck { cluster, kills: 0, pauses: 0, cuts: vec![], earlier_counts: BTreeMap::new() };
+        let (samples, totals) = Default::default();
+        let struck = Struck { cluster, kills: 0, pauses: 0, cuts: vec![], samples, totals };
         Ok(Site::new(targets, Own::Cluster(struck)))
     }
 
@@ -95,7 +97,9 @@ impl Site {
 
     /// Does it, and returns when all is well again.
     pub fn strike(&self, fault: Fault) -> Result<(), String> {
-        match (&mut *held(&self.own), fault) {
+        let mut own = held(&self.own);
+        own.sample()?;
+        match (&mut *own, fault) {
             (Own::Server(node, server), Fault::Kill) => {
                 server.kill();
                 *server = node.start()?;
@@ -111,7 +115,7 @@ impl Site {
             (Own::Nothing, _) => return Err("only a server of our own can be struck".into()),
             (Own::Server(..), _) => return Err(format!("{fault:?} needs a cluster")),
         }
-        Ok(())
+        Ok(own.sample()?)
     }
 
     fn transfer_leaders(&self) -> Result<(), String> {
@@ -153,11 +157,10 @@ impl Site {
 
     /// One of `COUNTERS`, summed over all nodes and their restarts.
     pub fn count(&self, counter: &str) -> Result<u64, LaunchError> {
-        match &*held(&self.own) {
-            Own::Cluster(struck) => {
-                let now: Result<u64, _> = struck.cluster.nodes().map(|at| struck.count(at, counter)).sum();
-                Ok(struck.earlier_counts.get(counter).unwrap_or(&0) + now?)
-            }
+        let mut own = held(&self.own);
+        own.sample()?;
+        match &*own {
+            Own::Cluster(struck) => Ok(struck.totals.get(counter).copied().unwrap_or(0)),
             Own::Nothing | Own::Server(..) => Ok(0),
         }
     }
@@ -179,19 +182,29 @@ impl Site {
     }
 }
 
-impl Struck {
-    /// A node that runs no transactions does not have their counters.
-    fn count(&self, at: usize, counter: &str) -> Result<u64, LaunchError> {
-        Ok(self.cluster.metrics(at)?.count(counter).unwrap_or(0))
+impl Own {
+    /// Adds what the nodes have counted since the last sample. What precedes a counter's restart is lost.
+    fn sample(&mut self) -> Result<(), LaunchError> {
+        let Own::Cluster(struck) = self else { return Ok(()) };
+        for at in struck.cluster.nodes() {
+            let metrics = struck.cluster.metrics(at)?;
+            for counter in COUNTERS {
+                // A node that runs no transactions does not have their counters.
+                let now = metrics.count(counter).unwrap_or(0);
+                let last = struck.samples.insert((at, counter), now).unwrap_or(0);
+                *struck.totals.entry(counter).or_default() += now.checked_sub(last).unwrap_or(now);
+            }
+        }
+        Ok(())
     }
+}
 
+impl Struck {
     fn kill(&mut self) -> Result<(), LaunchError> {
         let leader = self.cluster.wait_healthy()?;
         let victim = if self.kills % 3 == 2 { self.cluster.next(leader) } else { leader };
         self.kills += 1;
-        for counter in COUNTERS {
-            *self.earlier_counts.entry(counter).or_default() += self.count(victim, counter)?;
-        }
+        self.samples.retain(|(at, _), _| *at != victim);
         self.cluster.kill(victim)?;
         std::thread::sleep(AWAY);
         self.cluster.start(victim)?;
