@@ -111,14 +111,18 @@ pub use tables::{Locks, TableUse};
 pub use terms::TermSearch;
 
 use crate::catalog::CatalogSnapshot;
+use crate::expr::Compiled;
 use crate::ir::OutputColumn;
 use crate::syntax::Statement;
+use crate::types::Datum;
 use crate::{Oid, SqlError};
 use explain::ExplainPlan;
 use std::sync::Arc;
 
 /// Rows of an INSERT that still counts as short.
 const SHORT_INSERT: usize = 100;
+/// The LIMIT and the OFFSET of a page that still counts as short.
+const SHORT_PAGE: i64 = 200;
 
 /// A statement ready to run, for any values of its parameters. Immutable; shared by executions,
 /// portals and sessions.
@@ -248,8 +252,26 @@ impl Plan {
         }
     }
 
+    /// Whether it is a small page of one table, and reads no row beyond that.
+    fn is_small_page(&self, params: &[Datum]) -> bool {
+        let PlanKind::Select(SelectPlan { read: Some(read), limit: Some(limit), offset, .. }) = &self.kind
+        else {
+            return false;
+        };
+        let is_small = |count: &Compiled| match count.as_given(params) {
+            Some(Datum::Int8(rows)) => *rows <= SHORT_PAGE,
+            Some(Datum::Int4(rows)) => i64::from(*rows) <= SHORT_PAGE,
+            Some(Datum::Int2(rows)) => i64::from(*rows) <= SHORT_PAGE,
+            _ => false,
+        };
+        matches!(read.access, Access::Rows(_) | Access::Index { .. })
+            && read.filter.is_none()
+            && is_small(limit)
+            && offset.iter().all(is_small)
+    }
+
     /// Whether it touches a few rows only and computes little.
-    pub fn is_short(&self) -> bool {
+    pub fn is_short(&self, params: &[Datum]) -> bool {
         let has_few_effects = |modify: &ModifyPlan| {
             let inserts_few = match &modify.action {
                 ModifyAction::Insert { rows: InsertRows::Values { rows, computed }, .. } => {
@@ -262,7 +284,7 @@ impl Plan {
             modify.referenced_by.is_empty() && !modify.takes_rows_singly() && inserts_few && !spreads
         };
         self.cost_class == CostClass::Little
-            && (self.finds_its_rows() || self.is_cheap())
+            && (self.finds_its_rows() || self.is_small_page(params) || self.is_cheap())
             && !matches!(&self.kind, PlanKind::Modify(modify) if !has_few_effects(modify))
     }
 

@@ -112,7 +112,9 @@ impl Portal {
     /// Whether it is over quickly, apart from waits: it may run on a thread that other sessions need.
     pub fn is_short(&self) -> bool {
         match &self.state {
-            PortalState::Ready { prepared, .. } => prepared.plan.as_ref().is_some_and(|plan| plan.is_short()),
+            PortalState::Ready { prepared, params } => {
+                prepared.plan.as_ref().is_some_and(|plan| plan.is_short(params))
+            }
             PortalState::Session(_) => {
                 match self.prepared.statement.as_ref().map(|statement| &statement.body) {
                     Some(Body::Session(statement)) => !matches!(

@@ -34,6 +34,11 @@ pub(super) struct Callee {
 }
 
 impl Callee {
+    /// No other immutable function makes a `bigint` of one smaller integer.
+    fn is_integer_cast(&self) -> bool {
+        self.is_immutable && self.result == Oid::INT8 && matches!(*self.args, [Oid::INT2 | Oid::INT4])
+    }
+
     fn invoke(&self, cx: &EvalContext<'_>, args: &[Datum]) -> Result<Datum> {
         let run = |call: &CallContext<'_>| {
             let kernel = KernelContext { collation: self.collation, ..call.kernel(&self.args, self.result) };
@@ -194,6 +199,19 @@ impl Compiled {
     pub fn as_const(&self) -> Option<&Datum> {
         match &self.0 {
             Node::Const(value) => Some(value),
+            _ => None,
+        }
+    }
+
+    /// The constant or the parameter that it is, as it was given: a cast to `bigint` is left out.
+    pub fn as_given<'v>(&'v self, params: &'v [Datum]) -> Option<&'v Datum> {
+        let node = match &self.0 {
+            Node::Call { callee, args } if callee.is_integer_cast() => args.first()?,
+            node => node,
+        };
+        match node {
+            Node::Const(value) => Some(value),
+            Node::Param(at) => params.get(*at),
             _ => None,
         }
     }

@@ -2,7 +2,7 @@
 //! single table in the order in which they are wanted.
 //!
 //! The generic plan holds for all parameter values, until the statistics or the sizes of its tables change. Where it costs more
-//! than planning does, each execution gets a custom plan for its values. The batch executor runs the query if it is estimated
+//! than planning does, each execution gets a custom plan for its values, unless these have not been worth it. The batch executor runs the query if it is estimated
 //! to be cheaper, or if the row executor has spent as much as that estimate.
 
 use super::access::{Access, TableRead};
@@ -14,7 +14,7 @@ use crate::expr::EvalContext;
 use crate::ir::{Query, rewrite};
 use crate::{Oid, Result};
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Arc, OnceLock};
 
 /// What planning a query costs, in the unit of `cost`.
@@ -25,6 +25,8 @@ const ALLOWANCE: f64 = 2.0 * BATCH_START;
 const RESIZED: f64 = 2.0;
 /// It does not serve values that select more or fewer rows than it assumes by this factor.
 const MISJUDGED: f64 = 4.0;
+/// After so many custom plans in a row that saved less than planning costs, a generic plan of moderate cost is used.
+const MAX_FUTILE: u8 = 5;
 
 #[derive(Debug)]
 pub struct QueryPlan {
@@ -36,6 +38,8 @@ pub struct QueryPlan {
     generic: Mutex<Option<Generic>>,
     /// The generic plan has once cost far more than estimated, or cannot know its filter of documents.
     needs_values: AtomicBool,
+    /// The last custom plans that were no better than the generic one.
+    futile: AtomicU8,
 }
 
 #[derive(Debug)]
@@ -56,8 +60,8 @@ pub struct RowRun {
 
 impl QueryPlan {
     pub fn new(query: Query) -> QueryPlan {
-        let (rewritten, generic, needs_values) = Default::default();
-        QueryPlan { query, rewritten, shape: None, generic, needs_values }
+        let (rewritten, generic, needs_values, futile) = Default::default();
+        QueryPlan { query, rewritten, shape: None, generic, needs_values, futile }
     }
 
     /// One that has a `shape` if the row executor can run it.
@@ -124,13 +128,19 @@ impl QueryPlan {
         }
         let Some(query) = self.rewritten(eval)? else { return Ok(None) };
         let Some(generic) = self.generic(query, sizes, eval)? else { return Ok(None) };
-        let is_costly = generic.query.cost.total() > PLANNING || self.needs_values.load(Ordering::Relaxed);
+        let (cost, futile) = (generic.query.cost.total(), self.futile.load(Ordering::Relaxed));
+        // Later values may allow a far better plan. The limit bounds what is lost then.
+        let max_cost = if futile < MAX_FUTILE { PLANNING } else { BATCH_START };
+        let is_costly = cost > max_cost || self.needs_values.load(Ordering::Relaxed);
         if query.params == 0 || !(is_costly || is_misjudged(&generic, sizes, eval)?) {
             return Ok(Some(generic));
         }
         let mut custom = Rewritten { query: query.query.clone(), params: query.params };
         rewrite::query(&mut custom.query, 0, &mut |e, _| fold_once(e, eval))?;
-        Ok(plan_nested(&custom, eval, Some(sizes))?.map(Arc::new))
+        let custom = plan_nested(&custom, eval, Some(sizes))?;
+        let is_futile = custom.as_ref().is_some_and(|plan| (plan.query.cost.total() - cost).abs() < PLANNING);
+        self.futile.store(if is_futile { futile.saturating_add(1) } else { 0 }, Ordering::Relaxed);
+        Ok(custom.map(Arc::new))
     }
 
     fn generic(
@@ -155,6 +165,7 @@ impl QueryPlan {
             fold(e, &EvalContext { params: &[], ..*eval })
         })?;
         let plan = plan_nested(&folded, eval, Some(sizes))?.map(Arc::new);
+        self.futile.store(0, Ordering::Relaxed);
         *self.generic.lock() = Some(Generic { made_for, plan: plan.clone() });
         Ok(plan)
     }
