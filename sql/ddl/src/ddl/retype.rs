@@ -190,12 +190,19 @@ async fn keep_implicit_casts(
     let catalog = cx.txn.catalog().shared().clone();
     let retyped = old.columns.iter().zip(&new.columns).filter(|(old, new)| old.ty.oid != new.ty.oid);
     let retyped: Vec<i16> = retyped.map(|(column, _)| column.number).collect();
+    let after = new.clone();
+    let binds = |text: &str| bind_stored_expr(&catalog, text, Some(&after), None).is_ok();
     let respell = |cx: &ExecContext<'_>, text: &mut String| -> Result<bool> {
-        let reads = retyped.iter().any(|column| stored::StoredText::new(text).reads(&catalog, old, *column));
-        if reads {
-            *text = stored::stored_text(cx, stored::spelling(cx, old, text), Some(old))?;
+        if !retyped.iter().any(|column| stored::StoredText::new(text).reads(&catalog, old, *column)) {
+            return Ok(false);
         }
-        Ok(reads)
+        let spelled = stored::stored_text(cx, stored::spelling(cx, old, text), Some(old))?;
+        // The spelling loses the cast of `code::text <> ''` on a column of `text`. PostgreSQL refuses to make that an integer.
+        if !binds(&spelled) && binds(text) {
+            return Ok(false);
+        }
+        *text = spelled;
+        Ok(true)
     };
     for check in &mut new.checks {
         respell(cx, &mut check.expr)?;
