@@ -191,17 +191,19 @@ async fn keep_implicit_casts(
     let retyped = old.columns.iter().zip(&new.columns).filter(|(old, new)| old.ty.oid != new.ty.oid);
     let retyped: Vec<i16> = retyped.map(|(column, _)| column.number).collect();
     let after = new.clone();
-    let binds = |text: &str| bind_stored_expr(&catalog, text, Some(&after), None).is_ok();
+    let bind = |text: &str, table: &TableDescriptor| bind_stored_expr(&catalog, text, Some(table), None);
     let respell = |cx: &ExecContext<'_>, text: &mut String| -> Result<bool> {
         if !retyped.iter().any(|column| stored::StoredText::new(text).reads(&catalog, old, *column)) {
             return Ok(false);
         }
         let spelled = stored::stored_text(cx, stored::spelling(cx, old, text), Some(old))?;
-        // The spelling loses the cast of `code::text <> ''` on a column of `text`. PostgreSQL refuses to make that an integer.
-        if !binds(&spelled) && binds(text) {
-            return Ok(false);
+        match bind(&spelled, &after) {
+            // The spelling loses the cast of `code::text <> ''` on a column of `text`. PostgreSQL refuses to make that an integer.
+            Err(_) if bind(text, &after).is_ok() => return Ok(false),
+            // A check whose functions run statements does not bind this way under either type.
+            Err(error) if bind(text, old).is_ok() => return Err(error.unplaced()),
+            _ => *text = spelled,
         }
-        *text = spelled;
         Ok(true)
     };
     for check in &mut new.checks {
