@@ -138,7 +138,7 @@ async fn leaders_move_under_load_from_any_node_and_fail_no_statement() {
     move_leader(&admin, &second, a).await;
     let remote = local_client(&nodes, b).await;
     for (node, client) in [a, b, leader].into_iter().cycle().zip([&admin, &remote].repeat(6)) {
-        value(client, &format!("SELECT pg_move_leader({third}, {node})")).await;
+        move_leader(client, &third, node).await;
         load.goes_on().await;
         assert_eq!(value(client, &leader_of(&third)).await, node.to_string());
     }
