@@ -44,7 +44,7 @@ impl Handler for LeaderService {
         respond(async move {
             match (kind(body)?, epoch.get()) {
                 (Kind::Join(_), None) => epoch::join(&db, from, &epoch).map(encode),
-                (kind, Some(epoch)) => at_meta_leader(&db, epoch, kind).await,
+                (kind, Some(epoch)) => within_lease(&db, kind, |kind| at_meta_leader(&db, epoch, kind)).await,
                 (_, None) => Err(malformed()),
             }
         })
@@ -54,8 +54,23 @@ impl Handler for LeaderService {
 impl Handler for GatewayService {
     fn handle(&self, _: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
         let end = self.0.clone();
-        respond(async move { at_gateway(&end, kind(body)?).await })
+        respond(async move { within_lease(&end.db, kind(body)?, |kind| at_gateway(&end, kind)).await })
     }
+}
+
+/// Withholds what a request has learnt of rows if the lease has ended meanwhile. Commits then release their latches undecided, and
+/// the node that asks may still answer its clients for a moment.
+async fn within_lease<F>(db: &TxnDb, kind: Kind, serve: impl FnOnce(Kind) -> F) -> Result<Bytes>
+where
+    F: Future<Output = Result<Bytes>>,
+{
+    use Kind::{BulkLock, Close, Latch, Lock, LockBatch, Read, Seal, Timestamp};
+    let reads_rows = matches!(
+        kind,
+        Timestamp(_) | Seal(_) | Close(_) | Read(_) | Lock(_) | LockBatch(_) | BulkLock(_) | Latch(_)
+    );
+    let response = serve(kind).await;
+    if reads_rows && db.backend.is_over() { Err(Error::LeadershipLost) } else { response }
 }
 
 async fn at_meta_leader(db: &Arc<TxnDb>, from: &Arc<Epoch>, kind: Kind) -> Result<Bytes> {

@@ -136,6 +136,12 @@ fn repeatable_read_holds_in_storms() {
     storms_at(Isolation::RepeatableRead);
 }
 
+/// With this seed the meta leader's lease ends while a gateway's read waits there for a commit across ranges.
+#[test]
+fn a_read_does_not_pass_a_commit_that_its_lease_has_left_undecided() {
+    passes([50].into_iter(), |cluster| storm(cluster, Mix::Bank, Isolation::RepeatableRead));
+}
+
 #[test]
 fn serializable_holds_in_storms() {
     storms_at(Isolation::Serializable);
