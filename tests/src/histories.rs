@@ -2,7 +2,8 @@
 //! tell.
 //!
 //! 1. [`site`] is the server: one that runs already, or one of our own that is killed and restarted. Or it is a
-//!    cluster, whose nodes are killed too and cut apart ([`partition`]).
+//!    cluster, whose nodes are killed too and cut apart ([`partition`]). [`leaders`] counts the transactions that
+//!    go across its nodes.
 //! 2. [`sessions`] runs the transactions of a workload from several sessions at once and records each result.
 //!    A commit whose response never came stays open: it may have happened or not, to the end of the history.
 //! 3. Workloads of lists ([`lists`], each list a row; [`tables`], each list a table made on the way) and [`registers`]
@@ -22,6 +23,7 @@ pub mod check;
 pub mod columns;
 pub mod fork;
 pub mod inject;
+pub mod leaders;
 pub mod lists;
 pub mod monotonic;
 pub mod partition;
@@ -103,6 +105,8 @@ pub struct Round {
     pub committed: usize,
     pub aborted: usize,
     pub open: usize,
+    /// Those of all three whose rows had more than one leader.
+    pub across_nodes: usize,
     /// Each violated guarantee in a sentence.
     pub anomalies: Vec<String>,
 }
@@ -114,6 +118,7 @@ impl Round {
             committed: count(Outcome::Committed),
             aborted: count(Outcome::Aborted),
             open: count(Outcome::Open),
+            across_nodes: 0,
             anomalies,
         }
     }
@@ -123,6 +128,7 @@ impl Round {
         self.committed += other.committed;
         self.aborted += other.aborted;
         self.open += other.open;
+        self.across_nodes += other.across_nodes;
         self.anomalies.extend(other.anomalies);
     }
 }

@@ -7,14 +7,14 @@ use std::time::Instant;
 
 use clap::{Args, ValueEnum};
 use launcher::LaunchError;
-use launcher::cluster::{self, Cluster, FOLLOWER_READS};
+use launcher::cluster::{self, Cluster};
 use launcher::network::Network;
 use launcher::node::Node;
 use launcher::wire::Target;
 use system_tests::failover::times::summary;
 use system_tests::histories::check::{add_finals, check};
 use system_tests::histories::partition::{Observation, Shape};
-use system_tests::histories::site::{FORWARDED, Fault, SPANNING, Site};
+use system_tests::histories::site::{Fault, Site};
 use system_tests::histories::{Level, Plan, Round, Workload, inject, lists};
 
 /// The minimum share of transactions that must commit: with fewer a history proves little.
@@ -125,7 +125,7 @@ fn run(options: &Options, dir: &Path) -> Result<bool, String> {
     }
     describe_cuts(&site.cuts()).into_iter().for_each(|line| report(Ok(line)));
     if follower_share(options) > 0.0 {
-        report(match site.count(FOLLOWER_READS)? {
+        report(match site.follower_reads()? {
             0 => Err("no statement ran on a follower: this run proves nothing of their reads".into()),
             reads => Ok(format!("{reads} statements ran on followers")),
         });
@@ -210,8 +210,6 @@ fn measure(
     let part = |of: u64, round: u64| of * (round + 1) / rounds - of * round / rounds;
     let mut faults = faults(options).into_iter();
     let all_faults = faults.len() as u64;
-    let remote = || Ok::<_, LaunchError>([site.count(FORWARDED)?, site.count(SPANNING)?]);
-    let before = options.spread.then(remote).transpose()?;
     for round in 0..rounds {
         let plan = Plan {
             level,
@@ -235,15 +233,11 @@ fn measure(
         sum.anomalies.len(),
         began.elapsed().as_secs_f64(),
     );
-    if let Some(before) = before {
-        let now = remote()?;
-        let [forwarded, spanning] = [0, 1].map(|at| now[at].saturating_sub(before[at]));
-        line += &format!(
-            "\n      gateways forwarded at least {forwarded} commits, and {spanning} changed several ranges"
-        );
+    let share = |count: usize| count as f64 / (sum.committed + sum.aborted + sum.open).max(1) as f64;
+    if options.spread && matches!(workload, Workload::Lists | Workload::Bank) {
+        line += &format!("\n      {:.0} % used the rows of several leaders", 100.0 * share(sum.across_nodes));
     }
-    let share = sum.committed as f64 / (sum.committed + sum.aborted + sum.open).max(1) as f64;
-    if share < MIN_COMMITTED {
+    if share(sum.committed) < MIN_COMMITTED {
         return Err(format!("{line}\n  too few transactions committed: this run proves nothing"));
     }
     if sum.anomalies.is_empty() {
@@ -295,7 +289,7 @@ fn recorded(
         shards: shards(options),
         seed,
     };
-    let (mut history, finals) = lists::record(site, &plan)?;
-    add_finals(&mut history, finals);
-    Ok(history)
+    let lists::Recording { mut transactions, finals, .. } = lists::record(site, &plan)?;
+    add_finals(&mut transactions, finals);
+    Ok(transactions)
 }

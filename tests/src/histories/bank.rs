@@ -3,6 +3,7 @@
 use launcher::wire::WireError;
 use rand::Rng;
 
+use super::leaders::Leaders;
 use super::sessions::{Client, Record, numbers, run};
 use super::site::Site;
 use super::{Level, Plan, Round};
@@ -24,22 +25,31 @@ pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
     });
     made.map_err(|error| format!("making the accounts: {error}"))?;
     site.split("history_bank", plan.splits(ACCOUNTS / plan.shards).map(|id| id + 1))?;
-    let records = run(site, plan, &[], transaction)?;
+    let (records, across_nodes) = Leaders::watch(site, plan, "history_bank", |leaders| {
+        run(site, plan, &[], |client, totals| transaction(client, leaders, totals))
+    });
+    let records = records?;
     let end = site.connect().and_then(|mut wire| numbers(&mut wire, "SELECT sum(balance) FROM history_bank"));
     let end = end.map_err(|error| format!("adding up the accounts: {error}"))?;
     let mut anomalies = check(&records);
     if end != [[Some(ACCOUNTS * START)]] {
         anomalies.push(format!("bank: at the end the total is {end:?}, not {}", ACCOUNTS * START));
     }
-    Ok(Round::new(&records, anomalies))
+    Ok(Round { across_nodes, ..Round::new(&records, anomalies) })
 }
 
-fn transaction(client: &mut Client<'_>, totals: &mut Totals) -> Result<(), WireError> {
+fn transaction(client: &mut Client<'_>, leaders: &Leaders, totals: &mut Totals) -> Result<(), WireError> {
     let from = client.random.random_range(1..=ACCOUNTS);
     let to = (from + client.random.random_range(1..ACCOUNTS) - 1) % ACCOUNTS + 1;
     let amount = client.random.random_range(1..100);
     let reading = if client.level > Level::ReadCommitted { 0..5 } else { 0..4 };
-    match client.choose(0..10, reading) {
+    let kind = client.choose(0..10, reading.clone());
+    if reading.contains(&kind) {
+        leaders.note(1..=ACCOUNTS);
+    } else {
+        leaders.note([from, to]);
+    }
+    match kind {
         0..4 => totals.push(sum(client.rows("SELECT balance FROM history_bank")?)),
         4 if client.level > Level::ReadCommitted => {
             let mut rows = Vec::new();

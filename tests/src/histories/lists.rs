@@ -5,6 +5,7 @@ use launcher::wire::{Wire, WireError};
 use rand::Rng;
 
 use super::check::{Op, Transactions, add_finals, check, lost};
+use super::leaders::Leaders;
 use super::sessions::{Client, run};
 use super::site::Site;
 use super::{Plan, Round};
@@ -18,16 +19,24 @@ const SHARD_IDS: u64 = 1_000_000;
 
 /// Runs the workload and checks its history.
 pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
-    let (mut transactions, finals) = record(site, plan)?;
+    let Recording { mut transactions, finals, across_nodes } = record(site, plan)?;
     let mut anomalies = lost(&transactions, &finals);
     let counts = Round::new(&transactions, Vec::new());
     add_finals(&mut transactions, finals);
     anomalies.extend(check(&transactions, adya::Workload::ListAppend, plan.level));
-    Ok(Round { anomalies, ..counts })
+    Ok(Round { across_nodes, anomalies, ..counts })
 }
 
-/// Runs the transactions; returns also what the lists hold at the end.
-pub fn record(site: &Site, plan: &Plan) -> Result<(Transactions, Vec<Op>), String> {
+/// A history that has not been checked.
+pub struct Recording {
+    pub transactions: Transactions,
+    /// What the lists hold at the end.
+    pub finals: Vec<Op>,
+    across_nodes: usize,
+}
+
+/// Runs the transactions.
+pub fn record(site: &Site, plan: &Plan) -> Result<Recording, String> {
     let made = site.connect().and_then(|mut wire| {
         wire.simple("DROP TABLE IF EXISTS history_list")?;
         // `twin` is the list's number, like `id` without shards: reads by it go through an index of its own.
@@ -38,14 +47,33 @@ pub fn record(site: &Site, plan: &Plan) -> Result<(Transactions, Vec<Op>), Strin
     });
     made.map_err(|error| format!("making the lists: {error}"))?;
     site.split("history_list", plan.splits(SHARD_IDS))?;
-    let transactions = run(site, plan, &[], |client, ops| transaction(client, plan.shards, ops))?;
+    let (transactions, across_nodes) = Leaders::watch(site, plan, "history_list", |leaders| {
+        run(site, plan, &[], |client, ops| {
+            let ended = transaction(client, plan.shards, ops);
+            leaders.note(ops.iter().filter_map(list_of).map(|list| id_of(list, plan.shards)));
+            ended
+        })
+    });
+    let transactions = transactions?;
     let finals = site.connect().and_then(|mut wire| all(&mut wire));
-    Ok((transactions, finals.map_err(|error| format!("reading the lists: {error}"))?))
+    let finals = finals.map_err(|error| format!("reading the lists: {error}"))?;
+    Ok(Recording { transactions, finals, across_nodes })
+}
+
+fn id_of(list: u64, shards: u64) -> u64 {
+    list % shards * SHARD_IDS + list / shards
+}
+
+fn list_of(op: &Op) -> Option<u64> {
+    match op {
+        Op::Append { list, .. } | Op::List { list, .. } => Some(*list),
+        Op::Write { .. } | Op::Register { .. } => None,
+    }
 }
 
 /// Reads of single lists and of all active ones, by key, by index and by range, and appends.
 fn transaction(client: &mut Client<'_>, shards: u64, ops: &mut Vec<Op>) -> Result<(), WireError> {
-    let id = |list: u64| list % shards * SHARD_IDS + list / shards;
+    let id = |list: u64| id_of(list, shards);
     let ordered = if shards == 1 { "id" } else { "twin" };
     let first = client.done() / RETIRE;
     let last = first + ACTIVE - 1;

@@ -22,12 +22,6 @@ const AWAY: Duration = Duration::from_millis(1500);
 /// How long a node is paused: longer than a lease and an epoch last.
 const PAUSE: Duration = Duration::from_secs(3);
 
-/// Commits that a gateway has sent to the meta leader, and commits that have changed several ranges.
-pub const FORWARDED: &str = "phantomdb_txn_forwarded_commits_total";
-pub const SPANNING: &str = "phantomdb_txn_range_spanning_commits_total";
-/// The counters that outlive their nodes here.
-const COUNTERS: [&str; 3] = [FOLLOWER_READS, FORWARDED, SPANNING];
-
 /// What is done to a site while transactions run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
@@ -60,9 +54,9 @@ struct Struck {
     kills: usize,
     pauses: usize,
     cuts: Vec<Observation>,
-    /// The last sample of each node's counters. They restart with the node, and some with each lease.
-    samples: BTreeMap<(usize, &'static str), u64>,
-    totals: BTreeMap<&'static str, u64>,
+    /// The last sample of each node's count of follower reads, which restarts with the node.
+    samples: BTreeMap<usize, u64>,
+    follower_reads: u64,
 }
 
 impl Site {
@@ -81,8 +75,8 @@ impl Site {
     pub fn bootstrap(mut cluster: Cluster) -> Result<Site, LaunchError> {
         cluster.bootstrap()?;
         let targets = cluster.targets();
-        let (samples, totals) = Default::default();
-        let struck = Struck { cluster, kills: 0, pauses: 0, cuts: vec![], samples, totals };
+        let samples = BTreeMap::new();
+        let struck = Struck { cluster, kills: 0, pauses: 0, cuts: vec![], samples, follower_reads: 0 };
         Ok(Site::new(targets, Own::Cluster(struck)))
     }
 
@@ -155,12 +149,12 @@ impl Site {
         }
     }
 
-    /// One of `COUNTERS`, summed over all nodes and their restarts.
-    pub fn count(&self, counter: &str) -> Result<u64, LaunchError> {
+    /// Statements that ran on followers, summed over all nodes and their restarts.
+    pub fn follower_reads(&self) -> Result<u64, LaunchError> {
         let mut own = held(&self.own);
         own.sample()?;
         match &*own {
-            Own::Cluster(struck) => Ok(struck.totals.get(counter).copied().unwrap_or(0)),
+            Own::Cluster(struck) => Ok(struck.follower_reads),
             Own::Nothing | Own::Server(..) => Ok(0),
         }
     }
@@ -187,13 +181,9 @@ impl Own {
     fn sample(&mut self) -> Result<(), LaunchError> {
         let Own::Cluster(struck) = self else { return Ok(()) };
         for at in struck.cluster.nodes() {
-            let metrics = struck.cluster.metrics(at)?;
-            for counter in COUNTERS {
-                // A node that runs no transactions does not have their counters.
-                let now = metrics.count(counter).unwrap_or(0);
-                let last = struck.samples.insert((at, counter), now).unwrap_or(0);
-                *struck.totals.entry(counter).or_default() += now.checked_sub(last).unwrap_or(now);
-            }
+            let now = struck.cluster.metrics(at)?.count(FOLLOWER_READS).unwrap_or(0);
+            let last = struck.samples.insert(at, now).unwrap_or(0);
+            struck.follower_reads += now.checked_sub(last).unwrap_or(now);
         }
         Ok(())
     }
@@ -204,7 +194,7 @@ impl Struck {
         let leader = self.cluster.wait_healthy()?;
         let victim = if self.kills % 3 == 2 { self.cluster.next(leader) } else { leader };
         self.kills += 1;
-        self.samples.retain(|(at, _), _| *at != victim);
+        self.samples.remove(&victim);
         self.cluster.kill(victim)?;
         std::thread::sleep(AWAY);
         self.cluster.start(victim)?;
@@ -223,6 +213,6 @@ impl Struck {
 }
 
 /// A thread that panicked ends the run by itself; what it held is whole.
-fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
