@@ -226,6 +226,22 @@ async fn a_migration_keeps_tenants_in_their_ranges() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_copy_of_a_database_does_not_follow_the_splits_of_its_source() {
+    let nodes = Nodes::three(ALWAYS).await;
+    let (server, admin) = (&nodes.running[&1], nodes.client(1).await);
+    let client = async |database| connect(server.login().dbname(database)).await.unwrap();
+    value(&admin, "CREATE DATABASE source").await;
+    value(&client("source").await, "CREATE TABLE tenants (id int PRIMARY KEY)").await;
+    value(&admin, "CREATE DATABASE copy TEMPLATE source").await;
+    let (source, copy) = (client("source").await, client("copy").await);
+    value(&source, "CREATE TABLE notes (tenant int PRIMARY KEY REFERENCES tenants)").await;
+    value(&source, "SELECT pg_split_range('tenants', 100)").await;
+    value(&source, "ALTER TABLE tenants ADD name text").await;
+    value(&copy, "SELECT pg_split_range('tenants', 50)").await;
+    assert_eq!(value(&copy, "SELECT string_agg(start_value, ' ') FROM pg_range_spans").await, "50");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_death_of_a_gateway_ends_only_its_transactions() {
     let mut nodes = Nodes::three(ALWAYS).await;
     let [leader, a, b] = nodes.parts().await;

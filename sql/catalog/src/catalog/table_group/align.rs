@@ -47,7 +47,9 @@ impl TableGroup {
             let (kind, prefix) = (key_kind_of(ty.oid, catalog)?, table_prefix(old.storage_id, 0));
             Some(GroupMember { ty, kind, prefix, ..member.clone() })
         };
-        self.predecessors = replaced.iter().filter_map(predecessor).collect();
+        // A copy of a database has the same OIDs.
+        let own = replaced.iter().filter(|old| old.database() == catalog.database);
+        self.predecessors = own.filter_map(predecessor).collect();
         self
     }
 
