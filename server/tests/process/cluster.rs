@@ -4,6 +4,7 @@ mod access;
 mod alter_system;
 mod backups;
 mod data;
+mod gateways;
 mod log;
 mod members;
 mod nodes;

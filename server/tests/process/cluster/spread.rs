@@ -231,14 +231,14 @@ async fn a_copy_of_a_database_does_not_follow_the_splits_of_its_source() {
     let (server, admin) = (&nodes.running[&1], nodes.client(1).await);
     let client = async |database| connect(server.login().dbname(database)).await.unwrap();
     value(&admin, "CREATE DATABASE source").await;
-    value(&client("source").await, "CREATE TABLE tenants (id int PRIMARY KEY)").await;
+    let tables = "CREATE TABLE tenants (id int PRIMARY KEY); CREATE TABLE notes (id int PRIMARY KEY REFERENCES tenants)";
+    value(&client("source").await, tables).await;
     value(&admin, "CREATE DATABASE copy TEMPLATE source").await;
     let (source, copy) = (client("source").await, client("copy").await);
-    value(&source, "CREATE TABLE notes (tenant int PRIMARY KEY REFERENCES tenants)").await;
     value(&source, "SELECT pg_split_range('tenants', 100)").await;
-    value(&source, "ALTER TABLE tenants ADD name text").await;
+    value(&source, "CREATE TABLE drafts (id int PRIMARY KEY REFERENCES tenants)").await;
     value(&copy, "SELECT pg_split_range('tenants', 50)").await;
-    assert_eq!(value(&copy, "SELECT string_agg(start_value, ' ') FROM pg_range_spans").await, "50");
+    assert_eq!(value(&copy, "SELECT string_agg(DISTINCT start_value, ' ') FROM pg_range_spans").await, "50");
 }
 
 #[tokio::test(flavor = "multi_thread")]
