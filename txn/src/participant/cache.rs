@@ -11,12 +11,15 @@
 //!    evicted) since. So a reader takes a `Ticket` before its snapshot, every publication advances the
 //!    generation that the ticket carries, and a fill with a ticket of an older generation is dropped.
 //! 4. A large transaction that commits by its record calls `forget`, which advances all generations and
-//!    drops every entry of its spans, before it leaves its fence.
+//!    invalidates every entry of its spans, before it leaves its fence. Such an entry goes when it is next looked up
+//!    (`invalidations`).
 //!
 //! The budget is held by two generations of entries a shard: hits in the old one move to the young one,
 //! and when the young one has half of the shard's bytes the old one is dropped as a whole.
 //!
-//! Locks: one short mutex a shard. Generation counters are atomics.
+//! Locks: one short mutex a shard, and under it that of `invalidations`. Generation counters are atomics.
+
+mod invalidations;
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
 
@@ -28,11 +31,12 @@ use storage::engine::Value;
 use storage::mvcc::TxnTag;
 
 use crate::key::{self, Key, Padded};
+use invalidations::{Epoch, Invalidations};
 
 const SHARDS: usize = 256;
 const GENERATIONS: usize = 4096;
 /// Bytes that an entry costs beside its key and row: map slot, two handles, allocation headers.
-const ENTRY_OVERHEAD: usize = 160;
+const ENTRY_OVERHEAD: usize = 168;
 
 /// The newest committed version of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,16 +56,23 @@ impl Newest {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ticket(u64);
 
+struct Entry {
+    newest: Newest,
+    /// When it was last known to be valid.
+    epoch: Epoch,
+}
+
 #[derive(Default)]
 struct Shard {
-    young: FxHashMap<Key, Newest>,
-    old: FxHashMap<Key, Newest>,
+    young: FxHashMap<Key, Entry>,
+    old: FxHashMap<Key, Entry>,
     young_bytes: usize,
 }
 
 pub(crate) struct RowCache {
     shards: Box<[Padded<Mutex<Shard>>]>,
     generations: Box<[AtomicU64]>,
+    invalidations: Invalidations,
     /// Bytes of one generation of one shard; 0 turns the cache off.
     budget: AtomicUsize,
 }
@@ -71,6 +82,7 @@ impl RowCache {
         RowCache {
             shards: key::shards(SHARDS),
             generations: (0..GENERATIONS).map(|_| AtomicU64::new(0)).collect(),
+            invalidations: Invalidations::default(),
             budget: AtomicUsize::new(bytes / SHARDS / 2),
         }
     }
@@ -82,12 +94,17 @@ impl RowCache {
     /// Looks at a key's entry in place, under the lock of its shard: keep it short.
     pub(crate) fn look<R>(&self, hash: u64, key: &[u8], look: impl FnOnce(&Newest) -> R) -> Option<R> {
         let mut shard = self.shard(hash).lock();
-        if let Some(found) = shard.young.get(key) {
-            return Some(look(found));
+        let epoch = self.invalidations.epoch();
+        let (key, found) = match shard.young.get(key) {
+            Some(found) if found.epoch == epoch => return Some(look(&found.newest)),
+            Some(_) => shard.remove(key)?,
+            None => shard.old.remove_entry(key)?,
+        };
+        if self.invalidations.has_hit(&key, found.epoch) {
+            return None;
         }
-        let (key, found) = shard.old.remove_entry(key)?;
-        let result = look(&found);
-        self.insert(&mut shard, key, found);
+        let result = look(&found.newest);
+        self.insert(&mut shard, key, Entry { epoch, ..found });
         Some(result)
     }
 
@@ -108,9 +125,11 @@ impl RowCache {
     /// Remembers what a reader found, unless the key may have changed since its ticket.
     pub(crate) fn fill(&self, hash: u64, key: &[u8], ticket: Ticket, newest: &Newest) {
         let mut shard = self.shard(hash).lock();
+        // Before the generation, which `forget` advances first.
+        let epoch = self.invalidations.epoch();
         // Under the shard's lock: a publication advances the generation before it takes this lock.
         if self.generation(hash).load(SeqCst) == ticket.0 && !shard.holds(key) {
-            self.insert(&mut shard, Key::copy_from_slice(key), newest.clone());
+            self.insert(&mut shard, Key::copy_from_slice(key), Entry { newest: newest.clone(), epoch });
         }
     }
 
@@ -121,10 +140,12 @@ impl RowCache {
         let mut shard = self.shard(hash).lock();
         let known = shard.remove(key);
         if add || known.is_some() {
-            let newest = newest();
-            debug_assert!(known.as_ref().is_none_or(|(_, was)| was.ts <= newest.ts));
+            let entry = Entry { newest: newest(), epoch: self.invalidations.epoch() };
+            debug_assert!(known.as_ref().is_none_or(|(_, was)| {
+                was.newest.ts <= entry.newest.ts || self.invalidations.has_hit(key, was.epoch)
+            }));
             let key = known.map_or_else(|| Key::copy_from_slice(key), |(key, _)| key);
-            self.insert(&mut shard, key, newest);
+            self.insert(&mut shard, key, entry);
         }
     }
 
@@ -135,27 +156,21 @@ impl RowCache {
         self.shard(hash).lock().remove(key);
     }
 
-    /// Forgets every key of the spans. Walks the whole cache.
+    /// Forgets every key of the spans. Its cost does not depend on the size of the cache.
     pub(crate) fn forget(&self, spans: &[Span]) {
         for generation in &self.generations {
             generation.fetch_add(1, SeqCst);
         }
-        let keep = |key: &Key| !spans.iter().any(|span| span.contains(key));
-        for Padded(shard) in &self.shards {
-            let mut shard = shard.lock();
-            shard.young.retain(|key, _| keep(key));
-            shard.old.retain(|key, _| keep(key));
-            shard.young_bytes = shard.young.iter().map(|(key, newest)| cost(key, newest)).sum();
-        }
+        self.invalidations.add(spans);
     }
 
-    fn insert(&self, shard: &mut Shard, key: Key, newest: Newest) {
+    fn insert(&self, shard: &mut Shard, key: Key, entry: Entry) {
         let budget = self.budget.load(SeqCst);
         if budget == 0 {
             return;
         }
-        shard.young_bytes += cost(&key, &newest);
-        shard.young.insert(key, newest);
+        shard.young_bytes += cost(&key, &entry);
+        shard.young.insert(key, entry);
         if shard.young_bytes > budget {
             shard.old = std::mem::take(&mut shard.young);
             shard.young_bytes = 0;
@@ -176,17 +191,17 @@ impl Shard {
         self.young.contains_key(key) || self.old.contains_key(key)
     }
 
-    fn remove(&mut self, key: &[u8]) -> Option<(Key, Newest)> {
-        if let Some((key, newest)) = self.young.remove_entry(key) {
-            self.young_bytes -= cost(&key, &newest);
-            return Some((key, newest));
+    fn remove(&mut self, key: &[u8]) -> Option<(Key, Entry)> {
+        if let Some((key, entry)) = self.young.remove_entry(key) {
+            self.young_bytes -= cost(&key, &entry);
+            return Some((key, entry));
         }
         self.old.remove_entry(key)
     }
 }
 
-fn cost(key: &Key, newest: &Newest) -> usize {
-    ENTRY_OVERHEAD + key.len() + newest.row.as_ref().map_or(0, |row| row.len())
+fn cost(key: &Key, entry: &Entry) -> usize {
+    ENTRY_OVERHEAD + key.len() + entry.newest.row.as_ref().map_or(0, |row| row.len())
 }
 
 #[cfg(test)]
@@ -219,6 +234,19 @@ mod tests {
     }
 
     #[test]
+    fn forgetting_a_span_spares_other_keys_and_later_versions() {
+        let cache = RowCache::new(1 << 20);
+        let found = |n| cache.get(key::hash(&key(n)), &key(n)).map(|newest| newest.ts.0);
+        (0..5).for_each(|n| cache.publish(&key(n), || version(1), true));
+        cache.forget(&[Span { lo: key(1).to_vec(), hi: key(4).to_vec() }]);
+        cache.publish(&key(2), || version(2), true);
+        cache.forget(&[Span { lo: key(9).to_vec(), hi: vec![] }]);
+        for _ in 0..2 {
+            assert_eq!([0, 1, 2, 3, 4].map(found), [Some(1), None, Some(2), None, Some(1)]);
+        }
+    }
+
+    #[test]
     fn a_publication_replaces_and_a_large_one_only_refreshes() {
         let cache = RowCache::new(1 << 20);
         let (k, h) = (key(1), key::hash(&key(1)));
@@ -243,7 +271,7 @@ mod tests {
             .iter()
             .map(|shard| {
                 let shard = shard.0.lock();
-                shard.young.iter().chain(&shard.old).map(|(key, newest)| cost(key, newest)).sum::<usize>()
+                shard.young.iter().chain(&shard.old).map(|(key, entry)| cost(key, entry)).sum::<usize>()
             })
             .sum();
         assert!(bytes <= (1 << 20) + SHARDS * 512, "{bytes}");
