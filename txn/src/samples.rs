@@ -10,13 +10,13 @@ use storage::engine::RangeId;
 use crate::{Key, TxnDb};
 
 /// One commit in so many is sampled.
-const ONE_IN: u64 = 32;
+const ONE_IN: u64 = 8;
 /// How long a sample counts.
 const WINDOW_MILLIS: u64 = 60_000;
 /// With the two limits below, the samples take 8 MiB at most.
-const MAX_SAMPLES: usize = 1024;
+const MAX_SAMPLES: usize = 2048;
 /// A commit of more keys is represented by evenly spaced ones.
-const MAX_KEYS: usize = 64;
+const MAX_KEYS: usize = 32;
 /// The first column of a key decides its range.
 const MAX_KEY_BYTES: usize = 128;
 

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use storage::engine::RangeId;
 use txn::CommitSample;
 
-/// Fewer samples say too little. They stand for 32 times as many commits.
-const MIN_SAMPLES: usize = 100;
+/// With so many samples, a third of the load is known to within about 7 %. They stand for 8 times as many commits.
+const MIN_SAMPLES: usize = 400;
 /// The percentage of commits that must stay within one part: a commit across ranges costs more than it spreads.
 const MIN_LOCAL_PERCENT: usize = 80;
 /// The percentage of commits that the busiest part may keep.
