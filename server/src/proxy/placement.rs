@@ -7,8 +7,10 @@ use std::collections::VecDeque;
 
 /// The commits that count.
 const WINDOW: usize = 20;
-/// A session migrates to a node that led so many of them.
-const MIGRATE_AT: usize = 14;
+/// A session migrates to a node that led this percentage of them, and at least so many. A new session does not wait for a
+/// full window: far from its data, each statement costs round trips.
+const MIGRATE_PERCENT: usize = 70;
+const MIN_COMMITS: usize = 4;
 /// It returns to its client's node when its own led fewer than this.
 const RETURN_BELOW: usize = 6;
 
@@ -32,8 +34,9 @@ impl CommitLeaders {
     /// Where the session belongs, if not `here`. `home` is its client's node.
     pub(super) fn destination(&self, here: NodeId, home: Option<NodeId>) -> Option<NodeId> {
         let count = |node: NodeId| self.0.iter().filter(|leader| **leader == node).count();
+        let needed = (self.0.len() * MIGRATE_PERCENT).div_ceil(100).max(MIN_COMMITS);
         // Only a new commit can make a majority.
-        let majority = self.0.back().copied().filter(|node| count(*node) >= MIGRATE_AT);
+        let majority = self.0.back().copied().filter(|node| count(*node) >= needed);
         majority.or_else(|| home.filter(|_| count(here) < RETURN_BELOW)).filter(|node| *node != here)
     }
 }
@@ -59,16 +62,17 @@ mod tests {
 
     #[test]
     fn a_session_follows_its_data_and_returns_when_it_has_none() {
-        assert_eq!(migrations([2; 100]), [(14, 2)]);
-        assert_eq!(migrations([2; 20].into_iter().chain([3; 20])), [(14, 2), (34, 3)]);
-        assert_eq!(migrations([2; 14].into_iter().chain([3, 4].repeat(50))), [(14, 2), (29, 1)]);
+        assert_eq!(migrations([2; 100]), [(4, 2)]);
+        assert_eq!(migrations([1, 3].into_iter().chain([2; 100])), [(7, 2)]);
+        assert_eq!(migrations([2; 20].into_iter().chain([3; 20])), [(4, 2), (34, 3)]);
+        assert_eq!(migrations([2; 14].into_iter().chain([3, 4].repeat(50))), [(4, 2), (29, 1)]);
     }
 
     #[test]
     fn a_mixed_history_moves_nothing() {
         assert_eq!(migrations([1, 2, 3].repeat(100)), []);
         assert_eq!(migrations([2, 3].repeat(100)), []);
-        assert_eq!(migrations([2; 14].into_iter().chain([2, 3].repeat(100))), [(14, 2)]);
+        assert_eq!(migrations([2; 14].into_iter().chain([2, 3].repeat(100))), [(4, 2)]);
     }
 
     #[test]
