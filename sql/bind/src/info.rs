@@ -106,8 +106,8 @@ pub struct PlanSettings {
 impl SessionInfo {
     pub fn plan_settings(&self) -> PlanSettings {
         PlanSettings {
-            hides_rows: self.settings.get("row_security").is_none_or(|value| value == "on"),
-            is_replica: self.settings.get("session_replication_role").is_some_and(|value| value == "replica"),
+            hides_rows: self.settings.has_row_security(),
+            is_replica: self.settings.is_replica(),
             may_travel: self.read_from != ReadFrom::Leader,
         }
     }

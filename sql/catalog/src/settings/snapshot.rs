@@ -21,12 +21,32 @@ pub struct SettingsSnapshot {
     /// What the session has over the defaults, sorted by name.
     session: Arc<[(String, String)]>,
     changed: BTreeMap<String, String>,
+    /// Every statement asks for these two.
+    is_row_security_off: bool,
+    is_replica: bool,
 }
 
 impl SettingsSnapshot {
     pub(super) fn new(session: BTreeMap<String, String>) -> SettingsSnapshot {
         let session = session.into_iter().collect();
-        SettingsSnapshot { defaults: Some(&DEFAULTS), session, changed: BTreeMap::new() }
+        let mut snapshot = SettingsSnapshot { defaults: Some(&DEFAULTS), session, ..Default::default() };
+        snapshot.parse_flags();
+        snapshot
+    }
+
+    fn parse_flags(&mut self) {
+        self.is_row_security_off = self.get("row_security").is_some_and(|value| value != "on");
+        self.is_replica = self.get("session_replication_role").is_some_and(|value| value == "replica");
+    }
+
+    /// `row_security`.
+    pub fn has_row_security(&self) -> bool {
+        !self.is_row_security_off
+    }
+
+    /// `session_replication_role`.
+    pub fn is_replica(&self) -> bool {
+        self.is_replica
     }
 
     pub fn get(&self, name: &str) -> Option<&String> {
@@ -42,6 +62,7 @@ impl SettingsSnapshot {
 
     pub fn set(&mut self, name: String, value: String) {
         self.changed.insert(name, value);
+        self.parse_flags();
     }
 
     /// In no order.
