@@ -1,16 +1,18 @@
-//! Link arguments that make the binary smaller. Each is used only if a program that is linked with it here runs here: a distribution's
+//! Link arguments that make the binary smaller or faster. Each is used only if a program that is linked with it here runs here: a distribution's
 //! Rust may link with GNU ld, which folds nothing, and an older C library does not load packed relocations.
 
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-const SMALLER: [&str; 2] = [
+const ARGUMENTS: [&str; 3] = [
     // Functions with the same code become one; data is not folded. Rust promises functions no addresses of their own, and so the
     // level `safe`, for want of tables that rustc does not write, folds none of them. A backtrace may name a function's twin.
     "-Wl,--icf=all",
     // A bit instead of 24 bytes for each pointer in the program's data. It needs glibc 2.36: `packaging/build.sh` says so.
     "-Wl,-z,pack-relative-relocs",
+    // Huge pages (`src/huge_pages.rs`) need addresses and file offsets that agree modulo their size.
+    "-Wl,-z,max-page-size=0x200000",
 ];
 
 fn main() {
@@ -20,7 +22,7 @@ fn main() {
         return;
     }
     let directory = PathBuf::from(variable("OUT_DIR"));
-    for argument in SMALLER.into_iter().filter(|argument| works(argument, &directory)) {
+    for argument in ARGUMENTS.into_iter().filter(|argument| works(argument, &directory)) {
         println!("cargo::rustc-link-arg-bins={argument}");
     }
 }

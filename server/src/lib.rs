@@ -8,6 +8,7 @@
 //! - `config`: flags over environment over a TOML file over defaults, as one checked value.
 //! - `demo`: the sample data of `phantomdb demo`. `internal_sql`: statements that the server runs for itself.
 //! - `machine`: what the operating system gives to the process, `descriptors`: how its open files are shared.
+//!   `huge_pages`: how its code is mapped.
 //! - `node`: a data directory (`private`), its storage and its place in a cluster. `role`: txn and sql on top of it, for as long
 //!   as it is the meta leader or a gateway. `password`: the one of `postgres` on the first start.
 //! - `admin`: the admin commands that query a cluster or change its members. `recover`: the one for when most of them are lost.
@@ -27,6 +28,7 @@ pub mod demo;
 mod descriptors;
 mod http;
 mod http_client;
+mod huge_pages;
 mod internal_sql;
 pub mod machine;
 pub mod manual;

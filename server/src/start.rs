@@ -10,7 +10,7 @@ use crate::node::{Node, Ports};
 use crate::pgwire::{Cancels, Listener, NetworkThreads, Shared, SocketFile};
 use crate::proxy::multiplexer::Multiplexers;
 use crate::role::{DRAIN, Role, Serving, until};
-use crate::{demo, machine, reload, telemetry};
+use crate::{demo, huge_pages, machine, reload, telemetry};
 use cluster::net::ConnectionLimit;
 use cluster::net::{Host, Link};
 use cluster::{NodeId, Term};
@@ -323,6 +323,7 @@ async fn run_with(
         _ = terminate.recv(), if !is_alone => return Ok(()),
         _ = interrupt.recv(), if !is_alone => return Ok(()),
     };
+    huge_pages::map_code(config.memory);
     let role = server.shared.role.clone();
     let serve = async {
         let more = prepare(&server).await?;
