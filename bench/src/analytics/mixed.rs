@@ -73,10 +73,9 @@ fn measure(options: &Options, runtime: &Runtime, name: &str, target: &Target) ->
     say(&format!("{name}: {} warehouses loaded in {:.0} s", scale.warehouses, taken.as_secs_f64()));
 
     let (warm_up, time) = (Duration::from_secs(options.warm_up), Duration::from_secs(options.seconds));
-    let terminals = options.terminals;
-    let transactions = || {
-        runtime.block_on(terminal::run(target, scale, Level::ReadCommitted, terminals, warm_up, time, None))
-    };
+    let (terminals, pace) = (options.terminals, terminal::Pace { warm_up, time, rate: None });
+    let transactions =
+        || runtime.block_on(terminal::run(target, scale, Level::ReadCommitted, terminals, pace, || ()));
     let mut stream = Stream::open(target)?;
     let (mut alone, mut mixed) = (vec![], vec![]);
     for iteration in 0..options.runs {

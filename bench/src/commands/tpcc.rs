@@ -220,17 +220,16 @@ fn measure(
     side: &mut Side,
 ) -> Result<Run, String> {
     let (warm_up, time) = (Duration::from_secs(options.warm_up), Duration::from_secs(options.seconds));
-    let target = &side.target;
-    let before = side.cpu_times().map_err(|error| error.to_string())?;
+    let pace = terminal::Pace { warm_up, time, rate: options.rate };
+    let mut before = Ok(vec![]);
+    let on_warm = || before = side.cpu_times();
     let stats: Stats = runtime
-        .block_on(terminal::run(target, scale, level, options.terminals, warm_up, time, options.rate))
+        .block_on(terminal::run(&side.target, scale, level, options.terminals, pace, on_warm))
         .map_err(|error| format!("{} at {}: {error}", side.name, level.sql()))?;
+    let before = before.map_err(|error| error.to_string())?;
     let after = side.cpu_times().map_err(|error| error.to_string())?;
     side.orders += stats.orders;
-    // Warming up uses the CPU too: its share of the time is taken off.
-    let share = time.as_secs_f64() / (warm_up + time).as_secs_f64();
-    let per_transaction =
-        |used: Duration| used.as_secs_f64() * share * 1e6 / stats.transactions().max(1) as f64;
+    let per_transaction = |used: Duration| used.as_secs_f64() * 1e6 / stats.transactions().max(1) as f64;
     let used = after.iter().zip(before).map(|(after, before)| after.saturating_sub(before));
     let node_cpu_us: Vec<f64> = used.map(per_transaction).collect();
     Ok(Run {

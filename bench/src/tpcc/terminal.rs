@@ -114,16 +114,24 @@ impl Terminal {
     }
 }
 
+/// How long and how fast terminals run.
+#[derive(Clone, Copy)]
+pub struct Pace {
+    pub warm_up: Duration,
+    pub time: Duration,
+    /// The most transactions a second that they begin together.
+    pub rate: Option<NonZeroU32>,
+}
+
 /// Runs terminals, each at a warehouse of its own as far as there are enough, for a time. What they did while warming
-/// up counts only as orders. With a `rate`, they begin at most so many transactions a second together.
+/// up counts only as orders; `on_warm` is called when that is over.
 pub async fn run(
     target: &Target,
     scale: Scale,
     level: Level,
     terminals: usize,
-    warm_up: Duration,
-    time: Duration,
-    rate: Option<NonZeroU32>,
+    Pace { warm_up, time, rate }: Pace,
+    on_warm: impl FnOnce(),
 ) -> Result<Stats, String> {
     let opened = try_join_all((0..terminals).map(|_| Terminal::new(target, level))).await;
     let opened = opened.map_err(|error| format!("opening the terminals: {}", describe(&error)))?;
@@ -151,6 +159,8 @@ pub async fn run(
             })
         })
         .collect();
+    tokio::time::sleep_until((began + warm_up).into()).await;
+    on_warm();
     let mut sum = Stats::default();
     for terminal in running {
         sum.add(terminal.await.map_err(|error| error.to_string())??);
