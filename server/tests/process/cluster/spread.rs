@@ -2,7 +2,9 @@
 
 use super::nodes::{INSECURE, Nodes, metric};
 use crate::process::harness::{code, comes, connect, value};
+use launcher::wire::{Target, Wire, frontend};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_postgres::{Client, NoTls};
@@ -182,6 +184,24 @@ async fn a_session_follows_its_data_unnoticed() {
         comes("the migration", follows).await;
         becomes(&client, state, &before).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_unnamed_statement_migrates_with_its_session() {
+    let nodes = Nodes::three(ALWAYS).await;
+    let [leader, a, _] = nodes.parts().await;
+    let admin = local_client(&nodes, leader).await;
+    let [range, _] = counters(&admin).await;
+    move_leader(&admin, &range, a).await;
+    let target = Target::local(nodes.running[&leader].sql.port());
+    let mut wire = Wire::connect(&target, Duration::from_secs(60)).unwrap();
+    wire.extended("UPDATE counters SET n = n + 1 WHERE k = 2 RETURNING pg_backend_node()", &[]).unwrap();
+    let again = [frontend::bind("", "", &[], &[], &[]), frontend::execute("", 0), frontend::sync()].concat();
+    let has_migrated = async || {
+        wire.send(&again).unwrap();
+        (wire.results().unwrap()[0].single() == Some(&a.to_string())).then_some(())
+    };
+    comes("the migration", has_migrated).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
