@@ -34,6 +34,10 @@ test('every type is entered, shown, edited and exported unchanged', async ({ ui,
   expect(JSON.parse(await ui.download('JSON'))).toEqual({ columns: types, rows: [values] });
 
   await ui.cells.first().dblclick();
+  await expect(page.getByRole('dialog').getByRole('listitem')).toHaveText([
+    '"n": 123456789012345678901234567890',
+    '"a": 1.10',
+  ]);
   for (const type of types.slice(1)) await page.getByLabel(`${type} is NULL`, { exact: true }).check();
   await ui.click('Stage');
   await ui.click('Review 1 change');
@@ -81,4 +85,36 @@ test('pages, filters and foreign keys find a row, and an edit loses to a newer c
   await ui.click('Run');
   await expect(page.getByRole('alert')).toContainText('Nothing was saved');
   expect(await db.sql('SELECT name FROM owners WHERE id = 100')).toBe('theirs');
+});
+
+test('an export of all pages follows filter and order, and saves nothing after an error', async ({ ui, db, page }) => {
+  await db.sql(`CREATE TABLE a (id int PRIMARY KEY, body text); INSERT INTO a SELECT n, '=' || n FROM generate_series(1, 3000) n;
+    CREATE VIEW b AS SELECT 1 / (2500 - n) FROM generate_series(1, 3000) n;
+    CREATE VIEW c AS SELECT n, pg_sleep(CASE n WHEN 1500 THEN 3600 ELSE 0 END)::text FROM generate_series(1, 3000) n`);
+  await ui.logIn();
+  await page.evaluate(() => (location.hash = `#/data?filter=${encodeURIComponent('[["id",">","10"]]')}`));
+  await ui.click('Next page');
+  await expect(page.getByText('Rows 201 to 400')).toBeVisible();
+  const lines = Array.from({ length: 2990 }, (_, at) => `${at + 11},'=${at + 11}\r\n`);
+  expect(await ui.download('All pages')).toBe(`id,body\r\n${lines.join('')}`);
+  await ui.click('id');
+  await ui.click('id ↑');
+  expect(await ui.download('All pages')).toBe(`id,body\r\n${lines.toReversed().join('')}`);
+
+  let downloads = 0;
+  page.on('download', () => (downloads += 1));
+  await page.getByRole('link', { name: /^b\b/ }).click();
+  await expect(page.getByRole('columnheader')).toHaveCount(1);
+  await ui.click('All pages');
+  await expect(page.getByRole('alert')).toContainText('22012');
+  await ui.click('Close');
+
+  await page.getByRole('link', { name: /^c\b/ }).click();
+  await expect(page.getByRole('columnheader')).toHaveCount(2);
+  await ui.click('All pages');
+  const running = `SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE '%"public"."c"'`;
+  await expect.poll(() => db.sql(running)).toBe('1');
+  await ui.click('Cancel');
+  await expect.poll(() => db.sql(running)).toBe('0');
+  expect(downloads).toBe(0);
 });

@@ -1,5 +1,6 @@
 // The Query and Plan screens.
 
+import type { Locator } from '@playwright/test';
 import { controlsTransaction, split } from '../src/sql/split.ts';
 import { expect, test } from './fixtures.ts';
 
@@ -110,4 +111,45 @@ test('the grid draws only the visible part of a large result', async ({ ui, page
   await page.getByRole('grid').press('End');
   await expect(page.getByRole('gridcell', { name: '1000000', exact: true })).toBeInViewport();
   expect(await ui.cells.count()).toBeLessThan(1000);
+});
+
+test('a profile agrees with the aggregates of SQL', async ({ ui, db, page }) => {
+  await db.sql(`CREATE TABLE items (big int8, exact numeric, inexact float8, name text);
+    INSERT INTO items VALUES (9223372036854775806, -0.10000000000000000001, 'NaN', 'a'), (9223372036854775807, -0.1, 1e300, 'b'),
+      (9223372036854775805, -0.10000000000000000002, '-Infinity', 'b'), (NULL, -0.1, 2, NULL)`);
+  await ui.logIn();
+  await ui.open('Query');
+  await ui.run('TABLE items');
+  await ui.click('Profile');
+  const cells = (column: string): Locator =>
+    page.getByRole('row', { name: new RegExp(`^${column} `) }).getByRole('cell');
+  for (const column of ['big', 'exact', 'inexact']) {
+    const expected = await db.sql(`SELECT count(DISTINCT ${column}), min(${column}), max(${column}) FROM items`);
+    await expect.poll(async () => (await cells(column).allInnerTexts()).slice(3, 6).join('|')).toBe(expected);
+  }
+  await expect(cells('name')).toHaveText(['name', 'text', '25%', '2', '', '', '2 × b']);
+});
+
+test('a JSON tree keeps digits, repeated keys and their order', async ({ ui, page }) => {
+  const json = String.raw`{"2": [1.10, {"a,]\"": "}:\\"}, []], "1": 123456789012345678901234567890, "1": null}`;
+  await ui.logIn();
+  await ui.open('Query');
+  await ui.run(`SELECT '${json}'::json, (SELECT jsonb_agg(n) FROM generate_series(1, 100000) n)`);
+  await ui.cells.first().dblclick();
+  const dialog = page.getByRole('dialog');
+  await dialog.getByText('"2":').click();
+  await dialog.getByText('1:', { exact: true }).click();
+  await expect(dialog.locator('li > p')).toHaveText([
+    '0: 1.10',
+    String.raw`"a,]\"": "}:\\"`,
+    '2: []',
+    '"1": 123456789012345678901234567890',
+    '"1": null',
+  ]);
+  await ui.click('Text');
+  await expect(dialog.getByLabel('Value')).toHaveValue(json);
+  await ui.click('Close');
+  await ui.cells.last().dblclick();
+  await ui.click('Show more of 100,000');
+  await expect(dialog.getByRole('listitem')).toHaveCount(601);
 });

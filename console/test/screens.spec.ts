@@ -60,6 +60,15 @@ test('hostile text stays text, and axe finds nothing in either theme', async ({ 
   const field = `"'${HOSTILE.replace('"', '""')}"`;
   expect(await ui.download('CSV')).toBe(`${field},n\r\n${field},-1\r\n`);
   await check();
+  await ui.run(
+    `SELECT ${name}, jsonb_build_object(${text}, ARRAY[${text}]) FROM ${name}.${name}, generate_series(1, 2)`,
+  );
+  await ui.cells.nth(1).dblclick();
+  await page.getByRole('dialog').locator('summary').click();
+  await check(`0: ${JSON.stringify(HOSTILE)}`);
+  await ui.click('Close');
+  await ui.click('Profile');
+  await check(`2 × ${HOSTILE}`);
 
   await ui.click('Explain');
   await ui.click('Analyze');

@@ -39,6 +39,8 @@ test('screenshots', async ({ ui, cluster, page }, info) => {
   await ui.run(REPORT);
   await ui.click('Chart');
   await shoot('query');
+  await ui.click('Profile');
+  await shoot('profile');
   await page.keyboard.press('Control+k');
   await shoot('search');
   await page.keyboard.press('Escape');

@@ -17,6 +17,9 @@ export interface Result {
   milliseconds: number;
 }
 
+/** Takes the rows of a result as they arrive; the result then keeps none. */
+export type RowSink = (columns: Column[], rows: Value[][]) => void;
+
 /** The server closes a session with an open transaction after a minute without a request. */
 const KEEPALIVE_MS = 20_000;
 const open = new Set<Session>();
@@ -37,8 +40,8 @@ export class Session {
   ) {}
 
   /** Runs after all earlier calls. A failure is part of the result. */
-  run(query: Schemas['Query']): Promise<Result> {
-    const result = this.#queue.then(() => this.#run(query));
+  run(query: Schemas['Query'], sink?: RowSink): Promise<Result> {
+    const result = this.#queue.then(() => this.#run(query, sink));
     this.#queue = result;
     return result;
   }
@@ -83,12 +86,12 @@ export class Session {
     this.transaction = 'closed';
   }
 
-  async #run(query: Schemas['Query']): Promise<Result> {
+  async #run(query: Schemas['Query'], sink?: RowSink): Promise<Result> {
     clearTimeout(this.#keepalive);
     try {
       if (!this.#id && !this.#isClosed) await this.#open();
       if (this.#isClosed) throw new Error('The session was closed.');
-      return await this.#fetch(query);
+      return await this.#fetch(query, sink);
     } catch (error) {
       this.#disconnect();
       return { ...emptyResult(), error: diagnostic(error) };
@@ -104,7 +107,7 @@ export class Session {
     if (error) throw new ApiError(error);
   }
 
-  async #fetch(query: Schemas['Query']): Promise<Result> {
+  async #fetch(query: Schemas['Query'], sink?: RowSink): Promise<Result> {
     const [result, started, path] = [emptyResult(), performance.now(), `sessions/${this.#id}`];
     let batch = await request<Schemas['Batch']>('POST', `${path}/run`, query);
     for (;;) {
@@ -113,6 +116,7 @@ export class Session {
         else if (event.transaction === 'closed') this.#forget();
         else this.transaction = event.transaction;
       }
+      if (sink && result.columns) sink(result.columns, result.rows.splice(0));
       if (!batch.pending) return { ...result, milliseconds: performance.now() - started };
       batch = await request<Schemas['Batch']>('POST', `${path}/next`, {});
     }

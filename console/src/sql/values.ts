@@ -35,6 +35,10 @@ export function isNumeric(column: Column): boolean {
   return /^(int\d|float\d|numeric|money|oid)$/.test(typeName(column));
 }
 
+export function isJson(column: Column): boolean {
+  return typeName(column).startsWith('json');
+}
+
 /** Follows the server's CSV: text that a spreadsheet would run as a formula gets a leading apostrophe. */
 function field(value: Value, column?: Column): string {
   if (value === null) return '';
@@ -44,8 +48,12 @@ function field(value: Value, column?: Column): string {
 }
 
 export function toCsv(columns: Column[], rows: Value[][]): string {
-  const lines = rows.map((row) => row.map((value, at) => field(value, columns[at])));
-  return [columns.map(({ name }) => field(name)), ...lines].map((line) => `${line.join(',')}\r\n`).join('');
+  return `${columns.map(({ name }) => field(name)).join(',')}\r\n${toCsvLines(columns, rows)}`;
+}
+
+/** Without the header. */
+export function toCsvLines(columns: Column[], rows: Value[][]): string {
+  return rows.map((row) => `${row.map((value, at) => field(value, columns[at])).join(',')}\r\n`).join('');
 }
 
 export function toTsv(columns: Column[], rows: Value[][]): string {
@@ -57,10 +65,10 @@ export function toJson(columns: Column[], rows: Value[][]): string {
   return JSON.stringify({ columns: columns.map(({ name }) => name), rows });
 }
 
-export function download(name: string, text: string): void {
+export function download(name: string, content: string | Blob): void {
   const link = Object.assign(document.createElement('a'), {
     download: name,
-    href: URL.createObjectURL(new Blob([text])),
+    href: URL.createObjectURL(new Blob([content])),
   });
   link.click();
   URL.revokeObjectURL(link.href);

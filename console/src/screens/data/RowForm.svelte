@@ -3,7 +3,9 @@
   import { untrack } from 'svelte';
   import { label } from '../../api/catalog';
   import type { Value } from '../../api/session';
+  import { isContainer } from '../../sql/json';
   import Dialog from '../../ui/Dialog.svelte';
+  import JsonTree from '../../ui/JsonTree.svelte';
   import type { Changes } from './edits';
   import type { Table } from './page';
 
@@ -53,6 +55,10 @@
             />NULL
           </label>
         {/if}
+        <!-- An edited text need not be valid JSON. -->
+        {#if /^jsonb?$/.test(column.type) && value && value === row?.[at] && isContainer(value)}
+          <div class="tree"><JsonTree json={value} /></div>
+        {/if}
       </div>
     {/each}
     {#if onstage}<div class="row">
@@ -68,6 +74,9 @@
     align-items: center;
     gap: 12px;
     line-height: 16px;
+  }
+  .tree {
+    grid-column: 2;
   }
   textarea {
     max-height: 200px;

@@ -2,6 +2,7 @@
 <script lang="ts">
   import ChevronLeft from '@lucide/svelte/icons/chevron-left';
   import ChevronRight from '@lucide/svelte/icons/chevron-right';
+  import Download from '@lucide/svelte/icons/download';
   import History from '@lucide/svelte/icons/history';
   import { onDestroy } from 'svelte';
   import { MARK, type Relation } from '../../api/catalog';
@@ -16,8 +17,9 @@
   import Grid from '../../ui/Grid.svelte';
   import Loaded from '../../ui/Loaded.svelte';
   import { rowId, toStep, type Changes, type Edit } from './edits';
+  import ExportAll from './ExportAll.svelte';
   import Filters from './Filters.svelte';
-  import { describe, PAGE_ROWS, parseFilters, readPage, type Table } from './page';
+  import { describe, PAGE_ROWS, parseFilters, readPage, type Table, type View } from './page';
   import RowForm from './RowForm.svelte';
   import { stagedEdits } from './staged';
   import Timeline from './Timeline.svelte';
@@ -31,21 +33,21 @@
   /** The last row of each earlier page. A new filter or order returns to the first page. */
   let earlier: Value[][] = $derived.by(() => (void [param('filter'), param('sort'), param('desc')], []));
   let cursor = $state(0);
+  let exported = $state.raw<View>();
   let form = $state.raw<{ row?: Value[]; column?: number }>();
 
   const described = new Resource(() => describe(relation));
   const table = $derived(described.data);
   const edits = $derived(stagedEdits(table));
-  const page = new Resource(async () => {
-    const view = {
-      sort: param('sort'),
-      descending: !!param('desc'),
-      asOf: param('at'),
-      after: earlier.at(-1),
-      offset: earlier.length * PAGE_ROWS,
-    };
-    return table && readPage(session, table, { ...view, filters: parseFilters(param('filter')) });
+  const currentView = (): View => ({
+    filters: parseFilters(param('filter')),
+    sort: param('sort'),
+    descending: !!param('desc'),
+    asOf: param('at'),
+    after: earlier.at(-1),
+    offset: earlier.length * PAGE_ROWS,
   });
+  const page = new Resource(async () => table && readPage(session, table, currentView()));
   const rows = $derived(page.data?.rows ?? []);
   const isEditable = $derived(!!table?.key.length && !param('at'));
 
@@ -170,6 +172,11 @@
         {:else}
           <button class="quiet" onclick={() => page.reload()}>Reload</button>
           <Export name={table.name} {columns} {rows} />
+          {#if hasMore || offset}
+            <button class="quiet" title="Download all pages as CSV" onclick={() => (exported = currentView())}>
+              <Download size={14} />All pages
+            </button>
+          {/if}
           {#if undo.size}
             {const atCursor = $derived(rows[cursor] && undo.get(rowId(table, rows[cursor])))}
             <button disabled={!atCursor} onclick={() => atCursor && restore(table, [atCursor])}>
@@ -182,6 +189,7 @@
         {/if}
       </div>
     {/if}
+    {#if exported}<ExportAll {table} view={exported} onclose={() => (exported = undefined)} />{/if}
     {#if form}
       {const { row, column } = $derived(form)}
       <RowForm

@@ -69,7 +69,8 @@ export function parseFilters(text: string): Filter[] {
   return filters;
 }
 
-export async function readPage(session: Session, table: Table, view: View): Promise<Page> {
+/** The statement for all rows of a view, from its `after` on if that continues in key order. */
+export function selectView(table: Table, view: View): { sql: string; params: Value[] } {
   const params: Value[] = [];
   const bind = (value: Value): string => `$${params.push(value)}`;
   const conditions = view.filters.map(([column, operator, value]) => {
@@ -77,8 +78,7 @@ export async function readPage(session: Session, table: Table, view: View): Prom
     return `${identifier(column)} ${operator}${operator.startsWith('is') ? '' : ` ${bind(value)}`}`;
   });
   const key = table.key.map((at) => identifier(table.columns[at].name));
-  // In key order, a page continues after the last key, which costs the same on every page.
-  const after = !view.sort && key.length ? view.after : undefined;
+  const after = continuesAfter(table, view);
   if (after) conditions.push(`(${key.join(', ')}) > (${table.key.map((at) => bind(after[at])).join(', ')})`);
   const order = view.sort ? [`${identifier(view.sort)}${view.descending ? ' DESC' : ''}`, ...key] : key;
   const sql = [
@@ -86,12 +86,22 @@ export async function readPage(session: Session, table: Table, view: View): Prom
     view.asOf && `AS OF SYSTEM TIME ${literal(view.asOf)}`,
     conditions.length && `WHERE ${conditions.join(' AND ')}`,
     order.length && `ORDER BY ${order.join(', ')}`,
-    `LIMIT ${PAGE_ROWS + 1} OFFSET ${after ? 0 : view.offset}`,
   ];
-  const { columns = [], rows: all } = await session.read(sql.filter(Boolean).join(' '), params);
+  return { sql: sql.filter(Boolean).join(' '), params };
+}
+
+/** In key order, a page continues after the last key, which costs the same on every page. */
+function continuesAfter(table: Table, view: View): Value[] | undefined {
+  return !view.sort && table.key.length ? view.after : undefined;
+}
+
+export async function readPage(session: Session, table: Table, view: View): Promise<Page> {
+  const { sql, params } = selectView(table, view);
+  const offset = continuesAfter(table, view) ? 0 : view.offset;
+  const { columns = [], rows: all } = await session.read(`${sql} LIMIT ${PAGE_ROWS + 1} OFFSET ${offset}`, params);
   const rows = all.slice(0, PAGE_ROWS);
   const undo =
-    view.asOf && key.length && rows.length
+    view.asOf && table.key.length && rows.length
       ? undoEdits(table, rows, await readCurrent(session, table, rows))
       : new Map();
   return { columns, rows, hasMore: all.length > PAGE_ROWS, offset: view.offset, undo };

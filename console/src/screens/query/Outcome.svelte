@@ -2,12 +2,14 @@
 <script lang="ts">
   import { isNumeric } from '../../sql/values';
   import Badge from '../../ui/Badge.svelte';
-  import Dialog from '../../ui/Dialog.svelte';
   import ErrorBox from '../../ui/ErrorBox.svelte';
   import Export from '../../ui/Export.svelte';
   import { milliseconds, plural } from '../../ui/format';
   import Grid from '../../ui/Grid.svelte';
+  import Segments from '../../ui/Segments.svelte';
   import Bars from './Bars.svelte';
+  import Cell from './Cell.svelte';
+  import Profile from './Profile.svelte';
   import type { Outcome } from './tabs.svelte';
 
   let { outcome }: { outcome: Outcome } = $props();
@@ -24,6 +26,8 @@
   <p class="empty mono">{outcome.tag}</p>
 {:else if view === 'Chart'}
   <Bars {columns} {rows} />
+{:else if view === 'Profile'}
+  <Profile {columns} {rows} />
 {:else}
   <Grid {columns} {rows} onopen={(row, column) => (opened = { row, column })} />
 {/if}
@@ -34,27 +38,18 @@
   {#if outcome.truncated}<Badge tone="warning" text="Row limit reached" />{/if}
   <span class="grow"></span>
   {#if columns && !error}
-    {#if columns.slice(1).some(isNumeric)}
-      <div class="segments">
-        {#each ['Rows', 'Chart'] as it (it)}<button aria-pressed={view === it} onclick={() => (view = it)}>
-            {it}
-          </button>{/each}
-      </div>
+    {#if rows.length}
+      <Segments
+        choices={['Rows', 'Profile', ...(columns.slice(1).some(isNumeric) ? ['Chart'] : [])]}
+        bind:chosen={view}
+      />
     {/if}
     <Export name="result" {columns} {rows} />
   {/if}
 </div>
 
 {#if opened && columns}
-  <Dialog title={columns[opened.column].name} onclose={() => (opened = undefined)}>
-    {const value = $derived(rows[opened.row][opened.column])}
-    {#if value === null}<p class="muted">The value is NULL.</p>{:else}<textarea
-        class="mono"
-        aria-label="Value"
-        rows="12"
-        readonly
-        {value}></textarea>{/if}
-  </Dialog>
+  <Cell column={columns[opened.column]} value={rows[opened.row][opened.column]} onclose={() => (opened = undefined)} />
 {/if}
 
 <style>
