@@ -91,8 +91,11 @@ fn many_ranges_are_recalled_some_at_a_time() {
         for key in keys.clone() {
             cluster.on(leader, split(&db, &key)).unwrap();
         }
-        cluster.await_gateways();
-        keys.for_each(|key| cluster.move_leader(&key, a));
+        for key in keys {
+            // The moves so far may have left the node behind, and then it gets no further range.
+            cluster.await_gateways();
+            cluster.move_leader(&key, a);
+        }
         let messages = cluster.record(|cluster| drop(cluster.on(leader, db.gather()).unwrap()));
         let (mut open, mut max) = (BTreeSet::new(), 0);
         for message in messages {

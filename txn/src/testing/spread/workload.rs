@@ -156,7 +156,17 @@ impl Workload {
                 if self.chance(25) && self.move_span(&db).await? {
                     self.count("span moves");
                 }
-                db.move_leader(db.ranges().find(&key).expect("ranges tile the keys").range, to).await
+                let range = db.ranges().find(&key).expect("ranges tile the keys").range;
+                match db.move_leader(range, to).await {
+                    // The node may lag for a moment. The balancer, too, tries again with its next plan.
+                    Err(Error::CannotMove { reason })
+                        if !self.has_faults && !reason.contains("meta leader") =>
+                    {
+                        sleep(250 * MS).await;
+                        db.move_leader(range, to).await
+                    }
+                    outcome => outcome,
+                }
             };
             match moved.await {
                 Ok(()) => self.count("moves"),
