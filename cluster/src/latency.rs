@@ -31,6 +31,21 @@ pub fn bucket(time: Duration) -> usize {
     BOUNDS.iter().take_while(|bound| **bound < time).count()
 }
 
+/// Seconds. Interpolates within a bucket, like Prometheus' `histogram_quantile`. NaN if nothing was counted.
+pub fn quantile(buckets: &[f32], share: f32) -> f32 {
+    let (mut rank, mut lower) = (buckets.iter().sum::<f32>() * share, 0.0);
+    if rank.is_nan() || rank == 0.0 {
+        return f32::NAN;
+    }
+    for (count, bound) in buckets.iter().zip(BOUNDS) {
+        if rank <= *count {
+            return lower + (bound.as_secs_f32() - lower) * rank / count;
+        }
+        (rank, lower) = (rank - count, bound.as_secs_f32());
+    }
+    lower
+}
+
 /// See the module documentation.
 #[derive(Debug, Default)]
 pub struct Histogram {

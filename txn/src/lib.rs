@@ -85,6 +85,7 @@ pub use export::{Export, lasting};
 pub use feed::{Feed, Window};
 pub use key::Key;
 pub use lock::object::LockObject;
+pub use lock::observed::{LockWait, LockWaits};
 pub use lock::table::{LockEntry, LockedThing};
 pub use lock::{LockMode, TableMode, WaitPolicy};
 pub use metrics::TxnMetrics;

@@ -3,7 +3,7 @@
 //! `queue` is the lock of one key as a plain state machine: holders with their modes and a
 //! queue; a released lock is granted to the next waiters, not merely signalled. `table`
 //! is the sharded table of all keys with the wait-for graph, which finds a deadlock when somebody begins
-//! to wait. `wait` is a wait with its policy. `object` names what is locked beside rows: tables and
+//! to wait. `wait` is a wait with its policy, `observed` shows it to others. `object` names what is locked beside rows: tables and
 //! advisory keys, in PostgreSQL's eight modes.
 //!
 //! Locks of tables and advisory locks protect what no validation sees. They are not replicated: they live in the memory of the
@@ -11,6 +11,7 @@
 
 pub(crate) mod acquire;
 pub(crate) mod object;
+pub(crate) mod observed;
 pub(crate) mod queue;
 pub(crate) mod table;
 pub(crate) mod wait;

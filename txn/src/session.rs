@@ -2,6 +2,7 @@
 //! the locks of sequences, which are taken where the transaction is out of reach.
 
 use std::collections::VecDeque;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -12,6 +13,7 @@ use parking_lot::Mutex;
 use crate::distributed::locks::{Scope, await_remote_holders};
 use crate::distributed::unlock::{self, PendingUnlock};
 use crate::lock::object::LockObject;
+use crate::lock::observed::{LockWaits, observed};
 use crate::lock::table::LockEntry;
 use crate::lock::{Modes, TxnId};
 use crate::{Key, Result, TableMode, Transaction, TxnDb, TxnOptions, WaitPolicy};
@@ -44,13 +46,14 @@ pub struct Holders {
     pub current: Option<u64>,
 }
 
-/// What a session's transactions leave for it, when other nodes take part in them.
+/// What a session's transactions leave for it.
 #[derive(Default)]
 pub(crate) struct SessionState {
     /// A node's id; zero: none.
     commit_leader: AtomicU64,
     has_unlocks: AtomicBool,
     unlocks: Mutex<VecDeque<PendingUnlock>>,
+    pub(crate) waits: Arc<LockWaits>,
 }
 
 impl SessionState {
@@ -95,6 +98,10 @@ impl LockSession {
         txn
     }
 
+    pub fn waits(&self) -> &Arc<LockWaits> {
+        &self.state.waits
+    }
+
     /// The node that led most keys of the session's last commit, once for each commit. `None` without gateways.
     pub fn take_commit_leader(&self) -> Option<NodeId> {
         self.state.take_commit_leader()
@@ -123,7 +130,10 @@ impl LockSession {
         wait: WaitPolicy,
     ) -> Result<bool> {
         let key = object.key();
-        let granted = self.db.acquire(self.id, &key, mode.into(), wait).await?.is_some();
+        let granted =
+            observed(Some(self.waits()), &key, pin!(self.db.acquire(self.id, &key, mode.into(), wait)))
+                .await?
+                .is_some();
         if granted {
             self.advisory.lock().push(Held { key, mode, scope });
         }
@@ -161,7 +171,8 @@ impl LockSession {
         if self.db.peers.is_spread() {
             await_remote_holders(&self.db, self.id, &key, mode.into(), timeout).await?;
         }
-        self.db.await_holders_here(self.id, &key, mode.into(), timeout, on_progress).await
+        let ended = pin!(self.db.await_holders_here(self.id, &key, mode.into(), timeout, on_progress));
+        observed(Some(self.waits()), &key, ended).await
     }
 
     /// Whether anybody else holds the object now in a mode that conflicts with `mode`.
@@ -222,10 +233,7 @@ impl LockSession {
 
     /// The numbers of the sessions that the session `number` waits for.
     pub fn blockers_of(&self, number: u64) -> Vec<u64> {
-        match self.db.peers.is_spread() {
-            true => self.db.cluster_blockers_of(number),
-            false => self.db.participant.locks.blockers_of(number),
-        }
+        self.db.blockers_of(number)
     }
 
     fn release(&self, ends: impl Fn(usize, &Held) -> bool) {

@@ -67,6 +67,14 @@ impl TxnDb {
         None
     }
 
+    /// The numbers of the sessions that the session `number` waits for. In a spread cluster it blocks for a round trip.
+    pub fn blockers_of(&self, number: u64) -> Vec<u64> {
+        match self.peers.is_spread() {
+            true => self.cluster_blockers_of(number),
+            false => self.participant.locks.blockers_of(number),
+        }
+    }
+
     /// Takes each key back to the modes given.
     pub(crate) fn release<'k>(
         &self,

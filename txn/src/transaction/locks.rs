@@ -1,5 +1,7 @@
 //! Locks of rows and tables: taken, waited for, released.
 
+use std::pin::pin;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +13,7 @@ use crate::key::Key;
 use crate::lock::Modes;
 use crate::lock::acquire::Grant;
 use crate::lock::object::LockObject;
+use crate::lock::observed::{LockWaits, observed};
 use crate::participant::cache::Newest;
 use crate::{Error, LockMode, Result, TableMode, Transaction, TxnDb, WaitPolicy};
 
@@ -179,11 +182,15 @@ impl Transaction {
         {
             return Ok(Some(sent));
         }
-        let Some(Grant { before, newest }) = self.db.acquire(self.id, key, mode.into(), wait).await? else {
-            return Ok(None);
-        };
+        let granted =
+            observed(self.waits(), key, pin!(self.db.acquire(self.id, key, mode.into(), wait))).await?;
+        let Some(Grant { before, newest }) = granted else { return Ok(None) };
         self.locks.push(HeldLock::of_row(key, before));
         Ok(Some(newest))
+    }
+
+    fn waits(&self) -> Option<&LockWaits> {
+        self.session.as_ref().map(|session| &*session.waits)
     }
 
     /// Locks a table until the transaction ends or goes back to a savepoint before this call. Under
@@ -197,7 +204,9 @@ impl Transaction {
         }
         let key = table.key();
         let exclusion = (mode == TableMode::AccessExclusive).then(|| Exclusion::new(&self.db));
-        if let Some(Grant { before, .. }) = self.db.acquire(self.id, &key, mode.into(), wait).await?
+        let granted =
+            observed(self.waits(), &key, pin!(self.db.acquire(self.id, &key, mode.into(), wait))).await?;
+        if let Some(Grant { before, .. }) = granted
             && !before.contains(mode.into())
         {
             self.locks.push(HeldLock { key, require: None, before, _exclusion: exclusion });
