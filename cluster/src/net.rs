@@ -39,7 +39,7 @@ use tokio::runtime::{Builder, Handle};
 use tokio::sync::{oneshot, watch};
 
 use crate::limits::CLIENT_LINK_TIMEOUT;
-use crate::members::Profile;
+use crate::members::{MemberState, Profile};
 use crate::snapshot::Inbox;
 use crate::{Env, Node, NodeId, Term};
 pub use connection_limit::{ConnectionLimit, ConnectionPermit};
@@ -68,6 +68,8 @@ pub trait Host: Send + Sync + 'static {
     fn client(&self, link: Link);
     /// The leader has statements to run here.
     fn query(&self, link: Link);
+    /// Another node asks for this one's history. Dropping the link refuses.
+    fn history(&self, _link: Link) {}
     /// A node that takes this one for the meta leader of `term` wants a channel (`Net::open_channel`). Dropping the link refuses.
     fn rpc(&self, _link: Link, _from: NodeId, _term: Term) {}
     /// The format features that this node's directory names: the first node may have had them before its cluster.
@@ -169,6 +171,16 @@ impl Net {
             Encoding::Protobuf => Ok(link),
             Encoding::Legacy => Err(Rejection::Later("it runs an older version".to_owned()).into()),
         }
+    }
+
+    /// A connection for one request of `history.proto`, on the caller's runtime.
+    pub async fn history_link(&self, node: NodeId) -> Result<Link, NetError> {
+        self.dial(node, link::Purpose::History).await
+    }
+
+    /// As `Operator::set_state`.
+    pub async fn request_state(&self, node: NodeId, state: MemberState) -> Result<(), Rejection> {
+        self.pass_on(request::Request::SetState { node, state }).await.map(drop)
     }
 
     /// Waits until the cluster has said that it will never have this node with this directory.

@@ -31,6 +31,9 @@ pub enum Command {
     Restore(Restore),
     /// Make a stopped node a cluster of its own, after the others are lost
     Recover(Recover),
+    /// Collect what is needed to look into a problem
+    #[command(subcommand)]
+    Debug(DebugCommand),
     /// Print the script that completes commands and options in a shell
     Completions { shell: clap_complete::Shell },
     /// Write the man pages into a directory
@@ -43,7 +46,7 @@ pub enum Command {
 pub struct Demo {
     #[command(flatten)]
     pub options: Options,
-    /// Load no sample data and, in a cluster, generate no orders
+    /// Load no sample data, and run no sample clients
     #[arg(long)]
     pub no_load: bool,
     /// Number of nodes, up to 7; enter a node's number to kill or restart its process
@@ -165,6 +168,12 @@ pub struct CreateBackup {
     /// Only what has changed since the last backup there
     #[arg(long)]
     pub incremental: bool,
+    #[command(flatten)]
+    pub server: SqlServer,
+}
+
+#[derive(clap::Args)]
+pub struct SqlServer {
     /// Any node, and a superuser; the password may be in PGPASSWORD
     #[arg(long, value_name = "URL", default_value = "postgres://postgres@127.0.0.1:5432/postgres")]
     pub url: String,
@@ -190,4 +199,28 @@ pub struct Restore {
     /// The directory to make; it must be empty
     #[arg(long, env = "PHANTOMDB_DATA_DIR", value_name = "DIR")]
     pub data_dir: PathBuf,
+}
+
+#[derive(Subcommand)]
+pub enum DebugCommand {
+    /// Write definitions, statistics, settings, history and the log of all nodes into a tar archive
+    Bundle(Bundle),
+}
+
+#[derive(clap::Args)]
+pub struct Bundle {
+    /// The archive; it must not exist
+    #[arg(long, value_name = "FILE", default_value = "phantomdb-debug.tar")]
+    pub output: PathBuf,
+    /// A file with a statement, to add it and its plan; it does not run
+    #[arg(long, value_name = "FILE")]
+    pub statement: Option<PathBuf>,
+    /// How much history to add
+    #[arg(long, value_name = "N", default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=720))]
+    pub hours: u32,
+    /// Add what may hold users' data: common values, keys, statements with their constants, function bodies
+    #[arg(long)]
+    pub include_values: bool,
+    #[command(flatten)]
+    pub server: SqlServer,
 }

@@ -1,9 +1,10 @@
 //! The sample data of `phantomdb demo`: a small shop, made by code and always the same.
 //!
 //! It goes through a session like any client's, so that keys, checks and sequences hold. `nodes` is the demo of a cluster,
-//! whose `shopper` keeps selling.
+//! whose `shopper` keeps selling. `reporting` is the load of every demo.
 
 pub mod nodes;
+mod reporting;
 mod shopper;
 
 use crate::config::{Config, ConsoleMode};
@@ -90,6 +91,12 @@ pub async fn load(server: &Server) -> Result<String, StartError> {
         PRODUCTS.len(),
         items.len()
     ))
+}
+
+/// The load of a demo with one node. It runs until the process ends.
+pub(crate) fn start_load(server: &Server) {
+    let shops = shopper::Shops { addresses: vec![server.sql_addr], password: server.password.clone() };
+    tokio::spawn(async move { reporting::run(&shops).await });
 }
 
 /// The status block's line for the console, if there is one.

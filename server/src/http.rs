@@ -8,7 +8,7 @@ mod guard;
 mod port;
 
 use crate::config::{ConsoleConfig, ConsoleMode};
-use crate::metrics::{self, history::History};
+use crate::metrics;
 use crate::pgwire::{Listener, Shared};
 use crate::role::{Role, Serving};
 use axum::extract::State;
@@ -33,7 +33,6 @@ pub(crate) struct Backend {
     pub(crate) shared: Arc<Shared>,
     /// Weak, because the listener owns the threads that serve HTTP.
     pub(crate) listener: Weak<Listener>,
-    pub(crate) history: History,
 }
 
 /// Serves the port until dropped.

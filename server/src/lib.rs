@@ -2,6 +2,7 @@
 //!
 //! - `access`: client access rules.
 //! - `backups`: connects SQL and the command line to the crate `backup`.
+//! - `history`: the node's past metrics, statements, sessions and log. `bundle`: the command that archives them, as an `sql_client`.
 //! - `http_client`: calls from saga steps to external systems.
 //! - `cli`: the command line, `manual`: its completions and man pages.
 //! - `program`: runs a command; `main` calls it.
@@ -22,10 +23,12 @@
 mod access;
 pub mod admin;
 pub mod backups;
+mod bundle;
 pub mod cli;
 pub mod config;
 pub mod demo;
 mod descriptors;
+mod history;
 mod http;
 mod http_client;
 mod huge_pages;
@@ -43,6 +46,7 @@ pub mod recover;
 mod reload;
 mod role;
 mod spread;
+mod sql_client;
 pub mod start;
 mod store;
 pub mod telemetry;

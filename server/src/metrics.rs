@@ -1,10 +1,9 @@
 //! `/metrics`: what every layer counts, written to a `page`; `backups` has those of schedules, `spread` those of gateways.
-//! `pools` has those of pooling. `history` records some of them for the console's charts.
+//! `pools` has those of pooling.
 //!
 //! `docs/metrics.md` and the directory `monitoring` are made from this page, by `tests/reference.rs`.
 
 mod backups;
-pub(crate) mod history;
 mod page;
 mod pools;
 mod spread;

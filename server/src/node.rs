@@ -14,6 +14,7 @@
 //! | `postgres-password` | the password made at the first secure start |
 
 use crate::config::{ClusterConfig, Config};
+use crate::history::History;
 use crate::private::make_private;
 use crate::store::{self, Store};
 use cluster::driver::Network;
@@ -45,6 +46,7 @@ pub(crate) struct Node {
     pub(crate) net: Option<Arc<Net>>,
     pub(crate) store: Arc<Store>,
     pub(crate) budget: Budget,
+    pub(crate) history: Arc<History>,
     /// Last: the directory is free when everything above has ended.
     lock: parking_lot::Mutex<Option<DirLock>>,
 }
@@ -89,13 +91,24 @@ impl Node {
         if net.is_none() && cluster.leader().is_none() {
             return Err(format!("the node did not start: {}", cluster::Error::NotAlone));
         }
-        Ok(Node { cluster, net, store, budget, lock: Some(lock).into() })
+        Ok(Node {
+            cluster,
+            net,
+            store,
+            budget,
+            history: History::new(&config.data_dir),
+            lock: Some(lock).into(),
+        })
     }
 
     /// What was committed is in the engine afterwards.
     pub(crate) async fn close(&self) -> Result<(), String> {
-        let cluster = self.cluster.clone();
-        let closed = tokio::task::spawn_blocking(move || cluster.shutdown()).await;
+        let (cluster, history) = (self.cluster.clone(), self.history.clone());
+        let close = move || {
+            history.close();
+            cluster.shutdown()
+        };
+        let closed = tokio::task::spawn_blocking(close).await;
         self.net.iter().for_each(|net| net.stop());
         self.lock.lock().take();
         closed.map_err(|e| format!("shutdown: {e}"))?.map_err(|e| format!("shutdown: {e}"))

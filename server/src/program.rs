@@ -21,6 +21,7 @@ pub fn run() -> ! {
         Command::Demo(options) => demo(*options),
         Command::Node(command) => block_on(admin::node(command)),
         Command::Cluster(command) => block_on(admin::cluster(command)),
+        Command::Debug(command) => block_on(crate::bundle::run(command)),
         Command::Backup(command) => block_on(backups::commands::run(command)),
         Command::Restore(options) => block_on(backups::restore::run(options)),
         Command::Recover(options) => block_on(async { recover::run(&options) }),

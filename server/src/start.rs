@@ -3,9 +3,9 @@
 use crate::access::Pauses;
 use crate::config::{Authentication, Config, Options};
 use crate::descriptors::{self, Shares};
+use crate::history::History;
 use crate::http::{self, Backend, Status};
 use crate::http_client::SagaTargets;
-use crate::metrics::history::History;
 use crate::node::{Node, Ports};
 use crate::pgwire::{Cancels, Listener, NetworkThreads, Shared, SocketFile};
 use crate::proxy::multiplexer::Multiplexers;
@@ -103,13 +103,8 @@ impl Server {
         let accepting = AbortOnDropHandle::new(
             listener.threads.accept_runtime().spawn(Listener::clone(&listener).run(sql, unix)),
         );
-        let history = History::new(&config.data_dir);
-        let recording = AbortOnDropHandle::new(tokio::spawn(history.clone().record(shared.role.clone())));
-        status.get_or_init(|| Backend {
-            shared: shared.clone(),
-            listener: Arc::downgrade(&listener),
-            history,
-        });
+        let recording = AbortOnDropHandle::new(tokio::spawn(History::record(shared.role.clone())));
+        status.get_or_init(|| Backend { shared: shared.clone(), listener: Arc::downgrade(&listener) });
         let (password, read) = (shared.role.password.lock().take(), read.clone());
         Ok(Server {
             sql_addr,
@@ -231,6 +226,12 @@ impl Host for RpcHost {
         }
     }
 
+    fn history(&self, link: Link) {
+        if let Some(listener) = self.0.upgrade() {
+            listener.shared.role.node.history.serve(link);
+        }
+    }
+
     fn rpc(&self, link: Link, from: NodeId, term: Term) {
         if let Some(listener) = self.0.upgrade() {
             listener.shared.role.accept_channel(link, from, term, listener.elsewhere.clone());
@@ -301,6 +302,9 @@ pub async fn run(options: Options) -> Result<(), StartError> {
 pub async fn run_demo(options: Options, with_data: bool) -> Result<(), StartError> {
     run_with(options, async |server| {
         let data = if with_data { demo::load(server).await? } else { "none".to_owned() };
+        if with_data {
+            demo::start_load(server);
+        }
         let console = demo::console_line(&server.config, server.http_addr, server.password.as_deref());
         Ok(format!("{console}  sample data {data}\n  Ctrl-C ends the server and removes its directory.\n"))
     })

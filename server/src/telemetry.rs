@@ -1,16 +1,21 @@
 //! Logs: one subscriber for the process, as lines for people or as JSON. The filter can change while it runs.
 //!
 //! Lines reach standard error through a `queue`, so that nobody waits for it. `errors` counts the errors sent to clients. The
-//! lines about sessions are made in `pgwire::connection_log`, `pgwire::statements` and `sql::log`.
+//! lines about sessions are made in `pgwire::connection_log`, `pgwire::statements` and `sql::log`. `recent` copies lines for `pg_log`.
 
 pub(crate) mod errors;
 mod queue;
+mod recent;
+
+pub(crate) use recent::take_recent;
 
 use crate::config::{Config, ConfigError, LogFormat};
 use queue::Queue;
 use std::sync::OnceLock;
 use std::time::Duration;
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::util::SubscriberInitExt;
 
 type Refilter = Box<dyn Fn(EnvFilter) + Send + Sync>;
 
@@ -33,12 +38,18 @@ pub fn init(config: &Config) -> Result<(), ConfigError> {
         LogFormat::Human => {
             let builder = builder.with_filter_reloading();
             let handle = builder.reload_handle();
-            (builder.try_init(), Box::new(move |filter| drop(handle.reload(filter))))
+            (
+                builder.finish().with(recent::Recent).try_init(),
+                Box::new(move |filter| drop(handle.reload(filter))),
+            )
         }
         LogFormat::Json => {
             let builder = builder.json().with_filter_reloading();
             let handle = builder.reload_handle();
-            (builder.try_init(), Box::new(move |filter| drop(handle.reload(filter))))
+            (
+                builder.finish().with(recent::Recent).try_init(),
+                Box::new(move |filter| drop(handle.reload(filter))),
+            )
         }
     };
     // A second start in one process (tests) keeps the first subscriber.

@@ -71,7 +71,8 @@ fn options_are_up_to_date() {
     let backups = cli.find_subcommand("backup").into_iter().flat_map(Command::get_subcommands);
     let backups = backups.map(|command| (format!("backup {} LOCATION", command.get_name()), command));
     let others = ["restore", "recover"].map(|name| (name.to_owned(), cli.find_subcommand(name).unwrap()));
-    for (name, command) in backups.chain(others) {
+    let bundle = cli.find_subcommand("debug").and_then(|debug| debug.find_subcommand("bundle")).unwrap();
+    for (name, command) in backups.chain(others).chain([("debug bundle".to_owned(), bundle)]) {
         page += &format!("\n## `phantomdb {name}`\n\n| Option | Meaning |\n|---|---|\n");
         for option in command.get_arguments().filter(|option| !option.is_positional()) {
             let _ = writeln!(page, "| {} | {} |", usage(option), meaning(option).0);

@@ -1,18 +1,50 @@
 //! EXPLAIN: a statement's plan as PostgreSQL shows plans.
 //!
-//! A plan of either executor becomes a tree (`plan::explain`): `row` and `nested` for the row executor and for changes, with
-//! `partition_tree`, `exec::batch::explain` for the rest; `query` picks one. `text` and `document` print it, `run` executes the statement, and with
-//! ANALYZE runs the plan first. `creation`: statements that make a table of a query.
+//! `run` executes the statement, with ANALYZE under an instrument. Then its plan becomes a tree (`plan::explain`): `row` and
+//! `nested` for the row executor and for changes, with `partition_tree`, `exec::batch::explain` for the rest; `query` picks one.
+//! `actual` and `sample` add what was measured, `follow` and `profile` the sections behind the tree. `text` and `document` print it.
+//! `creation`: statements that make a table of a query.
 
 mod actual;
 mod creation;
 mod document;
+mod follow;
 mod nested;
 mod output;
 mod partition_tree;
+mod profile;
 mod query;
 mod row;
 mod run;
+mod sample;
 mod text;
 
-pub(crate) use run::{ExplainState, run};
+pub(crate) use run::{ExplainState, captured, run};
+
+use crate::Oid;
+use crate::exec::access::instrument::{Instrument, Measured};
+use crate::plan::explain::ExplainPlan;
+
+/// An EXPLAIN, with what its execution has measured.
+struct Explaining<'e> {
+    of: &'e ExplainPlan,
+    instrument: Option<&'e Instrument>,
+}
+
+impl Explaining<'_> {
+    fn read<T>(&self, part: &T, table: Oid) -> Option<Measured> {
+        self.instrument.map(|instrument| instrument.read(part, table))
+    }
+
+    fn result<T>(&self, part: &T) -> Option<Measured> {
+        self.instrument.map(|instrument| instrument.result(part))
+    }
+}
+
+impl std::ops::Deref for Explaining<'_> {
+    type Target = ExplainPlan;
+
+    fn deref(&self) -> &ExplainPlan {
+        self.of
+    }
+}

@@ -17,15 +17,19 @@
 //! | `saga` | saga definitions and logs; the state machine is the crate `sql-saga` |
 //! | `plpgsql` | PL/pgSQL bodies that run statements |
 //! | `explain` | EXPLAIN |
+//! | `advice` | index advice and hypothetical indexes |
+//! | `history` | samples of sessions, and conflicts |
 //!
 //! In each crate's table a module imports only those below it; `tests/layers.rs` checks that.
 
+mod advice;
 pub mod commit_mark;
 pub mod copy;
 pub mod dispatch;
 mod distributed;
 pub mod explain;
 pub mod follower;
+pub mod history;
 mod plpgsql;
 pub mod saga;
 pub mod saga_runner;

@@ -19,12 +19,14 @@
 //! - `transaction`: the state machine; `ending`: commit, rollback, failure; `deferred`: actions at commit;
 //!   `serializable`: failing before the commit.
 //! - `logged`: which statements go to the log; `watch`: long transactions and long waits for locks. `counters`: what is counted.
+//!   `capture`: executions that are recorded whole.
 //! - `utility`: statements that the session executes itself, with `databases` and `as_of` (older snapshots).
 
 mod admission;
 mod alone;
 mod as_of;
 mod call;
+mod capture;
 mod copy;
 mod counters;
 pub mod databases;

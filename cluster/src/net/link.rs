@@ -44,6 +44,7 @@ pub(super) enum Purpose {
     Client,
     Query,
     Rpc,
+    History,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -115,6 +115,7 @@ impl Net {
             (_, Caller::Guest { .. }) => return,
             (Purpose::Client, _) => return host.client(link),
             (Purpose::Query, _) => return host.query(link),
+            (Purpose::History, _) => return host.history(link),
             (Purpose::Rpc, Caller::Node { id, .. }) => self.accept_rpc(link, id).await,
             (Purpose::Snapshot, _) => transfer::receive(&self, link).await,
             (Purpose::Frames, Caller::Node { id, start, .. }) => self.read_frames(link, id, start).await,

@@ -23,5 +23,5 @@ fi
 await pg_isready -qd "$SOURCE"
 
 psql "$SOURCE/postgres" -c "CREATE ROLE app LOGIN PASSWORD 'secret'" -c 'CREATE DATABASE shop OWNER app'
-pg_dump "$URL" --no-owner | psql "$SOURCE/shop" -c 'SET ROLE app' -f -
+pg_dump "$URL" --no-owner --table 'public.*' | psql "$SOURCE/shop" -c 'SET ROLE app' -f -
 psql "$SOURCE/shop" -c 'CREATE EXTENSION pg_trgm' -c 'CREATE INDEX orders_by_time ON orders USING brin (ordered_at)'

@@ -71,7 +71,8 @@ impl Shops {
 
     /// Never ends.
     pub(super) async fn run(self) {
-        futures::future::join_all((1..).take(self.addresses.len()).map(|shop| self.sell(shop))).await;
+        let sales = futures::future::join_all((1..).take(self.addresses.len()).map(|shop| self.sell(shop)));
+        tokio::join!(sales, super::reporting::run(&self));
     }
 
     /// Through the node with the shop's number, and through the next one when that fails.
@@ -93,7 +94,7 @@ impl Shops {
         }
     }
 
-    async fn connect_any(&self) -> Result<Client, Error> {
+    pub(super) async fn connect_any(&self) -> Result<Client, Error> {
         self.connect_first(&self.addresses).await
     }
 

@@ -20,7 +20,9 @@ mod status;
 
 use super::{Backend, Status};
 use crate::pgwire::Listener;
+use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, FromRequest, Request};
+use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::routing::{delete, get, post};
 use axum::{Json, Router};
@@ -89,16 +91,22 @@ pub(super) fn random_token() -> String {
     URL_SAFE_NO_PAD.encode(rand::random::<[u8; 24]>())
 }
 
-/// Like [`Json`], but fails with an [`ApiError`].
+/// Like [`Json`], but fails with an [`ApiError`]. The guard has checked the content type.
 struct JsonBody<T>(T);
 
 impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for JsonBody<T> {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
-        match Json::from_request(request, state).await {
-            Ok(Json(body)) => Ok(JsonBody(body)),
-            Err(error) => Err(ApiError::new(error.status(), SqlState::PROTOCOL_VIOLATION, error.body_text())),
+        let rejected = |status, message: String| ApiError::new(status, SqlState::PROTOCOL_VIOLATION, message);
+        let body = Bytes::from_request(request, state).await;
+        let body = body.map_err(|error| rejected(error.status(), error.body_text()))?;
+        // serde would take an array for a struct's fields in their order.
+        if body.trim_ascii_start().starts_with(b"[") {
+            return Err(rejected(StatusCode::UNPROCESSABLE_ENTITY, "the body must be a JSON object".into()));
         }
+        let Json(body) =
+            Json::from_bytes(&body).map_err(|error| rejected(error.status(), error.body_text()))?;
+        Ok(JsonBody(body))
     }
 }

@@ -15,7 +15,7 @@ use std::sync::OnceLock;
 const NONCE_PLACEHOLDER: &str = "CSP_NONCE";
 const POLICY: &str = "default-src 'none'; script-src 'self'; connect-src 'self'; font-src 'self'; img-src 'self' data:; \
     style-src 'self' 'nonce-CSP_NONCE'; style-src-attr 'unsafe-inline'; base-uri 'none'; form-action 'self'; \
-    frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types svelte-trusted-html";
+    frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types svelte-trusted-html parse-worker";
 
 static EMBEDDED: OnceLock<&[(&str, &[u8])]> = OnceLock::new();
 

@@ -1,17 +1,20 @@
 //! The cluster as SQL sees it: rows for its views, followers for its reads, and the feature gate.
 
+use crate::history::History;
 use crate::node::Node;
 use crate::spread::{Balancer, MetaLeaderClient};
 use crate::store::Store;
 use cluster::descriptor::Role;
 use cluster::members::MemberState;
-use cluster::net::{FeatureGateError, Net};
+use cluster::net::{FeatureGateError, Net, Rejection};
+use cluster::proto::history::{Page, Request};
 use cluster::{NodeId, NodeStatus, Route, SpanSet};
-use futures::FutureExt;
 use futures::future::BoxFuture;
+use futures::{FutureExt, TryFutureExt};
 use sql::catalog::{Feature, Requirements};
 use sql::node::SqlOptions;
-use sql::shared::{Cluster, NodeRole, NodeRow, RangeRow, Stream};
+use sql::shared::{Cluster, NodeRole, NodeRow, RangeRow, Recorder, Stream};
+use sql::{SqlError, SqlState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use storage::engine::{ApplyState, Engine as _, RangeId, Snapshot as _};
@@ -29,13 +32,21 @@ struct View {
     cluster: Arc<cluster::Node>,
     net: Option<Arc<Net>>,
     store: Arc<Store>,
+    history: Arc<History>,
     /// Followers are chosen round-robin.
     dialed: AtomicUsize,
 }
 
 pub(super) fn sql_options(node: &Node, source: Source) -> SqlOptions {
     let (cluster, net, store) = (node.cluster.clone(), node.net.clone(), node.store.clone());
-    let view = Arc::new(View { source, cluster, net, store, dialed: AtomicUsize::new(0) });
+    let view = Arc::new(View {
+        source,
+        cluster,
+        net,
+        store,
+        history: node.history.clone(),
+        dialed: AtomicUsize::new(0),
+    });
     SqlOptions {
         memory_bytes: node.budget.shared,
         limit_bytes: node.budget.all,
@@ -117,6 +128,33 @@ impl Cluster for View {
 
     fn node_id(&self) -> Option<u64> {
         Some(self.cluster.id().0)
+    }
+
+    fn recorder(&self) -> Option<&Recorder> {
+        Some(&self.history.recorder)
+    }
+
+    fn history(&self, node: u64, request: Request) -> BoxFuture<'static, sql::Result<Page>> {
+        match self.net.clone().filter(|_| node != self.cluster.id().0) {
+            None => self.history.answer(request).map(Ok).boxed(),
+            Some(net) => {
+                let failed =
+                    |error: std::io::Error| SqlError::new(SqlState::CONNECTION_FAILURE, error.to_string());
+                self.history.ask(net, NodeId(node), request).map_err(failed).boxed()
+            }
+        }
+    }
+
+    fn set_node_state(&self, node: u64, state: MemberState) -> BoxFuture<'_, sql::Result<()>> {
+        let refused = |why: String| SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, why);
+        async move {
+            let net = self.net.as_ref().ok_or_else(|| refused("this node is not in a cluster".to_owned()))?;
+            net.request_state(NodeId(node), state).await.map_err(|rejection| match rejection {
+                Rejection::Never(why) => refused(why),
+                other => refused(other.to_string()),
+            })
+        }
+        .boxed()
     }
 
     fn move_leader(&self, range: u64, node: u64) -> BoxFuture<'_, sql::Result<()>> {

@@ -31,12 +31,12 @@ async fn results_come_in_batches_and_a_limit_does_not_cut_changes() {
     let node = Node::insecure().await;
     let login = node.log_in("postgres", "").await;
     let session = login.session().await;
-    let (run, query) = (format!("{session}/run"), json!({ "sql": "SELECT generate_series(1, 2500)" }));
+    let (run, query) = (format!("{session}/run"), json!({ "sql": "SELECT generate_series(1, 25000)" }));
     let first = login.post(&run, &query).await;
-    assert!(first["pending"] == true && first["events"].as_array().unwrap().len() <= 1000);
+    assert!(first["pending"] == true && first["events"].as_array().unwrap().len() <= 10_000);
     assert_eq!(outcome(login.api(Method::POST, &run, &query)).await, "409 55006");
     let events = login.finish(&session, first).await;
-    assert_eq!((events.len(), &events[2500]["values"]), (2503, &json!(["2500"])));
+    assert_eq!((events.len(), &events[25_000]["values"]), (25_003, &json!(["25000"])));
 
     node.execute("CREATE TABLE t (id int)").await;
     let insert = json!({ "sql": "INSERT INTO t SELECT generate_series(1, 5000) RETURNING id", "limit": 2 });

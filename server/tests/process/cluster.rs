@@ -5,6 +5,7 @@ mod alter_system;
 mod backups;
 mod data;
 mod gateways;
+mod history;
 mod log;
 mod members;
 mod nodes;

@@ -5,6 +5,7 @@
 //! - `identity`: its transaction. `locks`: its advisory locks. `sequences`: its values of sequences.
 //! - `effects`: changes that functions request. `objects`: its prepared statements and cursors; `opened`: its cursors;
 //!   `stats`: its counters. `event`: its running event triggers. `plan_cache_key`: the state that its plans depend on.
+//! - `profiler`: the times and steps of its functions, under EXPLAIN.
 
 pub mod effects;
 pub mod event;
@@ -13,6 +14,7 @@ pub mod locks;
 pub mod objects;
 pub mod opened;
 mod plan_cache_key;
+pub mod profiler;
 pub mod role;
 mod security_context;
 pub mod sequences;
@@ -26,7 +28,7 @@ use crate::functions::random::Random;
 use crate::privilege::object::require_schema;
 use crate::settings::{Origins, ReadFrom, SettingsSnapshot, Tracking, split_identifiers};
 use crate::shared::activity::Activity;
-use crate::shared::{NodeView, Sessions};
+use crate::shared::{NodeView, Sessions, WaitEvent};
 use crate::types::format::OutputFormat;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -200,7 +202,9 @@ impl SessionInfo {
     pub async fn settle(&self) -> crate::Result<()> {
         if self.pending_sleep.is_requested() {
             // Unlike a wait for a lock, a sleep is no sign of overload.
-            self.sessions.find(self.pid).inspect(|session| session.place.lend());
+            let session = self.sessions.find(self.pid);
+            let _shown =
+                session.as_ref().inspect(|it| it.place.lend()).map(|it| it.show_wait(WaitEvent::Sleep));
             self.pending_sleep.wait().await;
         }
         self.locks.settle(self.lock_timeout()).await

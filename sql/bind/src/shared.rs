@@ -1,10 +1,10 @@
 //! State that the sessions of a node share. Nothing here runs a statement.
 //!
 //! - `session_registry`: the list of sessions, for cancel, terminate (`signal`) and NOTIFY (`notification`); `activity`: what
-//!   each is doing. `admission`: how many of their transactions run at once.
+//!   each is doing, `wait`: what for. `admission`: how many of their transactions run at once.
 //! - `xids`: transaction ids. `exports`: exported snapshots. `prepared`: prepared transactions.
 //! - `sequence`, `counter`: allocators of unique numbers. `jobs`: online schema changes under way.
-//! - `stats`: statistics counters. `pending_rows`: new rows under exclusion constraints.
+//! - `stats`: statistics counters. `recorder`: what goes into the history. `pending_rows`: new rows under exclusion constraints.
 //! - `cluster`: the other nodes; `peers`: those that run sessions. `configured`: this one's configuration.
 //! - `backups`: the backup interface; `backup_values`: conversions for its SQL values.
 //! - `system`: the settings of ALTER SYSTEM. `secret`: the login secret.
@@ -22,12 +22,14 @@ pub mod notification;
 pub mod peers;
 pub mod pending_rows;
 mod prepared;
+mod recorder;
 mod secret;
 mod sequence;
 pub mod session_registry;
 mod signal;
 pub mod stats;
 pub mod system;
+mod wait;
 mod xids;
 
 pub use self::cluster::{Cluster, NodeRole, NodeRow, RangeRow, SingleNode, Stream};
@@ -40,6 +42,7 @@ pub use notification::Notification;
 pub use notification::check_notification;
 pub use peers::Peers;
 pub use prepared::{Finisher, PreparedInfo, PreparedTransactions};
+pub use recorder::Recorder;
 pub use secret::mock_secret;
 pub(crate) use sequence::check_bounds;
 pub use sequence::{SequenceState, Sequences};
@@ -47,6 +50,7 @@ pub use session_registry::{SessionHandle, Sessions};
 pub use signal::Signal;
 pub use stats::{StatementTimes, StatsCounters};
 pub use system::SystemSettings;
+pub use wait::WaitEvent;
 pub use xids::{RunningXid, XidSnapshot, XidStatus, Xids};
 
 use crate::Result;

@@ -8,7 +8,7 @@
 //! - `objects`, `identify`: objects by their OIDs. `properties`: what indexes can do. `standard`: those of
 //!   `information_schema`.
 //! - `server`: versions, encodings, comments. `size`: bytes on disk. `backend`: other sessions. `saga`: steps.
-//! - `partition`: what bounds say about values.
+//! - `partition`: what bounds say about values. `history`: the past of all nodes.
 //! - `sets`: those that return rows. `stats`: counters of statements and tables. `event_trigger`: what a command has done.
 
 mod acl;
@@ -16,6 +16,7 @@ mod backend;
 mod context;
 mod definitions;
 mod event_trigger;
+pub mod history;
 mod identify;
 mod lock;
 mod lookup;

@@ -7,27 +7,34 @@ use txn::{DeadlockEdge, LockObject, TableMode};
 pub fn txn_error(error: txn::Error) -> SqlError {
     use txn::Error;
     match error {
-        Error::WriteConflict { .. } => SqlError::new(
+        Error::WriteConflict { key } => SqlError::new(
             SqlState::SERIALIZATION_FAILURE,
             "could not serialize access due to concurrent update",
-        ),
-        Error::ReadConflict { .. } => SqlError::new(
+        )
+        .contended(&key, None),
+        Error::ReadConflict { key } => SqlError::new(
             SqlState::SERIALIZATION_FAILURE,
             "could not serialize access due to read/write dependencies among transactions",
         )
         .with_detail("Reason code: Rows that this transaction read have changed since.")
-        .with_hint("The transaction might succeed if retried."),
+        .with_hint("The transaction might succeed if retried.")
+        .contended(&key, None),
         Error::DuplicateKey { .. } => {
             SqlError::new(SqlState::UNIQUE_VIOLATION, "duplicate key value violates unique constraint")
         }
         Error::Deadlock { cycle } => {
             let detail: Vec<String> = cycle.iter().map(waits_for).collect();
-            SqlError::new(SqlState::DEADLOCK_DETECTED, "deadlock detected")
+            let error = SqlError::new(SqlState::DEADLOCK_DETECTED, "deadlock detected")
                 .with_detail(detail.join("\n"))
-                .with_hint("See server log for query details.")
+                .with_hint("See server log for query details.");
+            match cycle.first() {
+                Some(own) => error.contended(&own.key, Some(own.holder)),
+                None => error,
+            }
         }
-        Error::LockTimeout { .. } => {
+        Error::LockTimeout { key } => {
             SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout")
+                .contended(&key, None)
         }
         Error::LockNotAvailable { .. } => {
             SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "could not obtain lock on row")

@@ -94,6 +94,7 @@ mod view;
 mod volatility;
 
 pub use database::is_template;
+pub use index::described as described_index;
 pub use index::reindex::rebuild_index;
 pub use language::require_usage as require_language;
 pub use migrate::migrate;

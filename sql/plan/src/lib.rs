@@ -10,7 +10,7 @@ pub mod expr;
 pub mod plan;
 pub mod table;
 
-use sql_bind::{bind, info, pgcatalog, shared, system};
+use sql_bind::{bind, info, log, pgcatalog, shared, system};
 use sql_catalog::{cancel, catalog, ir, memo, privilege, settings, statistics};
 use sql_functions as functions;
 use sql_syntax::{self as syntax, words};

@@ -9,6 +9,7 @@
 //!   `lookup`: the batch executor's reads by the keys of a join.
 //! - `partition_tree_select`, `partition_tree_read`: the same two for a table with those below it, child table by child table.
 //!   `partitionwise`: joins and groups that stay within partitions.
+//! - `advice`: indexes that would make a workload cheaper.
 //! - `size`: how many rows a table gives; `cost`: the cost model, and which access path an execution takes.
 //! - `key_subquery`, `order`, `predicate`, `explain`: what both executors go by.
 //! - `inner`, `body`: plans of the statements in functions.
@@ -20,6 +21,7 @@
 //! - `prepare`: statement in, plan out. `pull_up`: the rewrites that both executors get.
 
 mod access;
+pub mod advice;
 mod body;
 mod call;
 mod catalog_read;
@@ -41,7 +43,7 @@ mod modifying_cte;
 mod nested;
 mod operand;
 pub mod order;
-mod outline;
+pub mod outline;
 mod partition_tree_read;
 mod partition_tree_select;
 mod partitionwise;
@@ -166,6 +168,18 @@ pub enum PlanKind {
 }
 
 impl Plan {
+    /// Whether it is a query that changes no row itself.
+    fn is_select(&self) -> bool {
+        matches!(self.kind, PlanKind::Select(_) | PlanKind::PartitionTree(_) | PlanKind::Query(_))
+    }
+
+    /// Another way to run it, or a part of it, on this node and under the same locks.
+    fn with_kind(&self, kind: PlanKind) -> Arc<Plan> {
+        let (params, columns, catalog) = (self.params.clone(), self.columns.clone(), self.catalog.clone());
+        let locks = self.locks.clone();
+        Arc::new(Plan { params, columns, kind, catalog, locks, follower_safe: None, ..*self })
+    }
+
     /// Whether it can be served from memory.
     pub fn is_immediate(&self) -> bool {
         self.select().is_some_and(|select| select.immediate) && self.cost_class == CostClass::Little

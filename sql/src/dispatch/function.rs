@@ -2,6 +2,7 @@
 
 use crate::bind::Names;
 use crate::catalog::sequence_of;
+use crate::exec::access::instrument::Measured;
 use crate::exec::access::{ExecContext, MayEnd, Progress, Returned, RowSink, inner, large_object};
 use crate::expr::{CallContext, EvalContext};
 use crate::functions::set::Rows as Values;
@@ -10,7 +11,8 @@ use crate::privilege::need::require_sequence;
 use crate::registry::Registry;
 use crate::types::Datum;
 use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState, commit_mark, functions, jobs, plpgsql, saga};
+use crate::{Oid, Result, SqlError, SqlState, advice, commit_mark, functions, jobs, plpgsql, saga};
+use cluster::members::MemberState;
 
 pub(super) async fn run(
     plan: &Plan,
@@ -22,9 +24,11 @@ pub(super) async fn run(
     let info = cx.info.clone();
     let eval = EvalContext { call: CallContext::new(&info, &plan.catalog), params };
     let args = call.args.iter().map(|arg| arg.eval(&eval, &[])).collect::<Result<Vec<_>>>()?;
+    let since = cx.now_if_measured();
     for value in call_function(call.function, &call.types, args, cx).await? {
         sink.row(&[value?])?;
     }
+    cx.measure(call, Oid::NONE, since, Measured { loops: 1, rows: 1, ..Measured::default() });
     Ok(Progress::Done("SELECT 1".to_owned()))
 }
 
@@ -59,6 +63,12 @@ pub(crate) async fn call_function(
     }
     if function == Oid::PG_MOVE_LEADER {
         return Box::pin(move_leader(&args, cx)).await.map(one);
+    }
+    if let Oid::PG_DRAIN_NODE | Oid::PG_RECOMMISSION_NODE = function {
+        return Box::pin(set_node_state(function, &args, cx)).await.map(one);
+    }
+    if function.considers_indexes() {
+        return advice::call(function, &args, cx).map(all);
     }
     if function.splits_range() {
         let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
@@ -103,16 +113,33 @@ pub(crate) async fn call_function(
 /// `pg_move_leader(range, node)`.
 async fn move_leader(args: &[Datum], cx: &ExecContext<'_>) -> Result<Datum> {
     let [Datum::Int8(range), Datum::Int8(node)] = *args else { return Ok(Datum::Null) };
-    if !cx.info.superuser {
-        let message = "permission denied for function pg_move_leader";
-        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
-    }
-    let id = |what, id: i64| {
-        u64::try_from(id)
-            .map_err(|_| SqlError::new(SqlState::UNDEFINED_OBJECT, format!("{what} {id} does not exist")))
-    };
+    require_superuser("pg_move_leader", cx)?;
     cx.node.options.cluster.move_leader(id("range", range)?, id("node", node)?).await?;
     Ok(Datum::text(""))
+}
+
+/// `pg_drain_node(node)` and `pg_recommission_node(node)`.
+async fn set_node_state(function: Oid, args: &[Datum], cx: &ExecContext<'_>) -> Result<Datum> {
+    let [Datum::Int8(node)] = *args else { return Ok(Datum::Null) };
+    let (name, state) = match function {
+        Oid::PG_DRAIN_NODE => ("pg_drain_node", MemberState::Draining),
+        _ => ("pg_recommission_node", MemberState::Active),
+    };
+    require_superuser(name, cx)?;
+    cx.node.options.cluster.set_node_state(id("node", node)?, state).await?;
+    Ok(Datum::text(""))
+}
+
+fn require_superuser(function: &str, cx: &ExecContext<'_>) -> Result<()> {
+    let denied = || {
+        SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied for function {function}"))
+    };
+    cx.info.superuser.then_some(()).ok_or_else(denied)
+}
+
+fn id(what: &str, id: i64) -> Result<u64> {
+    u64::try_from(id)
+        .map_err(|_| SqlError::new(SqlState::UNDEFINED_OBJECT, format!("{what} {id} does not exist")))
 }
 
 fn one(value: Datum) -> Values {

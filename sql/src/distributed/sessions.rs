@@ -4,7 +4,7 @@ use super::proto::gateway_request::Kind as ToGateway;
 use super::{Local, proto, wire};
 use crate::shared::activity::{Activity, BackendState};
 use crate::shared::admission::PoolStats;
-use crate::shared::{Notification, Peer, Sessions, Signal};
+use crate::shared::{Notification, Peer, Sessions, Signal, WaitEvent};
 use crate::{Oid, Result};
 use futures::TryFutureExt;
 
@@ -76,6 +76,9 @@ fn put_activity((pid, activity): (i32, Activity)) -> proto::Session {
         state: state.into(),
         is_queued: activity.is_queued,
         query: activity.query,
+        wait_event: activity.wait.map(|wait| wait as u32),
+        lock_wait_start: activity.lock_wait_start,
+        query_id: activity.query_id,
     }
 }
 
@@ -107,6 +110,9 @@ pub(super) fn activity(sent: proto::Session) -> Result<(i32, Activity)> {
         state,
         is_queued: sent.is_queued,
         query: sent.query,
+        wait: sent.wait_event.and_then(|at| WaitEvent::ALL.get(at as usize).copied()),
+        lock_wait_start: sent.lock_wait_start,
+        query_id: sent.query_id,
     };
     Ok((sent.pid, activity))
 }

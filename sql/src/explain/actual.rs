@@ -1,11 +1,9 @@
 //! Measurements as EXPLAIN ANALYZE shows them: averages of a step's loops, with the time of its inputs.
 
-use crate::exec::row::nested::Measured;
-use crate::plan::explain::{Actual, Node};
+use crate::exec::access::instrument::Measured;
+use crate::plan::explain::{Actual, Detail, Node, per_loop};
 
-pub(super) fn per_loop(count: u64, loops: u64) -> u64 {
-    (count + loops / 2) / loops.max(1)
-}
+const REMOVED: &str = "Rows Removed by Filter";
 
 pub(super) fn actual(Measured { rows, time, startup, .. }: Measured, loops: u64) -> Actual {
     let total = time.as_secs_f64() * 1e3 / loops.max(1) as f64;
@@ -18,8 +16,29 @@ pub(super) fn above(input: &Node, own: Option<Measured>, query: Option<Measured>
     Some(Actual { startup: input.startup + own.startup, total: input.total + own.total, ..own })
 }
 
-/// Gives a step and all below it the same.
-pub(super) fn fill(node: &mut Node, actual: Actual) {
-    node.actual = Some(actual);
-    node.children.iter_mut().for_each(|child| fill(child, actual));
+/// A step with what it has done, its inputs included.
+pub(super) fn measured(mut node: Node, measured: Option<Measured>) -> Node {
+    let Some(measured) = measured else { return node };
+    node.actual = Some(actual(measured, measured.loops));
+    if measured.removed > 0 && node.details.iter().all(|(name, _)| name != REMOVED) {
+        let removed = Detail::Count(per_loop(measured.removed, measured.loops));
+        node.details.push((REMOVED.into(), removed));
+    }
+    node
+}
+
+/// An Append with the sums of its inputs, if its statement has run. Any other step is measured already.
+pub(super) fn summed(mut node: Node, statement: Option<Measured>) -> Node {
+    if let (None, Some(Measured { loops, .. })) = (node.actual, statement) {
+        let inputs = || node.children.iter().filter_map(|child| child.actual);
+        let (total, rows) = (inputs().map(|it| it.total).sum(), inputs().map(|it| it.rows).sum());
+        node.actual = Some(Actual { startup: 0.0, total, rows, loops });
+    }
+    node
+}
+
+/// For a step that runs, but that nothing counts.
+pub(super) fn leave_unmeasured(node: &mut Node) {
+    (node.actual, node.is_unmeasured) = (None, true);
+    node.children.iter_mut().for_each(leave_unmeasured);
 }

@@ -1,11 +1,10 @@
 //! EXPLAIN of CREATE TABLE AS, SELECT INTO and CREATE MATERIALIZED VIEW: the plan is that of their query.
 
-use crate::exec::access::{AllRows, ExecContext};
+use crate::exec::access::ExecContext;
 use crate::plan::{Plan, PlanKind};
 use crate::syntax::ddl::CreateTableAs;
 use crate::syntax::{Body, DdlStatement};
 use crate::{Result, SqlError, SqlState};
-use std::sync::Arc;
 
 /// The statement's name, if IF NOT EXISTS leaves it nothing to do; 42P07 where the relation's name is taken otherwise.
 pub(super) fn skipped(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<Option<&'static str>> {
@@ -31,10 +30,4 @@ fn taken<'c>(create: &'c CreateTableAs, cx: &ExecContext<'_>) -> Option<&'c str>
         _ => cx.info.temporary_schema(catalog),
     };
     catalog.relation(schema?, name).map(|_| name)
-}
-
-/// Makes the relation; the number of its rows. `None`: WITH NO DATA has prevented the query from running.
-pub(super) async fn run(plan: &Arc<Plan>, cx: &mut ExecContext<'_>) -> Result<Option<u64>> {
-    let tag = cx.runner.run_plan(plan, vec![], cx, &mut AllRows::default()).await?;
-    Ok(tag.strip_prefix("SELECT ").and_then(|rows| rows.parse().ok()))
 }

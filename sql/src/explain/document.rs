@@ -1,12 +1,14 @@
 //! The machine-readable formats: JSON, YAML, XML. A plan becomes an ordered document first.
 
-use crate::plan::explain::{Detail, Node, Options};
+use crate::plan::explain::{Detail, Node, Options, Sample};
 use crate::syntax::ExplainFormat;
 use std::fmt::Write;
+use std::time::Duration;
 
 const XML_ROOT: &str = "<explain xmlns=\"http://www.postgresql.org/2009/explain\">\n";
 
-enum Value {
+pub(super) enum Value {
+    Null,
     Text(String),
     /// Numbers and booleans, as they are printed.
     Plain(String),
@@ -14,10 +16,61 @@ enum Value {
     Object(Vec<(String, Value)>),
 }
 
-/// One statement's plan and times in a format other than text.
-pub(super) fn document(root: &Node, options: &Options, times: &[(&str, f64)]) -> String {
+impl Value {
+    pub(super) fn text(value: &str) -> Value {
+        Value::Text(value.to_owned())
+    }
+
+    pub(super) fn optional(value: Option<&str>) -> Value {
+        value.map_or(Value::Null, Value::text)
+    }
+
+    pub(super) fn texts(items: &[String]) -> Value {
+        Value::List(items.iter().map(|item| Value::text(item)).collect())
+    }
+
+    pub(super) fn number(value: f64, digits: usize) -> Value {
+        Value::Plain(format!("{value:.digits$}"))
+    }
+
+    pub(super) fn count(count: u64) -> Value {
+        Value::Plain(count.to_string())
+    }
+
+    pub(super) fn object(fields: Vec<(&str, Value)>) -> Value {
+        Value::Object(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
+    }
+}
+
+/// What follows the plan, for the text format and for the others. Without lines it is left out.
+pub(super) struct Section {
+    name: &'static str,
+    pub(super) lines: Vec<String>,
+    value: Value,
+}
+
+impl Section {
+    pub(super) fn new(name: &'static str) -> Section {
+        Section { name, lines: vec![], value: Value::List(vec![]) }
+    }
+
+    pub(super) fn time(name: &'static str, time: Duration) -> Section {
+        let millis = time.as_secs_f64() * 1e3;
+        Section { name, lines: vec![format!("{name}: {millis:.3} ms")], value: Value::number(millis, 3) }
+    }
+
+    pub(super) fn push(&mut self, fields: Vec<(&str, Value)>) {
+        if let Value::List(items) = &mut self.value {
+            items.push(Value::object(fields));
+        }
+    }
+}
+
+/// One statement's plan and sections in a format other than text.
+pub(super) fn document(root: &Node, options: &Options, sections: Vec<Section>) -> String {
     let mut statement = vec![("Plan".to_owned(), plan(root, options))];
-    statement.extend(times.iter().map(|(name, time)| ((*name).to_owned(), number(*time, 3))));
+    let sections = sections.into_iter().filter(|section| !section.lines.is_empty());
+    statement.extend(sections.map(|section| (section.name.to_owned(), section.value)));
     let mut out = String::new();
     match options.format {
         ExplainFormat::Yaml => {
@@ -46,18 +99,11 @@ pub(super) fn empty(name: &str, format: ExplainFormat) -> String {
     }
 }
 
-fn number(value: f64, digits: usize) -> Value {
-    Value::Plain(format!("{value:.digits$}"))
-}
-
-fn text(value: &str) -> Value {
-    Value::Text(value.to_owned())
-}
-
 /// The fields of a step in PostgreSQL's order.
 fn plan(node: &Node, options: &Options) -> Value {
     let mut out: Vec<(String, Value)> = vec![];
     let mut put = |name: &str, value: Value| out.push((name.to_owned(), value));
+    let (text, number) = (Value::text, Value::number);
     let flag = |value: bool| Value::Plain(value.to_string());
     put("Node Type", text(&node.kind));
     for (name, value) in &node.traits {
@@ -91,7 +137,7 @@ fn plan(node: &Node, options: &Options) -> Value {
         put("Plan Rows", number(node.estimate.rows, 0));
         put("Plan Width", number(node.estimate.width as f64, 0));
     }
-    if options.analyze {
+    if options.analyze && !node.is_unmeasured {
         let actual = node.actual.unwrap_or_default();
         if options.timing {
             put("Actual Startup Time", number(actual.startup, 3));
@@ -105,10 +151,20 @@ fn plan(node: &Node, options: &Options) -> Value {
             name,
             match detail {
                 Detail::Text(value) => text(value),
-                Detail::List(items) => Value::List(items.iter().map(|item| text(item)).collect()),
-                Detail::Count(count) => Value::Plain(count.to_string()),
+                Detail::List(items) => Value::texts(items),
+                Detail::Count(count) => Value::count(*count),
             },
         );
+    }
+    if let Some(Sample { columns, rows }) = &node.sample {
+        let row = |row: &Vec<Option<String>>| {
+            Value::object(vec![(
+                "Values",
+                Value::List(row.iter().map(|it| Value::optional(it.as_deref())).collect()),
+            )])
+        };
+        put("Sample Columns", Value::texts(columns));
+        put("Sample Rows", Value::List(rows.iter().map(row).collect()));
     }
     if !node.children.is_empty() {
         put("Plans", Value::List(node.children.iter().map(|child| plan(child, options)).collect()));
@@ -126,9 +182,8 @@ fn blanks(indent: usize) -> String {
 
 fn json(value: &Value, indent: usize, out: &mut String) {
     let (open, close, items): (_, _, Vec<(Option<&str>, &Value)>) = match value {
-        Value::Text(value) => return out.push_str(&quoted(value)),
-        Value::Plain(value) => return out.push_str(value),
-        Value::List(items) if items.iter().all(|item| matches!(item, Value::Text(_))) => {
+        Value::Null | Value::Text(_) | Value::Plain(_) => return out.push_str(&plain(value)),
+        Value::List(items) if items.iter().all(|item| matches!(item, Value::Text(_) | Value::Null)) => {
             let items: Vec<String> = items.iter().map(plain).collect();
             return out.push_str(&format!("[{}]", items.join(", ")));
         }
@@ -150,6 +205,7 @@ fn json(value: &Value, indent: usize, out: &mut String) {
 /// A text in quotes, or a number.
 fn plain(value: &Value) -> String {
     match value {
+        Value::Null => "null".to_owned(),
         Value::Text(value) => quoted(value),
         Value::Plain(value) => value.clone(),
         Value::List(_) | Value::Object(_) => String::new(),
@@ -188,6 +244,7 @@ fn xml(name: &str, value: &Value, indent: usize, out: &mut String) {
     let escape = |text: &str| text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     let start = blanks(indent);
     match value {
+        Value::Null => drop(writeln!(out, "{start}<{tag} />")),
         Value::Text(text) => drop(writeln!(out, "{start}<{tag}>{}</{tag}>", escape(text))),
         Value::Plain(text) => drop(writeln!(out, "{start}<{tag}>{text}</{tag}>")),
         Value::List(items) => {

@@ -1,14 +1,16 @@
 //! Plans of a nested loop (`plan::nested`) as steps: the reads inside each other, then groups, order and LIMIT.
 
-use super::actual::{above, actual, fill, per_loop};
+use super::Explaining;
+use super::actual::{above, actual, measured};
 use super::row::{limited, table};
+use super::sample;
 use crate::bind::Names;
 use crate::catalog::virtual_table_by_oid;
 use crate::exec::access::ExecContext;
 use crate::exec::row::nested::{Measurements, Stage};
 use crate::ir::{Expr, ExprKind, FromIndex, Query, SortKey, rewrite};
 use crate::pgcatalog::query_expression;
-use crate::plan::explain::{Actual, Detail, Estimate, ExplainPlan, Node, ROW_COST, Relation};
+use crate::plan::explain::{Actual, Detail, Estimate, Node, ROW_COST, Relation, per_loop};
 use crate::plan::{CatalogRead, Cost, JoinStep, NestedQuery, NestedSource, NestedTable};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
@@ -19,7 +21,7 @@ pub(super) type Run<'r> = (&'r [Datum], &'r Measurements);
 /// `query`: what it was planned from, for the keys of its clauses. Columns of items that were
 /// read before appear in the predicates of a scan as parameters behind the statement's own.
 pub(super) fn nested(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     (query, nested): (&Query, &NestedQuery),
     run @ (given, measurements): Run<'_>,
     cx: &mut ExecContext<'_>,
@@ -47,7 +49,8 @@ pub(super) fn nested(
     for (stage, mut clause) in clauses {
         clause.details.retain(|(_, keys)| !matches!(keys, Detail::List(keys) if keys.is_empty()));
         let actual = above(&node, measurements.of(nested, stage), result);
-        node = Node { estimate: whole, actual, ..clause }.over(node);
+        let sample = sample::of_targets(measurements.sample_of(nested, stage), (query, nested), cx);
+        node = Node { estimate: whole, actual, sample, ..clause }.over(node);
     }
     // The planner's fence around a WITH query is an OFFSET of 0.
     let offset = if query.offset.is_some() || nested.limit.is_some() { &nested.offset } else { &None };
@@ -62,6 +65,7 @@ pub(super) fn nested(
     }
     if node.kind == "Limit" {
         node.actual = result.map(|result| actual(result, result.loops));
+        node.sample = sample::of_targets(measurements.sample_of(nested, Stage::Result), (query, nested), cx);
     }
     Ok(node)
 }
@@ -74,20 +78,22 @@ fn estimate(cost: Cost, rows: f64) -> Estimate {
 
 /// The items of FROM inside each other, with the subqueries that their rows evaluate.
 fn steps(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     query: &NestedQuery,
     run @ (_, measurements): Run<'_>,
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
     let (mut node, result): (Option<Node>, _) = (None, measurements.of(query, Stage::Result));
-    for step in &query.steps {
+    for (at, step) in query.steps.iter().enumerate() {
         let scan = item(explain, step.planned(), run, cx)?;
         let Some(outer) = node else {
             node = Some(scan);
             continue;
         };
         let actual = above(&outer, measurements.of(step, Stage::Join), result);
-        let mut join = Node { actual, ..joined(explain, (query, step), (outer, scan), cx)? };
+        let tables = query.steps[..=at].iter().map(JoinStep::planned);
+        let sample = sample::of_tables(measurements.sample_of(step, Stage::Join), tables, cx);
+        let mut join = Node { actual, sample, ..joined(explain, (query, step), (outer, scan), cx)? };
         if let Some(hash) = step.hash.as_ref().filter(|hash| hash.after_lookups > 0)
             && measurements.of(&*hash.table, Stage::Read).is_some_and(|build| build.loops > 0)
         {
@@ -99,6 +105,8 @@ fn steps(
         node.unwrap_or_else(|| Node { estimate: estimate(query.cost, 1.0), ..Node::new("Result") });
     if query.late.is_some() || query.steps.is_empty() {
         node.actual = above(&node, measurements.of(query, Stage::Late), result);
+        let tables = query.steps.iter().map(JoinStep::planned);
+        node.sample = sample::of_tables(measurements.sample_of(query, Stage::Late), tables, cx);
     }
     for subplan in query.subplans.iter().chain(&query.inner) {
         let subplan = nested(explain, (&Query::default(), &subplan.inner.query), run, cx)?;
@@ -108,14 +116,14 @@ fn steps(
 }
 
 fn item(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     of: &NestedTable,
     run @ (given, measurements): Run<'_>,
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
     let mut node = match &of.source {
         NestedSource::Stored(read) => table(explain, read, Some(&of.step), given, cx)?,
-        NestedSource::PartitionTree(read) => super::partition_tree::item(explain, read, &of.step, given, cx)?,
+        NestedSource::PartitionTree(read) => super::partition_tree::item(explain, read, &of.step, run, cx)?,
         NestedSource::Queries(queries) if queries.len() == 1 => named("Subquery Scan", of),
         NestedSource::Queries(_) => Node::new(if of.order.is_empty() { "Append" } else { "Merge Append" }),
         NestedSource::Recursive { .. } => Node::new("Recursive Union"),
@@ -125,22 +133,12 @@ fn item(
         node = node.over(nested(explain, (&Query::default(), query), run, cx)?);
     }
     node.estimate = Estimate { width: node.estimate.width, ..estimate(of.cost, of.rows) };
-    if let Some(read) = measurements.of(of, Stage::Read) {
-        node.actual = Some(actual(read, read.loops));
-        if read.removed > 0 {
-            node.details
-                .push(("Rows Removed by Filter".into(), Detail::Count(per_loop(read.removed, read.loops))));
-        }
-        if let NestedSource::PartitionTree(_) = of.source {
-            // Partitions are not measured one by one.
-            node.children.iter_mut().for_each(|child| fill(child, actual(read, read.loops)));
-        }
-    }
-    Ok(node)
+    node.sample = sample::of_tables(measurements.sample_of(of, Stage::Read), [of].into_iter(), cx);
+    Ok(measured(node, measurements.of(of, Stage::Read)))
 }
 
 /// A scan of something that is not stored.
-fn in_memory(explain: &ExplainPlan, of: &NestedTable, cx: &ExecContext<'_>) -> Node {
+fn in_memory(explain: &Explaining<'_>, of: &NestedTable, cx: &ExecContext<'_>) -> Node {
     let text = |expr: &Expr| query_expression(&explain.plan.catalog, cx.info, &of.step, expr);
     let mut node = match &of.source {
         NestedSource::Catalog(CatalogRead { relation, keys, .. }) => {
@@ -185,7 +183,7 @@ fn unique(query: &Query, text: &dyn Fn(&Expr) -> String) -> Node {
 }
 
 fn joined(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     (query, step): (&NestedQuery, &JoinStep),
     (outer, inner): (Node, Node),
     cx: &ExecContext<'_>,
@@ -216,7 +214,7 @@ fn joined(
 
 /// An expression over a query's row, with the names of its items' columns.
 fn with_names(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     query: &NestedQuery,
     expr: &Expr,
     cx: &ExecContext<'_>,

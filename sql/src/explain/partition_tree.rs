@@ -1,17 +1,21 @@
 //! A partition tree in the row executor's plans: the child tables that are read, under Append.
 
-use super::row::{limited, table};
+use super::Explaining;
+use super::actual::{measured, summed};
+use super::nested::Run;
+use super::row::{limited_select, table};
 use crate::exec::access::ExecContext;
+use crate::exec::row::nested::Stage;
 use crate::expr::{CallContext, EvalContext};
 use crate::ir::{FromEntry, Query};
+use crate::plan::explain::Node;
 use crate::plan::explain::append::{append, child_table_alias};
-use crate::plan::explain::{ExplainPlan, Node};
 use crate::plan::{PartitionTreeRead, PartitionTreeSelect, Pruning};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
 
 pub(super) fn select(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     partition_tree: &PartitionTreeSelect,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
@@ -30,33 +34,36 @@ pub(super) fn select(
             );
             let read =
                 select.read.as_ref().ok_or_else(|| SqlError::internal("a child table that is not read"))?;
-            table(explain, read, Some(&named(query, alias)), params, cx)
+            let node = table(explain, read, Some(&named(query, alias)), params, cx)?;
+            Ok(measured(node, explain.read(partition_tree, child_table)))
         },
     )?;
-    limited(explain, (&partition_tree.model.limit, &partition_tree.model.offset), node, params, cx)
+    let result = explain.result(partition_tree);
+    limited_select(explain, (&partition_tree.model, result), summed(node, result), params, cx)
 }
 
-/// An item of a nested loop; `step` is the item alone. `row` begins with the statement's parameters.
+/// An item of a nested loop; `step` is the item alone. The row begins with the statement's parameters.
 pub(super) fn item(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     partition_tree: &PartitionTreeRead,
     step: &Query,
-    row: &[Datum],
+    (row, measurements): Run<'_>,
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
     let alias = step.ranges.first().map_or("", |entry| &entry.alias);
     let params = &row[..explain.plan.params.len().min(row.len())];
     child_tables(explain, &partition_tree.pruning, alias, params, cx, |child_table, alias, cx| {
+        let read = measurements.of(partition_tree, Stage::ChildTable(child_table));
         let child_table = partition_tree.child_table(child_table, &explain.plan.catalog)?;
         let query =
             Query { filter: child_table.filter.clone(), ranges: step.ranges.clone(), ..Query::default() };
-        table(explain, &child_table.read, Some(&named(query, alias)), row, cx)
+        Ok(measured(table(explain, &child_table.read, Some(&named(query, alias)), row, cx)?, read))
     })
 }
 
 /// `read` gives the step of a child table under an alias.
 fn child_tables(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     pruning: &Pruning,
     alias: &str,
     params: &[Datum],

@@ -1,74 +1,81 @@
-//! A query as the executor shows it that would run it now.
+//! A query as it has run, or else as the executor shows it that would run it now.
 
+use super::Explaining;
 use super::nested::nested;
-use crate::Result;
 use crate::exec::access::ExecContext;
-use crate::exec::batch::{self as batch_exec, Explained, GivenRows};
-use crate::exec::row::nested::{self as row_exec, Measurements, Outcome};
+use crate::exec::batch::{self as batch_exec, GivenRows};
+use crate::exec::query::QueryRun;
+use crate::exec::row::nested::Measurements;
 use crate::expr::{CallContext, EvalContext};
-use crate::plan::explain::{ExplainPlan, Node, Options};
-use crate::plan::{MixedPlan, QueryPlan, Sizes, mixed_plan};
+use crate::plan::explain::{Node, Options};
+use crate::plan::{QueryPlan, RowPart, Sizes, mixed_plan};
 use crate::types::Datum;
-use std::time::Instant;
+use crate::{Result, SqlError};
 
-/// With `analyze` it runs.
 pub(super) async fn query(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     query: &QueryPlan,
-    analyze: bool,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
-) -> Result<Explained> {
-    let (begun, view, store) = (Instant::now(), cx.txn.view(cx.node), &cx.node.statistics);
+) -> Result<Node> {
+    let Some(QueryRun { row, parts, batch }) = explain.instrument.and_then(|it| it.query(query)) else {
+        return planned(explain, query, params, cx).await;
+    };
+    match (batch.get(), row) {
+        (Some(batch), _) => {
+            let mut root = batch.steps(&explain.options)?;
+            for (part, measurements) in parts.iter().rev() {
+                root.children.insert(0, cte(explain, part, (params, measurements), cx)?);
+            }
+            Ok(if row.is_some() { root.detail("Restarted From", "row executor") } else { root })
+        }
+        (None, Some((plan, measurements))) => {
+            nested(explain, (&query.query, &plan.query), (params, measurements), cx)
+        }
+        // It has failed before it began.
+        (None, None) => planned(explain, query, params, cx).await,
+    }
+}
+
+async fn planned(
+    explain: &Explaining<'_>,
+    query: &QueryPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Node> {
+    let (view, store, unmeasured) = (cx.txn.view(cx.node), &cx.node.statistics, Measurements::default());
     let sizes = Sizes { store, view: &view };
     let eval = EvalContext { call: CallContext::new(cx.info, &explain.plan.catalog), params };
-    let measurements = || if analyze { Measurements::on() } else { Measurements::default() };
-    let chosen = query.choose(sizes, &eval, &|table| store.tries.is_small(table))?;
-    let mut wasted = None;
-    if let Some(run) = &chosen {
-        let (planning, mut measured) = (begun.elapsed(), measurements());
-        if analyze
-            && !matches!(
-                row_exec::run(run, eval, &GivenRows::default(), &mut measured, cx).await?,
-                Outcome::Rows(_)
-            )
-        {
-            wasted = Some(begun.elapsed() - planning);
-        } else {
-            let execution = analyze.then(|| begun.elapsed() - planning);
-            let root = nested(explain, (&query.query, &run.plan.query), (params, &measured), cx)?;
-            return Ok(Explained { root, planning, execution });
-        }
+    if explain.options.generic {
+        let plan = query.generic_plan(sizes, &eval)?;
+        let plan = plan
+            .ok_or_else(|| SqlError::not_built("a generic plan of a query that needs the batch executor"))?;
+        let root = nested(explain, (&query.query, &plan.query), (params, &unmeasured), cx)?;
+        let is_cheapest = plan.min_cost() == plan.query.cost.total();
+        return Ok(if is_cheapest { root } else { root.detail("Cheaper In", "batch executor") });
     }
-    let (options, mut given, mut ctes) =
-        (Options { analyze, ..explain.options }, GivenRows::default(), vec![]);
-    let mut mixed = if chosen.is_some() { None } else { mixed_plan(&query.query, sizes, &eval)? };
-    let (planning, mut is_whole) = (begun.elapsed() - wasted.unwrap_or_default(), true);
+    if let Some(run) = query.choose(sizes, &eval, &|table| store.tries.is_small(table))? {
+        return nested(explain, (&query.query, &run.plan.query), (params, &unmeasured), cx);
+    }
+    let (mixed, mut given, mut ctes) =
+        (mixed_plan(&query.query, sizes, &eval)?, GivenRows::default(), vec![]);
     for part in mixed.iter().flat_map(|mixed| &mixed.parts) {
-        let mut measured = measurements();
-        match if analyze {
-            Some(row_exec::run(&part.run, eval, &given, &mut measured, cx).await?)
-        } else {
-            None
-        } {
-            Some(Outcome::Rows(rows)) => given.set(part.slot, rows.collect()),
-            Some(Outcome::TooMany | Outcome::Failed) => is_whole = false,
-            None => given.set(part.slot, vec![]),
-        }
-        let node = nested(explain, (&part.query, &part.run.plan.query), (params, &measured), cx)?;
-        ctes.push(Node { role: "InitPlan", name: Some(format!("CTE {}", part.name)), ..node });
+        given.set(part.slot, vec![]);
+        ctes.push(cte(explain, part, (params, &unmeasured), cx)?);
     }
-    if !is_whole {
-        (mixed, ctes) = (None, vec![]);
-    }
-    let of_parts = begun.elapsed() - planning;
-    let rest = mixed.as_ref().map_or(&query.query, |MixedPlan { query, .. }| query);
-    let mut explained = batch_exec::explain(&explain.plan, (rest, given), params, &options, cx).await?;
-    explained.root.children.splice(0..0, ctes);
-    if wasted.is_some() {
-        explained.root = explained.root.detail("Restarted From", "row executor");
-    }
-    explained.planning += planning;
-    explained.execution = explained.execution.map(|time| time + of_parts);
-    Ok(explained)
+    let rest = mixed.as_ref().map_or(&query.query, |mixed| &mixed.query);
+    let batch = batch_exec::explain(&explain.plan, (rest, given), params, cx).await?;
+    let mut root = batch.steps(&Options { analyze: false, ..explain.options })?;
+    root.children.splice(0..0, ctes);
+    Ok(root)
+}
+
+fn cte(
+    explain: &Explaining<'_>,
+    part: &RowPart,
+    run: super::nested::Run<'_>,
+    cx: &mut ExecContext<'_>,
+) -> Result<Node> {
+    let node = nested(explain, (&part.query, &part.run.plan.query), run, cx)?;
+    Ok(Node { role: "InitPlan", name: Some(format!("CTE {}", part.name)), ..node })
 }

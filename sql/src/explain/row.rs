@@ -1,40 +1,71 @@
 //! The row executor's plans as steps: a read of one table with LIMIT above it, and changes.
 
+use super::Explaining;
+use super::actual::{measured, summed};
 use crate::catalog::schema_name;
 use crate::exec::access::ExecContext;
+use crate::exec::access::instrument::Measured;
 use crate::expr::{CallContext, Compiled, EvalContext};
-use crate::ir::{Expr, FromIndex, Query};
+use crate::ir::{Expr, FromEntry, FromIndex, FromKind, Query};
 use crate::plan::explain::scan::width_of;
-use crate::plan::explain::{Estimate, ExplainPlan, Node, ROW_COST, Relation};
+use crate::plan::explain::{Estimate, Node, ROW_COST, Relation};
 use crate::plan::{
-    AccessPath, InsertRows, ModifyAction, ModifyPlan, QueryPlan, Reached, SelectPlan, Shown, TableRead,
-    TargetRows, conjuncts_of, reach_as, scan, table_size, with_values,
+    AccessPath, InsertRows, ModifyAction, ModifyPlan, Reached, SelectPlan, Shown, TableRead, TargetRows,
+    conjuncts_of, reach_as, scan, table_size, with_values,
 };
 use crate::types::Datum;
 use crate::{Result, SqlError};
 
 pub(super) fn select(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     select: &SelectPlan,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
-    let mut node = match &select.read {
-        Some(read) => table(explain, read, explain.query.as_ref(), params, cx)?,
-        None => {
-            let mut node = Node::new("Result");
-            node.estimate = Estimate { startup: 0.0, total: ROW_COST, rows: 1.0, width: 0 };
-            node
-        }
-    };
+    let mut node = unlimited(explain, (select, explain.query.as_ref()), params, cx)?;
     let columns = explain.plan.columns.iter().flatten();
     node.estimate.width = columns.map(|column| width_of(column.ty)).sum();
-    limited(explain, (&select.limit, &select.offset), node, params, cx)
+    limited_select(explain, (select, explain.result(select)), node, params, cx)
+}
+
+/// A streamed SELECT inside a modification.
+fn inner_select(
+    explain: &Explaining<'_>,
+    (select, query): (&SelectPlan, Option<&Query>),
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Node> {
+    let node = unlimited(explain, (select, query), params, cx)?;
+    limited_select(explain, (select, explain.result(select)), node, params, cx)
+}
+
+fn unlimited(
+    explain: &Explaining<'_>,
+    (select, query): (&SelectPlan, Option<&Query>),
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Node> {
+    let Some(read) = &select.read else {
+        let estimate = Estimate { startup: 0.0, total: ROW_COST, rows: 1.0, width: 0 };
+        return Ok(measured(Node { estimate, ..Node::new("Result") }, explain.result(select)));
+    };
+    Ok(measured(table(explain, read, query, params, cx)?, explain.read(select, read.codec.table.oid)))
+}
+
+pub(super) fn limited_select(
+    explain: &Explaining<'_>,
+    (select, result): (&SelectPlan, Option<Measured>),
+    node: Node,
+    params: &[Datum],
+    cx: &ExecContext<'_>,
+) -> Result<Node> {
+    let node = limited(explain, (&select.limit, &select.offset), node, params, cx)?;
+    Ok(if node.kind == "Limit" { measured(node, result) } else { node })
 }
 
 /// LIMIT and OFFSET above a step, if there are any.
 pub(super) fn limited(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     (limit, offset): (&Option<Compiled>, &Option<Compiled>),
     node: Node,
     params: &[Datum],
@@ -59,7 +90,7 @@ pub(super) fn limited(
 }
 
 pub(super) fn table(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     read: &TableRead,
     query: Option<&Query>,
     params: &[Datum],
@@ -84,7 +115,7 @@ pub(super) fn table(
 }
 
 pub(super) async fn modify(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     modify: &ModifyPlan,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
@@ -98,31 +129,42 @@ pub(super) async fn modify(
         }
         None => explain.query.as_ref(),
     };
+    let result = explain.result(modify);
+    let of_target = |read: &TableRead, cx: &mut ExecContext<'_>| {
+        Ok::<_, SqlError>(measured(
+            table(explain, read, query, &params, cx)?,
+            explain.read(modify, read.codec.table.oid),
+        ))
+    };
     let (title, child) = match &modify.action {
         ModifyAction::Insert { rows: InsertRows::Query(rows), .. } => {
-            ("Insert", planned(explain, rows, &params, cx).await?)
+            ("Insert", super::query::query(explain, rows, &params, cx).await?)
         }
-        ModifyAction::Insert { rows, .. } => ("Insert", source(rows)),
+        ModifyAction::Insert { rows: InsertRows::Select(select), .. } => {
+            // The plan may have been made of a subquery of it.
+            let is_its =
+                |query: &&Query| matches!(&query.ranges[..], [FromEntry { kind: FromKind::Table(_), .. }]);
+            ("Insert", inner_select(explain, (select, explain.source.as_ref().filter(is_its)), &params, cx)?)
+        }
+        ModifyAction::Insert { rows: InsertRows::Values { rows, .. }, .. } => {
+            ("Insert", values(rows.len(), result))
+        }
         ModifyAction::Update { rows: TargetRows::Query(found), .. } => {
-            ("Update", planned(explain, &found.rows, &params, cx).await?)
+            ("Update", super::query::query(explain, &found.rows, &params, cx).await?)
         }
         ModifyAction::Delete { rows: TargetRows::Query(found) } => {
-            ("Delete", planned(explain, &found.rows, &params, cx).await?)
+            ("Delete", super::query::query(explain, &found.rows, &params, cx).await?)
         }
-        ModifyAction::Update { rows: TargetRows::Table(read), .. } => {
-            ("Update", table(explain, read, query, &params, cx)?)
-        }
-        ModifyAction::Delete { rows: TargetRows::Table(read) } => {
-            ("Delete", table(explain, read, query, &params, cx)?)
-        }
+        ModifyAction::Update { rows: TargetRows::Table(read), .. } => ("Update", of_target(read, cx)?),
+        ModifyAction::Delete { rows: TargetRows::Table(read) } => ("Delete", of_target(read, cx)?),
         ModifyAction::Update { rows: TargetRows::ChildTables(_), .. } => {
-            ("Update", child_tables(explain, modify, &params, cx)?)
+            ("Update", summed(child_tables(explain, modify, &params, cx)?, result))
         }
         ModifyAction::Delete { rows: TargetRows::ChildTables(_) } => {
-            ("Delete", child_tables(explain, modify, &params, cx)?)
+            ("Delete", summed(child_tables(explain, modify, &params, cx)?, result))
         }
         ModifyAction::Merge { rows: TargetRows::Query(found), .. } => {
-            ("Merge", planned(explain, &found.rows, &params, cx).await?)
+            ("Merge", super::query::query(explain, &found.rows, &params, cx).await?)
         }
         _ => return Err(SqlError::internal("a modification without a statement")),
     };
@@ -139,22 +181,17 @@ pub(super) async fn modify(
     let total = child.estimate.total;
     node.estimate = Estimate { startup: child.estimate.startup, total, rows: 0.0, width: 0 };
     for first in modify.first.iter().flat_map(|first| &first.queries) {
-        let read = match &first.select.read {
-            Some(read) => table(explain, read, Some(&first.query), &params, cx)?,
-            None => Node::new("Result"),
-        };
-        let counts = (&first.select.limit, &first.select.offset);
-        let mut init_plan = limited(explain, counts, read, &params, cx)?;
+        let mut init_plan = inner_select(explain, (&first.select, Some(&first.query)), &params, cx)?;
         init_plan.role = "InitPlan";
         init_plan.name = Some("InitPlan".into());
         node = node.over(init_plan);
     }
-    Ok(node.over(child))
+    Ok(measured(node.over(child), result))
 }
 
 /// The reads of the child tables that may have rows to change.
 fn child_tables(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     modify: &ModifyPlan,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
@@ -170,7 +207,10 @@ fn child_tables(
     {
         if let Some((read, filter)) = &partition_tree.child_table(modify, child_table, cx.info)?.read {
             let query = Query { filter: filter.clone(), ..Query::default() };
-            reads.push(table(explain, read, Some(&query), params, cx)?);
+            reads.push(measured(
+                table(explain, read, Some(&query), params, cx)?,
+                explain.read(modify, child_table),
+            ));
         }
     }
     if reads.len() < 2 {
@@ -184,22 +224,16 @@ fn child_tables(
     }))
 }
 
-fn source(rows: &InsertRows) -> Node {
-    let (kind, count) = match rows {
-        InsertRows::Values { rows, .. } if rows.len() > 1 => ("Values Scan", rows.len() as f64),
-        _ => ("Result", 1.0),
-    };
-    let mut node = Node::new(kind);
-    node.estimate = Estimate { startup: 0.0, total: ROW_COST * count, rows: count, width: 0 };
-    node
-}
-
-/// The steps of a query that is a part of the statement; it does not run here.
-pub(super) async fn planned(
-    explain: &ExplainPlan,
-    query: &QueryPlan,
-    params: &[Datum],
-    cx: &mut ExecContext<'_>,
-) -> Result<Node> {
-    Ok(super::query::query(explain, query, false, params, cx).await?.root)
+/// The rows of an INSERT with VALUES. They take no time of their own.
+fn values(count: usize, statement: Option<Measured>) -> Node {
+    let estimate = Estimate { startup: 0.0, total: ROW_COST * count as f64, rows: count as f64, width: 0 };
+    let node = Node { estimate, ..Node::new(if count > 1 { "Values Scan" } else { "Result" }) };
+    measured(
+        node,
+        statement.map(|Measured { loops, .. }| Measured {
+            loops,
+            rows: loops * count as u64,
+            ..Measured::default()
+        }),
+    )
 }

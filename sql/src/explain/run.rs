@@ -1,16 +1,24 @@
-//! Executes EXPLAIN: makes the tree, runs the plan when it is to be analyzed, prints.
+//! Executes EXPLAIN: runs the plan when it is to be analyzed, makes the tree, prints.
 
-use super::actual::fill;
-use super::{creation, document, output, partition_tree, query, row as point, text};
+use super::document::{self, Section};
+use super::{
+    Explaining, actual, creation, follow, output, partition_tree, profile, query, row as point, text,
+};
+use crate::bind::ParamTypes;
+use crate::exec::access::instrument::Instrument;
 use crate::exec::access::{ExecContext, Progress, RowSink, is_for_follower};
+use crate::exec::query::{QueryRun, query_planning};
 use crate::expr::{CallContext, EvalContext};
+use crate::ir::CteBody;
 use crate::pgcatalog::query_expression;
-use crate::plan::explain::{Actual, ExplainPlan, Node, Options};
-use crate::plan::{PartsPlan, Plan, PlanKind, begins_in_batch};
-use crate::syntax::ExplainFormat;
+use crate::plan::advice::hypothetical;
+use crate::plan::explain::{ExplainPlan, Node, Options};
+use crate::plan::{PartsPlan, Plan, PlanContext, PlanKind, begins_in_batch};
+use crate::syntax::{ExplainFormat, Statement};
 use crate::types::Datum;
 use crate::{Result, SqlError};
-use std::time::Instant;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 /// The lines that have not gone out.
 #[derive(Default)]
@@ -45,7 +53,10 @@ pub(crate) async fn run(
 
 async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>) -> Result<Vec<Datum>> {
     let options = &explain.options;
-    if let PlanKind::Ddl(_) | PlanKind::Procedure(_) = explain.plan.kind {
+    if matches!(explain.plan.kind, PlanKind::Ddl(_) | PlanKind::Procedure(_))
+        && !options.functions
+        && !options.trace
+    {
         return Ok(without_plan(
             "Utility Statement",
             Some("Utility statements have no plan structure"),
@@ -57,57 +68,125 @@ async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>
     {
         return Ok(without_plan(name, None, options));
     }
+    let (root, sections) = match options.analyze {
+        true => analyzed(explain, params, cx).await?,
+        false => planned(with_hypothetical(explain, cx)?.as_ref().unwrap_or(explain), params, cx).await?,
+    };
+    if options.format != ExplainFormat::Text {
+        return Ok(vec![Datum::text(document::document(&root, options, sections))]);
+    }
+    let lines =
+        text::lines(&root, options).into_iter().chain(sections.into_iter().flat_map(|section| section.lines));
+    Ok(lines.map(Datum::text).collect())
+}
+
+/// The plan with the session's hypothetical indexes, if it has any.
+fn with_hypothetical(explain: &ExplainPlan, cx: &ExecContext<'_>) -> Result<Option<ExplainPlan>> {
+    let indexes = cx.info.objects.hypothetical_indexes.lock().clone();
+    let Some((statement, types)) = explain.origin.as_deref().filter(|_| !indexes.is_empty()) else {
+        return Ok(None);
+    };
+    let catalog = hypothetical::with_indexes(&explain.plan.catalog, &indexes);
+    ExplainPlan::new(&PlanContext { catalog, info: cx.info.clone() }, statement, types.clone()).map(Some)
+}
+
+async fn planned(
+    explain: &ExplainPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<(Node, Vec<Section>)> {
     let begun = Instant::now();
-    let mut planning = explain.planning;
-    let mut execution = None;
-    let of_query = if runs_as_query(&explain.plan, params, cx)? { explain.plan.query() } else { None };
+    let mut root = tree(&Explaining { of: explain, instrument: None }, params, cx).await?;
+    if !explain.options.generic && is_for_follower(&explain.plan, params, cx)? {
+        root = root.detail("Read From", "follower");
+    }
+    let planning =
+        explain.options.summary.then(|| Section::time("Planning Time", explain.planning + begun.elapsed()));
+    Ok((root, planning.into_iter().collect()))
+}
+
+/// What is analyzed runs on this node.
+async fn analyzed(
+    explain: &ExplainPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<(Node, Vec<Section>)> {
+    let (options, info) = (&explain.options, cx.info.clone());
+    let profiling =
+        (options.functions || options.trace).then(|| info.objects.profiler.start(info.role, options.trace));
+    let (instrument, taken) = measure(explain, params, cx).await?;
+    let profile = profiling.map(|profiling| profiling.finish()).unwrap_or_default();
+    let root = tree(&Explaining { of: explain, instrument: Some(&instrument) }, params, cx).await?;
+    let mut sections = vec![follow::section(&explain.follow, params, cx).await?];
+    let (call, planning) = (cx.call(), query_planning(&instrument));
+    sections.extend(options.functions.then(|| profile::functions(&profile, options, &call)));
+    sections.push(profile::trace(&profile, &call));
+    sections.extend(options.summary.then(|| Section::time("Planning Time", explain.planning + planning)));
+    sections.push(profile::triggers(&instrument.triggers, options, &call));
+    sections.extend(options.summary.then(|| Section::time("Execution Time", taken.saturating_sub(planning))));
+    Ok((root, sections))
+}
+
+/// Runs the statement.
+async fn measure(
+    explain: &ExplainPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<(Box<Instrument>, Duration)> {
+    let mut instrument = Instrument::at_depth(cx.depth);
+    (instrument.sample, instrument.plans_itself) = (explain.options.sample, explain.creation.is_some());
+    let (outer, begun) = (cx.txn.instrument.replace(instrument), Instant::now());
+    let (plan, params) =
+        explain.creation.as_ref().map_or((&explain.plan, params), |creation| (creation, &[]));
+    let ran = cx.runner.run_plan(plan, params.to_vec(), cx, &mut Discard).await;
+    let instrument = std::mem::replace(&mut cx.txn.instrument, outer);
+    ran.map(|_| (instrument.unwrap_or_default(), begun.elapsed()))
+}
+
+/// The plan of a statement that has run with an instrument for so long, as `EXPLAIN (ANALYZE, FORMAT JSON)` prints it.
+pub(crate) async fn captured(
+    (statement, plan): (&Statement, &Arc<Plan>),
+    params: &[Datum],
+    (instrument, taken): (&Instrument, Duration),
+    cx: &mut ExecContext<'_>,
+) -> Result<String> {
+    let options = Options { analyze: true, timing: true, format: ExplainFormat::Json, ..Options::PLAIN };
+    let planning = PlanContext { catalog: plan.catalog.clone(), info: cx.info.clone() };
+    let explain = ExplainPlan::of_plan(
+        &planning,
+        (statement, &ParamTypes::declared(&plan.params)),
+        plan.clone(),
+        options,
+    )?;
+    let root = tree(&Explaining { of: &explain, instrument: Some(instrument) }, params, cx).await?;
+    let triggers = profile::triggers(&instrument.triggers, &options, &cx.call());
+    Ok(document::document(&root, &options, vec![triggers, Section::time("Execution Time", taken)]))
+}
+
+async fn tree(explain: &Explaining<'_>, params: &[Datum], cx: &mut ExecContext<'_>) -> Result<Node> {
+    let of_query = if runs_as_query(explain, params, cx)? { explain.plan.query() } else { None };
     let mut root = match of_query {
-        Some(query) => {
-            let analyze = options.analyze && explain.creation.is_none();
-            let explained = query::query(explain, query, analyze, params, cx).await?;
-            execution = explained.execution;
-            if execution.is_some() || !options.analyze {
-                planning += explained.planning;
-            }
-            explained.root
-        }
+        Some(query) => query::query(explain, query, params, cx).await?,
         None => steps(explain, &explain.plan.kind, params, cx).await?,
     };
-    if options.verbose
+    if explain.options.verbose
         && let Some(query) = explain.query.as_ref().or(of_query.map(|plan| &plan.query))
     {
         output::add(&mut root, query, &|value| {
             query_expression(&explain.plan.catalog, cx.info, query, value)
         });
     }
-    // What is analyzed runs here.
-    if !options.analyze && is_for_follower(&explain.plan, params, cx)? {
-        root = root.detail("Read From", "follower");
-    }
-    if options.analyze && execution.is_none() {
-        planning += begun.elapsed();
-        execution = Some(measure(explain, &mut root, params, cx).await?);
-    }
-    let millis = |time: std::time::Duration| time.as_secs_f64() * 1e3;
-    let mut times = vec![];
-    if options.summary {
-        times.push(("Planning Time", millis(planning)));
-        times.extend(execution.map(|time| ("Execution Time", millis(time))));
-    }
-    if options.format != ExplainFormat::Text {
-        return Ok(vec![Datum::text(document::document(&root, options, &times))]);
-    }
-    let mut lines = text::lines(&root, options);
-    lines.extend(times.iter().map(|(name, time)| format!("{name}: {time:.3} ms")));
-    Ok(lines.into_iter().map(Datum::text).collect())
+    Ok(root)
 }
 
-/// Whether a plan runs through its `QueryPlan`.
-fn runs_as_query(plan: &Plan, params: &[Datum], cx: &mut ExecContext<'_>) -> Result<bool> {
+/// Whether a plan has run through its `QueryPlan`, or would.
+fn runs_as_query(explain: &Explaining<'_>, params: &[Datum], cx: &mut ExecContext<'_>) -> Result<bool> {
+    let plan = &explain.plan;
     let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
-    match (&plan.kind, plan.query()) {
-        (_, None) => Ok(false),
-        (PlanKind::Query(_), _) => Ok(true),
+    match (&plan.kind, plan.query(), explain.instrument) {
+        (_, None, _) => Ok(false),
+        (PlanKind::Query(_), ..) => Ok(true),
+        (_, Some(query), Some(instrument)) => Ok(instrument.query::<QueryRun>(query).is_some()),
         _ => begins_in_batch(plan, &cx.node.statistics, &cx.txn.view(cx.node), &eval, None),
     }
 }
@@ -120,9 +199,8 @@ fn without_plan(name: &str, line: Option<&str>, options: &Options) -> Vec<Datum>
     }
 }
 
-/// The steps of a plan that is measured as a whole.
 async fn steps(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     kind: &PlanKind,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
@@ -131,27 +209,33 @@ async fn steps(
         PlanKind::Select(select) => point::select(explain, select, params, cx),
         PlanKind::PartitionTree(select) => partition_tree::select(explain, select, params, cx),
         PlanKind::Modify(modify) => point::modify(explain, modify, params, cx).await,
-        PlanKind::Query(query) => point::planned(explain, query, params, cx).await,
+        PlanKind::Query(plan) => query::query(explain, plan, params, cx).await,
         PlanKind::Parts(plan) => Box::pin(parts(explain, plan, params, cx)).await,
-        PlanKind::Call(_) => Ok(Node::new("Result")),
+        PlanKind::Call(call) => Ok(actual::measured(Node::new("Result"), explain.result(&**call))),
+        PlanKind::Ddl(_) | PlanKind::Procedure(_) => Ok(Node { is_unmeasured: true, ..Node::new("Result") }),
         PlanKind::Denied(error) => Err(error.clone()),
-        PlanKind::Ddl(_) | PlanKind::Explain(_) | PlanKind::Procedure(_) => {
-            Err(SqlError::not_built("EXPLAIN of a statement of this kind"))
-        }
+        PlanKind::Explain(_) => Err(SqlError::not_built("EXPLAIN of a statement of this kind")),
     }
 }
 
 /// A statement over its data-modifying CTEs.
 async fn parts(
-    explain: &ExplainPlan,
+    explain: &Explaining<'_>,
     plan: &PartsPlan,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
-    let alone = ExplainPlan { plan: explain.plan.clone(), query: None, creation: None, ..*explain };
     let (mut root, mut ctes) = (Node::default(), vec![]);
     for part in &plan.parts {
-        let node = steps(&alone, &part.kind, params, cx).await?;
+        let whole = explain.query.as_ref().filter(|_| matches!(part.kind, PlanKind::Modify(_)));
+        let query = match whole.zip(part.index).map(|(whole, index)| &whole.ctes[index as usize].body) {
+            Some(CteBody::Modify(modify)) => Some(&modify.query),
+            _ => whole,
+        };
+        let alone = ExplainPlan { query: query.cloned(), source: None, creation: None, ..explain.of.clone() };
+        let mut node = steps(&Explaining { of: &alone, ..*explain }, &part.kind, params, cx).await?;
+        // Its rows come one by one from another part, and not from its query.
+        node.children.iter_mut().filter(|_| part.piped.is_some()).for_each(actual::leave_unmeasured);
         match &part.name {
             Some(name) => {
                 ctes.push((part.index, Node { role: "InitPlan", name: Some(format!("CTE {name}")), ..node }));
@@ -164,45 +248,10 @@ async fn parts(
     Ok(root)
 }
 
-/// Runs a read of one table or a modification, whose steps share their statistics.
-async fn measure(
-    explain: &ExplainPlan,
-    root: &mut Node,
-    params: &[Datum],
-    cx: &mut ExecContext<'_>,
-) -> Result<std::time::Duration> {
-    let mut count = Count::default();
-    let begun = Instant::now();
-    match &explain.creation {
-        Some(statement) => match creation::run(statement, cx).await? {
-            Some(rows) => count.rows = rows,
-            None => return Ok(begun.elapsed()),
-        },
-        None => drop(cx.runner.run_plan(&explain.plan, params.to_vec(), cx, &mut count).await?),
-    }
-    let taken = begun.elapsed();
-    let first = count.first.map_or(taken, |at| at.duration_since(begun));
-    let actual = Actual {
-        startup: first.as_secs_f64() * 1e3,
-        total: taken.as_secs_f64() * 1e3,
-        rows: count.rows,
-        loops: 1,
-    };
-    fill(root, actual);
-    Ok(taken)
-}
+struct Discard;
 
-/// Counts rows instead of sending them.
-#[derive(Default)]
-struct Count {
-    rows: u64,
-    first: Option<Instant>,
-}
-
-impl RowSink for Count {
+impl RowSink for Discard {
     fn row(&mut self, _: &[Datum]) -> Result<()> {
-        self.rows += 1;
-        self.first.get_or_insert_with(Instant::now);
         Ok(())
     }
 

@@ -1,6 +1,6 @@
 //! The text format: one line a step, its details below, indented as PostgreSQL indents them.
 
-use crate::plan::explain::{Detail, Node, Options};
+use crate::plan::explain::{Detail, Node, Options, Sample};
 
 pub(super) fn lines(root: &Node, options: &Options) -> Vec<String> {
     let mut out = vec![];
@@ -31,6 +31,15 @@ fn print(node: &Node, options: &Options, mut indent: usize, out: &mut Vec<String
             Detail::Count(count) => count.to_string(),
         };
         out.push(format!("{}{name}: {value}", blanks(indent)));
+    }
+    if let Some(Sample { columns, rows }) = &node.sample {
+        for row in rows {
+            let values = columns
+                .iter()
+                .zip(row)
+                .map(|(name, value)| format!("{name}={}", value.as_deref().unwrap_or("NULL")));
+            out.push(format!("{}Sample: ({})", blanks(indent), values.collect::<Vec<_>>().join(", ")));
+        }
     }
     for child in &node.children {
         print(child, options, indent, out);
@@ -63,7 +72,7 @@ fn statistics(node: &Node, options: &Options) -> String {
         text.push_str(&format!("  (cost={startup:.2}..{total:.2} rows={rows:.0} width={width})"));
     }
     match &node.actual {
-        _ if !options.analyze => {}
+        _ if !options.analyze || node.is_unmeasured => {}
         Some(a) if a.loops > 0 => {
             let times = match options.timing {
                 true => format!("time={:.3}..{:.3} ", a.startup, a.total),

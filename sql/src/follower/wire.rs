@@ -148,6 +148,7 @@ pub(super) fn decode_report(report: Report) -> Result<Notice> {
         message: report.message,
         detail: report.detail,
         hint: report.hint,
+        contended: None,
         at: report.at.map(|at| at as usize),
         inner: report.inner.map(|inner| (inner.at as usize, inner.text)),
         context: report.context,
@@ -213,6 +214,7 @@ mod tests {
             column: text("column"),
             data_type: text("type"),
             constraint: text("constraint"),
+            contended: None,
         });
         let notice = decode_report(encode_report("WARNING", &error)).unwrap();
         assert_eq!((notice.severity, notice.error), ("WARNING", error));

@@ -80,7 +80,9 @@ impl Body {
         let catalog = cx.txn.catalog().shared().clone();
         let session = cx.info.current(&catalog);
         let routine = routine(&CallContext::new(&session, &catalog))?;
-        Ok(Body { machine: Machine::new(&routine, args), routine, session, catalog })
+        let mut machine = Machine::new(&routine, args);
+        machine.join_profile(&routine, &CallContext::new(&session, &catalog), || None);
+        Ok(Body { machine, routine, session, catalog })
     }
 
     /// Lets the machine work, and hands on the notices that it has.

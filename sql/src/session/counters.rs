@@ -1,18 +1,24 @@
-//! Records a session's statement and transaction statistics in `shared::stats`.
+//! Records a session's statement and transaction statistics in `shared::stats`, and for the history.
 //!
 //! A statement's time begins with the reading of the clock that `statement_timestamp()` shows, or when its plan is made; its
 //! end takes one more reading. Which statement it is, is worked out at its first call and cached with the plan.
 
+use super::capture::Capture;
 use super::lifecycle::{Session, Step};
 use super::portals::Portal;
 use super::statements::Prepared;
 use crate::exec::access::RowSink;
+use crate::history::conflict::Conflict;
+use crate::history::sampler;
 use crate::settings::Track;
-use crate::shared::stats::{DatabaseCount, DatabaseCounters, StatementCounters, micros_between};
+use crate::shared::stats::{
+    DatabaseCount, DatabaseCounters, PlanCounters, StatementCounters, micros_between,
+};
 use crate::syntax::normal::{Normal, Parameters};
 use crate::syntax::{Body, SessionStatement};
 use crate::types::{Datum, now};
 use crate::{Result, SqlError, SqlState};
+use parking_lot::MutexGuard;
 use std::sync::Arc;
 
 /// A session's counters.
@@ -24,6 +30,7 @@ pub(super) struct SessionCounters {
     latency: Option<u64>,
     /// The COPY that the front end drives.
     copy: Option<Arc<Prepared>>,
+    pub(super) capture: Option<Box<Capture>>,
 }
 
 /// A prepared statement's counters.
@@ -34,6 +41,9 @@ pub(super) struct Counted {
     planning: Option<u64>,
     /// Where the last call was counted, and whether it is a utility statement.
     cached: Option<(Arc<StatementCounters>, bool)>,
+    /// How it runs unless the execution chooses otherwise, and where the history has counted the last call.
+    outline: Option<Arc<str>>,
+    plan: Option<Arc<PlanCounters>>,
 }
 
 /// A portal's counters.
@@ -49,6 +59,8 @@ pub(super) struct Spent {
 struct Suspended {
     /// `None`: it has failed.
     stats: Option<Arc<StatementCounters>>,
+    /// The history has counted the call at once.
+    plan: Option<Arc<PlanCounters>>,
     micros: u64,
     rows: u64,
 }
@@ -80,17 +92,13 @@ impl RowSink for Counting<'_> {
 
 impl SessionCounters {
     pub(super) fn new(database: Arc<DatabaseCounters>) -> SessionCounters {
-        SessionCounters { database, planned_at: 0, latency: None, copy: None }
+        SessionCounters { database, planned_at: 0, latency: None, copy: None, capture: None }
     }
 
     /// Records the end of planning that began at the given time.
     pub(super) fn planned(&mut self, prepared: &mut Prepared, began: i64) {
         self.planned_at = now();
         prepared.counted.get_mut().planning = Some(micros_between(began, self.planned_at));
-    }
-
-    fn failed(&self, error: &SqlError) {
-        self.database.add(DatabaseCount::Deadlocks, u64::from(error.code() == SqlState::DEADLOCK_DETECTED));
     }
 }
 
@@ -107,36 +115,85 @@ impl Session {
             // The tag of a query counts only the rows since it was last suspended.
             Ok(Step::Done(tag)) => rows_of(tag).map_or(0, |rows| rows.max(spent.sent)),
             Err(error) => {
-                spent.suspended.iter_mut().for_each(|suspended| suspended.stats = None);
-                return self.measure_failure(error);
+                let (micros, outline) = (self.stop_clock(), self.take_outline());
+                if let Some(suspended) = &mut spent.suspended {
+                    suspended.stats = None;
+                    suspended.plan.iter().for_each(|plan| plan.failed());
+                } else {
+                    self.with_counters(prepared, outline, |_, plan| {
+                        plan.inspect(|it| it.ran(micros, 0)).map(|it| it.failed())
+                    });
+                }
+                return self.count_conflict(error);
             }
         };
-        let micros = self.stop_clock();
+        let (micros, outline) = (self.stop_clock(), self.take_outline());
         let is_done = matches!(step, Ok(Step::Done(_)));
-        if is_done && spent.suspended.is_none() {
-            self.with_counters(prepared, |stats| stats.ran(micros, rows));
-            return;
+        match &mut spent.suspended {
+            None if is_done => self.count_call(prepared, outline, micros, rows),
+            None => {
+                let counted =
+                    self.with_counters(prepared, outline, |stats, plan| (stats.clone(), plan.cloned()));
+                let (stats, plan) = counted.unzip();
+                let plan = plan.flatten().inspect(|plan| plan.ran(micros, rows));
+                spent.suspended = Some(Box::new(Suspended { stats, plan, micros, rows }));
+            }
+            Some(suspended) => {
+                suspended
+                    .plan
+                    .iter()
+                    .for_each(|plan| plan.fetched(micros, rows.saturating_sub(suspended.rows)));
+                (suspended.micros, suspended.rows) = (suspended.micros + micros, rows);
+                spent.suspended.take_if(|_| is_done);
+            }
         }
-        let suspended = spent.suspended.get_or_insert_with(|| {
-            Box::new(Suspended { stats: self.with_counters(prepared, Arc::clone), micros: 0, rows: 0 })
+    }
+
+    fn take_outline(&mut self) -> Option<Arc<str>> {
+        self.txn.handle.as_mut()?.outline.take()
+    }
+
+    fn count_call(&self, prepared: &Prepared, outline: Option<Arc<str>>, micros: u64, rows: u64) {
+        self.with_counters(prepared, outline, |stats, plan| {
+            stats.ran(micros, rows);
+            plan.inspect(|plan| plan.ran(micros, rows));
         });
-        (suspended.micros, suspended.rows) = (suspended.micros + micros, rows);
-        if is_done {
-            spent.suspended = None;
-        }
     }
 
     /// The COPY has ended with this many rows.
     pub(super) fn measure_copy(&mut self, rows: u64) {
-        let micros = self.stop_clock();
+        let (micros, outline) = (self.stop_clock(), self.take_outline());
         if let Some(prepared) = self.counters.copy.take() {
-            self.with_counters(&prepared, |stats| stats.ran(micros, rows));
+            self.count_call(&prepared, outline, micros, rows);
         }
     }
 
     pub(super) fn measure_failure(&mut self, error: &SqlError) {
         self.stop_clock();
-        self.counters.failed(error);
+        self.count_conflict(error);
+    }
+
+    /// Nothing happens unless the error comes from another transaction.
+    #[cold]
+    fn count_conflict(&self, error: &SqlError) {
+        let contended = error.fields().contended.as_ref();
+        let kind = match error.code() {
+            SqlState::DEADLOCK_DETECTED => "deadlock",
+            SqlState::SERIALIZATION_FAILURE => "serialization failure",
+            SqlState::LOCK_NOT_AVAILABLE if contended.is_some() => "lock timeout",
+            _ => return,
+        };
+        self.counters
+            .database
+            .add(DatabaseCount::Deadlocks, u64::from(error.code() == SqlState::DEADLOCK_DETECTED));
+        let Some(recorder) = self.node.options.cluster.recorder() else { return };
+        recorder.queue(|| {
+            let (own, key) = (&self.entry.handle, contended.map(|it| &it.key[..]));
+            let holder = contended.and_then(|it| i32::try_from(it.holder?).ok());
+            let blocker = holder.map(|pid| (pid, sampler::find(pid, &self.entry.sessions, &mut None)));
+            Conflict { kind, time: now(), session: (own.pid, &own.current_activity()), key, blocker }
+                .record(&self.node)
+        });
     }
 
     /// Commits a transaction without BEGIN; the time belongs to its last statement.
@@ -144,7 +201,7 @@ impl Session {
         let began = now();
         let committed = self.commit().await;
         self.counters.latency = self.counters.latency.map(|micros| micros + micros_between(began, now()));
-        committed.inspect_err(|error| self.counters.failed(error))
+        committed.inspect_err(|error| self.count_conflict(error))
     }
 
     /// Microseconds that the statement has run, without planning.
@@ -163,32 +220,53 @@ impl Session {
         }
     }
 
-    /// Gives the counters of a statement to `count`, unless it is not to be counted.
-    fn with_counters<T>(
-        &self,
-        prepared: &Prepared,
-        count: impl FnOnce(&Arc<StatementCounters>) -> T,
-    ) -> Option<T> {
-        let tracking = self.info.tracking;
-        if tracking.statements == Track::None {
-            return None;
-        }
-        // Only this session ever takes the lock.
-        let mut counted = prepared.counted.lock();
+    /// The `queryid` of a statement; 0 if it is not counted.
+    pub(super) fn query_id(&self, prepared: &Prepared) -> i64 {
+        self.counted(prepared).and_then(|counted| Some(counted.cached.as_ref()?.0.key.id)).unwrap_or(0)
+    }
+
+    /// With `cached` up to date. Only this session ever takes the lock.
+    fn counted<'p>(&self, prepared: &'p Prepared) -> Option<MutexGuard<'p, Counted>> {
+        let mut counted = (self.info.tracking.statements != Track::None).then(|| prepared.counted.lock())?;
         if counted
             .cached
             .as_ref()
             .is_none_or(|(stats, _)| stats.is_gone() || stats.key.role != self.info.role)
         {
             counted.cached = self.find_counters(prepared, counted.parameters);
+            counted.outline =
+                counted.cached.as_ref().and_then(|_| prepared.plan.as_ref()?.outline()).map(Into::into);
+            counted
+                .cached
+                .iter()
+                .for_each(|(stats, _)| *stats.plan.lock() = counted.outline.as_deref().map(str::to_owned));
         }
-        let planning = counted.planning.take();
+        Some(counted)
+    }
+
+    /// Gives the counters of a statement and of the plan that has run to `count`, unless it is not to be counted.
+    fn with_counters<T>(
+        &self,
+        prepared: &Prepared,
+        chosen: Option<Arc<str>>,
+        count: impl FnOnce(&Arc<StatementCounters>, Option<&Arc<PlanCounters>>) -> T,
+    ) -> Option<T> {
+        let (tracking, mut counted) = (self.info.tracking, self.counted(prepared)?);
+        let Counted { planning, cached, outline, plan, .. } = &mut *counted;
+        let planning = planning.take();
         let (stats, is_utility) =
-            counted.cached.as_ref().filter(|(_, is_utility)| tracking.utility || !is_utility)?;
+            cached.as_ref().filter(|(_, is_utility)| tracking.utility || !is_utility)?;
         if let Some(micros) = planning.filter(|_| tracking.planning && !is_utility) {
             stats.planned(micros);
         }
-        Some(count(stats))
+        // The queries inside another statement are not its plan.
+        let outline = outline.as_ref().map(|planned| chosen.as_ref().unwrap_or(planned));
+        if plan.as_ref().is_none_or(|plan| !plan.is_of(stats) || plan.outline.as_ref() != outline) {
+            let recorder = self.node.options.cluster.recorder();
+            *plan =
+                recorder.map(|recorder| recorder.plans.of(stats, outline.cloned(), &self.info.search_path));
+        }
+        Some(count(stats, plan.as_ref()))
     }
 
     #[cold]
@@ -206,8 +284,6 @@ impl Session {
         let tables = prepared.plan.iter().filter(|_| !is_utility).flat_map(|plan| &plan.locks.tables);
         let stats =
             self.info.statement_counters(&normal, normal.id(tables.map(|used| used.table.0)), true)?;
-        let outline = prepared.plan.as_ref().and_then(|plan| plan.outline());
-        *stats.plan.lock() = outline;
         Some((stats, is_utility))
     }
 

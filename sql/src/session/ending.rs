@@ -7,6 +7,7 @@ use crate::Result;
 use crate::exec::access::Cursor;
 use crate::exec::write::check_waiting;
 use crate::node::Sagas;
+use crate::shared::WaitEvent;
 use crate::shared::stats::DatabaseCount;
 use crate::shared::{Notification, Phase, SessionHandle, Sessions};
 use futures::future::BoxFuture;
@@ -136,6 +137,7 @@ impl Session {
             // Not interruptible: once proposed, a commit's outcome has to be waited for.
             Some(handle) => {
                 self.entry.handle.place.begin_commit();
+                let _shown = self.entry.handle.show_wait(WaitEvent::Commit);
                 handle.commit_then(&self.node, then).await
             }
             None => Ok(then()),

@@ -181,7 +181,7 @@ impl Session {
         }
         let plan = prepared.plan.as_ref().filter(|plan| plan.is_immediate())?;
         let travels = plan.follower_safe.is_some() && self.settings.live().read_from == ReadFrom::Follower;
-        if travels || !self.try_admit() || !self.lock_now(plan).ok()? {
+        if travels || self.wants_capture(prepared) || !self.try_admit() || !self.lock_now(plan).ok()? {
             return None;
         }
         if self.node.db.needs_refresh() && !self.is_fresh_for(prepared, params).ok()? {
@@ -219,6 +219,9 @@ impl Session {
         let step = self.advance(portal, max_rows, &mut sink).await;
         if !has_ended {
             self.measure(portal, sink.rows, &step);
+        }
+        if let Some(capture) = self.counters.capture.take_if(|_| !matches!(step, Ok(Step::Paused))) {
+            Box::pin(self.end_capture(*capture, &step)).await;
         }
         step
     }

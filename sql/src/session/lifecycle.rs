@@ -144,6 +144,7 @@ impl Session {
             origins: settings.origins(),
             saga: None,
         };
+        info.locks.table().into_iter().for_each(|table| start.entry.handle.show_lock_waits(table.waits()));
         info.introduce(&mut start.entry.handle.activity.lock());
         let database = start.node.stats.database(start.database, &start.node.catalog);
         database.add(DatabaseCount::Sessions, u64::from(start.entry.has_client()));
@@ -332,6 +333,7 @@ impl Session {
     /// Publishes the running query's text to other sessions.
     pub(super) fn show_text(&self, text: &str) {
         self.entry.handle.activity.lock().run(text, self.statement_start, self.txn.start);
+        self.entry.handle.show_query_id(0);
     }
 
     pub(super) fn begin_transaction(&mut self, phase: Phase) {

@@ -32,7 +32,7 @@ impl Session {
             }
             Body::Ddl(_) | Body::OwnDdl(_) | Body::Access(_) => Statements::Ddl,
             Body::Copy(copy) if copy.from => Statements::Mod,
-            Body::Explain(explain) if explain.analyze => self.min_to_log(&explain.statement),
+            Body::Explain(explain) if explain.options.analyze => self.min_to_log(&explain.statement),
             Body::Session(session) => match &**session {
                 SessionStatement::AlterSystem(_) | SessionStatement::Backup(_) => Statements::Ddl,
                 SessionStatement::Prepare { statement, .. } => self.min_to_log(statement),

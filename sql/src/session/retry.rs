@@ -214,6 +214,8 @@ impl Session {
     ) -> Result<Step> {
         let mut replans = 0;
         let alone = self.txn.phase == Phase::Implicit && !self.txn.has_queried;
+        self.entry.handle.show_query_id(self.query_id(&prepared));
+        let waited = self.wants_capture(&prepared).then(|| self.lock_wait_time());
         loop {
             prepared = self.begin_plan(prepared, &params).await?;
             let plan = prepared.runs()?;
@@ -239,6 +241,7 @@ impl Session {
                 self.finish_steps().await?;
                 return Ok(Step::from(done));
             }
+            self.begin_capture(&prepared, &params, waited);
             let mut execution = dispatch::start(plan, params);
             self.allow_restart(plan);
             let outcome = self.execute(&mut execution, max_rows, sink).await;

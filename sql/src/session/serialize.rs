@@ -244,6 +244,7 @@ impl Session {
             || self.handle().is_listening()
             || self.locks().holds_any()
             || self.info.random.is_seeded()
+            || !self.info.objects.hypothetical_indexes.lock().is_empty()
             || self.has_temporary_objects()
     }
 

@@ -1,45 +1,39 @@
 //! EXPLAIN: its options in both syntaxes, and the statement it explains.
 
 use super::cursor::Cursor;
-use super::{Body, DdlStatement, Explain, ExplainFormat, statement};
+use super::{Body, DdlStatement, Explain, ExplainFormat, ExplainOptions, statement};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 
+/// Rows of each step.
+const DEFAULT_SAMPLE: usize = 10;
+const MAX_SAMPLE: usize = 1000;
+
 pub(super) fn explain(c: &mut Cursor<'_>) -> Result<Explain> {
     c.expect(&["explain"])?;
-    let mut options = Options {
-        analyze: false,
-        verbose: false,
-        costs: true,
-        timing: None,
-        summary: None,
-        format: ExplainFormat::Text,
-    };
+    let mut written = Written { options: ExplainOptions::PLAIN, timing: None, summary: None, follow: None };
     if c.peek() == Some(&Token::LParen) && is_option_list(c) {
         c.at += 1;
         loop {
-            option(c, &mut options)?;
+            option(c, &mut written)?;
             if c.take_token(&Token::RParen) {
                 break;
             }
             c.expect_token(&Token::Comma)?;
         }
     } else {
-        options.analyze = c.take(&["analyze"]) || c.take(&["analyse"]);
-        options.verbose = c.take(&["verbose"]);
+        written.options.analyze = c.take(&["analyze"]) || c.take(&["analyse"]);
+        written.options.verbose = c.take(&["verbose"]);
     }
-    if options.timing == Some(true) && !options.analyze {
-        return Err(SqlError::new(
-            SqlState::INVALID_PARAMETER_VALUE,
-            "EXPLAIN option TIMING requires ANALYZE",
-        ));
-    }
+    let (options, follow) = written.checked()?;
+    let profiles = options.functions || options.trace;
     let start = c.at;
     let inner = statement(c.text, c.tokens[start..].to_vec(), c.end)?;
     let explainable = match &inner.body {
-        Body::Bindable(tree) => !matches!(**tree, sqlparser::ast::Statement::Call(_)),
+        Body::Bindable(tree) => profiles || !matches!(**tree, sqlparser::ast::Statement::Call(_)),
         Body::OwnDdl(definition) => {
             matches!(**definition, DdlStatement::CreateTableAs(_) | DdlStatement::Refresh { .. })
+                || (profiles && matches!(**definition, DdlStatement::Do(_)))
         }
         Body::Session(session) => {
             matches!(
@@ -53,24 +47,37 @@ pub(super) fn explain(c: &mut Cursor<'_>) -> Result<Explain> {
         c.take(&["create"]);
         return Err(c.error());
     }
-    Ok(Explain {
-        analyze: options.analyze,
-        verbose: options.verbose,
-        costs: options.costs,
-        timing: options.timing.unwrap_or(options.analyze),
-        summary: options.summary.unwrap_or(options.analyze),
-        format: options.format,
-        statement: inner,
-    })
+    Ok(Explain { options, follow, statement: inner })
 }
 
-struct Options {
-    analyze: bool,
-    verbose: bool,
-    costs: bool,
+/// The options as they are written.
+struct Written {
+    options: ExplainOptions,
     timing: Option<bool>,
     summary: Option<bool>,
-    format: ExplainFormat,
+    follow: Option<String>,
+}
+
+impl Written {
+    fn checked(self) -> Result<(ExplainOptions, Option<String>)> {
+        let Written { options, timing, summary, follow } = self;
+        let invalid = |message: String| Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        let of_analyze = [
+            ("TIMING", timing == Some(true)),
+            ("SAMPLE", options.sample.is_some()),
+            ("FOLLOW", follow.is_some()),
+            ("FUNCTIONS", options.functions),
+            ("TRACE", options.trace),
+        ];
+        if let Some((name, _)) = of_analyze.iter().find(|(_, is_set)| *is_set && !options.analyze) {
+            return invalid(format!("EXPLAIN option {name} requires ANALYZE"));
+        }
+        if options.generic && options.analyze {
+            return invalid("EXPLAIN options ANALYZE and GENERIC_PLAN cannot be used together".to_owned());
+        }
+        let (timing, summary) = (timing.unwrap_or(options.analyze), summary.unwrap_or(options.analyze));
+        Ok((ExplainOptions { timing, summary, ..options }, follow))
+    }
 }
 
 /// `(` opens options unless a query is inside.
@@ -78,7 +85,8 @@ fn is_option_list(c: &Cursor<'_>) -> bool {
     !matches!(c.word_at(1), None | Some("select" | "values" | "with" | "table"))
 }
 
-fn option(c: &mut Cursor<'_>, options: &mut Options) -> Result<()> {
+fn option(c: &mut Cursor<'_>, written: &mut Written) -> Result<()> {
+    let options = &mut written.options;
     let at = c.offset();
     let name = c.label()?;
     let value = match c.peek() {
@@ -98,10 +106,25 @@ fn option(c: &mut Cursor<'_>, options: &mut Options) -> Result<()> {
         "analyze" => options.analyze = on()?,
         "verbose" => options.verbose = on()?,
         "costs" => options.costs = on()?,
-        "timing" => options.timing = Some(on()?),
+        "timing" => written.timing = Some(on()?),
         // Accepted: what they would add is not shown.
         "buffers" | "wal" | "settings" => drop(on()?),
-        "summary" => options.summary = Some(on()?),
+        "summary" => written.summary = Some(on()?),
+        "generic_plan" => options.generic = on()?,
+        "functions" => options.functions = on()?,
+        "trace" => options.trace = on()?,
+        "sample" => {
+            let rows = value.as_deref().map_or(Some(DEFAULT_SAMPLE), |rows| rows.parse().ok());
+            options.sample = Some(rows.filter(|rows| (1..=MAX_SAMPLE).contains(rows)).ok_or_else(|| {
+                let message = format!("EXPLAIN option SAMPLE requires a number from 1 to {MAX_SAMPLE}");
+                SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message).at(at)
+            })?);
+        }
+        "follow" => {
+            written.follow = Some(value.ok_or_else(|| {
+                SqlError::new(SqlState::SYNTAX_ERROR, "follow requires a predicate in quotes").at(at)
+            })?);
+        }
         "format" => {
             options.format = match value.as_deref() {
                 Some("text") => ExplainFormat::Text,

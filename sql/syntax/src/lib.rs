@@ -101,6 +101,14 @@ pub enum Body {
 
 #[derive(Clone, Debug)]
 pub struct Explain {
+    pub options: ExplainOptions,
+    /// FOLLOW: the predicate of the rows to follow.
+    pub follow: Option<String>,
+    pub statement: Statement,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct ExplainOptions {
     pub analyze: bool,
     pub verbose: bool,
     pub costs: bool,
@@ -108,7 +116,28 @@ pub struct Explain {
     /// Whether planning and execution times are shown.
     pub summary: bool,
     pub format: ExplainFormat,
-    pub statement: Statement,
+    /// GENERIC_PLAN: the parameters have no values.
+    pub generic: bool,
+    /// SAMPLE: the rows to keep of each step.
+    pub sample: Option<usize>,
+    pub functions: bool,
+    pub trace: bool,
+}
+
+impl ExplainOptions {
+    /// Those of EXPLAIN alone.
+    pub const PLAIN: ExplainOptions = ExplainOptions {
+        analyze: false,
+        verbose: false,
+        costs: true,
+        timing: false,
+        summary: false,
+        format: ExplainFormat::Text,
+        generic: false,
+        sample: None,
+        functions: false,
+        trace: false,
+    };
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

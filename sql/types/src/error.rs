@@ -31,6 +31,18 @@ pub struct Fields {
     pub column: Option<String>,
     pub data_type: Option<String>,
     pub constraint: Option<String>,
+    /// For `pg_conflicts`; no client sees it.
+    #[serde(skip)]
+    pub contended: Option<Contended>,
+}
+
+/// What a transaction has failed over.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Contended {
+    /// Of a row, an index entry or a lock, as it is stored.
+    pub key: Vec<u8>,
+    /// The process id of the other session.
+    pub holder: Option<u64>,
 }
 
 impl From<Fields> for SqlError {
@@ -54,6 +66,7 @@ impl SqlError {
             column: None,
             data_type: None,
             constraint: None,
+            contended: None,
         }))
     }
 
@@ -170,6 +183,11 @@ impl SqlError {
 
     pub fn with_data_type(mut self, data_type: impl Into<String>) -> SqlError {
         self.0.data_type = Some(data_type.into());
+        self
+    }
+
+    pub fn contended(mut self, key: &[u8], holder: Option<u64>) -> SqlError {
+        self.0.contended = Some(Contended { key: key.to_vec(), holder });
         self
     }
 

@@ -54,7 +54,14 @@ impl Oid {
             || self.is_of_large_objects()
             || self.controls_jobs()
             || self == Oid::PG_MOVE_LEADER
+            || matches!(self, Oid::PG_DRAIN_NODE | Oid::PG_RECOMMISSION_NODE)
+            || self.considers_indexes()
             || self.splits_range()
+    }
+
+    /// Whether the function with this OID is `pg_index_advice`, or one for hypothetical indexes.
+    pub fn considers_indexes(self) -> bool {
+        matches!(self.0, 15_104..=15_108)
     }
 
     /// Whether the function with this OID is `pg_split_range`.
@@ -72,6 +79,8 @@ impl Oid {
     }
 
     pub const PG_MOVE_LEADER: Oid = Oid(15_200);
+    pub const PG_DRAIN_NODE: Oid = Oid(15_102);
+    pub const PG_RECOMMISSION_NODE: Oid = Oid(15_103);
 
     /// `pg_sequence_last_value(regclass)`, which reads the store.
     pub const PG_SEQUENCE_LAST_VALUE: Oid = Oid(4032);

@@ -24,7 +24,7 @@ const MAX_SESSIONS: usize = 16;
 const ABANDON_TIMEOUT: Duration = Duration::from_secs(60);
 /// Browsers open six connections to a host. Requests that waited longer would keep a cancel request from being sent.
 const BATCH_TIMEOUT: Duration = Duration::from_secs(2);
-const MAX_BATCH_EVENTS: usize = 1000;
+const MAX_BATCH_EVENTS: usize = 10_000;
 /// A batch ends with the event that exceeds this.
 const MAX_BATCH_BYTES: usize = 4 << 20;
 

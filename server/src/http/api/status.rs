@@ -1,8 +1,8 @@
 //! The node's state and its metric history. Like `/metrics`, they need neither a login nor a leader.
 
 use super::{Api, ApiError};
+use crate::history::metrics::{Chart, RETENTION};
 use crate::http::why_not_ready;
-use crate::metrics::history::{Chart, RETENTION};
 use axum::Json;
 use axum::extract::State;
 use axum::http::Uri;
@@ -31,8 +31,10 @@ pub(super) async fn history(State(api): State<Arc<Api>>, uri: Uri) -> Result<Jso
         ApiError::bad_request(format!("the only parameter is seconds, from 1 to {RETENTION}"))
     })?;
     let backend = api.backend()?;
-    let (history, now) =
-        (backend.history.clone(), backend.shared.role.node.cluster.env().wall_millis() / 1000);
+    let (history, now) = (
+        backend.shared.role.node.history.metrics.clone(),
+        backend.shared.role.node.cluster.env().wall_millis() / 1000,
+    );
     let chart = tokio::task::spawn_blocking(move || history.chart(now, seconds));
     chart.await.map_err(ApiError::internal)?.map(Json).map_err(ApiError::internal)
 }

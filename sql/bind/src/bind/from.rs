@@ -6,15 +6,16 @@ use super::row_security::add_sample;
 use super::scope::{Clause, Item, ItemColumn};
 use super::select::output_columns;
 use super::stored::Naming;
-use crate::catalog::{Descriptor, TableDescriptor, sagas, virtual_named};
+use crate::catalog::{Descriptor, TableDescriptor, VirtualTable, sagas, virtual_named};
 use crate::ir::{
     ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Offset,
+    TableFunction,
 };
-use crate::registry::CastContext;
+use crate::registry::{CastContext, Registry};
 use crate::syntax::lexer::offset_of;
 use crate::syntax::only::follows_only;
 use crate::syntax::rewrite::join_alias;
-use crate::types::TypeRef;
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     self, JoinConstraint, JoinOperator, TableAlias, TableFactor, TableSampleKind, TableWithJoins,
@@ -141,7 +142,7 @@ impl Binder<'_> {
                 .iter()
                 .map(|c| FromColumn { name: c.name.to_string(), ty: c.ty, number: c.number })
                 .collect();
-            let kind = FromKind::Virtual(table.oid);
+            let kind = history_call(table).unwrap_or(FromKind::Virtual(table.oid));
             return self.named_range(FromEntry { kind, alias: shown, columns }, None, alias);
         }
         let descriptor = view.map_or_else(|| self.relation_named(parts, at), Ok)?;
@@ -538,4 +539,15 @@ fn rename_columns(entry: &mut FromEntry, alias: &TableAlias) -> Result<()> {
         column.name.clone_from(&name.name.value);
     }
     Ok(())
+}
+
+/// A view that has a function of its name over a span of time is that function over all time: its rows are streamed.
+fn history_call(view: &VirtualTable) -> Option<FromKind> {
+    let is_over_span = |row: &&&crate::registry::ProcRow| *row.args == [Oid::TIMESTAMPTZ; 2];
+    let function = Registry::get().procs_named(view.name).iter().find(is_over_span)?.oid;
+    let end = |micros| Expr::new(ExprKind::Const(Datum::Timestamp(micros)), TypeRef::of(Oid::TIMESTAMPTZ));
+    let call = ExprKind::SetCall { function, args: vec![end(i64::MIN), end(i64::MAX)] };
+    let columns = view.columns.iter().map(|column| (column.name.to_owned(), column.ty)).collect();
+    let call = TableFunction { call: Expr::new(call, TypeRef::of(Oid::RECORD)), columns, spread: true };
+    Some(FromKind::Functions { calls: vec![call], ordinality: false })
 }

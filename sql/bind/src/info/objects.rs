@@ -2,7 +2,9 @@
 //! themselves belong to the session, which is busy while a statement reads these entries.
 
 use super::opened::{CursorState, OpenCursors};
+use super::profiler::Profiler;
 use crate::Oid;
+use crate::catalog::IndexDescriptor;
 use crate::types::{self, Datum};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -18,6 +20,9 @@ pub struct SessionObjects {
     pub(super) opened: OpenCursors,
     /// The running statement has the unnamed portal: it came by the extended protocol.
     in_portal: AtomicBool,
+    pub profiler: Profiler,
+    /// Of the extension `hypopg`: only EXPLAIN without ANALYZE sees them.
+    pub hypothetical_indexes: Mutex<Vec<IndexDescriptor>>,
 }
 
 pub struct StatementEntry {

@@ -6,12 +6,11 @@ use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, name, named};
 use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
-use crate::shared::activity::{Activity, BackendState, Peer};
+use crate::shared::WaitEvent;
+use crate::shared::activity::{Activity, Peer};
 use crate::shared::admission::PoolStats;
 use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result};
-use std::collections::BTreeMap;
-use txn::{LockEntry, LockObject, LockedThing};
 
 /// All sessions that have published their identity, by process id.
 fn sessions(cx: &CatalogCx<'_>) -> Result<Vec<(i32, Activity)>> {
@@ -38,21 +37,7 @@ pub(super) fn cursors(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     Ok(cx.session.objects.cursor_rows(own.map(|own| (own.query, cx.session.statement_start))))
 }
 
-/// The wait event of each session that waits for a lock.
-fn lock_waits(cx: &CatalogCx<'_>) -> BTreeMap<i32, &'static str> {
-    let event = |entry: LockEntry| {
-        let event = match entry.what {
-            LockedThing::Object(LockObject::Table { .. }, _) => "relation",
-            LockedThing::Object(LockObject::Advisory { .. }, _) => "advisory",
-            LockedThing::Owner(_) => "transactionid",
-        };
-        Some((i32::try_from(entry.session?).ok()?, event))
-    };
-    cx.session.locks.all().into_iter().filter(|entry| !entry.granted).filter_map(event).collect()
-}
-
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let lock_waits = lock_waits(cx);
     let time = |at: Option<i64>| at.map_or(Datum::Null, Datum::Timestamp);
 
     let address = |a: &Activity| match a.client.and_then(Peer::address) {
@@ -66,11 +51,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let row = |(pid, a): (i32, Activity)| {
         let seen = may_see(cx, &a);
         let hidden = |value: Datum| if seen { value } else { Datum::Null };
-        let wait = match a.state {
-            _ if a.is_queued => Some(("IPC", "Admission")),
-            BackendState::Active => lock_waits.get(&pid).map(|event| ("Lock", *event)),
-            _ => Some(("Client", "ClientRead")),
-        };
+        let wait = a.wait.map(WaitEvent::names);
         vec![
             Datum::Oid(a.database),
             name(&*a.database_name),
@@ -91,7 +72,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             hidden(name(a.state.name())),
             Datum::Null,
             Datum::Null,
-            Datum::Null,
+            hidden(if a.query_id == 0 { Datum::Null } else { Datum::Int8(a.query_id) }),
             if seen { name(&a.query) } else { name("<insufficient privilege>") },
             hidden(name("client backend")),
         ]

@@ -8,10 +8,29 @@ use crate::shared::PreparedInfo;
 use crate::txn_error::mode_name;
 use crate::types::Datum;
 use crate::{Oid, Result};
+use std::collections::BTreeMap;
 use txn::{LockEntry, LockObject, LockedThing, TableMode};
 
+const WAITSTART: usize = 15;
+
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let mut rows: Vec<Row> = cx.session.locks.all().iter().map(row).collect();
+    let entries = cx.session.locks.all();
+    let sessions = if entries.iter().all(|entry| entry.granted) {
+        vec![]
+    } else {
+        cx.session.sessions.all_activity()?
+    };
+    let starts =
+        sessions.into_iter().filter_map(|(pid, a)| Some((u64::try_from(pid).ok()?, a.lock_wait_start?)));
+    let starts: BTreeMap<u64, i64> = starts.collect();
+    let with_start = |entry: &LockEntry| {
+        let mut row = row(entry);
+        if let Some(start) = entry.session.filter(|_| !entry.granted).and_then(|pid| starts.get(&pid)) {
+            row[WAITSTART] = Datum::Timestamp(*start);
+        }
+        row
+    };
+    let mut rows: Vec<Row> = entries.iter().map(with_start).collect();
     rows.extend(own(cx)?);
     Ok(rows)
 }

@@ -28,11 +28,14 @@ pub enum VirtualSource {
     Keyed(RowsOf, usize),
     /// No such object can exist, so there is no row.
     Empty,
+    /// The binder reads it as a call of its function (`system::history`).
+    History,
     /// The contents are not implemented.
     NotBuilt,
 }
 
 const PG_CATALOG: &[(&str, VirtualSource)] = &[
+    ("pg_activity_history", VirtualSource::History),
     ("pg_aggregate", VirtualSource::Computed(aggregate::rows)),
     ("pg_am", VirtualSource::Builtin),
     ("pg_amop", VirtualSource::Builtin),
@@ -44,9 +47,11 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_available_extension_versions", VirtualSource::Shared(extension::available)),
     ("pg_available_extensions", VirtualSource::Shared(extension::available)),
     ("pg_backup_schedules", VirtualSource::Shared(backups::schedules)),
+    ("pg_captures", VirtualSource::History),
     ("pg_cast", VirtualSource::Computed(cast::rows)),
     ("pg_class", VirtualSource::Keyed(relation::rows, 0)),
     ("pg_collation", VirtualSource::Computed(collation::rows)),
+    ("pg_conflicts", VirtualSource::History),
     ("pg_constraint", VirtualSource::Keyed(constraint::rows, 7)),
     ("pg_conversion", VirtualSource::Builtin),
     ("pg_cursors", VirtualSource::Computed(activity::cursors)),
@@ -75,7 +80,9 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_largeobject", VirtualSource::Empty),
     ("pg_largeobject_metadata", VirtualSource::Empty),
     ("pg_locks", VirtualSource::Computed(locks::rows)),
+    ("pg_log", VirtualSource::History),
     ("pg_matviews", VirtualSource::Computed(views::materialized)),
+    ("pg_metrics_history", VirtualSource::History),
     ("pg_namespace", VirtualSource::Computed(database::namespaces)),
     ("pg_nodes", VirtualSource::Shared(cluster::nodes)),
     ("pg_opclass", VirtualSource::Builtin),
@@ -83,6 +90,7 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_opfamily", VirtualSource::Builtin),
     ("pg_parameter_acl", VirtualSource::Empty),
     ("pg_partitioned_table", VirtualSource::Shared(partition::rows)),
+    ("pg_plans", VirtualSource::History),
     ("pg_policies", VirtualSource::Shared(policy::shown)),
     ("pg_policy", VirtualSource::Shared(policy::rows)),
     ("pg_prepared_statements", VirtualSource::Computed(activity::prepared_statements)),
@@ -149,6 +157,7 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_stat_xact_sys_tables", VirtualSource::Shared(statistics::of_tables)),
     ("pg_stat_xact_user_functions", VirtualSource::Empty),
     ("pg_stat_xact_user_tables", VirtualSource::Shared(statistics::of_tables)),
+    ("pg_statement_history", VirtualSource::History),
     ("pg_statio_all_indexes", VirtualSource::Shared(statistics::of_indexes)),
     ("pg_statio_all_sequences", VirtualSource::Shared(statistics::of_sequences)),
     ("pg_statio_all_tables", VirtualSource::Shared(statistics::of_tables)),
@@ -291,6 +300,7 @@ pub fn rows(table: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         VirtualSource::Shared(rows) => rows(table, cx),
         VirtualSource::Keyed(rows, _) => rows(cx, Oid::NONE),
         VirtualSource::Empty => Ok(Vec::new()),
+        VirtualSource::History => Err(SqlError::internal("a history view that was not bound as a call")),
         VirtualSource::NotBuilt => {
             Err(SqlError::not_built(format!("relation {}.{}", table.schema_name(), table.name)))
         }

@@ -1,5 +1,6 @@
 //! A session's current activity, for `pg_stat_activity`: written by the session, read by all.
 
+use super::WaitEvent;
 use crate::Oid;
 use crate::types::now;
 use serde::{Deserialize, Serialize};
@@ -57,6 +58,11 @@ pub struct Activity {
     /// Its statement waits for admission.
     pub is_queued: bool,
     pub query: String,
+    /// Only `SessionHandle::current_activity` fills in this and what follows.
+    pub wait: Option<WaitEvent>,
+    pub lock_wait_start: Option<i64>,
+    /// 0: none.
+    pub query_id: i64,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

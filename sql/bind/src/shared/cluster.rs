@@ -1,6 +1,9 @@
 //! The cluster interface that SQL uses. The server implements it.
 
+use super::Recorder;
 use crate::{Result, SqlError};
+use cluster::members::MemberState;
+use cluster::proto::history::{Page, Request};
 use futures::future::BoxFuture;
 use std::fmt::Debug;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -24,6 +27,21 @@ pub trait Cluster: Send + Sync {
     /// This node's. `None`: the store has no nodes.
     fn node_id(&self) -> Option<u64> {
         None
+    }
+
+    /// `None`: the store has no nodes, and so no history.
+    fn recorder(&self) -> Option<&Recorder> {
+        None
+    }
+
+    /// The answer of a node, which may be this one. Any thread may block on it.
+    fn history(&self, _node: u64, _request: Request) -> BoxFuture<'static, Result<Page>> {
+        Box::pin(async { Err(SqlError::not_built("history in a store without nodes")) })
+    }
+
+    /// Ends when the state is on record.
+    fn set_node_state(&self, _node: u64, _state: MemberState) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async { Err(SqlError::not_built("draining a node of a store without nodes")) })
     }
 
     /// Ends when `node` leads `range`.

@@ -1,19 +1,20 @@
 //! The sessions of this node: cancelling, terminating and notifying one from another. `across` does that for all nodes.
-//! `logins` counts them by role and database.
+//! `logins` counts them by role and database. `waits`: what each waits for.
 //!
 //! Lock order: `Sessions::table` before a handle's `inbox`; neither is held across an await.
 
 mod across;
 mod logins;
+mod waits;
 
 pub use logins::Limited;
 
-use super::Peers;
 use super::activity::{Activity, Peer};
 use super::admission::{Admission, Place, PoolStats};
 use super::configured::Configured;
 use super::notification::Notification;
 use super::peers::Pending;
+use super::{Peers, WaitEvent};
 use crate::cancel::{CancelReason, CancelToken};
 use crate::types::now;
 use crate::{Oid, SqlError, SqlState};
@@ -58,6 +59,7 @@ pub struct SessionHandle {
     has_outgoing: AtomicBool,
     /// What the session does; its own lock, held for a copy at most.
     pub activity: Mutex<Activity>,
+    progress: waits::Progress,
 }
 
 impl SessionHandle {
@@ -78,6 +80,7 @@ impl SessionHandle {
             outbox: Mutex::default(),
             has_outgoing: AtomicBool::new(false),
             activity: Mutex::new(Activity::begin(client)),
+            progress: waits::Progress::default(),
         }
     }
 
@@ -200,11 +203,13 @@ impl SessionHandle {
     /// Runs `future`, which sends to the client, until it ends or the session is terminated (`None`): a client that
     /// reads nothing must not keep its session, nor its place.
     pub async fn or_terminated<F: Future>(&self, mut future: Pin<&mut F>) -> Option<F::Output> {
+        let mut shown = None;
         std::future::poll_fn(|cx| {
             if let Poll::Ready(output) = future.as_mut().poll(cx) {
                 return Poll::Ready(Some(output));
             }
             self.place.lend();
+            shown.get_or_insert_with(|| self.show_wait(WaitEvent::ClientWrite));
             self.running.register(cx.waker());
             if self.is_terminated() { Poll::Ready(None) } else { Poll::Pending }
         })
@@ -416,7 +421,7 @@ impl Sessions {
         self.table.read().by_pid.get(&pid).cloned()
     }
 
-    fn handles(&self) -> Vec<Arc<SessionHandle>> {
+    pub fn handles(&self) -> Vec<Arc<SessionHandle>> {
         self.table.read().by_pid.values().cloned().collect()
     }
 
@@ -431,12 +436,12 @@ impl Sessions {
 
     /// What a session of this node does now.
     pub fn activity_of(&self, pid: i32) -> Option<Activity> {
-        Some(self.find(pid)?.activity.lock().clone())
+        Some(self.find(pid)?.current_activity())
     }
 
     /// What every session of this node does now.
     pub fn activity(&self) -> Vec<(i32, Activity)> {
-        self.handles().iter().map(|handle| (handle.pid, handle.activity.lock().clone())).collect()
+        self.handles().iter().map(|handle| (handle.pid, handle.current_activity())).collect()
     }
 
     /// Rejects new sessions from now on.

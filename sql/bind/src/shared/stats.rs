@@ -1,11 +1,13 @@
 //! Statistics counters since the node became leader, for the `pg_stat_…` views and the metrics. They are in memory.
 //!
 //! - `statements`: calls and times by statement. `latencies`: the times of all of them, in buckets.
+//!   `intervals`: by statement and plan for one minute, for the history.
 //! - `database`: transactions and sessions; `relation`: rows read and changed.
 //! - `striped`: why counting takes no lock. A caller finds its counters once, under a lock, and keeps them.
 //! - `transfer`: how the counts of gateways reach the meta leader.
 
 mod database;
+mod intervals;
 mod latencies;
 mod relation;
 mod statements;
@@ -13,6 +15,7 @@ mod striped;
 mod transfer;
 
 pub use database::{DatabaseCount, DatabaseCounters};
+pub use intervals::{PlanCounters, PlanIntervals};
 pub use latencies::StatementTimes;
 pub use relation::{RelationCount, RelationCounters, RelationKind};
 pub use statements::{StatementCounters, Statements};

@@ -1,7 +1,7 @@
 //! From a function's OID to the system function that computes it.
 
 use super::{
-    SetTable, SystemFn, SystemSetFn, Table, acl, backend, definitions, event_trigger, lock, objects,
+    SetTable, SystemFn, SystemSetFn, Table, acl, backend, definitions, event_trigger, history, lock, objects,
     partition, privileges, properties, saga, server, session, sets, size, standard, stats, transaction,
     visibility,
 };
@@ -17,6 +17,7 @@ const FUNCTION_GROUPS: &[Table] = &[
     saga::TABLE,
     lock::TABLE,
     objects::TABLE,
+    history::TABLE,
     partition::TABLE,
     privileges::TABLE,
     properties::TABLE,
@@ -28,7 +29,8 @@ const FUNCTION_GROUPS: &[Table] = &[
     visibility::TABLE,
 ];
 
-const SET_FUNCTION_GROUPS: &[SetTable] = &[event_trigger::SETS, sets::SETS, transaction::SETS, stats::SETS];
+const SET_FUNCTION_GROUPS: &[SetTable] =
+    &[event_trigger::SETS, history::SETS, sets::SETS, transaction::SETS, stats::SETS];
 
 /// Functions that PostgreSQL defines in SQL.
 const BY_OID: &[&[(u32, SystemFn)]] = &[server::BY_OID, session::BY_OID, size::BY_OID, standard::BY_OID];

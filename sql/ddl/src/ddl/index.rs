@@ -27,11 +27,7 @@ use sqlparser::ast::{
 
 pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Result<String> {
     let done = || Ok("CREATE INDEX".to_owned());
-    let method = match &create.using {
-        Some(using) => access_method(cx, &using.to_string().to_lowercase())?,
-        None => AccessMethod::Btree,
-    };
-    reject_options(create, method)?;
+    let method = method_of(create, cx)?;
     let (marks, table_name) = unmarked(&create.table_name);
     let (table, only) = (table(&table_name, cx)?, !marks.is_empty());
     let word = if table.materialized.is_some() { "materialized view" } else { "table" };
@@ -41,9 +37,7 @@ pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Re
         let message = format!("cannot create index on partitioned table \"{}\" concurrently", table.name);
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
-    let columns = columns_or_expressions(cx, &table, method, &create.columns)?;
-    let index =
-        IndexDescriptor { columns, include: included(&table, &create.include)?, ..Default::default() };
+    let index = with_columns(create, &table, method, cx)?;
     let name = match &create.name {
         Some(name) => parts(name)?.pop().unwrap_or_default(),
         None => generated_name(cx, &table, &index),
@@ -53,16 +47,7 @@ pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Re
         cx.notice(SqlError::new(SqlState::DUPLICATE_TABLE, message));
         return done();
     }
-    let predicate = create.predicate.as_ref().map(|expr| predicate_text(cx, &table, expr)).transpose()?;
-    let index = IndexDescriptor {
-        name,
-        method,
-        unique: create.unique,
-        predicate,
-        nulls_not_distinct: create.nulls_distinct == Some(false),
-        options: checked_options(method, create.with.iter().map(option).collect::<Result<_>>()?)?,
-        ..index
-    };
+    let index = with_options(create, &table, IndexDescriptor { name, ..index }, cx)?;
     let unused = unused_notice(cx, &table, &index)?;
     match online::suits(cx, &table, &index, create.concurrently).await? {
         true => online::create(cx, &table, NewIndex(index), create.concurrently).await?,
@@ -73,6 +58,47 @@ pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Re
     }
     unused.into_iter().for_each(|notice| cx.notice(notice));
     done()
+}
+
+/// The index that a statement describes, as far as that is known before it is built.
+pub fn described(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Result<IndexDescriptor> {
+    let (method, table) = (method_of(create, cx)?, table(&unmarked(&create.table_name).1, cx)?);
+    let index = with_columns(create, &table, method, cx)?;
+    let name = generated_name(cx, &table, &index);
+    with_options(create, &table, IndexDescriptor { name, table: table.oid, ..index }, cx)
+}
+
+fn method_of(create: &CreateIndex, cx: &ExecContext<'_>) -> Result<AccessMethod> {
+    let method = match &create.using {
+        Some(using) => access_method(cx, &using.to_string().to_lowercase())?,
+        None => AccessMethod::Btree,
+    };
+    reject_options(create, method).map(|()| method)
+}
+
+fn with_columns(
+    create: &CreateIndex,
+    table: &TableDescriptor,
+    method: AccessMethod,
+    cx: &ExecContext<'_>,
+) -> Result<IndexDescriptor> {
+    let columns = columns_or_expressions(cx, table, method, &create.columns)?;
+    Ok(IndexDescriptor { method, columns, include: included(table, &create.include)?, ..Default::default() })
+}
+
+fn with_options(
+    create: &CreateIndex,
+    table: &TableDescriptor,
+    index: IndexDescriptor,
+    cx: &ExecContext<'_>,
+) -> Result<IndexDescriptor> {
+    Ok(IndexDescriptor {
+        unique: create.unique,
+        predicate: create.predicate.as_ref().map(|expr| predicate_text(cx, table, expr)).transpose()?,
+        nulls_not_distinct: create.nulls_distinct == Some(false),
+        options: checked_options(index.method, create.with.iter().map(option).collect::<Result<_>>()?)?,
+        ..index
+    })
 }
 
 /// The notice for an index that is accepted, but that no query will use.

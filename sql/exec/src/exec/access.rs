@@ -2,7 +2,7 @@
 //!
 //! - `context`: what a statement gets from its session; `transaction`: its snapshots, savepoints and commit; `deferred`: the
 //!   constraints that wait for that. `sink`: where its rows go; `cursor`: a few at a time. `route`: on which node it runs.
-//!   `counters`: how many rows it has changed.
+//!   `counters`: how many rows it has changed. `instrument`: what it notes for EXPLAIN ANALYZE.
 //! - `read`: rows of one table, block by block. `search`: many lookups in key order. `catalog`: rows of system catalogs.
 //!   `candidates`: the rows that an inverted index names, from the `postings` of its terms. `multikey`: those of a path index.
 //! - `lock`: locks of rows and tables, and the newest version of a row that changed while it was waited for.
@@ -21,6 +21,7 @@ pub mod cursor;
 pub(super) mod deferred;
 pub mod freshness;
 pub mod inner;
+pub mod instrument;
 pub mod large_object;
 pub mod lock;
 mod multikey;

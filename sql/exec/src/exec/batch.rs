@@ -21,7 +21,7 @@
 //! Memory and threads are those of `resources`.
 //!
 //! Queries over large tables run in several partitions. What runs more than once inside a query stays in
-//! one: `Apply` changes its parameters (`env`) between runs. `explain` shows what was planned.
+//! one: `Apply` changes its parameters (`env`) between runs. `explain` shows what was planned, with the counts of `measure`.
 
 mod aggregate;
 mod apply;
@@ -43,6 +43,7 @@ mod limit;
 mod lock_rows;
 mod lookup;
 mod lower;
+mod measure;
 mod once;
 mod path_column;
 mod physical;
@@ -65,6 +66,6 @@ mod window;
 mod wrap;
 
 pub use env::GivenRows;
-pub use explain::{Explained, explain};
+pub use explain::{BatchRun, explain};
 pub use physical::with_planner;
 pub use run::{BatchState, run};

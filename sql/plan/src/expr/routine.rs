@@ -7,12 +7,14 @@
 //! - `signature`: what a function takes and gives. `store`: the routines of a catalog snapshot.
 //! - `frame`: variables. `fragment`: SQL bound to their types. `convert`: values as those of other types.
 //! - `regions`: loops and handlers. `rows`: what becomes of a statement's rows. `raise`, also the context of errors.
+//! - `profile`: lines and variables for EXPLAIN.
 
 mod convert;
 mod fragment;
 mod frame;
 mod in_place;
 mod machine;
+mod profile;
 mod raise;
 mod regions;
 mod rows;

@@ -71,7 +71,7 @@ pub fn set_function(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
     if let Some(table) = table {
         return compiled(SetFunctionKind::JsonTable(Box::new(table)));
     }
-    if function >= Oid::FIRST_USER {
+    if function >= Oid::FIRST_USER || function.considers_indexes() {
         return compiled(SetFunctionKind::User(function));
     }
     let row = Registry::get().proc(function);

@@ -1,11 +1,18 @@
-//! A plan as EXPLAIN shows it: a tree of steps with their costs.
+//! A plan as EXPLAIN shows it: a tree of steps with their costs. `prepare` plans an EXPLAIN, and `follow` its option FOLLOW.
 
 pub mod append;
+mod follow;
+mod prepare;
 pub mod scan;
 
+pub use crate::syntax::ExplainOptions as Options;
+pub use follow::{FollowStep, MAX_FOLLOWED};
+pub(super) use prepare::prepare;
+
+use crate::bind::ParamTypes;
 use crate::ir::Query;
 use crate::plan::Plan;
-use crate::syntax::ExplainFormat;
+use crate::syntax::Explain;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,26 +24,21 @@ pub const ROW_COST: f64 = 0.01;
 pub const OPERATOR_COST: f64 = 0.0025;
 
 /// EXPLAIN with the plan that it explains.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct ExplainPlan {
     pub options: Options,
     pub plan: Arc<Plan>,
     /// The bound query behind a plan of the row executor, for its predicates.
     pub query: Option<Query>,
+    /// The same for the rows of an INSERT.
+    pub source: Option<Query>,
+    pub follow: Vec<FollowStep>,
+    /// What it was planned from, to plan it again with hypothetical indexes.
+    pub origin: Option<Arc<(Explain, ParamTypes)>>,
     /// The statement that makes a relation of the plan's rows.
     pub creation: Option<Arc<Plan>>,
     /// What binding and planning took.
     pub planning: Duration,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub struct Options {
-    pub analyze: bool,
-    pub verbose: bool,
-    pub costs: bool,
-    pub timing: bool,
-    pub summary: bool,
-    pub format: ExplainFormat,
 }
 
 /// One step of a plan.
@@ -60,11 +62,21 @@ pub struct Node {
     pub details: Vec<(String, Detail)>,
     pub estimate: Estimate,
     pub actual: Option<Actual>,
+    /// Nothing counts what it does. Otherwise a step without `actual` has not run.
+    pub is_unmeasured: bool,
+    pub sample: Option<Sample>,
     pub children: Vec<Node>,
     /// How it belongs to the step above: `Outer`, `Inner`, `SubPlan`.
     pub role: &'static str,
     /// `SubPlan 1`, `CTE x`: a line of its own above the step.
     pub name: Option<String>,
+}
+
+/// The first rows that have left a step, as text.
+#[derive(Clone, Debug)]
+pub struct Sample {
+    pub columns: Vec<String>,
+    pub rows: Vec<Vec<Option<String>>>,
 }
 
 #[derive(Clone, Debug)]
@@ -96,6 +108,11 @@ pub struct Actual {
     pub total: f64,
     pub rows: u64,
     pub loops: u64,
+}
+
+/// The average, rounded as PostgreSQL prints it.
+pub fn per_loop(count: u64, loops: u64) -> u64 {
+    (count as f64 / loops.max(1) as f64).round_ties_even() as u64
 }
 
 impl Node {

@@ -36,6 +36,7 @@ pub use subplans::{NestedSubPlan, Question};
 pub use window::{WindowFunction, WindowPlan};
 
 use super::access::TableRead;
+use super::cost::BATCH_START;
 use super::order::{CallOrder, is_sortable};
 use super::pull_up::pull_up;
 use crate::catalog::CatalogSnapshot;
@@ -46,7 +47,7 @@ use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState, functions};
 use from::Join;
 use planner::{Demand, Planner};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use subplans::SubPlanBuilder;
 
 /// The plan of a whole query.
@@ -57,6 +58,14 @@ pub struct NestedPlan {
     pub(super) tables: Vec<(Arc<TableCodec>, f64)>,
     pub(super) assumptions: Vec<planner::Assumption>,
     pub locks_rows: bool,
+    pub(super) outline: OnceLock<Arc<str>>,
+}
+
+impl NestedPlan {
+    /// What the cheaper executor is expected to spend.
+    pub fn min_cost(&self) -> f64 {
+        self.query.cost.total().min(BATCH_START + self.query.batch_cost)
+    }
 }
 
 /// Expressions see no row: all that they need are parameters. A row grows from left to right: what is given, the columns of
@@ -189,6 +198,7 @@ pub(super) fn plan_nested(
         tables: planner.tables.take(),
         assumptions: planner.assumptions.take(),
         locks_rows,
+        outline: OnceLock::new(),
     }))
 }
 

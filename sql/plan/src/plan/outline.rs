@@ -1,7 +1,9 @@
 //! A plan in one line, without any of its values: the executor, and how the row executor reaches its tables.
 
-use super::{InsertRows, ModifyAction, Plan, PlanKind, TableRead};
+use super::{InsertRows, ModifyAction, NestedPlan, Plan, PlanKind, TableRead};
+use crate::catalog::CatalogSnapshot;
 use crate::table::Through;
+use std::sync::Arc;
 
 const BY_COST: &str = "row, then batch if large";
 
@@ -32,20 +34,53 @@ impl Plan {
     }
 
     fn listed<'p>(&self, executor: &str, reads: impl Iterator<Item = &'p TableRead>) -> String {
-        let mut line = executor.to_owned();
-        for (at, read) in reads.enumerate() {
-            let table = &read.codec.table;
-            let index = match read.access.through() {
-                Through::Table => None,
-                Through::PrimaryKey => self.catalog.index(table.primary_key).map(|index| &index.name),
-                Through::Index(at) => Some(&read.codec.indexes[at].name),
-            };
-            line += if at == 0 { ": " } else { ", " };
-            match index {
-                Some(index) => line.extend(["Index Scan using ", index, " on ", &table.name]),
-                None => line.extend(["Seq Scan on ", &table.name]),
-            }
-        }
-        line
+        listed(executor, reads.map(|read| read.outline(&self.catalog)))
     }
+}
+
+impl NestedPlan {
+    /// Its reads in their order.
+    pub fn outline(&self, catalog: &CatalogSnapshot) -> Arc<str> {
+        let make = || {
+            let mut reads = vec![];
+            self.query.for_each_query(&mut |query| {
+                for step in &query.steps {
+                    let is_hashed = step.hash.as_ref().is_some_and(|hash| hash.after_lookups == 0);
+                    let method = if is_hashed { "Hash of " } else { "" };
+                    reads.extend(
+                        step.planned()
+                            .source
+                            .model()
+                            .map(|read| format!("{method}{}", read.outline(catalog))),
+                    );
+                }
+            });
+            listed("row", reads.into_iter()).into()
+        };
+        self.outline.get_or_init(make).clone()
+    }
+}
+
+impl TableRead {
+    pub fn outline(&self, catalog: &CatalogSnapshot) -> String {
+        let table = &self.codec.table;
+        let index = match self.access.through() {
+            Through::Table => None,
+            Through::PrimaryKey => catalog.index(table.primary_key).map(|index| &index.name),
+            Through::Index(at) => Some(&self.codec.indexes[at].name),
+        };
+        match index {
+            Some(index) => format!("Index Scan using {index} on {}", table.name),
+            None => format!("Seq Scan on {}", table.name),
+        }
+    }
+}
+
+/// The outline of an executor's reads.
+pub fn listed(executor: &str, reads: impl Iterator<Item = String>) -> String {
+    let mut line = executor.to_owned();
+    for (at, read) in reads.enumerate() {
+        line.extend([if at == 0 { ": " } else { ", " }, &read]);
+    }
+    line
 }

@@ -2,22 +2,19 @@
 
 use super::call::{lone_call, plan_procedure};
 use super::choose::{Reader, executor, plan_query};
-use super::explain::{ExplainPlan, Options};
 use super::modify::{Around, plan_modify};
 use super::modifying_cte::plan_parts;
-use super::pull_up::pull_up;
 use super::{CostClass, FollowerSafe, Locks, Plan, PlanKind, locks_of};
 use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::CatalogSnapshot;
 use crate::info::SessionInfo;
 use crate::ir::{Bound, OutputColumn, Target};
 use crate::privilege::need;
-use crate::syntax::{Body, DdlStatement, Explain, ExplainFormat, Statement};
+use crate::syntax::{Body, Statement};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
 use sqlparser::ast::Statement as Tree;
 use std::sync::Arc;
-use std::time::Instant;
 
 /// What planning depends on besides the statement.
 #[derive(Clone)]
@@ -51,7 +48,7 @@ pub(crate) fn prepare_with(
     mut types: ParamTypes,
 ) -> Result<Arc<Plan>> {
     if let Body::Explain(explain) = &statement.body {
-        return prepare_explain(cx, explain, types);
+        return super::explain::prepare(cx, explain, types);
     }
     let (mut locks, mut cost_class, mut follower_safe) = (Locks::default(), CostClass::default(), None);
     let mut shows_snapshot = false;
@@ -124,71 +121,6 @@ fn plan_bound(cx: &PlanContext, mut bound: Bound) -> Result<(PlanKind, Option<Ve
             Ok((PlanKind::Modify(Box::new(plan)), columns))
         }
     }
-}
-
-fn prepare_explain(cx: &PlanContext, explain: &Explain, mut types: ParamTypes) -> Result<Arc<Plan>> {
-    let begun = Instant::now();
-    if matches!(explain.statement.body, Body::Session(_) | Body::Copy(_)) {
-        return Err(SqlError::not_built("EXPLAIN of EXECUTE and of DECLARE"));
-    }
-    let (statement, creation) = match &explain.statement.body {
-        Body::OwnDdl(definition) if let DdlStatement::CreateTableAs(create) = &**definition => {
-            if matches!(create.query.body, Body::Session(_)) {
-                return Err(SqlError::not_built("CREATE TABLE AS EXECUTE in a function"));
-            }
-            (&*create.query, Some(prepare_with(cx, &explain.statement, types.clone())?))
-        }
-        _ => (&explain.statement, None),
-    };
-    let plan = prepare_with(cx, statement, types.clone())?;
-    let cost_class = if creation.is_some() { CostClass::Any } else { plan.cost_class };
-    let query = match (&plan.kind, &statement.body) {
-        (PlanKind::Select(_) | PlanKind::PartitionTree(_) | PlanKind::Modify(_), Body::Bindable(_)) => {
-            Some(match bind::bind(&mut cx.bind_context(&mut types), statement)? {
-                Bound::Query(mut query) => {
-                    pull_up(&mut query, &cx.catalog)?;
-                    query
-                }
-                Bound::Modify(modify) => modify.query,
-            })
-        }
-        _ => None,
-    };
-    let options = Options {
-        analyze: explain.analyze,
-        verbose: explain.verbose,
-        costs: explain.costs,
-        timing: explain.timing,
-        summary: explain.summary,
-        format: explain.format,
-    };
-    let ty = match explain.format {
-        ExplainFormat::Json => Oid::JSON,
-        ExplainFormat::Xml => Oid::XML,
-        ExplainFormat::Text | ExplainFormat::Yaml => Oid::TEXT,
-    };
-    let column = OutputColumn { name: "QUERY PLAN".into(), ty: TypeRef::of(ty), origin: None };
-    let kind = match &plan.kind {
-        PlanKind::Denied(error) => PlanKind::Denied(error.clone()),
-        _ => PlanKind::Explain(Box::new(ExplainPlan {
-            options,
-            plan: plan.clone(),
-            query,
-            creation,
-            planning: begun.elapsed(),
-        })),
-    };
-    Ok(Arc::new(Plan {
-        params: plan.params.clone(),
-        columns: Some(vec![column]),
-        kind,
-        catalog: cx.catalog.clone(),
-        role: cx.info.role,
-        locks: plan.locks.clone(),
-        cost_class,
-        follower_safe: None,
-        shows_snapshot: plan.shows_snapshot,
-    }))
 }
 
 /// The visible columns of a target list.

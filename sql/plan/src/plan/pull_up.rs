@@ -15,7 +15,7 @@ mod shared_cte;
 
 pub(super) use enclose::{enclose, expand_joins};
 pub(super) use limit::{count, rows_reached};
-pub(super) use outer_join::reduce_outer_joins;
+pub(super) use outer_join::{reduce_outer_joins, required_by};
 pub(super) use push_down::push_into;
 pub use shared_cte::narrow_shared_ctes;
 

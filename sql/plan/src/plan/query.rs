@@ -117,12 +117,13 @@ impl QueryPlan {
         self.needs_values.store(true, Ordering::Relaxed);
     }
 
+    /// The row executor's plan for any values.
+    pub fn generic_plan(&self, sizes: Sizes<'_>, eval: &EvalContext<'_>) -> Result<Option<Arc<NestedPlan>>> {
+        self.rewritten(eval)?.map_or(Ok(None), |query| self.generic(query, sizes, eval))
+    }
+
     /// The row executor's cheapest plan for one execution.
-    pub(super) fn row_plan(
-        &self,
-        sizes: Sizes<'_>,
-        eval: &EvalContext<'_>,
-    ) -> Result<Option<Arc<NestedPlan>>> {
+    pub fn row_plan(&self, sizes: Sizes<'_>, eval: &EvalContext<'_>) -> Result<Option<Arc<NestedPlan>>> {
         if let Some(shape) = self.shape.as_ref().filter(|shape| reads_by_keys(&shape.query)) {
             return Ok(Some(shape.clone()));
         }

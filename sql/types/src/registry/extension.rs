@@ -121,6 +121,14 @@ pub const ALL: &[Known] = &[
         missing: &[],
     },
     Known {
+        name: "hypopg",
+        version: "1.3.1",
+        comment: "Hypothetical indexes for PostgreSQL",
+        script: include_str!("extension/hypopg.sql"),
+        rows: "",
+        missing: &[],
+    },
+    Known {
         name: "intarray",
         version: "1.5",
         comment: "functions, operators, and index support for 1-D arrays of integers",

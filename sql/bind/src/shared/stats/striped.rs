@@ -41,6 +41,11 @@ impl<const N: usize> Sums<N> {
         self.all().map(|stripe| stripe[at].load(Relaxed)).fold(0, u64::wrapping_add)
     }
 
+    /// The sum, which leaves zero behind.
+    pub(super) fn take(&self, at: usize) -> u64 {
+        self.all().map(|stripe| stripe[at].swap(0, Relaxed)).fold(0, u64::wrapping_add)
+    }
+
     pub(super) fn clear(&self, at: usize) {
         self.all().for_each(|stripe| stripe[at].store(0, Relaxed));
     }

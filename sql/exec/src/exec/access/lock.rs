@@ -90,7 +90,7 @@ pub(crate) async fn lock_target(
         && let Ok(None) = Box::pin(txn.whereabouts(key, txn.statement_ts())).await
     {
         let message = "could not serialize access due to concurrent delete";
-        return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, message));
+        return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, message).contended(key, None));
     }
     locked
 }

@@ -3,6 +3,7 @@
 use super::Caller;
 use super::counters::{Lasting, TxnCounters};
 use super::deferred::ConstraintState;
+use super::instrument::Instrument;
 use super::large_object::{OpenObjects, Since};
 use super::newest::Restart;
 use super::sequence_batches::SequenceBatches;
@@ -69,6 +70,10 @@ pub struct TxnHandle {
     pub callers: Vec<Caller>,
     /// The tables of the modifications that are in progress, the innermost last. Their triggers may not redefine them.
     pub changing: SmallVec<[Oid; 2]>,
+    /// Of the running statement.
+    pub instrument: Option<Box<Instrument>>,
+    /// See `ExecContext::note_outline`.
+    pub outline: Option<Arc<str>>,
 }
 
 /// A place to roll back to.
@@ -118,6 +123,8 @@ impl TxnHandle {
             restart: Restart::Impossible,
             callers: Vec::new(),
             changing: SmallVec::new(),
+            instrument: None,
+            outline: None,
         }
     }
 

@@ -3,6 +3,7 @@
 use super::column::ColumnReader;
 use super::env::QueryEnv;
 use super::leaf::{BatchBuilder, PlanColumn, adapt_df, properties_of};
+use super::measure::OutputMetrics;
 use super::subplan::{Runner, SubPlan, SubPlanKind, df};
 use crate::resources::error::from_df;
 use crate::types::Datum;
@@ -16,6 +17,7 @@ use datafusion::common::{Column, DFSchema, DFSchemaRef, Result as DfResult};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::{Expr, LogicalPlan, UserDefinedLogicalNodeCore};
 use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_plan::metrics::MetricsSet;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, Distribution, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
 };
@@ -217,6 +219,7 @@ pub(super) struct ApplyExec {
     /// The value of a constant subquery, computed when the first row comes.
     constant: Arc<OnceCell<RecordBatch>>,
     properties: Arc<PlanProperties>,
+    metrics: OutputMetrics,
 }
 
 impl ApplyExec {
@@ -231,7 +234,13 @@ impl ApplyExec {
         if recipe.is_constant() {
             properties = properties.with_partitioning(input.output_partitioning().clone());
         }
-        ApplyExec { input, recipe, constant: Arc::default(), properties: Arc::new(properties) }
+        ApplyExec {
+            input,
+            recipe,
+            constant: Arc::default(),
+            properties: Arc::new(properties),
+            metrics: OutputMetrics::default(),
+        }
     }
 }
 
@@ -281,7 +290,14 @@ impl ExecutionPlan for ApplyExec {
         let runner = Runner::new(recipe.sub.clone(), recipe.plan.clone(), context, recipe.env.params());
         let constant = self.constant.clone();
         let running = Running { input, recipe, runner, constant, schema: self.schema(), unread: None };
-        Ok(adapt_df(self.schema(), stream::try_unfold(running, |r| async move { df(r.next().await) })))
+        Ok(self.metrics.record(adapt_df(
+            self.schema(),
+            stream::try_unfold(running, |r| async move { df(r.next().await) }),
+        )))
+    }
+
+    fn metrics(&self) -> Option<MetricsSet> {
+        Some(self.metrics.to_set())
     }
 }
 

@@ -1,5 +1,6 @@
 //! What every operator and function of one running query shares.
 
+use super::measure::Reruns;
 use super::requests::SessionRequests;
 use crate::cancel::CancelToken;
 use crate::catalog::CatalogSnapshot;
@@ -12,7 +13,7 @@ use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
 use parking_lot::RwLock;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use txn::ReadView;
 
 /// Values of a sequence that a query reserves at once; a restart skips those that were not used.
@@ -27,6 +28,8 @@ pub(super) struct QueryEnv {
     pub(super) cancel: CancelToken,
     pub(super) session: SessionRequests,
     pub(super) given: GivenRows,
+    /// Only if the query is measured.
+    pub(super) reruns: Arc<OnceLock<Reruns>>,
     params: RwLock<Arc<[Datum]>>,
 }
 
@@ -57,7 +60,16 @@ impl QueryEnv {
         given: GivenRows,
         params: Arc<[Datum]>,
     ) -> Arc<QueryEnv> {
-        Arc::new(QueryEnv { info, catalog, view, cancel, session, given, params: RwLock::new(params) })
+        Arc::new(QueryEnv {
+            info,
+            catalog,
+            view,
+            cancel,
+            session,
+            given,
+            reruns: Arc::default(),
+            params: RwLock::new(params),
+        })
     }
 
     /// What `xmin` shows of a row in a view.
@@ -67,15 +79,16 @@ impl QueryEnv {
 
     /// The environment of a subquery: same snapshot, parameters of its own.
     pub(super) fn nested(&self) -> Arc<QueryEnv> {
-        QueryEnv::new(
-            self.info.clone(),
-            self.catalog.clone(),
-            self.view.clone(),
-            self.cancel.clone(),
-            self.session.clone(),
-            self.given.clone(),
-            self.params(),
-        )
+        Arc::new(QueryEnv {
+            info: self.info.clone(),
+            catalog: self.catalog.clone(),
+            view: self.view.clone(),
+            cancel: self.cancel.clone(),
+            session: self.session.clone(),
+            given: self.given.clone(),
+            reruns: self.reruns.clone(),
+            params: RwLock::new(self.params()),
+        })
     }
 
     pub(super) fn params(&self) -> Arc<[Datum]> {

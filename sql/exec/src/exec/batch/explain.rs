@@ -9,19 +9,21 @@ mod partition_tree;
 
 use super::apply::ApplyExec;
 use super::env::{GivenRows, QueryEnv};
-use super::init_plan::run_init_plans;
 use super::lower::Lowerer;
+use super::measure::Totals;
 use super::physical::Planned;
-use super::requests::serving;
+use super::recursive::RecursiveExec;
 use super::scan::{COUNTS, ScanExec};
 use super::spill::Spill;
 use super::unary::UnaryExec;
 use super::wrap::{self, WrapExec};
 use crate::Result;
+use crate::catalog::CatalogSnapshot;
 use crate::exec::access::{ExecContext, child_tables};
 use crate::ir::GivenSlot;
 use crate::ir::Query;
-use crate::plan::explain::{Actual, Detail, Estimate, Node, OPERATOR_COST, Options, ROW_COST};
+use crate::plan::explain::{Actual, Detail, Estimate, Node, OPERATOR_COST, Options, ROW_COST, per_loop};
+use crate::plan::outline::listed;
 use crate::plan::{Plan, PlanKind, Shown, scan};
 use crate::types::Datum;
 use datafusion::common::JoinType;
@@ -31,6 +33,7 @@ use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::{CrossJoinExec, HashJoinExec, NestedLoopJoinExec};
 use datafusion::physical_plan::limit::{GlobalLimitExec, LocalLimitExec};
+use datafusion::physical_plan::placeholder_row::PlaceholderRowExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
@@ -38,25 +41,57 @@ use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMerge
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::union::UnionExec;
 use names::Names;
+use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// What EXPLAIN learned of a query.
-pub struct Explained {
-    pub root: Node,
+/// A plan of the batch executor; its operators count what they do.
+pub struct BatchRun {
+    pub(super) env: Arc<QueryEnv>,
+    pub(super) plan: Arc<dyn ExecutionPlan>,
+    pub(super) hides_rows: bool,
     pub planning: Duration,
-    /// With ANALYZE: what running it took.
-    pub execution: Option<Duration>,
+    /// Waiting for its batches.
+    pub(super) time: Mutex<Duration>,
 }
 
-/// Plans a query as a run would, and runs it when it is to be analyzed.
+impl BatchRun {
+    pub fn steps(&self, options: &Options) -> Result<Node> {
+        let names = Names::new(&self.plan, options.verbose);
+        let mut root =
+            Printer { env: &self.env, names, options, hides_rows: self.hides_rows, is_subplan: false }
+                .node(&self.plan)?;
+        if let Some(actual) = &mut root.actual {
+            actual.total = self.time.lock().as_secs_f64() * 1e3;
+            actual.startup = actual.startup.min(actual.total);
+        }
+        Ok(root)
+    }
+}
+
+pub(super) fn hides_rows(query: &Query) -> bool {
+    let mut hides_rows = false;
+    query.for_each_query(0, &mut |query, _| hides_rows |= query.secured);
+    hides_rows
+}
+
+/// As `Plan::outline`: the scans, the build side of a join first.
+pub(super) fn outline(plan: &Arc<dyn ExecutionPlan>, catalog: &CatalogSnapshot) -> Arc<str> {
+    let (mut reads, mut left) = (vec![], vec![plan]);
+    while let Some(plan) = left.pop() {
+        reads.extend(plan.downcast_ref::<ScanExec>().map(|scan| scan.plan().read.outline(catalog)));
+        left.extend(plan.children().into_iter().rev());
+    }
+    listed("batch", reads.into_iter()).into()
+}
+
+/// Plans a query as a run would.
 pub async fn explain(
     plan: &Plan,
     (query, mut given): (&Query, GivenRows),
     params: &[Datum],
-    options: &Options,
     cx: &mut ExecContext<'_>,
-) -> Result<Explained> {
+) -> Result<BatchRun> {
     let begun = Instant::now();
     // Data-modifying CTEs have not run.
     if let PlanKind::Parts(whole) = &plan.kind {
@@ -66,37 +101,19 @@ pub async fn explain(
             .filter_map(|part| part.index)
             .for_each(|index| given.set(GivenSlot::With(index), vec![]));
     }
-    let (env, mut locks, _guard) = super::run::environment(plan, params, given, cx);
-    let node = cx.node;
-    let engine = &node.engine;
-    let (mut query, mut hides_rows) = (query.clone(), false);
-    query.for_each_query(0, &mut |query, _| hides_rows |= query.secured);
-    if options.analyze {
-        serving(run_init_plans(&mut query, &env, engine), &mut locks, cx).await?;
-    }
+    let (env, _requests, _guard) = super::run::environment(plan, params, given, cx);
     let mut lowerer = Lowerer::new(env.clone());
-    let lowered = lowerer.query(&query)?;
+    let lowered = lowerer.query(query)?;
     let read = std::mem::take(&mut *env.session.child_tables.lock());
     child_tables::enter(cx, &plan.catalog, &read).await?;
-    let threads = lowerer.cost_class().threads();
-    let planned = Planned::new(engine, &lowered.plan, threads).await?;
-    let planning = begun.elapsed();
-    let mut execution = None;
-    if options.analyze {
-        let begun = Instant::now();
-        let mut batches = planned.start(&env)?;
-        while serving(batches.next(), &mut locks, cx).await?.is_some() {
-            cx.cancel.check()?;
-        }
-        execution = Some(begun.elapsed());
-    }
-    let names = Names::new(&planned.plan, options.verbose);
-    let printer = Printer { env: &env, names, options, hides_rows };
-    let mut root = printer.node(&planned.plan)?;
-    if let (Some(actual), Some(taken)) = (&mut root.actual, execution) {
-        actual.total = taken.as_secs_f64() * 1e3;
-    }
-    Ok(Explained { root, planning, execution })
+    let plan = Planned::new(&cx.node.engine, &lowered.plan, lowerer.cost_class().threads()).await?.plan;
+    Ok(BatchRun {
+        env,
+        plan,
+        hides_rows: hides_rows(query),
+        planning: begun.elapsed(),
+        time: Mutex::default(),
+    })
 }
 
 struct Printer<'a> {
@@ -105,6 +122,7 @@ struct Printer<'a> {
     options: &'a Options,
     /// Policies or a barrier view do: which segments a predicate rules out would show their values.
     hides_rows: bool,
+    is_subplan: bool,
 }
 
 impl Printer<'_> {
@@ -263,10 +281,11 @@ impl Printer<'_> {
         let mut node = Node::new("Sort").over(self.node(sort.input())?);
         node.details.push(("Sort Key".into(), Detail::List(keys)));
         match sort.fetch() {
-            Some(_) => {
+            Some(fetch) => {
                 let input = node.children.first().map(|child| child.estimate).unwrap_or_default();
                 node.estimate = sorted(input);
-                node.actual = node.children.first().and_then(|child| child.actual);
+                let input = node.children.first().and_then(|child| child.actual);
+                node.actual = input.map(|input| Actual { rows: input.rows.min(fetch as u64), ..input });
                 Ok(Node::new("Limit").over(node))
             }
             None => Ok(node),
@@ -281,11 +300,15 @@ impl Printer<'_> {
         for child in plan.children() {
             node = node.over(self.node(child)?);
         }
+        if let Some(recursive) = plan.downcast_ref::<RecursiveExec>() {
+            let names = Names::new(&recursive.next, self.options.verbose);
+            node = node.over(Printer { names, is_subplan: true, ..*self }.node(&recursive.next)?);
+        }
         let of_program =
             plan.downcast_ref::<UnaryExec>().into_iter().flat_map(|unary| &unary.recipe.subplans);
         for subquery in of_program.chain(plan.downcast_ref::<ApplyExec>().map(ApplyExec::subquery)) {
             let names = Names::new(subquery, self.options.verbose);
-            let inner = Printer { names, ..*self };
+            let inner = Printer { names, is_subplan: true, ..*self };
             let mut subplan = inner.node(subquery)?;
             subplan.role = "SubPlan";
             subplan.name = Some("SubPlan".into());
@@ -306,17 +329,27 @@ impl Printer<'_> {
         let total = input_cost + input_rows * OPERATOR_COST + rows * ROW_COST;
         let startup = if blocks { input_cost } else { inputs().map(|e| e.startup).fold(0.0, f64::max) };
         node.estimate = Estimate { startup, total, rows, width: self.names.width(&plan.schema()) };
-        if let Some(metrics) = plan.metrics().filter(|_| self.options.analyze) {
-            let below: f64 = node.children.iter().filter_map(|c| c.actual).map(|a| a.total).sum();
-            let own = metrics.elapsed_compute().unwrap_or(0) as f64 / 1e6;
-            let partitions = plan.properties().output_partitioning().partition_count().max(1) as f64;
-            let total = below + own / partitions;
-            let startup = if blocks { below } else { 0.0 };
-            let rows = metrics.output_rows().unwrap_or(0) as u64;
-            node.actual = Some(Actual { startup, total, rows, loops: 1 });
+        if let Some(reruns) = self.env.reruns.get() {
+            let mut totals = reruns.totals(plan);
+            totals.loops = totals.loops.max((!self.is_subplan).into());
+            if plan.is::<PlaceholderRowExec>() {
+                totals.rows = totals.loops;
+            }
+            node.actual = (totals.loops > 0).then(|| actual(plan, totals, &node.children, blocks));
         }
         node
     }
+}
+
+/// `blocks`: the operator reads all of its input before it gives a row.
+fn actual(plan: &Arc<dyn ExecutionPlan>, totals: Totals, inputs: &[Node], blocks: bool) -> Actual {
+    let Totals { loops, rows, own_time, poll_time } = totals;
+    let inputs = inputs.iter().filter_map(|input| input.actual);
+    let below = inputs.fold(0.0, |sum, input| sum + input.total * input.loops as f64) / loops as f64;
+    let partitions = plan.properties().output_partitioning().partition_count().max(1) as f64;
+    let millis = |nanos: u64| nanos as f64 / 1e6 / partitions / loops as f64;
+    let total = (below + millis(own_time)).max(millis(poll_time));
+    Actual { startup: if blocks { below } else { 0.0 }, total, rows: per_loop(rows, loops), loops }
 }
 
 /// The step of a scan that reads segments.

@@ -2,6 +2,7 @@
 
 use super::column::{ColumnBuilder, arrow_type};
 use super::env::QueryEnv;
+use super::measure::OutputMetrics;
 use super::scan::{PartitionTree, ScanExec, ScanPlan};
 use super::shared::{Shared, SharedPlan, WorkTable};
 use super::virtual_table::VirtualRead;
@@ -24,6 +25,7 @@ use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown};
 use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr, create_physical_expr};
 use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
+use datafusion::physical_plan::metrics::MetricsSet;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties};
 use futures::future::BoxFuture;
@@ -223,12 +225,13 @@ struct LeafExec {
     columns: Vec<PlanColumn>,
     env: Arc<QueryEnv>,
     properties: Arc<PlanProperties>,
+    metrics: OutputMetrics,
 }
 
 impl LeafExec {
     fn new(source: LeafSource, columns: Vec<PlanColumn>, env: Arc<QueryEnv>) -> LeafExec {
         let properties = Arc::new(properties_of(schema_of(&columns)));
-        LeafExec { source, columns, env, properties }
+        LeafExec { source, columns, env, properties, metrics: OutputMetrics::default() }
     }
 }
 
@@ -288,7 +291,7 @@ impl ExecutionPlan for LeafExec {
         let builder = BatchBuilder::new(&self.columns);
         let env = self.env.clone();
         let params = env.params();
-        Ok(match &self.source {
+        let batches = match &self.source {
             LeafSource::Values { rows, step, projected } => {
                 let (rows, step, projected, mut builder) = (rows.clone(), *step, projected.clone(), builder);
                 let batches = (0..rows.len()).step_by(step).map(move |first| {
@@ -330,7 +333,8 @@ impl ExecutionPlan for LeafExec {
                     shared.clone().read(context).map(move |batch| Ok(batch?.project(&projected)?)),
                 )
             }
-        })
+        };
+        Ok(self.metrics.record(batches))
     }
 
     fn partition_statistics(&self, _: Option<usize>) -> DfResult<Arc<Statistics>> {
@@ -339,6 +343,10 @@ impl ExecutionPlan for LeafExec {
             _ => Precision::Absent,
         };
         Ok(Arc::new(Statistics::new_unknown(&self.schema()).with_num_rows(rows)))
+    }
+
+    fn metrics(&self) -> Option<MetricsSet> {
+        Some(self.metrics.to_set())
     }
 }
 

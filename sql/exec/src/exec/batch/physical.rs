@@ -57,8 +57,11 @@ impl Planned {
         if self.threads == Threads::Short {
             self.plan = up_to_errors(self.plan).map_err(from_df)?;
         }
-        self.plan = gathered(self.plan, Some(demand));
-        Ok(self)
+        Ok(self.on_demand(demand))
+    }
+
+    pub(super) fn on_demand(self, demand: Arc<Demand>) -> Planned {
+        Planned { plan: gathered(self.plan, Some(demand)), ..self }
     }
 }
 

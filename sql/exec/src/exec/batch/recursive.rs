@@ -4,6 +4,7 @@ use super::column::ColumnReader;
 use super::demand::gathered;
 use super::env::QueryEnv;
 use super::leaf::{PlanColumn, adapt_df, properties_of, schema_of};
+use super::measure::{OutputMetrics, rerun};
 use super::shared::WorkTable;
 use crate::Result;
 use crate::plan::row_key;
@@ -18,7 +19,8 @@ use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::{Expr, LogicalPlan, UserDefinedLogicalNodeCore};
 use datafusion::physical_expr::PhysicalExpr;
-use datafusion::physical_plan::execution_plan::{execute_stream, reset_plan_states};
+use datafusion::physical_plan::execution_plan::execute_stream;
+use datafusion::physical_plan::metrics::MetricsSet;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, Distribution, ExecutionPlan, PlanProperties};
 use futures::{StreamExt, stream};
 use rustc_hash::FxHashSet;
@@ -109,17 +111,18 @@ impl UserDefinedLogicalNodeCore for RecursiveNode {
 }
 
 #[derive(Debug)]
-struct RecursiveExec {
+pub(super) struct RecursiveExec {
     input: Arc<dyn ExecutionPlan>,
-    next: Arc<dyn ExecutionPlan>,
+    pub(super) next: Arc<dyn ExecutionPlan>,
     step: Arc<Step>,
     properties: Arc<PlanProperties>,
+    metrics: OutputMetrics,
 }
 
 impl RecursiveExec {
     fn new(input: Arc<dyn ExecutionPlan>, next: Arc<dyn ExecutionPlan>, step: Arc<Step>) -> RecursiveExec {
         let properties = Arc::new(properties_of(schema_of(&step.columns)));
-        RecursiveExec { input, next, step, properties }
+        RecursiveExec { input, next, step, properties, metrics: OutputMetrics::default() }
     }
 }
 
@@ -172,7 +175,11 @@ impl ExecutionPlan for RecursiveExec {
             context,
         };
         let next = |r: Rounds| async move { r.next().await.map_err(to_df) };
-        Ok(adapt_df(self.schema(), stream::try_unfold(rounds, next)))
+        Ok(self.metrics.record(adapt_df(self.schema(), stream::try_unfold(rounds, next))))
+    }
+
+    fn metrics(&self) -> Option<MetricsSet> {
+        Some(self.metrics.to_set())
     }
 }
 
@@ -205,7 +212,7 @@ impl Rounds {
                 None if self.round.is_empty() => return Ok(None),
                 None => {
                     self.step.table.set(std::mem::take(&mut self.round));
-                    let plan = reset_plan_states(self.next.clone()).map_err(from_df)?;
+                    let plan = rerun(&self.next, self.step.env.reruns.get()).map_err(from_df)?;
                     self.source = execute_stream(plan, self.context.clone()).map_err(from_df)?;
                 }
             }

@@ -2,13 +2,15 @@
 //! partitions of that round. So its hash tables hold the rows of one partition, and a query for the first rows in the order of
 //! the key ends with the partition that has the last of them.
 
+use super::env::QueryEnv;
 use super::leaf::adapt_df;
+use super::measure::rerun;
 use crate::Oid;
 use crate::catalog::{CatalogSnapshot, TableDescriptor};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::execution_plan::{execute_stream, reset_plan_states};
+use datafusion::physical_plan::execution_plan::execute_stream;
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -56,6 +58,7 @@ impl PartitionRounds {
     pub(super) fn run(
         self: Arc<Self>,
         plan: Arc<dyn ExecutionPlan>,
+        env: Arc<QueryEnv>,
         context: Arc<TaskContext>,
     ) -> SendableRecordBatchStream {
         let (schema, needed) = (plan.schema(), self.needed.lock().clone());
@@ -68,7 +71,7 @@ impl PartitionRounds {
             let count = move |batch: &RecordBatch| {
                 found.fetch_add(if round == 0 { 0 } else { batch.num_rows() }, Ordering::Relaxed);
             };
-            let rows = reset_plan_states(plan.clone()).and_then(|plan| execute_stream(plan, context.clone()));
+            let rows = rerun(&plan, env.reruns.get()).and_then(|plan| execute_stream(plan, context.clone()));
             rows.map(|rows| rows.inspect_ok(count))
         });
         adapt_df(schema, each.try_flatten())

@@ -4,6 +4,7 @@
 use super::column::ColumnReader;
 use super::demand::Demand;
 use super::env::{GivenRows, QueryEnv};
+use super::explain::{BatchRun, hides_rows, outline};
 use super::init_plan::run_init_plans;
 use super::leaf::PlanColumn;
 use super::lower::Lowerer;
@@ -17,9 +18,9 @@ use crate::plan::Plan;
 use crate::resources::engine::Batches;
 use crate::types::Datum;
 use datafusion::arrow::array::RecordBatch;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use txn::Access;
 
@@ -31,12 +32,14 @@ const CANCEL_POLL: Duration = Duration::from_millis(20);
 pub struct BatchState {
     given: GivenRows,
     running: Option<Running>,
+    /// Where an instrument wants the plan.
+    noted: Option<Arc<OnceLock<BatchRun>>>,
 }
 
 impl BatchState {
     /// A query that reads rows computed before.
-    pub fn over(given: GivenRows) -> BatchState {
-        BatchState { given, running: None }
+    pub fn over(given: GivenRows, noted: Option<Arc<OnceLock<BatchRun>>>) -> BatchState {
+        BatchState { given, running: None, noted }
     }
 
     /// Rows since the portal was last suspended.
@@ -69,7 +72,8 @@ pub async fn run(
     sink: &mut dyn RowSink,
 ) -> Result<Progress> {
     if state.running.is_none() {
-        state.running = Some(open(plan, query, params, state.given.clone(), cx).await?);
+        state.running =
+            Some(open(plan, query, params, (state.given.clone(), state.noted.as_deref()), cx).await?);
     }
     let Some(running) = &mut state.running else { return Ok(Progress::Done("SELECT 0".into())) };
     let mut now = 0;
@@ -79,7 +83,10 @@ pub async fn run(
         }
         cx.cancel.check()?;
         running.demand.request(max_rows.map(|rows| rows - now));
-        match running.next_batch(cx).await? {
+        let timed = state.noted.as_ref().and_then(|noted| noted.get()).map(|run| (run, Instant::now()));
+        let batch = running.next_batch(cx).await;
+        timed.inspect(|(run, since)| *run.time.lock() += since.elapsed());
+        match batch? {
             Some(batch) => {
                 running.batch = Some(batch);
                 running.at = 0;
@@ -93,15 +100,18 @@ async fn open(
     plan: &Plan,
     query: &Query,
     params: &[Datum],
-    given: GivenRows,
+    (given, noted): (GivenRows, Option<&OnceLock<BatchRun>>),
     cx: &mut ExecContext<'_>,
 ) -> Result<Running> {
     let (env, mut requests, guard) = environment(plan, params, given, cx);
+    if noted.is_some() {
+        env.reruns.get_or_init(Default::default);
+    }
     let node = cx.node;
     let engine = &node.engine;
-    let mut query = query.clone();
+    let (hides_rows, mut query) = (noted.is_some() && hides_rows(query), query.clone());
     serving(run_init_plans(&mut query, &env, engine), &mut requests, cx).await?;
-    let mut lowerer = Lowerer::new(env.clone());
+    let (begun, mut lowerer) = (Instant::now(), Lowerer::new(env.clone()));
     let lowered = lowerer.query(&query)?;
     let read = std::mem::take(&mut *env.session.child_tables.lock());
     child_tables::enter(cx, &plan.catalog, &read).await?;
@@ -109,7 +119,17 @@ async fn open(
     let cost_class = lowerer.cost_class();
     let threads = if cx.depth == 0 { cost_class.threads() } else { cost_class.single_thread() };
     let demand = Arc::new(Demand::default());
-    let planned = Planned::new(engine, &lowered.plan, threads).await?.for_client(demand.clone())?;
+    let planned = Planned::new(engine, &lowered.plan, threads).await?;
+    cx.note_outline(|| outline(&planned.plan, &plan.catalog));
+    let planned = match noted {
+        // The operators that stop at an error do not count their rows.
+        Some(noted) => {
+            let (env, plan, planning) = (env.clone(), planned.plan.clone(), begun.elapsed());
+            noted.get_or_init(|| BatchRun { env, plan, hides_rows, planning, time: Default::default() });
+            planned.on_demand(demand.clone())
+        }
+        None => planned.for_client(demand.clone())?,
+    };
     let batches = planned.start(&env)?;
     Ok(Running {
         batches,

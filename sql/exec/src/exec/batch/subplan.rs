@@ -5,6 +5,7 @@ use super::column::ColumnReader;
 use super::demand::gathered;
 use super::env::QueryEnv;
 use super::leaf::PlanColumn;
+use super::measure::rerun;
 use crate::expr::Compiled;
 use crate::functions::aggregate::nest;
 use crate::plan::row_key;
@@ -19,7 +20,7 @@ use datafusion::common::Result as DfResult;
 use datafusion::execution::TaskContext;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::execution_plan::{execute_stream, reset_plan_states};
+use datafusion::physical_plan::execution_plan::execute_stream;
 use futures::StreamExt;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::{Arc, OnceLock};
@@ -191,7 +192,7 @@ impl Runner {
         self.sub.env.cancel.check()?;
         let params: Vec<Datum> = self.base.iter().chain(outer).cloned().collect();
         self.sub.env.set_params(params.into());
-        let plan = reset_plan_states(self.plan.clone()).map_err(from_df)?;
+        let plan = rerun(&self.plan, self.sub.env.reruns.get()).map_err(from_df)?;
         execute_stream(plan, self.context.clone()).map_err(from_df)
     }
 

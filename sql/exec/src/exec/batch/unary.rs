@@ -9,6 +9,7 @@ use super::env::QueryEnv;
 use super::leaf::{PlanColumn, adapt_df, properties_of, schema_of};
 use super::limit::LimitWork;
 use super::lock_rows::{LockRows, LockRun};
+use super::measure::OutputMetrics;
 use super::rounds::PartitionRounds;
 use super::row_program::{ProgramRun, RowProgram};
 use super::subplan::{Runner, SubPlan};
@@ -26,6 +27,7 @@ use datafusion::common::{Column, DFSchemaRef, Result as DfResult};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::{Expr, LogicalPlan, UserDefinedLogicalNodeCore};
 use datafusion::physical_expr::{OrderingRequirements, PhysicalExpr};
+use datafusion::physical_plan::metrics::MetricsSet;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, Distribution, ExecutionPlan, ExecutionPlanProperties, Partitioning,
     PlanProperties,
@@ -293,6 +295,7 @@ pub(super) struct UnaryExec {
     input: Arc<dyn ExecutionPlan>,
     pub(super) recipe: Arc<Recipe>,
     properties: Arc<PlanProperties>,
+    metrics: OutputMetrics,
 }
 
 impl UnaryExec {
@@ -304,7 +307,7 @@ impl UnaryExec {
         let properties = properties_of(Arc::new(Schema::new(fields)));
         let properties =
             Arc::new(properties.with_partitioning(Partitioning::UnknownPartitioning(partitions)));
-        UnaryExec { input, recipe, properties }
+        UnaryExec { input, recipe, properties, metrics: OutputMetrics::default() }
     }
 }
 
@@ -363,8 +366,18 @@ impl ExecutionPlan for UnaryExec {
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
+        Ok(self.metrics.record(self.batches(partition, context)?))
+    }
+
+    fn metrics(&self) -> Option<MetricsSet> {
+        Some(self.metrics.to_set())
+    }
+}
+
+impl UnaryExec {
+    fn batches(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         if let Work::PartitionRounds(rounds) = &*self.recipe.work {
-            return Ok(rounds.clone().run(self.input.clone(), context));
+            return Ok(rounds.clone().run(self.input.clone(), self.recipe.env.clone(), context));
         }
         let input = self.input.execute(partition, context.clone())?;
         if let Work::RowProgram(program) = &*self.recipe.work {

@@ -15,7 +15,7 @@ mod scan;
 mod subplans;
 mod window;
 
-pub use measure::{Measured, Measurements, Stage};
+pub use measure::{Measurements, Stage};
 
 use crate::exec::access::CatalogReads;
 use crate::exec::access::{ExecContext, child_tables};
@@ -80,7 +80,7 @@ pub async fn run(
     run: &RowRun,
     eval: EvalContext<'_>,
     given: &GivenRows,
-    measurements: &mut Measurements,
+    measurements: &Measurements,
     cx: &mut ExecContext<'_>,
 ) -> Result<Outcome> {
     let query = &run.plan.query;
@@ -121,7 +121,7 @@ struct Search<'s, 'c> {
     call: CallContext<'s>,
     cx: &'s mut ExecContext<'c>,
     given: &'s GivenRows,
-    measurements: &'s mut Measurements,
+    measurements: &'s Measurements,
     /// The statement's parameters, which every row begins with.
     params: usize,
     /// The work that is left, in the unit of `plan::cost`.

@@ -60,6 +60,7 @@ pub async fn run(
     sink: &mut dyn RowSink,
 ) -> Result<Progress> {
     let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
+    let mut since = cx.now_if_measured();
     let reading = match &mut state.0 {
         Some(reading) => reading,
         none => none.insert(Box::new(open(plan, partition_tree, &eval, cx).await?)),
@@ -70,12 +71,16 @@ pub async fn run(
         if let Some(select) = child_table {
             let read = select.read.as_ref().ok_or_else(without_read)?;
             let left = max_rows.map(|max| max - (running.sent - before));
-            match select::scan(running, read, select, &eval, cx, left, sink).await? {
+            let progress = select::scan(running, read, select, &eval, cx, left, sink).await;
+            running.report(partition_tree, Some(read), since, cx);
+            since = cx.now_if_measured();
+            match progress? {
                 Progress::Done(_) => {}
                 progress => return Ok(progress),
             }
         }
         let Some(next) = later.next().filter(|_| !running.has_enough()) else {
+            running.report(partition_tree, None, since, cx);
             return Ok(Progress::Done(format!("SELECT {}", running.sent)));
         };
         let select = child_table.insert(partition_tree.child_table(next, &plan.catalog)?);

@@ -1,15 +1,18 @@
 //! SELECT in the row executor: a cursor, a filter, a projection, straight into the sink.
 
+use crate::exec::access::instrument::Measured;
 use crate::exec::access::lock::{prefetch_selected, prefetch_window, take_found};
 use crate::exec::access::read::{Cursor, whole_key};
 use crate::exec::access::sequence::fetch_for_row;
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::expr::{CallContext, Compiled, EvalContext};
+use crate::plan::outline::listed;
 use crate::plan::{Access, AccessPath, Bound, Plan, SelectPlan, TableRead};
 use crate::statistics::StatisticsStore;
 use crate::types::{self, Datum};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
+use std::time::Instant;
 use txn::{Key, Lookup, ReadView};
 
 /// Rows between two checks of the cancel token.
@@ -36,6 +39,9 @@ pub struct Running {
     left: Option<u64>,
     /// Rows since the portal was last suspended: what the command tag counts.
     pub(super) sent: u64,
+    /// Since the last `report`: of the table, and of the result.
+    read: Measured,
+    given: Measured,
 }
 
 impl SelectState {
@@ -60,8 +66,9 @@ pub async fn run(
 ) -> Result<Progress> {
     let info = cx.info;
     let eval = EvalContext { call: CallContext::new(info, &plan.catalog), params };
+    let since = cx.now_if_measured();
     if let SelectState::Start = state {
-        if let (Some(read), None, None) = (&select.read, &select.limit, &select.offset)
+        if let (Some(read), None, None, None) = (&select.read, &select.limit, &select.offset, since)
             && let Access::Key(bounds) = &read.access
         {
             let progress = point(read, bounds, select, &eval, cx, max_rows, sink).await;
@@ -72,10 +79,15 @@ pub async fn run(
         *state = SelectState::Running(Box::new(running));
     }
     let SelectState::Running(running) = state else { return Ok(Progress::Done("SELECT 0".into())) };
-    match (&select.read, running.cursor.is_some()) {
+    // A cancel may drop this future: the instrument then knows at least that the scan has begun.
+    running.report(select, select.read.as_ref(), since, cx);
+    let since = cx.now_if_measured();
+    let progress = match (&select.read, running.cursor.is_some()) {
         (Some(read), true) => Box::pin(scan(running, read, select, &eval, cx, max_rows, sink)).await,
         _ => constant_row(running, select, &eval, cx, sink).await,
-    }
+    };
+    running.report(select, select.read.as_ref(), since, cx);
+    progress
 }
 
 /// One row by its key, from memory: the fast path, without cursor, state or pause. `None`: nothing has happened, `run` may wait
@@ -169,8 +181,21 @@ async fn open(select: &SelectPlan, eval: &EvalContext<'_>, cx: &mut ExecContext<
     let mut running = Running::new(select, eval)?;
     if let Some(read) = &select.read {
         running.begin(read, &cx.node.statistics, cx.txn.view(cx.node), eval).await?;
+        note_path(read, &running.path, eval, cx);
     }
     Ok(running)
+}
+
+/// Tells the history of an access path that the values of this execution have chosen.
+pub(crate) fn note_path(
+    read: &TableRead,
+    path: &AccessPath,
+    eval: &EvalContext<'_>,
+    cx: &mut ExecContext<'_>,
+) {
+    if !matches!(path, AccessPath::Planned) {
+        cx.note_outline(|| listed("row", [read.by(path).outline(eval.call.catalog)].into_iter()).into());
+    }
 }
 
 impl Running {
@@ -178,7 +203,32 @@ impl Running {
         let left = row_count(select.limit.as_ref(), eval, "LIMIT")?;
         let skip = row_count(select.offset.as_ref(), eval, "OFFSET")?.unwrap_or(0);
         let output = Vec::with_capacity(select.targets.len());
-        Ok(Running { cursor: None, path: AccessPath::Planned, values: vec![], output, skip, left, sent: 0 })
+        let (read, given) = (Measured::default(), Measured { loops: 1, ..Measured::default() });
+        Ok(Running {
+            cursor: None,
+            path: AccessPath::Planned,
+            values: vec![],
+            output,
+            skip,
+            left,
+            sent: 0,
+            read,
+            given,
+        })
+    }
+
+    /// Gives its counts to the instrument, as those of `part`.
+    pub(super) fn report<T>(
+        &mut self,
+        part: &T,
+        read: Option<&TableRead>,
+        since: Option<Instant>,
+        cx: &mut ExecContext<'_>,
+    ) {
+        if let Some(read) = read {
+            cx.measure(part, read.codec.table.oid, since, std::mem::take(&mut self.read));
+        }
+        cx.measure(part, Oid::NONE, since, std::mem::take(&mut self.given));
     }
 
     /// The next rows come from a table.
@@ -195,6 +245,7 @@ impl Running {
             cursor.expect_rows(left.saturating_add(self.skip));
         }
         self.values = vec![Datum::Null; read.codec.width()];
+        self.read.loops += u64::from(!self.has_enough());
         Ok(())
     }
 
@@ -237,7 +288,7 @@ async fn constant_row(
         project(&select.targets, eval, &[], &mut running.output)?;
         cx.info.settle().await?;
         sink.row(&running.output)?;
-        running.sent = 1;
+        (running.sent, running.given.rows) = (1, 1);
     }
     Ok(Progress::Done(format!("SELECT {}", running.sent)))
 }
@@ -251,7 +302,9 @@ pub(super) async fn scan(
     max_rows: Option<u64>,
     sink: &mut dyn RowSink,
 ) -> Result<Progress> {
-    let Running { cursor: Some(cursor), path, values, output, skip, left, sent } = running else {
+    let Running { cursor: Some(cursor), path, values, output, skip, left, sent, read: counts, given } =
+        running
+    else {
         return Err(SqlError::internal("select without cursor"));
     };
     let (read, mut now) = (read.by(path), 0);
@@ -262,8 +315,10 @@ pub(super) async fn scan(
             }
             read.codec.decode(key, row, &read.wanted, values)?;
             if !passes(read, eval, values)? {
+                counts.removed += 1;
                 continue;
             }
+            counts.rows += 1;
             let locked: Key;
             let mut key = key;
             if let Some(lock) = &select.lock {
@@ -294,6 +349,7 @@ pub(super) async fn scan(
             sink.row(output)?;
             now += 1;
             *sent += 1;
+            given.rows += 1;
             *left = left.map(|n| n - 1);
             if max_rows == Some(now) {
                 *sent = 0;

@@ -40,6 +40,7 @@ pub(super) use part::PartsContext;
 
 use super::after::AfterQueue;
 use super::{BulkRows, Router, constraint};
+use crate::exec::access::instrument::Measured;
 use crate::exec::access::{ExecContext, Progress, RowChange, RowSink};
 use crate::exec::batch::GivenRows;
 use crate::expr::{CallContext, EvalContext};
@@ -53,6 +54,7 @@ use pipe::PipedInsert;
 use row_lock::ChangedKeys;
 use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
+use std::time::Instant;
 use storage::Ts;
 use store::UniqueLock;
 
@@ -107,6 +109,8 @@ pub(super) struct ModifyExecutor<'e, 'c> {
     pub(super) held: HeldRows,
     /// Set once many rows have been inserted.
     pub(super) bulk: Option<BulkRows>,
+    /// Rows that have failed the filter of the current read, since it was last measured.
+    removed: u64,
 }
 
 pub async fn run(
@@ -236,6 +240,7 @@ impl<'e, 'c> ModifyExecutor<'e, 'c> {
             returning: VecDeque::new(),
             held: HeldRows::default(),
             bulk: None,
+            removed: 0,
         }
     }
 }
@@ -255,7 +260,8 @@ impl ModifyExecutor<'_, '_> {
     }
 
     async fn execute(&mut self) -> Result<()> {
-        let modify = self.modify;
+        let (modify, since) = (self.modify, self.cx.now_if_measured());
+        self.report(since, 1);
         self.begin_commands().await?;
         let changed = match &modify.action {
             ModifyAction::Insert { rows, stages, columns, on_conflict } => {
@@ -266,12 +272,19 @@ impl ModifyExecutor<'_, '_> {
             ModifyAction::Merge { rows, steps } => Box::pin(self.merge(rows, steps)).await,
             ModifyAction::Referential => Err(SqlError::internal("an action without its statement")),
         };
+        self.report(since, 0);
         if let Err(error) = changed {
             return Err(Box::pin(self.first_error(error)).await);
         }
         self.leave();
         self.finish_returning().await?;
         self.end_commands().await
+    }
+
+    /// Tells the instrument that the statement has begun, or of its RETURNING rows.
+    fn report(&mut self, since: Option<Instant>, loops: u64) {
+        let rows = if self.statement.returning.is_some() { self.affected } else { 0 };
+        self.cx.measure(self.statement, Oid::NONE, since, Measured { loops, rows, ..Measured::default() });
     }
 
     /// Counts a row and computes its RETURNING row, `elsewhere` being what came with it from other

@@ -305,7 +305,9 @@ pub(super) async fn run(
     if plan.trigger.function < Oid::FIRST_USER {
         return super::builtin_trigger::run(&plan.trigger, variables, &cx.call());
     }
-    let may_end = std::mem::replace(&mut cx.txn.may_end, MayEnd::No);
+    let (may_end, since) = (std::mem::replace(&mut cx.txn.may_end, MayEnd::No), cx.now_if_measured());
+    let table = since.and_then(|_| variables.values.iter().find(|(name, ..)| name == "tg_relid"));
+    let table = if let Some((_, _, Datum::Oid(table))) = table { *table } else { Oid::NONE };
     let depth = cx.info.clone();
     let _inside = depth.trigger_depth.enter();
     let catalog = cx.txn.catalog().shared().clone();
@@ -315,5 +317,8 @@ pub(super) async fn run(
         None => Err(SqlError::internal("trigger without its function")),
     };
     cx.txn.may_end = may_end;
+    if let Some((since, instrument)) = since.zip(cx.instrument()) {
+        instrument.add_trigger(&plan.trigger.name, table, since.elapsed());
+    }
     returned
 }

@@ -126,10 +126,21 @@ fn run(routine: &Routine, args: &[Datum], cx: &CallContext<'_>, calls: &Calls<'_
     let env =
         Env::new(routine, CallContext { users: cx.users.filter(|_| !signature.is_volatile), ..*cx }, calls);
     let mut machine = Machine::new(routine, args);
+    machine.join_profile(routine, cx, || Some(std::thread::current().id()));
+    let result = run_to_end(&mut machine, &env);
+    if let Some(call) = machine.profiled.take_if(|_| calls.is_given_up()) {
+        call.discard();
+    }
+    result
+}
+
+#[inline]
+fn run_to_end(machine: &mut Machine, env: &Env<'_>) -> Result<Datum> {
+    let calls = env.calls;
     loop {
-        let served = match machine.run(&env) {
+        let served = match machine.run(env) {
             Ok(Stop::Done(value)) => return calls.spend(machine.iterations + 1).map(|()| value),
-            Ok(stop) => serve(&mut machine, &env, stop),
+            Ok(stop) => serve(machine, env, stop),
             Err(error) => Err(error),
         };
         match served {
@@ -137,7 +148,7 @@ fn run(routine: &Routine, args: &[Datum], cx: &CallContext<'_>, calls: &Calls<'_
             Ok(Some(value)) => return Ok(value),
             Err(error) if calls.is_given_up() => return Err(error),
             Err(error) => {
-                machine.recover(&env, error)?;
+                machine.recover(env, error)?;
                 // Handlers may call again without end, and never return.
                 calls.spend(ITERATIONS_OF_MUCH)?;
             }

@@ -5,6 +5,7 @@ use super::frame::Frame;
 use super::regions::Region;
 use super::{Calls, Routine, Typed, Value};
 use crate::expr::{CallContext, EvalContext};
+use crate::info::profiler::ProfiledCall;
 use crate::syntax::plpgsql::program::{Address, Failure, FragmentId, Op, Slot};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -38,6 +39,7 @@ pub struct Machine {
     pub(super) iterations: u32,
     /// The propagating error already has the context line of this body.
     pub(super) is_placed: bool,
+    pub(super) profiled: Option<Box<ProfiledCall>>,
 }
 
 /// Why a machine does not go on by itself.
@@ -87,6 +89,7 @@ impl Machine {
             row_count: 0,
             iterations: 0,
             is_placed: false,
+            profiled: None,
         }
     }
 
@@ -95,6 +98,9 @@ impl Machine {
         loop {
             self.at = self.next;
             let instruction = &env.routine.program.code[self.at];
+            if self.profiled.is_some() {
+                self.profile(env, instruction);
+            }
             let value = match instruction.value {
                 None => None,
                 Some(_) if self.given.is_some() => self.given.take(),

@@ -77,14 +77,14 @@ fn arm(access: &Access, read: &TableRead, catalog: &CatalogSnapshot) -> Node {
     if let Some(arms) = access.arms() {
         let kind = if matches!(access, Access::Union(_)) { "BitmapOr" } else { "BitmapAnd" };
         let member = |own| Node { role: "Member", ..arm(own, read, catalog) };
-        return arms.iter().map(member).fold(Node::new(kind), Node::over);
+        return arms.iter().map(member).fold(Node { is_unmeasured: true, ..Node::new(kind) }, Node::over);
     }
     let index = match access.index() {
         Some(index) => Some(&read.codec.indexes[index].name),
         None => catalog.index(read.codec.table.primary_key).map(|index| &index.name),
     };
     let title = format!("Bitmap Index Scan on {}", index.map_or("", String::as_str));
-    Node { title, ..Node::new("Bitmap Index Scan") }
+    Node { title, is_unmeasured: true, ..Node::new("Bitmap Index Scan") }
 }
 
 fn all_of(predicates: &[Expr]) -> Option<Expr> {

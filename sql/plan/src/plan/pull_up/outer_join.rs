@@ -36,7 +36,7 @@ fn reduce(item: &mut FromItem, required: &[FromIndex]) {
 }
 
 /// The ranges for whose null-extended rows a predicate is not true.
-fn required_by(predicate: &Expr) -> Vec<FromIndex> {
+pub(in crate::plan) fn required_by(predicate: &Expr) -> Vec<FromIndex> {
     let is_scalar =
         |e: &Expr| Registry::get().type_by_oid(e.ty.oid).is_some_and(|ty| ty.kind == TypeKind::Base);
     match &predicate.kind {

@@ -3,7 +3,7 @@
 use super::{Printer, of_copy};
 use crate::exec::batch::scan::{ChildTable, LOOKUP_KEYS, PartitionTree, ScanExec};
 use crate::plan::explain::append::{append, child_table_alias};
-use crate::plan::explain::{Actual, Detail, Node};
+use crate::plan::explain::{Actual, Detail, Node, per_loop};
 use crate::plan::{Shown, scan};
 use datafusion::physical_plan::ExecutionPlan;
 use std::sync::Arc;
@@ -41,9 +41,9 @@ impl Printer<'_> {
         let mut node = scan(&shown, &self.env.catalog, &self.env.info);
         let [loops, passed, removed] =
             [&counts.runs, &counts.passed, &counts.removed].map(|count| count.load(Ordering::Relaxed));
-        node.actual = whole.map(|whole| Actual { rows: passed / loops.max(1), loops, ..whole });
+        node.actual = whole.map(|whole| Actual { rows: per_loop(passed, loops), loops, ..whole });
         if removed > 0 {
-            node.details.push(("Rows Removed by Filter".into(), Detail::Count(removed / loops.max(1))));
+            node.details.push(("Rows Removed by Filter".into(), Detail::Count(per_loop(removed, loops))));
         }
         node
     }

@@ -92,14 +92,7 @@ impl Search<'_, '_> {
                     if query.defers_inner && !query.inner.is_empty() {
                         self.eval_subplans(&query.inner, std::slice::from_mut(&mut row)).await?;
                     }
-                    let eval = self.over(&row);
-                    given.push(
-                        query
-                            .targets
-                            .iter()
-                            .map(|(target, _)| target.eval(&eval, &[]))
-                            .collect::<Result<_>>()?,
-                    );
+                    given.push(self.targets(query, &row)?);
                     if run.left == 1 && !query.ties.is_empty() {
                         run.last = Some(self.keys(&query.ties, &row)?);
                     }
@@ -107,8 +100,14 @@ impl Search<'_, '_> {
                 }
             }
             self.measurements.add(query, Stage::Result, since, given.len());
+            self.measurements.sample(query, Stage::Result, given.iter().cloned());
             Ok((!given.is_empty()).then_some(given))
         })
+    }
+
+    fn targets(&self, query: &NestedQuery, row: &Row) -> Result<Row> {
+        let eval = self.over(row);
+        query.targets.iter().map(|(target, _)| target.eval(&eval, &[])).collect()
     }
 
     /// The next joined rows that need not be compared with later ones.
@@ -150,6 +149,12 @@ impl Search<'_, '_> {
         let mut since = self.measurements.now();
         let mut ended = |search: &mut Self, stage, rows: &[Row]| {
             search.measurements.add(query, stage, since, rows.len());
+            let has_targets = (query.inner.is_empty() || !query.defers_inner)
+                && (query.windows.is_empty() || stage != Stage::Groups);
+            // A row whose select list fails may never be asked for.
+            let shown =
+                rows.iter().take_while(|_| has_targets).map_while(|row| search.targets(query, row).ok());
+            search.measurements.sample(query, stage, shown);
             since = search.measurements.now();
         };
         if let Some(plan) = &query.groups {

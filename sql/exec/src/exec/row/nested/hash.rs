@@ -50,7 +50,7 @@ impl Search<'_, '_> {
         while let Some(tuple) = self.next_tuple(&mut scan, table, &mut row).await? {
             put(table, tuple.clone(), &mut row);
             let passes = self.passes(table.filter.as_ref(), &row)?;
-            self.count_read(table, since, Some(passes));
+            self.count_read(table, since, &row, Some(passes));
             since = self.measurements.now();
             if passes && let Some(key) = self.key(&hash.inner, &row)? {
                 self.hold(std::slice::from_ref(&tuple))?;
@@ -58,7 +58,7 @@ impl Search<'_, '_> {
                 Arc::make_mut(buckets.entry(key).or_default()).push(tuple);
             }
         }
-        self.count_read(table, since, None);
+        self.count_read(table, since, &row, None);
         Ok(buckets)
     }
 

@@ -65,6 +65,7 @@ impl Search<'_, '_> {
                 join.wanted = wanted.saturating_mul(2);
                 let rows = self.passing(join.query, std::mem::take(&mut level.outer).into()).await?;
                 self.measurements.add(join.query, Stage::Late, since, rows.len());
+                self.measurements.sample(join.query, Stage::Late, rows.iter().cloned());
                 if rows.is_empty() {
                     continue;
                 }
@@ -72,6 +73,7 @@ impl Search<'_, '_> {
             };
             self.advance(step, level, wanted, &mut next.outer).await?;
             self.measurements.add(step, Stage::Join, since, next.outer.len());
+            self.measurements.sample(step, Stage::Join, next.outer.iter().cloned());
             if next.outer.is_empty() {
                 join.wanted = wanted.saturating_mul(2);
             } else if next.outer.len() as u64 == MAX_BLOCK {
@@ -112,7 +114,7 @@ impl Search<'_, '_> {
             });
             let matches = matches.transpose()?;
             if probe.is_lookup {
-                self.count_read(&step.table, since, matches);
+                self.count_read(&step.table, since, &probe.row, matches);
             }
             let Some(matches) = matches else {
                 if let Some(Probe { mut row, has_matched: false, .. }) =
@@ -151,7 +153,21 @@ impl Search<'_, '_> {
 
     /// `passes`: whether the row that was read passes the item's filter; `None` at the end.
     #[inline]
-    pub(super) fn count_read(&mut self, table: &NestedTable, since: Option<Instant>, passes: Option<bool>) {
+    pub(super) fn count_read(
+        &self,
+        table: &NestedTable,
+        since: Option<Instant>,
+        row: &Row,
+        passes: Option<bool>,
+    ) {
+        if since.is_none() {
+            return;
+        }
+        self.measurements.sample(
+            table,
+            Stage::Read,
+            passes.filter(|passes| *passes).iter().map(|_| row.clone()),
+        );
         self.measurements.add(table, Stage::Read, since, usize::from(passes == Some(true)));
         self.measurements.note(table, Stage::Read, |read| read.removed += u64::from(passes == Some(false)));
     }

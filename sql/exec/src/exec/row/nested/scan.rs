@@ -8,6 +8,7 @@ use super::clauses::Run;
 use super::{Found, Row, Search, Stage};
 use crate::exec::access::CatalogSource;
 use crate::exec::access::child_tables::read_of;
+use crate::exec::access::instrument::Measured;
 use crate::exec::access::read::{Cursor, lookup, whole_key};
 use crate::exec::row::select::passes;
 use crate::expr::set_function::SideBySide;
@@ -25,6 +26,7 @@ use bytes::Bytes;
 use merge::Merge;
 use recursion::Recursion;
 use std::sync::Arc;
+use std::time::Instant;
 
 /// What looking at a row in memory counts for.
 const LOOK: f64 = 0.25;
@@ -184,6 +186,7 @@ impl Search<'_, '_> {
         match part {
             Part::ChildTable(tree, oid) => {
                 self.child_tables.push(read_of(self.call.catalog, oid, None));
+                self.measurements.note(tree, Stage::ChildTable(oid), |read| read.loops += 1);
                 let child_table = tree.child_table(oid, self.call.catalog)?;
                 let path =
                     child_table.read.cheapest(&self.cx.node.statistics, &self.view, &self.over(row))?;
@@ -255,10 +258,14 @@ impl Search<'_, '_> {
                 let Reading { cursor, read, values } = &mut **reading;
                 let read = read.get();
                 while let Some(found) = cursor.next_in_block() {
-                    if let Some(tuple) = self.passing_tuple((table, read), found, row, values)? {
-                        return Ok(Some(tuple));
+                    let since = self.measurements.now();
+                    let tuple = self.passing_tuple((table, read), found, row, values)?;
+                    if since.is_some() {
+                        self.count_stored((table, read), since, tuple.is_some());
                     }
-                    self.measurements.note(table, Stage::Read, |read| read.removed += 1);
+                    if tuple.is_some() {
+                        return Ok(tuple);
+                    }
                 }
                 if cursor.is_at_end() || !Box::pin(cursor.refill(&read.codec)).await? {
                     return Ok(None);
@@ -271,6 +278,18 @@ impl Search<'_, '_> {
                 self.spend(cursor.block().len() as f64 * each)?;
             },
         }
+    }
+
+    /// The item itself counts the rows that pass.
+    #[cold]
+    fn count_stored(&self, (table, read): (&NestedTable, &TableRead), since: Option<Instant>, passes: bool) {
+        let remove = |read: &mut Measured| read.removed += u64::from(!passes);
+        let NestedSource::PartitionTree(tree) = &table.source else {
+            return self.measurements.note(table, Stage::Read, remove);
+        };
+        let stage = Stage::ChildTable(read.codec.table.oid);
+        self.measurements.add(&**tree, stage, since, usize::from(passes));
+        self.measurements.note(&**tree, stage, remove);
     }
 
     /// A stored row, if it passes the filter of its read.

@@ -61,6 +61,8 @@ impl<'e> ModifyExecutor<'e, '_> {
     pub(super) async fn finish_reader(&mut self) -> Result<bool> {
         let Some(mut reader) = self.reader.take() else { return Ok(false) };
         self.switch(&mut reader);
+        let since = self.cx.now_if_measured();
+        self.report(since, 1);
         self.finish_returning().await?;
         self.end_commands().await.map(|()| true)
     }

@@ -2,9 +2,10 @@
 
 use super::ModifyExecutor;
 use crate::exec::access::Progress;
+use crate::exec::access::instrument::Measured;
 use crate::exec::access::read::{Cursor, lookup, whole_key};
 use crate::exec::query::{self, QueryState};
-use crate::exec::row::select::passes;
+use crate::exec::row::select::{note_path, passes};
 use crate::plan::{Access, AccessPath, TableRead, TargetQuery, TargetRows};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
@@ -55,6 +56,13 @@ impl Targets {
     }
 
     async fn of_read(change: &mut ModifyExecutor<'_, '_>, read: &TableRead) -> Result<Targets> {
+        let since = change.cx.now_if_measured();
+        change.cx.measure(
+            change.statement,
+            read.codec.table.oid,
+            since,
+            Measured { loops: 1, ..Measured::default() },
+        );
         if let Access::Key(bounds) = &read.access {
             return Ok(Targets::Key(whole_key(&read.codec, bounds, &change.eval)?));
         }
@@ -68,6 +76,7 @@ impl Targets {
             false => change.cx.txn.view(change.cx.node),
         };
         let path = read.cheapest(&change.cx.node.statistics, &view, &change.eval)?;
+        note_path(read, &path, &change.eval, change.cx);
         let cursor = Cursor::open(read.by(&path), view, &change.eval).await?;
         Ok(Targets::Cursor(Box::new(cursor), path))
     }
@@ -120,35 +129,24 @@ impl Targets {
         read: &TableRead,
         mode: LockMode,
     ) -> Result<Option<Batch>> {
-        match self {
+        let since = change.cx.now_if_measured();
+        let batch: Batch = match self {
             Targets::Query { .. } | Targets::ChildTables(..) => {
-                Err(SqlError::internal("targets of another kind than planned"))
+                return Err(SqlError::internal("targets of another kind than planned"));
             }
             Targets::Key(key) => {
                 let Some(key) = key.take() else { return Ok(None) };
-                Ok(change.found_by_key(read, key, mode).await?.map(|found| vec![found]))
+                change.found_by_key(read, key, mode).await?.map_or_else(Vec::new, |found| vec![found])
             }
-            Targets::Cursor(cursor, path) => {
-                let read = read.by(path);
-                let (mut batch, max_rows) = (vec![], change.batch_rows());
-                loop {
-                    while let Some((key, row)) = cursor.next_in_block() {
-                        let values = change.decode(key, row)?;
-                        if passes(read, &change.eval, &values)? {
-                            batch.push(Found::Unlocked(Key::copy_from_slice(key), values));
-                        }
-                        if batch.len() >= max_rows {
-                            return Ok(Some(batch));
-                        }
-                    }
-                    change.cx.cancel.check()?;
-                    if !cursor.refill(&read.codec).await? {
-                        break;
-                    }
-                }
-                if batch.is_empty() { Ok(None) } else { Ok(Some(batch)) }
-            }
-        }
+            Targets::Cursor(cursor, path) => change.found_by_cursor(read.by(path), cursor).await?,
+        };
+        let counts = Measured {
+            rows: batch.len() as u64,
+            removed: std::mem::take(&mut change.removed),
+            ..Measured::default()
+        };
+        change.cx.measure(change.statement, read.codec.table.oid, since, counts);
+        Ok(Some(batch).filter(|batch| !batch.is_empty()))
     }
 }
 
@@ -201,6 +199,32 @@ impl ModifyExecutor<'_, '_> {
         Ok(found)
     }
 
+    /// The next rows that meet the predicate; none at the end.
+    async fn found_by_cursor(&mut self, read: &TableRead, cursor: &mut Cursor) -> Result<Batch> {
+        let (mut batch, max_rows) = (vec![], self.batch_rows());
+        loop {
+            while let Some((key, row)) = cursor.next_in_block() {
+                let values = self.decode(key, row)?;
+                if self.counted_passes(read, &values)? {
+                    batch.push(Found::Unlocked(Key::copy_from_slice(key), values));
+                }
+                if batch.len() >= max_rows {
+                    return Ok(batch);
+                }
+            }
+            self.cx.cancel.check()?;
+            if !cursor.refill(&read.codec).await? {
+                return Ok(batch);
+            }
+        }
+    }
+
+    fn counted_passes(&mut self, read: &TableRead, values: &[Datum]) -> Result<bool> {
+        let passes = passes(read, &self.eval, values)?;
+        self.removed += u64::from(!passes);
+        Ok(passes)
+    }
+
     /// The row of a whole key, if it meets the predicate.
     async fn found_by_key(&mut self, read: &TableRead, key: Key, mode: LockMode) -> Result<Option<Found>> {
         // A row that the snapshot does not have is no target, and is not waited for.
@@ -212,7 +236,7 @@ impl ModifyExecutor<'_, '_> {
         // Neither is a row that fails a further predicate, and one that the statement has changed counts as it was.
         if !self.sees_latest && (read.filter.is_some() || self.statement.filter.is_some() || self.is_part) {
             let values = Box::pin(self.seen_row(&key)).await?;
-            return Ok(passes(read, &self.eval, &values)?.then_some(Found::Unlocked(key, values)));
+            return Ok(self.counted_passes(read, &values)?.then_some(Found::Unlocked(key, values)));
         }
         let locked = self.lock(&key, mode).await?;
         if locked.changed_since_snapshot {
@@ -224,7 +248,7 @@ impl ModifyExecutor<'_, '_> {
         }
         let Some(row) = self.newest(&key, locked).await? else { return Ok(None) };
         let values = self.decode(&key, &row)?;
-        Ok(passes(read, &self.eval, &values)?.then_some(Found::Locked(key, values)))
+        Ok(self.counted_passes(read, &values)?.then_some(Found::Locked(key, values)))
     }
 
     /// A row that the statement's snapshot has.

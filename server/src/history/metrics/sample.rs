@@ -7,7 +7,8 @@
 
 use crate::role::Role;
 use crate::{machine, telemetry};
-use cluster::latency::{BOUNDS, Latencies};
+use cluster::latency::{BOUNDS, Latencies, quantile};
+use cluster::proto::history::Metric;
 use std::time::Instant;
 
 pub(super) const VALUES: usize = 64;
@@ -85,6 +86,19 @@ impl Sample {
         }))
     }
 
+    /// The series that have a value.
+    pub(super) fn metrics(&self) -> Vec<Metric> {
+        let metric = |(name, value): (&str, f32)| {
+            let buckets = match name {
+                "statements_per_second" => &self.0[..BUCKETS],
+                "commits_per_second" => &self.0[BUCKETS..2 * BUCKETS],
+                _ => &[],
+            };
+            Metric { name: name.to_owned(), value, buckets: buckets.to_vec() }
+        };
+        self.series().filter(|(_, value)| value.is_finite()).map(metric).collect()
+    }
+
     /// The values by the names of their series.
     pub(super) fn series(&self) -> impl Iterator<Item = (&'static str, f32)> {
         let (statements, rest) = self.0.split_at(BUCKETS);
@@ -99,21 +113,6 @@ impl Sample {
         ];
         latencies.into_iter().chain(METRICS.iter().map(|(name, ..)| *name).zip(others.iter().copied()))
     }
-}
-
-/// Interpolates within a bucket, like Prometheus' `histogram_quantile`. NaN if nothing was counted.
-fn quantile(buckets: &[f32], share: f32) -> f32 {
-    let (mut rank, mut lower) = (buckets.iter().sum::<f32>() * share, 0.0);
-    if rank.is_nan() || rank == 0.0 {
-        return f32::NAN;
-    }
-    for (count, bound) in buckets.iter().zip(BOUNDS) {
-        if rank <= *count {
-            return lower + (bound.as_secs_f32() - lower) * rank / count;
-        }
-        (rank, lower) = (rank - count, bound.as_secs_f32());
-    }
-    lower
 }
 
 #[cfg(test)]

@@ -1,5 +1,4 @@
-//! This node's recent metrics, for the console's charts. They are in a local file and never in the raft log, so they are available
-//! without a majority, and an idle cluster commits nothing.
+//! This node's metrics over time, for the console's charts and `pg_metrics_history`.
 //!
 //! `sample` says what is recorded, and `ring` has the file's format.
 
@@ -7,6 +6,7 @@ mod ring;
 mod sample;
 
 use crate::role::Role;
+use cluster::proto::history::{Metrics, Page, Read, Record, record::Body};
 use ring::{COARSE, FINE};
 use sample::{Reading, Sample};
 use serde::Serialize;
@@ -22,9 +22,12 @@ use std::time::Duration;
 pub(crate) const RETENTION: u64 = COARSE.retention();
 /// About one point for every two pixels of a chart.
 const MAX_POINTS: u64 = 360;
+const PAGE_RECORDS: usize = 2000;
+/// 2000-01-01 in Unix time.
+const EPOCH: i64 = 946_684_800;
 
 #[derive(Clone)]
-pub(crate) struct History(Arc<Path>);
+pub(crate) struct MetricHistory(Arc<Path>);
 
 /// Series over the same times. A value is `None` where nothing was recorded.
 #[derive(Serialize)]
@@ -34,9 +37,9 @@ pub(crate) struct Chart {
     series: BTreeMap<&'static str, Vec<Option<f32>>>,
 }
 
-impl History {
-    pub(crate) fn new(data_dir: &Path) -> History {
-        History(data_dir.join("metrics-history").into())
+impl MetricHistory {
+    pub(crate) fn new(data_dir: &Path) -> MetricHistory {
+        MetricHistory(data_dir.join("metrics-history").into())
     }
 
     /// Takes a sample at each step until dropped. A failed write leaves a gap, and does not affect the node.
@@ -74,15 +77,42 @@ impl History {
         COARSE.write(&file, start, &Sample::mean(&FINE.read(&file, start..start + COARSE.step)?))
     }
 
+    fn file(&self) -> io::Result<Option<File>> {
+        match File::open(&self.0) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            file => file.map(Some),
+        }
+    }
+
+    /// Each time is read from the finest ring that still has it. `Read::from` is a Unix time.
+    pub(super) fn page(&self, read: Read, now: i64) -> io::Result<Page> {
+        let unix = |micros: i64| u64::try_from(micros.div_euclid(1_000_000) + EPOCH).unwrap_or(0);
+        let (now, mut page) = (unix(now), Page::default());
+        let Some(file) = self.file()? else { return Ok(page) };
+        let first_fine = now.saturating_sub(FINE.retention()).next_multiple_of(COARSE.step);
+        let mut time = unix(read.since).max(now.saturating_sub(RETENTION)).max(read.from);
+        while time <= now.min(unix(read.until)) && page.next.is_none() {
+            let ring = if time < first_fine || u64::from(read.step) >= COARSE.step { COARSE } else { FINE };
+            let step = u64::from(read.step).clamp(1, RETENTION).next_multiple_of(ring.step);
+            let start = time - time % step;
+            let (samples, micros) =
+                (ring.read(&file, start..start + step)?, (start.cast_signed() - EPOCH) * 1_000_000);
+            if !samples.is_empty() && micros < read.until {
+                let body = Some(Body::Metrics(Metrics { metrics: Sample::mean(&samples).metrics() }));
+                page.records.push(Record { time: micros, body, ..Record::default() });
+            }
+            time = start + step;
+            page.next = Some(time).filter(|_| page.records.len() == PAGE_RECORDS);
+        }
+        Ok(page)
+    }
+
     /// The last `seconds` before `now`. Reads the file.
     pub(crate) fn chart(&self, now: u64, seconds: u64) -> io::Result<Chart> {
         let ring = if seconds <= FINE.retention() { FINE } else { COARSE };
         let step = seconds.div_ceil(MAX_POINTS).next_multiple_of(ring.step);
         let first = now.saturating_sub(seconds).next_multiple_of(step);
-        let file = match File::open(&self.0) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            file => Some(file?),
-        };
+        let file = self.file()?;
         let mut chart =
             Chart { times: (first..=now).step_by(step as usize).collect(), series: BTreeMap::new() };
         for time in &chart.times {
@@ -102,22 +132,22 @@ mod tests {
 
     const START: u64 = 20_000 * 86_400;
 
-    fn sessions(history: &History, now: u64, seconds: u64) -> Vec<Option<f32>> {
+    fn sessions(history: &MetricHistory, now: u64, seconds: u64) -> Vec<Option<f32>> {
         history.chart(now, seconds).unwrap().series.remove("sessions").unwrap()
     }
 
-    fn store(history: &History, time: u64, value: f32) {
+    fn store(history: &MetricHistory, time: u64, value: f32) {
         history.store(time, &Sample([value; sample::VALUES])).unwrap();
     }
 
     #[test]
     fn missing_overwritten_and_damaged_samples_are_gaps() {
         let dir = tempfile::tempdir().unwrap();
-        let history = History::new(dir.path());
+        let history = MetricHistory::new(dir.path());
         assert_eq!(sessions(&history, START, 5), [None, None]);
         store(&history, START, 1.0);
         store(&history, START + 10, 3.0);
-        assert_eq!(sessions(&History::new(dir.path()), START + 10, 10), [Some(1.0), None, Some(3.0)]);
+        assert_eq!(sessions(&MetricHistory::new(dir.path()), START + 10, 10), [Some(1.0), None, Some(3.0)]);
         assert_eq!(sessions(&history, START + 86_410, 10), [None, None, None]);
         OpenOptions::new().write(true).open(&history.0).unwrap().write_all_at(b"torn", 20).unwrap();
         assert_eq!(sessions(&history, START + 10, 10), [None, None, Some(3.0)]);
@@ -126,7 +156,7 @@ mod tests {
     #[test]
     fn long_spans_have_means_that_outlive_the_samples() {
         let dir = tempfile::tempdir().unwrap();
-        let history = History::new(dir.path());
+        let history = MetricHistory::new(dir.path());
         store(&history, START, 1.0);
         store(&history, START + 5, 3.0);
         store(&history, START + 86_400, 7.0);

@@ -1,0 +1,52 @@
+//! What a running statement waits for, in PostgreSQL's names.
+
+use txn::{LockObject, LockWait};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WaitEvent {
+    Admission,
+    /// For the log to be synced and replicated.
+    Commit,
+    ClientRead,
+    ClientWrite,
+    Sleep,
+    TableLock,
+    AdvisoryLock,
+    RowLock,
+}
+
+impl WaitEvent {
+    /// Other nodes know an event by its position.
+    pub const ALL: [WaitEvent; 8] = [
+        WaitEvent::Admission,
+        WaitEvent::Commit,
+        WaitEvent::ClientRead,
+        WaitEvent::ClientWrite,
+        WaitEvent::Sleep,
+        WaitEvent::TableLock,
+        WaitEvent::AdvisoryLock,
+        WaitEvent::RowLock,
+    ];
+
+    pub fn of_lock(wait: &LockWait) -> WaitEvent {
+        match LockObject::of_key(&wait.key) {
+            Some(LockObject::Table { .. }) => WaitEvent::TableLock,
+            Some(LockObject::Advisory { .. }) => WaitEvent::AdvisoryLock,
+            None => WaitEvent::RowLock,
+        }
+    }
+
+    /// `wait_event_type` and `wait_event`.
+    pub fn names(self) -> (&'static str, &'static str) {
+        match self {
+            WaitEvent::Admission => ("IPC", "Admission"),
+            WaitEvent::Commit => ("IPC", "SyncRep"),
+            WaitEvent::ClientRead => ("Client", "ClientRead"),
+            WaitEvent::ClientWrite => ("Client", "ClientWrite"),
+            WaitEvent::Sleep => ("Timeout", "PgSleep"),
+            WaitEvent::TableLock => ("Lock", "relation"),
+            WaitEvent::AdvisoryLock => ("Lock", "advisory"),
+            WaitEvent::RowLock => ("Lock", "transactionid"),
+        }
+    }
+}

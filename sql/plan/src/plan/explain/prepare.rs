@@ -1,0 +1,152 @@
+//! Plans the statement of an EXPLAIN, and binds it again for what the plan does not keep.
+
+use super::follow::{self, FollowStep};
+use super::{ExplainPlan, Options};
+use crate::bind::{self, ParamTypes};
+use crate::ir::{Bound, FromEntry, FromKind, InsertSource, ModifyKind, OutputColumn, Query};
+use crate::plan::prepare::{PlanContext, prepare_with};
+use crate::plan::{CostClass, Plan, PlanKind, QueryPlan, pull_up};
+use crate::privilege::Object;
+use crate::syntax::{Body, DdlStatement, Explain, ExplainFormat, Statement};
+use crate::types::TypeRef;
+use crate::words::Privileges;
+use crate::{Oid, Result, SqlError, SqlState};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+pub(in crate::plan) fn prepare(cx: &PlanContext, explain: &Explain, types: ParamTypes) -> Result<Arc<Plan>> {
+    let explained = ExplainPlan::new(cx, explain, types)?;
+    let (plan, options) = (explained.plan.clone(), explain.options);
+    let ty = match options.format {
+        ExplainFormat::Json => Oid::JSON,
+        ExplainFormat::Xml => Oid::XML,
+        ExplainFormat::Text | ExplainFormat::Yaml => Oid::TEXT,
+    };
+    let does_more = explained.creation.is_some() || explain.follow.is_some();
+    Ok(Arc::new(Plan {
+        params: if options.generic { vec![] } else { plan.params.clone() },
+        columns: Some(vec![OutputColumn { name: "QUERY PLAN".into(), ty: TypeRef::of(ty), origin: None }]),
+        kind: match &plan.kind {
+            PlanKind::Denied(error) => PlanKind::Denied(error.clone()),
+            _ => PlanKind::Explain(Box::new(explained)),
+        },
+        catalog: cx.catalog.clone(),
+        role: cx.info.role,
+        locks: plan.locks.clone(),
+        cost_class: if does_more { CostClass::Any } else { plan.cost_class },
+        follower_safe: None,
+        shows_snapshot: plan.shows_snapshot,
+    }))
+}
+
+impl ExplainPlan {
+    pub fn new(cx: &PlanContext, explain: &Explain, types: ParamTypes) -> Result<ExplainPlan> {
+        let (begun, options) = (Instant::now(), explain.options);
+        let (statement, creation) = match &explain.statement.body {
+            Body::Session(_) | Body::Copy(_) => {
+                return Err(SqlError::not_built("EXPLAIN of EXECUTE and of DECLARE"));
+            }
+            Body::OwnDdl(definition) if let DdlStatement::CreateTableAs(create) = &**definition => {
+                if matches!(create.query.body, Body::Session(_)) {
+                    return Err(SqlError::not_built("CREATE TABLE AS EXECUTE in a function"));
+                }
+                (&*create.query, Some(prepare_with(cx, &explain.statement, types.clone())?))
+            }
+            _ => (&explain.statement, None),
+        };
+        let mut plan = prepare_with(cx, statement, types.clone())?;
+        let mut follow: Vec<FollowStep> = vec![];
+        if !matches!(plan.kind, PlanKind::Denied(_)) {
+            if options.sample.is_some() || options.generic {
+                plan = for_row_executor(cx, (statement, &types), plan, options)?;
+            }
+            if let Some(predicate) = &explain.follow {
+                follow = follow::steps(cx, (statement, &types), &plan, predicate)?;
+            }
+        }
+        let explained = ExplainPlan::of_plan(cx, (statement, &types), plan, options)?;
+        let origin = Some(Arc::new((explain.clone(), types)));
+        Ok(ExplainPlan { creation, follow, origin, planning: begun.elapsed(), ..explained })
+    }
+
+    /// For a plan that has been made of `statement` already.
+    pub fn of_plan(
+        cx: &PlanContext,
+        (statement, types): (&Statement, &ParamTypes),
+        plan: Arc<Plan>,
+        options: Options,
+    ) -> Result<ExplainPlan> {
+        let (mut query, mut source) = (None, None);
+        if let PlanKind::Select(_) | PlanKind::PartitionTree(_) | PlanKind::Modify(_) = plan.kind {
+            match bind::bind(&mut cx.bind_context(&mut types.clone()), statement)? {
+                Bound::Query(bound) => pull_up(query.insert(bound), &cx.catalog)?,
+                Bound::Modify(modify) => {
+                    if let ModifyKind::Insert { source: InsertSource::Query(rows), .. } = modify.kind {
+                        pull_up(source.insert(*rows), &cx.catalog)?;
+                    }
+                    query = Some(modify.query);
+                }
+            }
+        }
+        if let PlanKind::Parts(_) = plan.kind {
+            query = Some(match bind::bind(&mut cx.bind_context(&mut types.clone()), statement)? {
+                Bound::Query(bound) => bound,
+                Bound::Modify(modify) => modify.query,
+            });
+        }
+        let (creation, follow, origin, planning) = (None, vec![], None, Duration::ZERO);
+        Ok(ExplainPlan { options, plan, query, source, creation, follow, origin, planning })
+    }
+}
+
+/// A SELECT as a `QueryPlan`: only its nested loop keeps samples, and can be planned without values.
+fn for_row_executor(
+    cx: &PlanContext,
+    (statement, types): (&Statement, &ParamTypes),
+    plan: Arc<Plan>,
+    options: Options,
+) -> Result<Arc<Plan>> {
+    if !plan.is_select() {
+        return match options.sample {
+            Some(_) if matches!(plan.kind, PlanKind::Call(_)) => {
+                Err(SqlError::not_built("EXPLAIN (SAMPLE) of a query that calls a user-defined function"))
+            }
+            Some(_) => Err(SqlError::not_built("EXPLAIN (SAMPLE) of anything but a SELECT")),
+            None => Ok(plan),
+        };
+    }
+    let Bound::Query(mut query) = bind::bind(&mut cx.bind_context(&mut types.clone()), statement)? else {
+        return Ok(plan);
+    };
+    if options.sample.is_some() {
+        check_shows_nothing_hidden(cx, &query)?;
+    }
+    pull_up(&mut query, &cx.catalog)?;
+    Ok(plan.with_kind(PlanKind::Query(Box::new(QueryPlan::new(query)))))
+}
+
+/// The steps below a view or a policy have rows that the query does not give.
+fn check_shows_nothing_hidden(cx: &PlanContext, query: &Query) -> Result<()> {
+    let may_read = |entry: &FromEntry| match &entry.kind {
+        FromKind::Table(stored) | FromKind::PartitionTree(stored) => {
+            cx.catalog.table(stored.oid()).is_some_and(|table| {
+                let held = Object::table(table).effective_privileges(&cx.catalog, cx.info.role).held;
+                held.contains(Privileges::SELECT) && !table.row_security.enabled
+            })
+        }
+        FromKind::Subquery { .. }
+        | FromKind::Cte { .. }
+        | FromKind::WorkTable { .. }
+        | FromKind::Join { .. } => true,
+        FromKind::Virtual(_) | FromKind::Values(_) | FromKind::Functions { .. } | FromKind::Given(_) => false,
+    };
+    let mut hides_rows = false;
+    query.for_each_query(0, &mut |inner, _| {
+        hides_rows |= inner.secured || (inner.view.is_some() && !inner.ranges.iter().all(may_read));
+    });
+    if cx.info.superuser || !hides_rows {
+        return Ok(());
+    }
+    let message = "permission denied to sample the steps below a view or a row security policy";
+    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
+}

@@ -1,0 +1,61 @@
+//! The rows that `EXPLAIN (ANALYZE, SAMPLE)` has kept, as text.
+
+use crate::Oid;
+use crate::exec::access::ExecContext;
+use crate::ir::{FromColumn, Query};
+use crate::log::bounded_name;
+use crate::plan::explain::Sample;
+use crate::plan::{NestedQuery, NestedTable};
+use crate::types::Datum;
+
+/// A name, a place in the row and a type.
+type Column = (String, usize, Oid);
+
+/// Of rows of the loop: the columns that the query reads of these items.
+pub(super) fn of_tables<'t>(
+    rows: Option<Vec<Vec<Datum>>>,
+    tables: impl Iterator<Item = &'t NestedTable>,
+    cx: &ExecContext<'_>,
+) -> Option<Sample> {
+    let (rows, mut columns) = (rows?, vec![]);
+    for table in tables {
+        let Some(entry) = table.step.ranges.first() else { continue };
+        for (place, position) in (table.at..).zip(&table.wanted) {
+            let column =
+                entry.columns.iter().find(|column| usize::try_from(column.number - 1) == Ok(*position));
+            let name = |column: &FromColumn| match (&entry.alias[..], &column.name[..]) {
+                (_, "") => format!("column{}", column.number),
+                ("", name) => name.to_owned(),
+                (alias, name) => format!("{alias}.{name}"),
+            };
+            columns.extend(column.map(|column| (name(column), place, column.ty.oid)));
+        }
+    }
+    (!columns.is_empty()).then(|| shown(&rows, columns, cx))
+}
+
+/// Of rows of the select list.
+pub(super) fn of_targets(
+    rows: Option<Vec<Vec<Datum>>>,
+    (query, nested): (&Query, &NestedQuery),
+    cx: &ExecContext<'_>,
+) -> Option<Sample> {
+    let (rows, mut names) = (rows?, query.targets.iter().filter(|target| !target.junk));
+    let column = |(place, (_, ty)): (usize, &(_, Oid))| {
+        (
+            names.next().map_or_else(|| format!("column{}", place + 1), |target| target.name.clone()),
+            place,
+            *ty,
+        )
+    };
+    Some(shown(&rows, nested.targets.iter().enumerate().map(column).collect(), cx))
+}
+
+fn shown(rows: &[Vec<Datum>], columns: Vec<Column>, cx: &ExecContext<'_>) -> Sample {
+    let call = cx.call();
+    let text = |row: &[Datum], (_, place, ty): &Column| {
+        Some(bounded_name(&call.io().to_text(*ty, row.get(*place)?)?))
+    };
+    let rows = rows.iter().map(|row| columns.iter().map(|column| text(row, column)).collect()).collect();
+    Sample { columns: columns.into_iter().map(|(name, ..)| name).collect(), rows }
+}
