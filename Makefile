@@ -152,6 +152,9 @@ console:
 screenshots: console server
 	console/run.sh screenshots $(PHANTOMDB)
 
+bench-console: console server
+	console/run.sh responsiveness $(PHANTOMDB)
+
 lint: lint-rust lint-scripts lint-sdk lint-console
 
 lint-rust: setup fmt-check
@@ -257,7 +260,7 @@ test-diff:
 ifneq ($(wildcard $(PG_BIN)/postgres),)
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --cases 300 --seed 1
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested --cases 500 --seed 1
-	$(BIN)/system-tests plan-diff --binary $(PHANTOMDB) --cases 1000 --seed 1 --excessive 10
+	$(BIN)/system-tests plan-diff --binary $(PHANTOMDB) --cases 1000 --seed 1 --excessive 10 --steps 20
 else
 	@echo "test-diff: skipped, $(PG_BIN)/postgres is not installed"
 endif
@@ -345,6 +348,9 @@ backups: build
 
 restore-cases: setup
 	RESTORES=$(RESTORE_CASES) $(TEST_ENV) $(call RUN_CARGO,test) --test server -- --nocapture random_restores
+
+api-fuzz: build
+	$(WITH) -- tests/http_api/fuzz.sh
 
 bad-input: build
 	$(BIN)/system-tests bad-input --binary $(PHANTOMDB)

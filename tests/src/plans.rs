@@ -4,8 +4,10 @@
 //! - `tests/plans` holds the schema and the grammars; `joins` adds joins along its foreign keys.
 //! - `case` turns generated text into a statement with literals or parameters.
 //! - `server` runs a case and counts the rows read; [`run`] compares; `src/commands/plan_diff.rs` calls it.
+//! - `steps` compares the rows and loops of `EXPLAIN ANALYZE`.
 
 mod case;
 mod joins;
 pub mod run;
 mod server;
+mod steps;

@@ -11,6 +11,7 @@ pub(super) enum Values {
     Parameters,
 }
 
+#[derive(Clone)]
 pub(super) struct Case {
     pub(super) sql: String,
     /// `None`: the statement has literals and goes by the simple protocol.

@@ -15,6 +15,7 @@ use rand::{Rng, SeedableRng};
 use super::case::{Case, Values};
 use super::joins;
 use super::server::Server;
+use super::steps::{self, Comparison};
 use crate::differential::grammar::Grammar;
 use crate::differential::run::first_difference;
 
@@ -43,6 +44,9 @@ pub struct Setup {
     /// How many of 1,000 cases may read over ten times PostgreSQL's rows.
     #[arg(long, default_value_t = 5)]
     excessive: usize,
+    /// Also compares the rows and loops of each step of EXPLAIN ANALYZE; at least so many plans must be the same.
+    #[arg(long, value_name = "PLANS")]
+    steps: Option<usize>,
     /// Rows of the largest tables.
     #[arg(long, default_value_t = 50_000, value_parser = clap::value_parser!(u32).range(1000..=100_000_000))]
     rows: u32,
@@ -95,9 +99,17 @@ pub fn run(setup: &Setup, seed: u64, dir: &Path) -> Result<(), Box<dyn Error>> {
             reference.wire.simple("VACUUM")?;
         }
         let text = case.to_string();
+        if setup.steps.is_some() {
+            findings
+                .compare_steps(&case, &mut reference, &mut ours)
+                .map_err(|error| format!("{text}\n  {error}"))?;
+        }
         findings.compare(case, &mut reference, &mut ours).map_err(|error| format!("{text}\n  {error}"))?;
     }
     findings.show(setup.show, &mut ours);
+    if findings.same_plans < setup.steps.unwrap_or(0) {
+        return Err("too few plans are the same".into());
+    }
     Ok(findings.verdict(setup.excessive)?)
 }
 
@@ -144,6 +156,10 @@ fn cases(grammar: &Grammar, seed: u64) -> impl Iterator<Item = Case> {
 struct Findings {
     cases: usize,
     with_rows: usize,
+    /// Plans with the same steps and counts in both servers, and their steps.
+    same_plans: usize,
+    same_steps: usize,
+    reading_ahead: usize,
     /// The rows that all cases have read.
     our_rows: u64,
     reference_rows: u64,
@@ -176,6 +192,23 @@ impl Findings {
         Ok(())
     }
 
+    fn compare_steps(
+        &mut self,
+        case: &Case,
+        reference: &mut Server,
+        ours: &mut Server,
+    ) -> Result<(), WireError> {
+        match steps::compare(&ours.analyze(case)?, &reference.analyze(case)?) {
+            Comparison::OtherPlans => {}
+            Comparison::ReadsAhead => self.reading_ahead += 1,
+            Comparison::Equal(steps) => {
+                (self.same_plans, self.same_steps) = (self.same_plans + 1, self.same_steps + steps)
+            }
+            Comparison::Differs(fault) => self.differing.push((case.clone(), fault)),
+        }
+        Ok(())
+    }
+
     fn show(&mut self, count: usize, ours: &mut Server) {
         for faults in [&mut self.excessive, &mut self.differing] {
             faults.sort_by_key(|(case, _)| case.sql.len());
@@ -189,6 +222,12 @@ impl Findings {
             "{cases} cases, {with_rows} with rows; {our_rows} rows read, in PostgreSQL {reference_rows}; \
              {differing} differ, {excessive} read over {MAX_FACTOR} times PostgreSQL's rows"
         ));
+        if self.same_plans > 0 {
+            say(&format!(
+                "{} plans with {} steps have the same rows and loops; {} more read ahead below a LIMIT",
+                self.same_plans, self.same_steps, self.reading_ahead
+            ));
+        }
     }
 
     fn verdict(&self, excessive_per_1000: usize) -> Result<(), &'static str> {

@@ -67,6 +67,15 @@ impl Server {
         Ok(Outcome { result: Ok(result), rows_read })
     }
 
+    /// The output of `EXPLAIN (ANALYZE, FORMAT JSON)`.
+    pub(super) fn analyze(&mut self, case: &Case) -> Result<serde_json::Value, WireError> {
+        self.wire.simple("BEGIN")?;
+        let plan = self.send("EXPLAIN (ANALYZE, FORMAT JSON) ", case)?;
+        self.wire.simple("ROLLBACK")?;
+        serde_json::from_str(plan.single().unwrap_or_default())
+            .map_err(|error| WireError::Protocol(error.to_string()))
+    }
+
     /// The plan, or why there is none.
     pub(super) fn explain(&mut self, case: &Case) -> Vec<String> {
         match self.send("EXPLAIN ", case) {
