@@ -17,5 +17,6 @@ export default defineConfig({
   projects: [
     { name: 'tests', testMatch: '*.spec.ts' },
     { name: 'screenshots', testMatch: 'screenshots.ts', timeout: 900_000 },
+    { name: 'responsiveness', testMatch: 'responsiveness.ts', timeout: 900_000 },
   ],
 });

@@ -5,8 +5,9 @@
 #   run.sh lint                   eslint, svelte-check and prettier; checks that the generated files are current
 #   run.sh test PHANTOMDB [ARG…]  the browser tests; further arguments go to Playwright
 #   run.sh screenshots PHANTOMDB  renews docs/images
+#   run.sh responsiveness PHANTOMDB
 set -eu
-command=${1:?usage: run.sh build | lint | test PHANTOMDB | screenshots PHANTOMDB}
+command=${1:?usage: run.sh build | lint | test PHANTOMDB | screenshots PHANTOMDB | responsiveness PHANTOMDB}
 if [ $# -gt 1 ]; then
     PHANTOMDB=$(realpath "$2")
     export PHANTOMDB
@@ -45,6 +46,6 @@ case $command in
             { echo "console: the generated files are out of date; run make console" >&2; exit 1; }
         ;;
     test) playwright test --project=tests "$@" ;;
-    screenshots) playwright test --project=screenshots "$@" ;;
+    screenshots | responsiveness) playwright test --project="$command" "$@" ;;
     *) echo "run.sh: unknown command $command" >&2; exit 1 ;;
 esac

@@ -84,12 +84,12 @@ test('a tab that is closed during a dry run runs none of its remaining statement
   expect(await db.sql('TABLE items')).toBe('3');
 });
 
-test('a plan shows rows per step only where the server has measured them', async ({ ui, db, page }) => {
+test('a plan shows the rows of each step in both executors', async ({ ui, db, page }) => {
   await db.sql('CREATE TABLE items (id int); INSERT INTO items SELECT generate_series(1, 30); ANALYZE');
   await ui.logIn();
   await ui.open('Plan');
   for (const [sql, executor, rows] of [
-    ['UPDATE items SET id = id', 'row', '–'],
+    ['UPDATE items SET id = id', 'row', '30'],
     ['SELECT sum(id) FROM items', 'row', '30'],
     ['SELECT sum(id) FROM items', 'batch', '30'],
   ]) {
@@ -152,4 +152,60 @@ test('a JSON tree keeps digits, repeated keys and their order', async ({ ui, pag
   await ui.cells.last().dblclick();
   await ui.click('Show more of 100,000');
   await expect(dialog.getByRole('listitem')).toHaveCount(601);
+});
+
+test('a row is followed, and a function is profiled and stepped through', async ({ ui, db, page }) => {
+  await db.sql(`
+    CREATE TABLE items (id int PRIMARY KEY, price bigint);
+    INSERT INTO items VALUES (1, 9223372036854775807), (2, NULL);
+    CREATE FUNCTION slow(n int) RETURNS int LANGUAGE plpgsql AS $$
+    BEGIN
+      n := n + 41;
+      PERFORM pg_sleep(0.2);
+      RETURN n;
+    END $$`);
+  await ui.logIn();
+  await ui.open('Plan');
+  await ui.write('SELECT * FROM items WHERE price > 0');
+  await page.getByLabel('Sample rows').check();
+  await page.getByLabel('Follow a row').fill('id = 2');
+  await ui.click('Analyze');
+  await expect(ui.row('Followed row', 'price > 0')).toContainText('none');
+  await expect(ui.panel('Plan')).toContainText('items.price 9223372036854775807');
+
+  await page.getByLabel('Sample rows').uncheck();
+  await page.getByLabel('Follow a row').clear();
+  await page.getByLabel('Profile functions').check();
+  await page.getByLabel('Trace functions').check();
+  await ui.write('SELECT slow(1)');
+  await ui.click('Analyze');
+  await expect(ui.row('Functions', 'pg_sleep').getByRole('cell').nth(1)).toHaveText('4');
+  const n = ui.panel('Trace').getByRole('definition').first();
+  await expect(n).toHaveText('1');
+  await ui.click('Step over');
+  await expect(n).toHaveText('42');
+  await ui.click('Back');
+  await expect(n).toHaveText('1');
+});
+
+test('a dry run shows rows before and after, and a query is saved for its role alone', async ({ ui, db, page }) => {
+  await db.sql(`CREATE TABLE "Items" (id int PRIMARY KEY, n int); INSERT INTO "Items" VALUES (1, 10), (2, 20)`);
+  await ui.logIn();
+  await ui.open('Query');
+  await ui.write('UPDATE "Items" i SET n = n + 1 WHERE id = 2 -- one row');
+  await ui.click('Dry run');
+  await page.getByRole('button', { name: /UPDATE 1/ }).click();
+  await expect(ui.cells).toHaveText(['before', '2', '20', 'after', '2', '21']);
+  expect(await db.sql('SELECT sum(n) FROM "Items"')).toBe('30');
+
+  await ui.click('Saved queries');
+  await ui.click('Create table');
+  await ui.click('Run', page.getByRole('dialog'));
+  await page.getByLabel('Name').fill(`it's mine`);
+  await ui.click('Save');
+  await ui.click('Run', page.getByRole('dialog'));
+  await ui.click('Open');
+  await expect(page.getByRole('button', { name: /^UPDATE "Items"/ })).toHaveCount(2);
+  const saved = 'SELECT name FROM phantomdb_console.saved_queries';
+  expect(await db.sql(`${saved}; CREATE ROLE colleague; SET ROLE colleague; ${saved}`)).toBe(`it's mine`);
 });

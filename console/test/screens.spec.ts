@@ -31,13 +31,13 @@ async function expectAccessible(page: Page): Promise<void> {
 test('hostile text stays text, and axe finds nothing in either theme', async ({ ui, db, page }) => {
   const [name, text] = [identifier(HOSTILE), literal(HOSTILE)];
   await db.sql(`
-    CREATE EXTENSION pg_stat_statements;
     CREATE ROLE ${name};
     CREATE SCHEMA ${name};
     CREATE TABLE ${name}.${name} (id int PRIMARY KEY, ${name} text, parent int REFERENCES ${name}.${name});
     COMMENT ON TABLE ${name}.${name} IS ${text};
     GRANT SELECT ON ${name}.${name} TO ${name};
     INSERT INTO ${name}.${name} VALUES (1, ${text}, 1);
+    CREATE FUNCTION ${name}.${name}(a text) RETURNS text LANGUAGE plpgsql AS $$ BEGIN a := a || ${text}; RETURN a; END $$;
     CREATE SAGA ${name}(id int) AS (STEP one DO $$ SELECT (${text} || $id)::int $$);
     SELECT saga_start(${text}, ROW(1));`);
   db.keepOpen(HOSTILE, `BEGIN; SELECT ${text} FROM ${name}.${name}`);
@@ -71,8 +71,19 @@ test('hostile text stays text, and axe finds nothing in either theme', async ({ 
   await check(`2 × ${HOSTILE}`);
 
   await ui.click('Explain');
+  await page.getByLabel('Sample rows').check();
+  await page.getByLabel('Follow a row').fill(`${name} = ${text}`);
   await ui.click('Analyze');
+  await expect(ui.panel('Followed row')).toContainText('<img');
   await expect(ui.panel('Plan')).toContainText(HOSTILE);
+  await check();
+  await page.getByLabel('Sample rows').uncheck();
+  await page.getByLabel('Follow a row').clear();
+  await page.getByLabel('Profile functions').check();
+  await page.getByLabel('Trace functions').check();
+  await ui.write(`SELECT ${name}.${name}(${text})`);
+  await ui.click('Analyze');
+  await expect(ui.panel('Trace')).toContainText(HOSTILE);
   await check();
 
   await ui.open('Data');
@@ -111,12 +122,16 @@ test('hostile text stays text, and axe finds nothing in either theme', async ({ 
         /^\d(\.0*\d{1,3})?$/,
       );
     }
+    if (screen === 'Statements') {
+      await page.getByRole('button', { name: /^CREATE ROLE/ }).click();
+      await expect(ui.panel('Statement').getByRole('figure')).toBeVisible();
+    }
     await check(expected);
   }
 });
 
 test('a role sees what its privileges allow, until it logs out', async ({ ui, db, page, cluster }) => {
-  await db.sql(`CREATE ROLE reader LOGIN PASSWORD 'secret'; CREATE EXTENSION pg_stat_statements;
+  await db.sql(`CREATE ROLE reader LOGIN PASSWORD 'secret';
     CREATE TABLE hidden (id int PRIMARY KEY)`);
   await page.goto(cluster.console);
   await page.getByLabel('Role').fill('reader');

@@ -3,7 +3,15 @@
 import { copyFile } from 'node:fs/promises';
 import { expect, test } from './fixtures.ts';
 
-const MANUAL = { overview: 'light', query: 'dark', plan: 'light', data: 'light', schema: 'light' };
+const MANUAL = {
+  overview: 'light',
+  query: 'dark',
+  plan: 'light',
+  trace: 'dark',
+  statements: 'light',
+  data: 'light',
+  schema: 'light',
+};
 const REPORT = `SELECT c.city, count(DISTINCT o.id) AS orders, sum(i.quantity * i.price) AS revenue
 FROM customers c
 JOIN orders o ON o.customer_id = c.id
@@ -11,6 +19,21 @@ JOIN order_items i ON i.order_id = o.id
 WHERE o.status = 'paid'
 GROUP BY c.city
 ORDER BY revenue DESC;`;
+const FUNCTIONS = `
+CREATE FUNCTION discount(product int) RETURNS numeric LANGUAGE plpgsql AS $$
+DECLARE sold bigint;
+BEGIN
+  SELECT count(*) INTO sold FROM order_items WHERE product_id = product;
+  RETURN CASE WHEN sold > 20 THEN 0.9 ELSE 1 END;
+END $$;
+CREATE FUNCTION order_total(wanted int) RETURNS numeric LANGUAGE plpgsql AS $$
+DECLARE item record; total numeric := 0;
+BEGIN
+  FOR item IN SELECT * FROM order_items WHERE order_id = wanted LOOP
+    total := total + item.quantity * item.price * discount(item.product_id);
+  END LOOP;
+  RETURN total;
+END $$`;
 
 test.use({ demoOptions: [] });
 
@@ -30,7 +53,7 @@ test('screenshots', async ({ ui, cluster, page }, info) => {
     }
   };
   const db = cluster.database('postgres');
-  await db.sql('CREATE EXTENSION pg_stat_statements; ANALYZE');
+  await db.sql('ANALYZE');
   await page.goto(cluster.console);
   await shoot('login');
   await ui.logIn({ database: db.name });
@@ -46,9 +69,24 @@ test('screenshots', async ({ ui, cluster, page }, info) => {
   await page.keyboard.press('Escape');
   await ui.click('Explain');
   await page.getByLabel('Executor').selectOption('batch');
+  await page.getByLabel('Follow a row').fill('o.id = 1');
   await ui.click('Analyze');
   await expect(ui.panel('Plan')).toBeVisible();
   await shoot('plan');
+  await db.sql(FUNCTIONS);
+  await page.getByLabel('Follow a row').clear();
+  await page.getByLabel('Executor').selectOption('');
+  await page.getByLabel('Sample rows').check();
+  await ui.click('Analyze');
+  await expect(ui.panel('Plan')).toContainText('Row 1 of');
+  await shoot('sample');
+  await page.getByLabel('Sample rows').uncheck();
+  await page.getByLabel('Profile functions').check();
+  await page.getByLabel('Trace functions').check();
+  await ui.write('SELECT order_total(2)');
+  await ui.click('Analyze');
+  await page.getByRole('slider', { name: 'Step' }).fill('6');
+  await shoot('trace');
 
   await ui.open('Schema');
   await page.getByRole('button', { name: /^orders/ }).click();
@@ -72,11 +110,6 @@ test('screenshots', async ({ ui, cluster, page }, info) => {
   await shoot('row');
   await ui.click('Close');
 
-  await db.sql(`
-    CREATE SAGA refund(id int) AS (
-      STEP mark DO $$ UPDATE orders SET status = 'returned' WHERE id = $id $$ PIVOT,
-      STEP restock DO $$ UPDATE order_items SET quantity = 0 WHERE order_id = $id $$ RETRY (max 1));
-    SELECT saga_start('refund', ROW(0)), saga_start('refund', ROW(7));`);
   db.keepOpen('billing', `BEGIN; UPDATE customers SET city = 'Porto' WHERE id = 1`);
   await expect
     .poll(() =>
@@ -88,18 +121,28 @@ test('screenshots', async ({ ui, cluster, page }, info) => {
   await expect(ui.panel('Blocking tree')).toContainText('waits for');
   await shoot('activity');
   db.close();
-  for (const screen of ['Statements', 'Advice', 'Cluster', 'Work', 'Access']) {
+  for (const screen of ['Advice', 'Cluster', 'Work', 'Access']) {
     await ui.open(screen);
     await shoot(screen.toLowerCase());
   }
 
-  await db.sql(`SELECT saga_skip(id, 'nothing to restock') FROM pg_sagas WHERE state = 'stuck'`);
+  await db.sql(`SELECT saga_skip(id, 'it was sent by hand') FROM pg_sagas WHERE state = 'stuck'`);
   await ui.open('Overview');
   const oldest = async (): Promise<unknown> =>
     (await (await fetch(`${cluster.console}/api/v1/history?seconds=300`)).json()).series.memory_bytes[0];
   // The charts are full after five minutes.
   await expect.poll(oldest, { timeout: 0 }).not.toBeNull();
   await shoot('overview');
+
+  await ui.open('Advice');
+  await ui.click('Review fix', ui.row('Missing indexes', 'page_views'));
+  await ui.confirm('CREATE INDEX');
+  await expect(ui.panel('Effect of new indexes')).toBeVisible();
+  await shoot('effect');
+  await ui.open('Statements');
+  await page.getByRole('button', { name: /^SELECT path/ }).click();
+  await expect(ui.panel('Statement')).toContainText('plan 2');
+  await shoot('statements');
 
   for (const [name, theme] of Object.entries(MANUAL)) {
     await copyFile(info.outputPath(`${name}-${theme}-1440.png`), `../docs/images/console-${name}.png`);

@@ -16,41 +16,60 @@ test('find a blocker and end it', async ({ ui, db }) => {
     /idle in transaction.*\+ 100/,
     /waits for a row.*\+ 7/,
   ]);
+  await expect.poll(() => db.sql(`SELECT count(*) > 0 FROM pg_activity_history WHERE blocked_by <> '{}'`)).toBe('t');
   await ui.click('Terminate', ui.row('Blocking tree', '+ 100'));
   await ui.confirm('pg_terminate_backend');
   await expect(ui.panel('Blocking tree')).toContainText('No session waits');
   await expect.poll(() => db.sql('SELECT n FROM stock')).toBe('7');
+
+  await expect(ui.row('Conflicts', '+ 7')).toContainText(/lock wait.*public.stock \(id\)=\(1\).*against .*\+ 100/);
+  await ui.click('Show', ui.row('Conflicts', '+ 7'));
+  await expect(ui.panel('Blocking tree').locator('tbody tr')).toHaveText([/\+ 100/, /waits for a row.*\+ 7/]);
 });
 
-test('find a statement that scans, and apply the advice', async ({ ui, db, page }) => {
+test('find the slow statement, apply the advice, see it faster, and take it back', async ({ ui, db, page }) => {
+  const search = (customer: number): string => `SELECT id FROM orders WHERE customer = ${customer};`;
   await db.sql(`
-    CREATE TABLE customers (id int PRIMARY KEY);
-    CREATE TABLE orders (id int PRIMARY KEY, customer int REFERENCES customers);
-    INSERT INTO customers SELECT generate_series(1, 500);
-    INSERT INTO orders SELECT n, n % 500 + 1 FROM generate_series(1, 2000) n;
-    ANALYZE;
-    SELECT id FROM orders WHERE customer = 7;`);
+    CREATE TABLE orders (id int PRIMARY KEY, customer int);
+    INSERT INTO orders SELECT n, n % 500 + 1 FROM generate_series(1, 20000) n;
+    ANALYZE; ${search(7)}`);
   await ui.logIn();
   await ui.open('Statements');
-  await ui.click('Create extension');
-  await ui.confirm('CREATE EXTENSION pg_stat_statements');
-  await expect(page.getByRole('table')).toContainText('CREATE EXTENSION');
-  await expect(page.getByRole('table')).not.toContainText('pg_extension');
+  await expect(page.getByRole('table')).toContainText('CREATE TABLE orders');
+  await expect(page.getByRole('table')).not.toContainText('pg_metrics_history');
   await ui.click('SELECT id FROM orders WHERE customer = $1');
+  await ui.click('Capture');
+  await ui.confirm('pg_capture');
+  await db.sql(search(8));
+  await expect(page.getByRole('region', { name: /^Capture of/ })).toContainText(/Seq Scan.*19960/s);
   await page.getByRole('link', { name: 'Open in Plan' }).click();
-  await page.getByLabel('$1').fill('7');
   await ui.click('Explain');
-  await expect(ui.panel('Plan')).toContainText('Seq Scan');
+  await expect(ui.panel('Plan')).toContainText('customer = $1');
 
   await ui.open('Advice');
-  await ui.click('Review fix', ui.row('Foreign keys without an index', 'orders'));
-  await ui.confirm('CREATE INDEX CONCURRENTLY ON public.orders (customer)');
-  await expect(ui.panel('Checks without findings')).toContainText('Foreign keys without an index');
-  await page.goBack();
-  await page.getByLabel('$1').fill('7');
-  await ui.click('Analyze');
-  await expect(ui.panel('Plan')).toContainText('orders_customer_idx');
-  expect(await db.sql('EXPLAIN SELECT id FROM orders WHERE customer = 7')).toContain('orders_customer_idx');
+  await ui.click('Review fix', ui.row('Missing indexes', 'orders'));
+  await ui.confirm('CREATE INDEX CONCURRENTLY ON public.orders USING btree (customer)');
+  await expect(ui.panel('Missing indexes')).toContainText('No index would');
+  await db.sql(search(9));
+  await expect(ui.row('Effect of new indexes', 'orders_customer_idx')).toContainText(/\d.*s → \d.*s/);
+  expect(await db.sql(`SELECT count(*) FROM pg_plans WHERE plan LIKE '%orders_customer_idx%'`)).toBe('1');
+  await ui.click('Take back');
+  await page.getByLabel('to confirm').fill('orders_customer_idx');
+  await ui.confirm('DROP INDEX public.orders_customer_idx');
+  expect(await db.sql(`SELECT indexname FROM pg_indexes WHERE tablename = 'orders'`)).toBe('orders_pkey');
+});
+
+test('drain a node, and find that in the log', async ({ ui, db, cluster }) => {
+  const [leader, other] = (await db.sql(`SELECT id FROM pg_nodes ORDER BY role <> 'leader', id DESC`)).split('\n');
+  await ui.logIn({ origin: cluster.origins[Number(leader) - 1] });
+  await ui.open('Cluster');
+  await ui.click('Drain', ui.panel(`Node ${other}`));
+  await ui.confirm(`pg_drain_node(${other})`);
+  expect(await db.sql(`SELECT state FROM pg_nodes WHERE id = ${other}`)).toBe('draining');
+  await expect(ui.panel('Log')).toContainText('draining');
+  await ui.click('Recommission');
+  await ui.confirm('pg_recommission_node');
+  expect(await db.sql(`SELECT DISTINCT state FROM pg_nodes`)).toBe('active');
 });
 
 test('drop a duplicate index, and pause a backup schedule', async ({ ui, db, page }, info) => {
@@ -130,6 +149,7 @@ test('lose the leader, then the majority, with the page open', async ({ ui, db, 
   cluster.toggle(leader);
   await expect(health).toContainText(`Node ${leader} does not respond`);
   await expect(health).toContainText(`2 of 3 nodes are live, and node ${await leaderId()} leads.`);
+  await expect(page.getByText(`the history of node ${leader} is not available`)).toBeVisible();
 
   cluster.toggle(third);
   await expect(health).toContainText('No statement can run.');

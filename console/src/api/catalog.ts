@@ -19,13 +19,28 @@ let shared: { session: Session; token?: string } | undefined;
 
 /** Rows as objects. Every field of `T` is text or null; a boolean is `t` or `f`. */
 export async function query<T>(sql: string, params: Value[] = []): Promise<T[]> {
+  return (await queryWithWarnings<T>(sql, params)).rows;
+}
+
+export interface Rows<T> {
+  rows: T[];
+  warnings: string[];
+}
+
+/** For the history, which warns of the nodes that it lacks. */
+export async function queryWithWarnings<T>(sql: string, params: Value[] = []): Promise<Rows<T>> {
   const [database, token] = [currentDatabase(), login.current?.token];
   if (shared?.session.database !== database || shared.token !== token) {
     shared?.session.close();
     shared = { session: new Session(database, SETUP), token };
   }
-  const { columns = [], rows } = await shared.session.read(sql.trim().replace('SELECT', `SELECT ${MARK}`), params);
-  return rows.map((row) => Object.fromEntries(columns.map((column, at) => [column.name, row[at]])) as T);
+  const {
+    columns = [],
+    rows,
+    notices,
+  } = await shared.session.read(sql.trim().replace('SELECT', `SELECT ${MARK}`), params);
+  const objects = rows.map((row) => Object.fromEntries(columns.map((column, at) => [column.name, row[at]])) as T);
+  return { rows: objects, warnings: [...new Set(notices)] };
 }
 
 export interface Relation {

@@ -1,6 +1,7 @@
 // Requests to `/api/v1`. `schema.d.ts` is generated from the server's OpenAPI description.
 
 import { login } from '../state/login.svelte';
+import { parse } from './parse';
 import type { components } from './schema';
 
 export type Schemas = components['schemas'];
@@ -43,7 +44,7 @@ export async function request<T = undefined>(method: string, path: string, body?
       // Lets a page that is closing end its sessions.
       keepalive: method === 'DELETE',
     });
-    return response.status === 204 ? (undefined as T) : await response.json();
+    return response.status === 204 ? (undefined as T) : await parse<T>(response);
   } catch (error) {
     if (error instanceof ApiError && error.status === 401 && token === login.current?.token) login.end(error.fields);
     throw error;

@@ -212,9 +212,9 @@ export interface components {
         Query: {
             sql: string;
             /** @description Values of $1, $2 and so on. With them, sql is a single statement. */
-            params?: (string | null)[];
+            params?: (string | null)[] | null;
             /** @description The maximum number of rows; 0 is no limit. With it, sql is a single statement. */
-            limit?: number;
+            limit?: number | null;
         };
         Batch: {
             events: components["schemas"]["Event"][];
@@ -310,7 +310,7 @@ export interface operations {
                     user: string;
                     password?: string;
                     /** @description The default is postgres. */
-                    database?: string;
+                    database?: string | null;
                 };
             };
         };
@@ -357,7 +357,7 @@ export interface operations {
             content: {
                 "application/json": {
                     /** @description The default is the login's. */
-                    database?: string;
+                    database?: string | null;
                 };
             };
         };
@@ -431,9 +431,9 @@ export interface operations {
             };
             cookie?: never;
         };
-        requestBody: {
+        requestBody?: {
             content: {
-                "application/json": Record<string, never>;
+                "application/json": unknown;
             };
         };
         responses: {
@@ -458,9 +458,9 @@ export interface operations {
             };
             cookie?: never;
         };
-        requestBody: {
+        requestBody?: {
             content: {
-                "application/json": Record<string, never>;
+                "application/json": unknown;
             };
         };
         responses: {
@@ -486,9 +486,9 @@ export interface operations {
                 "application/json": {
                     sql: string;
                     /** @description Values of $1, $2 and so on. With them, sql is a single statement. */
-                    params?: (string | null)[];
+                    params?: (string | null)[] | null;
                     /** @description The default is postgres. */
-                    database?: string;
+                    database?: string | null;
                     /** @enum {unknown} */
                     format?: "json" | "csv";
                 };

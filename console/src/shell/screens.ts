@@ -26,10 +26,10 @@ export const SCREENS: Screen[] = [
   { title: 'Data', icon: Table, load: () => import('../screens/data/Data.svelte') },
   { title: 'Schema', icon: Workflow, load: () => import('../screens/schema/Schema.svelte') },
   { title: 'Plan', group: 'Tune', icon: ListTree, load: () => import('../screens/plan/Plan.svelte') },
-  { title: 'Statements', icon: ChartBar, load: () => import('../screens/Statements.svelte') },
+  { title: 'Statements', icon: ChartBar, load: () => import('../screens/statements/Statements.svelte') },
   { title: 'Advice', icon: Lightbulb, load: () => import('../screens/advice/Advice.svelte') },
   { title: 'Activity', group: 'Operate', icon: Activity, load: () => import('../screens/activity/Activity.svelte') },
-  { title: 'Cluster', icon: Server, load: () => import('../screens/Cluster.svelte') },
+  { title: 'Cluster', icon: Server, load: () => import('../screens/cluster/Cluster.svelte') },
   { title: 'Work', icon: ListChecks, load: () => import('../screens/work/Work.svelte') },
   { title: 'Access', icon: KeyRound, load: () => import('../screens/Access.svelte') },
 ];

@@ -26,11 +26,12 @@ export class Resource<T> {
    * Loads again when state changes that `load` reads before its first `await`, and `interval` milliseconds after each load
    * while the page is visible. Construct it while a component initializes.
    */
-  constructor(load: () => Promise<T>, interval?: number) {
+  constructor(load: () => Promise<T>, interval?: number | (() => number)) {
     $effect(() => {
       void [changes, this.#retries];
       let timer: ReturnType<typeof setTimeout> | undefined;
       let isCurrent = true;
+      const delay = typeof interval === 'function' ? interval() : interval;
       const attempt = async (): Promise<void> => {
         const overdue = setInterval(() => {
           if (isCurrent) [this.isOverdue, this.triedAt] = [true, Date.now()];
@@ -46,7 +47,7 @@ export class Resource<T> {
         schedule();
       };
       const schedule = (): void => {
-        if (isCurrent && interval) timer = setTimeout(() => (document.hidden ? schedule() : attempt()), interval);
+        if (isCurrent && delay) timer = setTimeout(() => (document.hidden ? schedule() : attempt()), delay);
       };
       void attempt();
       return () => {

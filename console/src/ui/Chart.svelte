@@ -2,6 +2,7 @@
 <script lang="ts">
   import { MediaQuery } from 'svelte/reactivity';
   import uPlot from 'uplot';
+  import type { Mark } from '../api/history';
   import type { Schemas } from '../api/http';
   import { amount, bytes, type Measure } from './format';
 
@@ -11,8 +12,9 @@
     /** Labels by series name. */
     series: Record<string, string>;
     format: (value: Measure) => string;
+    marks?: Mark[];
   }
-  let { title, history, series, format }: Props = $props();
+  let { title, history, series, format, marks = [] }: Props = $props();
 
   const HEIGHT = 168;
   const COLORS = ['--accent', '--second', '--warning'];
@@ -23,8 +25,28 @@
   let width = $state(0);
   let hovered = $state<number | null>();
   let plot = $state.raw<uPlot>();
-  const lines = $derived(Object.keys(series).map((name) => history.series[name]));
+  const lines = $derived(Object.keys(series).map((name) => history.series[name] ?? history.times.map(() => null)));
   const hasData = $derived(lines.some((line) => line.some((value) => value !== null)));
+
+  const marked = $derived.by(() => {
+    if (typeof hovered !== 'number') return undefined;
+    const [time, reach] = [history.times[hovered], (history.times[history.times.length - 1] - history.times[0]) / 60];
+    return marks.find((mark) => Math.abs(mark.time - time) <= reach)?.text;
+  });
+
+  function drawMarks({ ctx, bbox, scales, valToPos }: uPlot, color: string): void {
+    ctx.save();
+    [ctx.strokeStyle, ctx.lineWidth] = [color, devicePixelRatio];
+    ctx.setLineDash([2 * devicePixelRatio, 4 * devicePixelRatio]);
+    ctx.beginPath();
+    for (const { time } of marks.filter(({ time }) => time >= (scales.x.min ?? 0) && time <= (scales.x.max ?? 0))) {
+      const x = Math.round(valToPos(time, 'x', true)) + 0.5;
+      ctx.moveTo(x, bbox.top);
+      ctx.lineTo(x, bbox.top + bbox.height);
+    }
+    ctx.stroke();
+    ctx.restore();
+  }
 
   function clock(time: number, step: number): string {
     const options: Intl.DateTimeFormatOptions =
@@ -71,7 +93,10 @@
           },
         ],
         series: [{}, ...Object.keys(series).map((_, at) => line(COLORS[at]))],
-        hooks: { setCursor: [({ cursor }) => (hovered = cursor.idx)] },
+        hooks: {
+          setCursor: [({ cursor }) => (hovered = cursor.idx)],
+          drawAxes: [(plot) => drawMarks(plot, color('--muted'))],
+        },
       },
       [[]],
       target,
@@ -106,6 +131,7 @@
     {/each}
   </figcaption>
   <div class="plot" style:height="{HEIGHT}px" bind:clientWidth={width}>
+    {#if marked}<span class="mark clip">{marked}</span>{/if}
     {#if hasData}<div class="grow" {@attach create}></div>{:else}<p class="empty">
         No samples in this time range.
       </p>{/if}
@@ -124,7 +150,20 @@
     font-variant-numeric: tabular-nums;
     white-space: nowrap;
   }
+  .mark {
+    position: absolute;
+    z-index: 1;
+    right: 16px;
+    max-width: 75%;
+    padding: 0 6px;
+    border: 1px solid var(--border);
+    border-radius: var(--radius);
+    background: var(--panel);
+    font-size: 12px;
+    pointer-events: none;
+  }
   .plot {
+    position: relative;
     display: flex;
     overflow: hidden;
   }

@@ -1,17 +1,16 @@
 <!-- The SQL editor. It completes the names of the current database. -->
 <script lang="ts">
-  import { autocompletion, closeBrackets } from '@codemirror/autocomplete';
+  import { autocompletion, closeBrackets, type CompletionContext } from '@codemirror/autocomplete';
   import { defaultKeymap, history, historyKeymap } from '@codemirror/commands';
   import { PostgreSQL, SQLDialect, sql } from '@codemirror/lang-sql';
   import { HighlightStyle, bracketMatching, syntaxHighlighting } from '@codemirror/language';
   import { setDiagnostics } from '@codemirror/lint';
   import { searchKeymap } from '@codemirror/search';
-  import { Compartment } from '@codemirror/state';
   import { EditorView, keymap, lineNumbers, placeholder } from '@codemirror/view';
   import { tags } from '@lezer/highlight';
   import { untrack } from 'svelte';
-  import { attributes, relations } from '../api/catalog';
   import { Resource } from '../state/resource.svelte';
+  import { loadCompletion } from './completion';
 
   interface Props {
     /** The editor owns the text after it has started. */
@@ -24,7 +23,6 @@
   let { text = $bindable(), error, onrun }: Props = $props();
 
   const dialect = SQLDialect.define({ ...PostgreSQL.spec, doubleDollarQuotedStrings: false });
-  const language = new Compartment();
   const highlight = HighlightStyle.define([
     { tag: tags.keyword, color: 'var(--accent)' },
     { tag: tags.string, color: 'var(--good)' },
@@ -44,14 +42,7 @@
     '.cm-tooltip-autocomplete ul li[aria-selected]': { background: 'var(--accent)', color: 'var(--ground)' },
     '.cm-button': { background: 'var(--ground)' },
   });
-  const names = new Resource(async () => {
-    const [all, columns] = await Promise.all([relations(), attributes()]);
-    const byRelation = Object.groupBy(columns, (column) => column.relation);
-    const schemas = Object.entries(Object.groupBy(all, (relation) => relation.schema));
-    const tables = (list: typeof all = []): Record<string, string[]> =>
-      Object.fromEntries(list.map(({ oid, name }) => [name, byRelation[oid]?.map((column) => column.name) ?? []]));
-    return Object.fromEntries(schemas.map(([schema, list]) => [schema, tables(list)]));
-  });
+  const names = new Resource(() => loadCompletion(dialect));
   let view = $state.raw<EditorView>();
 
   export function selection(): { from: number; to: number } {
@@ -71,7 +62,8 @@
           ...searchKeymap,
         ]),
         [lineNumbers(), history(), bracketMatching(), closeBrackets(), autocompletion({ icons: false })],
-        [language.of(sql({ dialect })), syntaxHighlighting(highlight), theme, placeholder('SELECT …')],
+        dialect.language.data.of({ autocomplete: (context: CompletionContext) => names.data?.(context) ?? null }),
+        [sql({ dialect, upperCaseKeywords: true }), syntaxHighlighting(highlight), theme, placeholder('SELECT …')],
         EditorView.cspNonce.of(document.getElementById('csp')?.nonce ?? ''),
         EditorView.contentAttributes.of({ 'aria-label': 'SQL', tabindex: '0' }),
         EditorView.updateListener.of((update) => {
@@ -84,10 +76,6 @@
     return () => created.destroy();
   }
 
-  $effect(() => {
-    const config = { dialect, schema: names.data, defaultSchema: 'public', upperCaseKeywords: true };
-    view?.dispatch({ effects: language.reconfigure(sql(config)) });
-  });
   $effect(() => {
     if (!view) return;
     const from = Math.min(error?.at ?? 0, view.state.doc.length);

@@ -14,15 +14,23 @@
     /** Takes the remaining width, and cuts longer text. */
     wide?: boolean;
   }
-
-  const PAGE = 100;
 </script>
 
 <script lang="ts" generics="T">
-  let { rows, columns, empty, id }: { rows: T[]; columns: TableColumn<T>[]; empty: string; id?: keyof T } = $props();
+  interface Props {
+    rows: T[];
+    columns: TableColumn<T>[];
+    empty: string;
+    id?: keyof T;
+    /** The rows that are shown at first. */
+    page?: number;
+  }
+  let { rows, columns, empty, id, page = 100 }: Props = $props();
 
+  const PAGE = 100;
   let sort = $state<{ at: number; sign: number }>();
-  let limit = $state(PAGE);
+  let more = $state(0);
+  const limit = $derived(page + more);
 
   const text = (row: T, { key }: TableColumn<T>): string | null => (key ? (row[key] as string | null) : null);
   const sorted = $derived.by(() => {
@@ -80,7 +88,7 @@
   </div>
   {#if rows.length > limit}
     <div class="footer">
-      {limit} of {rows.length} <button class="small" onclick={() => (limit += 5 * PAGE)}>Show more</button>
+      {limit} of {rows.length} <button class="small" onclick={() => (more += 5 * PAGE)}>Show more</button>
     </div>
   {/if}
 {:else}

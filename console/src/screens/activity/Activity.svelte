@@ -3,16 +3,22 @@
   import { numbers } from '../../api/catalog';
   import { propose } from '../../state/action.svelte';
   import { POLL_MS, Resource } from '../../state/resource.svelte';
+  import { param, setParams } from '../../state/route.svelte';
   import Badge from '../../ui/Badge.svelte';
   import { plural, seconds } from '../../ui/format';
   import Loaded from '../../ui/Loaded.svelte';
   import Panel from '../../ui/Panel.svelte';
   import Search, { matches } from '../../ui/Search.svelte';
   import Table, { type TableColumn } from '../../ui/Table.svelte';
-  import { backends, blockingTree, locks, type Backend, type Lock } from './sessions';
+  import Conflicts from './Conflicts.svelte';
+  import { backends, blockingTree, locks, sampled, type Backend, type Lock } from './sessions';
 
   const LOCKS: Record<string, string> = { transactionid: 'a row', relation: 'a table', advisory: 'an advisory lock' };
-  const sessions = new Resource(backends, POLL_MS);
+  const moment = $derived(param('at'));
+  const sessions = new Resource(
+    () => (moment ? sampled(moment) : backends()),
+    () => (moment ? 0 : POLL_MS),
+  );
   const held = new Resource(locks, POLL_MS);
 
   const columns: TableColumn<Backend>[] = [
@@ -40,8 +46,10 @@
     />{/if}
 {/snippet}
 {#snippet actions(row: Backend)}
-  <button class="small" disabled={row.state?.startsWith('idle')} onclick={() => signal('Cancel', row)}>Cancel</button>
-  <button class="small" onclick={() => signal('Terminate', row)}>Terminate</button>
+  {#if !moment}
+    <button class="small" disabled={row.state?.startsWith('idle')} onclick={() => signal('Cancel', row)}>Cancel</button>
+    <button class="small" onclick={() => signal('Terminate', row)}>Terminate</button>
+  {/if}
 {/snippet}
 {#snippet branch(row: Backend & { depth: number })}
   <span class="row" style:padding-left="{Math.max(row.depth - 1, 0) * 20}px">
@@ -54,6 +62,19 @@
   />{/snippet}
 
 <div class="page">
+  <div class="row wrap">
+    <h2>{moment ? 'Sessions at an earlier time' : 'Sessions now'}</h2>
+    <span class="muted grow">{moment ? 'From a sample, which lacks idle sessions.' : ''}</span>
+    <input
+      class="mono"
+      size="30"
+      aria-label="As of"
+      placeholder="As of 2026-01-31 03:00:00"
+      value={moment}
+      onchange={(event) => setParams({ at: event.currentTarget.value })}
+    />
+    <button disabled={!moment} onclick={() => setParams({ at: undefined })}>Now</button>
+  </div>
   <Loaded resource={sessions}>
     {#snippet children(all)}
       <Panel title="Blocking tree" about="Each blocker, with the sessions that wait for it">
@@ -83,7 +104,8 @@
       </Panel>
     {/snippet}
   </Loaded>
-  <Panel title="Locks">
+  <Conflicts />
+  <Panel title="Locks" about={moment ? 'Now' : ''}>
     <Loaded resource={held}>
       {#snippet children(rows)}
         <Table

@@ -38,6 +38,20 @@ export function backends(): Promise<Backend[]> {
   );
 }
 
+/** The last sample of each node up to `time`. It has the sessions that were not idle. */
+export function sampled(time: string): Promise<Backend[]> {
+  return query(
+    `
+    SELECT pid, pg_get_userbyid(userid) AS role, datname AS database, application_name AS application, state, wait_event,
+           extract(epoch FROM time - query_start) AS duration, extract(epoch FROM time - xact_start) AS transaction_age,
+           query, blocked_by AS blockers
+    FROM (SELECT *, max(time) OVER (PARTITION BY node) AS last
+          FROM pg_activity_history($1::timestamptz - interval '1.1s', $1::timestamptz)) h
+    LEFT JOIN pg_database d ON d.oid = dbid WHERE time = last ORDER BY xact_start, pid`,
+    [time],
+  );
+}
+
 export function locks(): Promise<Lock[]> {
   return query(`
     SELECT l.pid, l.locktype, l.mode, l.granted,

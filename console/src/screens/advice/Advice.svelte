@@ -7,6 +7,7 @@
   import Loaded from '../../ui/Loaded.svelte';
   import Panel from '../../ui/Panel.svelte';
   import Table from '../../ui/Table.svelte';
+  import Indexes from './Indexes.svelte';
   import { advise, type Finding } from './rules';
 
   const resource = new Resource(advise);
@@ -19,6 +20,7 @@
 {/snippet}
 
 <div class="page">
+  <Indexes />
   <Loaded {resource}>
     {#snippet children(rules)}
       {#each rules.filter(({ findings }) => findings.length) as { title, why, findings } (title)}

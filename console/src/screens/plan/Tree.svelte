@@ -3,28 +3,31 @@
   import CornerDownRight from '@lucide/svelte/icons/corner-down-right';
   import Badge from '../../ui/Badge.svelte';
   import Bar from '../../ui/Bar.svelte';
-  import { amount, integer, milliseconds } from '../../ui/format';
+  import { amount, integer, milliseconds, plural } from '../../ui/format';
   import Panel from '../../ui/Panel.svelte';
+  import Sample from './Sample.svelte';
   import { estimateError, MISESTIMATE, type Plan } from './steps';
 
   let { title, plan }: { title: string; plan: Plan } = $props();
 
   const FLAME_HEIGHT = 24;
-  const hasTimes = $derived(plan.execution !== undefined && !plan.hasTotalsOnly);
+  const hasTimes = $derived(plan.execution !== undefined);
   const span = $derived(
     Math.max(...plan.steps.map(({ measured }) => (measured ? measured.start + measured.total : 0))),
   );
   const about = $derived(
     plan.execution === undefined
       ? 'Estimates only'
-      : `Planning ${milliseconds(plan.planning)} · execution ${milliseconds(plan.execution)}`,
+      : [
+          plan.planning !== undefined && `Planning ${milliseconds(plan.planning)}`,
+          `Execution ${milliseconds(plan.execution)}`,
+        ]
+          .filter(Boolean)
+          .join(' · '),
   );
 </script>
 
 <Panel {title} {about}>
-  {#if plan.hasTotalsOnly}<p class="note">
-      This statement is measured as a whole, so its steps have only estimates.
-    </p>{/if}
   {#if hasTimes && span > 0}
     <div
       class="flame"
@@ -72,6 +75,7 @@
                 <p class="muted">
                   {#each step.properties as [name, value] (name)}<span>{name}: <code>{value}</code></span>{/each}
                 </p>
+                {#if step.sample?.rows.length && step.sample.columns.length}<Sample {...step.sample} />{/if}
               </div>
             </div>
           </td>
@@ -84,6 +88,11 @@
       {/each}
     </tbody>
   </table>
+  {#each plan.triggers as trigger, at (at)}
+    <p class="footer">
+      Trigger {trigger['Trigger Name']}: {plural(trigger.Calls, 'call')}, {milliseconds(trigger.Time)}
+    </p>
+  {/each}
 </Panel>
 
 <style>
@@ -131,6 +140,9 @@
   .step {
     display: flex;
     gap: 6px;
+  }
+  .step > div {
+    min-width: 0;
   }
   .step > :global(svg) {
     margin-top: 2px;

@@ -9,6 +9,8 @@ interface Request {
   analyze: boolean;
   /** Empty for the session's setting. */
   executor: string;
+  /** Further options of EXPLAIN. */
+  options: string[];
 }
 
 interface PlanNode {
@@ -17,6 +19,8 @@ interface PlanNode {
   'Actual Rows'?: number;
   'Actual Loops'?: number;
   'Actual Total Time'?: number;
+  'Sample Columns'?: string[];
+  'Sample Rows'?: { Values: Value[] }[];
   Plans?: PlanNode[];
   [property: string]: unknown;
 }
@@ -29,26 +33,48 @@ export interface Step {
   estimate: number;
   /** Absent unless the server has measured this step. Times are milliseconds. */
   measured?: { rows: number; total: number; own: number; start: number };
+  sample?: { columns: string[]; rows: Value[][] };
 }
+
+export interface FollowStep {
+  Step: string;
+  Aliases: string[];
+  Condition: string | null;
+  Rows: number | null;
+}
+
+type Times = Record<'Calls' | 'Total Time' | 'Own Time', number>;
+type Line = { Line: number | null; Statement: string; Source: string | null };
+export type FunctionProfile = Times & { Function: string; Lines: (Line & Times)[] };
+export type TraceStep = Line & {
+  Function: string;
+  Depth: number;
+  'Begins Call': boolean;
+  /** Those that have changed. */
+  Variables: { Name: string; Value: Value }[];
+};
 
 export interface Plan {
   steps: Step[];
   planning?: number;
   execution?: number;
-  /** The plan was analyzed, but only as a whole. */
-  hasTotalsOnly: boolean;
+  triggers: { 'Trigger Name': string; Time: number; Calls: number }[];
+  follow: FollowStep[];
+  functions: FunctionProfile[];
+  trace: TraceStep[];
+  omittedSteps: number;
 }
 
 /** An estimate that is off by this factor is marked. */
 export const MISESTIMATE = 10;
 /** Shown elsewhere in a step, or without meaning here. */
 const HIDDEN =
-  /^(Node Type|Plans|Plan |Actual |Relation Name|Index Name|Alias|Parent Relationship|Parallel Aware|Async Capable|Partial Mode|Scan Direction|Operation|Startup Cost|Total Cost)/;
+  /^(Node Type|Plans|Plan |Actual |Sample |Relation Name|Index Name|Alias|Parent Relationship|Parallel Aware|Async Capable|Partial Mode|Scan Direction|Operation|Startup Cost|Total Cost)/;
 
 /** With `analyze`, the statement runs in a transaction that is rolled back. Aborting `signal` cancels it. */
 export function explain(
   database: string,
-  { sql, params, analyze, executor }: Request,
+  { sql, params, analyze, executor, options }: Request,
   signal: AbortSignal,
 ): Promise<Plan> {
   return withSession(database, async (session) => {
@@ -56,25 +82,36 @@ export function explain(
     await session.execute('BEGIN');
     if (executor) await session.execute(`SET LOCAL phantom.executor = ${literal(executor)}`);
     signal.throwIfAborted();
-    const { rows } = await session.execute(`EXPLAIN (ANALYZE ${analyze}, FORMAT JSON) ${sql}`, params);
+    const { rows } = await session.execute(
+      `EXPLAIN (${[`ANALYZE ${analyze}`, 'FORMAT JSON', ...options]}) ${sql}`,
+      params,
+    );
     return parse(rows.map(([text]) => text).join('\n'));
   });
 }
 
 export function parse(json: string): Plan {
-  const [{ Plan: root, 'Planning Time': planning, 'Execution Time': execution }] = JSON.parse(json);
-  if (!root) throw new Error('This statement has no plan.');
-  const hasTotalsOnly = execution !== undefined && !!root.Plans?.length && repeatsRoot(root, root);
-  const steps = flatten(root, 0, 0).map((step, at) =>
-    hasTotalsOnly && at > 0 ? { ...step, measured: undefined } : step,
-  );
-  return { steps, planning, execution, hasTotalsOnly };
+  const [found] = JSON.parse(json);
+  if (!found.Plan) throw new Error('This statement has no plan.');
+  const trace = found.Trace ?? [];
+  const omittedSteps = trace.at(-1)?.['Omitted Steps'] ?? 0;
+  return {
+    steps: flatten(found.Plan, 0, 0),
+    planning: found['Planning Time'],
+    execution: found['Execution Time'],
+    triggers: found.Triggers ?? [],
+    follow: found.Follow ?? [],
+    functions: found.Functions ?? [],
+    trace: omittedSteps ? trace.slice(0, -1) : trace,
+    omittedSteps,
+  };
 }
 
-/** A modification reports the whole statement's rows and time for every step. */
-function repeatsRoot(node: PlanNode, root: PlanNode): boolean {
-  const isSame = node['Actual Total Time'] === root['Actual Total Time'] && node['Actual Rows'] === root['Actual Rows'];
-  return isSame && (node.Plans ?? []).every((child) => repeatsRoot(child, root));
+/** The variables of the call that the step `at` belongs to, before that step. */
+export function variablesAt(steps: TraceStep[], at: number): [string, Value][] {
+  const own = steps.slice(0, at + 1).filter(({ Depth }) => Depth === steps[at].Depth);
+  const changes = own.slice(own.findLastIndex((step) => step['Begins Call'])).flatMap((step) => step.Variables);
+  return [...new Map(changes.map(({ Name, Value }) => [Name, Value]))];
 }
 
 function totalTime(node: PlanNode): number {
@@ -96,6 +133,10 @@ function flatten(node: PlanNode, depth: number, start: number): Step[] {
       .map(([name, value]) => [name, [value].flat().join(', ')]),
     estimate: node['Plan Rows'],
     measured: rows === undefined ? undefined : { rows, total, own: Math.max(total - (end - start), 0), start },
+    sample: node['Sample Columns'] && {
+      columns: node['Sample Columns'],
+      rows: (node['Sample Rows'] ?? []).map(({ Values }) => Values),
+    },
   };
   return [step, ...below];
 }

@@ -20,10 +20,8 @@
     const lines: Line[] = [];
     for (const [at, column] of columns.entries()) {
       // Money prints with symbols and separators.
-      const [type, values] = [typeName(column), rows.map((row) => row[at])];
-      lines.push({ name: column.name, type, ...profile(values, isNumeric(column) && type !== 'money') });
-      // A task for each column keeps the page responsive.
-      await new Promise((resume) => setTimeout(resume));
+      const type = typeName(column);
+      lines.push({ name: column.name, type, ...(await profile(rows, at, isNumeric(column) && type !== 'money')) });
     }
     return lines;
   }

@@ -4,10 +4,17 @@
   import { split } from '../../sql/split';
   import { currentDatabase } from '../../state/route.svelte';
   import QueryTab from './QueryTab.svelte';
+  import Saved from './Saved.svelte';
   import { workspaceOf, type Tab } from './tabs.svelte';
 
   const workspace = workspaceOf(currentDatabase());
   const active = $derived(workspace.tabs[workspace.active]);
+  let showsSaved = $state(false);
+
+  function open(sql: string): void {
+    workspace.add(sql);
+    showsSaved = false;
+  }
 
   const title = (tab: Tab): string => split(tab.text.slice(0, 1000))[0]?.text.replace(/\s+/g, ' ') ?? 'New query';
 
@@ -34,10 +41,14 @@
         </div>
       {/each}
       <button class="quiet" aria-label="New tab" onclick={() => workspace.add()}><Plus size={16} /></button>
+      <span class="grow"></span>
+      <button class="quiet" onclick={() => (showsSaved = true)}>Saved queries</button>
     </div>
     {#key active}<QueryTab tab={active} />{/key}
   </div>
 </div>
+
+{#if showsSaved}<Saved text={active.text} onopen={open} onclose={() => (showsSaved = false)} />{/if}
 
 <style>
   .tabs {

@@ -55,7 +55,7 @@
   </button>
   <button title="Ctrl-Shift-Enter" disabled={tab.isRunning} onclick={() => run(statements)}>Run all</button>
   <button
-    title="Run all in a transaction, show its locks, and roll back"
+    title="Run all in a transaction, show the changed rows and the locks, and roll back"
     disabled={tab.isRunning || isInTransaction || !statements.length}
     onclick={() => tab.dryRun(statements, limit)}
   >

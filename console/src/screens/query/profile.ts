@@ -1,28 +1,36 @@
 // Summarizes a column of a result. Values count as equal if they print alike.
 
 import type { Value } from '../../api/session';
+import { nextTask } from '../../ui/task';
 
 export interface ColumnProfile {
   nulls: number;
   distinct: number;
-  /** The first of the most frequent values, if any repeats. */
+  /** One of the most frequent values, if any repeats. */
   mode?: { value: string; count: number };
   /** Of numbers. */
   min?: string;
   max?: string;
 }
 
-export function profile(values: Value[], isNumber: boolean): ColumnProfile {
+const ROWS_PER_TASK = 25_000;
+
+export async function profile(rows: Value[][], column: number, isNumber: boolean): Promise<ColumnProfile> {
   const counts = new Map<string, number>();
   const found: ColumnProfile = { nulls: 0, distinct: 0 };
-  for (const value of values) {
-    if (value === null) found.nulls += 1;
-    else counts.set(value, (counts.get(value) ?? 0) + 1);
-  }
-  for (const [value, count] of counts) {
+  for (let at = 0; at < rows.length; at++) {
+    if (at % ROWS_PER_TASK === 0) await nextTask();
+    const value = rows[at][column];
+    if (value === null) {
+      found.nulls += 1;
+      continue;
+    }
+    const count = (counts.get(value) ?? 0) + 1;
+    counts.set(value, count);
     if (count > (found.mode?.count ?? 1)) found.mode = { value, count };
-    if (isNumber && (!found.min || isLess(value, found.min))) found.min = value;
-    if (isNumber && (!found.max || isLess(found.max, value))) found.max = value;
+    if (!isNumber || count > 1) continue;
+    if (!found.min || isLess(value, found.min)) found.min = value;
+    if (!found.max || isLess(found.max, value)) found.max = value;
   }
   return { ...found, distinct: counts.size };
 }
@@ -30,7 +38,8 @@ export function profile(values: Value[], isNumber: boolean): ColumnProfile {
 /** PostgreSQL's order, in which NaN is last. Rounding keeps the order, so only numbers that round alike need their digits. */
 function isLess(a: string, b: string): boolean {
   if (a === 'NaN' || b === 'NaN') return a !== 'NaN';
-  if (Number(a) !== Number(b)) return Number(a) < Number(b);
+  const [left, right] = [Number(a), Number(b)];
+  if (left !== right) return left < right;
   // A long `numeric` rounds to infinity.
   if (a.endsWith('Infinity') || b.endsWith('Infinity')) return a !== b && (a === '-Infinity' || b === 'Infinity');
   const scale = Math.max(a.length, b.length);

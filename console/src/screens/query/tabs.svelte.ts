@@ -3,6 +3,7 @@
 import { emptyResult, Session, type Result, type Transaction, type Value } from '../../api/session';
 import { controlsTransaction, type Statement } from '../../sql/split';
 import { login } from '../../state/login.svelte';
+import { runShowingRows } from './changes';
 
 export interface Outcome extends Result {
   statement: Statement;
@@ -72,7 +73,8 @@ export class Tab {
   async #runEach(statements: Statement[], limit: number): Promise<boolean> {
     for (const statement of statements) {
       const params = Array.from({ length: statement.parameters }, (_, at): Value => this.params[at] ?? null);
-      const result = await this.session.run({ sql: statement.text, params, limit });
+      const changes = this.wasDryRun ? await runShowingRows(this.session, statement.text, params) : undefined;
+      const result = changes ?? (await this.session.run({ sql: statement.text, params, limit }));
       this.#add({ ...result, statement });
       if (result.error || this.#isCancelled) return false;
     }

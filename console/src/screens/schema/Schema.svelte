@@ -10,10 +10,10 @@
   import Search, { matches } from '../../ui/Search.svelte';
   import Details from './Details.svelte';
   import Diagram from './Diagram.svelte';
-  import { layOut, loadModel } from './layout';
+  import { layOut, loadModel, type Layout } from './layout';
 
   /** More are unreadable, and slow to lay out. */
-  const MAX_TABLES = 60;
+  const MAX_TABLES = 50;
   const resource = new Resource(loadModel);
   let diagram = $state<Diagram>();
 
@@ -27,7 +27,16 @@
     ]);
     return tables.filter((it) => matches(label(it)) && (!center || near.has(it.oid)));
   });
-  const layout = $derived(resource.data && layOut(resource.data, tables.slice(0, MAX_TABLES)));
+  let layout = $state.raw<Layout>();
+  // Placing and drawing are a task each.
+  $effect(() => {
+    const [model, shown] = [resource.data, tables.slice(0, MAX_TABLES)];
+    let timer = setTimeout(() => {
+      const placed = model && layOut(model, shown);
+      timer = setTimeout(() => (layout = placed));
+    });
+    return () => clearTimeout(timer);
+  });
 </script>
 
 <div class="workspace">
@@ -49,8 +58,10 @@
     <Loaded {resource}>
       {#if layout?.boxes.length}
         <Diagram bind:this={diagram} {layout} selected={param('table')} onselect={(table) => setParams({ table })} />
-      {:else}
+      {:else if layout}
         <p class="empty">No table was found. Create one in <a href={href('query')}>Query</a>.</p>
+      {:else}
+        <div aria-busy="true"></div>
       {/if}
     </Loaded>
   </div>
