@@ -6,6 +6,8 @@ use server::start::Server;
 use tokio_postgres::Client;
 
 const ROWS: usize = 60_000;
+const BATCH_RUNS: &str = "select coalesce(sum(calls), 0) from pg_statement_history join pg_plans using (userid, dbid, queryid, planid)
+    where plan like 'batch:% on t'";
 
 /// Nine rows in ten have `kind` 0; the others have a kind of their own. `day` rises with the key, `plain` has no index.
 async fn start(dir: &std::path::Path) -> (Server, Client) {
@@ -86,16 +88,13 @@ async fn many_rows_go_to_the_batch_executor_at_once(client: &Client) {
         let mut results = vec![];
         for executor in ["batch", "auto"] {
             query_rows(client, &format!("set phantom.executor = {executor}")).await.unwrap();
-            let lines =
-                query_rows(client, &format!("explain (analyze, costs off, timing off, summary off) {query}"))
-                    .await;
-            shown.push(lines.unwrap().join("\n").contains("Rows Removed by Filter"));
+            let before = one(client, BATCH_RUNS).await;
             let mut rows = query_rows(client, query).await.unwrap();
+            shown.push(one(client, BATCH_RUNS).await != before);
             rows.sort();
             results.push(rows);
         }
         assert!(results[0] == results[1] || query.contains("limit 1"), "{query}");
-        // Only the batch executor counts what its filters remove.
         assert_eq!(shown, [true, is_of_batches], "{query}");
     }
     // A nested loop that gave up would have counted its rows too.

@@ -27,6 +27,10 @@ pub(super) fn compare(ours: &Value, reference: &Value) -> Comparison {
     };
     let (step, own, expected) = (&pairs[at].0["Node Type"], counts(pairs[at].0), counts(pairs[at].1));
     let is_above = |kind: &str| pairs[..at].iter().any(|(above, _)| above["Node Type"] == kind);
+    // For a null key we prune all partitions, and PostgreSQL searches each.
+    if is_above("Append") && own.1 == Some(0) && expected.0 == Some(0) {
+        return Comparison::OtherPlans;
+    }
     if is_above("Limit") && !is_above("Sort") && step != "Sort" && (own.0 > expected.0 || own.1 > expected.1)
     {
         return Comparison::ReadsAhead;

@@ -5,7 +5,7 @@ use super::{ExplainPlan, Options};
 use crate::bind::{self, ParamTypes};
 use crate::ir::{Bound, FromEntry, FromKind, InsertSource, ModifyKind, OutputColumn, Query};
 use crate::plan::prepare::{PlanContext, prepare_with};
-use crate::plan::{CostClass, Plan, PlanKind, QueryPlan, pull_up};
+use crate::plan::{CostClass, Plan, PlanKind, QueryPlan, plan_select, pull_up};
 use crate::privilege::Object;
 use crate::syntax::{Body, DdlStatement, Explain, ExplainFormat, Statement};
 use crate::types::TypeRef;
@@ -55,6 +55,12 @@ impl ExplainPlan {
             _ => (&explain.statement, None),
         };
         let mut plan = prepare_with(cx, statement, types.clone())?;
+        // A new table is filled by an INSERT, which streams whatever it can.
+        if let Some(source) = plan.query().filter(|_| creation.is_some())
+            && let Some(select) = plan_select(&source.query, &cx.catalog)?
+        {
+            plan = plan.with_kind(PlanKind::Select(select));
+        }
         let mut follow: Vec<FollowStep> = vec![];
         if !matches!(plan.kind, PlanKind::Denied(_)) {
             if options.sample.is_some() || options.generic {
