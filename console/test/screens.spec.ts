@@ -123,7 +123,7 @@ test('hostile text stays text, and axe finds nothing in either theme', async ({ 
       );
     }
     if (screen === 'Statements') {
-      await page.getByRole('button', { name: /^CREATE ROLE/ }).click();
+      await page.getByRole('button', { name: /^CREATE INDEX/ }).click();
       await expect(ui.panel('Statement').getByRole('figure')).toBeVisible();
     }
     await check(expected);

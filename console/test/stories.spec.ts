@@ -29,13 +29,14 @@ test('find a blocker and end it', async ({ ui, db }) => {
 
 test('find the slow statement, apply the advice, see it faster, and take it back', async ({ ui, db, page }) => {
   const search = (customer: number): string => `SELECT id FROM orders WHERE customer = ${customer};`;
+  // The history has only the statements that took the most time in their minute, hence the repeats.
   await db.sql(`
     CREATE TABLE orders (id int PRIMARY KEY, customer int);
     INSERT INTO orders SELECT n, n % 500 + 1 FROM generate_series(1, 20000) n;
-    ANALYZE; ${search(7)}`);
+    ANALYZE; ${search(7).repeat(20)}`);
   await ui.logIn();
   await ui.open('Statements');
-  await expect(page.getByRole('table')).toContainText('CREATE TABLE orders');
+  await expect(page.getByRole('table')).toContainText('INSERT INTO orders');
   await expect(page.getByRole('table')).not.toContainText('pg_metrics_history');
   await ui.click('SELECT id FROM orders WHERE customer = $1');
   await ui.click('Capture');
@@ -50,7 +51,7 @@ test('find the slow statement, apply the advice, see it faster, and take it back
   await ui.click('Review fix', ui.row('Missing indexes', 'orders'));
   await ui.confirm('CREATE INDEX CONCURRENTLY ON public.orders USING btree (customer)');
   await expect(ui.panel('Missing indexes')).toContainText('No index would');
-  await db.sql(search(9));
+  await db.sql(search(9).repeat(500));
   await expect(ui.row('Effect of new indexes', 'orders_customer_idx')).toContainText(/\d.*s → \d.*s/);
   expect(await db.sql(`SELECT count(*) FROM pg_plans WHERE plan LIKE '%orders_customer_idx%'`)).toBe('1');
   await ui.click('Take back');
