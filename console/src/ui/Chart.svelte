@@ -79,7 +79,7 @@
           {
             ...axis,
             size: 28,
-            space: 52,
+            space: (_plot, _axis, _min, _max, width) => Math.max(52, width / 8),
             grid: { show: false },
             values: (_plot, ticks, _axis, _space, step) => ticks.map((tick) => clock(tick, step)),
           },

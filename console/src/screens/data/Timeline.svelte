@@ -47,8 +47,4 @@
   div {
     background: var(--panel);
   }
-  [type='range'] {
-    padding: 0;
-    accent-color: var(--accent);
-  }
 </style>
