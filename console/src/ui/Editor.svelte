@@ -11,6 +11,7 @@
   import { untrack } from 'svelte';
   import { Resource } from '../state/resource.svelte';
   import { loadCompletion } from './completion';
+  import { nextTask } from './task';
 
   interface Props {
     /** The editor owns the text after it has started. */
@@ -44,6 +45,9 @@
   });
   const names = new Resource(() => loadCompletion(dialect));
   let view = $state.raw<EditorView>();
+  // The first editor takes long to start, so it does not share a task with its screen.
+  let isDue = $state(false);
+  void nextTask().then(() => (isDue = true));
 
   export function selection(): { from: number; to: number } {
     return view?.state.selection.main ?? { from: 0, to: 0 };
@@ -84,7 +88,7 @@
   });
 </script>
 
-<div {@attach create}></div>
+<div {@attach isDue && create}></div>
 
 <style>
   div {

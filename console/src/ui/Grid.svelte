@@ -24,7 +24,7 @@
   const CHAR_WIDTH = 7.3;
   const MAX_WIDTH = 400;
   /** Rows beyond the visible ones, and rows that determine a column's width. */
-  const OVERSCAN = 8;
+  const OVERSCAN = 4;
   const SAMPLE = 100;
   const MAX_CHARS = 200;
 

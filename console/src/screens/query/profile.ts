@@ -13,7 +13,7 @@ export interface ColumnProfile {
   max?: string;
 }
 
-const ROWS_PER_TASK = 25_000;
+const ROWS_PER_TASK = 10_000;
 
 export async function profile(rows: Value[][], column: number, isNumber: boolean): Promise<ColumnProfile> {
   const counts = new Map<string, number>();

@@ -13,7 +13,7 @@
   import { layOut, loadModel, type Layout } from './layout';
 
   /** More are unreadable, and slow to lay out. */
-  const MAX_TABLES = 50;
+  const MAX_TABLES = 40;
   const resource = new Resource(loadModel);
   let diagram = $state<Diagram>();
 
