@@ -39,6 +39,7 @@ pub mod members;
 pub mod metrics;
 pub mod net;
 pub mod node;
+pub mod placement;
 pub mod proto;
 pub mod ranges;
 pub mod rpc;
@@ -50,7 +51,6 @@ pub mod version;
 
 mod command;
 mod group;
-mod placement;
 mod reserve;
 mod spans;
 

@@ -75,7 +75,7 @@ mod view;
 
 pub use block::KvBlock;
 pub use bulk::{Load, Run, RunWrite};
-pub use cluster::{Route, SpanSet, SplitAt};
+pub use cluster::{Route, SpanSet, SplitAt, placement};
 pub use commit::Commit;
 pub use db::{Gauges, Lookup, TxnDb};
 pub use detach::Uncancellable;

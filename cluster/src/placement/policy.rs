@@ -1,0 +1,37 @@
+//! What the owner of a table asks of the nodes that store it.
+
+pub const DEFAULT_REPLICAS: u8 = 3;
+/// More would slow every commit, for failures that no cluster has at once.
+pub const MAX_VOTERS: u8 = 9;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Policy {
+    pub replicas: Replicas,
+    /// The regions that may store the rows; empty: all. Leaders are in the first.
+    pub regions: Vec<String>,
+    pub survive: Survive,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Replicas {
+    /// So many voters: an odd number up to [`MAX_VOTERS`].
+    Count(u8),
+    /// The default number of voters, and a learner on every other node of the regions.
+    All,
+}
+
+impl Default for Replicas {
+    fn default() -> Replicas {
+        Replicas::Count(DEFAULT_REPLICAS)
+    }
+}
+
+/// The largest failure that must leave a majority of the voters.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Survive {
+    /// With `regions`, all voters are in the first one, and each further region has a learner.
+    #[default]
+    Zone,
+    /// No region has a majority of the voters.
+    Region,
+}
