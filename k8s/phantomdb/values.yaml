@@ -1,11 +1,15 @@
 # Every node holds all data. Three survive the loss of one, five the loss of two; one or two survive none.
-# Decommission a node before you lower this number (k8s/README.md).
+# At most 256. A lower number decommissions nodes and deletes their volumes; three or more do not shrink below three.
 replicas: 3
 # An empty node looks for the cluster at this many pods, counted from pod 0. A change restarts all pods.
 joinPods: 3
 
 # Who replaces the pods after an upgrade. `job`: a Job, for which the chart creates a Role. `manual`: you do (k8s/README.md).
 rollout: job
+# Who decommissions the nodes that leave and deletes their volumes: `job` or `manual`, as above.
+scaling: job
+# How long that Job waits for all of them. The default fits into Helm's --timeout 30m.
+decommissionTimeoutSeconds: 1500
 
 # What docker/Dockerfile builds.
 image:
@@ -29,8 +33,11 @@ tls:
   # The nodes always speak mutual TLS with each other, with certificates that the cluster issues.
   existingSecret: ""
 
-# The nodes' --locality, by which votes are spread. $(REGION) and $(ZONE) are the pod's labels topology.kubernetes.io/region
-# and /zone, $(NODE_NAME) is its machine. Example: region=$(REGION),zone=$(ZONE)
+# Take the nodes' --locality, by which votes are spread, from the labels topology.kubernetes.io/region and /zone of each pod's
+# machine. The chart creates a ClusterRole for this.
+localityFromNode: true
+# A --locality to use instead, which needs no ClusterRole. $(NODE_NAME) is the pod's machine. $(REGION) and $(ZONE) are the
+# pod's own topology labels, which it has from Kubernetes 1.35 on. Example: region=$(REGION),zone=$(ZONE)
 locality: ""
 
 # More options of `phantomdb start` (docs/options.md), such as --memory=50%, and more variables.

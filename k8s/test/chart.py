@@ -4,11 +4,13 @@ import base64
 import json
 import os
 import re
+from functools import cache, partial
 from typing import Any
 
 import kubernetes_validate
 import yaml
-from local import ROOT, Container, Probe, check, run
+from api import Machines, serving
+from local import ROOT, Container, Node, Probe, check, run
 
 Object = dict[str, Any]
 Secrets = dict[str, dict[str, bytes]]
@@ -29,14 +31,27 @@ def render(values: Object) -> list[Object]:
     """The objects of a release, each valid for Kubernetes and without a field that it does not know."""
     objects = [found for found in yaml.safe_load_all(helm("template", RELEASE, values=values)) if found]
     for found in objects:
-        kubernetes_validate.validate(found, KUBERNETES, strict=True)
+        validate(json.dumps(found))
     return objects
+
+
+@cache
+def validate(text: str) -> None:
+    """Slow, and most objects are the same in all renderings."""
+    kubernetes_validate.validate(json.loads(text), KUBERNETES, strict=True)
 
 
 def one(objects: list[Object], kind: str, name: str | None = None) -> Object:
     found = [each for each in objects if each["kind"] == kind and name in (None, each["metadata"]["name"])]
     check(len(found) == 1, f"the chart has {len(found)} objects {kind} {name or ''}")
     return found[0]
+
+
+def job(objects: list[Object], suffix: str) -> Object:
+    found = one(objects, "Job", f"{RELEASE}-phantomdb-{suffix}")
+    selector = one(objects, "StatefulSet")["spec"]["selector"]["matchLabels"]
+    check(not selector.items() <= found["spec"]["template"]["metadata"]["labels"].items(), "the Job counts as a node")
+    return found
 
 
 def password(objects: list[Object]) -> str:
@@ -57,10 +72,11 @@ def containers(objects: list[Object], existing: Secrets) -> list[Container]:
     budget = one(objects, "PodDisruptionBudget")["spec"]["selector"]
     for selector in (clients["selector"], headless["selector"], spec["selector"]["matchLabels"], budget["matchLabels"]):
         check(selector.items() <= spec["template"]["metadata"]["labels"].items(), f"{selector} selects no pod")
-    return [pod(stateful_set, clients, secrets, index) for index in range(spec["replicas"])]
+    return [pod(objects, clients, secrets, index) for index in range(spec["replicas"])]
 
 
-def pod(stateful_set: Object, service: Object, secrets: Secrets, index: int) -> Container:
+def pod(objects: list[Object], service: Object, secrets: Secrets, index: int) -> Container:
+    stateful_set = one(objects, "StatefulSet")
     name, spec = f"{stateful_set['metadata']['name']}-{index}", stateful_set["spec"]
     (container,) = spec["template"]["spec"]["containers"]
     fields = {
@@ -71,7 +87,8 @@ def pod(stateful_set: Object, service: Object, secrets: Secrets, index: int) -> 
     }
     env = environment(container, fields, secrets)
     ports = {port["name"]: port["containerPort"] for port in container["ports"]}
-    probes = [container[kind]["httpGet"] for kind in ("startupProbe", "readinessProbe", "livenessProbe")]
+    ready = container["readinessProbe"]["httpGet"]
+    labels = {f"topology.kubernetes.io/{level}": value for level, value in (("region", "south"), ("zone", f"south-{index % 3}"))}
     return Container(
         host=f"{name}.{spec['serviceName']}.{NAMESPACE}.svc.cluster.local",
         args=[expand(arg, env) for arg in container["args"]],
@@ -79,8 +96,37 @@ def pod(stateful_set: Object, service: Object, secrets: Secrets, index: int) -> 
         mounts={mount["mountPath"]: volume(spec, mount["name"], secrets) for mount in container["volumeMounts"]},
         sql_port=ports[service["ports"][0]["targetPort"]],
         metrics=Probe(ports["http"], "/metrics"),
-        probes=[Probe(ports[probe["port"]], probe["path"]) for probe in probes],
+        probes=[Probe(ports[ready["port"]], ready["path"])],
+        command=script(container),
+        health_checks=[container[kind]["exec"]["command"] for kind in ("startupProbe", "livenessProbe")],
+        init=partial(initialize, objects, labels),
     )
+
+
+def initialize(objects: list[Object], labels: dict[str, str] | None, node: Node) -> None:
+    """Runs a pod's init containers on a machine with these labels. None: the API fails."""
+    spec = one(objects, "StatefulSet")["spec"]["template"]["spec"]
+    for container in spec.get("initContainers", []):
+        env = environment(container, {"spec.nodeName": "machine"}, {})
+        local = {"LOCALITY_FILE": node.translate(env["LOCALITY_FILE"]), "PATH": node.network.path, "RETRIES": "0"}
+        with serving(Machines(labels), rules(objects, spec)) as api:
+            run(script(container), env | local | api)
+
+
+def script(container: Object) -> list[str]:
+    """The command of a container, which Kubernetes has to pass on unchanged."""
+    command: list[str] = container["command"]
+    for text in ("$$", *(f"$({variable['name']})" for variable in container["env"])):
+        check(text not in command[2], f"Kubernetes would expand {text}")
+    return command
+
+
+def rules(objects: list[Object], pod_spec: Object) -> list[Object]:
+    """What RBAC allows a pod."""
+    account = one(objects, "ServiceAccount", pod_spec["serviceAccountName"])["metadata"]["name"]
+    subject = {"kind": "ServiceAccount", "name": account, "namespace": NAMESPACE}
+    roles = [each["roleRef"] for each in objects if subject in each.get("subjects", [])]
+    return [rule for role in roles for rule in one(objects, role["kind"], role["name"])["rules"]]
 
 
 def expand(text: str, env: dict[str, str]) -> str:

@@ -46,18 +46,22 @@ class Cluster:
                 found = self.psql(reader, "SELECT count(*), max(n) FROM numbers")
                 check(found == f"{self.rows}|{self.rows}", f"{reader.name} finds {found} after write {self.rows}")
 
-    def status(self) -> dict[str, dict[str, Any]]:
-        """`phantomdb node status`, by IP address."""
-        members = json.loads(self.nodes[0].execute("node", "status", "--json"))
-        return {member["address"].split(":")[0]: member for member in members}
+    def members(self) -> list[dict[str, Any]]:
+        """`phantomdb node status`."""
+        members: list[dict[str, Any]] = json.loads(self.nodes[0].execute("node", "status", "--json"))
+        return members
 
-    def wait_for_votes(self) -> None:
+    def status(self) -> dict[str, dict[str, Any]]:
+        """The newest member at each IP address."""
+        return {member["address"].split(":")[0]: member for member in self.members()}
+
+    def wait_for_votes(self, count: int = 3) -> None:
         """Until three nodes vote the cluster does not survive its leader."""
 
         def voters() -> int:
             return sum(member["role"] in ("leader", "voter") and member["live"] for member in self.status().values())
 
-        self.nodes[0].wait("three nodes voted", lambda: voters() == 3)
+        self.nodes[0].wait(f"{count} nodes voted", lambda: voters() == count)
 
     def leaders(self) -> list[Node]:
         return [node for node in self.nodes if re.search(r"^phantomdb_leader 1(\.0)?$", metrics(node), re.MULTILINE)]

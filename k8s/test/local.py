@@ -9,13 +9,15 @@ import http.client
 import os
 import random
 import re
+import shutil
+import signal
 import socket
 import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, field
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -23,6 +25,8 @@ ROOT = Path(__file__).resolve().parents[2]
 TIMEOUT = 90
 # The machine's settings for the server, for libpq or for Helm must not stand in for those of the deployment.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("PHANTOMDB_", "PG", "HELM_"))}
+# What scripts may call besides phantomdb. docker/Dockerfile installs curl, and its Debian has the others.
+PROGRAMS = "awk cat curl cut date grep head mv rm sed seq sh sleep sort timeout touch tr wc".split()
 
 
 class Failure(Exception):
@@ -34,12 +38,31 @@ def check(holds: object, otherwise: str) -> None:
         raise Failure(otherwise)
 
 
+def failure(action: Callable[[], object]) -> str:
+    """Why the action fails; empty if it does not."""
+    try:
+        action()
+    except Failure as error:
+        return str(error)
+    return ""
+
+
 def run(command: list[str], env: dict[str, str] | None = None, stdin: str = "") -> str:
     """The output of a command that has to succeed."""
     env = ENVIRONMENT | (env or {})
     done = subprocess.run(command, env=env, input=stdin, capture_output=True, text=True, timeout=TIMEOUT)
     check(done.returncode == 0, f"{' '.join(command)}: exit code {done.returncode}\n{done.stdout}{done.stderr}")
     return done.stdout.strip()
+
+
+def image_path(directory: Path, binary: str | None = None) -> str:
+    """A PATH with only the image's programs."""
+    directory.mkdir()
+    for name in PROGRAMS:
+        (directory / name).symlink_to(shutil.which(name) or name)
+    if binary:
+        (directory / "phantomdb").symlink_to(binary)
+    return str(directory)
 
 
 @dataclass(frozen=True)
@@ -59,6 +82,9 @@ class Container:
     sql_port: int  # where the deployment sends clients
     metrics: Probe
     probes: list[Probe]  # in the order in which they have to pass
+    command: list[str] = field(default_factory=lambda: ["phantomdb"])  # what precedes args
+    health_checks: list[list[str]] = field(default_factory=list)  # probes that are commands
+    init: Callable[["Node"], object] = lambda _node: None  # the init container of a pod
 
     def option(self, name: str) -> str:
         """The value of an option of `phantomdb start`, wherever it is given; empty if nowhere."""
@@ -79,7 +105,11 @@ class Node:
         self.root = network.directory / self.name
         self.log = network.directory / f"{self.name}.log"
         self.process: subprocess.Popen[bytes] | None = None
-        for path, files in container.mounts.items():
+        self.restarts = 0
+        self.create_volumes()
+
+    def create_volumes(self) -> None:
+        for path, files in self.container.mounts.items():
             directory = Path(self.translate(path))
             directory.mkdir(parents=True)
             for name, content in files.items():
@@ -96,17 +126,32 @@ class Node:
         return re.sub(r"[\w.-]+", lambda word: addresses.get(word[0], word[0]), text)
 
     def variables(self) -> dict[str, str]:
-        return {name: self.translate(value) for name, value in self.container.env.items()}
+        return {name: self.translate(value) for name, value in self.container.env.items()} | {"PATH": self.network.path}
 
     def start(self) -> None:
+        """As a new pod or container, with the volumes that it had."""
         for option in ("advertise-addr", "join"):
             for peer in filter(None, self.container.option(option).split(",")):
                 check(peer.split(":")[0] in self.network.addresses, f"{self.name}: nothing has the name {peer} (--{option})")
         for option in ("sql-addr", "http-addr"):
             check(self.container.option(option).startswith("0.0.0.0:"), f"{self.name}: --{option} is closed to the outside")
-        command = [self.network.binary, *map(self.translate, self.container.args)]
+        if "/tmp" in self.container.mounts:
+            shutil.rmtree(self.translate("/tmp"))
+            Path(self.translate("/tmp")).mkdir()
+        self.restarts = 0
+        self.container.init(self)
+        self.spawn()
+
+    def spawn(self) -> None:
+        command = [*self.container.command, *map(self.translate, self.container.args)]
         with self.log.open("ab") as log:
             self.process = subprocess.Popen(command, env=ENVIRONMENT | self.variables(), cwd=self.root, stdout=log, stderr=log)
+
+    def restart_if_ended(self) -> None:
+        """As the kubelet does it: in the same pod."""
+        if self.process and self.process.poll() is not None:
+            self.restarts += 1
+            self.spawn()
 
     def execute(self, *args: str) -> str:
         """Like `kubectl exec POD -- phantomdb ARGS --data-dir DIR`."""
@@ -138,6 +183,11 @@ class Node:
     def wait_for_probes(self) -> None:
         for probe in self.container.probes:
             self.wait_for(probe)
+        self.check_health()
+
+    def check_health(self) -> None:
+        for command in self.container.health_checks:
+            run([word.replace("127.0.0.1", self.address) for word in command], self.variables())
 
     def stop(self) -> None:
         """As Kubernetes and Docker do it."""
@@ -148,8 +198,14 @@ class Node:
 
     def kill(self) -> None:
         if self.process:
+            # The end of a container also ends the children of its process.
+            children = Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children")
+            pids = children.read_text().split() if self.process.poll() is None else []
             self.process.kill()
             self.process.wait()
+            for pid in pids:
+                with suppress(ProcessLookupError):
+                    os.kill(int(pid), signal.SIGKILL)
 
 
 class Network:
@@ -158,6 +214,7 @@ class Network:
     def __init__(self, binary: str, directory: Path, prefix: str, containers: list[Container]) -> None:
         self.binary = binary
         self.directory = directory
+        self.path = image_path(directory / "bin", binary)
         self.addresses = {container.host: f"{prefix}.{number}" for number, container in enumerate(containers, 1)}
         # A headless Service's name resolves to all its pods. Here it represents the first.
         first = containers[0].host

@@ -1,7 +1,7 @@
 """Tests the Helm chart, the compose files and monitoring/ without Kubernetes or Docker: main.py PATH-OF-PHANTOMDB [TEST ...]
 
 chart.py and compose.py read containers from the deployments, local.py runs them as processes, cluster.py uses them.
-rollout.py runs the Job of an upgrade, monitoring.py asks promtool.
+rollout.py and scale.py run the Jobs of an upgrade against api.py, monitoring.py asks promtool.
 """
 
 import secrets
@@ -10,14 +10,17 @@ import sys
 import tempfile
 import time
 import traceback
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import chart
 import compose
 import monitoring
 import rollout
+import scale
 from cluster import Cluster, metrics
-from local import Failure, check, deployed, run
+from local import check, deployed, failure, run
 
 ENCRYPTED = {"PGSSLMODE": "require"}
 PASSWORD = secrets.token_hex(16)
@@ -25,6 +28,7 @@ PASSWORD = secrets.token_hex(16)
 CUSTOM: chart.Object = {
     "replicas": 4,
     "rollout": "manual",
+    "scaling": "manual",
     "image": {"repository": "registry.example/phantomdb", "tag": "1", "pullSecrets": ["registry"]},
     "joinToken": {"existingSecret": "own"},
     "password": {"existingSecret": "login"},
@@ -43,9 +47,13 @@ CUSTOM: chart.Object = {
 }
 REJECTED: list[chart.Object] = [
     {"replicas": 0},
+    {"replicas": 257},
     {"replicas": "three"},
     {"replica": 3},
     {"rollout": "never"},
+    {"scaling": "never"},
+    {"decommissionTimeoutSeconds": 0},
+    {"localityFromNode": "no"},
     {"joinPods": 1},
     {"tls": {"secret": "certificate"}},
     {"storage": {"size": "20GB"}},
@@ -57,15 +65,13 @@ REJECTED: list[chart.Object] = [
 
 
 def chart_values(_binary: str) -> None:
-    for values in ({}, CUSTOM, {"password": None, "rollout": None, "joinPods": None}):
+    optional = ("password", "rollout", "joinPods", "scaling", "decommissionTimeoutSeconds", "localityFromNode")
+    for values in ({}, CUSTOM, dict.fromkeys(optional)):
         chart.helm("lint", "--strict", values=values)
     for values in REJECTED:
-        try:
-            output = chart.helm("template", chart.RELEASE, values=values)
-        except Failure as failure:
-            output = str(failure)
+        output = failure(partial(chart.helm, "template", chart.RELEASE, values=values))
         check("specifications of the schema" in output, f"the schema does not reject {values}")
-    three, five = (chart.one(chart.render({"replicas": count}), "StatefulSet")["spec"]["template"] for count in (3, 5))
+    three, five = (chart.one(chart.render({"replicas": count}), "StatefulSet")["spec"]["template"] for count in (3, 256))
     check(three == five, "more replicas would restart the pods that run")
 
 
@@ -88,6 +94,34 @@ def chart_defaults(binary: str) -> None:
 
 def chart_rollout(_binary: str) -> None:
     rollout.check_order()
+
+
+def chart_scale(binary: str) -> None:
+    scale.check_hooks()
+    with scale.installed(binary, ENCRYPTED) as release:
+        for step in scale.STEPS:
+            step(release)
+
+
+def chart_locality(binary: str) -> None:
+    region, zone = "topology.kubernetes.io/region", "topology.kubernetes.io/zone"
+    objects = chart.render({})
+    machines = [{region: "eu", zone: "eu-1a"}, {zone: "b"}, {}]
+    pods = zip(chart.containers(objects, {}), machines, strict=True)
+    with deployed(binary, [replace(pod, init=partial(chart.initialize, objects, labels)) for pod, labels in pods]) as nodes:
+        check("localityFromNode=false" in failure(lambda: chart.initialize(objects, None, nodes[0])), "a new pod starts blind")
+        cluster = Cluster(nodes, ENCRYPTED, chart.password(objects))
+        nodes[1].container = replace(nodes[1].container, init=partial(chart.initialize, objects, None))
+        cluster.restart(nodes[1])
+        found = [cluster.status()[node.address]["locality"] for node in nodes]
+        check(found == ["region=eu,zone=eu-1a", "zone=b", ""], f"the pods are in {found}")
+    spec = chart.one(objects, "StatefulSet")["spec"]["template"]["spec"]
+    check(chart.rules(objects, spec) == [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["get"]}], "a pod may do more")
+    mounts = [mount["name"] for mount in spec["containers"][0]["volumeMounts"]]
+    check(not spec["automountServiceAccountToken"] and "account" not in mounts, "the server has the pod's token")
+    for values in ({"localityFromNode": False}, {"locality": "zone=a"}):
+        text = chart.helm("template", chart.RELEASE, values=values)
+        check("ClusterRole" not in text and "initContainers" not in text, f"with {values} the pods read labels")
 
 
 def chart_lost_majority(binary: str) -> None:
@@ -173,6 +207,8 @@ TESTS = [
     chart_values,
     chart_defaults,
     chart_rollout,
+    chart_scale,
+    chart_locality,
     chart_lost_majority,
     chart_custom,
     chart_one_node,

@@ -1,14 +1,12 @@
 """The chart's rollout Job against a model of the Kubernetes API, in which each read of the StatefulSet is one tick."""
 
-import json
 import tempfile
-import threading
 from dataclasses import dataclass
-from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import chart
-from local import check, run
+from api import Request, serving
+from local import check, image_path, run
 
 # Ticks from ready to available, for minReadySeconds.
 MIN_READY = 2
@@ -21,11 +19,10 @@ class Pod:
     revision: str = "old"
 
 
-class Api(HTTPServer):
+class Api:
     """Has no PodDisruptionBudget: the Job has to be safe by itself."""
 
     def __init__(self, pods: list[Pod]) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
         self.pods = pods
         self.now = 0
         self.replaced: list[int] = []
@@ -59,47 +56,25 @@ class Api(HTTPServer):
         self.replaced.append(ordinal)
         self.pods[ordinal] = Pod(ready_at=self.now + 2, revision="new")
 
-
-class Handler(BaseHTTPRequestHandler):
-    server: Api
-
-    def ordinal(self) -> int:
-        return int(self.path.split("?")[0].removesuffix("/eviction").rsplit("-", 1)[1])
-
-    def respond(self, body: chart.Object) -> None:
-        self.send_response_only(200)
-        self.end_headers()
-        self.wfile.write(json.dumps(body, separators=(",", ":")).encode())
-
-    def do_GET(self) -> None:
-        self.respond(self.server.stateful_set() if "/statefulsets/" in self.path else self.server.pod(self.ordinal()))
-
-    def do_POST(self) -> None:
-        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        self.server.replace(self.ordinal(), evicted=body.get("kind") == "Eviction")
-        self.respond({})
-
-    def do_DELETE(self) -> None:
-        self.do_POST()
+    def __call__(self, request: Request) -> chart.Object:
+        if request.resource == "statefulsets":
+            return self.stateful_set()
+        if request.verb == "get":
+            return self.pod(request.ordinal())
+        self.replace(request.ordinal(), evicted=request.body.get("kind") == "Eviction")
+        return {}
 
 
 def replaced(pods: list[Pod]) -> list[int]:
     """Runs the Job to its end, and returns the order in which it replaced the pods."""
     objects = chart.render({"replicas": len(pods)})
-    spec, job = chart.one(objects, "StatefulSet")["spec"], chart.one(objects, "Job")["spec"]["template"]
+    spec, job = chart.one(objects, "StatefulSet")["spec"], chart.job(objects, "rollout")["spec"]["template"]
     check(spec["updateStrategy"]["type"] == "OnDelete", "Kubernetes would delete a pod while another is down")
-    check(not spec["selector"]["matchLabels"].items() <= job["metadata"]["labels"].items(), "the Job counts as a node")
     (container,) = job["spec"]["containers"]
-    check("$$" not in container["command"][-1], "Kubernetes would turn $$ into $")
-    with Api(pods) as api, tempfile.TemporaryDirectory() as account:
-        for name in ("token", "ca.crt"):
-            Path(account, name).write_text("unused")
-        local = {"API": f"http://127.0.0.1:{api.server_port}", "ACCOUNT": account, "POLL_SECONDS": "0", "no_proxy": "*"}
-        threading.Thread(target=api.serve_forever).start()
-        try:
-            run(container["command"], chart.environment(container, {}, {}) | local)
-        finally:
-            api.shutdown()
+    api = Api(pods)
+    with serving(api, chart.rules(objects, job["spec"])) as local, tempfile.TemporaryDirectory() as directory:
+        local |= {"POLL_SECONDS": "0", "PATH": image_path(Path(directory, "bin"))}
+        run(chart.script(container), chart.environment(container, {}, {}) | local)
     check(not api.unsafe, f"pods {api.unsafe} were stopped while another was unavailable, or without an eviction")
     check(not api.unavailable(), "the Job ended before all pods were available")
     return api.replaced

@@ -1,20 +1,5 @@
-#!/bin/sh
 # Replaces the outdated pods of the StatefulSet $STATEFULSET, each only while all others are available. It keeps no state, so it
-# can be interrupted and run again. $API is the URL of Kubernetes, $ACCOUNT the directory with the service account's files.
-set -eu
-
-# The token goes through standard input, since arguments show in the list of processes.
-request() {
-    path=$1
-    shift
-    printf 'Authorization: Bearer %s\n' "$(cat "$ACCOUNT/token")" |
-        curl --silent --show-error --fail --max-time 30 --cacert "$ACCOUNT/ca.crt" --header @- \
-            --header 'Content-Type: application/json' "$@" "$API/$path?pretty=false"
-}
-
-# The first value of the name $2 in the JSON $1. The image has no JSON parser.
-field() { printf %s "$1" | grep -o "\"$2\":[^,}]*" | head -n 1 | cut -d : -f 2 | tr -d '"'; }
-matches() { printf %s "$1" | grep -q "$2"; }
+# can be interrupted and run again. Follows api.sh.
 
 report() {
     [ "$1" = "${reported:-}" ] || echo "$1"
@@ -66,7 +51,5 @@ step() {
     [ "$outdated" = 0 ] && [ "$available" = "$replicas" ]
 }
 
-# As process 1 of its container the shell would ignore the signal.
-trap 'exit 143' TERM
 pods=api/v1/namespaces/$NAMESPACE/pods
 until step; do sleep "${POLL_SECONDS:-2}"; done

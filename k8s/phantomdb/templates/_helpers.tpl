@@ -38,7 +38,7 @@ name resolves to all pods, so that empty ones do not bootstrap a cluster beside 
 {{ (.Values.password).existingSecret | default (printf "%s-password" (include "phantomdb.name" .)) }}
 {{- end -}}
 
-{{/* What the nodes and the rollout Job have in common. */}}
+{{/* What the nodes and the Jobs have in common. */}}
 {{- define "phantomdb.podSettings" -}}
 securityContext:
   runAsNonRoot: true
@@ -64,6 +64,32 @@ imagePullSecrets:
   - name: {{ quote . }}
   {{- end }}
 {{- end }}
+{{- end -}}
+
+{{/* Not empty if the pods ask Kubernetes for their locality. A release from before `localityFromNode` does not have it. */}}
+{{- define "phantomdb.readsNodeLabels" -}}
+{{ if and (not .Values.locality) (ne (toString .Values.localityFromNode) "false") }}true{{ end }}
+{{- end -}}
+
+{{/* The command of a container that runs the script `.file`, and its first variables. Kubernetes leaves each $(...) alone that
+names no variable. */}}
+{{- define "phantomdb.apiScript" -}}
+command:
+  - sh
+  - -c
+  - |
+    {{- .root.Files.Get "files/api.sh" | trim | nindent 4 }}
+    {{- .root.Files.Get (printf "files/%s" .file) | trim | nindent 4 }}
+env:
+  - {name: API, value: "https://kubernetes.default.svc"}
+  - {name: ACCOUNT, value: /var/run/secrets/kubernetes.io/serviceaccount}
+{{- end -}}
+
+{{/* /health, which a pod that idles (files/start.sh) does not serve. */}}
+{{- define "phantomdb.healthCheck" -}}
+exec:
+  command: [sh, -c, 'test -e "$POD_DIR/removed" || curl -fsS -m 4 --noproxy "*" http://127.0.0.1:8080/health']
+timeoutSeconds: 5
 {{- end -}}
 
 {{- define "phantomdb.containerSettings" -}}

@@ -57,15 +57,7 @@ spec:
       containers:
         - name: rollout
           {{- include "phantomdb.containerSettings" . | nindent 10 }}
-          command:
-            - sh
-            - -c
-            # Kubernetes leaves each $(...) alone that names no variable.
-            - |
-              {{- .Files.Get "files/rollout.sh" | trim | nindent 14 }}
-          env:
-            - {name: API, value: "https://kubernetes.default.svc"}
-            - {name: ACCOUNT, value: /var/run/secrets/kubernetes.io/serviceaccount}
+          {{- include "phantomdb.apiScript" (dict "root" . "file" "rollout.sh") | nindent 10 }}
             - {name: NAMESPACE, value: {{ quote .Release.Namespace }}}
             - {name: STATEFULSET, value: {{ $name }}}
           resources:

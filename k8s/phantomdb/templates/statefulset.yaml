@@ -57,9 +57,33 @@ spec:
           labelSelector:
             matchLabels:
               {{- include "phantomdb.selector" . | nindent 14 }}
+      {{- if include "phantomdb.readsNodeLabels" . }}
+      serviceAccountName: {{ include "phantomdb.name" . }}-locality
+      initContainers:
+        - name: locality
+          {{- include "phantomdb.containerSettings" . | nindent 10 }}
+          {{- include "phantomdb.apiScript" (dict "root" . "file" "locality.sh") | nindent 10 }}
+            - {name: LOCALITY_FILE, value: /data/locality}
+            - name: NODE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+          {{- /* The server's, so that the pod's requests and its quality of service stay the same. */}}
+          {{- with .Values.resources }}
+          resources:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+      {{- end }}
       containers:
         - name: phantomdb
           {{- include "phantomdb.containerSettings" . | nindent 10 }}
+          command:
+            - sh
+            - -c
+            - |
+              {{- .Files.Get "files/start.sh" | trim | nindent 14 }}
+            - start.sh
           args:
             - start
             # Below the volume's root, which belongs to root and may hold lost+found.
@@ -90,6 +114,13 @@ spec:
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/region']"}}
             - name: ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            - {name: DATA_DIR, value: /data/db}
+            - {name: POD_DIR, value: /tmp}
+            - {name: PEERS, value: {{ include "phantomdb.join" . | quote }}}
+            - {name: TOKEN_FILE, value: /secrets/join/token}
+            {{- if include "phantomdb.readsNodeLabels" . }}
+            - {name: LOCALITY_FILE, value: /data/locality}
+            {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -99,7 +130,7 @@ spec:
             - {name: http, containerPort: 8080}
           # Not /ready: a node that waits for a majority is sound, and a restart would not help it.
           startupProbe:
-            httpGet: {path: /health, port: http}
+            {{- include "phantomdb.healthCheck" . | nindent 12 }}
             periodSeconds: 2
             failureThreshold: 300
           # One failed probe may be a failover, which all nodes see at once.
@@ -108,9 +139,8 @@ spec:
             periodSeconds: 2
             failureThreshold: 3
           livenessProbe:
-            httpGet: {path: /health, port: http}
+            {{- include "phantomdb.healthCheck" . | nindent 12 }}
             periodSeconds: 10
-            timeoutSeconds: 5
             failureThreshold: 6
           lifecycle:
             # The service sends new clients here for a short time after the pod was instructed to end.
@@ -135,6 +165,14 @@ spec:
           secret: {secretName: {{ include "phantomdb.tokenSecret" . | quote }}, defaultMode: 288}
         - name: password
           secret: {secretName: {{ include "phantomdb.passwordSecret" . | quote }}, defaultMode: 288}
+        {{- if include "phantomdb.readsNodeLabels" . }}
+        # Only the init container mounts it: the server has no access to Kubernetes.
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token, expirationSeconds: 600}
+              - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
+        {{- end }}
         {{- with .Values.tls.existingSecret }}
         - name: tls
           secret: {secretName: {{ quote . }}, defaultMode: 288}
