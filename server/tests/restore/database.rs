@@ -96,6 +96,26 @@ async fn in_another_cluster_roles_have_the_oids_of_its_objects() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn tablespaces_are_matched_by_name() {
+    let ((there, old), (here, db), backup_dir) = (Site::start().await, Site::start().await, BackupDir::new());
+    old.run("create tablespace eu with (regions = 'eu')").await;
+    old.run("create table t (a int) tablespace eu; create index i on t (a) tablespace pg_default").await;
+    old.run(&format!("backup cluster to {backup_dir}")).await;
+    there.stop().await;
+    let database = format!("restore database postgres as copy from {backup_dir}");
+    let table = format!("restore table t from {backup_dir}");
+    db.rejects(&database, "42704 tablespace \"eu\" does not exist, and holds").await;
+    db.rejects(&table, "42704 tablespace \"eu\" does not exist, and holds").await;
+    db.run("create tablespace eu").await;
+    db.run(&database).await;
+    db.run(&table).await;
+    let places = "select t.tablespace, i.tablespace from pg_tables t join pg_indexes i using (tablename) where tablename = 't'";
+    assert_eq!(here.session("copy").await.rows(places).await, "eu|pg_default");
+    assert_eq!(db.rows(places).await, "eu|pg_default");
+    here.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn sagas_come_back_only_where_their_roles_are_the_same() {
     let ((there, old), (here, db), backup_dir) = (Site::start().await, Site::start().await, BackupDir::new());
     old.run("create role ann; create table t (a int); create saga s(n int) as (step one do $$ insert into t values ($n) $$)").await;

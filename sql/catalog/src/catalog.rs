@@ -6,6 +6,7 @@
 //! - `rows`: types whose values are rows; `partition_tree`: partition trees; `inherited`: what children inherit; `collations`, `text_search`.
 //! - `unmigrated`: partitioned tables as older builds have left them.
 //! - `keys`: types that keys can have. `table_group`: tables that split together. `sequences`, `sagas`.
+//! - `tablespaces`: their names; `placement`: the policies that they give to storage.
 //! - `expressions`: where expressions are stored; `bindings` and `stored_text`: how they refer to objects.
 //! - `references`: foreign keys and indexes across partitions. `naming`: generated names.
 //! - `builtin`: the relations and rows that every database has; `changed_builtins`: what it has changed about them.
@@ -27,6 +28,7 @@ pub mod keys;
 mod naming;
 mod overlay;
 mod partition_tree;
+pub mod placement;
 mod references;
 mod rows;
 pub mod sagas;
@@ -34,6 +36,7 @@ pub mod sequences;
 pub mod store;
 pub mod stored_text;
 mod table_group;
+mod tablespaces;
 mod text_search;
 mod unmigrated;
 
@@ -58,6 +61,7 @@ pub use sequences::{NEXTVAL, sequence_of};
 pub use store::CatalogStore;
 pub use stored_text::{function_oid_name, stored_functions};
 pub use table_group::{GroupMember, GroupValue, ROW_COUNTER_BITS, SpanMove, SpanParts, TableGroup};
+pub use tablespaces::no_tablespace;
 pub use text_search::TextSearchKind;
 
 use crate::Oid;
@@ -96,6 +100,7 @@ pub struct CatalogSnapshot {
     sagas: Arc<BTreeMap<(Oid, String), Oid>>,
     roles: Arc<BTreeMap<String, Oid>>,
     databases: Arc<BTreeMap<String, Oid>>,
+    tablespaces: Arc<BTreeMap<String, Oid>>,
     extensions: Arc<BTreeMap<String, Oid>>,
     text_search: Arc<BTreeMap<(TextSearchKind, Oid, String), Oid>>,
     event_triggers: Arc<BTreeMap<String, Oid>>,
@@ -422,6 +427,7 @@ impl CatalogSnapshot {
         match &descriptor {
             Descriptor::Database(_) => drop(Arc::make_mut(&mut self.databases).insert(name, oid)),
             Descriptor::Role(_) => drop(Arc::make_mut(&mut self.roles).insert(name, oid)),
+            Descriptor::Tablespace(_) => drop(Arc::make_mut(&mut self.tablespaces).insert(name, oid)),
             Descriptor::Schema(_) => drop(Arc::make_mut(&mut self.schemas).insert(name, oid)),
             Descriptor::Type(t) => {
                 Arc::make_mut(&mut self.types).insert((t.schema, name), oid);
@@ -496,6 +502,7 @@ impl CatalogSnapshot {
         match &*old {
             Descriptor::Database(_) => drop(Arc::make_mut(&mut self.databases).remove(&name)),
             Descriptor::Role(_) => drop(Arc::make_mut(&mut self.roles).remove(&name)),
+            Descriptor::Tablespace(_) => drop(Arc::make_mut(&mut self.tablespaces).remove(&name)),
             Descriptor::Schema(_) => drop(Arc::make_mut(&mut self.schemas).remove(&name)),
             Descriptor::Type(t) => {
                 Arc::make_mut(&mut self.types).remove(&(t.schema, name));

@@ -10,7 +10,7 @@
 //! - `builtin`, `language`: what can be changed about built-in objects; `absent`: DROP of kinds that users cannot create.
 //! - `hint`: storage and replication options that change no result; `logged` is of that kind.
 //! - `storage_parameter`: the values in `WITH (…)`.
-//! - `method`: the store that a table lies in.
+//! - `method`: the store that a table lies in. `tablespace`: the nodes that store it.
 //! - `dependency`: the dependency graph; `drop` follows it.
 //! - `online` starts changes that continue as a job when the statement's transaction is over (see `jobs`).
 //! - `rewrite` makes new storage and new indexes of existing rows, `fill` writes them in bulk, `row_value`: new
@@ -82,6 +82,7 @@ mod statistics;
 mod storage_parameter;
 mod stored;
 mod table;
+mod tablespace;
 mod template;
 mod temporary;
 mod text_search;

@@ -4,12 +4,14 @@
 //! - `collector`: garbage collection. `balance`: memory between store and queries. `split`: where ranges split.
 //! - `sagas`: signals and counts of sagas. `plans`: the statements that sessions share. `session_memory`: what sessions hold.
 //! - `followers`: streams to the nodes that run queries for this one. `columnar`: copies that want work.
+//! - `placement`: the policies of key spans.
 
 mod balance;
 mod bootstrap;
 mod collector;
 mod columnar;
 mod followers;
+mod placement;
 mod plans;
 mod sagas;
 mod session_memory;

@@ -30,6 +30,8 @@ pub fn runs_alone(statement: &Statement) -> Option<&'static str> {
                 Some("RESTORE DATABASE")
             }
             DdlStatement::Drop { kind: ObjectKind::Database, .. } => Some("DROP DATABASE"),
+            DdlStatement::CreateTablespace(_) => Some("CREATE TABLESPACE"),
+            DdlStatement::Drop { kind: ObjectKind::Tablespace, .. } => Some("DROP TABLESPACE"),
             DdlStatement::Alter { actions, .. } => match actions[..] {
                 [AlterAction::Detach { how: Detaching::Concurrently, .. }] => {
                     Some("ALTER TABLE ... DETACH CONCURRENTLY")

@@ -7,7 +7,7 @@
 //! - `function`: functions, DO; `trigger`, `event_trigger`; `options`: function attributes.
 //! - `parameters`: aggregates, collations, range types. `cast`, `operator`, `text_search`.
 //! - `policy`: policies of tables, `statistics`: extended statistics. `saga`: sagas.
-//! - `schema`: a schema with its first objects.
+//! - `schema`: a schema with its first objects. `tablespace`: tablespaces.
 //! - `absent`: kinds of objects that users cannot create.
 //! - here: DROP, COMMENT, REINDEX, REFRESH, and what all parsers share.
 
@@ -26,6 +26,7 @@ pub(super) mod saga;
 mod schema;
 mod statistics;
 mod table;
+mod tablespace;
 mod text_search;
 mod trigger;
 pub(crate) mod unquoted;
@@ -33,7 +34,6 @@ pub(crate) mod unquoted;
 use super::Statement;
 use super::access::RoleName;
 use super::cursor::Cursor;
-use super::tablespace::check_tablespace;
 use crate::words::{Fires, ReplicaIdentity};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, ColumnOption, DataType, Expr, Ident, ObjectName, TableConstraint};
@@ -55,6 +55,7 @@ pub use policy::{CreatePolicy, PolicyTerms};
 pub use saga::{CreateSaga, Retry, SagaStep, Work};
 pub use statistics::{CreateStatistics, StatisticsChange};
 pub use table::{CreateTable, LikePart, TableElement, TableOrigin};
+pub use tablespace::CreateTablespace;
 pub use text_search::{CreateTextSearch, DictionaryOptions, MappingChange};
 pub use trigger::CreateTrigger;
 
@@ -67,6 +68,7 @@ pub enum DdlStatement {
         options: Vec<(String, String)>,
     },
     Restore(super::backup::Restore),
+    CreateTablespace(CreateTablespace),
     CreateView(CreateView),
     CreateTable(CreateTable),
     CreateTableAs(CreateTableAs),
@@ -199,6 +201,8 @@ pub enum DdlStatement {
         what: Reindexed,
         name: ObjectName,
         concurrently: bool,
+        /// Where the indexes move.
+        tablespace: Option<String>,
     },
     Refresh {
         name: ObjectName,
@@ -239,6 +243,7 @@ pub enum ObjectKind {
     TextSearchConfiguration,
     TextSearchDictionary,
     Saga,
+    Tablespace,
 }
 
 impl ObjectKind {
@@ -263,6 +268,7 @@ impl ObjectKind {
             ObjectKind::TextSearchConfiguration => "TEXT SEARCH CONFIGURATION",
             ObjectKind::TextSearchDictionary => "TEXT SEARCH DICTIONARY",
             ObjectKind::Saga => "SAGA",
+            ObjectKind::Tablespace => "TABLESPACE",
         }
     }
 
@@ -286,6 +292,7 @@ impl ObjectKind {
             ObjectKind::TextSearchConfiguration => "text search configuration",
             ObjectKind::TextSearchDictionary => "text search dictionary",
             ObjectKind::Saga => "saga",
+            ObjectKind::Tablespace => "tablespace",
         }
     }
 }
@@ -313,6 +320,7 @@ pub struct CreateTableAs {
     pub using: Option<crate::words::TableMethod>,
     pub options: Vec<(String, String)>,
     pub on_commit: crate::words::OnCommit,
+    pub tablespace: Option<String>,
     pub query: Box<Statement>,
     pub with_data: bool,
 }
@@ -478,6 +486,7 @@ pub enum AlterAction {
     /// SET LOGGED; `false`: SET UNLOGGED.
     Logged(bool),
     SetAccessMethod(crate::words::TableMethod),
+    SetTablespace(String),
     /// CLUSTER ON an index; `None`: SET WITHOUT CLUSTER.
     ClusterOn(Option<Ident>),
     /// SET STATISTICS of a column of an index, by its position from 1.
@@ -563,7 +572,7 @@ pub(super) fn statement(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
 
 /// The kind of object that is named next.
 fn kind(c: &mut Cursor<'_>) -> Option<ObjectKind> {
-    const WORDS: [(&[&str], ObjectKind); 18] = [
+    const WORDS: [(&[&str], ObjectKind); 19] = [
         (&["text", "search", "configuration"], ObjectKind::TextSearchConfiguration),
         (&["text", "search", "dictionary"], ObjectKind::TextSearchDictionary),
         (&["event", "trigger"], ObjectKind::EventTrigger),
@@ -578,6 +587,7 @@ fn kind(c: &mut Cursor<'_>) -> Option<ObjectKind> {
         (&["type"], ObjectKind::Type),
         (&["domain"], ObjectKind::Domain),
         (&["database"], ObjectKind::Database),
+        (&["tablespace"], ObjectKind::Tablespace),
         (&["extension"], ObjectKind::Extension),
         (&["role"], ObjectKind::Role),
         (&["user"], ObjectKind::Role),
@@ -610,8 +620,12 @@ fn drop(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     let Some(kind) = kind(c) else { return function::drop(c) };
     let concurrently = kind == ObjectKind::Index && c.take(&["concurrently"]);
     let if_exists = c.take(&["if", "exists"]);
-    let names = c.list(Cursor::object_name)?;
     let mut force = false;
+    if kind == ObjectKind::Tablespace {
+        let names = vec![ObjectName::from(vec![c.ident()?])];
+        return Ok(Some(DdlStatement::Drop { kind, concurrently, if_exists, names, cascade: false, force }));
+    }
+    let names = c.list(Cursor::object_name)?;
     if kind == ObjectKind::Database {
         let with = c.take(&["with"]);
         if with || c.peek() == Some(&Token::LParen) {
@@ -691,9 +705,7 @@ fn reindex(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     c.expect(&["reindex"])?;
     let options = utility_options(c, "REINDEX", &["verbose", "concurrently", "tablespace"])?;
     let is_on = |value: &str| matches!(value, "true" | "on" | "1");
-    for (_, tablespace) in options.iter().filter(|(name, _)| name == "tablespace") {
-        check_tablespace(tablespace)?;
-    }
+    let tablespace = options.iter().rfind(|(name, _)| name == "tablespace").map(|(_, value)| value.clone());
     let what = match kind(c) {
         Some(ObjectKind::Index) => Reindexed::Index,
         Some(ObjectKind::Table) => Reindexed::Table,
@@ -704,7 +716,7 @@ fn reindex(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     };
     let concurrently = c.take(&["concurrently"])
         || options.iter().any(|(name, value)| name == "concurrently" && is_on(value));
-    Ok(Some(DdlStatement::Reindex { what, name: c.object_name()?, concurrently }))
+    Ok(Some(DdlStatement::Reindex { what, name: c.object_name()?, concurrently, tablespace }))
 }
 
 /// `(name [value], …)` after the first word of a command; nothing where no parenthesis is.

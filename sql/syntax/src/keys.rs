@@ -32,7 +32,7 @@ pub fn unique_name(name: Option<&Ident>) -> (Option<Ident>, bool) {
 
 /// The name and value of an option of a key's index, when a name in its INCLUDE is the marker of one.
 pub fn index_option(included: &Ident) -> Option<(&str, &str)> {
-    mark_of(included)?.split_once('=')
+    mark_of(included).filter(|_| super::tablespace::named_by(included).is_none())?.split_once('=')
 }
 
 pub(super) fn take(text: &str, tokens: &mut Vec<TokenWithSpan>, end: usize) -> Result<()> {
@@ -99,7 +99,7 @@ fn move_columns(tokens: &mut Vec<TokenWithSpan>, open: usize) -> Result<(), usiz
     Ok(())
 }
 
-fn is_closed(tokens: &[TokenWithSpan], at: usize) -> bool {
+pub(super) fn is_closed(tokens: &[TokenWithSpan], at: usize) -> bool {
     at > 0 && tokens[at - 1].token == Token::RParen
 }
 
@@ -176,7 +176,7 @@ fn mark_unique(tokens: &mut Vec<TokenWithSpan>, unique: usize) {
     }
 }
 
-fn put_before(tokens: &mut Vec<TokenWithSpan>, name: usize, marks: &[String]) {
+pub(super) fn put_before(tokens: &mut Vec<TokenWithSpan>, name: usize, marks: &[String]) {
     let Some(span) = tokens.get(name).map(|token| token.span) else { return };
     let marks = marks.iter().flat_map(|text| [mark(text, span), TokenWithSpan::new(Token::Period, span)]);
     tokens.splice(name..name, marks);

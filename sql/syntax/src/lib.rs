@@ -5,7 +5,7 @@
 //! - `rewrite`: clauses that `sqlparser` does not read, in a form that it does; `only`: ONLY; `locking`: FOR UPDATE and
 //!   its relatives among them.
 //! - `xml`: the same for the functions of SQL/XML; `traversal`: for SEARCH and CYCLE. `json`: the forms of SQL/JSON.
-//! - `as_of`: AS OF SYSTEM TIME. `tablespace`: TABLESPACE. `keys`: what it does not read of indexes and keys.
+//! - `as_of`: AS OF SYSTEM TIME. `tablespace`: that of an index. `keys`: what it does not read of indexes and keys.
 //! - `shape`: rejects what only `sqlparser` takes; `form`: what PostgreSQL requires of its own forms.
 //! - `dialect`: precedence, reserved words and expression forms for `sqlparser`.
 //! - `session`, `explain`, `copy`, `access`, `backup`, `ddl`: the statements read by hand, over a `cursor`.
@@ -45,7 +45,7 @@ pub mod secrets;
 mod session;
 mod shape;
 mod split;
-mod tablespace;
+pub mod tablespace;
 pub mod traversal;
 pub mod words;
 pub mod xml;

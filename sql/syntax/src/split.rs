@@ -120,8 +120,8 @@ pub(super) fn statement(text: &Arc<str>, tokens: Vec<TokenWithSpan>, end: usize)
 }
 
 fn body(text: &Arc<str>, mut tokens: Vec<TokenWithSpan>, end: usize) -> Result<Body> {
-    tablespace::take(&mut tokens)?;
     crate::keys::take(text, &mut tokens, end)?;
+    tablespace::take(&mut tokens)?;
     let mut cursor = Cursor::new(text, &tokens, end);
     if let Some(body) = backup::backup(&mut cursor)? {
         return Ok(body);

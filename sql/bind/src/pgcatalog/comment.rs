@@ -18,6 +18,7 @@ use crate::{Oid, Result};
 
 pub(crate) const PG_AUTHID: Oid = Oid(1260);
 pub(crate) const PG_DATABASE: Oid = Oid(1262);
+pub(crate) const PG_TABLESPACE: Oid = Oid(1213);
 pub(crate) const PG_TYPE: Oid = Oid(1247);
 pub(crate) const PG_PROC: Oid = Oid(1255);
 pub(crate) const PG_CONSTRAINT: Oid = Oid(2606);
@@ -67,12 +68,13 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     Ok(rows)
 }
 
-/// `pg_shdescription`: comments on roles and databases, which belong to no database. PostgreSQL's own databases keep the
-/// comment that they came with until they get another one.
+/// `pg_shdescription`: comments on roles, databases and tablespaces, which belong to no database. PostgreSQL's own databases keep
+/// the comment that they came with until they get another one.
 pub fn shared(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let row = |object: Oid, class: Oid, text: &String| vec![oid(object), oid(class), name(text)];
     let own = cx.all(|descriptor| match descriptor {
         Descriptor::Database(d) => d.comment.as_ref().map(|text| row(d.oid, PG_DATABASE, text)),
+        Descriptor::Tablespace(t) => t.comment.as_ref().map(|text| row(t.oid, PG_TABLESPACE, text)),
         Descriptor::Role(r) => r.comment.as_ref().map(|text| row(r.oid, PG_AUTHID, text)),
         _ => None,
     });
@@ -120,7 +122,11 @@ fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String
                 domain.checks.iter().for_each(|c| add(PG_CONSTRAINT, c.oid, 0, &c.comment));
             }
         }
-        Descriptor::Database(_) | Descriptor::Role(_) | Descriptor::ShadowTable(_) | Descriptor::Saga(_) => {}
+        Descriptor::Database(_)
+        | Descriptor::Role(_)
+        | Descriptor::Tablespace(_)
+        | Descriptor::ShadowTable(_)
+        | Descriptor::Saga(_) => {}
     }
 }
 

@@ -1,16 +1,14 @@
 //! `pg_database`, `pg_namespace`, `pg_tablespace`.
 
-use super::{CatalogCx, privilege};
+use super::{CatalogCx, privilege, relation};
 use crate::catalog::builtin::value::{flag, letter, name, oid};
 use crate::catalog::builtin::{Row, rows_of};
-use crate::catalog::{DefaultAcl, Descriptor};
+use crate::catalog::placement::REGIONS;
+use crate::catalog::{DefaultAcl, Descriptor, TablespaceDescriptor};
 use crate::types::Datum;
 use crate::words::ObjectKind;
 use crate::{Oid, Result};
 
-/// `pg_default`.
-const DEFAULT_TABLESPACE: Oid = Oid(1663);
-const GLOBAL_TABLESPACE: Oid = Oid(1664);
 /// UTF8 in PostgreSQL's list of encodings.
 const UTF8: i32 = 6;
 
@@ -31,7 +29,7 @@ pub(super) fn databases(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
                 Datum::Int4(d.connection_limit.map_or(-1, u32::cast_signed)),
                 oid(Oid::NONE),
                 oid(Oid::NONE),
-                oid(DEFAULT_TABLESPACE),
+                oid(d.tablespace.unwrap_or(TablespaceDescriptor::DEFAULT)),
                 Datum::text(&d.locale.collate),
                 Datum::text(&d.locale.ctype),
                 d.locale.icu.as_ref().map_or(Datum::Null, Datum::text),
@@ -85,7 +83,22 @@ pub(super) fn default_acls(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     Ok(rows)
 }
 
-pub(super) fn tablespaces(_: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let row = |o: Oid, n: &str| vec![oid(o), name(n), oid(Oid::BOOTSTRAP_ROLE), Datum::Null, Datum::Null];
-    Ok(vec![row(DEFAULT_TABLESPACE, "pg_default"), row(GLOBAL_TABLESPACE, "pg_global")])
+pub(super) fn tablespaces(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let names = cx.names();
+    let builtin = TablespaceDescriptor::BUILTIN.map(|(own, called)| {
+        vec![oid(own), name(called), oid(Oid::BOOTSTRAP_ROLE), Datum::Null, Datum::Null]
+    });
+    let own = cx.all(|d| if let Descriptor::Tablespace(tablespace) = d { Some(tablespace) } else { None });
+    let own = own.into_iter().map(|t| {
+        vec![oid(t.oid), name(&t.name), oid(t.owner), privilege::acl(&names, t.acl.as_ref()), spcoptions(t)]
+    });
+    Ok(builtin.into_iter().chain(own).collect())
+}
+
+/// `pg_dumpall` writes these into ALTER TABLESPACE as they are, so the list of regions needs its quotes here.
+fn spcoptions(tablespace: &TablespaceDescriptor) -> Datum {
+    let shown = tablespace.options.iter().map(|(option, value)| {
+        (option.clone(), if option == REGIONS { format!("'{value}'") } else { value.clone() })
+    });
+    relation::options(&Vec::from_iter(shown))
 }

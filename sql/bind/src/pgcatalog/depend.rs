@@ -405,6 +405,7 @@ pub(super) fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
         Descriptor::Schema(_) => PG_NAMESPACE,
         Descriptor::Extension(_) => PG_EXTENSION,
         Descriptor::Database(_) => PG_DATABASE,
+        Descriptor::Tablespace(_) => super::comment::PG_TABLESPACE,
         Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::ShadowTable(_) | Descriptor::Saga(_) => {
             return None;
         }

@@ -8,7 +8,8 @@ use crate::catalog::builtin::acl::initial_acl;
 use crate::catalog::builtin::value::{count, flag, letter, name, oid, optional, texts};
 use crate::catalog::builtin::{self, Row, rows_of};
 use crate::catalog::{
-    CatalogSnapshot, Descriptor, Persistence, TableDescriptor, VirtualTable, virtual_table_by_oid,
+    CatalogSnapshot, Descriptor, Persistence, TableDescriptor, TablespaceDescriptor, VirtualTable,
+    virtual_table_by_oid,
 };
 use crate::oid::derived;
 use crate::privilege::{builtin_acl, extension_acl};
@@ -33,6 +34,7 @@ struct Class<'a> {
     owner: Oid,
     method: Oid,
     file: Oid,
+    tablespace: Option<Oid>,
     has_index: bool,
     shared: bool,
     persistence: char,
@@ -67,7 +69,11 @@ impl Class<'_> {
             oid(self.owner),
             oid(self.method),
             oid(self.file),
-            oid(if self.shared { Oid(1664) } else { Oid::NONE }),
+            oid(if self.shared {
+                TablespaceDescriptor::GLOBAL
+            } else {
+                self.tablespace.unwrap_or(Oid::NONE)
+            }),
             Datum::Int4(0),
             // Not known, as PostgreSQL has it before the first ANALYZE.
             Datum::Float4(-1.0),
@@ -171,6 +177,7 @@ fn plain(oid: Oid, name: &str, schema: Oid) -> Class<'_> {
         owner: Oid::BOOTSTRAP_ROLE,
         method: Oid::NONE,
         file: Oid::NONE,
+        tablespace: None,
         has_index: false,
         shared: false,
         persistence: 'p',
@@ -217,6 +224,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
                 crate::words::TableMethod::Btree => BTREE,
             },
             file: file_of(catalog, descriptor),
+            tablespace: t.tablespace,
             has_index: catalog.indexes_of(t.oid).next().is_some(),
             persistence: persistence(t),
             columns: t.columns.len(),
@@ -247,6 +255,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             method: i.method.oid(),
             options: options(&i.options),
             file: file_of(catalog, descriptor),
+            tablespace: i.tablespace,
             has_partitions: catalog.index_parts(i).next().is_some(),
             is_index_part: i.parent != Oid::NONE,
             kind: match catalog.table(i.table) {

@@ -27,7 +27,7 @@ pub(super) fn tables(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             optional(names.schema(t.schema)),
             name(&t.name),
             optional(names.role(t.owner)),
-            Datum::Null,
+            tablespace(cx, t.tablespace),
             flag(cx.catalog.indexes_of(t.oid).next().is_some()),
             flag(false),
             flag(triggers),
@@ -35,6 +35,10 @@ pub(super) fn tables(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         ]
     });
     Ok(builtin.chain(own).collect())
+}
+
+fn tablespace(cx: &CatalogCx<'_>, own: Option<Oid>) -> Datum {
+    own.and_then(|own| cx.catalog.tablespace_name(own)).map_or(Datum::Null, name)
 }
 
 /// The views that users made, by OID.
@@ -65,7 +69,7 @@ pub(super) fn materialized(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             optional(names.schema(t.schema)),
             name(&t.name),
             optional(names.role(t.owner)),
-            Datum::Null,
+            tablespace(cx, t.tablespace),
             flag(cx.catalog.indexes_of(t.oid).next().is_some()),
             flag(t.materialized.as_ref().is_some_and(|m| m.populated)),
             name(view_definition(&names, &view, Style::Plain)),
@@ -96,7 +100,7 @@ pub(super) fn indexes(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
                 optional(names.schema(table.schema)),
                 name(&table.name),
                 name(&index.name),
-                Datum::Null,
+                tablespace(cx, index.tablespace),
                 name(deparse::index(&names, index, table, Style::Plain)),
             ]);
         }

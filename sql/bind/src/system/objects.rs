@@ -157,6 +157,7 @@ pub(super) fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) ->
             };
             named(kind.word(), &names.text_search_shown(kind, object)?)
         }
+        crate::pgcatalog::comment::PG_TABLESPACE => named("tablespace", catalog.tablespace_name(object)?),
         PG_AUTHID => named("role", names.role(object)?),
         PG_DATABASE | PG_EXTENSION => {
             let what = if class == PG_DATABASE { "database" } else { "extension" };
@@ -178,7 +179,6 @@ pub(super) fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) ->
                 "pg_am" => "access method",
                 "pg_ts_parser" => "text search parser",
                 "pg_ts_template" => "text search template",
-                "pg_tablespace" => "tablespace",
                 "pg_opclass" | "pg_opfamily" => {
                     let what = if catalog.name == "pg_opclass" { "class" } else { "family" };
                     return of_access_method(names, what, &builtin::rows_of(catalog.name, 0, object).pop()?);

@@ -301,8 +301,10 @@ fn language(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
 
 fn tablespace(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (role, rest) = split(cx, args, 2)?;
+    let found = super::size::tablespace_of(cx, &rest[0])?;
     let wanted = wanted(ObjectKind::Tablespace, rest.get(1))?;
-    Ok(Datum::Bool(allowed(cx.catalog, role, &Object::builtin(ObjectKind::Tablespace), &wanted)))
+    let object = found.map(|found| Object::tablespace(cx.catalog, found));
+    Ok(object.map_or(Datum::Null, |object| Datum::Bool(allowed(cx.catalog, role, &object, &wanted))))
 }
 
 /// Nothing can be granted on a parameter, so only superusers have privileges on one.

@@ -43,7 +43,9 @@ pub(super) const TABLE: Table = &[
     ("pg_notification_queue_usage", |_, _| Ok(Datum::Float8(0.0))),
     ("pg_relation_is_publishable", |cx, args| Ok(Datum::Bool(cx.catalog.table(oid(args, 0)?).is_some()))),
     ("pg_trigger_depth", |cx, _| Ok(Datum::Int4(cx.session.trigger_depth.now()))),
-    ("pg_tablespace_location", |_, _| Ok(Datum::text(""))),
+    ("pg_tablespace_location", |cx, args| {
+        Ok(Datum::text(cx.catalog.tablespace(oid(args, 0)?).map_or("", |found| &found.location[..])))
+    }),
     ("pgsql_version", |_, _| Ok(Datum::text(VERSION))),
 ];
 

@@ -4,7 +4,7 @@ use super::{SystemContext, SystemFn, Table, wrong};
 use crate::catalog::IndexDescriptor;
 use crate::catalog::keys::index_prefixes;
 use crate::catalog::store::encode;
-use crate::catalog::{TableDescriptor, storage_of};
+use crate::catalog::{TableDescriptor, no_tablespace, storage_of};
 use crate::functions::args::{self, text};
 use crate::privilege::Object;
 use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
@@ -82,15 +82,14 @@ fn of_relation(cx: &SystemContext<'_>, args: &[Datum], part: Part) -> Result<Dat
 
 /// The tables of a database and the records of its catalog.
 fn of_database(cx: &SystemContext<'_>) -> Result<u64> {
-    let own = cx
-        .catalog
-        .objects()
-        .filter(|it| it.database() == cx.catalog.database || it.oid() == cx.catalog.database);
-    own.map(|object| {
-        let rows = cx.catalog.table(object.oid()).map_or(Ok(0), |table| of_table(cx, table, Part::All))?;
-        Ok(rows + encode(object)?.len() as u64)
-    })
-    .sum()
+    let tables = cx.catalog.objects().filter_map(|object| cx.catalog.table(object.oid()));
+    Ok(tables.map(|table| of_table(cx, table, Part::All)).sum::<Result<u64>>()? + of_records(cx)?)
+}
+
+fn of_records(cx: &SystemContext<'_>) -> Result<u64> {
+    let database = cx.catalog.database;
+    let own = cx.catalog.objects().filter(|it| it.database() == database || it.oid() == database);
+    own.map(|object| Ok(encode(object)?.len() as u64)).sum()
 }
 
 fn database(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
@@ -113,13 +112,36 @@ fn database(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     result(of_database(&SystemContext { catalog: &catalog, ..*cx })?)
 }
 
+/// The tablespace that an argument means. 42704 for an unknown name, `None` for an unknown OID.
+pub(super) fn tablespace_of(cx: &SystemContext<'_>, argument: &Datum) -> Result<Option<Oid>> {
+    if let Datum::Oid(oid) = argument {
+        return Ok(cx.catalog.tablespace_name(*oid).map(|_| *oid));
+    }
+    let name = text(argument)?;
+    cx.catalog.tablespace_named(name).map(Some).ok_or_else(|| no_tablespace(name))
+}
+
 fn tablespace(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
-    const DEFAULT: Oid = Oid(1663);
-    let is_default = match &args[0] {
-        Datum::Oid(oid) => *oid == DEFAULT,
-        other => text(other)? == "pg_default",
-    };
-    if is_default { result(of_database(cx)?) } else { result(0) }
+    let Some(found) = tablespace_of(cx, &args[0])? else { return Ok(Datum::Null) };
+    let role = cx.session.role;
+    if found != cx.catalog.database_tablespace() && !has_privileges_of(cx.catalog, role, READ_ALL_STATS) {
+        let name = cx.catalog.tablespace_name(found).unwrap_or_default();
+        Object::tablespace(cx.catalog, found).require(cx.catalog, role, Privileges::CREATE, name)?;
+    }
+    let mut sum = in_tablespace(cx, found)?;
+    for (_, catalog) in cx.session.node.iter().flat_map(|node| node.catalog.others(cx.session.database)) {
+        sum += in_tablespace(&SystemContext { catalog: &catalog, ..*cx }, found)?;
+    }
+    result(sum)
+}
+
+/// What one database has in a tablespace. The records of its catalog count for its own tablespace.
+fn in_tablespace(cx: &SystemContext<'_>, tablespace: Oid) -> Result<u64> {
+    let mut sum = if tablespace == cx.catalog.database_tablespace() { of_records(cx)? } else { 0 };
+    for placed in cx.catalog.placed_storage().iter().filter(|placed| placed.tablespace == tablespace) {
+        sum += placed.spans.iter().map(|span| bytes(cx, span)).sum::<Result<u64>>()?;
+    }
+    Ok(sum)
 }
 
 /// The bytes of a value in its binary format, with PostgreSQL's header of variable lengths.

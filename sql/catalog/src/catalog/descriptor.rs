@@ -23,6 +23,7 @@ mod schema;
 mod sequence;
 mod shadow_table;
 mod table;
+mod tablespace;
 mod text_search;
 mod trigger;
 mod types;
@@ -47,6 +48,7 @@ pub use schema::*;
 pub use sequence::*;
 pub use shadow_table::*;
 pub use table::*;
+pub use tablespace::*;
 pub use text_search::*;
 pub use trigger::*;
 pub use types::*;
@@ -62,6 +64,7 @@ use std::borrow::Cow;
 pub enum Descriptor {
     Database(DatabaseDescriptor),
     Role(RoleDescriptor),
+    Tablespace(TablespaceDescriptor),
     Schema(SchemaDescriptor),
     Table(TableDescriptor),
     Index(IndexDescriptor),
@@ -87,6 +90,7 @@ impl Descriptor {
         match self {
             Descriptor::Database(d) => d.oid,
             Descriptor::Role(d) => d.oid,
+            Descriptor::Tablespace(d) => d.oid,
             Descriptor::Schema(d) => d.oid,
             Descriptor::Table(d) => d.oid,
             Descriptor::Index(d) => d.oid,
@@ -110,7 +114,7 @@ impl Descriptor {
     /// The database it belongs to; `Oid::NONE` for what all databases share.
     pub fn database(&self) -> Oid {
         match self {
-            Descriptor::Database(_) | Descriptor::Role(_) => Oid::NONE,
+            Descriptor::Database(_) | Descriptor::Role(_) | Descriptor::Tablespace(_) => Oid::NONE,
             Descriptor::Schema(d) => d.database,
             Descriptor::Table(d) => d.database,
             Descriptor::Index(d) => d.database,
@@ -134,7 +138,7 @@ impl Descriptor {
     /// The same object in another database. What all databases share stays.
     pub fn in_database(mut self, database: Oid) -> Descriptor {
         match &mut self {
-            Descriptor::Database(_) | Descriptor::Role(_) => {}
+            Descriptor::Database(_) | Descriptor::Role(_) | Descriptor::Tablespace(_) => {}
             Descriptor::Schema(d) => d.database = database,
             Descriptor::Table(d) => d.database = database,
             Descriptor::Index(d) => d.database = database,
@@ -159,7 +163,10 @@ impl Descriptor {
     /// The schema that contains the object.
     pub fn schema(&self) -> Option<Oid> {
         match self {
-            Descriptor::Database(_) | Descriptor::Role(_) | Descriptor::Schema(_) => None,
+            Descriptor::Database(_)
+            | Descriptor::Role(_)
+            | Descriptor::Tablespace(_)
+            | Descriptor::Schema(_) => None,
             // It goes with its table. An extension is in no schema, though its functions are.
             Descriptor::ShadowTable(_) | Descriptor::Extension(_) | Descriptor::Builtin(_) => None,
             Descriptor::Table(d) => Some(d.schema),
@@ -181,6 +188,7 @@ impl Descriptor {
     pub fn owner_mut(&mut self) -> Option<&mut Oid> {
         match self {
             Descriptor::Database(d) => Some(&mut d.owner),
+            Descriptor::Tablespace(d) => Some(&mut d.owner),
             Descriptor::Schema(d) => Some(&mut d.owner),
             Descriptor::Table(d) => Some(&mut d.owner),
             Descriptor::Sequence(d) => Some(&mut d.owner),
@@ -204,6 +212,7 @@ impl Descriptor {
     pub fn acl_mut(&mut self) -> Option<&mut Option<Vec<AclItem>>> {
         match self {
             Descriptor::Database(d) => Some(&mut d.acl),
+            Descriptor::Tablespace(d) => Some(&mut d.acl),
             Descriptor::Schema(d) => Some(&mut d.acl),
             Descriptor::Table(d) => Some(&mut d.acl),
             Descriptor::Sequence(d) => Some(&mut d.acl),
@@ -222,6 +231,17 @@ impl Descriptor {
             | Descriptor::EventTrigger(_)
             | Descriptor::Operator(_)
             | Descriptor::Extension(_) => None,
+        }
+    }
+
+    /// The tablespace that it names.
+    pub fn tablespace(&self) -> Option<Oid> {
+        match self {
+            Descriptor::Database(d) => d.tablespace,
+            Descriptor::Table(d) => d.tablespace,
+            Descriptor::Index(d) => d.tablespace,
+            Descriptor::ShadowTable(d) => d.table.tablespace,
+            _ => None,
         }
     }
 
@@ -246,6 +266,7 @@ impl Descriptor {
         match self {
             Descriptor::Database(d) => &d.name,
             Descriptor::Role(d) => &d.name,
+            Descriptor::Tablespace(d) => &d.name,
             Descriptor::Schema(d) => &d.name,
             Descriptor::Table(d) => &d.name,
             Descriptor::Index(d) => &d.name,

@@ -6,6 +6,7 @@
 //! (`Requirements`), and a build opens no directory that names one it does not know.
 
 use super::keys::has_nested_key;
+use super::placement::{REPLICAS, option};
 use super::sagas::{SAGA_SCHEMA, is_upgraded};
 use super::{AccessMethod, Bindings, CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
 use crate::Oid;
@@ -232,6 +233,15 @@ pub const FEATURES: &[Feature] = &[
                 || object.stored_queries().iter().any(|query| is_used(&query.text, &query.functions))
         },
     },
+    Feature {
+        // Rows would be stored in any region, with any number of replicas.
+        name: "tablespaces",
+        is_in: |object, _| {
+            matches!(object, Descriptor::Tablespace(_))
+                || object.tablespace().is_some()
+                || table_of(object).is_some_and(|table| option(&table.options, REPLICAS).is_some())
+        },
+    },
     // These are not catalog records, so the code that first writes one registers the feature.
     LARGE_OBJECTS_FEATURE,
     COMMIT_MARKS,
@@ -347,6 +357,7 @@ mod tests {
         let all = [
             fields::<DatabaseDescriptor>(),
             fields::<RoleDescriptor>(),
+            fields::<TablespaceDescriptor>(),
             fields::<SchemaDescriptor>(),
             fields::<TableDescriptor>(),
             fields::<IndexDescriptor>(),

@@ -16,8 +16,8 @@
 //! | commit mark | `table prefix (sid 18) · …` | see `commit_mark` |
 //! | abandoned storage | `table prefix (sid 4, index 0) · first key bytes` | end of the span |
 //!
-//! Objects that all databases share (roles, databases) are stored under database 0. The name row is what makes a name unique:
-//! two transactions that create it conflict on it.
+//! Objects that all databases share (roles, databases, tablespaces) are stored under database 0. The name row is what makes a
+//! name unique: two transactions that create it conflict on it.
 //!
 //! Each index has a fixed list of columns, so no key is a prefix of another (`storage::key`). A list is one `bytes` column.
 
@@ -354,6 +354,7 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
     let (class, schema) = match descriptor {
         Descriptor::Database(_) => ("database", Oid::NONE),
         Descriptor::Role(_) => ("role", Oid::NONE),
+        Descriptor::Tablespace(_) => ("tablespace", Oid::NONE),
         Descriptor::Schema(_) => ("schema", Oid::NONE),
         Descriptor::Table(d) => ("relation", d.schema),
         Descriptor::Index(d) => ("relation", d.schema),

@@ -35,6 +35,7 @@ impl<'a> Object<'a> {
     pub fn of(descriptor: &'a Descriptor) -> Option<Object<'a>> {
         let (kind, owner, acl) = match descriptor {
             Descriptor::Database(d) => (ObjectKind::Database, d.owner, &d.acl),
+            Descriptor::Tablespace(d) => (ObjectKind::Tablespace, d.owner, &d.acl),
             Descriptor::Schema(d) => (ObjectKind::Schema, d.owner, &d.acl),
             Descriptor::Table(d) => return Some(Object::table(d)),
             Descriptor::Sequence(d) => (ObjectKind::Sequence, d.owner, &d.acl),
@@ -68,6 +69,14 @@ impl<'a> Object<'a> {
     pub fn sequence(sequence: &'a SequenceDescriptor) -> Object<'a> {
         let object = Object::new(ObjectKind::Sequence, sequence.owner, sequence.acl.as_deref());
         Object { schema: Some(sequence.schema), ..object }
+    }
+
+    /// A tablespace, also a built-in one.
+    pub fn tablespace(catalog: &'a CatalogSnapshot, oid: Oid) -> Object<'a> {
+        match catalog.tablespace(oid) {
+            Some(own) => Object::new(ObjectKind::Tablespace, own.owner, own.acl.as_deref()),
+            None => Object::builtin(ObjectKind::Tablespace),
+        }
     }
 
     pub fn saga(saga: &'a SagaDescriptor) -> Object<'a> {

@@ -8,11 +8,10 @@ use crate::types::{Datum, Encoding, Io, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// The values a setting may take here; anything else is rejected with 0A000.
-const ONLY: [(&str, &[&str]); 9] = [
+const ONLY: [(&str, &[&str]); 8] = [
     ("default_with_oids", &["off"]),
     ("transform_null_equals", &["off"]),
     ("array_nulls", &["on"]),
-    ("default_tablespace", &["", "pg_default"]),
     ("temp_tablespaces", &["", "pg_default"]),
     ("default_table_access_method", &["heap", "lsm", "btree"]),
     ("lc_monetary", &["C", "POSIX"]),

@@ -31,7 +31,7 @@ const DEFAULTS: [(&str, &str); 17] = [
 
 /// PostgreSQL's settings that change what a session does here, in the order of the alphabet. Each has a reader: `Live`, or code
 /// that looks it up by name. The others are accepted, so that clients can set them, and do nothing.
-const ACTING: [&str; 53] = [
+const ACTING: [&str; 54] = [
     "admission_timeout",
     "application_name",
     "autovacuum",
@@ -45,6 +45,7 @@ const ACTING: [&str; 53] = [
     "DateStyle",
     "deadlock_timeout",
     "default_table_access_method",
+    "default_tablespace",
     "default_text_search_config",
     "default_transaction_deferrable",
     "default_transaction_isolation",

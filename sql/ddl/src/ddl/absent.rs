@@ -51,9 +51,6 @@ fn why_missing(drop: &DropAbsent, name: &ObjectName, cx: &ExecContext<'_>) -> Re
 }
 
 fn has(catalog: &'static str, name: &str, cx: &ExecContext<'_>) -> bool {
-    if catalog == "pg_tablespace" {
-        return matches!(name, "pg_default" | "pg_global");
-    }
     let columns = virtual_table("pg_catalog", catalog).into_iter().flat_map(|table| &table.columns);
     let Some(at) = columns.into_iter().position(|column| column.name.ends_with("name")) else { return false };
     let is_named = |row: &Row| matches!(&row[at], Datum::Text(own) if own == name);

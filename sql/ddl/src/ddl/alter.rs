@@ -6,6 +6,8 @@ pub(super) mod lock_mode;
 use super::dependency::{self, Object};
 use super::hint::{reset_options, set_options};
 use super::names::{find, fold, missing, new_schema, no_relation};
+use super::tablespace::assign;
+use super::tablespace::options::check_table;
 use super::{
     change, check, cluster, column, constraint, drop, foreign_key, hint, index, inherit, logged, method,
     owner, partition, partition_tree, rename, retype, role, sequence, table, trigger, typed, view,
@@ -163,7 +165,8 @@ async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_
             return column::drop(cx, &table, &fold(name), (*if_exists, *cascade), only).await;
         }
         AlterAction::AddConstraint { constraint, not_valid } => {
-            return constraint::add(cx, oid, constraint, *not_valid, only).await;
+            let constraint = Box::new(assign::with_default(cx, &table, constraint));
+            return constraint::add(cx, oid, &constraint, *not_valid, only).await;
         }
         AlterAction::DropConstraint { name, if_exists, cascade } => {
             return match check::named(&table, &fold(name)) {
@@ -198,6 +201,7 @@ async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_
         AlterAction::SetOptions(options) => {
             table::check_options(options)?;
             set_options(&mut table.options, options);
+            check_table(&table, cx.txn.catalog().snapshot())?;
             return change::annotate(cx, Descriptor::Table(table)).await;
         }
         AlterAction::ResetOptions(names) => {
@@ -212,6 +216,7 @@ async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_
         }
         AlterAction::Detach { table: child, how } => return partition::detach(cx, &table, child, *how).await,
         AlterAction::Logged(on) => return logged::table(cx, table, *on).await,
+        AlterAction::SetTablespace(name) => return assign::move_table(cx, table, name).await,
         AlterAction::SetAccessMethod(to) => return method::set(cx, oid, *to).await,
         AlterAction::ReplicaIdentity { identity, index } => {
             return hint::identify(cx, table, *identity, index.as_ref().map(fold)).await;
@@ -270,6 +275,9 @@ async fn other(found: &Descriptor, action: &AlterAction, cx: &mut ExecContext<'_
             let mut index = found.clone();
             set_options(&mut index.options, options);
             change::replace(cx, Descriptor::Index(index)).await
+        }
+        (Descriptor::Index(found), AlterAction::SetTablespace(name)) => {
+            assign::move_index(cx, found, name).await
         }
         (Descriptor::Index(found), AlterAction::ResetOptions(names)) => {
             let mut index = found.clone();

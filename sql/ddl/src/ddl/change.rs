@@ -248,6 +248,16 @@ pub(super) async fn pin_table_schema(cx: &mut ExecContext<'_>, table: &TableDesc
     lock_table(cx, table, TableMode::RowShare).await
 }
 
+/// Keeps a tablespace from being dropped until the transaction ends.
+pub(super) async fn pin_tablespace(cx: &mut ExecContext<'_>, tablespace: Oid) -> Result<()> {
+    if tablespace < Oid::FIRST_USER {
+        return Ok(());
+    }
+    let key = Key::from(descriptor_key(Oid::NONE, tablespace));
+    lock(cx, &key, LockMode::KeyShare).await?;
+    require_seen(cx, &key).await
+}
+
 /// Takes a strong lock briefly at the end of long work that ran without it. While the lock is blocked, the request leaves the
 /// queue repeatedly, so that waiters behind it are delayed by `LOCK_ATTEMPT_TIMEOUT` at most.
 pub(super) async fn exclude_gently(
@@ -345,6 +355,7 @@ pub(super) fn taken(descriptor: &Descriptor) -> SqlError {
     let (code, what) = match descriptor {
         Descriptor::Database(_) => (SqlState::DUPLICATE_DATABASE, "database"),
         Descriptor::Role(_) => (SqlState::DUPLICATE_OBJECT, "role"),
+        Descriptor::Tablespace(_) => (SqlState::DUPLICATE_OBJECT, "tablespace"),
         Descriptor::Schema(_) => (SqlState::DUPLICATE_SCHEMA, "schema"),
         Descriptor::Type(_) => (SqlState::DUPLICATE_OBJECT, "type"),
         Descriptor::Saga(_) => (SqlState::DUPLICATE_OBJECT, "saga"),

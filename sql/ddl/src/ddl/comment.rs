@@ -106,6 +106,9 @@ fn object(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<D
         ObjectKind::Schema => catalog.schema(&last()?).and_then(|oid| catalog.get(oid)).cloned(),
         ObjectKind::Database => catalog.database(&last()?).and_then(|d| catalog.get(d.oid)).cloned(),
         ObjectKind::Extension => catalog.extension(&last()?).and_then(|e| catalog.get(e.oid)).cloned(),
+        ObjectKind::Tablespace => {
+            return super::tablespace::changeable(&parts(name)?.join("."), cx).map(Descriptor::Tablespace);
+        }
         ObjectKind::Saga => super::saga::find(parts(name)?, cx)?,
         ObjectKind::Collation
         | ObjectKind::EventTrigger
@@ -139,6 +142,7 @@ fn place(descriptor: &mut Descriptor) -> &mut Option<String> {
     match descriptor {
         Descriptor::Database(d) => &mut d.comment,
         Descriptor::Role(d) => &mut d.comment,
+        Descriptor::Tablespace(d) => &mut d.comment,
         Descriptor::Schema(d) => &mut d.comment,
         Descriptor::Table(d) => &mut d.comment,
         Descriptor::Index(d) => &mut d.comment,

@@ -3,6 +3,7 @@
 use super::binding::with_binder;
 use super::names::{find, no_relation};
 use super::table::{check_options, new_table, persistence, set_layout};
+use super::tablespace::assign;
 use super::{change, temporary, truncate, view};
 use crate::bind::rebind_stored;
 use crate::catalog::{Descriptor, MaterializedView, TableDescriptor, schema_name};
@@ -53,6 +54,7 @@ pub(super) async fn create(create: &CreateTableAs, cx: &mut ExecContext<'_>) -> 
         ..new_table(cx, schema, name, persistence, create.using).await?
     };
     set_layout(&mut table);
+    assign::new_table(cx, &mut table, create.tablespace.as_deref()).await?;
     let oid = table.oid;
     change::create(cx, Descriptor::Table(table)).await?;
     if !create.with_data {

@@ -3,6 +3,7 @@
 mod locale;
 
 use super::names::{self, fold};
+use super::tablespace::assign;
 use super::{change, owner, role, template};
 use crate::catalog::store::{descriptor_key, name_key};
 use crate::catalog::{DatabaseDescriptor, Descriptor, storage_of};
@@ -30,6 +31,8 @@ pub(super) async fn create(
     role::require_member(owner, cx)?;
     let name = names::parts(name)?.pop().unwrap_or_default();
     let locale = locale::chosen(options, &template, cx)?;
+    let named = options.iter().find(|(option, _)| option == "tablespace").map(|(_, name)| &name[..]);
+    let tablespace = assign::of_database(cx, named, template.tablespace).await?;
     let oid = cx.node.next_oid().await?;
     let (default_acls, casts) = (template.default_acls.clone(), template.casts.clone());
     let database = DatabaseDescriptor {
@@ -40,6 +43,7 @@ pub(super) async fn create(
         casts,
         locale,
         connection_limit,
+        tablespace,
         ..Default::default()
     };
     change::create(cx, Descriptor::Database(database)).await?;
@@ -66,11 +70,10 @@ pub fn is_template(name: &str) -> bool {
 fn check_option(option: &str, value: &str) -> Result<()> {
     let plain: String = value.chars().filter(char::is_ascii_alphanumeric).collect();
     let fits = match option {
-        "template" | CONNECTION_LIMIT => true,
+        "template" | "tablespace" | CONNECTION_LIMIT => true,
         "encoding" => matches!(&*plain.to_ascii_lowercase(), "utf8" | "unicode" | "6"),
         _ if locale::OPTIONS.contains(&option) => true,
         "strategy" => matches!(&*value.to_ascii_lowercase(), "wal_log" | "file_copy"),
-        "tablespace" => value == "pg_default",
         "allow_connections" => matches!(value, "true" | "on" | "1"),
         "is_template" => matches!(value, "false" | "off" | "0"),
         _ => return Err(unknown_option(option)),
@@ -126,6 +129,9 @@ pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut Exec
             database.name = fold(to);
         }
         AlterAction::SetOptions(options) => set_options(&mut database, options)?,
+        AlterAction::SetTablespace(name) => {
+            database.tablespace = assign::of_database(cx, Some(name), database.tablespace).await?;
+        }
         AlterAction::OwnerTo(owner) => {
             role::require_member(role::resolve(owner, cx)?, cx)?;
             require_create_db("change owner of", cx)?;

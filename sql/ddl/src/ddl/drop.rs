@@ -31,6 +31,11 @@ pub(super) async fn objects(
             objects.push(Object::Whole(PLPGSQL_EXTENSION));
             continue;
         }
+        if kind == ObjectKind::Tablespace {
+            return super::tablespace::drop(name, if_exists, cx)
+                .await
+                .map(|()| format!("DROP {}", kind.tag()));
+        }
         match lookup(kind, name, cx) {
             Ok(Some(object)) => found.push(object),
             Ok(None) => names::missing(missing(kind, name, cx), if_exists, cx)?,
@@ -170,6 +175,7 @@ fn kind_of(descriptor: &Descriptor) -> ObjectKind {
         Descriptor::Type(_) | Descriptor::Composite(_) => ObjectKind::Type,
         Descriptor::Schema(_) => ObjectKind::Schema,
         Descriptor::Role(_) => ObjectKind::Role,
+        Descriptor::Tablespace(_) => ObjectKind::Tablespace,
         Descriptor::Database(_) => ObjectKind::Database,
         Descriptor::Function(_) => ObjectKind::Function,
         Descriptor::Saga(_) => ObjectKind::Saga,
@@ -243,6 +249,7 @@ pub(super) fn owner_of(object: &Descriptor, catalog: &CatalogSnapshot) -> Oid {
         Descriptor::Type(d) => d.owner,
         Descriptor::Composite(d) => d.owner,
         Descriptor::Database(d) => d.owner,
+        Descriptor::Tablespace(d) => d.owner,
         Descriptor::Function(d) => d.owner,
         Descriptor::Collation(d) => d.owner,
         Descriptor::Saga(d) => d.owner,

@@ -14,6 +14,7 @@ use crate::expr::EvalContext;
 use crate::ir::ExprKind;
 use crate::pgcatalog::{class_for, operator_family};
 use crate::registry::{OperatorRow, Registry};
+use crate::syntax::tablespace::of_key;
 use crate::types::{TypeRef, format_type};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{ExcludeConstraint, ExcludeConstraintElement, ExcludeConstraintOperator};
@@ -51,7 +52,9 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, oid: Oid, exclude: &ExcludeCon
     }
     reject_taken(cx, &table, &name)?;
     let predicate = exclude.where_clause.as_ref();
+    let tablespace = super::tablespace::assign::of_index(cx, &table, of_key(&exclude.include)).await?;
     let new = IndexDescriptor {
+        tablespace,
         name,
         method,
         columns,

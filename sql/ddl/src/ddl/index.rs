@@ -5,6 +5,7 @@ pub(super) mod reindex;
 
 use super::names::{fold, made_up, parts, table};
 use super::stored::granted_text;
+use super::tablespace::assign;
 use super::{binding, change, dependency, online, rewrite, volatility};
 use crate::bind::{Names, PredicateKind, bind_stored_expr, bind_stored_predicate, output_type};
 use crate::catalog::feature::INDEX_EXPRESSIONS;
@@ -17,6 +18,7 @@ use crate::pgcatalog::{class_for, class_name};
 use crate::quote::quote_identifier;
 use crate::registry::{Registry, extension};
 use crate::syntax::keys::{index_option, unmarked};
+use crate::syntax::tablespace;
 use crate::table::stale_index::depends_on_version;
 use crate::table::{can_store_included, is_collated, is_searchable};
 use crate::types::TypeRef;
@@ -29,7 +31,7 @@ pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Re
     let done = || Ok("CREATE INDEX".to_owned());
     let method = method_of(create, cx)?;
     let (marks, table_name) = unmarked(&create.table_name);
-    let (table, only) = (table(&table_name, cx)?, !marks.is_empty());
+    let (table, only) = (table(&table_name, cx)?, marks.contains(&"only"));
     let word = if table.materialized.is_some() { "materialized view" } else { "table" };
     change::require_owner(cx, word, &table.name, table.owner)?;
     change::reject_waiting(cx, &table, "CREATE INDEX")?;
@@ -47,7 +49,11 @@ pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Re
         cx.notice(SqlError::new(SqlState::DUPLICATE_TABLE, message));
         return done();
     }
-    let index = with_options(create, &table, IndexDescriptor { name, ..index }, cx)?;
+    let named = tablespace::of_index(&create.table_name)
+        .map(str::to_owned)
+        .or_else(|| assign::default_name(cx, &table));
+    let tablespace = assign::of_index(cx, &table, named.as_deref()).await?;
+    let index = with_options(create, &table, IndexDescriptor { name, tablespace, ..index }, cx)?;
     let unused = unused_notice(cx, &table, &index)?;
     match online::suits(cx, &table, &index, create.concurrently).await? {
         true => online::create(cx, &table, NewIndex(index), create.concurrently).await?,
@@ -449,7 +455,8 @@ fn name_part(cx: &ExecContext<'_>, table: &TableDescriptor, column: &IndexColumn
 
 /// Numbers of INCLUDE columns.
 pub(super) fn included(table: &TableDescriptor, names: &[Ident]) -> Result<Vec<i16>> {
-    let columns = names.iter().filter(|name| index_option(name).is_none());
+    let columns =
+        names.iter().filter(|name| index_option(name).is_none() && tablespace::named_by(name).is_none());
     columns.map(|name| column_number(table, &fold(name))).collect()
 }
 

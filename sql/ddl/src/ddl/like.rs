@@ -176,6 +176,9 @@ async fn make_indexes(copied: &LikeSource, table: Oid, cx: &mut ExecContext<'_>)
         let catalog = cx.txn.catalog().snapshot();
         let name = made_up(catalog, table.schema, &table.name, &names, suffix, |_| false);
         let constraint = if is_constraint { cx.node.next_oid().await? } else { Oid::NONE };
+        if let Some(tablespace) = index.tablespace {
+            super::tablespace::assign::admit(cx, tablespace).await?;
+        }
         let state = IndexState::Public;
         let comment = index.comment.clone().filter(|_| comments);
         let constraint_comment = index.constraint_comment.clone().filter(|_| comments);
@@ -188,6 +191,7 @@ async fn make_indexes(copied: &LikeSource, table: Oid, cx: &mut ExecContext<'_>)
             comment,
             constraint_comment,
             state,
+            tablespace: index.tablespace.filter(|_| !super::partition_tree::is_temporary(&table)),
             ..index
         };
         match new.primary {

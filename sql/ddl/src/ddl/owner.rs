@@ -164,7 +164,8 @@ pub(super) async fn drop_owned(names: &[RoleName], cascade: bool, cx: &mut ExecC
     let owners = owners(names, cx, "drop")?;
     let all = all(cx.txn.catalog().snapshot());
     let is_owned = |object: &&Arc<Descriptor>| {
-        !matches!(***object, Descriptor::Database(_)) && is_owned_by(object, &owners)
+        !matches!(***object, Descriptor::Database(_) | Descriptor::Tablespace(_))
+            && is_owned_by(object, &owners)
     };
     let owned: Vec<_> =
         all.iter().filter(is_owned).map(|object| dependency::Object::Whole(object.oid())).collect();

@@ -5,6 +5,7 @@
 //! - `source`: the catalog entries and sequence values of one database then, and the keys that a backup of it needs.
 //! - `database`: its objects keep their OIDs where those are free. `table`: a table and its parts get new ones.
 //! - `oids`: where descriptors name objects. `roles`: owners, privileges and policies follow roles by name.
+//! - `tablespaces`: matched by name.
 //! - `counterpart`: what a table needs, found here by name. `texts`: its expressions. `references`: its foreign keys.
 //! - `rows`: copied as they are, or value by value where they hold OIDs that change.
 
@@ -16,6 +17,7 @@ mod roles;
 mod rows;
 mod source;
 mod table;
+mod tablespaces;
 mod texts;
 
 pub use source::database_scope;

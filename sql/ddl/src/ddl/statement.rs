@@ -7,8 +7,8 @@ use super::types::{self, create_domain, create_enum};
 use super::{
     absent, aggregate, alter, cast, cluster, collation, comment, composite, create_as, database,
     event_trigger, extension, function, grant, index, language, large_object, operator, policy, range,
-    restore, routine, saga, schema, sequence, setting, statistics, table, text_search, trigger, truncate,
-    view,
+    restore, routine, saga, schema, sequence, setting, statistics, table, tablespace, text_search, trigger,
+    truncate, view,
 };
 use crate::exec::access::{ExecContext, Steps};
 use crate::syntax::access::AccessStatement;
@@ -86,6 +86,9 @@ async fn read_by_us(definition: &DdlStatement, cx: &mut ExecContext<'_>) -> Resu
     let tag = match definition {
         DdlStatement::CreateDatabase { name, owner, options } => {
             database::create(name, owner.as_ref(), options, cx).await?
+        }
+        DdlStatement::CreateTablespace(create) => {
+            tablespace::create(create, cx).await.map(|()| "CREATE TABLESPACE")?
         }
         DdlStatement::Restore(what) => Box::pin(restore::run(what, cx)).await?,
         DdlStatement::CreateView(create) => view::create(create, cx).await.map(|()| "CREATE VIEW")?,
@@ -184,8 +187,10 @@ async fn read_by_us(definition: &DdlStatement, cx: &mut ExecContext<'_>) -> Resu
         }
         DdlStatement::LargeObject { number, change } => large_object::change(number, change, cx).await?,
 
-        DdlStatement::Reindex { what, name, concurrently } => {
-            index::reindex::run(*what, name, *concurrently, cx).await.map(|()| "REINDEX")?
+        DdlStatement::Reindex { what, name, concurrently, tablespace } => {
+            index::reindex::run(*what, name, *concurrently, tablespace.as_deref(), cx)
+                .await
+                .map(|()| "REINDEX")?
         }
         DdlStatement::Cluster { table, index } => {
             cluster::table(table.as_ref(), index.as_ref(), cx).await.map(|()| "CLUSTER")?
@@ -230,6 +235,7 @@ async fn alter_object(
     match kind {
         ObjectKind::Schema => schema::alter(name, first?, cx).await,
         ObjectKind::Database => database::alter(name, first?, cx).await,
+        ObjectKind::Tablespace => tablespace::alter(name, first?, cx).await,
         ObjectKind::Saga => saga::alter(name, if_exists, first?, cx).await,
         ObjectKind::Collation => collation::alter(name, first?, cx).await,
         ObjectKind::EventTrigger => event_trigger::alter(name, first?, cx).await,

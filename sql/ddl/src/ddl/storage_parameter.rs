@@ -1,6 +1,7 @@
-//! The values of the storage parameters of tables and indexes. Most have no effect here, but PostgreSQL would not restore a
-//! dump with a value that it rejects.
+//! The values of the storage parameters of tables, indexes and tablespaces. Most have no effect here, but PostgreSQL would not
+//! restore a dump with a value that it rejects.
 
+use crate::catalog::placement::{self, REPLICAS};
 use crate::{Result, SqlError, SqlState, settings};
 
 pub(super) fn check_values(options: &[(String, String)]) -> Result<()> {
@@ -39,6 +40,12 @@ fn check_value(name: &str, value: &str) -> Result<()> {
         "autovacuum_enabled" | "vacuum_truncate" | "deduplicate_items" | "fastupdate" | "autosummarize" => {
             settings::boolean(value).map(drop).ok_or_else(|| malformed("boolean"))
         }
+        "effective_io_concurrency" | "maintenance_io_concurrency" => integer(0, 1000),
+        "seq_page_cost" | "random_page_cost" => number("floating point", 6, 0.0, f64::MAX),
+        REPLICAS if placement::replicas(value).is_none() => {
+            Err(malformed("enum")
+                .with_detail("Valid values are \"1\", \"3\", \"5\", \"7\", \"9\", and \"all\"."))
+        }
         "buffering" if !["on", "off", "auto"].iter().any(|word| word.eq_ignore_ascii_case(value)) => {
             Err(malformed("enum").with_detail("Valid values are \"on\", \"off\", and \"auto\"."))
         }
@@ -46,6 +53,6 @@ fn check_value(name: &str, value: &str) -> Result<()> {
     }
 }
 
-fn invalid(message: String) -> SqlError {
+pub(super) fn invalid(message: String) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }

@@ -2,7 +2,9 @@
 
 use super::column::{Definition, settle_generated};
 use super::inherit::{self, InheritedColumns};
+use super::tablespace::assign;
 use super::{change, check, constraint, index, like, method, partition, temporary, typed};
+use crate::catalog::placement::REPLICAS;
 use crate::catalog::{Descriptor, Persistence, RowLayout, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::syntax::ddl::{CreateTable, TableElement, TableOrigin};
@@ -26,6 +28,7 @@ pub(super) async fn create(create: &CreateTable, cx: &mut ExecContext<'_>) -> Re
     let Definition { mut table, constraints, sequences, .. } = definition;
     (0..table.columns.len()).try_for_each(|at| settle_generated(&mut table, at, cx))?;
     set_layout(&mut table);
+    assign::new_table(cx, &mut table, create.tablespace.as_deref()).await?;
     let (oid, parent) = (table.oid, table.partition.as_ref().map(|partition| partition.of));
     change::create(cx, Descriptor::Table(table)).await?;
     for sequence in sequences {
@@ -181,7 +184,7 @@ pub(super) fn check_options(options: &[(String, String)]) -> Result<()> {
             || name.starts_with("autovacuum_")
     };
     for (name, value) in options {
-        if !heap(name) && !crate::table::ColumnarFormat::takes(name, value)? {
+        if !heap(name) && name != REPLICAS && !crate::table::ColumnarFormat::takes(name, value)? {
             let message = format!("unrecognized parameter \"{name}\"");
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
         }

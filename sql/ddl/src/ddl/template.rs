@@ -46,6 +46,9 @@ pub(super) async fn copy(template: Oid, to: Oid, cx: &mut ExecContext<'_>) -> Re
             (Descriptor::ShadowTable(_), _) => return Err(is_being_changed(&inside, template)),
             _ => {}
         }
+        if let Some(tablespace) = copied.tablespace() {
+            super::change::pin_tablespace(cx, tablespace).await?;
+        }
         add_elsewhere(copied, cx)?;
     }
     for (from, to) in large_objects(template).iter().zip(large_objects(to)) {

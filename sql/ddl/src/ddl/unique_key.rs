@@ -3,9 +3,11 @@
 use super::dependency::Object;
 use super::index::{self, NewIndex, current, generated_name, included, partitioned};
 use super::names::fold;
+use super::tablespace::assign;
 use super::{change, constraint, drop, foreign_key, rewrite, table as tables};
 use crate::catalog::{AccessMethod, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
+use crate::syntax::tablespace::of_key;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     ConstraintUsingIndex, Expr, Ident, IndexColumn as AstColumn, NullsDistinctOption, PrimaryKeyConstraint,
@@ -19,6 +21,7 @@ pub(super) async fn add_primary(
     only: bool,
 ) -> Result<()> {
     let table = current(cx, oid)?;
+    assign::check_primary_key(cx, &table, of_key(&key.include)).await?;
     let index = IndexDescriptor {
         deferral: foreign_key::deferral(key.characteristics.as_ref())?,
         columns: key_columns(&table, &key.columns, "primary key")?,
@@ -37,7 +40,9 @@ pub(super) async fn add_unique(
     only: bool,
 ) -> Result<()> {
     let table = current(cx, oid)?;
+    let tablespace = assign::of_index(cx, &table, of_key(&key.include)).await?;
     let index = IndexDescriptor {
+        tablespace,
         deferral: foreign_key::deferral(key.characteristics.as_ref())?,
         columns: key_columns(&table, &key.columns, "unique")?,
         include: included(&table, &key.include)?,
@@ -148,6 +153,7 @@ pub(super) async fn primary_key(
         let message = format!("multiple primary keys for table \"{}\" are not allowed", table.name);
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
     }
+    let new = IndexDescriptor { tablespace: None, ..new };
     partitioned::require_key(&table, &new)?;
     change::exclude_users(cx, &table).await?;
     let numbers: Vec<i16> = new.columns.iter().map(|column| column.column).collect();

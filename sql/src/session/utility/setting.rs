@@ -22,9 +22,21 @@ impl Session {
         if self.set_special(name, value.as_deref(), local)? {
             return done("SET");
         }
+        if name.eq_ignore_ascii_case("default_tablespace") {
+            self.check_default_tablespace(value.as_deref().unwrap_or_default())?;
+        }
         let source = self.source();
         self.settings.set(name, value.as_deref(), local, source)?;
         done("SET")
+    }
+
+    fn check_default_tablespace(&mut self, name: &str) -> Result<()> {
+        if name.is_empty() || self.info()?.catalog.tablespace_named(name).is_some() {
+            return Ok(());
+        }
+        let message = format!("invalid value for parameter \"default_tablespace\": \"{name}\"");
+        Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+            .with_detail(format!("Tablespace \"{name}\" does not exist.")))
     }
 
     /// Settings that are state of the transaction or the role; says whether `name` is one.

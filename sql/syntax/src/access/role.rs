@@ -90,7 +90,8 @@ fn alter_database(c: &mut Cursor<'_>) -> Result<Option<AccessStatement>> {
     let start = c.at;
     c.at += 2;
     let name = c.name()?;
-    let found = setting(c, SettingOwner::Database(name))?;
+    let moves = c.take(&["set", "tablespace"]);
+    let found = if moves { None } else { setting(c, SettingOwner::Database(name))? };
     if found.is_none() {
         c.at = start;
     }
@@ -105,9 +106,6 @@ fn setting(c: &mut Cursor<'_>, of: SettingOwner) -> Result<Option<AccessStatemen
     }
     if !c.take(&["set"]) {
         return Ok(None);
-    }
-    if c.word() == Some("tablespace") {
-        return Err(SqlError::not_built("ALTER DATABASE ... SET TABLESPACE"));
     }
     let (name, values) = assignment(c)?;
     Ok(Some(AccessStatement::Setting { of, name: Some(name), values }))

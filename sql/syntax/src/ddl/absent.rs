@@ -15,7 +15,7 @@ pub struct AbsentKind {
     pub catalog: Option<&'static str>,
 }
 
-const KINDS: [AbsentKind; 16] = [
+const KINDS: [AbsentKind; 15] = [
     kind(&["access", "method"], "access method", Some("pg_am")),
     kind(&["conversion"], "conversion", Some("pg_conversion")),
     kind(&["foreign", "data", "wrapper"], "foreign-data wrapper", None),
@@ -27,7 +27,6 @@ const KINDS: [AbsentKind; 16] = [
     kind(&["rule"], "rule", None),
     kind(&["server"], "server", None),
     kind(&["subscription"], "subscription", None),
-    kind(&["tablespace"], "tablespace", Some("pg_tablespace")),
     kind(&["text", "search", "parser"], "text search parser", Some("pg_ts_parser")),
     kind(&["text", "search", "template"], "text search template", Some("pg_ts_template")),
     kind(&["transform"], "transform for language", None),

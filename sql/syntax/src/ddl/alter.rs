@@ -1,4 +1,4 @@
-//! ALTER of relations, types, domains, schemas and databases.
+//! ALTER of relations, types, domains, schemas, databases and tablespaces.
 
 use super::{
     AlterAction, ColumnHint, DdlStatement, ObjectKind, Triggers, ValuePlace, attribute, function, kind,
@@ -6,7 +6,6 @@ use super::{
 };
 use crate::access::role_name;
 use crate::cursor::Cursor;
-use crate::tablespace::check_tablespace;
 use crate::words::{Fires, ReplicaIdentity};
 use sql_types::{Result, SqlError};
 use sqlparser::ast::Ident;
@@ -35,6 +34,9 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         return super::operator::alter(c).map(Some);
     }
     let Some(kind) = kind(c) else { return function::alter(c) };
+    if c.take(&["all", "in", "tablespace"]) {
+        return Err(SqlError::not_built(format!("ALTER {} ALL IN TABLESPACE", kind.tag())));
+    }
     let if_exists = c.take(&["if", "exists"]);
     let mut only = c.take(&["only"]);
     let is_enclosed = only && c.take_token(&Token::LParen);
@@ -73,6 +75,11 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
             })?,
             ObjectKind::Domain => vec![domain_action(c)?],
             ObjectKind::Database => vec![database_options(c)?],
+            ObjectKind::Tablespace if c.take(&["set"]) => vec![AlterAction::SetOptions(options(c)?)],
+            ObjectKind::Tablespace => {
+                c.expect(&["reset"])?;
+                vec![AlterAction::ResetOptions(c.list_in_parentheses(Cursor::label)?)]
+            }
             ObjectKind::Extension if c.take(&["update"]) => {
                 let version = if c.take(&["to"]) { Some(version(c)?) } else { None };
                 vec![AlterAction::Update(version)]
@@ -100,8 +107,11 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     Ok(Some(DdlStatement::Alter { kind, name, if_exists, only, actions }))
 }
 
-/// `[WITH] option [=] value …`.
+/// `SET TABLESPACE name`, or `[WITH] option [=] value …`.
 fn database_options(c: &mut Cursor<'_>) -> Result<AlterAction> {
+    if c.take(&["set", "tablespace"]) {
+        return c.name().map(AlterAction::SetTablespace);
+    }
     if matches!(c.word(), Some("set" | "refresh")) {
         return Err(SqlError::not_built("this form of ALTER DATABASE"));
     }
@@ -111,7 +121,10 @@ fn database_options(c: &mut Cursor<'_>) -> Result<AlterAction> {
         let option = database_option(c)?;
         options.push((option, super::option_value(c)?));
     }
-    Ok(AlterAction::SetOptions(options))
+    Ok(match &options[..] {
+        [(option, name)] if option == "tablespace" => AlterAction::SetTablespace(name.clone()),
+        _ => AlterAction::SetOptions(options),
+    })
 }
 
 /// The name of an option of a database, up to its value.
@@ -210,11 +223,7 @@ fn table_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
         }
         Some("inherit") if c.take(&["inherit"]) => Ok(AlterAction::Inherit(c.object_name()?)),
         Some("no") if c.take(&["no", "inherit"]) => Ok(AlterAction::NoInherit(c.object_name()?)),
-        Some("set") if c.word_at(1) == Some("tablespace") => {
-            c.at += 2;
-            check_tablespace(&c.name()?)?;
-            Ok(AlterAction::SetOptions(vec![]))
-        }
+        Some("set") if c.take(&["set", "tablespace"]) => c.name().map(AlterAction::SetTablespace),
         Some("set") if c.word_at(1).is_none() => {
             c.at += 1;
             Ok(AlterAction::SetOptions(options(c)?))

@@ -2,11 +2,10 @@
 
 use super::{
     CreateDomain, CreateExtension, CreateTableAs, CreateView, DdlStatement, alter, attribute, cast, function,
-    option_value, options, parameters, policy, saga, sequence_options, table,
+    option_value, options, parameters, policy, saga, sequence_options, table, tablespace,
 };
 use crate::access::role_name;
 use crate::cursor::Cursor;
-use crate::tablespace::check_tablespace;
 use crate::words::OnCommit;
 use crate::{Body, Statement, statement};
 use sql_types::Result;
@@ -29,7 +28,7 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         return Ok(None);
     }
     let misplaced = match c.word() {
-        Some("database" | "materialized" | "type" | "domain" | "policy" | "statistics") => {
+        Some("database" | "tablespace" | "materialized" | "type" | "domain" | "policy" | "statistics") => {
             or_replace || temporary
         }
         Some("table" | "sequence") => or_replace,
@@ -42,6 +41,8 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     }
     Ok(if c.take(&["database"]) {
         Some(database(c)?)
+    } else if c.take(&["tablespace"]) {
+        Some(tablespace::create(c)?)
     } else if c.take(&["view"]) {
         Some(view(c, or_replace, temporary)?)
     } else if c.take(&["recursive", "view"]) {
@@ -231,9 +232,7 @@ fn table_as(c: &mut Cursor<'_>) -> Result<CreateTableAs> {
     let using = if c.take(&["using"]) { Some(crate::words::TableMethod::named(&c.label()?)?) } else { None };
     let options = if c.take(&["with"]) { options(c)? } else { vec![] };
     let on_commit = on_commit(c)?;
-    if c.take(&["tablespace"]) {
-        check_tablespace(&c.label()?)?;
-    }
+    let tablespace = tablespace::clause(c)?;
     c.expect(&["as"])?;
     let word = |from_end: usize| {
         let at = c.tokens.len().checked_sub(from_end)?;
@@ -263,6 +262,7 @@ fn table_as(c: &mut Cursor<'_>) -> Result<CreateTableAs> {
         using,
         options,
         on_commit,
+        tablespace,
         query,
         with_data,
     })
@@ -318,6 +318,7 @@ pub(crate) fn select_into(c: &Cursor<'_>) -> Result<Option<DdlStatement>> {
         using: None,
         options: vec![],
         on_commit: OnCommit::PreserveRows,
+        tablespace: None,
         query: Box::new(statement(c.text, tokens, c.end)?),
         with_data: true,
     })))

@@ -1,11 +1,10 @@
 //! CREATE TABLE with columns of its own, of a type or of a partitioned table.
 
 use super::partition::{ForValues, PartitionBy, for_values, partition_by};
-use super::{DdlStatement, create, options};
+use super::{DdlStatement, create, options, tablespace};
 use crate::cursor::Cursor;
 use crate::rewrite::rewritten;
 use crate::shape::check_shape;
-use crate::tablespace::check_tablespace;
 use crate::words::{OnCommit, TableMethod};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, ColumnOptionDef, DataType, ObjectName, TableConstraint};
@@ -23,6 +22,7 @@ pub struct CreateTable {
     pub using: Option<TableMethod>,
     pub options: Vec<(String, String)>,
     pub on_commit: Option<OnCommit>,
+    pub tablespace: Option<String>,
 }
 
 /// Where a new table's columns come from, beside those that it lists.
@@ -104,9 +104,7 @@ fn clauses(c: &mut Cursor<'_>) -> Result<CreateTable> {
         if c.take(&["using"]) { Some(access_method(&c.name()?, partition_by.is_some())?) } else { None };
     let options = parameters(c)?;
     let on_commit = if c.word() == Some("on") { Some(create::on_commit(c)?) } else { None };
-    if c.take(&["tablespace"]) {
-        check_tablespace(&c.name()?)?;
-    }
+    let tablespace = tablespace::clause(c)?;
     let (temporary, unlogged) = (false, false);
     Ok(CreateTable {
         name,
@@ -119,6 +117,7 @@ fn clauses(c: &mut Cursor<'_>) -> Result<CreateTable> {
         using,
         options,
         on_commit,
+        tablespace,
     })
 }
 

@@ -73,6 +73,9 @@ pub struct IndexDescriptor {
     /// Its entries hold the INCLUDE columns (`table::covering`). An index created by an older build lacks them until it is rebuilt.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stores_included: bool,
+    /// `None`: it is placed with its table, as a primary key always is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tablespace: Option<Oid>,
 }
 
 impl IndexDescriptor {

@@ -29,6 +29,9 @@ pub struct DatabaseDescriptor {
     /// Sessions that it may have at once; `None`: any number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connection_limit: Option<u32>,
+    /// `None`: `pg_default`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tablespace: Option<Oid>,
 }
 
 impl DatabaseDescriptor {

@@ -64,6 +64,9 @@ pub struct TableDescriptor {
     /// The composite type whose attributes the columns of a typed table are.
     #[serde(default)]
     pub of_type: Oid,
+    /// `None`: that of its database.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tablespace: Option<Oid>,
 }
 
 impl TableDescriptor {

@@ -14,6 +14,7 @@ pub(in crate::ddl) fn of(action: &AlterAction) -> TableMode {
         | AlterAction::ClusterOn(_)
         | AlterAction::SetOptions(_)
         | AlterAction::ResetOptions(_)
+        | AlterAction::SetTablespace(_)
         | AlterAction::Hint { hint: ColumnHint::Statistics(_) | ColumnHint::Options(_) | ColumnHint::Reset(_), .. }
         | AlterAction::Attach { .. }
         | AlterAction::Detach { how: Detaching::Concurrently | Detaching::Finalize, .. }

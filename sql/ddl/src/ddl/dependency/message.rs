@@ -138,6 +138,7 @@ pub(in crate::ddl) fn kind_word(descriptor: &Descriptor) -> &'static str {
         Descriptor::Extension(_) => "extension",
         Descriptor::Builtin(_) => "built-in object",
         Descriptor::Role(_) => "role",
+        Descriptor::Tablespace(_) => "tablespace",
         Descriptor::Database(_) => "database",
     }
 }

@@ -88,7 +88,12 @@ fn of_definition(definition: &DdlStatement, text: &str) -> Option<String> {
         S::Comment {
             on:
                 CommentOn::Object {
-                    kind: ObjectKind::Database | ObjectKind::Role | ObjectKind::EventTrigger, ..
+                    kind:
+                        ObjectKind::Database
+                        | ObjectKind::Role
+                        | ObjectKind::Tablespace
+                        | ObjectKind::EventTrigger,
+                    ..
                 },
             ..
         } => return None,
@@ -117,6 +122,7 @@ fn of_definition(definition: &DdlStatement, text: &str) -> Option<String> {
         S::DropStatistics { .. } => "DROP STATISTICS",
         S::Refresh { .. } => "REFRESH MATERIALIZED VIEW",
         S::CreateDatabase { .. }
+        | S::CreateTablespace(_)
         | S::Restore(_)
         | S::CreateEventTrigger(_)
         | S::CreateSaga(_)

@@ -3,7 +3,7 @@
 use crate::bind::Names;
 use crate::catalog::sagas::no_saga;
 use crate::catalog::{BuiltinClass, Descriptor, virtual_table_by_oid};
-use crate::ddl::{builtin, language, names, routine, saga};
+use crate::ddl::{builtin, language, names, routine, saga, tablespace};
 use crate::exec::access::ExecContext;
 use crate::privilege::builtin::class_of;
 use crate::quote::quote_identifier;
@@ -72,6 +72,7 @@ fn named(kind: ObjectKind, name: &[String], cx: &ExecContext<'_>) -> Result<Desc
     let found = match kind {
         ObjectKind::Table | ObjectKind::Sequence => return relation(kind, name, cx),
         ObjectKind::Language => return language::trusted(last, cx).map(Descriptor::Builtin),
+        ObjectKind::Tablespace => return tablespace::changeable(last, cx).map(Descriptor::Tablespace),
         ObjectKind::Schema => catalog.schema(last).ok_or_else(|| names::no_schema(last))?,
         ObjectKind::Database => catalog.database(last).ok_or_else(|| names::no_database(last))?.oid,
         ObjectKind::Saga => saga::find(name.to_vec(), cx)?.ok_or_else(|| no_saga(&name.join(".")))?.oid(),

@@ -160,6 +160,7 @@ fn part_for(
             .transpose()?,
         nulls_not_distinct: index.nulls_not_distinct,
         options: index.options.clone(),
+        tablespace: index.tablespace,
         parent: index.oid,
         ..Default::default()
     })

@@ -3,6 +3,7 @@
 use super::{current, for_build};
 use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
 use crate::ddl::names::{self, parts};
+use crate::ddl::tablespace::assign;
 use crate::ddl::{change, online, rewrite, truncate};
 use crate::exec::access::{ExecContext, Steps};
 use crate::syntax::ddl::Reindexed;
@@ -13,6 +14,7 @@ pub(in crate::ddl) async fn run(
     what: Reindexed,
     name: &ObjectName,
     concurrently: bool,
+    tablespace: Option<&str>,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     match what {
@@ -31,6 +33,9 @@ pub(in crate::ddl) async fn run(
         let table = parts(name)?.pop().unwrap_or_default();
         let message = format!("table \"{table}\" has no indexes to reindex");
         cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+    }
+    if let Some(tablespace) = tablespace {
+        move_all(&indexes, tablespace, cx).await?;
     }
     for oid in indexes {
         let Some(index) = cx.txn.catalog().snapshot().index(oid).cloned() else { continue };
@@ -53,6 +58,18 @@ pub(in crate::ddl) async fn run(
             continue;
         }
         rebuild_index(oid, cx).await?;
+    }
+    Ok(())
+}
+
+/// The option TABLESPACE. Primary keys stay with their tables, and partitioned indexes keep their default for new parts.
+async fn move_all(indexes: &[Oid], tablespace: &str, cx: &mut ExecContext<'_>) -> Result<()> {
+    assign::named(cx, tablespace)?;
+    let catalog = cx.txn.catalog().shared().clone();
+    for index in indexes.iter().filter_map(|oid| catalog.index(*oid)) {
+        if !index.primary && catalog.table(index.table).is_some_and(|table| table.partitioned.is_none()) {
+            assign::move_index(cx, index, tablespace).await?;
+        }
     }
     Ok(())
 }

@@ -1,9 +1,10 @@
-//! RESTORE DATABASE. Objects keep their OIDs, as in a copy of a template, except for those that a role or a database has here.
+//! RESTORE DATABASE. Objects keep their OIDs, as in a copy of a template, except for those that a shared object has here.
 
 use super::oids::Renumbering;
 use super::roles::Roles;
 use super::rows::{Translation, has_user_types};
 use super::source::RestoreSource;
+use super::tablespaces;
 use crate::catalog::feature::LARGE_OBJECTS_FEATURE;
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::catalog::{CatalogSnapshot, DatabaseDescriptor, Descriptor};
@@ -45,6 +46,7 @@ pub(super) async fn restore(source: &RestoreSource, name: &str, cx: &mut ExecCon
         }
         oids.apply(&mut object);
         roles.apply(&mut object)?;
+        tablespaces::follow(&mut object, then, cx).await?;
         here.put(object.clone());
         add_elsewhere(object, cx)?;
     }
@@ -85,6 +87,7 @@ async fn add_database(
     let mut new = Descriptor::Database(DatabaseDescriptor { oid, name: name.to_owned(), ..old.clone() });
     oids.apply(&mut new);
     roles.apply(&mut new)?;
+    tablespaces::follow(&mut new, then, cx).await?;
     change::add(cx, new).await?;
     Ok(oid)
 }

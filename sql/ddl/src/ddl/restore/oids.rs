@@ -1,4 +1,5 @@
-//! Every place where a descriptor has the OID of an object or of one of its own parts. Those of roles are in `roles`.
+//! Every place where a descriptor has the OID of an object or of one of its own parts. Those of roles and tablespaces are in
+//! `roles` and `tablespaces`.
 
 use crate::Oid;
 use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
@@ -100,8 +101,8 @@ impl Visitor<'_> {
                 self.all([&mut it.oid, &mut it.schema]);
                 self.columns(&mut it.columns);
             }
-            // Neither is restored.
-            Descriptor::Role(_) | Descriptor::ShadowTable(_) => {}
+            // These are not restored.
+            Descriptor::Role(_) | Descriptor::Tablespace(_) | Descriptor::ShadowTable(_) => {}
         }
     }
 

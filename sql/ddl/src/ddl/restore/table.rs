@@ -6,7 +6,7 @@ use super::oids::{Renumbering, mentioned};
 use super::roles::Roles;
 use super::rows::{Translation, has_user_types};
 use super::source::RestoreSource;
-use super::{notice, references, texts};
+use super::{notice, references, tablespaces, texts};
 use crate::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor, schema_name};
 use crate::ddl::duplicate::{count_from, lasting};
 use crate::ddl::table::fresh_storage;
@@ -47,6 +47,7 @@ pub(super) async fn restore(
         let is_the_table = part.oid() == old.oid;
         oids.apply(&mut part);
         roles.apply(&mut part)?;
+        tablespaces::follow(&mut part, then, cx).await?;
         give_names(&mut part, is_the_table, (&old.name, &name), cx.txn.catalog().snapshot());
         change::add(cx, part.in_database(cx.info.database)).await?;
     }
