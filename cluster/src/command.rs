@@ -7,6 +7,10 @@
 //! | 3 | id of the new range, varint · spans, counted as in a `descriptor` | the range gives its keys in the spans to a new range |
 //! | 4 | the range's version, varint · a command 2 or 3 | the same, for a range that has ceded spans |
 //! | 5 | source range, its index, its version, this range's version, varint ×4 · spans | the range takes these keys of the source |
+//! | 6 | the range's version, the lease's term, varint ×2 | the range becomes placed, and is fenced at that term |
+//! | 7 | the marks of a placed range, as in a `descriptor` | they replace the range's |
+//! | 8 | source range, its index, the term of that, varint ×3 | the placed range takes all keys of a frozen one |
+//! | 9 | the lease's term, varint · a command 2 or 3 | the same for a placed range; the new one is fenced at that term |
 //!
 //! An entry without data is raft's own, made when a leader is elected; a change of the replicas is an entry of another
 //! kind, in raft's own encoding. An unknown version stops the
@@ -16,17 +20,21 @@ use bytes::Bytes;
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChangeV2, Entry, EntryType};
 use storage::engine::batch::{get_varint, put_varint};
-use storage::engine::{RangeId, WriteBatch};
+use storage::engine::{ApplyState, RangeId, WriteBatch};
 
-use crate::descriptor::{put_spans, read_spans};
-use crate::{Error, Result, SpanSet, SplitAt};
+use crate::descriptor::{Placed, put_spans, read_spans};
+use crate::{Error, Result, SpanSet, SplitAt, Term};
 
 const WRITE: u8 = 1;
 const SPLIT: u8 = 2;
 const SPLIT_SPANS: u8 = 3;
 const SPLIT_OF_VERSION: u8 = 4;
 const MOVE_SPANS: u8 = 5;
-const NEWEST: u8 = MOVE_SPANS;
+const PLACE: u8 = 6;
+const MARK: u8 = 7;
+const MERGE: u8 = 8;
+const SPLIT_IN_TERM: u8 = 9;
+const NEWEST: u8 = SPLIT_IN_TERM;
 
 /// What an entry does to its range.
 #[derive(Clone, Debug, PartialEq)]
@@ -35,6 +43,16 @@ pub(crate) enum Command {
     Split(Split),
     MoveSpans(MoveSpans),
     Replicas(ConfChangeV2),
+    Place {
+        version: u64,
+        term: Term,
+    },
+    Mark(Placed),
+    /// The source is frozen from this state on at the latest.
+    Merge {
+        source: RangeId,
+        state: ApplyState,
+    },
 }
 
 /// The range gives some of its keys to `child`.
@@ -44,6 +62,8 @@ pub(crate) struct Split {
     pub(crate) child: RangeId,
     /// Of the range that splits, if it [has ceded](crate::Descriptor::has_ceded) spans.
     pub(crate) version: Option<u64>,
+    /// Of the lease, if the range is placed.
+    pub(crate) term: Option<Term>,
 }
 
 /// The range takes some keys of another one.
@@ -66,15 +86,29 @@ pub(crate) struct Prerequisite {
 /// What an entry of `range` needs of other logs. Nearly all need nothing, and are not decoded for that.
 pub(crate) fn prerequisites(range: RangeId, entry: &Entry) -> Result<Vec<Prerequisite>> {
     let is_command = entry.entry_type == EntryType::EntryNormal;
-    if !is_command || !matches!(entry.data.first(), Some(&(SPLIT_OF_VERSION | MOVE_SPANS))) {
+    if !is_command || !matches!(entry.data.first(), Some(&(SPLIT_OF_VERSION | MOVE_SPANS | PLACE))) {
         return Ok(vec![]);
     }
     let own = |version| Prerequisite { range, index: 0, version };
     Ok(match Command::decode(range, &entry.data)? {
         Command::Split(split) => split.version.map(own).into_iter().collect(),
         Command::MoveSpans(moved) => vec![moved.source, own(moved.target_version)],
-        Command::Write(_) | Command::Replicas(_) => vec![],
+        Command::Place { version, .. } => vec![own(version)],
+        Command::Write(_) | Command::Replicas(_) | Command::Mark(_) | Command::Merge { .. } => vec![],
     })
+}
+
+/// The source of an entry that is a merge.
+pub(crate) fn merge_source(entry: &Entry) -> Option<(RangeId, ApplyState)> {
+    let rest = entry.data.strip_prefix(&[MERGE]).filter(|_| entry.entry_type == EntryType::EntryNormal)?;
+    read_numbers(rest).map(|[source, applied, term]| (RangeId(source), ApplyState { applied, term }))
+}
+
+/// The new range of an entry that is a split.
+pub(crate) fn split_child(entry: &Entry) -> Option<RangeId> {
+    let is_split =
+        matches!(entry.data.first(), Some(&(SPLIT | SPLIT_SPANS | SPLIT_OF_VERSION | SPLIT_IN_TERM)));
+    (is_split && entry.entry_type == EntryType::EntryNormal).then(|| Some(read_split(&entry.data)?.child))?
 }
 
 impl Command {
@@ -88,13 +122,18 @@ impl Command {
             }
             Command::Split(split) => put_split(split),
             Command::MoveSpans(MoveSpans { source, target_version, spans }) => {
-                let mut out = vec![MOVE_SPANS];
-                for number in [source.range.0, source.index, source.version, *target_version] {
-                    put_varint(&mut out, number);
-                }
+                let mut out =
+                    put_numbers(MOVE_SPANS, &[source.range.0, source.index, source.version, *target_version]);
                 put_spans(&mut out, spans);
                 out
             }
+            Command::Place { version, term } => put_numbers(PLACE, &[*version, term.0]),
+            Command::Mark(placed) => {
+                let mut out = vec![MARK];
+                placed.put(&mut out);
+                out
+            }
+            Command::Merge { source, state } => put_numbers(MERGE, &[source.0, state.applied, state.term]),
             Command::Replicas(_) => unreachable!("raft proposes a change of the replicas itself"),
         }
     }
@@ -111,11 +150,11 @@ impl Command {
     }
 
     /// The command of an entry; raft's own ones write nothing.
-    fn decode(range: RangeId, data: &Bytes) -> Result<Command> {
+    pub(crate) fn decode(range: RangeId, data: &Bytes) -> Result<Command> {
         match data.split_first() {
             None => Ok(Command::Write(WriteBatch::new())),
             Some((&WRITE, batch)) => Ok(Command::Write(WriteBatch::from_bytes(batch.to_vec())?)),
-            Some((&(SPLIT | SPLIT_SPANS | SPLIT_OF_VERSION), _)) => {
+            Some((&(SPLIT | SPLIT_SPANS | SPLIT_OF_VERSION | SPLIT_IN_TERM), _)) => {
                 let malformed = storage::Error::Malformed { what: "split of a range" };
                 Ok(Command::Split(read_split(data).ok_or(malformed)?))
             }
@@ -123,17 +162,46 @@ impl Command {
                 let malformed = storage::Error::Malformed { what: "move of spans" };
                 Ok(Command::MoveSpans(read_move(rest).ok_or(malformed)?))
             }
+            Some((&kind @ (PLACE | MARK | MERGE), rest)) => {
+                let malformed = storage::Error::Malformed { what: "change of a placed range" };
+                Ok(read_placed(kind, rest).ok_or(malformed)?)
+            }
             Some((&found, _)) => Err(Error::NewerCommand { range, found, supported: NEWEST }),
         }
     }
 }
 
-fn put_split(Split { at, child, version }: &Split) -> Vec<u8> {
-    let mut out = vec![];
-    if let Some(version) = version {
-        out.push(SPLIT_OF_VERSION);
-        put_varint(&mut out, *version);
+fn put_numbers(kind: u8, numbers: &[u64]) -> Vec<u8> {
+    let mut out = vec![kind];
+    numbers.iter().for_each(|number| put_varint(&mut out, *number));
+    out
+}
+
+fn read_numbers<const N: usize>(mut rest: &[u8]) -> Option<[u64; N]> {
+    let mut numbers = [0; N];
+    for number in &mut numbers {
+        *number = get_varint(&mut rest)?;
     }
+    rest.is_empty().then_some(numbers)
+}
+
+fn read_placed(kind: u8, mut rest: &[u8]) -> Option<Command> {
+    match kind {
+        PLACE => read_numbers(rest).map(|[version, term]| Command::Place { version, term: Term(term) }),
+        MARK => Placed::read(&mut rest).filter(|_| rest.is_empty()).map(Command::Mark),
+        _ => read_numbers(rest).map(|[source, applied, term]| Command::Merge {
+            source: RangeId(source),
+            state: ApplyState { applied, term },
+        }),
+    }
+}
+
+fn put_split(Split { at, child, version, term }: &Split) -> Vec<u8> {
+    let mut out = match (term, version) {
+        (Some(term), _) => put_numbers(SPLIT_IN_TERM, &[term.0]),
+        (None, Some(version)) => put_numbers(SPLIT_OF_VERSION, &[*version]),
+        (None, None) => vec![],
+    };
     out.push(if matches!(at, SplitAt::Key(_)) { SPLIT } else { SPLIT_SPANS });
     put_varint(&mut out, child.0);
     match at {
@@ -144,10 +212,13 @@ fn put_split(Split { at, child, version }: &Split) -> Vec<u8> {
 }
 
 fn read_split(mut data: &[u8]) -> Option<Split> {
-    let mut version = None;
+    let (mut version, mut term) = (None, None);
     if let Some(rest) = data.strip_prefix(&[SPLIT_OF_VERSION]) {
         data = rest;
         version = Some(get_varint(&mut data)?);
+    } else if let Some(rest) = data.strip_prefix(&[SPLIT_IN_TERM]) {
+        data = rest;
+        term = Some(Term(get_varint(&mut data)?));
     }
     let (&kind, mut rest) = data.split_first()?;
     let child = RangeId(get_varint(&mut rest)?);
@@ -156,7 +227,7 @@ fn read_split(mut data: &[u8]) -> Option<Split> {
         SPLIT_SPANS => SplitAt::Spans(read_spans(&mut rest).filter(|_| rest.is_empty())?),
         _ => return None,
     };
-    Some(Split { at, child, version })
+    Some(Split { at, child, version, term })
 }
 
 fn read_move(mut rest: &[u8]) -> Option<MoveSpans> {
@@ -175,8 +246,9 @@ mod tests {
     fn entries_read_back_and_unknown_versions_are_rejected() {
         let mut batch = WriteBatch::new();
         batch.put(Space::Data, b"k", b"v");
-        let split = |at| Command::Split(Split { at, child: RangeId(300), version: None });
-        let of_version = Split { at: SplitAt::Key("m".into()), child: RangeId(9), version: Some(7) };
+        let split = |at| Command::Split(Split { at, child: RangeId(300), version: None, term: None });
+        let of_version =
+            Split { at: SplitAt::Key("m".into()), child: RangeId(9), version: Some(7), term: None };
         let source = Prerequisite { range: RangeId(3), index: 20, version: 6 };
         let moved = MoveSpans { source, target_version: 8, spans: crate::spans::parse("a-c") };
         let cases = [
@@ -185,6 +257,12 @@ mod tests {
             (split(SplitAt::Spans(crate::spans::parse("a-c m-"))), b"\x03\xac\x02\x02\x01a\x01c\x01m\x00"),
             (Command::Split(of_version), b"\x04\x07\x02\x09m"),
             (Command::MoveSpans(moved), b"\x05\x03\x14\x06\x08\x01\x01a\x01c"),
+            (Command::Place { version: 2, term: Term(3) }, b"\x06\x02\x03"),
+            (Command::Mark(Placed { frozen_for: Some(RangeId(4)), was_large: true }), b"\x07\x04\x01"),
+            (
+                Command::Merge { source: RangeId(4), state: ApplyState { applied: 9, term: 3 } },
+                b"\x08\x04\x09\x03",
+            ),
         ];
         for (command, picture) in cases {
             let bytes = Bytes::from(command.encode());
@@ -193,8 +271,8 @@ mod tests {
         }
         let own = Command::decode(RangeId(2), &Bytes::new()).unwrap();
         assert_eq!(own, Command::Write(WriteBatch::new()));
-        let newer = Bytes::from_static(b"\x06");
-        assert!(matches!(Command::decode(RangeId(2), &newer), Err(Error::NewerCommand { found: 6, .. })));
+        let newer = Bytes::from_static(b"\x0a");
+        assert!(matches!(Command::decode(RangeId(2), &newer), Err(Error::NewerCommand { found: 10, .. })));
         let splits = [&b"\x02\xff"[..], b"\x03\x07\x02\x01a\x01c", b"\x03\x07\x00x", b"\x04\x07\x04\x07"];
         for bad in splits.into_iter().chain([&b"\x01\x00\x01"[..], b"\x05\x03\x14\x06\x08"]) {
             assert!(Command::decode(RangeId(2), &Bytes::from_static(bad)).is_err());

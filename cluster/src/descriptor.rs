@@ -5,13 +5,14 @@
 //!
 //! | field | bytes | meaning |
 //! |---|---|---|
-//! | format | 1 | 1: one span. 2: several (format feature `span-sets`). 3: as 2, of a range that has ceded spans (`span-moves`) |
+//! | format | 1 | 1: one span. 2: several (format feature `span-sets`). 3: as 2, of a range that has ceded spans (`span-moves`). 4: as 2, of a placed range (`partial-replicas`) |
 //! | range | varint | id of the range and its group |
 //! | spans | varint | how many follow; not in format 1 |
 //! | span | varint, n, varint, n | lower and upper bound (user keys); an empty upper bound is open |
 //! | conf version, version | varint ×2 | epochs: of the replica set, of the spans |
 //! | replicas | varint | how many follow |
 //! | replica | varint ×2, 1 | node, replica id (never used again), role: 0 voter, 1 learner, 2 incoming, 3 outgoing |
+//! | placed | varint ×2 | format 4 only: the range that it is frozen for or 0, and 1 if it has been large |
 
 use raft::eraftpb::{ConfChangeType, ConfChangeV2, ConfState};
 use storage::engine::batch::{get_varint, put_varint};
@@ -22,8 +23,11 @@ use crate::{NodeId, Result, Route, SpanSet, keys};
 const ONE_SPAN: u8 = 1;
 const SPAN_SET: u8 = 2;
 const HAS_CEDED: u8 = 3;
+const PLACED: u8 = 4;
 /// Replicas a descriptor can name: bounds what a decoder allocates.
-const MAX_REPLICAS: u64 = 64;
+const MAX_REPLICAS: u64 = 1024;
+/// Replicas that are added later get ids from here on. Every build must compute the same.
+const FIRST_ADDED_REPLICA: u64 = 64;
 
 /// Whether a replica's vote counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +61,29 @@ pub struct Descriptor {
     /// Spans have moved from it to another range, so its own log does not order all of its versions.
     pub has_ceded: bool,
     pub replicas: Vec<Replica>,
+    /// `None`: it is a global range, which every node stores.
+    pub placed: Option<Placed>,
+}
+
+/// Of a range that has replicas of its own. Of two placed ranges that share a key, the later one has the higher `version`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Placed {
+    /// It takes no writes, and is about to be merged into that range.
+    pub frozen_for: Option<RangeId>,
+    /// Only such a range is merged for being small. Another one may have been split off on purpose.
+    pub was_large: bool,
+}
+
+impl Placed {
+    pub(crate) fn put(self, out: &mut Vec<u8>) {
+        put_varint(out, self.frozen_for.map_or(0, |range| range.0));
+        put_varint(out, self.was_large.into());
+    }
+
+    pub(crate) fn read(rest: &mut &[u8]) -> Option<Placed> {
+        let frozen_for = Some(RangeId(get_varint(rest)?)).filter(|range| range.0 != 0);
+        Some(Placed { frozen_for, was_large: get_varint(rest)? != 0 })
+    }
 }
 
 /// The keys that a range gives to a new one when it splits.
@@ -72,7 +99,8 @@ impl Descriptor {
     /// A range with one voter.
     pub(crate) fn first(range: RangeId, span: Span, node: NodeId) -> Descriptor {
         let replicas = vec![Replica { node, replica: 1, role: Role::Voter }];
-        Descriptor { range, spans: span.into(), conf_version: 1, version: 1, has_ceded: false, replicas }
+        let spans = span.into();
+        Descriptor { range, spans, conf_version: 1, version: 1, has_ceded: false, replicas, placed: None }
     }
 
     /// What is left of this range, and a new one on the same nodes with the other keys. `None`: one of them would be empty.
@@ -80,14 +108,55 @@ impl Descriptor {
         let (kept, spans) = self.halves(at)?;
         let parent = Descriptor { spans: kept, version: self.version + 1, ..self.clone() };
         let replicas = self.replicas.iter().zip(1..).map(|(r, replica)| Replica { replica, ..*r }).collect();
+        let (version, placed) = match self.placed {
+            Some(_) => (parent.version, Some(Placed::default())),
+            None => (1, None),
+        };
         let child =
-            Descriptor { range: child, spans, conf_version: 1, version: 1, has_ceded: false, replicas };
+            Descriptor { range: child, spans, conf_version: 1, version, has_ceded: false, replicas, placed };
         Some((parent, child))
+    }
+
+    /// This range with other marks. A global range becomes placed by that.
+    pub(crate) fn marked(self, placed: Placed) -> Descriptor {
+        Descriptor { conf_version: self.conf_version + 1, has_ceded: false, placed: Some(placed), ..self }
+    }
+
+    /// This range after it has taken all keys of `source`.
+    pub(crate) fn merged(self, source: &Descriptor) -> Descriptor {
+        let spans = self.spans.iter().chain(source.spans.iter()).cloned().collect();
+        Descriptor { spans, version: self.version.max(source.version) + 1, ..self }
+    }
+
+    pub fn is_placed(&self) -> bool {
+        self.placed.is_some()
+    }
+
+    pub fn frozen_for(&self) -> Option<RangeId> {
+        self.placed?.frozen_for
+    }
+
+    /// Whether this is later than a descriptor of the same range, or of some of the same keys. Global ranges are known only from
+    /// the node's own replicas, which never go back.
+    pub(crate) fn supersedes(&self, other: &Descriptor) -> bool {
+        match (self.is_placed(), other.is_placed()) {
+            (true, true) => (self.version, self.conf_version) > (other.version, other.conf_version),
+            (_, is_placed) => !is_placed && self != other,
+        }
+    }
+
+    /// The keys of the engine that a replica has, in both spaces.
+    pub(crate) fn engine_spans(&self) -> SpanSet {
+        self.spans.iter().cloned().chain([keys::all_local(self.range)]).collect()
     }
 
     /// This range and `target`, after its keys in `spans` have moved there. `None`: that would be none of its keys, or all.
     pub fn cede(&self, spans: &SpanSet, target: &Descriptor) -> Option<(Descriptor, Descriptor)> {
-        if [keys::META, target.range].contains(&self.range) || target.range == keys::META {
+        if [keys::META, target.range].contains(&self.range)
+            || target.range == keys::META
+            || self.is_placed()
+            || target.is_placed()
+        {
             return None;
         }
         let (kept, given) = self.halves(&SplitAt::Spans(spans.clone()))?;
@@ -121,7 +190,7 @@ impl Descriptor {
                 (ConfChangeType::RemoveNode, _) => self.replicas.retain(|replica| replica.node != node),
                 (_, None) => {
                     // Above the ids of a range's birth, and of all changes before.
-                    let replica = MAX_REPLICAS + self.conf_version;
+                    let replica = FIRST_ADDED_REPLICA + self.conf_version;
                     self.replicas.push(Replica { node, replica, role: Role::Learner });
                 }
             }
@@ -199,6 +268,7 @@ impl Descriptor {
 
     pub(crate) fn encode(&self) -> Vec<u8> {
         let format = match self.spans.len() {
+            _ if self.is_placed() => PLACED,
             _ if self.has_ceded => HAS_CEDED,
             1 => ONE_SPAN,
             _ => SPAN_SET,
@@ -217,6 +287,7 @@ impl Descriptor {
             put_varint(&mut out, replica.replica);
             out.push(replica.role as u8);
         }
+        self.placed.inspect(|placed| placed.put(&mut out));
         out
     }
 
@@ -231,7 +302,7 @@ fn read(bytes: &[u8]) -> Option<Descriptor> {
     let range = RangeId(get_varint(&mut rest)?);
     let spans = match format {
         ONE_SPAN => read_span(&mut rest)?.into(),
-        SPAN_SET | HAS_CEDED => read_spans(&mut rest)?,
+        SPAN_SET | HAS_CEDED | PLACED => read_spans(&mut rest)?,
         _ => return None,
     };
     let conf_version = get_varint(&mut rest)?;
@@ -241,6 +312,7 @@ fn read(bytes: &[u8]) -> Option<Descriptor> {
         return None;
     }
     let replicas = (0..count).map(|_| read_replica(&mut rest)).collect::<Option<Vec<_>>>()?;
+    let placed = if format == PLACED { Some(Placed::read(&mut rest)?) } else { None };
     let is_whole = rest.is_empty() && !spans.is_empty();
     is_whole.then_some(Descriptor {
         range,
@@ -249,6 +321,7 @@ fn read(bytes: &[u8]) -> Option<Descriptor> {
         version,
         has_ceded: format == HAS_CEDED,
         replicas,
+        placed,
     })
 }
 

@@ -10,6 +10,7 @@
 //! tracks its followers (`follow_up`, `catch_up`), changes membership (`replicas`), and steps down when replication stalls
 //! (`stall_check`). Followers install snapshots (`install`). Timers skip idle ranges (`quiesce`). `recover` handles the loss of
 //! a majority. The leaseholder may `delegate` the leadership of a range to a follower, which leads it as a `gateway`.
+//! All that concerns the global ranges. Those on some nodes only are `placed`.
 //!
 //! Order that must hold: log durable -> votes and acknowledgements leave; log durable -> engine applied -> handler notified ->
 //! proposer acknowledged; and for dropping log entries: engine durable -> log truncated. An error of `advance` leaves memory
@@ -32,6 +33,7 @@ mod install;
 mod lease_state;
 mod move_spans;
 mod open;
+mod placed;
 mod prerequisites;
 mod quiesce;
 mod recover;
@@ -45,8 +47,9 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use parking_lot::Mutex;
 use raft::eraftpb::Entry;
-use storage::engine::{AnyEngine, ApplyState, RangeId, WriteBatch};
+use storage::engine::{AnyEngine, ApplyState, RangeId, Span, WriteBatch};
 use storage::log::RaftLog;
 
 use crate::command::{Command, Split};
@@ -55,6 +58,7 @@ use crate::group::{Group, Leadership, Origin, SharedLog};
 use crate::keys::META;
 use crate::members::MemberState;
 use crate::metrics::Counters;
+use crate::remote::Progress;
 use crate::snapshot::{AppliedIndexes, Inbox};
 use crate::transport::{Frame, Transport};
 use crate::{
@@ -65,6 +69,8 @@ pub(crate) use disk::durable_indexes;
 pub use follow_up::{Follower, Followers};
 pub use install::covers;
 use lease_state::LeaseState;
+pub use placed::Change;
+pub(crate) use placed::{Fence, removal};
 pub use recover::Recovery;
 
 /// An input of the driver. `W` identifies a waiter.
@@ -92,6 +98,28 @@ pub enum Event<W> {
         spans: SpanSet,
         waiter: W,
     },
+    /// See [`Leader::change`](crate::Leader::change).
+    Change {
+        term: Term,
+        route: Route,
+        change: Change,
+        waiter: W,
+    },
+    /// See [`Leader::recovered`](crate::Leader::recovered).
+    Recovered {
+        term: Term,
+        range: RangeId,
+    },
+    /// Another node knows that this entry is committed.
+    Committed {
+        range: RangeId,
+        state: ApplyState,
+    },
+    /// What became of `Transport::fetch`.
+    Fetched {
+        range: RangeId,
+        is_installed: bool,
+    },
     /// See [`Leader::delegate`](crate::Leader::delegate).
     Delegate {
         term: Term,
@@ -114,6 +142,7 @@ pub enum Event<W> {
         epoch: Arc<Lease>,
         range: RangeId,
         version: u64,
+        after: u64,
         waiter: W,
     },
     /// See [`Gateway::give_back`](crate::Gateway::give_back).
@@ -164,6 +193,7 @@ impl<W> Event<W> {
             Event::Delegate { waiter, .. } | Event::Reclaim { waiter, .. } => Some(waiter),
             Event::Accept { waiter, .. } | Event::GiveBack { waiter, .. } => Some(waiter),
             Event::ProposeInEpoch { waiter, .. } | Event::MoveSpans { waiter, .. } => Some(waiter),
+            Event::Change { waiter, .. } => Some(waiter),
             _ => None,
         }
     }
@@ -259,6 +289,15 @@ pub struct Shared {
     pub(crate) counters: Counters,
     apply_states: apply_states::ApplyStates,
     needs_all_ranges: AtomicBool,
+    pub(crate) progress: Progress,
+    /// At the leaseholder: who leads the placed ranges that are served.
+    pub(crate) leaders: Mutex<BTreeMap<RangeId, NodeId>>,
+    /// At the leaseholder: other nodes may not learn of some placed range from the meta group yet.
+    pub(crate) is_directory_behind: AtomicBool,
+    /// This node has yet to fetch a replica that votes.
+    lacks_voters: AtomicBool,
+    /// Of removed replicas. Their disk space can be given back after the next checkpoint.
+    pub(crate) removed_spans: Mutex<Vec<Span>>,
 }
 
 impl Shared {
@@ -269,7 +308,22 @@ impl Shared {
 
     /// The reply to [`Event::Reach`], if the handler has been notified of all of it already.
     pub fn reached(&self, applied_indexes: &AppliedIndexes) -> Option<Applied> {
-        self.apply_states.reached(applied_indexes)
+        if !self.ranges.has_placed() {
+            return self.apply_states.reached(applied_indexes);
+        }
+        let is_required = |(range, state): &(RangeId, ApplyState)| {
+            // In this order: the range becomes readable only with all that is required.
+            state.applied <= self.progress.required(*range).applied
+                && self.ranges.table().readable_version(*range).is_none()
+        };
+        self.apply_states.reached(&applied_indexes.iter().copied().filter(|it| !is_required(it)).collect())
+    }
+
+    /// As far as this node has applied a range, or knows it to be applied elsewhere.
+    pub fn known_state(&self, range: RangeId) -> ApplyState {
+        // In this order: what a removed replica had applied becomes required.
+        let own = self.apply_state(range).unwrap_or_default();
+        std::cmp::max_by_key(own, self.progress.required(range), |state| state.applied)
     }
 
     /// At the leaseholder: whether a follower is a live, active voter that has caught up and has room on its disk.
@@ -289,10 +343,10 @@ impl Shared {
     /// survive its first node.
     pub fn is_settled(&self, node: NodeId) -> bool {
         let Some(voters) = self.ranges.get(META).map(|meta| meta.nodes(&[Role::Voter])) else { return false };
-        let votes = self.ranges.all().values().all(|range| range.nodes(&[Role::Voter]).contains(&node));
+        let votes = self.ranges.global().values().all(|range| range.nodes(&[Role::Voter]).contains(&node));
         let staying = self.members.present().iter().filter(|member| member.state.stays()).count();
         let is_spare = self.liveness.is_spare() && (voters.len() > 1 || staying < 3);
-        self.liveness.is_caught_up() && (votes || is_spare)
+        self.liveness.is_caught_up() && (votes || is_spare) && !self.lacks_voters.load(SeqCst)
     }
 }
 
@@ -311,6 +365,7 @@ pub struct Driver<W> {
     delegations: delegate::Delegations<W>,
     gateway: gateway::GatewayState<W>,
     span_move: Option<move_spans::SpanMove<W>>,
+    placed: placed::PlacedRanges<W>,
     timers: elect::Timers,
     /// Snapshots in transit to followers, or just arrived there.
     transfers: BTreeMap<NodeId, follow_up::Transfer>,
@@ -372,8 +427,16 @@ impl<W> Driver<W> {
             }
             Event::Split { term, route, at, child, waiter } => {
                 let version = self.shared.ranges.get(route.range).filter(|d| d.has_ceded).map(|d| d.version);
-                self.offer(term, route, Command::Split(Split { at, child, version }), waiter);
+                let fence = self.shared.ranges.is_placed(route.range).then_some(term);
+                self.offer(term, route, Command::Split(Split { at, child, version, term: fence }), waiter);
             }
+            Event::Change { term, route, change, waiter } => self.change(term, route, change, waiter),
+            Event::Recovered { term, range } if self.lease().is_some_and(|it| it.term() == term) => {
+                self.on_recovered(range)
+            }
+            Event::Recovered { .. } => {}
+            Event::Committed { range, state } => self.commit_to(range, state),
+            Event::Fetched { range, is_installed } => self.on_fetched(range, is_installed),
             Event::MoveSpans { term, source, target, spans, waiter } => {
                 self.move_spans(term, [source, target], spans, waiter);
             }
@@ -381,9 +444,14 @@ impl<W> Driver<W> {
             Event::Reclaim { term, range, waiter } => self.reclaim(term, range, waiter),
             Event::BeginEpoch(epoch) => self.begin_epoch(epoch),
             Event::EpochEnded => self.check_epoch(),
-            Event::Accept { epoch, range, version, waiter } => self.accept(&epoch, range, version, waiter),
+            Event::Accept { epoch, range, version, after, waiter } => {
+                self.accept(&epoch, range, (version, after), waiter)
+            }
             Event::GiveBack { epoch, range, waiter } => self.give_back(&epoch, range, waiter),
             Event::ProposeInEpoch { epoch, route, batch, waiter } => match self.is_epoch(&epoch) {
+                true if self.shared.ranges.is_placed(route.range) && !self.gateway.serves(route.range) => {
+                    self.reply(Origin::Client(waiter), Err(ProposeError::NotLeader));
+                }
                 true => self.admit(route, Command::Write(batch), waiter),
                 false => self.reply(Origin::Client(waiter), Err(ProposeError::LeadershipLost)),
             },
@@ -402,6 +470,7 @@ impl<W> Driver<W> {
     /// `DiskFull`, which comes from the engine alone: `advance` may then be called again later.
     pub fn advance(&mut self) -> Result<Step> {
         let step = self.next_step();
+        self.refresh_readable();
         if matches!(step, Ok(Step::Rejected) | Err(crate::Error::Storage(storage::Error::DiskFull { .. }))) {
             self.shared.liveness.lacks_room();
             self.make_room()?;
@@ -425,11 +494,13 @@ impl<W> Driver<W> {
             return Ok(Step::Applied);
         }
         loop {
+            self.step_placed();
             self.collect();
             // A leader has clients waiting for what is committed, a follower has its leader waiting for the sync.
             let acknowledges = self.work.task.must_sync()
                 && matches!(self.lease_state, LeaseState::Following)
-                && !self.gateway.has_ranges();
+                && !self.gateway.has_ranges()
+                && !self.shared.ranges.has_placed();
             if !self.work.iteration.is_empty() || !self.work.commits.is_empty() && !acknowledges {
                 self.apply()?;
                 return Ok(Step::Applied);
@@ -439,7 +510,7 @@ impl<W> Driver<W> {
             }
             self.pass_task();
             self.check_reaches();
-            if self.work.dirty.is_empty() {
+            if !self.settle_placed()? && self.work.dirty.is_empty() {
                 return Ok(Step::Idle);
             }
         }
@@ -460,6 +531,15 @@ impl<W> Driver<W> {
         self.groups.iter().map(|(range, g)| (*range, g.applied_index())).collect()
     }
 
+    fn global_groups(&self) -> impl Iterator<Item = &Group<W>> + Clone {
+        self.groups.values().filter(|group| !group.is_placed())
+    }
+
+    /// How far each global range is applied.
+    fn applied_global(&self) -> Vec<(RangeId, u64)> {
+        self.global_groups().map(|group| (group.range, group.applied_index())).collect()
+    }
+
     /// The groups that this node leads, each with its raft term.
     pub fn leads(&self) -> Vec<(RangeId, u64)> {
         self.groups.iter().filter(|(_, g)| g.leads()).map(|(range, g)| (*range, g.term())).collect()
@@ -473,6 +553,7 @@ impl<W> Driver<W> {
     fn offer(&mut self, term: Term, route: Route, command: Command, waiter: W) {
         let any_term = self.injected == Some(InjectedBug::TermUnchecked);
         match self.lease().is_some_and(|lease| any_term || lease.term() == term) {
+            true if self.shared.ranges.is_placed(route.range) => self.forward_command(route, command, waiter),
             true => self.admit(route, command, waiter),
             false => self.reply(Origin::Client(waiter), Err(ProposeError::LeadershipLost)),
         }
@@ -490,6 +571,9 @@ impl<W> Driver<W> {
                 ProposeError::RangeChanged
             }
             _ if !self.is_current(route) => ProposeError::RangeChanged,
+            // It has been merged.
+            None if self.shared.ranges.has_placed() => ProposeError::RangeChanged,
+            _ if self.groups.get(&route.range).is_some_and(Group::is_placing) => ProposeError::NotLeader,
             _ if !self.disk.admits(&command) => ProposeError::DiskFull,
             Some(Leadership::Served) => {
                 return self.propose(route.range, command, Origin::Client(waiter));
@@ -519,12 +603,17 @@ impl<W> Driver<W> {
         let unchanged = self.shared.ranges.get(route.range).is_some_and(|d| d.version == version);
         unchanged
             && !self.is_moving_spans(route.range)
-            && self.groups.get(&route.range).is_some_and(|group| !group.is_splitting())
+            && self.groups.get(&route.range).is_some_and(|group| !group.is_splitting() && !group.is_placing())
     }
 
     fn reply(&mut self, origin: Origin<W>, result: Result<Applied, ProposeError>) {
         match origin {
             Origin::Client(waiter) => self.replies.push((waiter, result)),
+            Origin::Directory => self.directory_recorded(),
+            Origin::Fence { range, fence } => self.on_fenced(range, fence, result.ok().map(|at| at.index)),
+            Origin::Forwarded { range, from, fence, sequence } => {
+                self.answer_proposal((range, from, fence, sequence), result.map(drop));
+            }
             _ if result.is_ok() => {}
             Origin::TsoLimit(_) => self.tso.rejected(),
             Origin::Descriptor | Origin::Opening { .. } => self.resign(None),
@@ -551,14 +640,25 @@ impl<W> Driver<W> {
         }
     }
 
+    /// An entry is known to be committed: if the log has it, it will be applied.
+    fn commit_to(&mut self, range: RangeId, state: ApplyState) {
+        if self.groups.get_mut(&range).is_some_and(|group| group.commit_to(state.applied, state.term)) {
+            self.touch(range);
+        }
+    }
+
     /// The ranges whose groups satisfy the predicate.
     fn ranges_where(&self, like: impl Fn(&Group<W>) -> bool) -> Vec<RangeId> {
         self.groups.iter().filter(|(_, group)| like(group)).map(|(range, _)| *range).collect()
     }
 
-    /// Whether no other node holds anything: no other node can become leader.
+    fn global_where(&self, like: impl Fn(&Group<W>) -> bool) -> Vec<RangeId> {
+        self.ranges_where(|group| !group.is_placed() && like(group))
+    }
+
+    /// Whether no other node holds a global range: no other node can become leader.
     fn is_alone(&self) -> bool {
-        self.groups.contains_key(&META) && self.groups.values().all(Group::is_alone)
+        self.groups.contains_key(&META) && self.global_groups().all(Group::is_alone)
     }
 
     fn is_full(&mut self) -> bool {

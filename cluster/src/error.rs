@@ -100,6 +100,9 @@ pub enum ProposeError {
     /// The device of the raft log is full, here or on a voter that a commit needs.
     #[error("no space left on device for the raft log")]
     DiskFull,
+    /// No replica of a placed range has been able to lead it for some seconds.
+    #[error("range {} is unavailable", .0.0)]
+    Unavailable(RangeId),
     #[error("node is shutting down")]
     ShuttingDown,
     /// The node stopped or lost leadership while the batch was in flight: it may be applied or not.

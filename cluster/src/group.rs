@@ -19,6 +19,7 @@ use storage::Ts;
 use storage::engine::RangeId;
 
 use crate::command::Command;
+use crate::driver::Fence;
 use crate::limits::{MAX_BATCH_BYTES, MAX_COMMITTED_BYTES, MAX_QUEUED_BYTES};
 use crate::{Error, NodeId, ProposeError, Result};
 
@@ -44,6 +45,12 @@ pub(crate) enum Origin<W> {
     Descriptor,
     /// The loop itself begins a lease: every timestamp below `stored` may have been issued, `limit` is the new bound.
     Opening { stored: Ts, limit: Ts },
+    /// The meta leader records descriptors.
+    Directory,
+    /// The loop itself begins an assignment.
+    Fence { range: RangeId, fence: Fence },
+    /// A proposal of the meta leader to a placed range.
+    Forwarded { range: RangeId, from: NodeId, fence: Fence, sequence: u64 },
 }
 
 /// A proposal on its way through the log. The command stays at hand so that applying it needs no
@@ -66,6 +73,14 @@ pub(crate) enum Leadership {
     Served,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    Global,
+    /// Its leader has proposed to place it, and takes nothing else.
+    Placing,
+    Placed,
+}
+
 pub(crate) struct Group<W> {
     pub(crate) range: RangeId,
     pub(crate) leadership: Leadership,
@@ -78,6 +93,7 @@ pub(crate) struct Group<W> {
     raw: RawNode<GroupLog>,
     /// A split is in flight: proposers must look up the range of their keys again.
     splitting: bool,
+    scope: Scope,
     waiting: VecDeque<Waiting<W>>,
     /// Newest ready that is written and not yet reported as persisted, and its term.
     unpersisted: Option<(u64, u64)>,
@@ -132,6 +148,7 @@ impl<W> Group<W> {
             raw,
             appends_sent: BTreeMap::new(),
             splitting: false,
+            scope: Scope::Global,
             waiting: VecDeque::new(),
             unpersisted: None,
         })
@@ -173,10 +190,17 @@ impl<W> Group<W> {
         if !self.leads() {
             return Err((origin, ProposeError::NotLeader));
         }
-        if self.raw.propose(Vec::new(), command.encode()).is_err() {
+        let proposed = match &command {
+            Command::Replicas(change) => self.raw.propose_conf_change(vec![], change.clone()),
+            _ => self.raw.propose(vec![], command.encode()),
+        };
+        if proposed.is_err() {
             return Err((origin, ProposeError::Overloaded));
         }
         self.splitting |= matches!(command, Command::Split(_));
+        if matches!(command, Command::Place { .. }) {
+            self.scope = Scope::Placing;
+        }
         let index = self.raw.raft.raft_log.last_index();
         self.waiting.push_back(Waiting { index, term: self.raw.raft.term, command, origin });
         Ok(())
@@ -184,6 +208,31 @@ impl<W> Group<W> {
 
     pub(crate) fn is_splitting(&self) -> bool {
         self.splitting
+    }
+
+    pub(crate) fn is_placed(&self) -> bool {
+        self.scope == Scope::Placed
+    }
+
+    pub(crate) fn is_placing(&self) -> bool {
+        self.scope == Scope::Placing
+    }
+
+    /// From now on it is led only by assignment.
+    pub(crate) fn place(&mut self) {
+        if std::mem::replace(&mut self.scope, Scope::Placed) != Scope::Placed
+            && self.leadership == Leadership::Served
+        {
+            self.leadership = Leadership::Begun;
+        }
+    }
+
+    /// The newest fence that this leader has proposed and not applied.
+    pub(crate) fn proposed_fence(&self) -> Option<Fence> {
+        self.waiting.iter().rev().find_map(|waiting| match waiting.origin {
+            Origin::Fence { fence, .. } => Some(fence),
+            _ => None,
+        })
     }
 
     /// The split is applied.
@@ -251,6 +300,9 @@ impl<W> Group<W> {
     /// Removes all waiters, each with the index of its entry: leadership is gone.
     pub(crate) fn abandon(&mut self) -> Vec<(u64, Origin<W>)> {
         self.splitting = false;
+        if self.is_placing() {
+            self.scope = Scope::Global;
+        }
         self.waiting.drain(..).map(|w| (w.index, w.origin)).collect()
     }
 

@@ -1,6 +1,6 @@
 //! Callbacks from the loop to the layer above.
 
-use storage::engine::{RangeId, WriteBatch};
+use storage::engine::{RangeId, Span, WriteBatch};
 
 /// Implemented by the layer that keeps something of the engine's contents in memory.
 ///
@@ -12,6 +12,9 @@ pub trait RangeHandler: Send + Sync + 'static {
     fn applied(&self, range: RangeId, index: u64, batch: &WriteBatch);
     /// The whole engine is about to be replaced by a snapshot of another node's, or just was. Never under a lease.
     fn replaced(&self) {}
+
+    /// From now on reads of these spans are served by this node's engine. It may hold batches of which `applied` has not heard.
+    fn gained(&self, _spans: &[Span]) {}
 }
 
 /// Ignores all calls: for tools and tests that only replicate.

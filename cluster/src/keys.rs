@@ -3,11 +3,13 @@
 //! | key | holds |
 //! |---|---|
 //! | `0x02 · range u64 BE · 0x00` | the range's descriptor |
+//! | `0x02 · range u64 BE · 0x01` | the fence of a placed range: lease term and assignment, u64 BE ×2 |
 //! | `0x02 · range u64 BE · 0x80..` | left to the layer above (transaction records) |
 //! | `0x02 · 1 u64 BE · 0x10` | limit of the timestamp oracle, u64 BE |
 //! | `0x02 · 1 u64 BE · 0x11 · name` | next id of an allocator, u64 BE |
 //! | `0x02 · 1 u64 BE · 0x12 · node u64 BE` | a node (`members`) |
 //! | `0x02 · 1 u64 BE · 0x13` | the format features that every member must know (`members`) |
+//! | `0x02 · 1 u64 BE · 0x14 · range u64 BE` | the directory: a copy of a placed range's descriptor |
 //!
 //! Each is stored as the one version at `Ts::ZERO` (`storage::mvcc`), written in place: replicated
 //! state that is not multi-version, under a key that engines can treat like any other.
@@ -23,15 +25,20 @@ pub const META: RangeId = RangeId(1);
 /// The first range of table data.
 pub const FIRST_DATA: RangeId = RangeId(2);
 
+/// Storage ids up to here hold the catalog and the server's other records.
+pub(crate) const MAX_SYSTEM_SID: u64 = 16;
+
 const STORE_LOCAL: u8 = 0x01;
 const RANGE_LOCAL: u8 = 0x02;
 const TABLES: u8 = 0x03;
 
 const DESCRIPTOR: u8 = 0x00;
+const FENCE: u8 = 0x01;
 const TSO_LIMIT: u8 = 0x10;
 const ALLOCATOR: u8 = 0x11;
 const NODE: u8 = 0x12;
 const FEATURES: u8 = 0x13;
+const DIRECTORY: u8 = 0x14;
 /// First tag byte of range-local keys that the layer above names.
 pub const UPPER_TAGS: u8 = 0x80;
 
@@ -46,6 +53,55 @@ pub fn range_local(range: RangeId, tag: u8) -> Vec<u8> {
 
 pub fn descriptor(range: RangeId) -> Vec<u8> {
     range_local(range, DESCRIPTOR)
+}
+
+/// All keys that belong to a range itself.
+pub(crate) fn all_local(range: RangeId) -> Span {
+    let before_tag = |range| {
+        let mut key = range_local(range, 0);
+        key.pop();
+        key
+    };
+    Span { lo: before_tag(range), hi: before_tag(RangeId(range.0 + 1)) }
+}
+
+/// Those of them that the layer above names.
+pub(crate) fn upper_local(range: RangeId) -> Span {
+    Span { lo: range_local(range, UPPER_TAGS), ..all_local(range) }
+}
+
+/// The keys of all tables.
+pub(crate) fn tables() -> Span {
+    first_span(FIRST_DATA)
+}
+
+/// The keys that may be placed: of tables that are neither the system's nor temporary.
+pub fn user_tables() -> Span {
+    let first_of = |sid| {
+        let mut key = storage::key::table_prefix(sid, 0);
+        // The index number 0 is one byte.
+        key.pop();
+        key
+    };
+    Span { lo: first_of(MAX_SYSTEM_SID + 1), hi: first_of(storage::key::UNLOGGED_SIDS) }
+}
+
+pub(crate) fn fence(range: RangeId) -> Vec<u8> {
+    range_local(range, FENCE)
+}
+
+pub(crate) fn directory() -> Span {
+    Span { lo: range_local(META, DIRECTORY), hi: range_local(META, DIRECTORY + 1) }
+}
+
+pub(crate) fn directory_entry(range: RangeId) -> Vec<u8> {
+    [&range_local(META, DIRECTORY)[..], &range.0.to_be_bytes()].concat()
+}
+
+/// The range whose entry in the directory a key of the engine names.
+pub(crate) fn listed_range(key: &[u8]) -> Option<RangeId> {
+    let rest = key.strip_prefix(&range_local(META, DIRECTORY)[..])?;
+    Some(RangeId(u64::from_be_bytes(*rest.first_chunk()?)))
 }
 
 pub(crate) fn tso_limit() -> Vec<u8> {
@@ -100,6 +156,11 @@ pub(crate) fn put(batch: &mut WriteBatch, mut key: Vec<u8>, value: &[u8]) {
     let mut version = Vec::with_capacity(value.len() + storage::mvcc::HEADER);
     push_version(&mut version, Version { tag: TxnTag(0), row: Some(value) });
     batch.put(Space::Data, &key, &version);
+}
+
+pub(crate) fn delete(batch: &mut WriteBatch, mut key: Vec<u8>) {
+    push_suffix(&mut key, Ts::ZERO);
+    batch.delete(Space::Data, &key);
 }
 
 /// Reads the single version of a key of this module.

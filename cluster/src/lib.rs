@@ -13,9 +13,10 @@
 //! 5. The checkpoint thread (`node::checkpoint`) makes the engine durable periodically; only up to
 //!    there is the log truncated. A node that lacks what was cut gets a `snapshot`. A `reserve` keeps room for all that.
 //!
-//! Every node holds every range. The leader of the meta group wins them all under one `lease`, which depends on the
-//! acknowledgements of the others (`liveness`), and may delegate ranges of tables to followers (`node::gateway`).
-//! `members` are the nodes, `placement` says which of them vote.
+//! Every node holds every *global* range. The leader of the meta group wins them all under one `lease`, which depends on the
+//! acknowledgements of the others (`liveness`), and may delegate ranges of tables to followers (`node::gateway`). A *placed*
+//! range is on some nodes only. One of them leads it for the meta leader (`driver::placed`), and the others read it `remote`ly.
+//! `members` are the nodes, `placement` says which of them store a range and vote.
 //!
 //! Range 1 is the meta group: members, id allocators (`node::ids`) and the limit of the timestamp oracle (`tso`). Range 2 is
 //! the first range of tables. What belongs to a range itself is replicated under `keys`; its `descriptor` holds its `spans` and
@@ -42,6 +43,7 @@ pub mod node;
 pub mod placement;
 pub mod proto;
 pub mod ranges;
+pub mod remote;
 pub mod rpc;
 pub mod snapshot;
 pub mod split;
@@ -66,6 +68,7 @@ pub use members::Members;
 pub use metrics::NodeMetrics;
 pub use node::{Gateway, Leader, Node, NodeOptions, NodeStatus, Proposal};
 pub use ranges::{Ranges, Route, Spread};
+pub use remote::Access;
 pub use reserve::ReserveOptions;
 pub use spans::SpanSet;
 pub use tso::Tso;

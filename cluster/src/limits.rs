@@ -110,6 +110,32 @@ pub const MAX_RETAINED_BYTES: u64 = 4 << 30;
 /// Bytes of frames that wait to go to one node, and that wait for this node's loop: three of the largest entries.
 pub const MAX_FRAME_QUEUE_BYTES: usize = 3 * MAX_BATCH_BYTES;
 /// Nodes of a cluster, without the removed ones.
-pub const MAX_MEMBERS: usize = 32;
+pub const MAX_MEMBERS: usize = 256;
+/// While a member does not know placed ranges: it could not read a descriptor with more replicas.
+pub const MAX_MEMBERS_OF_OLD_FORMAT: usize = 32;
 /// A voter that has not been heard for this long loses its vote to a spare node, unless the node is configured otherwise.
 pub const REPLACE_AFTER: Duration = Duration::from_secs(60);
+
+/// How long a node tries to win a range that is assigned to it.
+pub const ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A placed range gets a new assignment when its leader has answered no proposal for this long.
+pub const FORWARD_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a read or a proposal waits for a placed range that no node serves: above a failover.
+pub const UNAVAILABLE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a reader waits for this node's replica of a placed range, before it turns to another one.
+pub const REPLICA_WAIT: Duration = Duration::from_millis(250);
+
+/// A replica that cannot apply its next entry for this long is replaced by a snapshot.
+pub const BLOCKED_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How often the meta leader tells each node who is live, and which assignments it should have.
+pub const SURVEY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Entries that a learner may lack when it gets its vote.
+pub const MAX_PROMOTION_LAG: u64 = 256;
+
+/// Bytes a second at which a node fetches the snapshots of placed ranges, unless it is configured otherwise.
+pub const SNAPSHOT_RATE: u64 = 64 << 20;

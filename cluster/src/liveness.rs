@@ -245,6 +245,11 @@ impl Liveness {
         state.min_term = state.min_term.max(meta_term.unwrap_or(0));
     }
 
+    /// A blank node gets a snapshot of the global ranges.
+    pub(crate) fn set_blank(&self, is_blank: bool) {
+        self.state.lock().is_blank = is_blank;
+    }
+
     pub(crate) fn set_peers(&self, peers: Vec<NodeId>) {
         self.state.lock().peers = peers;
     }

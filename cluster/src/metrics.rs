@@ -32,6 +32,11 @@ pub struct NodeMetrics {
     pub leases: u64,
     pub snapshots_sent: u64,
     pub snapshots_installed: u64,
+    /// Of placed ranges.
+    pub replicas_fetched: u64,
+    pub replicas_removed: u64,
+    /// Requests for keys or snapshots of ranges on other nodes.
+    pub remote_reads: u64,
 }
 
 #[derive(Debug, Default)]
@@ -49,6 +54,9 @@ pub(crate) struct Counters {
     pub(crate) leases: AtomicU64,
     pub(crate) snapshots_sent: AtomicU64,
     pub(crate) snapshots_installed: AtomicU64,
+    pub(crate) replicas_fetched: AtomicU64,
+    pub(crate) replicas_removed: AtomicU64,
+    pub(crate) remote_reads: AtomicU64,
 }
 
 impl Counters {
@@ -75,6 +83,9 @@ impl Counters {
             leases: get(&self.leases),
             snapshots_sent: get(&self.snapshots_sent),
             snapshots_installed: get(&self.snapshots_installed),
+            replicas_fetched: get(&self.replicas_fetched),
+            replicas_removed: get(&self.replicas_removed),
+            remote_reads: get(&self.remote_reads),
         }
     }
 }

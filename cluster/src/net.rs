@@ -5,11 +5,11 @@
 //!   It is a `stream` with or without TLS. Its messages are protobuf (`wire`), or `legacy` towards a node of release 0.1.0.
 //! - Towards each other node there is one for heartbeats and one for frames (`peers`), so that a lease acknowledgement
 //!   never waits behind data; each is recreated when no `keepalive` comes. A snapshot has one of its own (`transfer`), and so has
-//!   each client that is handed on.
+//!   each client that is handed on. Remote `reads` keep some open.
 //! - A `request` comes from a node or an operator; the leader handles it (`admin`). `timers` is what every node does
 //!   by itself. `features` keeps nodes of different versions from data that they cannot read.
 //!
-//! Two threads: `heartbeat` has the heartbeats and their timer and nothing else, `rpc` has all the rest.
+//! Three threads: `heartbeat` has the heartbeats and their timer and nothing else, `reads` the remote reads, `rpc` all the rest.
 
 mod admin;
 mod bootstrap;
@@ -18,10 +18,12 @@ mod features;
 mod identity;
 mod join;
 mod keepalive;
+mod latency;
 mod legacy;
 mod link;
 mod peers;
 mod port;
+mod reads;
 mod request;
 mod rpc;
 mod stream;
@@ -33,12 +35,13 @@ mod wire;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::{oneshot, watch};
 
-use crate::limits::CLIENT_LINK_TIMEOUT;
+use crate::limits::{CLIENT_LINK_TIMEOUT, SNAPSHOT_RATE};
 use crate::members::{MemberState, Profile};
 use crate::snapshot::Inbox;
 use crate::{Env, Node, NodeId, Term};
@@ -47,7 +50,7 @@ pub use features::FeatureGateError;
 pub use identity::{ClusterId, Identity, Security};
 pub use join::{JoinOptions, enter};
 pub use link::{Link, Rejection};
-pub use request::{Operator, Status};
+pub use request::{MAX_RANGE_NOTES, Operator, RangeNote, Status};
 pub use stream::MaybeTlsStream;
 pub use wire::Encoding;
 
@@ -72,6 +75,11 @@ pub trait Host: Send + Sync + 'static {
     fn history(&self, _link: Link) {}
     /// A node that takes this one for the meta leader of `term` wants a channel (`Net::open_channel`). Dropping the link refuses.
     fn rpc(&self, _link: Link, _from: NodeId, _term: Term) {}
+    /// At the meta leader.
+    fn range_notes(&self) -> Vec<RangeNote> {
+        vec![]
+    }
+
     /// The format features that this node's directory names: the first node may have had them before its cluster.
     fn needs(&self) -> Vec<String>;
 }
@@ -105,6 +113,10 @@ pub struct Net {
     dropped_frames: AtomicU64,
     heartbeat: Handle,
     rpc: Handle,
+    reads: Handle,
+    idle_links: reads::IdleLinks,
+    snapshot_rate: AtomicU64,
+    region_latency: OnceLock<Duration>,
     /// The threads end when these go.
     stops: Mutex<Vec<oneshot::Sender<()>>>,
 }
@@ -112,6 +124,7 @@ pub struct Net {
 impl Net {
     pub fn new(identity: Identity, join_options: &JoinOptions, inbox: Inbox) -> std::io::Result<Arc<Net>> {
         let ((heartbeat, first), (rpc, second)) = (thread("heartbeat")?, thread("rpc")?);
+        let (reads, third) = thread("reads")?;
         Ok(Arc::new_cyclic(|own| Net {
             identity,
             profile: join_options.profile.clone(),
@@ -130,7 +143,11 @@ impl Net {
             dropped_frames: AtomicU64::new(0),
             heartbeat,
             rpc,
-            stops: Mutex::new(vec![first, second]),
+            reads,
+            idle_links: Default::default(),
+            snapshot_rate: AtomicU64::new(SNAPSHOT_RATE),
+            region_latency: OnceLock::new(),
+            stops: Mutex::new(vec![first, second, third]),
         }))
     }
 
@@ -180,7 +197,7 @@ impl Net {
 
     /// As `Operator::set_state`.
     pub async fn request_state(&self, node: NodeId, state: MemberState) -> Result<(), Rejection> {
-        self.pass_on(request::Request::SetState { node, state }).await.map(drop)
+        self.pass_on(request::Request::SetState { node, state, may_shrink: false }).await.map(drop)
     }
 
     /// Waits until the cluster has said that it will never have this node with this directory.
@@ -213,16 +230,27 @@ impl Net {
         to: Option<NodeId>,
         purpose: link::Purpose,
     ) -> Result<Link, NetError> {
-        let dialed = link::dial(
-            address,
-            link::Dialer::Node { identity: &self.identity, address: self.address(), to },
-            purpose,
-        )
-        .await;
+        let mut socket = link::connect(address).await?;
+        if let Some(round_trip) = to.and_then(|to| self.simulated_latency(to)) {
+            socket = latency::delayed(socket, round_trip).await?;
+        }
+        let dialer = link::Dialer::Node { identity: &self.identity, address: self.address(), to };
+        let dialed = link::open(socket, dialer, purpose).await;
         if let Err(NetError::Rejected(rejection)) = &dialed {
             self.heed(rejection);
         }
         dialed
+    }
+
+    /// From now on, new connections to nodes of other regions have this much more round-trip time.
+    pub fn simulate_region_latency(&self, round_trip: Duration) {
+        self.region_latency.get_or_init(|| round_trip);
+    }
+
+    fn simulated_latency(&self, to: NodeId) -> Option<Duration> {
+        let round_trip = *self.region_latency.get()?;
+        let theirs = self.node().ok()?.members().get(to)?.profile.locality;
+        (theirs.region != self.profile.locality.region).then_some(round_trip)
     }
 
     /// Only members can say what counts here: these rejections come over authenticated connections.

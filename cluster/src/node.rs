@@ -12,6 +12,7 @@ mod ids;
 mod leader;
 mod mailbox;
 mod open;
+mod reads;
 mod status;
 mod threads;
 
@@ -23,13 +24,14 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
-use storage::engine::{AnyEngine, ApplyState, Engine as _, RangeId, WriteBatch};
+use storage::engine::{AnyEngine, ApplyState, Engine as _, RangeId, Span, WriteBatch};
 use storage::log::RaftLog;
 use tokio::sync::{oneshot, watch};
 
 use crate::driver::{Event, Followers, Network, Shared};
 use crate::latency::Latencies;
 use crate::metrics::Counters;
+use crate::remote::Reads;
 use crate::snapshot::AppliedIndexes;
 use crate::transport::{Frame, Full};
 use crate::{
@@ -77,6 +79,7 @@ pub struct Node {
     mailbox: Arc<Mailbox>,
     shared: Arc<Shared>,
     handler: Arc<Switch>,
+    reads: Arc<Reads>,
     ids: ids::Allocators,
     threads: Mutex<Option<threads::Threads>>,
 }
@@ -91,6 +94,10 @@ impl RangeHandler for Switch {
 
     fn replaced(&self) {
         self.0.iter().for_each(|handler| handler.load().replaced());
+    }
+
+    fn gained(&self, spans: &[Span]) {
+        self.0.iter().for_each(|handler| handler.load().gained(spans));
     }
 }
 
@@ -109,7 +116,7 @@ impl Node {
         let mailbox = node.mailbox.clone();
         let checkpointer =
             Checkpointer::new(node.engine.clone(), mailbox.clone(), node.shared.clone(), checkpoint_bytes);
-        let tick_at = node.has_network.then_some(Duration::ZERO);
+        let tick_at = (node.has_network || node.ranges().has_placed()).then_some(Duration::ZERO);
         let threads =
             threads::Threads::spawn(driver, mailbox, Arc::new(checkpointer), node.env.clone(), tick_at)?;
         *node.threads.lock() = Some(threads);
@@ -159,6 +166,7 @@ impl Node {
     }
 
     /// Waits until this node has applied what another one had, and the handler has been notified of it; for two seconds at most.
+    /// Of a placed range it is enough that later snapshots will show it.
     pub fn reach(&self, applied_indexes: AppliedIndexes) -> Proposal {
         match self.shared.reached(&applied_indexes) {
             Some(applied) => Proposal(ProposalState::Done(Ok(applied))),
@@ -179,7 +187,7 @@ impl Node {
         &self.engine
     }
 
-    /// The ranges of this node.
+    /// The ranges that this node knows of.
     pub fn ranges(&self) -> &Ranges {
         &self.shared.ranges
     }

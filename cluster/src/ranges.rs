@@ -1,14 +1,16 @@
-//! The ranges that this node holds, by id and by key. Readers load one pointer and take no lock; the loop
-//! thread alone changes the table.
+//! The ranges that this node knows of, by id and by key, and which of them it reads from its own engine. Readers load one
+//! pointer and take no lock; the loop thread alone changes the table.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use arc_swap::ArcSwap;
 use storage::engine::{RangeId, Span};
 
-use crate::Descriptor;
+use crate::keys::FIRST_DATA;
 use crate::spans::ends_before;
+use crate::{Descriptor, SpanSet};
 
 /// A range as a proposer knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,26 +42,104 @@ fn span_of((range, at): &Entry) -> &Span {
     &range.spans[*at]
 }
 
-#[derive(Default)]
-struct Table {
-    by_id: BTreeMap<RangeId, Arc<Descriptor>>,
+pub(crate) type Descriptors = BTreeMap<RangeId, Arc<Descriptor>>;
+
+#[derive(Clone, Default)]
+pub(crate) struct Table {
+    pub(crate) by_id: Arc<Descriptors>,
     /// The spans of all ranges, in order. They do not overlap.
-    by_key: Vec<Entry>,
+    by_key: Arc<[Entry]>,
+    /// Once a range is placed: those of tables whose replica here may be read, each with the version of its spans.
+    readable: BTreeMap<RangeId, u64>,
+    has_placed: bool,
 }
 
 impl Table {
+    pub(crate) fn is_local(&self, range: &Descriptor) -> bool {
+        !self.has_placed
+            || range.range <= FIRST_DATA
+            || self.readable_version(range.range) == Some(range.version)
+    }
+
+    pub(crate) fn has_placed(&self) -> bool {
+        self.has_placed
+    }
+
+    /// The span and the range of the last keys before a bound; an empty one is behind all.
+    pub(crate) fn before(&self, bound: &[u8]) -> Option<(&Span, &Arc<Descriptor>)> {
+        let rank = self.by_key.partition_point(|entry| bound.is_empty() || &span_of(entry).lo[..] < bound);
+        let entry = self.by_key.get(rank.checked_sub(1)?)?;
+        let reaches = |span: &Span| span.hi.is_empty() || !bound.is_empty() && bound <= &span.hi[..];
+        Some((span_of(entry), &entry.0)).filter(|(span, _)| reaches(span))
+    }
+
+    /// The known ranges that have the id of `new`, or some of its keys.
+    pub(crate) fn replaced_by(&self, new: &Descriptor) -> impl Iterator<Item = &Arc<Descriptor>> {
+        self.by_id.get(&new.range).into_iter().chain(new.spans.iter().flat_map(|span| self.overlapping(span)))
+    }
+
+    /// Those of some descriptors, which do not overlap, that are later than the known ones and leave no key without a range.
+    pub(crate) fn news<'d>(&self, all: impl Iterator<Item = &'d Arc<Descriptor>>) -> Vec<Arc<Descriptor>> {
+        let is_news = |new: &&Arc<Descriptor>| {
+            self.by_id.get(&new.range).is_none_or(|known| !Arc::ptr_eq(known, new))
+                && self.replaced_by(new).all(|known| new.supersedes(known))
+        };
+        let mut news: Vec<Arc<Descriptor>> = all.filter(is_news).cloned().collect();
+        loop {
+            let covered: SpanSet = news.iter().flat_map(|new| new.spans.iter().cloned()).collect();
+            let is_covered = |span: &Span| covered.span_of(&span.lo).is_some_and(|it| !ends_before(it, span));
+            let before = news.len();
+            news.retain(|new| self.replaced_by(new).all(|known| known.spans.iter().all(is_covered)));
+            if news.len() == before {
+                return news;
+            }
+        }
+    }
+
+    /// With these in place of the ranges that they replace.
+    pub(crate) fn with(&self, news: &[Arc<Descriptor>]) -> Table {
+        let mut by_id = Descriptors::clone(&self.by_id);
+        news.iter().flat_map(|new| self.replaced_by(new)).for_each(|old| drop(by_id.remove(&old.range)));
+        by_id.extend(news.iter().map(|new| (new.range, new.clone())));
+        let kept = self
+            .by_key
+            .iter()
+            .filter(|(old, _)| by_id.get(&old.range).is_some_and(|it| Arc::ptr_eq(it, old)));
+        let added = news.iter().flat_map(|new| (0..new.spans.len()).map(|at| (new.clone(), at)));
+        let mut by_key: Vec<Entry> = kept.cloned().chain(added).collect();
+        by_key.sort_by(|a, b| span_of(a).lo.cmp(&span_of(b).lo));
+        let has_placed = self.has_placed || news.iter().any(|new| new.is_placed());
+        Table { by_id: Arc::new(by_id), by_key: by_key.into(), has_placed, ..self.clone() }
+    }
+
+    /// Without any range.
+    pub(crate) fn emptied(&self) -> Table {
+        Table { has_placed: self.has_placed, ..Table::default() }
+    }
+
+    pub(crate) fn readable_version(&self, range: RangeId) -> Option<u64> {
+        self.readable.get(&range).copied()
+    }
+
+    pub(crate) fn set_readable(&mut self, range: RangeId, version: Option<u64>) {
+        match version {
+            Some(version) => self.readable.insert(range, version),
+            None => self.readable.remove(&range),
+        };
+    }
+
     /// How many spans begin at or below a key.
     fn rank(&self, key: &[u8]) -> usize {
         self.by_key.partition_point(|entry| &span_of(entry).lo[..] <= key)
     }
 
-    fn find(&self, key: &[u8]) -> Option<(&Span, &Arc<Descriptor>)> {
+    pub(crate) fn find(&self, key: &[u8]) -> Option<(&Span, &Arc<Descriptor>)> {
         let entry = self.by_key.get(self.rank(key).checked_sub(1)?)?;
         Some((span_of(entry), &entry.0)).filter(|(span, _)| span.contains(key))
     }
 
     /// A range comes once for each of its spans.
-    fn overlapping(&self, span: &Span) -> impl Iterator<Item = &Arc<Descriptor>> {
+    pub(crate) fn overlapping(&self, span: &Span) -> impl Iterator<Item = &Arc<Descriptor>> {
         let from = self.by_key[self.rank(&span.lo).saturating_sub(1)..].iter();
         from.take_while(|entry| span.hi.is_empty() || span_of(entry).lo < span.hi)
             .filter(|entry| span_of(entry).meets(span))
@@ -69,19 +149,66 @@ impl Table {
 
 /// See the module documentation.
 #[derive(Default)]
-pub struct Ranges(ArcSwap<Table>);
+pub struct Ranges(ArcSwap<Table>, AtomicBool);
 
 impl Ranges {
     /// All ranges, as they are now.
     pub fn all(&self) -> BTreeMap<RangeId, Arc<Descriptor>> {
-        self.0.load().by_id.clone()
+        Descriptors::clone(&self.0.load().by_id)
+    }
+
+    /// Those that every node stores.
+    pub fn global(&self) -> BTreeMap<RangeId, Arc<Descriptor>> {
+        let table = self.0.load();
+        table.by_id.iter().filter(|(_, range)| !range.is_placed()).map(|(id, it)| (*id, it.clone())).collect()
+    }
+
+    /// Whether some range is placed. Once true, it stays so.
+    pub fn has_placed(&self) -> bool {
+        self.1.load(SeqCst)
+    }
+
+    pub fn is_placed(&self, range: RangeId) -> bool {
+        self.has_placed() && self.0.load().by_id.get(&range).is_some_and(|range| range.is_placed())
+    }
+
+    /// Whether a key is read from this node's engine. Then the handler hears of every batch that writes it.
+    pub fn is_local(&self, key: &[u8]) -> bool {
+        !self.has_placed() || {
+            let table = self.0.load();
+            table.find(key).is_some_and(|(_, range)| table.is_local(range))
+        }
+    }
+
+    /// The same of all keys of a span.
+    pub fn is_span_local(&self, span: &Span) -> bool {
+        !self.has_placed() || self.local_parts(span).first() == Some(span)
+    }
+
+    /// The parts of a span that are read from this node's engine.
+    pub fn local_parts(&self, span: &Span) -> SpanSet {
+        let table = self.0.load();
+        let local = table.overlapping(span).filter(|range| table.is_local(range));
+        let mut seen = BTreeSet::new();
+        let spans =
+            local.filter(|range| seen.insert(range.range)).flat_map(|range| range.spans.iter().cloned());
+        SpanSet::from_iter(spans).intersection(&span.clone().into())
+    }
+
+    pub(crate) fn table(&self) -> Arc<Table> {
+        self.0.load_full()
+    }
+
+    pub(crate) fn publish(&self, table: Table) {
+        self.1.fetch_or(table.has_placed, SeqCst);
+        self.0.store(Arc::new(table));
     }
 
     pub fn get(&self, range: RangeId) -> Option<Arc<Descriptor>> {
         self.0.load().by_id.get(&range).cloned()
     }
 
-    /// The range that holds a key of a table; `None` when it is not on this node.
+    /// The range that holds a key of a table; `None` when this node knows of none.
     pub fn find(&self, key: &[u8]) -> Option<Arc<Descriptor>> {
         self.0.load().find(key).map(|(_, range)| range.clone())
     }
@@ -96,6 +223,20 @@ impl Ranges {
         self.0.load().overlapping(span).all(|range| holds(range))
     }
 
+    /// The ranges that have the keys just before and behind the spans of one.
+    pub fn neighbours(&self, range: &Descriptor) -> BTreeSet<RangeId> {
+        let table = self.0.load();
+        let behind =
+            range.spans.iter().filter(|span| !span.hi.is_empty()).filter_map(|span| table.find(&span.hi));
+        range
+            .spans
+            .iter()
+            .filter_map(|span| table.before(&span.lo))
+            .chain(behind)
+            .map(|(_, it)| it.range)
+            .collect()
+    }
+
     /// Whether some range has several spans.
     pub fn has_span_sets(&self) -> bool {
         let table = self.0.load();
@@ -108,7 +249,7 @@ impl Ranges {
         table.overlapping(span).filter(|range| seen.insert(range.range)).cloned().collect()
     }
 
-    /// The ranges of keys of tables, which ascend and are not none; `None` when one is not on this node.
+    /// The ranges of keys of tables, which ascend and are not none; `None` when this node knows none for one.
     pub fn spread<K: AsRef<[u8]>>(&self, keys: &[K]) -> Option<Spread> {
         let table = self.0.load();
         let (span, first) = table.find(keys.first()?.as_ref())?;
@@ -143,14 +284,9 @@ impl Ranges {
         Some((range.route(), Span { lo: span.lo.clone(), hi: hi.clone() }))
     }
 
-    /// Puts descriptors in, all at once; those of the same ranges are replaced. For who runs the ranges.
+    /// Puts descriptors in, all at once; those of the same ranges or keys are replaced. For who runs the ranges.
     pub fn put(&self, descriptors: impl IntoIterator<Item = Descriptor>) {
-        let mut by_id = self.all();
-        by_id.extend(descriptors.into_iter().map(|d| (d.range, Arc::new(d))));
-        let entries = by_id.values().flat_map(|range| (0..range.spans.len()).map(|at| (range.clone(), at)));
-        let mut by_key: Vec<Entry> = entries.collect();
-        by_key.sort_by(|a, b| span_of(a).lo.cmp(&span_of(b).lo));
-        self.0.store(Arc::new(Table { by_id, by_key }));
+        self.publish(self.table().with(&Vec::from_iter(descriptors.into_iter().map(Arc::new))));
     }
 }
 
@@ -193,6 +329,7 @@ mod tests {
             conf_version: 1,
             version: 1,
             has_ceded: false,
+            placed: None,
             replicas: vec![],
         }));
         let route = |id| Route { range: RangeId(id), version: Some(1) };

@@ -1,8 +1,9 @@
-//! Raft snapshots transfer a node's whole engine to a node that is new, or too far behind for the log.
+//! Raft snapshots transfer the global ranges to a node that is new, or too far behind for the log. For a placed range see
+//! `remote::fetch`.
 //!
-//! All ranges travel together, from one snapshot of the engine, so that splits need no care: the spans tile the keys on both
+//! All global ranges travel together, from one snapshot of the engine, so that splits need no care: the spans tile the keys on both
 //! sides. The leader reads chunks (`Export`), the other node writes them to sorted export files in its [`Inbox`] (`Import`);
-//! its loop then puts them in place of what its engine holds (`driver::install`).
+//! its loop then puts them in place of all but its placed ranges (`driver::install`).
 //!
 //! | file in the inbox | content |
 //! |---|---|
@@ -16,14 +17,14 @@ use std::sync::Arc;
 
 use storage::engine::batch::{get_varint, put_varint};
 use storage::engine::{
-    AnyEngine, AnyIter, ApplyState, Engine as _, Iter as _, Op, RangeId, ReadMode, Snapshot as _, Space,
-    Span, WriteBatch,
+    AnyEngine, AnyIter, AnySnapshot, ApplyState, Engine as _, Iter as _, Op, RangeId, ReadMode,
+    Snapshot as _, Space, Span, WriteBatch,
 };
 use storage::kvf::{KvfReader, KvfWriter};
 use storage::vfs::{Vfs, read_file, replace_file};
 
-use crate::Result;
 use crate::limits::SNAPSHOT_CHUNK_BYTES;
+use crate::{Descriptor, Ranges, Result, SpanSet};
 
 /// How far each range is applied.
 pub type AppliedIndexes = Vec<(RangeId, ApplyState)>;
@@ -31,40 +32,66 @@ pub type AppliedIndexes = Vec<(RangeId, ApplyState)>;
 const SPACES: [(Space, &str); 2] = [(Space::Data, "data.kvf"), (Space::Intent, "intent.kvf")];
 const MARKS: &str = "MARKS";
 
-/// An engine as it was at one point in time. It holds the engine's files until dropped.
+/// Some ranges as they were at one point in time. It holds the engine's files until dropped.
 pub struct Export {
     pub applied_indexes: AppliedIndexes,
+    spans: SpanSet,
     /// The spaces that are left, the next one last; each cursor is positioned at an entry.
     cursors: Vec<(Space, AnyIter)>,
 }
 
 impl Export {
-    /// For the loop: nothing may be applied meanwhile.
-    pub(crate) fn take(engine: &AnyEngine) -> Result<Export> {
-        let (applied_indexes, snapshot, mut cursors) = (engine.ranges()?, engine.snapshot(), vec![]);
+    /// Of the global ranges. For the loop: nothing may be applied meanwhile.
+    pub(crate) fn take(engine: &AnyEngine, ranges: &Ranges) -> Result<Export> {
+        let (global, mut applied_indexes) = (ranges.global(), engine.ranges()?);
+        let spans = match ranges.has_placed() {
+            true => global.values().flat_map(|range| range.engine_spans().to_vec()).collect(),
+            false => SpanSet::default().complement(),
+        };
+        applied_indexes.retain(|(range, _)| !ranges.has_placed() || global.contains_key(range));
+        Ok(Export::of(&engine.snapshot(), applied_indexes, spans)?)
+    }
+
+    pub(crate) fn of(
+        engine: &AnySnapshot,
+        applied_indexes: AppliedIndexes,
+        spans: SpanSet,
+    ) -> storage::Result<Export> {
+        let mut cursors = vec![];
         for (space, _) in SPACES {
             // A snapshot alone does not keep versions from being collected; a cursor does.
-            let mut cursor = snapshot.iter(space, &Span { lo: vec![], hi: vec![] }, ReadMode::Block)?;
-            if cursor.seek_ge(&[])? {
+            let mut cursor = engine.iter(space, &Span { lo: vec![], hi: vec![] }, ReadMode::Block)?;
+            if cursor.seek_ge(&[])? && skip_gaps(&mut cursor, &spans)? {
                 cursors.push((space, cursor));
             }
         }
-        Ok(Export { applied_indexes, cursors })
+        Ok(Export { applied_indexes, spans, cursors })
     }
 
     /// The next entries, in order within their space; `None` at the end. Reads the disk.
-    pub fn next_chunk(&mut self) -> Result<Option<WriteBatch>> {
+    pub fn next_chunk(&mut self) -> storage::Result<Option<WriteBatch>> {
         let Some((space, cursor)) = self.cursors.last_mut() else { return Ok(None) };
         let mut chunk = WriteBatch::new();
         while chunk.as_bytes().len() < SNAPSHOT_CHUNK_BYTES {
             chunk.put(*space, cursor.key(), cursor.value());
-            if !cursor.next()? {
+            if !cursor.next()? || !skip_gaps(cursor, &self.spans)? {
                 self.cursors.pop();
                 break;
             }
         }
         Ok(Some(chunk))
     }
+}
+
+/// Moves a cursor on until it is in one of the spans; `false`: it has no more entries there.
+fn skip_gaps(cursor: &mut AnyIter, spans: &SpanSet) -> storage::Result<bool> {
+    while !spans.contains(cursor.key()) {
+        let next = spans.get(spans.partition_point(|span| &span.lo[..] <= cursor.key()));
+        if !next.map_or(Ok(false), |span| cursor.seek_ge(&span.lo))? {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// The directory in which a snapshot arrives. One at a time: from `receive` until the loop has replied.
@@ -151,12 +178,25 @@ impl Inbox {
         ))
     }
 
-    /// Makes the engine hold the snapshot and nothing else, durably. Idempotent.
-    pub(crate) fn load(&self, engine: &AnyEngine, applied_indexes: &AppliedIndexes) -> Result<()> {
+    /// Makes the engine hold the snapshot and the ranges that are `kept`, and nothing else, durably. Idempotent.
+    pub(crate) fn load(
+        &self,
+        engine: &AnyEngine,
+        applied_indexes: &AppliedIndexes,
+        kept: &[Descriptor],
+    ) -> Result<()> {
+        let nothing = WriteBatch::new();
+        let is_gone = |range: &RangeId| {
+            applied_indexes.iter().all(|(of, _)| of != range) && kept.iter().all(|kept| kept.range != *range)
+        };
+        let gone = engine.ranges()?.into_iter().map(|(range, _)| range).filter(is_gone);
+        engine.apply(&Vec::from_iter(gone.map(|range| (range, &nothing, ApplyState::ABSENT))))?;
+        let replaced =
+            SpanSet::from_iter(kept.iter().flat_map(|kept| kept.engine_spans().to_vec())).complement();
         for (space, name) in SPACES {
             let file = KvfReader::open(&*self.vfs, &self.dir.join(name))?;
             let (mut entries, mut chunk) = (file.cursor(), WriteBatch::new());
-            chunk.delete_range(space, &[], &[]);
+            replaced.iter().for_each(|span| chunk.delete_range(space, &span.lo, &span.hi));
             while entries.advance()? {
                 if chunk.as_bytes().len() >= SNAPSHOT_CHUNK_BYTES {
                     engine.apply_unlogged(&std::mem::take(&mut chunk), ReadMode::Block)?;
@@ -165,7 +205,6 @@ impl Inbox {
             }
             engine.apply_unlogged(&chunk, ReadMode::Block)?;
         }
-        let nothing = WriteBatch::new();
         engine.apply(
             &applied_indexes.iter().map(|(range, state)| (*range, &nothing, *state)).collect::<Vec<_>>(),
         )?;

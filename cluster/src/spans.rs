@@ -13,6 +13,12 @@ impl SpanSet {
         self.span_of(key).is_some()
     }
 
+    /// Whether it has a key of the span.
+    pub fn meets(&self, span: &Span) -> bool {
+        let next = self.0.partition_point(|own| !own.hi.is_empty() && own.hi <= span.lo);
+        self.0.get(next).is_some_and(|own| own.meets(span))
+    }
+
     /// The span that holds a key.
     pub fn span_of(&self, key: &[u8]) -> Option<&Span> {
         let behind = self.0.partition_point(|span| &span.lo[..] <= key);
@@ -41,7 +47,7 @@ impl SpanSet {
         self.intersection(&other.complement())
     }
 
-    fn complement(&self) -> SpanSet {
+    pub(crate) fn complement(&self) -> SpanSet {
         let (mut gaps, mut lo) = (vec![], vec![]);
         for span in &self.0 {
             if lo < span.lo {

@@ -4,9 +4,7 @@
 //! bounds, read as fractions, until the two sides weigh about the same; the first real key there is the cut.
 
 use storage::engine::{AnyEngine, Engine as _, Iter as _, ReadMode, Snapshot as _, Space, Span};
-use storage::mvcc;
-
-use crate::Result;
+use storage::{Result, mvcc};
 
 /// Bytes of a bound that are looked at behind what both have in common.
 const DIGITS: usize = 8;
@@ -17,7 +15,7 @@ const LIGHTEST: u64 = 4;
 
 /// The key to split a range's spans at, if they have one.
 pub fn choose(engine: &AnyEngine, spans: &[Span]) -> Result<Option<Vec<u8>>> {
-    let sizes = spans.iter().map(|span| engine.approx_bytes(span)).collect::<storage::Result<Vec<u64>>>()?;
+    let sizes = spans.iter().map(|span| engine.approx_bytes(span)).collect::<Result<Vec<u64>>>()?;
     let (whole, mut before) = (sizes.iter().sum::<u64>(), 0);
     let lightest = (whole / LIGHTEST).max(1);
     for (span, bytes) in spans.iter().zip(sizes) {

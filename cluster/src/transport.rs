@@ -5,6 +5,8 @@ use std::time::Duration;
 use raft::eraftpb::Message;
 use storage::engine::RangeId;
 
+use crate::proto::placement::{self, Request, Response};
+use crate::remote::Fetch;
 use crate::snapshot::Export;
 use crate::{NodeId, Term};
 
@@ -25,6 +27,8 @@ pub enum Frame {
     Campaign(RangeId),
     /// From a leader: logs may be truncated up to this point.
     TruncationPoint(TruncationPoint),
+    /// Between the meta leader and a replica of placed ranges.
+    Placement(placement::Envelope),
 }
 
 impl Frame {
@@ -37,6 +41,7 @@ impl Frame {
             }
             Frame::Campaign(_) => FIXED,
             Frame::TruncationPoint(point) => FIXED + size_of_val(&point[..]),
+            Frame::Placement(envelope) => FIXED + prost::Message::encoded_len(envelope),
         }
     }
 }
@@ -83,11 +88,20 @@ impl Trouble {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Full;
 
-/// Never blocks. Messages may be lost, duplicated or reordered.
+/// Only `read` and `wait` block, and the loop calls neither. Messages may be lost, duplicated or reordered.
 pub trait Transport: Send + Sync + 'static {
     fn heartbeat(&self, to: NodeId, heartbeat: HeartbeatMessage);
     /// All that one iteration has for a node.
     fn send(&self, to: NodeId, frames: Vec<Frame>) -> Result<(), Full>;
     /// However it ends, [`Event::SnapshotSent`](crate::driver::Event::SnapshotSent) has to follow.
     fn send_snapshot(&self, to: NodeId, export: Export);
+
+    /// Steps the fetch to its end, beside the loop.
+    fn fetch(&self, fetch: Fetch);
+
+    /// What [`Node::serve_read`](crate::Node::serve_read) answers on another node; `None`: it cannot be reached.
+    fn read(&self, from: NodeId, request: &Request) -> Option<Response>;
+
+    /// Lets time pass before a read is retried; `false`: it is not to be retried.
+    fn wait(&self, time: Duration) -> bool;
 }

@@ -1,4 +1,4 @@
-# Every node holds all data. Three survive the loss of one, five the loss of two; one or two survive none.
+# One or two nodes survive no failure, and three survive one. More add space: see docs/placement.md.
 # At most 256. A lower number decommissions nodes and deletes their volumes; three or more do not shrink below three.
 replicas: 3
 # An empty node looks for the cluster at this many pods, counted from pod 0. A change restarts all pods.

@@ -9,10 +9,13 @@ use crate::start::{StartError, failed, print};
 use cluster::members::MemberState;
 use cluster::net::{NetError, Operator, Rejection, Status};
 use cluster::{NodeId, NodeStatus};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
+/// `pg_ranges` and `--json` have the others.
+const SHOWN_RANGES: usize = 10;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a request waits for a leader, and for a node that responds.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -27,7 +30,11 @@ pub async fn node(command: NodeCommand) -> Result<(), StartError> {
             Ok(())
         }
         NodeCommand::Drain(node) => request_state(&node, MemberState::Draining, "is drained").await,
-        NodeCommand::Decommission(node) => {
+        NodeCommand::Decommission { node, allow_fewer } => {
+            if allow_fewer {
+                let operator = operator(&node.target)?;
+                with_retries(&operator, async || operator.shrink(NodeId(node.id)).await).await?;
+            }
             request_state(&node, MemberState::Decommissioning, "is removed").await
         }
         NodeCommand::Recommission(node) => request_state(&node, MemberState::Active, "is active").await,
@@ -102,7 +109,10 @@ async fn request_state(node: &OneNode, state: MemberState, done: &str) -> Result
             ));
         }
         if began.elapsed() > REPORT_AFTER && !std::mem::replace(&mut is_reported, true) {
-            print("waiting for another node that is live and caught up: see phantomdb node status\n");
+            print(
+                "waiting for its replicas to move to nodes that are live and caught up: see phantomdb cluster status\n\
+                 a range that is unavailable cannot move before its nodes return\n",
+            );
         }
         sleep(POLL_INTERVAL).await;
     }
@@ -151,8 +161,21 @@ fn summary(status: &Status) -> String {
         (status.nodes.iter().filter(|node| node.state != MemberState::Removed).count(), voters.len());
     format!(
         "cluster  {cluster}\nleader   {leader}\nnodes    {nodes}\nvoters   {voters}: {health}\nranges   {}\n",
-        status.ranges
+        range_summary(status)
     )
+}
+
+/// Their number, how many are in each state but `ok`, and the first of these with their reasons.
+fn range_summary(status: &Status) -> String {
+    let (mut counts, mut notes) = (BTreeMap::<&str, usize>::new(), Vec::from_iter(&status.range_notes));
+    notes.iter().for_each(|note| *counts.entry(&note.state).or_default() += 1);
+    notes.sort_by_key(|note| note.state != "unavailable");
+    let counts = Vec::from_iter(counts.iter().map(|(state, count)| format!("{count} {state}")));
+    let mut text = status.ranges.to_string() + if counts.is_empty() { "" } else { ": " } + &counts.join(", ");
+    for note in notes.into_iter().take(SHOWN_RANGES) {
+        text += &format!("\n         range {} is {}: {}", note.range, note.state, note.reason);
+    }
+    text
 }
 
 pub(crate) fn table(nodes: &[NodeStatus]) -> String {

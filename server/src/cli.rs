@@ -49,9 +49,12 @@ pub struct Demo {
     /// Load no sample data, and run no sample clients
     #[arg(long)]
     pub no_load: bool,
-    /// Number of nodes, up to 7; enter a node's number to kill or restart its process
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=7))]
+    /// Number of nodes, up to 9; enter a node's number to kill or restart its process
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=9))]
     pub nodes: u32,
+    /// Number of regions, up to 3, which are --region-latency apart [default of that: 60ms]
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=3))]
+    pub regions: u32,
 }
 
 #[derive(Subcommand)]
@@ -61,7 +64,13 @@ pub enum NodeCommand {
     /// Move leadership away from a node and keep new clients off it, until it starts again
     Drain(OneNode),
     /// Take a node out of the cluster for good
-    Decommission(OneNode),
+    Decommission {
+        #[command(flatten)]
+        node: OneNode,
+        /// Allow fewer than three nodes to be left, which survive no failure
+        #[arg(long)]
+        allow_fewer: bool,
+    },
     /// Take back a drain, or a decommissioning that has not ended
     Recommission(OneNode),
 }

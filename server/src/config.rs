@@ -83,9 +83,15 @@ pub struct Options {
     /// File that holds the join token
     #[arg(long, env = "PHANTOMDB_JOIN_TOKEN_FILE", value_name = "FILE")]
     pub join_token_file: Option<PathBuf>,
-    /// Silence after which a voter loses its vote to a spare node: a time with unit [default: 1min]
+    /// Silence after which other nodes take over the votes and replicas of a node: a time with unit [default: 1min]
     #[arg(long, env = "PHANTOMDB_REPLACE_AFTER", value_name = "TIME")]
     pub replace_after: Option<String>,
+    /// Bytes a second at which the node fetches new replicas: a size with unit [default: 64MiB]
+    #[arg(long, env = "PHANTOMDB_SNAPSHOT_RATE", value_name = "SIZE")]
+    pub snapshot_rate: Option<String>,
+    /// For demos and tests: simulated round-trip time to nodes of other regions, up to 200ms [default: none]
+    #[arg(long, env = "PHANTOMDB_REGION_LATENCY", value_name = "TIME")]
+    pub region_latency: Option<String>,
     /// Memory of the node: a size (4GiB) or a share of the machine's or its container's [default: 25%]
     #[arg(long, env = "PHANTOMDB_MEMORY", value_name = "SIZE|PERCENT")]
     pub memory: Option<String>,
@@ -252,6 +258,8 @@ impl Options {
             join_token: self.join_token.or(file.join_token),
             join_token_file: self.join_token_file.or(file.join_token_file),
             replace_after: self.replace_after.or(file.replace_after),
+            snapshot_rate: self.snapshot_rate.or(file.snapshot_rate),
+            region_latency: self.region_latency.or(file.region_latency),
             memory: self.memory.or(file.memory),
             gc_ttl: self.gc_ttl.or(file.gc_ttl),
             btree_gc_ttl: self.btree_gc_ttl.or(file.btree_gc_ttl),

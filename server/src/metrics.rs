@@ -295,6 +295,21 @@ fn network(page: &mut Page, shared: &Shared) {
         total.snapshots_sent,
     );
     page.counter(
+        "phantomdb_replicas_fetched",
+        "Replicas of placed ranges that this node has fetched",
+        total.replicas_fetched,
+    );
+    page.counter(
+        "phantomdb_replicas_removed",
+        "Replicas of placed ranges that this node has removed",
+        total.replicas_removed,
+    );
+    page.counter(
+        "phantomdb_remote_reads",
+        "Requests for rows or snapshots that other nodes store",
+        total.remote_reads,
+    );
+    page.counter(
         "phantomdb_snapshots_installed",
         "Snapshots that this node has installed",
         total.snapshots_installed,

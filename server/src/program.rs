@@ -73,6 +73,9 @@ fn demo(demo: Demo) -> Result<(), String> {
     if options.data_dir.is_some() {
         return Err("a demo has a directory of its own; to keep data, use phantomdb start".to_owned());
     }
+    if demo.regions > demo.nodes {
+        return Err("every region needs a node: give more --nodes".to_owned());
+    }
     let dir = tempfile::Builder::new().prefix("phantomdb-demo-").tempdir();
     let dir = dir.map_err(|error| format!("cannot make a temporary directory: {error}"))?;
     options.data_dir = Some(dir.path().to_owned());
@@ -84,7 +87,7 @@ fn demo(demo: Demo) -> Result<(), String> {
     }
     let result = match demo.nodes {
         1 => block_on(start::run_demo(options, !demo.no_load)),
-        nodes => block_on(crate::demo::nodes::run(options, nodes, !demo.no_load)),
+        nodes => block_on(crate::demo::nodes::run(options, nodes, demo.regions, !demo.no_load)),
     };
     let path = dir.path().to_owned();
     let removed = dir.close();

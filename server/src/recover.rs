@@ -7,6 +7,8 @@ use crate::store::Store;
 use cluster::driver::{Driver, Network, Parts, Recovery};
 use cluster::limits::REPLACE_AFTER;
 use cluster::net::Identity;
+use cluster::proto::placement::{Request, Response};
+use cluster::remote::Fetch;
 use cluster::snapshot::Export;
 use cluster::transport::{Frame, Full, HeartbeatMessage, Transport};
 use cluster::{NoHandler, NodeId, SystemEnv, Tso};
@@ -28,6 +30,16 @@ impl Transport for Offline {
     }
 
     fn send_snapshot(&self, _: NodeId, _: Export) {}
+
+    fn fetch(&self, _: Fetch) {}
+
+    fn read(&self, _: NodeId, _: &Request) -> Option<Response> {
+        None
+    }
+
+    fn wait(&self, _: std::time::Duration) -> bool {
+        false
+    }
 }
 
 pub fn run(options: &Recover) -> Result<(), StartError> {
@@ -83,12 +95,17 @@ fn report(node: NodeId, recovery: &Recovery) -> String {
             "may tear    the last transactions: each range keeps what it has. Check constraints and run REINDEX\n"
         }
     };
+    let lost = String::from_iter(recovery.lost.iter().map(|range| {
+        let holders = list(range.replicas.iter().map(|replica| replica.node.0).collect());
+        format!("loses       all rows of range {}, which is on nodes {holders}\n", range.range.0)
+    }));
     format!(
         "node        {}, of the voters {voters}\n\
          knows       commits up to about {until}, and {} entries in all\n\
          may lose    commits that only other nodes had, which were acknowledged to their clients\n\
          may gain    {} entries that it holds unconfirmed, whose clients may have got no response\n\
          {torn}\
+         {lost}\
          removes     nodes {others}\n",
         node.0, recovery.entries, recovery.uncertain_entries,
     )

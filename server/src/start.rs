@@ -232,6 +232,15 @@ impl Host for RpcHost {
         }
     }
 
+    fn range_notes(&self) -> Vec<cluster::net::RangeNote> {
+        let services = self.0.upgrade().and_then(|listener| listener.shared.role.services());
+        services
+            .as_ref()
+            .and_then(|it| it.of_leader())
+            .map(|it| it.balancer.range_notes())
+            .unwrap_or_default()
+    }
+
     fn rpc(&self, link: Link, from: NodeId, term: Term) {
         if let Some(listener) = self.0.upgrade() {
             listener.shared.role.accept_channel(link, from, term, listener.elsewhere.clone());

@@ -12,6 +12,7 @@
 //! Each file is replaced as a whole, before the record that needs it. A crash in between leaves a directory that requires more
 //! than it needs.
 
+use cluster::placement::PARTIAL_REPLICAS;
 use parking_lot::Mutex;
 use sql::catalog::{FEATURES, Feature, Requirements};
 use std::collections::BTreeMap;
@@ -28,7 +29,7 @@ pub(crate) const RESTORING: &str = "RESTORING";
 
 /// The features that this build can read.
 pub(crate) fn known() -> impl Iterator<Item = &'static str> {
-    FEATURES.iter().map(|feature| feature.name).chain([CLUSTER, RANGE_LEADERS])
+    FEATURES.iter().map(|feature| feature.name).chain([CLUSTER, RANGE_LEADERS, PARTIAL_REPLICAS])
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

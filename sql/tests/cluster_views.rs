@@ -46,6 +46,7 @@ impl Cluster for Four {
             applied_index: 17,
             bytes: Some(4096),
             commits_per_second: 0.0,
+            placed: None,
         }]
     }
 

@@ -20,7 +20,7 @@ pub mod hybrid;
 pub mod lsm;
 pub mod mem;
 
-pub use any::{AnyEngine, AnyIter, AnySnapshot};
+pub use any::{AnyEngine, AnyIter, AnySnapshot, DynSnapshot};
 pub use batch::{BatchReader, Op, WriteBatch};
 pub use hybrid::{btree_span, is_in_btree, reaches_btree};
 
@@ -46,6 +46,11 @@ pub struct ApplyState {
     pub applied: u64,
     /// Term of that entry.
     pub term: u64,
+}
+
+impl ApplyState {
+    /// Given to `Engine::apply`: the range has no state afterwards.
+    pub const ABSENT: ApplyState = ApplyState { applied: 0, term: u64::MAX };
 }
 
 /// Whether a call may wait for the disk.

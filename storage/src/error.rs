@@ -26,6 +26,9 @@ pub enum Error {
     /// Another node of the cluster could not read what was to be written.
     #[error("{feature} cannot be used before node {node} runs a newer version of phantomdb")]
     NewerThanNode { feature: &'static str, node: u64 },
+    /// No node that stores the range has answered, or a majority of them is down.
+    #[error("range {range} is unavailable")]
+    Unavailable { range: u64 },
     /// Another process holds the data directory.
     #[error("data directory \"{}\" is in use by another process", path.display())]
     InUse { path: PathBuf },
@@ -43,6 +46,6 @@ pub enum Error {
 impl Error {
     /// Whether the same call can succeed later without intervention.
     pub fn retry(&self) -> bool {
-        matches!(self, Error::WouldBlock)
+        matches!(self, Error::WouldBlock | Error::Unavailable { .. })
     }
 }

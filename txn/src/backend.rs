@@ -9,10 +9,11 @@ pub(crate) use node::result;
 
 use std::time::Duration;
 
-use cluster::{Descriptor, ProposeError, Ranges, Route, SpanSet, SplitAt, Spread};
+use cluster::snapshot::AppliedIndexes;
+use cluster::{Access, Descriptor, Leader, Node, ProposeError, Ranges, Route, SpanSet, SplitAt, Spread};
 use futures::future::BoxFuture;
 use storage::Ts;
-use storage::engine::{AnyEngine, AnySnapshot, Engine as _, Span, WriteBatch};
+use storage::engine::{AnyEngine, AnySnapshot, Engine as _, RangeId, Span, WriteBatch};
 
 use crate::{Error, Result};
 
@@ -53,9 +54,23 @@ pub(crate) trait Backend: Send + Sync + 'static {
     }
     /// The engine below. Only batches of the log change what it shows.
     fn engine(&self) -> &AnyEngine;
-    /// Everything applied so far.
+    /// `None`: all ranges are in the engine.
+    fn node(&self) -> Option<&Node> {
+        None
+    }
+
+    /// Under the meta leader's lease.
+    fn leader(&self) -> Option<&Leader> {
+        None
+    }
+
+    /// Everything applied or reached so far. A read of a range that is not local blocks for a round trip.
     fn snapshot(&self) -> AnySnapshot {
-        self.engine().snapshot()
+        self.snapshot_with(Access::Ordinary)
+    }
+
+    fn snapshot_with(&self, access: Access) -> AnySnapshot {
+        self.node().map_or_else(|| self.engine().snapshot(), |node| node.snapshot(access))
     }
     /// Where keys lie.
     fn ranges(&self) -> &Ranges;
@@ -98,6 +113,24 @@ pub(crate) trait Backend: Send + Sync + 'static {
 }
 
 impl dyn Backend {
+    pub(crate) fn approx_bytes(&self, span: &Span) -> Result<u64> {
+        Ok(self.node().map_or_else(|| self.engine().approx_bytes(span), |node| node.approx_bytes(span))?)
+    }
+
+    /// See [`Node::intents`].
+    pub(crate) fn intents(&self, range: RangeId) -> Result<WriteBatch> {
+        Ok(match (self.node(), self.ranges().get(range)) {
+            (_, None) => WriteBatch::new(),
+            (Some(node), _) => node.intents(range)?,
+            (None, Some(range)) => cluster::remote::intents(&self.snapshot(), &range, usize::MAX)?,
+        })
+    }
+
+    /// See [`Node::known_states`].
+    pub(crate) fn known_states(&self) -> Result<Option<AppliedIndexes>> {
+        Ok(self.node().map_or_else(|| self.engine().ranges().map(Some), Node::known_states)?)
+    }
+
     /// The ranges of keys in ascending order.
     pub(crate) fn spread<K: AsRef<[u8]>>(&self, keys: &[K]) -> Result<Spread> {
         self.ranges().spread(keys).ok_or_else(elsewhere)
@@ -138,14 +171,14 @@ impl dyn Backend {
         Ok(())
     }
 
-    /// Repeats a step of work in the background until the disk has room for it.
+    /// Repeats a step of work in the background until the disk has room for it, and its range is available.
     pub(crate) async fn with_retries<T, F>(&self, step: impl Fn() -> F) -> Result<T>
     where
         F: Future<Output = Result<T>>,
     {
         loop {
             match step().await {
-                Err(Error::DiskFull) if !self.is_over() => {}
+                Err(error) if error.passes() && !self.is_over() => {}
                 ended => return ended,
             }
             self.pause(DISK_FULL_PAUSE).await;

@@ -38,6 +38,7 @@ impl ReadView {
         let mut segments = copies.segments(span);
         segments.retain(|segment| {
             segment.newest <= self.ts()
+                && self.db().ranges().is_span_local(&segment.span)
                 && !unresolved.iter().any(|large| large.touches(&segment.span))
                 && !self.overlay().is_some_and(|overlay| overlay.touches(&segment.span))
         });
@@ -48,7 +49,13 @@ impl ReadView {
     pub fn delta(&self, segment: &Segment, known: Settled) -> Result<Delta> {
         let copies =
             self.db().copies().ok_or(Error::Storage(storage::Error::Malformed { what: "segment" }))?;
+        let is_stored = || self.db().ranges().is_span_local(&segment.span);
+        let was_stored = is_stored();
         let delta = copies.delta(segment, self.ts(), known)?;
+        // Its rows may have left this node since the scan began.
+        if !was_stored || !is_stored() {
+            return Err(Error::NotLeader);
+        }
         self.check()?;
         Ok(delta)
     }

@@ -125,7 +125,7 @@ pub(crate) async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Res
             large.slot.ended().await;
             continue;
         }
-        if is_unlogged || !db.peers.is_spread() {
+        if is_unlogged || !db.peers.is_spread() && !db.peers.is_draining() {
             break (slot, latches, RemoteLatches::default());
         }
         match Box::pin(admit(db, &work.keys)).await? {
@@ -389,6 +389,7 @@ fn first_change(db: &TxnDb, required: &RequiredSpan, upto: Ts) -> Result<Option<
     // Nothing has changed where no live row is: the head of a queue.
     let prefix = key::index_prefix(&span.lo);
     let from = db.participant.tombstones.behind(prefix, &span.lo, Direction::Forward, after);
+    let from = from.filter(|_| db.ranges().is_span_local(span));
     let span = &Span { lo: from.unwrap_or_else(|| span.lo.clone()), hi: span.hi.clone() };
     let mut cursor = Cursor::open(&snapshot, span, Direction::Forward, upto, None, ReadMode::Block)?;
     while let Some((key, ts, row)) = cursor.current()? {

@@ -22,9 +22,11 @@ use crate::lock::TxnId;
 use crate::metrics::TxnMetrics;
 use crate::parallel_commit::{self, Resolver};
 use crate::participant::cache::Newest;
+use crate::participant::changes::{Changes, Stamp};
 use crate::participant::inflight::CommitSlot;
 use crate::participant::{Participant, decode};
 use crate::pins::Pins;
+use crate::placer::Placer;
 use crate::reserved::span_of;
 use crate::samples::Samples;
 use crate::{Error, Key, Limits, ReadView, Result, Transaction, TxnOptions};
@@ -54,6 +56,7 @@ pub struct TxnDb {
     pub(crate) resolver: Resolver,
     pub(crate) reserved: ReservedReads,
     pub(crate) samples: Samples,
+    pub(crate) placer: Placer,
 }
 
 impl TxnDb {
@@ -80,6 +83,7 @@ impl TxnDb {
         // In this order: a commit that is rolled back leaves what was there before, also what a large one wrote.
         resolve::recover(&db)?;
         parallel_commit::recover(&db).await?;
+        db.close_gaps().await?;
         Ok(db)
     }
 
@@ -112,6 +116,7 @@ impl TxnDb {
             resolver: Resolver::default(),
             reserved: ReservedReads::default(),
             samples: Samples::default(),
+            placer: Placer::default(),
         })
     }
 
@@ -136,9 +141,9 @@ impl TxnDb {
     }
 
     /// About how many bytes the keys of a span take on disk, old versions included. Costs up to a
-    /// millisecond.
+    /// millisecond, and a round trip for each range that is not local.
     pub fn approx_bytes(&self, span: &Span) -> Result<u64> {
-        Ok(self.backend.engine().approx_bytes(span)?)
+        self.backend.approx_bytes(span)
     }
 
     /// From which snapshot on a span holds what it holds now, as far as the safe point lets anybody look back. For a caller
@@ -194,7 +199,10 @@ impl TxnDb {
     /// `read` runs under a short lock), or in the engine. Never waits.
     pub fn read_cached<R>(&self, key: &[u8], ts: Ts, mut read: impl FnMut(&Bytes) -> R) -> Lookup<R> {
         let hash = key::hash(key);
-        if self.participant.close_ts_for_key(hash, key, ts).is_some() || !self.is_closed(key, ts) {
+        if self.participant.close_ts_for_key(hash, key, ts).is_some()
+            || !self.is_closed(key, ts)
+            || !self.is_local(key)
+        {
             return Lookup::Wait;
         }
         let cached = self.participant.cache.look(hash, key, |newest| match &newest.row {
@@ -230,14 +238,17 @@ impl TxnDb {
         ts: Ts,
         own: Option<&Arc<CommitSlot>>,
     ) -> Result<()> {
-        let others = if own.is_some() { ts.prev() } else { ts };
+        let (others, mut since) = (if own.is_some() { ts.prev() } else { ts }, None);
         loop {
             match self.participant.close_ts_for_key(hash, key, ts) {
                 Some(commit) if own.is_none_or(|own| !Arc::ptr_eq(&commit, own)) => {
                     self.await_commit(&commit, ts).await;
                 }
                 _ if self.is_closed(key, others) => return Ok(()),
-                _ => Box::pin(self.close_remote(&span_of(&Key::copy_from_slice(key)), others)).await?,
+                _ => {
+                    Box::pin(self.close_remote(&span_of(&Key::copy_from_slice(key)), others, &mut since))
+                        .await?
+                }
             }
         }
     }
@@ -245,13 +256,14 @@ impl TxnDb {
     /// The same for a span.
     pub(crate) async fn close_span(&self, span: &Span, ts: Ts, own: Option<&Arc<CommitSlot>>) -> Result<()> {
         let (coverage, others) = (key::coverage(span), if own.is_some() { ts.prev() } else { ts });
+        let mut since = None;
         loop {
             let mut commits = self.participant.close_ts_for_span(span, coverage, ts);
             commits.retain(|commit| own.is_none_or(|own| !Arc::ptr_eq(commit, own)));
             if commits.is_empty() {
                 match self.is_span_closed(span, others) {
                     true => return Ok(()),
-                    false => Box::pin(self.close_remote(span, others)).await?,
+                    false => Box::pin(self.close_remote(span, others, &mut since)).await?,
                 }
             }
             for commit in commits {
@@ -288,6 +300,28 @@ impl TxnDb {
         }
     }
 
+    /// Whether the participant hears of every write of a key, so that what it remembers of it holds.
+    fn is_local(&self, key: &[u8]) -> bool {
+        self.backend.ranges().is_local(key)
+    }
+
+    /// Names what the index of a span holds for a snapshot that is closed there. `None`: it has changed since, or may have.
+    pub(crate) fn stamp(&self, changes: &Changes, span: &Span, ts: Ts) -> Option<Stamp> {
+        self.backend.ranges().is_span_local(span).then(|| changes.stamp(key::coverage(span), ts))?
+    }
+
+    /// Bounds the timestamps of the versions that the participant has not heard of. For one caller at a time.
+    pub(crate) async fn close_gaps(&self) -> Result<()> {
+        let all =
+            [&self.participant.changes, &self.participant.breaks].map(|changes| (changes, changes.gaps()));
+        if all.iter().any(|(_, gaps)| *gaps > 0) {
+            let ts = Box::pin(self.issue_ts()).await?;
+            self.observe(ts);
+            all.into_iter().for_each(|(changes, gaps)| changes.close_gaps(gaps, ts));
+        }
+        Ok(())
+    }
+
     /// Whether nobody can have changed a key since a snapshot that saw it; the caller has locked it. `false` says
     /// nothing.
     pub(crate) fn is_unchanged(&self, key: &[u8], since: Ts) -> bool {
@@ -300,7 +334,8 @@ impl TxnDb {
 
     /// As `read`, for a caller that has closed its timestamp for the key, or holds its latch.
     pub(crate) async fn read_closed(self: &Arc<Self>, hash: u64, key: &[u8], ts: Ts) -> Result<Newest> {
-        if let Some(newest) = self.participant.cache.get(hash, key)
+        if self.is_local(key)
+            && let Some(newest) = self.participant.cache.get(hash, key)
             && newest.ts <= ts
             && !self.btree_gc.has_lost(key, ts)
         {

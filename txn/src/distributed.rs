@@ -4,7 +4,7 @@
 //! from a session on a gateway goes like this:
 //! 1. The gateway has joined for an epoch (`gateway`), which the meta leader renews and ends (`epoch`). The meta leader may have
 //!    made it the leader of some ranges (`transfer`); `routing` knows of which.
-//! 2. A statement gets a snapshot, and reads this node's replica. For a range that is led elsewhere, its leader first closes
+//! 2. A statement gets a snapshot, and reads this node's replica, or any if it has none. For a range that is led elsewhere, its leader first closes
 //!    the timestamp (`reads`, `closed`), unless the index is at rest (`read_lease`).
 //! 3. A row lock is taken here, at the meta leader, and at the range's leader (`locks`, `lock_batch`, `unlock`). The meta leader collects all
 //!    waits (`lock_report`) and finds the cycles that no node sees alone (`deadlock`).
@@ -92,6 +92,11 @@ impl Peers {
     /// Whether sessions run on more than one node.
     pub(crate) fn is_spread(&self) -> bool {
         self.routing.is_spread()
+    }
+
+    /// Whether commits have to look for a range that takes none.
+    pub(crate) fn is_draining(&self) -> bool {
+        self.moves.is_draining()
     }
 
     /// Whether some range is led by another node.

@@ -78,6 +78,11 @@ pub enum Error {
 }
 
 impl Error {
+    /// Whether work that has to end waits for it to pass.
+    pub(crate) fn passes(&self) -> bool {
+        matches!(self, Error::DiskFull | Error::Storage(storage::Error::Unavailable { .. }))
+    }
+
     /// Whether a retry of the transaction can succeed without intervention.
     pub fn retry(&self) -> bool {
         match self {

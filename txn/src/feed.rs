@@ -5,17 +5,18 @@
 //! window says so and reads those spans from the engine:
 //! - commits from before the feed was opened, which may be anywhere;
 //! - large transactions, whose versions come by files;
+//! - commits of a gateway that has failed: those in placed ranges reach the tap only as the gateway relays them;
 //! - what has not fitted into `MAX_BYTES`, because nobody took the windows.
 //!
 //! A commit that is rolled back (`parallel_commit`) is written over or deleted before its slot ends, and a window waits for that.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use storage::Ts;
-use storage::engine::{Op, Space, Span, WriteBatch};
+use storage::engine::{Op, RangeId, Space, Span, WriteBatch};
 use storage::mvcc;
 
 use crate::participant::tombstones::behind;
@@ -30,7 +31,11 @@ const MAX_BYTES: usize = 32 << 20;
 pub(crate) struct Taps {
     count: AtomicUsize,
     list: Mutex<Vec<Arc<Mutex<Tap>>>>,
+    /// At a gateway, once its meta leader has had a feed.
+    pub(crate) relay: OnceLock<Relay>,
 }
+
+pub(crate) type Relay = Box<dyn Fn(RangeId, &WriteBatch) + Send + Sync>;
 
 /// What has been applied since the last cut.
 struct Tap {
@@ -39,6 +44,8 @@ struct Tap {
     /// Bytes that `copied` may have.
     room: usize,
     unseen: Unseen,
+    /// It may have missed any commit up to this timestamp.
+    missed: Ts,
 }
 
 /// By index: a span with versions that were not copied, and the newest of them.
@@ -65,6 +72,19 @@ pub struct Window(Export);
 impl Taps {
     pub(crate) fn applied(&self, batch: &WriteBatch) {
         self.each(|tap| batch.iter().for_each(|op| tap.note(op)));
+    }
+
+    pub(crate) fn relay(&self, range: RangeId, batch: &WriteBatch) {
+        self.relay.get().inspect(|relay| relay(range, batch));
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.count.load(SeqCst) > 0
+    }
+
+    /// Commits up to `ts` may have been missed.
+    pub(crate) fn missed(&self, ts: Ts) {
+        self.each(|tap| tap.missed = ts.max(tap.missed));
     }
 
     /// These spans, each within an index, have versions at `ts` that no batch may show.
@@ -131,7 +151,13 @@ impl TxnDb {
     /// `None`: from now.
     pub async fn feed(self: &Arc<Self>, spans: Vec<Span>, from: Option<Ts>) -> Result<Feed> {
         let (copied, unseen) = (WriteBatch::new(), Unseen::default());
-        let tap = Arc::new(Mutex::new(Tap { spans: spans.clone(), copied, room: MAX_BYTES, unseen }));
+        let tap = Arc::new(Mutex::new(Tap {
+            spans: spans.clone(),
+            copied,
+            room: MAX_BYTES,
+            unseen,
+            missed: Ts::ZERO,
+        }));
         self.participant.taps.change(|list| list.push(tap.clone()));
         let mut feed = Feed {
             db: self.clone(),
@@ -159,7 +185,7 @@ impl Feed {
     pub fn is_quiet(&self) -> bool {
         let tap = self.tap.lock();
         let is_passed = !self.is_behind && self.copied.is_empty() && self.unseen.0.is_empty();
-        is_passed && tap.copied.is_empty() && tap.unseen.0.is_empty()
+        is_passed && tap.missed <= self.from() && tap.copied.is_empty() && tap.unseen.0.is_empty()
     }
 
     /// Ends a window now. Its versions are to be had from `versions` until it is given to `pass`.
@@ -168,6 +194,7 @@ impl Feed {
         let mut tap = self.tap.lock();
         self.copied.extend(Some(std::mem::take(&mut tap.copied)).filter(|copied| !copied.is_empty()));
         tap.room = self.room();
+        self.is_behind |= self.from() < tap.missed;
         std::mem::take(&mut tap.unseen).0.into_values().for_each(|(span, ts)| self.unseen.add(span, ts));
         Ok(Window(export))
     }

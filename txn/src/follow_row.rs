@@ -34,7 +34,8 @@ impl Transaction {
         if !db.leads_key(key) {
             db.close_key(key::hash(key), key, db.snapshot_ts(), None).await?;
         }
-        if db.participant.breaks.stamp(Coverage::Index(key::hash(prefix)), since).is_some() {
+        let is_heard = db.leads_key(key) || db.ranges().is_local(key);
+        if is_heard && db.participant.breaks.stamp(Coverage::Index(key::hash(prefix)), since).is_some() {
             return Ok(Some(key.clone()));
         }
         if db.needs_refresh() {

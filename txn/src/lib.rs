@@ -17,7 +17,7 @@
 //! 6. A transaction that outgrows its buffer spills to the range and commits by one record (`large`).
 //! 7. When no snapshot can see the versions that it covered, they are collected (`gc`).
 //!
-//! Sessions and range leaders may be on several nodes (`distributed`).
+//! Sessions and range leaders may be on several nodes (`distributed`). The `placer` moves replicas between them.
 //! A client's session (`session`) begins its transactions one after the other and holds advisory locks. A transaction can leave
 //! its session and survive a restart (`prepared`); what it has read stays `reserved`. A node that does not lead reads as a
 //! `replica`. AS OF reads need timestamps that follow the wall clock (`clock`). Backups take versions out and put them in as
@@ -58,6 +58,7 @@ mod ordered;
 mod parallel_commit;
 mod participant;
 mod pins;
+mod placer;
 mod prepared;
 mod reads;
 mod replica;
@@ -92,6 +93,7 @@ pub use metrics::TxnMetrics;
 pub use options::{Access, Isolation, Limits, TxnOptions};
 pub use participant::Participant;
 pub use participant::changes::Stamp;
+pub use placer::{Placements, RangeStatus};
 pub use replica::{ClosedTimestamp, Replica};
 pub use samples::CommitSample;
 pub use scan::Scan;

@@ -61,7 +61,10 @@ impl Live {
         alone: bool,
     ) -> Result<Live> {
         let (db, passed) = (db.clone(), false);
-        if !alone || !matches!(key::coverage(&place.span), Coverage::Index(_)) {
+        if !alone
+            || !matches!(key::coverage(&place.span), Coverage::Index(_))
+            || !db.ranges().is_span_local(&place.span)
+        {
             let cursor = place.cursor(snapshot, after)?;
             return Ok(Live { cursor, db, place, passed, run: None });
         }

@@ -46,7 +46,7 @@ use crate::injected::Bug;
 use crate::large;
 use crate::participant::cache::Newest;
 use crate::participant::decode;
-use crate::{Error, Key, Result, TxnDb};
+use crate::{Key, Result, TxnDb};
 pub(crate) use recover::recover;
 pub(crate) use resolve::Resolver;
 
@@ -208,7 +208,7 @@ impl Undone {
     fn read(db: &TxnDb, key: Key, ts: Ts) -> Result<Undone> {
         // List the large transactions before taking the snapshot: one that is resolved in between is then in the data space.
         let unresolved = db.participant.large.unresolved(ts);
-        let snapshot = db.backend.snapshot();
+        let snapshot = db.backend.snapshot_with(cluster::Access::Recovery);
         let written = snapshot.get_le_ts(&key, ts, ReadMode::Block)?;
         let injected = db.participant.injected.has(Bug::TakenBackVanishes);
         if injected || written.is_none_or(|(at, _)| at != ts) {
@@ -248,7 +248,9 @@ fn take_back_later(commit: Stamped, metadata: CommitMetadata, pin: crate::pins::
             match take_back(&commit.db, &metadata, &commit.work.keys).await {
                 Ok(()) => break,
                 // What has not happened must not be read.
-                Err(Error::DiskFull) => commit.db.backend.pause(TAKE_BACK_PAUSE).await,
+                Err(error) if error.passes() && !commit.db.backend.is_over() => {
+                    commit.db.backend.pause(TAKE_BACK_PAUSE).await
+                }
                 Err(error) => {
                     tracing::warn!(%error, "a commit that has not happened is taken back by the next leader");
                     return abandon(&commit);

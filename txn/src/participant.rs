@@ -229,6 +229,12 @@ impl Participant {
         self.cache.forget(spans);
     }
 
+    /// These spans may have versions that nobody has told of, at any timestamp that has been issued.
+    pub(crate) fn on_gap(&self, spans: &[Span]) {
+        [&self.changes, &self.breaks].into_iter().for_each(Changes::open_gap);
+        self.forget(spans, Ts::ZERO);
+    }
+
     /// A range-local key was written: if it is the record of a large transaction of this node, its
     /// writes are committed.
     fn record_applied(&self, key: &[u8], value: &[u8]) -> Option<(Arc<CommitSlot>, Ts)> {

@@ -50,8 +50,16 @@ struct Unheard {
 impl Replica {
     /// Reads and writes nothing. From before the first `admit` on, `applied` has to hear of every batch.
     pub fn new(engine: Arc<AnyEngine>, limits: Limits) -> Arc<Replica> {
-        let backend = Arc::new(backend::ReadOnly::new(engine));
-        let db = TxnDb::unrecovered(backend, Role::Alone, Participant::new(&limits), limits);
+        Replica::of(backend::ReadOnly::new(engine, None), limits)
+    }
+
+    /// The same with the ranges that a node does not store.
+    pub fn of_node(node: &Arc<cluster::Node>, limits: Limits) -> Arc<Replica> {
+        Replica::of(backend::ReadOnly::new(node.engine().clone(), Some(node.clone())), limits)
+    }
+
+    fn of(backend: backend::ReadOnly, limits: Limits) -> Arc<Replica> {
+        let db = TxnDb::unrecovered(Arc::new(backend), Role::Alone, Participant::new(&limits), limits);
         let (unheard, removed) = (Mutex::default(), Mutex::default());
         Arc::new(Replica { db, unheard, removed, replacements: AtomicU64::new(0) })
     }
@@ -97,7 +105,8 @@ impl Replica {
         self.replacements.load(SeqCst)
     }
 
-    fn forget(&self) {
+    /// The engine may hold batches that `applied` has not heard of.
+    pub fn forget(&self) {
         let mut unheard = self.unheard.lock();
         *unheard = Unheard::default();
         self.db.participant.forget(&[Span { lo: vec![], hi: vec![] }], Ts::ZERO);

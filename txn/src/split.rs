@@ -19,11 +19,25 @@ impl TxnDb {
     pub async fn split_range(self: &Arc<Self>, parent: &Descriptor, at: SplitAt) -> Result<bool> {
         let (db, range, parent) = (self.clone(), parent.range, parent.clone());
         let split = async move { db.has_happened(db.backend.split_range(&parent, at).await).await };
-        self.with_ranges_here([range].into(), split).await
+        match self.ranges().is_placed(range) {
+            true => self.with_ranges_drained([range].into(), split).await,
+            false => self.with_ranges_here([range].into(), split).await,
+        }
     }
 
-    /// Gives the keys of `source` that lie in `spans` to `target`. `false` as for `split_range`.
+    /// Gives the keys of `source` that lie in `spans` to `target`. `false` as for `split_range`. Between placed ranges it takes
+    /// several calls: the keys split off, and that range is [merged](TxnDb::may_merge) in the background.
     pub async fn move_spans(self: &Arc<Self>, source: Route, target: Route, spans: SpanSet) -> Result<bool> {
+        if self.ranges().is_placed(source.range) || self.ranges().is_placed(target.range) {
+            match self.ranges().get(source.range).filter(|now| now.route() == source) {
+                Some(now) if now.spans.difference(&spans).is_empty() => {
+                    self.request_merge(source.range, target.range)
+                }
+                Some(now) => drop(self.split_range(&now, SplitAt::Spans(spans)).await?),
+                None => {}
+            }
+            return Ok(false);
+        }
         let db = self.clone();
         let moved = async move { db.has_happened(db.backend.move_spans(source, target, spans).await).await };
         self.with_ranges_here([source.range, target.range].into(), moved).await
@@ -51,7 +65,10 @@ impl TxnDb {
     /// A key with about as many bytes of the spans below it as above; `None` if no key divides them well enough.
     pub async fn middle_key(self: &Arc<Self>, spans: SpanSet) -> Result<Option<Vec<u8>>> {
         let db = self.clone();
-        let choose = move || cluster::split::choose(db.backend.engine(), &spans);
-        off_thread(move || choose().map_err(|error| Error::Cluster(Box::new(error)))).await
+        off_thread(move || match db.backend.node() {
+            Some(node) => Ok(node.middle_key(&spans)?),
+            None => Ok(cluster::split::choose(db.backend.engine(), &spans)?),
+        })
+        .await
     }
 }

@@ -107,6 +107,7 @@ impl TestNode {
             version: 1,
             has_ceded: false,
             replicas: vec![],
+            placed: None,
         }]);
         let node = Arc::new(TestNode {
             any: engine.clone().into(),

@@ -17,7 +17,7 @@ use crate::db::off_thread;
 use crate::large::Large;
 use crate::pins::Pin;
 use crate::reads::ReadSet;
-use crate::{Key, Lookup, Result, Scan, Stamp, TxnDb, key};
+use crate::{Key, Lookup, Result, Scan, Stamp, TxnDb};
 
 /// Reads at one snapshot. Cheap to clone, can be sent to other threads.
 #[derive(Clone)]
@@ -162,7 +162,7 @@ impl ReadView {
         if participant.large.unresolved(self.ts).iter().any(|large| large.touches(span)) {
             return None;
         }
-        participant.changes.stamp(key::coverage(span), self.ts)
+        self.db.stamp(&participant.changes, span, self.ts)
     }
 
     pub(crate) fn db(&self) -> &Arc<TxnDb> {

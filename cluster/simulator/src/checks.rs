@@ -42,7 +42,9 @@ fn contents(engine: &AnySnapshot, range: RangeId) -> (u32, Vec<u64>) {
 }
 
 fn tiles(process: &Process) -> Verdict {
-    let ranges = process.driver.shared().ranges.all();
+    // A node that has placed ranges may have a gap until its directory has caught up.
+    let ranges = &process.driver.shared().ranges;
+    let ranges = if ranges.has_placed() { Default::default() } else { ranges.all() };
     let mut spans: Vec<&Span> =
         ranges.range(FIRST_DATA..).flat_map(|(_, range)| range.spans.iter()).collect();
     spans.sort_by_key(|span| &span.lo);
@@ -133,7 +135,7 @@ impl World {
     pub fn lacks_placement(&self) -> Option<String> {
         let Some(leader) = self.leader() else { return Some("nobody serves".to_owned()) };
         let (members, ranges) =
-            (leader.driver.shared().members.present(), leader.driver.shared().ranges.all());
+            (leader.driver.shared().members.present(), leader.driver.shared().ranges.global());
         let is_leaving = |member: &Member| !member.state.stays() || self.is_gone(member.id);
         if members.len() < self.operator.nodes || members.iter().any(is_leaving) {
             return Some("nodes are still joining or leaving".to_owned());

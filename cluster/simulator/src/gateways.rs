@@ -184,7 +184,7 @@ impl World {
         self.log_event(format_args!("range {} and node {}: {stage:?}", range.0, to.node.0));
         match stage {
             Stage::Delegating => self.post(leader, Event::Delegate { term, range, to: to.node, waiter }),
-            Stage::Accepting => self.post(to, Event::Accept { epoch, range, version, waiter }),
+            Stage::Accepting => self.post(to, Event::Accept { epoch, range, version, after: 0, waiter }),
             Stage::GivingBack => {
                 self.gateways.accepted.retain(|it| it.range != range || !Arc::ptr_eq(&it.epoch, &epoch));
                 self.post(to, Event::GiveBack { epoch, range, waiter })

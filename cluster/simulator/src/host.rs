@@ -188,6 +188,7 @@ impl World {
                     process.tasks.runtime.spawn(program(process.node.clone()));
                 }
                 self.host(node).process = Some(process);
+                self.update_reachable();
                 self.audit(node)
             }
             Err(error) => self.fail(node, &error),
@@ -197,8 +198,9 @@ impl World {
     /// As with a real process, the monotonic clock begins at zero.
     pub fn open(&mut self, node: NodeId) -> Result<Process, Error> {
         let (injected, millis) = (self.injected, (self.now / MS).cast_signed());
+        let (clock, wire) =
+            (Arc::new(Clock::default()), Arc::new(Wire::new(node, self.net.reachable.clone())));
         let host = self.host(node);
-        let (clock, wire) = (Arc::new(Clock::default()), Arc::new(Wire::default()));
         clock.jump(millis + host.wall_offset_millis);
         let upwards = Arc::new(Upwards::default());
         let options = NodeOptions {
@@ -259,6 +261,7 @@ impl World {
         if let Some(process) = self.host(node).process.take() {
             self.availability.excuse(node);
             self.count_end(&process, ending);
+            self.update_reachable();
         }
         // An engine may have made any prefix of its batches durable by itself.
         let (has_flushed, until) = (self.chance(30), self.now.saturating_add(down_for));

@@ -223,7 +223,13 @@ fn of_task(event: Event<Ticket>) -> Event<Waiter> {
         }
         Delegate { term, range, to, waiter } => Delegate { term, range, to, waiter: task(waiter) },
         Reclaim { term, range, waiter } => Reclaim { term, range, waiter: task(waiter) },
-        Accept { epoch, range, version, waiter } => Accept { epoch, range, version, waiter: task(waiter) },
+        Accept { epoch, range, version, after, waiter } => {
+            Accept { epoch, range, version, after, waiter: task(waiter) }
+        }
+        Change { term, route, change, waiter } => Change { term, route, change, waiter: task(waiter) },
+        Recovered { term, range } => Recovered { term, range },
+        Committed { range, state } => Committed { range, state },
+        Fetched { range, is_installed } => Fetched { range, is_installed },
         GiveBack { epoch, range, waiter } => GiveBack { epoch, range, waiter: task(waiter) },
         ProposeInEpoch { epoch, route, batch, waiter } => {
             ProposeInEpoch { epoch, route, batch, waiter: task(waiter) }

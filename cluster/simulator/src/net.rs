@@ -2,12 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
 
-use cluster::NodeId;
 use cluster::driver::Event;
 use cluster::members::MemberState;
+use cluster::proto::placement::{Request, Response};
+use cluster::remote::Fetch;
 use cluster::snapshot::Export;
 use cluster::transport::{Frame, Full, HeartbeatMessage, Transport};
+use cluster::{Node, NodeId};
 use parking_lot::Mutex;
 use storage::engine::RangeId;
 
@@ -28,12 +32,28 @@ pub struct Packet {
 }
 
 /// The transport of one process: it holds what was said until the world takes it.
-#[derive(Default)]
 pub struct Wire {
+    node: NodeId,
+    reachable: Arc<Mutex<Reachable>>,
+    fetches: Mutex<Vec<Fetch>>,
     said: Mutex<Vec<(NodeId, Payload)>>,
     snapshots: Mutex<Vec<(NodeId, Export)>>,
     /// The next frames find no room.
     is_full: AtomicBool,
+}
+
+/// Whom a remote read reaches. It takes no time: its caller blocks, which one thread cannot simulate.
+#[derive(Default)]
+pub struct Reachable {
+    nodes: BTreeMap<NodeId, Weak<Node>>,
+    cut: BTreeSet<(NodeId, NodeId)>,
+}
+
+impl Wire {
+    pub fn new(node: NodeId, reachable: Arc<Mutex<Reachable>>) -> Wire {
+        let (fetches, said, snapshots, is_full) = Default::default();
+        Wire { node, reachable, fetches, said, snapshots, is_full }
+    }
 }
 
 impl Transport for Wire {
@@ -52,6 +72,20 @@ impl Transport for Wire {
     fn send_snapshot(&self, to: NodeId, export: Export) {
         self.snapshots.lock().push((to, export));
     }
+
+    fn fetch(&self, fetch: Fetch) {
+        self.fetches.lock().push(fetch);
+    }
+
+    fn read(&self, from: NodeId, request: &Request) -> Option<Response> {
+        let reachable = self.reachable.lock();
+        let is_cut = [(self.node, from), (from, self.node)].iter().any(|link| reachable.cut.contains(link));
+        Some(reachable.nodes.get(&from).filter(|_| !is_cut)?.upgrade()?.serve_read(request))
+    }
+
+    fn wait(&self, _: Duration) -> bool {
+        false
+    }
 }
 
 /// In percent of the packets.
@@ -66,6 +100,7 @@ pub struct NetworkFaults {
 #[derive(Default)]
 pub struct Net {
     pub network_faults: NetworkFaults,
+    pub reachable: Arc<Mutex<Reachable>>,
     /// Nothing passes from the first node to the second.
     pub cut: BTreeSet<(NodeId, NodeId)>,
     /// Heartbeats and snapshots pass from the first node to the second, frames do not.
@@ -95,12 +130,21 @@ impl World {
         let Some(process) = self.process(pid) else { return };
         let said = std::mem::take(&mut *process.wire.said.lock());
         let snapshots = std::mem::take(&mut *process.wire.snapshots.lock());
+        let fetches = std::mem::take(&mut *process.wire.fetches.lock());
+        fetches.into_iter().for_each(|fetch| self.within(MS..5 * MS, Due::Fetch(pid, Box::new(fetch))));
         if !said.is_empty() && self.chance(self.net.network_faults.dropped / 4) {
             self.process(pid).expect("the process is running").wire.is_full.store(true, SeqCst);
             self.count(Counter::QueueFull);
         }
         said.into_iter().for_each(|(to, payload)| self.send(Packet { from: pid.node, to, payload }));
         snapshots.into_iter().for_each(|(to, export)| self.begin_transfer(pid, to, export));
+    }
+
+    /// Called with the timers, and when a process starts or ends.
+    pub fn update_reachable(&mut self) {
+        let running = self.processes().filter(|process| process.paused_until <= self.now);
+        let nodes = running.map(|process| (process.pid.node, Arc::downgrade(&process.node))).collect();
+        *self.net.reachable.lock() = Reachable { nodes, cut: self.net.cut.clone() };
     }
 
     fn send(&mut self, mut packet: Packet) {

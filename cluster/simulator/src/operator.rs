@@ -39,6 +39,7 @@ impl World {
     pub fn run_timers(&mut self) -> Verdict {
         self.after(100 * MS, Due::Timers);
         self.give_up_installs()?;
+        self.update_reachable();
         let Some(leader) = self.leader().filter(|leader| leader.paused_until <= self.now) else {
             return Ok(());
         };

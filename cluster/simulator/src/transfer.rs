@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering::SeqCst;
 
 use cluster::NodeId;
 use cluster::driver::{Event, covers};
+use cluster::remote::{Fetch, FetchStep};
 use cluster::snapshot::{Export, Import};
 
 use crate::host::Waiter;
@@ -45,6 +46,19 @@ impl World {
             }
             (Some((pid, _)), _) => return self.installed(from, pid, false),
         }
+        Ok(())
+    }
+
+    /// One request of a node for a placed range.
+    pub fn fetch(&mut self, pid: Pid, mut fetch: Box<Fetch>) -> Verdict {
+        let now = self.now;
+        let Some(process) = self.process(pid) else { return Ok(()) };
+        let micros = match (process.paused_until <= now).then(|| fetch.step(&process.node)) {
+            Some(FetchStep::Ended) => return self.wake_loop(pid),
+            Some(FetchStep::Received(_)) if !self.chance(10) => MS..10 * MS,
+            _ => 100 * MS..500 * MS,
+        };
+        self.within(micros, Due::Fetch(pid, fetch));
         Ok(())
     }
 

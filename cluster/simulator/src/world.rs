@@ -46,6 +46,7 @@ pub enum Due {
     Post(Pid, Event<Waiter>),
     Arrive(Packet),
     Transfer(Box<Transfer>),
+    Fetch(Pid, Box<cluster::remote::Fetch>),
     /// A sleep of a task is over.
     Alarm(oneshot::Sender<()>),
     Wake(Waker),
@@ -188,6 +189,7 @@ impl World {
             Due::Post(pid, event) => self.post(pid, event),
             Due::Arrive(packet) => self.arrive(packet),
             Due::Transfer(transfer) => self.transfer(transfer),
+            Due::Fetch(pid, fetch) => self.fetch(pid, fetch),
             // The task may have been dropped.
             Due::Alarm(alarm) => alarm.send(()).or(Ok(())),
             Due::Wake(waker) => {

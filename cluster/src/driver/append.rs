@@ -59,6 +59,22 @@ impl Task {
         self.must_sync
     }
 
+    /// A frame that depends on nothing in the log.
+    pub(super) fn post(&mut self, to: NodeId, frame: Frame) {
+        self.early.0.entry(to).or_default().0.push(frame);
+    }
+
+    pub(super) fn has_frames(&self) -> bool {
+        !self.early.0.is_empty()
+    }
+
+    /// Of a group that is closed. It would overwrite the hard state of the next one.
+    pub(super) fn forget_commit_index(&mut self, range: RangeId) {
+        if !self.must_sync {
+            self.hard_states.remove(&range);
+        }
+    }
+
     fn add(&mut self, range: RangeId, retained: u64, collected: Collected) {
         if !collected.entries.is_empty() {
             self.entries.push((range, collected.entries.into_iter().map(from_raft).collect()));
@@ -212,7 +228,11 @@ impl<W> Driver<W> {
             let logged = group.last_index();
             let fate = |index| if index > logged { ProposeError::DiskFull } else { ProposeError::Unknown };
             rejected.extend(old.abandon().into_iter().map(|(index, origin)| (origin, fate(index))));
-            group.leadership = if is_alone && old.leadership == Leadership::Served {
+            if old.is_placed() {
+                group.place();
+                self.end_lead(range, None);
+            }
+            group.leadership = if is_alone && !old.is_placed() && old.leadership == Leadership::Served {
                 Leadership::Served
             } else {
                 Leadership::None

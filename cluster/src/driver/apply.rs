@@ -1,11 +1,11 @@
 //! Applies committed entries to the engine as one batch, then notifies the handler, then replies to the proposers.
 
 use raft::eraftpb::{ConfChangeV2, Entry};
-use storage::engine::{ApplyState, Engine as _, Op, RangeId, WriteBatch};
+use storage::engine::{ApplyState, Engine as _, Op, RangeId, Space, WriteBatch};
 
 use super::move_spans::Moved;
 use super::split::Halves;
-use super::{Driver, InjectedBug};
+use super::{Driver, Fence, InjectedBug};
 use crate::command::Command;
 use crate::group::Origin;
 use crate::keys::{self, META};
@@ -36,6 +36,13 @@ enum Change {
     Split(Halves),
     Move(Moved),
     Replicas(ConfChangeV2, Descriptor),
+    Marks(Descriptor),
+    /// With the removal of what belongs to the source itself.
+    Merge {
+        merged: Descriptor,
+        source: RangeId,
+        removal: WriteBatch,
+    },
 }
 
 impl<W> Driver<W> {
@@ -63,7 +70,7 @@ impl<W> Driver<W> {
 
     /// Applies entries of the log to the engine alone, while they are ready: the group is not open yet. Returns how many.
     pub(super) fn replay_entries(
-        &self,
+        &mut self,
         range: RangeId,
         entries: impl Iterator<Item = Entry>,
     ) -> Result<usize> {
@@ -83,7 +90,7 @@ impl<W> Driver<W> {
         self.replay_iteration(iteration).map(|()| count)
     }
 
-    fn replay_iteration(&self, entries: Vec<Committed<W>>) -> Result<()> {
+    fn replay_iteration(&mut self, entries: Vec<Committed<W>>) -> Result<()> {
         self.write(&entries)?;
         for committed in entries {
             // The source may be open already.
@@ -107,6 +114,9 @@ impl<W> Driver<W> {
             if let Some(Change::Split(halves)) = &committed.change {
                 self.make_group(halves)?;
                 iteration.push(halves.birth());
+            }
+            if let Some(Change::Merge { source, removal, .. }) = &committed.change {
+                iteration.push((*source, removal, ApplyState::ABSENT));
             }
         }
         Ok(self.engine.apply(&iteration)?)
@@ -141,6 +151,22 @@ impl<W> Driver<W> {
                 let descriptor = self.descriptor(range)?.changed(&change);
                 (descriptor.stored(), Some(Change::Replicas(change, descriptor)))
             }
+            Command::Place { term, .. } => {
+                let descriptor = self.descriptor(range)?.marked(Default::default());
+                let mut batch = descriptor.stored();
+                Fence::of_term(term).put(&mut batch, range);
+                (batch, Some(Change::Marks(descriptor)))
+            }
+            Command::Mark(marks) => {
+                let descriptor = self.descriptor(range)?.marked(marks);
+                (descriptor.stored(), Some(Change::Marks(descriptor)))
+            }
+            Command::Merge { source, .. } => {
+                let merged = self.descriptor(range)?.merged(&self.descriptor(source)?);
+                let (own, mut removal) = (keys::all_local(source), WriteBatch::new());
+                removal.delete_range(Space::Data, &own.lo, &own.hi);
+                (merged.stored(), Some(Change::Merge { merged, source, removal }))
+            }
         };
         let state = ApplyState { applied: entry.index, term: entry.term };
         Ok(Committed { range, state, batch, change, origin: None, begins_leadership: false })
@@ -156,6 +182,12 @@ impl<W> Driver<W> {
                 self.has_moved(moved);
             }
             Some(Change::Replicas(change, descriptor)) => self.replicas_changed(&change, descriptor)?,
+            Some(Change::Marks(descriptor)) => self.put_replicas([descriptor]),
+            Some(Change::Merge { merged, source, .. }) => {
+                tracing::info!(source = source.0, target = range.0, "two ranges have merged");
+                self.close_group(source);
+                self.put_replicas([merged]);
+            }
             None => {}
         }
         self.with_group(range, |group| group.applied(state.applied));
@@ -163,11 +195,16 @@ impl<W> Driver<W> {
             self.applied_bytes += batch.as_bytes().len() as u64;
             Counters::add(&self.shared.counters.batches, 1);
             Counters::add(&self.shared.counters.bytes, batch.as_bytes().len() as u64);
-            self.handler.applied(range, state.applied, &batch);
+            if self.is_heard(range, state.applied) {
+                self.handler.applied(range, state.applied, &batch);
+            }
         }
         let is_member = |op| matches!(op, Op::Put { key, .. } if keys::node_of(key).is_some() || key.starts_with(&keys::features()));
         if range == META && batch.iter().any(is_member) {
             self.load_members()?;
+        }
+        if range == META {
+            self.follow_directory(&batch)?;
         }
         match origin {
             Some(Origin::TsoLimit(limit)) => self.tso.raise(limit),

@@ -42,6 +42,14 @@ impl ApplyStates {
         self.0.write().applied.insert(range, state);
     }
 
+    pub(super) fn closed(&self, range: RangeId) {
+        self.0.write().applied.remove(&range);
+    }
+
+    pub(super) fn ranges(&self) -> Vec<RangeId> {
+        self.0.read().applied.keys().copied().collect()
+    }
+
     /// The engine holds these entries, in this order.
     pub(super) fn applied(&self, entries: impl Iterator<Item = (RangeId, ApplyState)>) {
         let (mut inner, mut entries) = (self.0.write(), entries.peekable());

@@ -41,7 +41,7 @@ impl<W> Driver<W> {
         if self.catch_up.history.len() > IN_SYNC_HEARTBEATS {
             self.catch_up.history.pop_front();
         }
-        self.catch_up.history.push_back(self.applied());
+        self.catch_up.history.push_back(self.applied_global());
         let holds_oldest = |node: &NodeId| self.holds(*node, &self.catch_up.history[0]);
         let (in_sync, now) = (Vec::from_iter(live.iter().copied().filter(holds_oldest)), self.env.mono());
         self.catch_up.in_sync_at.retain(|node, _| live.contains(node));

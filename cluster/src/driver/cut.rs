@@ -6,7 +6,8 @@
 //! point*: how far a leader had applied all ranges at one instant of a valid lease. Of any two such points one is nowhere
 //! behind the other, and a node truncates only at one that it has reached in all ranges. The node with the later point
 //! therefore lacks nothing that the other has truncated: it can be brought up to date from the log, and then lead. Points come
-//! from the meta leader alone, also for the ranges that it has delegated, so it never needs a snapshot to reclaim one.
+//! from the meta leader alone, also for the ranges that it has delegated, so it never needs a snapshot to reclaim one. A placed
+//! range needs none: it has snapshots of its own.
 
 use std::collections::BTreeMap;
 
@@ -56,6 +57,7 @@ impl<W> Driver<W> {
                 .bytes_after(group.range, self.needed_from(group, KeepFor::All).min(group.last_index()))
         };
         let frees_space = self.disk.is_worth_releasing(self.groups.values().map(retained).sum());
+        self.release_logs(&pressed)?;
         self.take_truncation_point();
         self.advance_truncation_point();
         for (range, durable) in std::mem::take(&mut self.work.durable) {
@@ -64,7 +66,7 @@ impl<W> Driver<W> {
             let durable = durable.min(group.applied_index());
             let point = match self.injected {
                 Some(InjectedBug::CutPastTruncationPoint) => u64::MAX,
-                _ if group.is_only_voter() => u64::MAX,
+                _ if group.is_only_voter() || group.is_placed() => u64::MAX,
                 _ => self.truncation_points.reached.get(&range).copied().unwrap_or(0),
             };
             let keep_for = match pressed.contains(&range) || self.disk.is_tight && frees_space {
@@ -103,7 +105,7 @@ impl<W> Driver<W> {
 
     fn take_truncation_point(&mut self) -> Option<TruncationPoint> {
         self.lease().filter(|lease| lease.is_valid())?;
-        let point = self.applied();
+        let point = self.applied_global();
         self.truncation_points = TruncationPoints { reached: point.iter().copied().collect(), next: None };
         Some(point)
     }
@@ -112,10 +114,10 @@ impl<W> Driver<W> {
     fn advance_truncation_point(&mut self) {
         let has = |(range, index): &(RangeId, u64)| {
             self.groups.get(range).is_some_and(|group| *index <= group.applied_index())
+                || self.has_left_global(*range)
         };
-        for (range, index) in
-            self.truncation_points.next.take_if(|point| point.iter().all(has)).unwrap_or_default()
-        {
+        let is_reached = self.truncation_points.next.iter().flatten().all(has);
+        for (range, index) in self.truncation_points.next.take_if(|_| is_reached).unwrap_or_default() {
             let reached = self.truncation_points.reached.entry(range).or_default();
             *reached = index.max(*reached);
         }
@@ -126,11 +128,12 @@ impl<W> Driver<W> {
         if !group.leads() && keep_for == KeepFor::All {
             return group.retained;
         }
-        if !self.tracks_followers(group) {
+        if !self.tracks_followers(group) && !group.leads() {
             return u64::MAX;
         }
         let counts = |(node, _): &(NodeId, u64)| match keep_for {
             KeepFor::All => true,
+            KeepFor::Live if group.is_placed() => self.is_live_replica(*node),
             KeepFor::Live => {
                 self.is_live(*node)
                     || self.transfers.contains_key(node)
@@ -146,7 +149,7 @@ impl<W> Driver<W> {
         needs.min().unwrap_or(u64::MAX)
     }
 
-    fn cut(&mut self, range: RangeId, to: u64) -> Result<()> {
+    pub(super) fn cut(&mut self, range: RangeId, to: u64) -> Result<()> {
         let mut log = self.log.lock();
         match log.compact(range, to) {
             Err(storage::Error::DiskFull { .. }) => return Ok(()),

@@ -85,6 +85,9 @@ impl<W> Delegations<W> {
 
 impl<W> Driver<W> {
     pub(super) fn delegate(&mut self, term: Term, range: RangeId, to: NodeId, waiter: W) {
+        if self.lease().is_some_and(|lease| lease.term() == term) && self.shared.ranges.is_placed(range) {
+            return self.assign_to(range, to, true, waiter);
+        }
         let served = self.groups.get(&range).filter(|group| group.leadership == Leadership::Served);
         let refusal = match served {
             _ if self.lease().is_none_or(|lease| lease.term() != term) => ProposeError::LeadershipLost,
@@ -92,7 +95,9 @@ impl<W> Driver<W> {
                 ProposeError::CannotDelegate
             }
             None => ProposeError::NotLeader,
-            Some(group) if group.is_splitting() || self.is_moving_spans(range) => ProposeError::RangeChanged,
+            Some(group) if group.is_splitting() || group.is_placing() || self.is_moving_spans(range) => {
+                ProposeError::RangeChanged
+            }
             Some(_) => {
                 let delegation = Delegation { to, since: self.env.mono(), phase: Phase::Draining(waiter) };
                 self.delegations.ranges.insert(range, delegation);
@@ -105,6 +110,9 @@ impl<W> Driver<W> {
     pub(super) fn reclaim(&mut self, term: Term, range: RangeId, waiter: W) {
         if self.lease().is_none_or(|lease| lease.term() != term) {
             return self.replies.push((waiter, Err(ProposeError::LeadershipLost)));
+        }
+        if self.shared.ranges.is_placed(range) {
+            return self.reclaim_placed(range, waiter);
         }
         let now = self.env.mono();
         let Some(group) = self.groups.get_mut(&range) else {

@@ -18,14 +18,13 @@ use storage::mvcc::read_version;
 use super::{Driver, InjectedBug};
 use crate::Result;
 use crate::command::Command;
+use crate::keys::MAX_SYSTEM_SID;
 use crate::limits::{
     DISK_CHECK_INTERVAL, HEARTBEAT_INTERVAL, LOW_DISK_CHECKPOINT_INTERVAL, LOW_DISK_TRANSFER_DELAY,
 };
 use crate::reserve::{Reserve, ReserveOptions};
 use crate::transport::Trouble;
 
-/// Storage ids up to here hold the catalog and the server's other records, which a `DROP TABLE` writes.
-const MAX_SYSTEM_SID: u64 = 16;
 /// Intents of more bytes are the rows of a large transaction, not the locks of a commit across ranges.
 const MAX_LOCK_BYTES: usize = 64 << 10;
 /// The part of the reserve that is written between two measurements, and that one batch may take of it.
@@ -68,6 +67,10 @@ impl DiskState {
         self.is_low() || self.quorum_trouble.is_some()
     }
 
+    pub(super) fn request_checkpoint(&mut self) {
+        self.wants_checkpoint = true;
+    }
+
     /// Only the meta leader hears of the disks of the others.
     pub(super) fn forget_quorum(&mut self) {
         self.quorum_trouble = None;
@@ -92,6 +95,7 @@ impl DiskState {
     }
 }
 
+/// Those of the system do not count: a `DROP TABLE` writes some.
 fn adds_rows(batch: &WriteBatch) -> bool {
     let mut intent_bytes = 0;
     batch.iter().any(|op| match op {

@@ -51,6 +51,7 @@ impl<W> Driver<W> {
         if matches!(self.lease_state, LeaseState::Following) {
             self.campaign_if_due(now);
         }
+        self.tick_placed(now);
         if !self.is_quiesced() {
             self.look_after_groups(now);
         }
@@ -69,6 +70,7 @@ impl<W> Driver<W> {
             let peer_views = self.peer_views();
             self.pass_on_leads();
             self.follow_up();
+            self.ping_placed();
             self.ask_for_commits();
             self.yield_if_stalled();
             self.send_truncation_point();
@@ -105,12 +107,12 @@ impl<W> Driver<W> {
     fn is_hopeless(&self) -> bool {
         let is_stuck = |group: &Group<W>| group.is_left_behind() && group.has_leader();
         self.groups.get(&META).is_some_and(|meta| meta.leadership != Leadership::None)
-            && self.groups.values().any(is_stuck)
+            && self.global_groups().any(is_stuck)
     }
 
     fn cannot_gather(&mut self, now: Duration) -> bool {
         let is_gathered = |group: &Group<W>| group.leads() || self.delegations.contains(group.range);
-        let lacks_ranges = !self.groups.values().all(is_gathered) && !self.is_alone();
+        let lacks_ranges = !self.global_groups().all(is_gathered) && !self.is_alone();
         self.timers.gathers_since = lacks_ranges.then(|| self.timers.gathers_since.unwrap_or(now));
         (self.is_overdue(now) || lacks_ranges && self.is_hopeless())
             && !self.transfers.keys().any(|node| self.is_receiving(*node))
@@ -151,7 +153,7 @@ impl<W> Driver<W> {
 
     /// It may well win the meta group, whose log is short; but only a leader sends snapshots.
     fn is_left_behind(&self) -> bool {
-        self.groups.values().any(Group::is_left_behind)
+        self.global_groups().any(Group::is_left_behind)
     }
 
     /// Steps the meta group with something that may make it vote, if it is free to.
@@ -176,7 +178,7 @@ impl<W> Driver<W> {
         }
         let now = self.env.mono();
         let is_wanted = |range| range != META && !self.delegations.is_transferred(range);
-        for range in self.ranges_where(|group| group.may_campaign(now) && is_wanted(group.range)) {
+        for range in self.global_where(|group| group.may_campaign(now) && is_wanted(group.range)) {
             let Some(group) = self.groups.get_mut(&range) else { continue };
             match group.appeal(now).zip(self.network.as_ref()) {
                 Some((node, _)) if self.delegations.contains(range) => {
@@ -192,7 +194,7 @@ impl<W> Driver<W> {
     /// A node that is alone leads its groups again, after a full disk.
     pub(super) fn campaign_alone(&mut self) {
         let now = self.env.mono();
-        for range in self.ranges_where(|group| group.may_campaign(now)) {
+        for range in self.global_where(|group| group.may_campaign(now)) {
             self.with_group(range, |group| group.campaign(now));
         }
     }
@@ -204,7 +206,7 @@ impl<W> Driver<W> {
         }
         let won =
             |group: &Group<W>| group.range != META && group.leads() && !self.gateway.contains(group.range);
-        for range in self.ranges_where(won) {
+        for range in self.global_where(won) {
             match self.acked() {
                 Some(LeaseAck { to: Some(leader), serves: None, .. }) => self.with_group(range, |group| {
                     if group.leadership == Leadership::Begun {
@@ -229,11 +231,15 @@ impl<W> Driver<W> {
                 tracing::warn!(from = from.0, "a node has sent a message in another one's name")
             }
             Frame::TruncationPoint(point) => self.on_truncation_point(point),
+            Frame::Placement(envelope) => self.on_placement(from, envelope),
             Frame::Campaign(range) => {
                 let is_wanted = self.acked().is_some_and(|p| p.to == Some(from) && p.serves.is_none());
                 let now = self.env.mono();
                 if is_wanted
-                    && self.groups.get(&range).is_some_and(|g| g.range != META && g.may_campaign(now))
+                    && self
+                        .groups
+                        .get(&range)
+                        .is_some_and(|g| g.range != META && !g.is_placed() && g.may_campaign(now))
                 {
                     self.with_group(range, |group| group.campaign(now));
                 }
@@ -259,6 +265,9 @@ impl<W> Driver<W> {
             && group.leads()
             && group.term() < message.term;
         let (now, from) = (self.env.mono(), NodeId(message.from));
+        if group.is_placed() {
+            return self.hear_placed(range, message, now);
+        }
         self.gateway.heard(range, from, now);
         let is_vote_request =
             matches!(message.msg_type, MessageType::MsgRequestVote | MessageType::MsgRequestPreVote);
@@ -284,6 +293,19 @@ impl<W> Driver<W> {
         }
         if is_rejection {
             self.appeal_if_outvoted(range);
+        }
+    }
+
+    /// Any replica may win a placed range: its fence keeps the winner from serving an old assignment.
+    fn hear_placed(&mut self, range: RangeId, message: Message, now: Duration) {
+        let heartbeat = (message.msg_type == MessageType::MsgHeartbeat).then(|| message.clone());
+        let mut can_follow = true;
+        self.with_group(range, |group| {
+            group.receive(message, now, Duration::ZERO);
+            can_follow = heartbeat.is_none_or(|heartbeat| group.can_follow(&heartbeat));
+        });
+        if !can_follow {
+            self.doom(range);
         }
     }
 

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use storage::engine::RangeId;
+use storage::engine::{ApplyState, RangeId};
 
 use super::{Driver, LeaseState};
 use crate::group::Group;
 use crate::keys::META;
-use crate::limits::{REACH_TIMEOUT, SILENCE, SNAPSHOT_PAUSE};
+use crate::limits::{REACH_TIMEOUT, REPLICA_WAIT, SILENCE, SNAPSHOT_PAUSE};
 use crate::metrics::Counters;
 use crate::snapshot::{AppliedIndexes, Export};
 use crate::transport::Trouble;
@@ -22,8 +22,10 @@ pub type Followers = BTreeMap<NodeId, Follower>;
 pub struct Follower {
     /// The follower acknowledges heartbeats.
     pub is_live: bool,
+    /// It has been silent for so long that it is replaced.
+    pub is_dead: bool,
     pub has_full_disk: bool,
-    /// Entries that it lacks, of all ranges; `None`: it has not responded for all of them.
+    /// Entries that it lacks, of all global ranges; `None`: it has not responded for all of them.
     pub lag: Option<u64>,
     /// Bytes of those of them that the log still has.
     pub lag_bytes: Option<u64>,
@@ -60,7 +62,9 @@ impl Transfer {
 /// Somebody waits until this node has applied so far.
 pub(super) struct Reach<W> {
     applied_indexes: AppliedIndexes,
-    until: Duration,
+    since: Duration,
+    /// The entry of a forwarded proposal.
+    proposal: Option<Applied>,
     waiter: W,
 }
 
@@ -94,7 +98,7 @@ impl<W> Driver<W> {
         if matches!(self.lease_state, LeaseState::Following) {
             self.follow_up_gateway(now);
             // It leads these briefly, and does not know which nodes are live.
-            let won = self.ranges_where(|group| group.leads() && !self.gateway.contains(group.range));
+            let won = self.global_where(|group| group.leads() && !self.gateway.contains(group.range));
             return won.into_iter().for_each(|range| self.with_group(range, Group::ping));
         }
         let others = self.shared.members.present().into_iter().map(|member| member.id);
@@ -103,7 +107,7 @@ impl<W> Driver<W> {
         self.track_catch_up(&live);
         self.watch_disks_of_voters();
         let followers: Followers = others.into_iter().map(|id| (id, self.follower(id))).collect();
-        for range in self.ranges_where(|group| group.leads() && live.iter().any(|node| group.owes(*node))) {
+        for range in self.global_where(|group| group.leads() && live.iter().any(|node| group.owes(*node))) {
             self.with_group(range, Group::ping);
         }
         self.follow_up_delegations(&live, now);
@@ -118,7 +122,7 @@ impl<W> Driver<W> {
 
     /// Whether this node knows the progress of the group's replicas: as its leader, or from the gateway's reports.
     pub(super) fn tracks_followers(&self, group: &Group<W>) -> bool {
-        group.leads() || self.delegations.contains(group.range)
+        group.leads() && !group.is_placed() || self.delegations.contains(group.range)
     }
 
     pub(super) fn follower(&self, node: NodeId) -> Follower {
@@ -129,6 +133,7 @@ impl<W> Driver<W> {
         };
         Follower {
             is_live: self.is_live(node),
+            is_dead: self.is_dead(node),
             has_full_disk: self.has_full_disk(node),
             lag: tracked().map(|group| group.lag(node)).sum(),
             lag_bytes: tracked().map(lag_bytes).sum(),
@@ -138,14 +143,14 @@ impl<W> Driver<W> {
 
     pub(super) fn needs_snapshot(&self, node: NodeId) -> bool {
         if self.shared.liveness.heard(node).is_some_and(|heard| heard.is_blank) {
-            return self.shared.ranges.all().values().all(|range| range.has_replica(node));
+            return self.shared.ranges.global().values().all(|range| range.has_replica(node));
         }
         self.groups.values().any(|group| self.tracks_followers(group) && group.has_left_behind(node))
     }
 
     fn send_snapshot(&mut self, to: NodeId) {
         let Some(network) = &self.network else { return };
-        match Export::take(&self.engine) {
+        match Export::take(&self.engine, &self.shared.ranges) {
             Ok(export) => {
                 tracing::info!(node = to.0, "sending a snapshot");
                 self.transfers.insert(
@@ -180,29 +185,36 @@ impl<W> Driver<W> {
     }
 
     pub(super) fn reach(&mut self, applied_indexes: AppliedIndexes, waiter: W) {
-        self.work.reaches.push(Reach { applied_indexes, until: self.env.mono() + REACH_TIMEOUT, waiter });
+        self.work.reaches.push(Reach { applied_indexes, since: self.env.mono(), proposal: None, waiter });
+    }
+
+    /// Replies to a forwarded proposal when this node's reads show it.
+    pub(super) fn reach_proposal(&mut self, range: RangeId, state: ApplyState, waiter: W) {
+        let proposal = Some(Applied { range, index: state.applied });
+        self.work.reaches.push(Reach {
+            applied_indexes: vec![(range, state)],
+            since: self.env.mono(),
+            proposal,
+            waiter,
+        });
     }
 
     /// What another node has applied is committed: this one need not wait for its leader to say so.
     pub(super) fn check_reaches(&mut self) {
         for mut reach in std::mem::take(&mut self.work.reaches) {
-            let groups = &self.groups;
-            reach
-                .applied_indexes
-                .retain(|(range, state)| groups.get(range).is_none_or(|g| g.applied_index() < state.applied));
-            for (range, state) in &reach.applied_indexes {
-                if self.groups.get_mut(range).is_some_and(|group| group.commit_to(state.applied, state.term))
-                {
-                    self.touch(*range);
-                }
-            }
-            match self.groups.get(&META).map(|meta| Applied { range: META, index: meta.applied_index() }) {
+            let waited = self.env.mono().saturating_sub(reach.since);
+            reach.applied_indexes.retain(|(range, state)| {
+                self.groups.get(range).is_none_or(|group| group.applied_index() < state.applied)
+                    && self.reach_placed(*range, *state, REPLICA_WAIT <= waited) != Some(true)
+            });
+            reach.applied_indexes.iter().for_each(|(range, state)| self.commit_to(*range, *state));
+            let meta =
+                self.groups.get(&META).map(|meta| Applied { range: META, index: meta.applied_index() });
+            match reach.proposal.or(meta) {
                 Some(applied) if reach.applied_indexes.is_empty() => {
                     self.replies.push((reach.waiter, Ok(applied)))
                 }
-                _ if reach.until <= self.env.mono() => {
-                    self.replies.push((reach.waiter, Err(ProposeError::Behind)))
-                }
+                _ if REACH_TIMEOUT <= waited => self.replies.push((reach.waiter, Err(ProposeError::Behind))),
                 _ => self.work.reaches.push(reach),
             }
         }

@@ -50,6 +50,8 @@ enum Phase<W> {
         until: Duration,
         /// Of the range's spans. They leave it by an entry of another log, which may be behind.
         version: u64,
+        /// Of a placed range: the fence of this delegation lies behind this index, and those of earlier ones do not.
+        after: u64,
         waiters: Vec<W>,
     },
     Serving,
@@ -64,6 +66,10 @@ enum Phase<W> {
 impl<W> GatewayState<W> {
     pub(super) fn contains(&self, range: RangeId) -> bool {
         self.ranges.contains_key(&range)
+    }
+
+    pub(super) fn serves(&self, range: RangeId) -> bool {
+        matches!(self.ranges.get(&range), Some(Phase::Serving))
     }
 
     pub(super) fn has_ranges(&self) -> bool {
@@ -83,7 +89,7 @@ impl<W> GatewayState<W> {
     /// Whether a follower's group needs no timer.
     pub(super) fn is_quiet(&self, group: &Group<W>) -> bool {
         match self.ranges.get(&group.range) {
-            None => !group.leads(),
+            None => group.is_placed() || !group.leads(),
             Some(Phase::Serving) => group.is_applied(),
             Some(_) => false,
         }
@@ -130,14 +136,20 @@ impl<W> Driver<W> {
         self.gateway.epoch.as_ref().is_some_and(|own| !own.is_over() && (is_any || Arc::ptr_eq(own, epoch)))
     }
 
-    pub(super) fn accept(&mut self, epoch: &Arc<Lease>, range: RangeId, version: u64, waiter: W) {
+    pub(super) fn accept(
+        &mut self,
+        epoch: &Arc<Lease>,
+        range: RangeId,
+        (version, after): (u64, u64),
+        waiter: W,
+    ) {
         if !self.is_epoch(epoch) {
             return self.replies.push((waiter, Err(ProposeError::LeadershipLost)));
         }
         match self.gateway.ranges.get_mut(&range) {
             _ if range <= FIRST_DATA => self.replies.push((waiter, Err(ProposeError::CannotDelegate))),
-            Some(Phase::Accepting { waiters, version: wanted, .. }) => {
-                *wanted = version.max(*wanted);
+            Some(Phase::Accepting { waiters, version: wanted, after: behind, .. }) => {
+                (*wanted, *behind) = (version.max(*wanted), after);
                 waiters.push(waiter);
             }
             // The meta leader may have reclaimed it since, unknown to this node.
@@ -146,9 +158,14 @@ impl<W> Driver<W> {
             }
             Some(Phase::Returning { .. }) | None => {
                 // It may not have heard yet that a term in which it led is over.
-                self.drop_range(range, ProposeError::NotLeader);
+                if self.groups.get(&range).is_none_or(|group| !group.is_placed()) {
+                    self.drop_range(range, ProposeError::NotLeader);
+                }
                 let until = self.env.mono() + ACCEPT_TIMEOUT;
-                self.gateway.ranges.insert(range, Phase::Accepting { until, version, waiters: vec![waiter] });
+                self.gateway
+                    .ranges
+                    .insert(range, Phase::Accepting { until, version, after, waiters: vec![waiter] });
+                self.touch(range);
                 if let Some(offer) = self.gateway.offers.remove(&range) {
                     self.on_timeout_now(range, offer);
                 }
@@ -163,7 +180,11 @@ impl<W> Driver<W> {
         match self.gateway.ranges.get_mut(&range) {
             Some(phase @ Phase::Serving) => {
                 *phase = Phase::Draining(vec![waiter]);
-                self.with_group(range, |group| group.drain(meta_leader));
+                self.with_group(range, |group| {
+                    if !group.is_placed() {
+                        group.drain(meta_leader);
+                    }
+                });
             }
             Some(Phase::Draining(waiters)) => waiters.push(waiter),
             Some(Phase::Accepting { .. }) => {
@@ -201,6 +222,13 @@ impl<W> Driver<W> {
         }
     }
 
+    /// A placed range has a new assignment, which an acceptance may be waiting for.
+    pub(super) fn surrender_serving(&mut self, range: RangeId) {
+        if matches!(self.gateway.ranges.get(&range), Some(Phase::Serving | Phase::Draining(_))) {
+            self.end_epoch();
+        }
+    }
+
     /// Follows what raft has made of a range, if it is one of this gateway's.
     pub(super) fn check_gateway_range(&mut self, range: RangeId) {
         let Some((phase, group)) = self.gateway.ranges.get(&range).zip(self.groups.get(&range)) else {
@@ -213,6 +241,20 @@ impl<W> Driver<W> {
         };
         match phase {
             Phase::Serving | Phase::Draining(_) if !group.leads() => self.end_epoch(),
+            Phase::Accepting { version, after, .. } if group.is_placed() => {
+                let term = self.gateway.epoch.as_ref().map(|epoch| epoch.term());
+                let is_readable = self.shared.ranges.table().readable_version(range) >= Some(*version);
+                if is_readable && term.is_some_and(|term| self.is_led_for_gateway(range, term, *after)) {
+                    self.enter(range, Phase::Serving);
+                }
+            }
+            Phase::Draining(_) if group.is_placed() => {
+                if group.is_applied()
+                    && let Some(Phase::Draining(waiters)) = self.gateway.ranges.remove(&range)
+                {
+                    self.reply_applied(range, waiters);
+                }
+            }
             Phase::Accepting { version, .. } if is_begun && has_version(*version) => {
                 let meta_leader = self.meta_leader();
                 self.with_group(range, |group| {
@@ -320,7 +362,10 @@ impl<W> Driver<W> {
     /// Entries have to commit, and to reach the meta leader, which reads them. That one may have better links.
     fn end_epoch_if_stalled(&mut self, range: RangeId, before: Option<&Stall>) {
         let Some(group) = self.groups.get(&range) else { return };
-        let at_meta_leader = group.reports_to().and_then(|node| group.matched_by(node)).unwrap_or(0);
+        let at_meta_leader = match group.reports_to() {
+            _ if group.is_placed() => group.applied_index(),
+            meta_leader => meta_leader.and_then(|node| group.matched_by(node)).unwrap_or(0),
+        };
         let holds = group.applied_index().min(at_meta_leader);
         if holds == group.last_index() {
             return;

@@ -1,4 +1,4 @@
-//! Replaces the engine's contents with a snapshot.
+//! Replaces the global ranges with a snapshot.
 //!
 //! The decision is made durable first, then the engine, then the log; finally the decision is removed. A restart that finds the
 //! decision repeats the installation (`open`), so a partial one is never visible.
@@ -10,7 +10,7 @@ use super::{Driver, LeaseState, Work};
 use crate::keys::META;
 use crate::metrics::Counters;
 use crate::snapshot::{AppliedIndexes, Inbox};
-use crate::{Applied, ProposeError, Result};
+use crate::{Applied, Descriptor, ProposeError, Result};
 
 pub(super) struct Install<W> {
     applied_indexes: AppliedIndexes,
@@ -19,10 +19,12 @@ pub(super) struct Install<W> {
     is_decided: bool,
 }
 
-/// Whether a snapshot has everything that an engine has, which is applied up to `own`.
+/// Whether a snapshot has everything that an engine has of its ranges, which is applied up to `own`. A range that it lacks is
+/// placed, or else has split off one in which it is behind.
 pub fn covers(snapshot: &AppliedIndexes, own: &AppliedIndexes) -> bool {
     let has = |range, applied| snapshot.iter().any(|(of, state)| *of == range && state.applied >= applied);
-    has(META, 1) && own.iter().all(|(range, state)| has(*range, state.applied))
+    let lacks = |range| snapshot.iter().all(|(of, _)| *of != range);
+    has(META, 1) && own.iter().all(|(range, state)| has(*range, state.applied) || lacks(*range))
 }
 
 impl<W> Driver<W> {
@@ -54,9 +56,10 @@ impl<W> Driver<W> {
 
     fn replace_engine(&mut self, inbox: &Inbox, applied_indexes: &AppliedIndexes) -> Result<Applied> {
         self.leave_gateway();
-        self.shared.apply_states.set_installing(true);
+        self.end_leads();
         // The groups have sent no message about state that they have not written yet.
         self.groups.clear();
+        self.shared.apply_states.set_installing(true);
         let (install, reaches) = (self.work.install.take(), std::mem::take(&mut self.work.reaches));
         self.work = Work { install, reaches, ..Work::default() };
         self.handler.replaced();
@@ -73,7 +76,13 @@ impl<W> Driver<W> {
 
     /// Engine, then log. Idempotent.
     pub(super) fn finish_install(&self, inbox: &Inbox, applied_indexes: &AppliedIndexes) -> Result<()> {
-        inbox.load(&self.engine, applied_indexes)?;
+        let (engine, mut kept) =
+            (self.engine.snapshot(), Vec::from_iter(self.fetching().map(|it| Descriptor::clone(it))));
+        for (range, _) in self.engine.ranges()? {
+            kept.extend(Descriptor::load(&engine, range)?.filter(Descriptor::is_placed));
+        }
+        drop(engine);
+        inbox.load(&self.engine, applied_indexes, &kept)?;
         let (mut log, mut batch) = (self.log.lock(), LogBatch::new());
         for (range, state) in applied_indexes {
             begin_behind(&log, &mut batch, *range, *state)?;
@@ -85,7 +94,12 @@ impl<W> Driver<W> {
 
 /// Makes a group's log fit an engine that holds everything up to `state`. Entries that follow that one stay: they may
 /// have been acknowledged. So does the vote.
-fn begin_behind(log: &RaftLog, batch: &mut LogBatch, range: RangeId, state: ApplyState) -> Result<()> {
+pub(super) fn begin_behind(
+    log: &RaftLog,
+    batch: &mut LogBatch,
+    range: RangeId,
+    state: ApplyState,
+) -> Result<()> {
     let mut hard_state = log.state(range).map(|group| group.hard_state).unwrap_or_default();
     if log.term(range, state.applied)? != Some(state.term) {
         batch.install_snapshot(range, state.applied, state.term);

@@ -1,4 +1,4 @@
-//! The lease of all ranges, from its beginning to its end.
+//! The lease of all global ranges, from its beginning to its end.
 //!
 //! 1. The node wins the meta group (`elect`), and then every other one: it *gathers*. A group is *begun* when the first
 //!    entry of its term is applied, and with it everything older.
@@ -60,6 +60,9 @@ impl<W> Driver<W> {
         }
         self.check_gateway_range(range);
         let Some(group) = self.groups.get(&range) else { return };
+        if group.is_placed() {
+            return self.check_lead(range);
+        }
         if group.leads() {
             if range == META && self.timers.led_term != group.term() && group.is_term_durable() {
                 self.acquire_lease(group.term());
@@ -104,16 +107,18 @@ impl<W> Driver<W> {
             self.propose(range, Command::Write(first.stored()), Origin::Descriptor);
             return Ok(());
         };
-        self.shared.ranges.put([descriptor]);
+        self.put_replicas([descriptor]);
         self.with_group(range, |group| group.leadership = Leadership::Begun);
-        self.serve_new_ranges();
-        self.pass_on_leads();
+        if self.groups.get(&range).is_some_and(|group| !group.is_placed()) {
+            self.serve_new_ranges();
+            self.pass_on_leads();
+        }
         Ok(())
     }
 
     pub(super) fn open_when_gathered(&mut self) -> Result<()> {
         let is_begun = |group: &Group<W>| group.leads() && group.leadership == Leadership::Begun;
-        if !matches!(self.lease_state, LeaseState::Gathering) || !self.groups.values().all(is_begun) {
+        if !matches!(self.lease_state, LeaseState::Gathering) || !self.global_groups().all(is_begun) {
             return Ok(());
         }
         let stored = Ts(keys::get_u64(&self.engine.snapshot(), &keys::tso_limit())?.unwrap_or(0));
@@ -135,8 +140,10 @@ impl<W> Driver<W> {
         self.tso.open(stored, limit);
         let floor = self.tso.try_next()?.ok_or(Error::TimestampsExhausted)?;
         let lease = Lease::new(Term(self.timers.led_term), floor, self.env.clone());
-        self.groups.values_mut().for_each(|group| group.leadership = Leadership::Served);
+        let global = self.groups.values_mut().filter(|group| !group.is_placed());
+        global.for_each(|group| group.leadership = Leadership::Served);
         self.lease_state = LeaseState::Serving(lease.clone());
+        self.begin_assignments();
         Counters::add(&self.shared.counters.leases, 1);
         if !self.is_alone() {
             tracing::info!(term = lease.term().0, "this node leads");
@@ -154,7 +161,10 @@ impl<W> Driver<W> {
     /// one in which a later lease has written.
     pub(super) fn serve_new_ranges(&mut self) {
         if self.lease().is_some_and(|lease| lease.is_valid()) {
-            let own = self.groups.values_mut().filter(|group| !self.delegations.contains(group.range));
+            let own = self
+                .groups
+                .values_mut()
+                .filter(|group| !group.is_placed() && !self.delegations.contains(group.range));
             let begun = own.filter(|group| group.leadership == Leadership::Begun);
             begun.for_each(|group| group.leadership = Leadership::Served);
         }
@@ -180,7 +190,7 @@ impl<W> Driver<W> {
         let LeaseState::Leaving { until } = self.lease_state else { return };
         let has_all = |node: &NodeId| {
             let is_settled = |g: &Group<W>| g.lag(*node) == Some(0) && g.applied_index() == g.last_index();
-            self.groups.values().filter(|group| !self.delegations.contains(group.range)).all(is_settled)
+            self.global_groups().filter(|group| !self.delegations.contains(group.range)).all(is_settled)
         };
         let successor = self.successors().find(has_all);
         if successor.is_some() || until <= self.env.mono() {
@@ -232,13 +242,15 @@ impl<W> Driver<W> {
         self.shared.liveness.release(successor);
         self.tso.close();
         self.shared.followers.store(Arc::default());
+        self.disk.forget_quorum();
         self.end_delegations();
+        self.end_assignments();
         self.abandon_span_move();
         self.leave_groups(|_| true);
     }
 
     pub(super) fn leave_groups(&mut self, which: impl Fn(&Group<W>) -> bool) {
-        self.ranges_where(which).into_iter().for_each(|range| self.leave_group(range));
+        self.global_where(which).into_iter().for_each(|range| self.leave_group(range));
     }
 
     pub(super) fn leave_group(&mut self, range: RangeId) {

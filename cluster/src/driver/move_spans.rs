@@ -112,9 +112,9 @@ impl<W> Driver<W> {
     }
 
     /// The engine holds both descriptors.
-    pub(super) fn has_moved(&self, Moved(descriptors): Moved) {
+    pub(super) fn has_moved(&mut self, Moved(descriptors): Moved) {
         let [source, target] = descriptors.each_ref().map(|descriptor| descriptor.range.0);
         tracing::info!(source, target, "spans have moved to another range");
-        self.shared.ranges.put(descriptors);
+        self.put_replicas(descriptors);
     }
 }

@@ -32,6 +32,11 @@ impl<W> Driver<W> {
             counters: Default::default(),
             apply_states: Default::default(),
             needs_all_ranges: Default::default(),
+            progress: Default::default(),
+            leaders: Default::default(),
+            is_directory_behind: Default::default(),
+            lacks_voters: Default::default(),
+            removed_spans: Default::default(),
         });
         let mut driver = Driver {
             node,
@@ -47,6 +52,7 @@ impl<W> Driver<W> {
             delegations: Default::default(),
             gateway: Default::default(),
             span_move: None,
+            placed: Default::default(),
             timers: Default::default(),
             transfers: BTreeMap::new(),
             catch_up: Default::default(),
@@ -66,6 +72,7 @@ impl<W> Driver<W> {
         }
         driver.check_engine()?;
         driver.open_all()?;
+        driver.remove_orphans()?;
         Ok(driver)
     }
 
@@ -88,6 +95,7 @@ impl<W> Driver<W> {
                 break;
             }
         }
+        self.load_ranges()?;
         self.shared.liveness.opened(self.groups.get(&META).map(Group::term));
         self.load_members()
     }
@@ -95,22 +103,41 @@ impl<W> Driver<W> {
     /// In the order of their ids: a range is born by an entry of one with a smaller id. One whose birth is in the log but not
     /// known as committed is opened when that is applied.
     fn open_each(&mut self) -> Result<()> {
-        let mut next = RangeId(0);
+        let (mut next, stored) =
+            (RangeId(0), Vec::from_iter(self.engine.ranges()?.into_iter().map(|(range, _)| range)));
         loop {
+            // A range that was being fetched may have no log yet.
             let groups = self.log.lock().groups();
-            let Some(range) = groups.into_iter().find(|range| *range >= next) else { return Ok(()) };
+            let Some(range) = groups.iter().chain(&stored).copied().filter(|range| *range >= next).min()
+            else {
+                return Ok(());
+            };
             next = RangeId(range.0 + 1);
-            if range <= FIRST_DATA || self.engine.snapshot().state(range)?.is_some() {
-                self.open_range(range)?;
+            let is_fetching = self.fetching().is_some_and(|fetching| fetching.range == range);
+            if range <= FIRST_DATA || self.engine.snapshot().state(range)?.is_some() && !is_fetching {
+                self.reopen(range)?;
             }
         }
     }
 
     /// Replays what the engine lacks of a range, and opens its group.
     pub(super) fn open_range(&mut self, range: RangeId) -> Result<()> {
+        self.reopen(range)?;
+        self.put_opened(range, self.stored_descriptor(range)?);
+        Ok(())
+    }
+
+    /// The same, without a change of the table of ranges.
+    fn reopen(&mut self, range: RangeId) -> Result<()> {
+        if let Some(placed) = self.stored_descriptor(range)?.filter(Descriptor::is_placed) {
+            let is_fit = self.fit_log(range)?;
+            self.opened_replica(&placed, is_fit)?;
+            if !is_fit {
+                return Ok(());
+            }
+        }
         let applied = self.replay(range)?;
         self.shared.apply_states.opened(range, self.engine.snapshot().state(range)?.unwrap_or_default());
-        self.shared.ranges.put(self.stored_descriptor(range)?);
         let group = self.open_group(range, applied)?;
         let is_blocked = group.has_unapplied_commits();
         self.groups.insert(range, group);
@@ -163,7 +190,9 @@ impl<W> Driver<W> {
     /// Every range of the engine must have its group: a log that is gone takes its ranges with it.
     fn check_engine(&self) -> Result<()> {
         for (range, _) in self.engine.ranges()? {
-            if self.log.lock().state(range).is_none() {
+            if self.log.lock().state(range).is_none()
+                && !self.stored_descriptor(range)?.is_some_and(|it| it.is_placed())
+            {
                 let what = "the data directory holds its data but not its raft log".to_owned();
                 return Err(Error::Mismatch { range, what });
             }
@@ -172,7 +201,7 @@ impl<W> Driver<W> {
     }
 
     /// Applies what was committed and did not survive in the engine; returns the applied index.
-    fn replay(&self, range: RangeId) -> Result<u64> {
+    fn replay(&mut self, range: RangeId) -> Result<u64> {
         let state = self.group_state(range)?;
         let held = self.engine.snapshot().state(range)?.unwrap_or_default().applied;
         if held > state.last {

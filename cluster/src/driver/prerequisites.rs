@@ -22,15 +22,15 @@ impl<W> Driver<W> {
     pub(super) fn is_ready(&self, range: RangeId, entry: &Entry) -> Result<bool> {
         for needed in prerequisites(range, entry)? {
             let engine = self.engine.snapshot();
-            let has_version =
-                Descriptor::load(&engine, needed.range)?.is_some_and(|own| own.version >= needed.version);
+            let has_version = Descriptor::load(&engine, needed.range)?
+                .is_some_and(|own| own.version >= needed.version && !own.is_placed());
             let has_index = engine.state(needed.range)?.is_some_and(|state| state.applied >= needed.index)
                 || self.injected == Some(InjectedBug::MoveOvertakesSource);
             if !has_version || !has_index {
                 return Ok(false);
             }
         }
-        Ok(true)
+        self.fits_replicas(range, entry)
     }
 
     /// The next committed entry that may be applied.
@@ -39,6 +39,7 @@ impl<W> Driver<W> {
             if !self.work.blocked.contains_key(&range) && self.is_ready(range, &entry)? {
                 return Ok(Some((range, entry)));
             }
+            self.commit_merge_source(&entry);
             self.work.blocked.entry(range).or_default().push_back(entry);
         }
         Ok(None)

@@ -1,17 +1,21 @@
 //! When a majority is lost permanently: one node's disk becomes a cluster of its own.
 //!
 //! Every entry of its log counts as committed, since any of them may have been acknowledged. What only the others had is
-//! lost, and with it the entries that have it as a prerequisite. The others are removed, and the caller gives the cluster a new name (`Identity::secede`).
+//! lost, and with it the entries that have it as a prerequisite. A placed range that it does not store comes back empty. The others are
+//! removed, and the caller gives the cluster a new name (`Identity::secede`).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use storage::Ts;
-use storage::engine::{ApplyState, Engine as _, RangeId, Snapshot as _, WriteBatch};
+use storage::engine::{ApplyState, Engine as _, RangeId, Snapshot as _, Space, WriteBatch};
 use storage::log::{HardState, LogBatch};
 
-use super::Driver;
-use crate::descriptor::Role;
+use super::{Driver, Fence};
+use crate::descriptor::{Placed, Replica, Role};
 use crate::keys::{self, META};
 use crate::members::{Member, MemberState};
-use crate::{Error, NodeId, Result};
+use crate::{Descriptor, Error, NodeId, Result};
 
 /// What a recovery has to go by.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,6 +31,8 @@ pub struct Recovery {
     pub uncertain_entries: u64,
     /// The limit of the timestamp oracle as this node knows it: up to two seconds ahead of the last commit that it had heard of.
     pub known_until: Ts,
+    /// The placed ranges that this node does not store.
+    pub lost: Vec<Arc<Descriptor>>,
 }
 
 impl<W> Driver<W> {
@@ -41,7 +47,26 @@ impl<W> Driver<W> {
         let entries = self.groups.values().map(|group| group.last_index()).sum();
         let known_until = Ts(keys::get_u64(&self.engine.snapshot(), &keys::tso_limit())?.unwrap_or(0));
         let data_ranges = self.groups.len().saturating_sub(1);
-        Ok(Recovery { others, voters: meta.voters(), data_ranges, entries, uncertain_entries, known_until })
+        let (voters, lost) = (meta.voters(), self.lost_ranges());
+        Ok(Recovery { others, voters, data_ranges, entries, uncertain_entries, known_until, lost })
+    }
+
+    /// With the keys that no replica of this node has. One that is behind may have some of them.
+    fn lost_ranges(&self) -> Vec<Arc<Descriptor>> {
+        let own = self.groups.keys().filter_map(|range| self.own_descriptor(*range));
+        let held = own.flat_map(|own| own.spans.iter().cloned()).collect();
+        let rest = |known: Arc<Descriptor>| Descriptor {
+            spans: known.spans.difference(&held),
+            ..Descriptor::clone(&known)
+        };
+        self.shared
+            .ranges
+            .all()
+            .into_values()
+            .map(rest)
+            .filter(|rest| !rest.spans.is_empty())
+            .map(Arc::new)
+            .collect()
     }
 
     /// For a driver that was just opened. If it is interrupted it can be done again.
@@ -50,25 +75,53 @@ impl<W> Driver<W> {
         self.open_all()?;
         self.drop_blocked_entries()?;
         let mut iteration: Vec<(RangeId, WriteBatch, ApplyState)> = vec![];
-        for (range, descriptor) in self.shared.ranges.all() {
-            let mut descriptor = (*descriptor).clone();
+        for (range, mut descriptor) in self.recovered_ranges() {
             let own = descriptor.replicas.iter().find(|replica| replica.node == self.node);
             let what = "this node has been taken out of it".to_owned();
-            let own = *own.ok_or(Error::Mismatch { range, what })?;
-            descriptor.replicas = vec![crate::descriptor::Replica { role: Role::Voter, ..own }];
+            let own = own.copied().or(descriptor.is_placed().then_some(Replica {
+                node: self.node,
+                replica: 1,
+                role: Role::Voter,
+            }));
+            descriptor.replicas =
+                vec![Replica { role: Role::Voter, ..own.ok_or(Error::Mismatch { range, what })? }];
             descriptor.conf_version += 1;
+            descriptor.placed = descriptor.placed.map(|_| Placed::default());
             let mut batch = descriptor.stored();
+            if descriptor.is_placed() {
+                Fence::default().put(&mut batch, range);
+            }
+            if range == META {
+                batch.delete_range(Space::Data, &keys::directory().lo, &keys::directory().hi);
+            }
             for mut member in self.shared.members.present().into_iter().filter(|_| range == META) {
                 member.state =
                     if member.id == self.node { MemberState::Active } else { MemberState::Removed };
                 member.put(&mut batch);
             }
-            iteration.push((range, batch, self.engine.snapshot().state(range)?.unwrap_or_default()));
+            // Behind the log of a replica that this node once had.
+            let logged = self.log.lock().state(range).map(|log| (log.last, log.hard_state.term));
+            let (last, term) = logged.unwrap_or_default();
+            let empty = ApplyState { applied: last + 1, term: term + 1 };
+            iteration.push((range, batch, self.engine.snapshot().state(range)?.unwrap_or(empty)));
         }
         self.engine.apply(
             &iteration.iter().map(|(range, batch, state)| (*range, batch, *state)).collect::<Vec<_>>(),
         )?;
         Ok(self.engine.checkpoint()?)
+    }
+
+    /// This node's replicas, and an empty range for all other keys. The directory is built again from them.
+    fn recovered_ranges(&self) -> BTreeMap<RangeId, Descriptor> {
+        let own = self.groups.keys().filter_map(|range| self.own_descriptor(*range));
+        let mut ranges = BTreeMap::from_iter(own.map(|own| (own.range, Descriptor::clone(own))));
+        for lost in self.lost_ranges() {
+            match ranges.get_mut(&lost.range) {
+                Some(own) => own.spans = own.spans.iter().chain(lost.spans.iter()).cloned().collect(),
+                None => drop(ranges.insert(lost.range, Descriptor::clone(&lost))),
+            }
+        }
+        ranges
     }
 
     /// Ends each log before the first entry that can never be applied.

@@ -1,4 +1,4 @@
-//! Brings the replicas of every range in line with the members and with `placement`, one change at a time.
+//! Brings the replicas of every global range in line with the members and with `placement`, one change at a time.
 //!
 //! A node comes as a learner and leaves as one. Voters change by joint consensus, which the leader leaves explicitly: raft may
 //! forget to by itself. No step is remembered: the leader derives the next step from the current configuration.
@@ -8,20 +8,19 @@
 //! a majority of each can always commit. One set of all of them would need more, as three of four when a dead voter is
 //! replaced.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use raft::eraftpb::{ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2};
+use raft::eraftpb::ConfChangeV2;
 use storage::engine::{Engine as _, RangeId};
 
 use super::{Driver, InjectedBug};
 use crate::group::{Group, Leadership};
 use crate::keys::META;
 use crate::members::Member;
-use crate::placement::{self, Candidate, Health};
+use crate::placement::{self, Candidate, Health, Target};
+use crate::ranges::Descriptors;
 use crate::{Descriptor, NodeId, Result};
-
-type Descriptors = BTreeMap<RangeId, Arc<Descriptor>>;
 
 /// What every range should have.
 #[derive(Clone)]
@@ -34,8 +33,10 @@ struct Wanted {
 impl<W> Driver<W> {
     pub(super) fn place_replicas(&mut self) {
         // A change that is not applied yet may be towards other voters than those that are wanted now.
-        let can_change = |group: &Group<W>| group.leadership == Leadership::Served && !group.is_changing();
-        if self.lease().is_none() || !self.groups.values().all(can_change) {
+        let can_change = |group: &Group<W>| {
+            group.leadership == Leadership::Served && !group.is_changing() && !group.is_placing()
+        };
+        if self.lease().is_none() || !self.global_groups().all(can_change) {
             return;
         }
         for (range, change) in self.replica_changes() {
@@ -45,7 +46,7 @@ impl<W> Driver<W> {
 
     /// The steps that are due.
     pub(super) fn replica_changes(&self) -> Vec<(RangeId, ConfChangeV2)> {
-        let ranges = self.shared.ranges.all();
+        let ranges = self.shared.ranges.global();
         let Some(wanted) = self.wanted(&ranges) else { return vec![] };
         match self.injected {
             Some(InjectedBug::UnionOfVoters) => changes_through_union(&ranges, &wanted),
@@ -121,7 +122,7 @@ impl<W> Driver<W> {
             let voters: Vec<u64> = descriptor.voters().iter().map(|node| node.0).collect();
             tracing::info!(?voters, "the voters have changed");
         }
-        self.shared.ranges.put([descriptor]);
+        self.put_replicas([descriptor]);
         if range == META {
             self.shared.liveness.set_quorum(self.quorum());
         }
@@ -166,28 +167,9 @@ fn changes_through_union(ranges: &Descriptors, wanted: &Wanted) -> Vec<(RangeId,
     changes
 }
 
-/// The next step of a range towards what is wanted; `None`: it is there.
 fn next_change(descriptor: &Descriptor, wanted: &Wanted) -> Option<ConfChangeV2> {
-    let single =
-        |change_type, node: &NodeId| ConfChangeSingle { change_type, node_id: node.0, ..Default::default() };
-    let change = |transition, changes: Vec<_>| {
-        Some(ConfChangeV2 { transition, changes: changes.into(), ..Default::default() })
-    };
-    if descriptor.is_joint() {
-        return change(ConfChangeTransition::Auto, vec![]);
-    }
-    if let Some(new) = wanted.replicas.iter().find(|node| !descriptor.has_replica(**node)) {
-        return change(ConfChangeTransition::Auto, vec![single(ConfChangeType::AddLearnerNode, new)]);
-    }
-    let voters = voters_of(descriptor);
-    if voters != wanted.voters {
-        let incoming = wanted.voters.difference(&voters).map(|node| single(ConfChangeType::AddNode, node));
-        let outgoing =
-            voters.difference(&wanted.voters).map(|node| single(ConfChangeType::AddLearnerNode, node));
-        return change(ConfChangeTransition::Explicit, incoming.chain(outgoing).collect());
-    }
-    let gone = descriptor.replicas.iter().find(|replica| !wanted.replicas.contains(&replica.node))?;
-    change(ConfChangeTransition::Auto, vec![single(ConfChangeType::RemoveNode, &gone.node)])
+    Target { voters: wanted.voters.clone(), learners: &wanted.replicas - &wanted.voters }
+        .next_change(descriptor)
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@
 use storage::engine::{ApplyState, Engine as _, RangeId, WriteBatch};
 use storage::log::{HardState, LogBatch};
 
-use super::{Driver, LeaseState};
+use super::{Driver, Fence, LeaseState};
 use crate::command::Split;
 use crate::{Descriptor, Result};
 
@@ -45,7 +45,9 @@ impl<W> Driver<W> {
     pub(super) fn halves(&self, range: RangeId, split: &Split) -> Result<Halves> {
         let malformed = storage::Error::Malformed { what: "split outside of a range's spans" };
         let (parent, child) = self.descriptor(range)?.split(&split.at, split.child).ok_or(malformed)?;
-        Ok(Halves { birth: child.stored(), parent, child })
+        let mut birth = child.stored();
+        split.term.inspect(|term| Fence::of_term(*term).put(&mut birth, child.range));
+        Ok(Halves { birth, parent, child })
     }
 
     /// Gives the new range its group in the log. Idempotent.
@@ -73,13 +75,14 @@ impl<W> Driver<W> {
             // Followers can vote in the new range only when they have applied the split.
             group.ping();
         });
-        self.shared.ranges.put([parent, child]);
+        self.put_replicas([parent, child]);
         // After a crash the group may know more than its birth, also of further splits.
         let mut unopened = Some(range);
         while let Some(range) = unopened {
             self.open_range(range)?;
             let mut ranges = self.engine.ranges()?.into_iter().map(|(range, _)| range);
-            unopened = ranges.find(|range| !self.groups.contains_key(range));
+            let fetching = self.fetching().map(|fetching| fetching.range);
+            unopened = ranges.find(|range| !self.groups.contains_key(range) && Some(*range) != fetching);
         }
         if !matches!(self.lease_state, LeaseState::Following) {
             // Splits in a row may leave some range without a leader all the time.

@@ -41,7 +41,7 @@ impl<W> Driver<W> {
         if self.stalled_voters.values().all(|stall| stall.lasts < REPLICATION_STALL_TIMEOUT) {
             return;
         }
-        let uncommitted = self.groups.values().map(Group::uncommitted_bytes).sum::<usize>();
+        let uncommitted = self.global_groups().map(Group::uncommitted_bytes).sum::<usize>();
         // What a follower lacks may be one entry, which it acknowledges only as a whole.
         let lag =
             self.stalled_voters.keys().filter_map(|node| self.follower(*node).lag_bytes).min().unwrap_or(0);
@@ -65,7 +65,7 @@ impl<W> Driver<W> {
             return None;
         }
         let (mut holds, mut lacks) = (0, false);
-        for group in self.groups.values().filter(|group| group.leads()) {
+        for group in self.global_groups().filter(|group| group.leads()) {
             let Some((_, matched)) = group.matched().find(|(of, _)| *of == node) else { continue };
             holds += matched;
             lacks |= matched < group.last_index();

@@ -51,11 +51,34 @@ impl<W> Group<W> {
     }
 
     /// Raft says nothing to a replica that it has left behind, but heartbeats. Their `index`, which it does not use, says how
-    /// far the log is truncated.
+    /// far the log is truncated, and in a placed range their `log_term` has the term of that entry.
     pub(super) fn announce_truncation(&self, messages: &mut [Message]) {
         for heartbeat in messages.iter_mut().filter(|m| m.msg_type == MessageType::MsgHeartbeat) {
-            heartbeat.index = self.raw.raft.raft_log.first_index() - 1;
+            let log = &self.raw.raft.raft_log;
+            heartbeat.index = log.first_index() - 1;
+            heartbeat.log_term = if self.is_placed() { log.term(heartbeat.index).unwrap_or(0) } else { 0 };
         }
+    }
+
+    /// After a heartbeat in a placed range; `false`: the replica needs a snapshot. A leader that knows less of it than it has,
+    /// as after a snapshot, is told: every leader holds what is committed.
+    pub(crate) fn can_follow(&mut self, heartbeat: &Message) -> bool {
+        if heartbeat.term != self.term() || self.leads() {
+            return true;
+        }
+        self.commit_to(heartbeat.index, heartbeat.log_term);
+        let committed = self.raw.raft.raft_log.committed;
+        let index = committed.min(self.raw.raft.raft_log.persisted);
+        if heartbeat.commit < index {
+            let response = Message {
+                msg_type: MessageType::MsgAppendResponse,
+                index,
+                commit: index,
+                ..Message::default()
+            };
+            self.send(NodeId(heartbeat.from), response);
+        }
+        heartbeat.index <= committed || heartbeat.log_term == 0
     }
 
     /// A heartbeat's context, which its response repeats, says how many appends have gone before it.

@@ -152,6 +152,16 @@ impl<W> Group<W> {
         Some(node)
     }
 
+    /// One of the replicas that have rejected the last vote request because their log is longer.
+    pub(crate) fn ahead(&self) -> Option<NodeId> {
+        self.candidacy.ahead.first().copied()
+    }
+
+    /// A new assignment begins without delay.
+    pub(crate) fn forget_rejections(&mut self) {
+        self.candidacy = Candidacy { cut: self.candidacy.cut, ..Candidacy::default() };
+    }
+
     /// Whether a replica has rejected the last vote request because its log is longer.
     pub(crate) fn is_behind(&self, node: NodeId) -> bool {
         self.candidacy.ahead.contains(&node)

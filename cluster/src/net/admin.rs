@@ -5,16 +5,17 @@ use std::time::Duration;
 use storage::engine::WriteBatch;
 
 use super::link::{self, Caller, HANDSHAKE_TIMEOUT, Link, Preamble, Purpose, within};
-use super::request::{self, Reply, Request, Status};
+use super::request::{self, MAX_RANGE_NOTES, Reply, Request, Status};
 use super::{Net, NetError, Rejection, wire};
 use crate::keys::META;
-use crate::limits::MAX_MEMBERS;
+use crate::limits::{MAX_MEMBERS, MAX_MEMBERS_OF_OLD_FORMAT};
 use crate::members::{Member, MemberState, Profile, Start, put_features};
+use crate::placement::PARTIAL_REPLICAS;
 use crate::{Leader, Leaseholder, Node, NodeId};
 
 /// Clocks that differ by more are wrong. They decide nothing, but timestamps follow the leader's, and never go back.
 pub(super) const MAX_CLOCK_OFFSET: Duration = Duration::from_secs(60);
-/// Voters that a cluster which has had them keeps at least.
+/// Voters that a cluster which has had them keeps at least, unless its operator insists.
 const MIN_VOTERS: usize = 3;
 
 fn later(why: impl ToString) -> Rejection {
@@ -62,7 +63,9 @@ impl Net {
             Request::Status => Ok(Reply::Status(self.status_of(&node))),
             Request::Join { profile, wall_millis } => self.join(&leader?, profile, wall_millis).await,
             Request::Announce { node, profile, start } => self.announce(&leader?, node, profile, start).await,
-            Request::SetState { node, state } => self.set_state(&leader?, node, state).await,
+            Request::SetState { node, state, may_shrink } => {
+                self.set_state(&leader?, node, state, may_shrink).await
+            }
         }
     }
 
@@ -81,8 +84,11 @@ impl Net {
         let id = NodeId(members.keys().last().map_or(0, |last| last.0) + 1);
         // Whoever had this address has lost its directory, or the reply to its joining.
         let mut changed = leader.members().present();
-        if changed.len() >= MAX_MEMBERS {
-            return Err(Rejection::Never(format!("a cluster has at most {MAX_MEMBERS} nodes")));
+        let is_new = |known: &Profile| known.knows.iter().any(|name| name == PARTIAL_REPLICAS);
+        let all_are_new = is_new(&profile) && changed.iter().all(|member| is_new(&member.profile));
+        let max = if all_are_new { MAX_MEMBERS } else { MAX_MEMBERS_OF_OLD_FORMAT };
+        if changed.len() >= max {
+            return Err(Rejection::Never(format!("a cluster of this version has at most {max} nodes")));
         }
         changed.retain(|member| member.profile.address == profile.address && member.id != leader.id());
         changed.iter_mut().for_each(|member| member.state = MemberState::Decommissioning);
@@ -130,7 +136,13 @@ impl Net {
         self.store(leader, &[Member { id: node, state, profile, start }]).await
     }
 
-    async fn set_state(&self, leader: &Leader, node: NodeId, state: MemberState) -> Result<Reply, Rejection> {
+    async fn set_state(
+        &self,
+        leader: &Leader,
+        node: NodeId,
+        state: MemberState,
+        may_shrink: bool,
+    ) -> Result<Reply, Rejection> {
         let _only_one = self.changing.lock().await;
         let never = |why: &str| Err(Rejection::Never(format!("node {} {why}", node.0)));
         let Some(member) = leader.members().get(node) else {
@@ -141,7 +153,9 @@ impl Net {
         let voters = leader.ranges().get(META).map(|meta| meta.voters()).unwrap_or_default();
         let could_lead = |other: &Member| other.state == MemberState::Active && voters.contains(&other.id);
         match (member.state, state) {
-            (MemberState::Removed, MemberState::Decommissioning) => Ok(Reply::Done),
+            (MemberState::Removed | MemberState::Decommissioning, MemberState::Decommissioning) => {
+                Ok(Reply::Done)
+            }
             (MemberState::Removed, _) => never("has been removed, which is for ever"),
             (_, MemberState::Removed) => never("leaves by being decommissioned"),
             (MemberState::Decommissioning, MemberState::Draining) => never("is being decommissioned"),
@@ -154,12 +168,17 @@ impl Net {
             (_, MemberState::Draining) if !others.iter().any(could_lead) => {
                 never("is the last voter that is active")
             }
+            (_, MemberState::Decommissioning) if may_shrink && !others.iter().any(could_lead) => {
+                never("is the last voter that is active")
+            }
             // Without a spare that a voter is waiting for, the others would be too few as well.
             (_, MemberState::Decommissioning)
-                if (voters.contains(&node) || voters.len() > 1) && others.len() < MIN_VOTERS =>
+                if !may_shrink
+                    && (voters.contains(&node) || voters.len() > 1)
+                    && others.len() < MIN_VOTERS =>
             {
                 never(&format!(
-                    "is needed: fewer than {MIN_VOTERS} nodes would be left; start another one first"
+                    "is needed: fewer than {MIN_VOTERS} nodes would be left; start another one first, or give --allow-fewer"
                 ))
             }
             _ => {
@@ -191,6 +210,13 @@ impl Net {
             term,
             ranges,
             nodes: node.status(),
+            range_notes: self
+                .host
+                .get()
+                .into_iter()
+                .flat_map(|host| host.range_notes())
+                .take(MAX_RANGE_NOTES)
+                .collect(),
         }
     }
 

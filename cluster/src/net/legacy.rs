@@ -111,6 +111,8 @@ fn put_frame(out: &mut Vec<u8>, frame: &Frame) {
             return point.iter().for_each(|(range, index)| put_numbers(out, &[range.0, *index]));
         }
         Frame::Raft { range, retained, message } => (range, retained, message),
+        // No range is placed while such a node is a member.
+        Frame::Placement(_) => return,
     };
     put_numbers(out, &[0, range.0, *retained, m.msg_type as u64, m.to, m.from, m.term, m.log_term, m.index]);
     put_numbers(out, &[m.commit, m.commit_term, u64::from(m.reject), m.reject_hint]);

@@ -45,6 +45,7 @@ pub(super) enum Purpose {
     Query,
     Rpc,
     History,
+    Reads,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -176,7 +177,14 @@ pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
 }
 
 pub(super) async fn dial(address: &str, dialer: Dialer<'_>, purpose: Purpose) -> Result<Link, NetError> {
-    let mut socket = connect(address).await?;
+    open(connect(address).await?, dialer, purpose).await
+}
+
+pub(super) async fn open(
+    mut socket: TcpStream,
+    dialer: Dialer<'_>,
+    purpose: Purpose,
+) -> Result<Link, NetError> {
     within(HANDSHAKE_TIMEOUT, async {
         let own = match dialer {
             Dialer::Node { identity, .. } => Preamble::of(identity),

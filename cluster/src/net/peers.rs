@@ -17,6 +17,8 @@ use super::link::{Link, Purpose};
 use super::{Encoding, Net, NetError, transfer, wire};
 use crate::NodeId;
 use crate::limits::{APPEND_MESSAGE_BYTES, LINK_TIMEOUT, MAX_FRAME_QUEUE_BYTES};
+use crate::proto::placement::{Request, Response};
+use crate::remote::Fetch;
 use crate::snapshot::Export;
 use crate::transport::{Frame, Full, HeartbeatMessage, Transport};
 
@@ -111,6 +113,21 @@ impl Transport for Net {
         if let Some(net) = self.own.upgrade() {
             self.rpc.spawn(transfer::send(net, to, export));
         }
+    }
+
+    fn fetch(&self, fetch: Fetch) {
+        if let Some(net) = self.own.upgrade() {
+            self.reads.spawn(net.run_fetch(fetch));
+        }
+    }
+
+    fn read(&self, from: NodeId, request: &Request) -> Option<Response> {
+        self.read_from(from, request)
+    }
+
+    fn wait(&self, time: Duration) -> bool {
+        std::thread::sleep(time);
+        !self.stops.lock().is_empty()
     }
 }
 

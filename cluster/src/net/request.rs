@@ -31,6 +31,9 @@ pub(super) enum Request {
     SetState {
         node: NodeId,
         state: MemberState,
+        /// Fewer than three nodes may be left.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        may_shrink: bool,
     },
     Status,
 }
@@ -50,6 +53,20 @@ pub struct Status {
     pub term: Option<u64>,
     pub ranges: usize,
     pub nodes: Vec<NodeStatus>,
+    /// The first [`MAX_RANGE_NOTES`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub range_notes: Vec<RangeNote>,
+}
+
+/// They fit a small message.
+pub const MAX_RANGE_NOTES: usize = 4096;
+
+/// A placed range that is not as it should be: `state` and `reason` as in `pg_ranges`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct RangeNote {
+    pub range: u64,
+    pub state: String,
+    pub reason: String,
 }
 
 pub(super) async fn send_request(mut link: Link, request: &Request) -> Result<Reply, NetError> {
@@ -86,7 +103,14 @@ impl Operator {
 
     /// Returns when the state is on record; what follows from it takes its time.
     pub async fn set_state(&self, node: NodeId, state: MemberState) -> Result<(), NetError> {
-        self.send_request(&Request::SetState { node, state }).await.map(drop)
+        self.send_request(&Request::SetState { node, state, may_shrink: false }).await.map(drop)
+    }
+
+    /// Decommissions a node even if the others are too few to survive a failure.
+    pub async fn shrink(&self, node: NodeId) -> Result<(), NetError> {
+        self.send_request(&Request::SetState { node, state: MemberState::Decommissioning, may_shrink: true })
+            .await
+            .map(drop)
     }
 
     pub(super) async fn send_request(&self, request: &Request) -> Result<Reply, NetError> {

@@ -50,6 +50,7 @@ pub(super) async fn run(net: Arc<Net>) {
         {
             tracing::debug!(%error, "a decommissioned node is not removed yet");
         }
+        node.reads().expire_exports();
         if round == CLOCKS_ROUND {
             check_clocks(&node);
             if is_vacant && !is_announced {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::{Condvar, Mutex};
-use storage::engine::{AnyEngine, Engine as _, RangeId};
+use storage::engine::{AnyEngine, Engine as _, RangeId, Space};
 
 use super::mailbox::Mailbox;
 use crate::Result;
@@ -70,8 +70,11 @@ impl Checkpointer {
 
     /// Makes everything applied durable; returns how far each range now is.
     pub(super) fn checkpoint(&self) -> Result<Vec<(RangeId, u64)>> {
-        self.engine.checkpoint()?;
+        // Files must not go before the removal of their replica is durable.
+        let removed = std::mem::take(&mut *self.shared.removed_spans.lock());
+        self.engine.checkpoint().inspect_err(|_| self.shared.removed_spans.lock().extend(removed.clone()))?;
         Counters::add(&self.shared.counters.checkpoints, 1);
+        removed.iter().try_for_each(|span| self.engine.reclaim(Space::Data, span))?;
         durable_indexes(&self.engine)
     }
 

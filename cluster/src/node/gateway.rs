@@ -47,9 +47,10 @@ impl Gateway {
     /// Completes when this node leads the range and has applied all entries of earlier leaders; the range then takes this
     /// epoch's proposals. May come before or after [`Leader::delegate`](super::Leader::delegate). `NotLeader` after
     /// [`ACCEPT_TIMEOUT`](crate::limits::ACCEPT_TIMEOUT); `CannotDelegate` if it has been accepted and not given back.
-    /// `version` is that of the range's spans at the meta leader, which this node has to reach first.
-    pub fn accept(&self, range: RangeId, version: u64) -> Proposal {
-        self.submit(|waiter| Event::Accept { epoch: self.lease.clone(), range, version, waiter })
+    /// `version` is that of the range's spans at the meta leader, which this node has to reach first. `after` is the index with
+    /// which the meta leader has [reclaimed](super::Leader::reclaim) it just before.
+    pub fn accept(&self, range: RangeId, version: u64, after: u64) -> Proposal {
+        self.submit(|waiter| Event::Accept { epoch: self.lease.clone(), range, version, after, waiter })
     }
 
     /// The range takes no more proposals (`NotLeader`). Completes when all earlier ones are applied, and the transfer of its

@@ -1,5 +1,6 @@
 //! The proposal interface of a node under one lease. A batch validated under this lease is accepted under no other.
 
+use std::collections::BTreeMap;
 use std::ops::{Deref, Range};
 use std::sync::Arc;
 
@@ -8,7 +9,10 @@ use storage::engine::{RangeId, WriteBatch};
 
 use super::mailbox::Ticket;
 use super::{Node, Proposal};
-use crate::driver::Event;
+use crate::driver::{Change, Event};
+use crate::members::MemberState;
+use crate::placement::{Condition, NodeView};
+use crate::remote::Gate;
 use crate::{Descriptor, Lease, NodeId, ProposeError, Result, Route, SpanSet, SplitAt, keys};
 
 /// See the module documentation. When the lease is over everything is rejected with `LeadershipLost`.
@@ -73,7 +77,8 @@ impl Leader {
 
     /// Wins a range back, whether or not its leader helps or lives; also needed after it has been given back. Completes when
     /// it is served here, all entries of earlier leaders are applied, and the handler has been notified of them. Idempotent. A
-    /// node that cannot win it in time resigns: `LeadershipLost`.
+    /// node that cannot win it in time resigns: `LeadershipLost`. For a placed range it waits a second at most; reads of that then
+    /// wait instead, and the index is `u64::MAX`.
     pub fn reclaim(&self, range: RangeId) -> Proposal {
         self.submit(|waiter| Event::Reclaim { term: self.lease.term(), range, waiter })
     }
@@ -83,7 +88,58 @@ impl Leader {
         !self.lease.is_over() && (node == self.id || self.shared.can_lead(node))
     }
 
-    /// Whether something waits until all ranges are reclaimed: a change of the replicas, a snapshot, a hand-over, a low disk, or
+    /// The same of one range, which may be placed.
+    pub fn can_lead_range(&self, node: NodeId, range: &Descriptor) -> bool {
+        if !range.is_placed() {
+            return self.can_lead(node);
+        }
+        let is_fit = |view: &NodeView| view.id == node && view.condition == Condition::Live;
+        node == self.id || range.voters().contains(&node) && self.node_views().iter().any(is_fit)
+    }
+
+    /// The members, for the placement planner.
+    pub fn node_views(&self) -> Vec<NodeView> {
+        let followers = self.followers();
+        let view = |member: crate::members::Member| {
+            let condition = match followers.get(&member.id) {
+                _ if !member.state.stays() => Condition::Decommissioning,
+                _ if member.id == self.id && self.has_full_disk() => Condition::DiskFull,
+                Some(follower) if follower.is_dead => Condition::Dead,
+                Some(follower) if follower.is_live && follower.has_full_disk => Condition::DiskFull,
+                _ if member.state != MemberState::Active => Condition::Away,
+                follower if member.id == self.id || follower.is_some_and(|it| it.is_caught_up()) => {
+                    Condition::Live
+                }
+                _ => Condition::Away,
+            };
+            NodeView { id: member.id, locality: member.profile.locality, condition }
+        };
+        self.members().present().into_iter().map(view).collect()
+    }
+
+    /// Who leads the placed ranges that are served now.
+    pub fn placed_leaders(&self) -> BTreeMap<RangeId, NodeId> {
+        self.shared.leaders.lock().clone()
+    }
+
+    /// Changes a range as it is in `range`; `RangeChanged` if its spans are others by now.
+    pub fn change(&self, range: &Descriptor, change: Change) -> Proposal {
+        self.submit(|waiter| Event::Change { term: self.lease.term(), route: range.route(), change, waiter })
+    }
+
+    /// The placed ranges that cannot be read since the lease began. `true`: nothing of earlier leases can commit there any more,
+    /// and it has [intents](Node::intents). It opens when it is `recovered`. One without intents opens by itself.
+    pub fn unrecovered(&self) -> BTreeMap<RangeId, bool> {
+        let gates = self.shared.progress.gates().into_iter().filter(|(_, gate)| *gate != Gate::Reclaiming);
+        gates.map(|(range, gate)| (range, gate == Gate::Unrecovered)).collect()
+    }
+
+    /// The range shows no part of a commit that has not happened.
+    pub fn recovered(&self, range: RangeId) {
+        self.mailbox.post(Event::Recovered { term: self.lease.term(), range });
+    }
+
+    /// Whether something waits until all global ranges are reclaimed: a change of the replicas, a snapshot, a hand-over, a low disk, or
     /// a replica that a gateway does not reach. Nothing can be delegated meanwhile.
     pub fn needs_all_ranges(&self) -> bool {
         self.shared.needs_all_ranges()

@@ -8,6 +8,7 @@ use storage::log::RaftLog;
 
 use super::{Mailbox, Node, NodeOptions, Switch, Ticket};
 use crate::driver::{Driver, Event, InjectedBug, Parts};
+use crate::remote::Reads;
 use crate::{Applied, Env, Error, NoHandler, ProposeError, Result, Tso};
 
 impl Node {
@@ -22,6 +23,7 @@ impl Node {
     ) -> Result<(Arc<Node>, Driver<W>)> {
         let NodeOptions { node_id: id, network, reserve, .. } = options;
         let (mailbox, has_network) = (Arc::new(Mailbox::default()), network.is_some());
+        let transport = network.as_ref().map(|network| network.transport.clone());
         let bell = Arc::clone(&mailbox);
         let tso = Arc::new(Tso::new(Arc::clone(&env), Box::new(move || bell.post(Event::RaiseTsoLimit))));
         let handler = Arc::new(Switch([(); 2].map(|()| ArcSwap::from_pointee(Arc::new(NoHandler) as _))));
@@ -41,7 +43,8 @@ impl Node {
             return Err(Error::NotAlone);
         }
         let (ids, threads) = Default::default();
-        let node = Node { id, has_network, engine, env, tso, mailbox, shared, handler, ids, threads };
+        let reads = Reads::new(id, engine.clone(), shared.clone(), env.clone(), transport);
+        let node = Node { id, has_network, engine, env, tso, mailbox, shared, handler, reads, ids, threads };
         Ok((Arc::new(node), driver))
     }
 

@@ -68,7 +68,7 @@ impl Node {
 fn node_status(node: &Node, member: &Member, leader: Option<NodeId>) -> NodeStatus {
     let (id, profile) = (member.id, member.profile.clone());
     let in_range = |range: &Arc<Descriptor>| range.replicas.iter().find(|r| r.node == id).map(|r| r.role);
-    let roles: Vec<Option<Role>> = node.ranges().all().values().map(in_range).collect();
+    let roles: Vec<Option<Role>> = node.ranges().global().values().map(in_range).collect();
     let role = match &roles {
         _ if leader == Some(id) => "leader",
         roles if roles.iter().all(Option::is_none) => "none",

@@ -1,5 +1,7 @@
 //! What the owner of a table asks of the nodes that store it.
 
+use std::fmt;
+
 pub const DEFAULT_REPLICAS: u8 = 3;
 /// More would slow every commit, for failures that no cluster has at once.
 pub const MAX_VOTERS: u8 = 9;
@@ -34,4 +36,18 @@ pub enum Survive {
     Zone,
     /// No region has a majority of the voters.
     Region,
+}
+
+/// As the options of a tablespace.
+impl fmt::Display for Policy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.replicas {
+            Replicas::Count(count) => write!(f, "replicas={count}")?,
+            Replicas::All => f.write_str("replicas=all")?,
+        }
+        if !self.regions.is_empty() {
+            write!(f, " regions={}", self.regions.join(","))?;
+        }
+        f.write_str(if self.survive == Survive::Region { " survive=region" } else { "" })
+    }
 }

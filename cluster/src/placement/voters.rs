@@ -1,6 +1,6 @@
-//! Voter placement: a pure function from the cluster's state to a set of nodes. `driver::replicas` applies the result.
+//! The voters of the global ranges: a pure function from the cluster's state to a set of nodes. `driver::replicas` applies the result.
 //!
-//! Every node holds every range. Of one or two nodes one votes, of three or four three, of more five: an even number
+//! Of one or two nodes one votes, of three or four three, of more five: an even number
 //! survives no more failures than the odd one below it. The others are spare.
 
 use std::cmp::Reverse;
@@ -40,10 +40,15 @@ impl Candidate {
     }
 }
 
+/// The largest odd number up to `n`, and at least one.
+pub(super) fn odd(n: usize) -> usize {
+    n.saturating_sub(1) & !1 | 1
+}
+
 /// The voters that there should be, `leader` among them. Those of now, unless a majority of the new ones is caught up.
 pub(crate) fn voters(nodes: &[Candidate], leader: NodeId) -> BTreeSet<NodeId> {
     let count = |which: fn(&Candidate) -> bool| nodes.iter().filter(|node| which(node)).count();
-    let odd = |n: usize| (n.saturating_sub(1) & !1 | 1).min(MAX_VOTERS);
+    let odd = |n: usize| odd(n).min(MAX_VOTERS);
     // Deaths do not shrink the set: a majority of fewer disks would guarantee less.
     let size = odd(count(Candidate::is_fit)).max(count(|node| node.votes)).min(odd(count(|node| node.stays)));
     let mut chosen: Vec<&Candidate> = nodes.iter().filter(|node| node.id == leader).collect();

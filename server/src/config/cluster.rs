@@ -1,7 +1,7 @@
 //! The options of a cluster node, and of the commands that connect to one.
 
-use super::{ConfigError, Options, address, time, wrong};
-use cluster::limits::REPLACE_AFTER;
+use super::{ConfigError, Options, address, size, time, wrong};
+use cluster::limits::{REPLACE_AFTER, SNAPSHOT_RATE};
 use cluster::members::Locality;
 use cluster::net::Security;
 use std::net::SocketAddr;
@@ -11,6 +11,9 @@ use std::time::Duration;
 const RPC_PORT: u16 = 7432;
 /// An attacker who impersonates a node can try tokens without a rate limit.
 const MIN_TOKEN_LENGTH: usize = 16;
+const MIN_SNAPSHOT_RATE: u64 = 1 << 20;
+/// A lease has to outlast two round trips.
+const MAX_REGION_LATENCY: Duration = Duration::from_millis(200);
 
 /// How a node finds its cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +26,8 @@ pub struct ClusterConfig {
     pub locality: Locality,
     pub security: Security,
     pub replace_after: Duration,
+    pub snapshot_rate: u64,
+    pub region_latency: Option<Duration>,
 }
 
 impl ClusterConfig {
@@ -32,6 +37,8 @@ impl ClusterConfig {
             let others = [
                 ("locality", options.locality.is_some()),
                 ("replace-after", options.replace_after.is_some()),
+                ("snapshot-rate", options.snapshot_rate.is_some()),
+                ("region-latency", options.region_latency.is_some()),
                 ("join-token", options.join_token.is_some()),
                 ("join-token-file", options.join_token_file.is_some()),
             ];
@@ -69,6 +76,8 @@ impl ClusterConfig {
             locality: locality.map_err(|why| ConfigError(format!("locality: {why}")))?,
             security: security(options.insecure.unwrap_or(false), options.join_token.as_deref(), token_file)?,
             replace_after: options.replace_after.as_deref().map_or(Ok(REPLACE_AFTER), replace_after)?,
+            snapshot_rate: options.snapshot_rate.as_deref().map_or(Ok(SNAPSHOT_RATE), snapshot_rate)?,
+            region_latency: options.region_latency.as_deref().map(region_latency).transpose()?,
         }))
     }
 
@@ -123,6 +132,20 @@ fn with_port(name: &str, text: &str, usual: u16) -> Result<String, ConfigError> 
 }
 
 /// Longer than the time to detect that a node is down.
+fn snapshot_rate(text: &str) -> Result<u64, ConfigError> {
+    let rate = size(text).filter(|rate| *rate >= MIN_SNAPSHOT_RATE);
+    rate.ok_or_else(|| ConfigError(format!("snapshot-rate: \"{text}\" is not a size of at least 1MiB")))
+}
+
+fn region_latency(text: &str) -> Result<Duration, ConfigError> {
+    let latency = time("region-latency", text)?;
+    if latency > MAX_REGION_LATENCY {
+        wrong("region-latency: at most 200ms are possible")
+    } else {
+        Ok(latency)
+    }
+}
+
 fn replace_after(text: &str) -> Result<Duration, ConfigError> {
     let after = time("replace-after", text)?;
     if after < Duration::from_secs(2) { wrong("replace-after: at least 2s are needed") } else { Ok(after) }

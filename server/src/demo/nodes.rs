@@ -14,11 +14,13 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
 /// Until all nodes have joined and caught up.
-const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(120);
 /// Until every node leads a range, unless an option says otherwise.
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 const RPC_PORT: u16 = 7432;
+const REGIONS: [&str; 3] = ["eu", "us", "asia"];
+const REGION_LATENCY: &str = "60ms";
 
 /// One node of the demo.
 struct Member {
@@ -26,6 +28,8 @@ struct Member {
     sql: SocketAddr,
     http: SocketAddr,
     rpc: SocketAddr,
+    /// `None` in a demo of one region.
+    locality: Option<String>,
     /// `None` while it is killed.
     process: Option<Child>,
 }
@@ -33,13 +37,15 @@ struct Member {
 struct Demo {
     config: Config,
     members: Vec<Member>,
+    /// Options that a standalone node does not take, with their values.
+    cluster_options: Vec<[String; 2]>,
 }
 
 /// Runs until Ctrl-C, SIGTERM or the key `q`. The data directory of `options` takes those of the nodes.
-pub async fn run(options: Options, nodes: u32, with_load: bool) -> Result<(), StartError> {
+pub async fn run(options: Options, nodes: u32, regions: u32, with_load: bool) -> Result<(), StartError> {
     let (mut terminate, mut interrupt) =
         (signal(SignalKind::terminate()).map_err(failed)?, signal(SignalKind::interrupt()).map_err(failed)?);
-    let mut demo = Demo::new(options.load().map_err(failed)?, nodes)?;
+    let mut demo = Demo::new(options, nodes, regions as usize)?;
     let ended = tokio::select! {
         ended = demo.show(with_load) => ended,
         _ = terminate.recv() => Ok(()),
@@ -53,7 +59,15 @@ pub async fn run(options: Options, nodes: u32, with_load: bool) -> Result<(), St
 }
 
 impl Demo {
-    fn new(config: Config, nodes: u32) -> Result<Demo, StartError> {
+    fn new(mut options: Options, nodes: u32, regions: usize) -> Result<Demo, StartError> {
+        let cluster_options = [
+            ("--replace-after", options.replace_after.take()),
+            ("--snapshot-rate", options.snapshot_rate.take()),
+            ("--region-latency", options.region_latency.take().or(Some(REGION_LATENCY.to_owned()))),
+        ];
+        let cluster_options =
+            cluster_options.into_iter().filter_map(|(flag, value)| Some([flag.to_owned(), value?]));
+        let config = options.load().map_err(failed)?;
         if config.first_password.is_some() {
             return Err(failed("a demo of several nodes makes its own password"));
         }
@@ -71,7 +85,9 @@ impl Demo {
         let member = |number: u16| {
             let (sql, http) = (near(config.sql_addr, number)?, near(config.http_addr, number)?);
             let rpc = near(SocketAddr::from(([127, 0, 0, 1], rpc_port)), number)?;
+            let (region, zone) = (REGIONS[usize::from(number) % regions], usize::from(number) / regions + 1);
             Ok(Member {
+                locality: (regions > 1).then(|| format!("region={region},zone={region}-{zone}")),
                 dir: config.data_dir.join(format!("node{}", number + 1)),
                 sql,
                 http,
@@ -80,7 +96,7 @@ impl Demo {
             })
         };
         let members = (0..).take(nodes as usize).map(member).collect::<Result<_, StartError>>()?;
-        Ok(Demo { config, members })
+        Ok(Demo { config, members, cluster_options: cluster_options.collect() })
     }
 
     async fn show(&mut self, with_load: bool) -> Result<(), StartError> {
@@ -163,7 +179,8 @@ impl Demo {
         ] {
             command.args([flag, &address.to_string()]);
         }
-        command.args(passed_on(config, self.members.len()));
+        command.args(passed_on(config, self.members.len())).args(self.cluster_options.iter().flatten());
+        command.args(member.locality.iter().flat_map(|locality| ["--locality", locality]));
         if config.authentication == Authentication::Trust {
             command.args(["--insecure", "--insecure-anywhere"]);
         } else if at > 0 {
@@ -216,8 +233,10 @@ impl Demo {
             password.map_or((String::new(), "disable"), |password| (format!(":{password}"), "require"));
         let mut text = format!("PhantomDB {}, {} nodes\n", cluster::version::full(), self.members.len());
         for (member, id) in self.members.iter().zip(1..) {
+            let locality =
+                member.locality.as_ref().map(|locality| format!("  {locality}")).unwrap_or_default();
             text += &format!(
-                "  node {id}      SQL {}  HTTP http://{}  rpc {}\n",
+                "  node {id}      SQL {}  HTTP http://{}  rpc {}{locality}\n",
                 member.sql, member.http, member.rpc
             );
         }

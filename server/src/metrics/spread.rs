@@ -17,6 +17,16 @@ pub(super) fn write(page: &mut Page, role: &Role) {
     page.gauge("phantomdb_gateways", "Followers that run sessions", gateways as f64);
     let led = nodes.iter().map(|node| (node.id.to_string(), node.led_ranges as f64));
     page.gauges("phantomdb_led_ranges", "Ranges that the member `node` leads", "node", led);
+    let notes = leader.balancer.range_notes();
+    let in_state =
+        |state: &str| (state.to_owned(), notes.iter().filter(|note| note.state == state).count() as f64);
+    let help = "Placed ranges whose `state` is `unavailable`, `under-replicated`, `moving` or `unmet`";
+    page.gauges(
+        "phantomdb_placed_ranges",
+        help,
+        "state",
+        ["unavailable", "under-replicated", "moving", "unmet"].into_iter().map(in_state),
+    );
     let help = "Decisions of the balancer, by `action`: `spread`, `gather`, `move`, or `stay` together";
     page.counters("phantomdb_balancer_decisions", help, "action", leader.balancer.decisions());
 }

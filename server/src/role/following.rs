@@ -8,7 +8,7 @@ use futures::FutureExt;
 use sql::follower::QueryServer;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::engine::{RangeId, WriteBatch};
+use storage::engine::{RangeId, Span, WriteBatch};
 use tokio_util::sync::CancellationToken;
 use txn::{Limits, Replica};
 
@@ -32,14 +32,17 @@ impl RangeHandler for Handler {
     fn replaced(&self) {
         self.0.replaced();
     }
+
+    fn gained(&self, _: &[Span]) {
+        self.0.forget();
+    }
 }
 
 impl Following {
     pub(super) fn start(role: &Role) -> Arc<Following> {
         let (node, stopped) = (&role.node, CancellationToken::new());
         // Every batch would have to be looked up in a cache of rows, for the sake of statements that mostly scan.
-        let replica =
-            Replica::new(node.cluster.engine().clone(), Limits { cache_bytes: 0, ..node.budget.txn.clone() });
+        let replica = Replica::of_node(&node.cluster, Limits { cache_bytes: 0, ..node.budget.txn.clone() });
         node.cluster.set_handler(Arc::new(NoHandler));
         node.cluster.set_replica_handler(Arc::new(Handler(replica.clone())));
         tokio::spawn(stopped.clone().run_until_cancelled_owned(tidy(replica.clone())));

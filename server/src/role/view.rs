@@ -17,7 +17,7 @@ use sql::shared::{Cluster, NodeRole, NodeRow, RangeRow, Recorder, Stream};
 use sql::{SqlError, SqlState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use storage::engine::{ApplyState, Engine as _, RangeId, Snapshot as _};
+use storage::engine::{ApplyState, RangeId};
 
 /// Who knows where ranges are led and sessions run.
 pub(super) enum Source {
@@ -82,7 +82,7 @@ impl Cluster for View {
 
     fn ranges(&self) -> Vec<RangeRow> {
         let ids = |nodes: Vec<NodeId>| nodes.into_iter().map(|node| node.0).collect();
-        let (engine, meta_leader) = (self.cluster.engine(), self.cluster.leader_id());
+        let meta_leader = self.cluster.leader_id().map(|node| node.0);
         let status = match &self.source {
             Source::MetaLeader(balancer) => balancer.status(),
             Source::Gateway(client) => client.status(),
@@ -92,17 +92,20 @@ impl Cluster for View {
             id: range.range.0,
             start_key: range.spans.first().map(|span| span.lo.clone()).unwrap_or_default(),
             end_key: range.spans.last().map(|span| span.hi.clone()).unwrap_or_default(),
-            leader: status.leaders.get(&range.range.0).copied().or(meta_leader.map(|node| node.0)),
+            leader: status
+                .leaders
+                .get(&range.range.0)
+                .copied()
+                .or(meta_leader.filter(|_| !range.is_placed())),
             commits_per_second: status.loads.get(&range.range.0).copied().unwrap_or(0.0),
             voters: ids(range.voters()),
             learners: ids(range.nodes(&[Role::Learner, Role::Outgoing])),
-            applied_index: engine
-                .snapshot()
-                .state(range.range)
-                .ok()
-                .flatten()
-                .map_or(0, |state| state.applied),
-            bytes: range.spans.iter().map(|span| engine.approx_bytes(span).ok()).sum(),
+            applied_index: self.cluster.known_state(range.range).map_or(0, |state| state.applied),
+            bytes: match status.placed.get(&range.range.0) {
+                Some(placed) => placed.bytes,
+                None => self.cluster.range_bytes(&range).ok(),
+            },
+            placed: status.placed.get(&range.range.0).cloned(),
         };
         self.cluster.ranges().all().into_values().map(row).collect()
     }

@@ -1,7 +1,7 @@
 //! Carries out the `planner`'s decisions, at the meta leader and for one lease. It alone moves leaders, starts splits by size
 //! or load, and keeps table groups together.
 
-use super::planner::{Action, Decision, NodeLoad, Picture, Planner};
+use super::planner::{Action, Candidates, Decision, NodeLoad, Picture, Planner};
 use super::{CpuMeter, Directory};
 use crate::role::{Role, node_rows, until};
 use crate::store::{RANGE_LEADERS, Store};
@@ -39,7 +39,8 @@ const SPLIT_CHECK_BYTES: u64 = 16 << 20;
 const MAX_SPLIT_CHECK_INTERVALS: u64 = 60;
 /// How soon after a change of the catalog new storage joins its table group.
 const ALIGN_INTERVAL: Duration = Duration::from_millis(500);
-/// Without `--range-size`. A split pays only if it can move work, so this holds only while the cluster is spread.
+/// Without `--range-size`. A split pays only if it can move work, so this holds only while the cluster is spread, or has
+/// more nodes than a range has replicas.
 const SPREAD_RANGE_BYTES: u64 = 512 << 20;
 /// How long `pg_move_leader` waits for a node to become a gateway that can lead.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -104,6 +105,10 @@ impl Balancer {
             tokio::spawn(self.stopped.clone().run_until_cancelled_owned(self.clone().balance(sql.clone())));
         }
         tokio::spawn(self.stopped.clone().run_until_cancelled_owned(self.clone().align(sql.clone())));
+        if self.net.is_some() || self.db.ranges().has_placed() {
+            let placement = self.clone().place(sql.clone(), range_size.unwrap_or(SPREAD_RANGE_BYTES));
+            tokio::spawn(self.stopped.clone().run_until_cancelled_owned(placement));
+        }
         if self.net.is_some() || range_size.is_some() {
             let splits = self.clone().split_large(sql.clone(), range_size);
             tokio::spawn(self.stopped.clone().run_until_cancelled_owned(splits));
@@ -126,6 +131,10 @@ impl Balancer {
         &self.leader
     }
 
+    pub(super) fn db(&self) -> &TxnDb {
+        &self.db
+    }
+
     /// How many there were of each kind.
     pub(crate) fn decisions(&self) -> impl Iterator<Item = (&'static str, u64)> {
         Action::ALL.into_iter().map(|action| (action.name(), self.decisions[action as usize].load(Relaxed)))
@@ -135,18 +144,25 @@ impl Balancer {
     pub(crate) fn status(&self) -> Status {
         Status {
             nodes: self.nodes().into_iter().map(super::service::encode_node).collect(),
-            leaders: self.db.leaders().into_iter().map(|(range, node)| (range.0, node.0)).collect(),
+            placed: self.placed().into_iter().map(|(range, placed)| (range.0, placed)).collect(),
+            leaders: self.raft_leaders().into_iter().map(|(range, node)| (range.0, node.0)).collect(),
             loads: self.db.range_loads().into_iter().map(|(range, load)| (range.0, load)).collect(),
         }
     }
 
+    /// Of the ranges that are delegated or placed.
+    fn raft_leaders(&self) -> BTreeMap<RangeId, NodeId> {
+        self.leader.placed_leaders().into_iter().chain(self.db.leaders()).collect()
+    }
+
     /// The rows of `pg_nodes`.
     pub(crate) fn nodes(&self) -> Vec<NodeRow> {
-        let (mut rows, leaders, gateways) = (node_rows(&self.leader), self.db.leaders(), self.gateways());
+        let (mut rows, leaders, gateways) = (node_rows(&self.leader), self.raft_leaders(), self.gateways());
+        let ranges = self.leader.ranges().all();
         for row in &mut rows {
             let (node, is_leader) = (NodeId(row.id), row.role == NodeRole::Leader);
             let leads = |range: &&RangeId| leaders.get(range).map_or(is_leader, |leader| *leader == node);
-            row.led_ranges = self.leader.ranges().all().keys().filter(leads).count() as u64;
+            row.led_ranges = ranges.keys().filter(leads).count() as u64;
             row.is_gateway = gateways.iter().any(|gateway| gateway.node == row.id);
             row.sessions = self.sessions_where(|other| other == node).into();
         }
@@ -157,7 +173,10 @@ impl Balancer {
     pub(crate) async fn move_leader(&self, range: RangeId, node: NodeId) -> sql::Result<()> {
         let missing =
             |what, id| SqlError::new(SqlState::UNDEFINED_OBJECT, format!("{what} {id} does not exist"));
-        self.leader.ranges().get(range).ok_or_else(|| missing("range", range.0))?;
+        let known = self.leader.ranges().get(range).ok_or_else(|| missing("range", range.0))?;
+        if known.is_placed() && node == self.leader.id() && !known.voters().contains(&node) {
+            return Err(cannot_move(range, node, "the node is not a healthy voter"));
+        }
         if node != self.leader.id() {
             self.leader
                 .members()
@@ -171,8 +190,10 @@ impl Balancer {
         if node != self.leader.id() {
             self.set_wants_gateways(true);
             let is_open = || self.gateways().iter().any(|gateway| gateway.node == node.0 && gateway.is_open);
-            until(JOIN_TIMEOUT, || self.stopped.is_cancelled() || is_open() && self.leader.can_lead(node))
-                .await;
+            until(JOIN_TIMEOUT, || {
+                self.stopped.is_cancelled() || is_open() && self.leader.can_lead_range(node, &known)
+            })
+            .await;
         }
         self.db.move_leader(range, node).await.map_err(|error| match error {
             txn::Error::CannotMove { reason } => cannot_move(range, node, reason),
@@ -199,7 +220,7 @@ impl Balancer {
         if !is_voter || is_draining || !self.leader.followers().get(&node).is_some_and(|it| it.is_sound()) {
             return Err(refuse("the node is not a healthy voter"));
         }
-        self.require_feature().await.map_err(|error| refuse(&error))
+        self.require(RANGE_LEADERS).await.map_err(|error| refuse(&error))
     }
 
     /// Sends directives to one follower and keeps its reports, until the channel closes.
@@ -289,7 +310,7 @@ impl Balancer {
             let mut planner = self.planner.lock().await;
             let plan = planner.plan(&self.picture(&sql), || self.sampled_commits());
             plan.decisions.into_iter().for_each(|decision| self.record(decision));
-            self.set_wants_gateways(plan.wants_gateways && self.require_feature().await.is_ok());
+            self.set_wants_gateways(plan.wants_gateways && self.require(RANGE_LEADERS).await.is_ok());
             let moves = futures::stream::iter(
                 plan.moves.into_iter().filter(|_| !self.is_stepping_down.load(Relaxed)),
             );
@@ -315,10 +336,15 @@ impl Balancer {
     fn picture(&self, sql: &SqlNode) -> Picture {
         let (meta_leader, leaders) = (self.leader.id(), self.db.leaders());
         let own = NodeLoad { cpu: self.cpu.share(), is_open: true, can_lead: true };
-        let mut nodes = BTreeMap::from([(meta_leader, own)]);
+        let (mut nodes, followers) = (BTreeMap::from([(meta_leader, own)]), self.leader.followers());
+        let of_range = |(range, status): (RangeId, txn::RangeStatus)| {
+            (range, Candidates { has_home: !status.policy.regions.is_empty(), nodes: status.leaders })
+        };
+        let candidates = BTreeMap::from_iter(self.db.placed_ranges().into_iter().map(of_range));
         for (node, (_, report)) in self.followers.lock().iter().filter(|(_, (_, report))| report.is_available)
         {
-            let can_lead = self.leader.can_lead(*node);
+            let can_lead = self.leader.can_lead(*node)
+                || !candidates.is_empty() && followers.get(node).is_some_and(|it| it.is_caught_up());
             nodes.insert(*node, NodeLoad { cpu: report.cpu, is_open: report.is_open, can_lead });
         }
         let ranges = self.leader.ranges().all().into_keys().filter(|range| *range != META);
@@ -331,6 +357,7 @@ impl Balancer {
             meta_leader,
             older_member: self.leader.members().present().into_iter().find(is_older).map(|member| member.id),
             nodes,
+            candidates,
             leaders: ranges
                 .map(|range| (range, leaders.get(&range).copied().unwrap_or(meta_leader)))
                 .collect(),
@@ -345,17 +372,16 @@ impl Balancer {
     }
 
     /// From now on the cluster rejects older nodes.
-    async fn require_feature(&self) -> Result<(), String> {
+    pub(super) async fn require(&self, feature: &'static str) -> Result<(), String> {
         let (net, leader, store) = (self.net.clone(), self.leader.clone(), self.store.clone());
-        if leader.members().features().contains(RANGE_LEADERS)
-            && store.features().iter().any(|it| it == RANGE_LEADERS)
-        {
+        let is_known = net.is_none() || leader.members().features().contains(feature);
+        if is_known && store.features().iter().any(|it| it == feature) {
             return Ok(());
         }
         let require = move || {
-            let required = net.map_or(Ok(()), |net| net.require(&leader, RANGE_LEADERS));
-            required.map_err(|error| format!("it needs the feature {RANGE_LEADERS}, and {error}"))?;
-            store.name(RANGE_LEADERS).map_err(|error| error.to_string())
+            let required = net.map_or(Ok(()), |net| net.require(&leader, feature));
+            required.map_err(|error| format!("it needs the feature {feature}, and {error}"))?;
+            store.name(feature).map_err(|error| error.to_string())
         };
         tokio::task::spawn_blocking(require).await.map_err(|error| error.to_string())?
     }
@@ -387,7 +413,8 @@ impl Balancer {
             .clamp(1, MAX_SPLIT_CHECK_INTERVALS);
         loop {
             sleep(SPLIT_CHECK_INTERVAL * intervals as u32).await;
-            let is_spread = self.wants_gateways.load(Relaxed);
+            let is_spread =
+                self.wants_gateways.load(Relaxed) || super::placement::has_spare_nodes(&self.leader);
             let Some(max) = range_size.or(is_spread.then_some(SPREAD_RANGE_BYTES)) else { continue };
             if let Err(error) = sql.split_by_size(max).await
                 && !self.leader.lease().is_over()

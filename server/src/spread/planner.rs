@@ -39,6 +39,26 @@ pub(super) struct Picture {
     pub(super) nodes: BTreeMap<NodeId, NodeLoad>,
     /// Of every range that holds rows.
     pub(super) leaders: BTreeMap<RangeId, NodeId>,
+    /// Of the placed ones.
+    pub(super) candidates: BTreeMap<RangeId, Candidates>,
+}
+
+/// The nodes that may lead a placed range.
+#[derive(Clone)]
+pub(super) struct Candidates {
+    pub(super) nodes: Vec<NodeId>,
+    /// They are those of its home region. One of them leads it, unless `phantom.spread` is off.
+    pub(super) has_home: bool,
+}
+
+impl Picture {
+    fn may_lead(&self, node: NodeId, range: RangeId) -> bool {
+        self.candidates.get(&range).is_none_or(|it| it.nodes.contains(&node))
+    }
+
+    fn has_home(&self, range: RangeId) -> bool {
+        self.candidates.get(&range).is_some_and(|it| it.has_home)
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -146,6 +166,11 @@ impl Planner {
             (SpreadMode::Always, None) => self.spread_always(picture),
             (SpreadMode::Auto, None) => split_into = self.follow_load(picture, commits),
         }
+        if picture.settings.mode != SpreadMode::Off {
+            let mut layout = self.layout(picture, Duration::ZERO);
+            let moved = layout.bring_to_replicas(|range| picture.has_home(range));
+            self.assign(picture, moved, "it is in the range's region");
+        }
         let is_delegated = |placement: &Placement| placement.node != picture.meta_leader;
         Plan {
             wants_gateways: self.is_spread || self.assignment.values().any(is_delegated),
@@ -157,6 +182,8 @@ impl Planner {
 
     /// Forgets the nodes that have gone, and old pins.
     fn expire(&mut self, picture: &Picture) {
+        self.assignment
+            .retain(|range, it| picture.leaders.contains_key(range) && picture.may_lead(it.node, *range));
         let before = self.assignment.len();
         self.assignment.retain(|_, placement| picture.nodes.contains_key(&placement.node));
         if self.assignment.len() < before {
@@ -170,9 +197,9 @@ impl Planner {
             placement.is_pinned &= picture.now - placement.since < picture.settings.gather_delay;
         }
         if !self.is_spread {
-            let is_delegated = |it: &&Placement| !it.is_pinned && it.node != picture.meta_leader;
-            let count = self.assignment.values().filter(is_delegated).count();
-            self.assignment.retain(|_, placement| placement.is_pinned);
+            let expired =
+                self.assignment.extract_if(.., |range, it| !it.is_pinned && !picture.has_home(*range));
+            let count = expired.filter(|(_, it)| it.node != picture.meta_leader).count();
             if count > 0 {
                 self.decide(
                     Action::Move,
@@ -273,6 +300,7 @@ impl Planner {
             leaders: picture.leaders.keys().map(|range| (*range, node_of(range))).collect(),
             fixed: fixed.map(|(range, _)| *range).chain([FIRST_DATA]).collect(),
             targets: picture.nodes.iter().filter(|(_, node)| node.can_lead).map(|(id, _)| *id).collect(),
+            allowed: picture.candidates.iter().map(|(range, it)| (*range, it.nodes.clone())).collect(),
         }
     }
 

@@ -85,26 +85,24 @@ async fn split(services: &Services, balancer: &Balancer, split: proto::Split) ->
     if let Some(parent) = db.ranges().get(range).filter(|parent| Some(parent.version) == split.version) {
         db.split_range(&parent, SplitAt::Spans(decode_spans(split.spans))).await.map_err(sql::txn_error)?;
     }
-    applied(balancer, range)
+    Ok(applied(balancer, range))
 }
 
 async fn move_spans(services: &Services, balancer: &Balancer, it: proto::MoveSpans) -> sql::Result<Outcome> {
     let source = Route { range: RangeId(it.source), version: it.source_version };
     let target = Route { range: RangeId(it.target), version: it.target_version };
     services.sql.db.move_spans(source, target, decode_spans(it.spans)).await.map_err(sql::txn_error)?;
-    applied(balancer, target.range)
+    Ok(applied(balancer, target.range))
 }
 
 fn decode_spans(spans: Vec<proto::split::Span>) -> SpanSet {
     spans.into_iter().map(|span| Span { lo: span.lo.into(), hi: span.hi.into() }).collect()
 }
 
-fn applied(balancer: &Balancer, range: RangeId) -> sql::Result<Outcome> {
-    let state = balancer
-        .leader()
-        .apply_state(range)
-        .ok_or_else(|| sql::SqlError::internal("a change of no range"))?;
-    Ok(Outcome { error: None, applied_index: state.applied, applied_term: state.term })
+/// A placed range may be merged or unavailable by now. The gateway then learns of it from the directory.
+fn applied(balancer: &Balancer, range: RangeId) -> Outcome {
+    let state = balancer.leader().known_state(range).unwrap_or_default();
+    Outcome { error: None, applied_index: state.applied, applied_term: state.term }
 }
 
 fn outcome(result: sql::Result<Outcome>) -> Vec<u8> {

@@ -10,6 +10,7 @@ mod log;
 mod members;
 mod nodes;
 mod older;
+mod placement;
 mod remote_rows;
 mod sessions;
 mod spread;

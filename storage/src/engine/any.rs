@@ -2,6 +2,8 @@
 //!
 //! An enum and not `dyn`: the hot calls are a match and a direct call.
 
+use std::sync::Arc;
+
 use super::btree::BtreeIter;
 use super::hybrid::{HybridEngine, HybridIter, HybridSnapshot};
 use super::lsm::{LsmEngine, LsmIter, LsmSnapshot};
@@ -37,6 +39,15 @@ pub enum AnySnapshot {
     Hybrid(HybridSnapshot),
     Lsm(LsmSnapshot),
     Mem(MemSnapshot),
+    Dyn(Arc<dyn DynSnapshot>),
+}
+
+/// A `Snapshot` that a layer above puts together, as from the engines of several nodes.
+pub trait DynSnapshot: Send + Sync {
+    fn get(&self, space: Space, key: &[u8], mode: ReadMode) -> Result<Option<Value>>;
+    fn get_le_ts(&self, user_key: &[u8], ts: Ts, mode: ReadMode) -> Result<Option<(Ts, Value)>>;
+    fn iter(self: Arc<Self>, space: Space, span: &Span, mode: ReadMode) -> Result<AnyIter>;
+    fn state(&self, range: RangeId) -> Result<Option<ApplyState>>;
 }
 
 /// A cursor of any engine.
@@ -45,6 +56,7 @@ pub enum AnyIter {
     Hybrid(HybridIter),
     Lsm(LsmIter),
     Mem(MemIter),
+    Dyn(Box<dyn Iter + Sync>),
 }
 
 impl From<MemEngine> for AnyEngine {
@@ -149,11 +161,11 @@ impl Snapshot for AnySnapshot {
     type Iter = AnyIter;
 
     fn get(&self, space: Space, key: &[u8], mode: ReadMode) -> Result<Option<Value>> {
-        each!(self, snapshot => snapshot.get(space, key, mode))
+        each!(self, snapshot => snapshot.get(space, key, mode), Dyn)
     }
 
     fn get_le_ts(&self, user_key: &[u8], ts: Ts, mode: ReadMode) -> Result<Option<(Ts, Value)>> {
-        each!(self, snapshot => snapshot.get_le_ts(user_key, ts, mode))
+        each!(self, snapshot => snapshot.get_le_ts(user_key, ts, mode), Dyn)
     }
 
     fn iter(&self, space: Space, span: &Span, mode: ReadMode) -> Result<AnyIter> {
@@ -161,36 +173,37 @@ impl Snapshot for AnySnapshot {
             AnySnapshot::Hybrid(snapshot) => snapshot.iter(space, span, mode),
             AnySnapshot::Lsm(snapshot) => Ok(AnyIter::Lsm(snapshot.iter(space, span, mode)?)),
             AnySnapshot::Mem(snapshot) => Ok(AnyIter::Mem(snapshot.iter(space, span, mode)?)),
+            AnySnapshot::Dyn(snapshot) => snapshot.clone().iter(space, span, mode),
         }
     }
 
     fn state(&self, range: RangeId) -> Result<Option<ApplyState>> {
-        each!(self, snapshot => snapshot.state(range))
+        each!(self, snapshot => snapshot.state(range), Dyn)
     }
 }
 
 impl Iter for AnyIter {
     fn seek_ge(&mut self, key: &[u8]) -> Result<bool> {
-        each!(self, iter => iter.seek_ge(key), Btree)
+        each!(self, iter => iter.seek_ge(key), Btree, Dyn)
     }
 
     fn seek_lt(&mut self, key: &[u8]) -> Result<bool> {
-        each!(self, iter => iter.seek_lt(key), Btree)
+        each!(self, iter => iter.seek_lt(key), Btree, Dyn)
     }
 
     fn next(&mut self) -> Result<bool> {
-        each!(self, iter => iter.next(), Btree)
+        each!(self, iter => iter.next(), Btree, Dyn)
     }
 
     fn prev(&mut self) -> Result<bool> {
-        each!(self, iter => iter.prev(), Btree)
+        each!(self, iter => iter.prev(), Btree, Dyn)
     }
 
     fn key(&self) -> &[u8] {
-        each!(self, iter => iter.key(), Btree)
+        each!(self, iter => iter.key(), Btree, Dyn)
     }
 
     fn value(&self) -> &[u8] {
-        each!(self, iter => iter.value(), Btree)
+        each!(self, iter => iter.value(), Btree, Dyn)
     }
 }

@@ -295,7 +295,11 @@ impl Engine for LsmEngine {
 }
 
 fn push_state(store: &Store, out: &mut rocksdb::WriteBatch, range: RangeId, state: ApplyState) {
-    out.put_cf(store.family(ColumnFamilyId::Meta), store::range_key(range), store::encode_state(state));
+    let (family, key) = (store.family(ColumnFamilyId::Meta), store::range_key(range));
+    match state {
+        ApplyState::ABSENT => out.delete_cf(family, key),
+        state => out.put_cf(family, key, store::encode_state(state)),
+    }
 }
 
 /// Adds one effect to a batch.

@@ -124,7 +124,10 @@ impl Engine for MemEngine {
         let mut state = self.state.lock();
         for (range, batch, applied) in iteration {
             batch.iter().try_for_each(|op| state.apply(op))?;
-            state.live.states.insert(*range, *applied);
+            match *applied {
+                ApplyState::ABSENT => state.live.states.remove(range),
+                applied => state.live.states.insert(*range, applied),
+            };
             state.dirty += batch.as_bytes().len() as u64;
         }
         Ok(())

@@ -113,10 +113,10 @@ impl Site {
     }
 
     fn transfer_leaders(&self) -> Result<(), String> {
-        let nodes = held(&self.targets).len();
-        self.administer(&format!(
-            "SELECT pg_move_leader(id, leader % {nodes} + 1) FROM pg_ranges WHERE id > 2 AND tables <> '{{}}'"
-        ))
+        self.administer(
+            "SELECT pg_move_leader(id, voters[array_position(voters, leader) % cardinality(voters) + 1]) \
+             FROM pg_ranges WHERE id > 2 AND tables <> '{}'",
+        )
     }
 
     /// Gives a table a range from each of these values on.

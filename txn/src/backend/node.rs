@@ -10,7 +10,7 @@ use cluster::{
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, select};
 use storage::Ts;
-use storage::engine::{AnyEngine, RangeId, WriteBatch};
+use storage::engine::{AnyEngine, RangeId, Span, WriteBatch};
 
 use super::{Backend, Job, Proposed, Rejected};
 use crate::distributed::Role;
@@ -36,15 +36,23 @@ impl Backend for Leader {
         Node::ranges(self)
     }
 
+    fn node(&self) -> Option<&Node> {
+        Some(self)
+    }
+
+    fn leader(&self) -> Option<&Leader> {
+        Some(self)
+    }
+
     fn propose(&self, route: Route, batch: WriteBatch) -> Proposed {
-        within_lease(self, Leader::propose(self, route, batch))
+        let copy = copy_if_placed(self, route, &batch);
+        within_lease(self, Leader::propose(self, route, batch), copy)
     }
 
     fn propose_together(&self, batches: Vec<(Route, WriteBatch)>) -> Vec<Proposed> {
-        Leader::propose_together(self, batches)
-            .into_iter()
-            .map(|proposal| within_lease(self, proposal))
-            .collect()
+        let copies = Vec::from_iter(batches.iter().map(|(route, batch)| copy_if_placed(self, *route, batch)));
+        let proposals = Leader::propose_together(self, batches).into_iter().zip(copies);
+        proposals.map(|(proposal, copy)| within_lease(self, proposal, copy)).collect()
     }
 
     fn split_range<'a>(&'a self, parent: &'a Descriptor, at: SplitAt) -> BoxFuture<'a, cluster::Result<()>> {
@@ -88,6 +96,10 @@ impl Backend for Gateway {
 
     fn ranges(&self) -> &Ranges {
         Node::ranges(self)
+    }
+
+    fn node(&self) -> Option<&Node> {
+        Some(self)
     }
 
     /// The epoch ends before the proposer hears of an unknown outcome, and lets go of its latches.
@@ -147,9 +159,20 @@ fn pause(time: Duration) -> BoxFuture<'static, ()> {
     .boxed()
 }
 
-fn within_lease(leader: &Leader, proposal: Proposal) -> Proposed {
+/// This node may never apply it.
+fn copy_if_placed(node: &Node, route: Route, batch: &WriteBatch) -> Option<WriteBatch> {
+    (node.ranges().has_placed() && route.range > keys::FIRST_DATA).then(|| batch.clone())
+}
+
+fn within_lease(leader: &Leader, proposal: Proposal, copy: Option<WriteBatch>) -> Proposed {
     if !leader.has_network() {
         return result(proposal);
+    }
+    if let Some(batch) = copy {
+        let leader = leader.clone();
+        return result(async move {
+            until_ended(leader.lease(), proposal).await.inspect(|at| leader.notify(*at, &batch))
+        });
     }
     let lease = leader.lease().clone();
     result(async move { until_ended(&lease, proposal).await })
@@ -177,6 +200,9 @@ fn rejected(error: ProposeError) -> Rejected {
         ProposeError::RangeChanged => Rejected::Moved,
         ProposeError::DiskFull => Rejected::Not(Error::DiskFull),
         ProposeError::LeadershipLost => Rejected::Not(Error::LeadershipLost),
+        ProposeError::Unavailable(range) => {
+            Rejected::Not(storage::Error::Unavailable { range: range.0 }.into())
+        }
         ProposeError::Unknown => Rejected::Unknown(Error::OutcomeUnknown),
         other => Rejected::Not(Error::Cluster(Box::new(other))),
     }
@@ -185,8 +211,13 @@ fn rejected(error: ProposeError) -> Rejected {
 impl RangeHandler for Participant {
     fn applied(&self, range: RangeId, _index: u64, batch: &WriteBatch) {
         if range != keys::META {
+            self.taps.relay(range, batch);
             self.on_applied(batch);
         }
+    }
+
+    fn gained(&self, spans: &[Span]) {
+        self.on_gap(spans);
     }
 }
 

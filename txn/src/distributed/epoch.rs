@@ -172,15 +172,17 @@ async fn run(db: Arc<TxnDb>, epoch: Arc<Epoch>) {
     tracing::info!(node = channel.peer().0, epoch = number, "a gateway has left");
 }
 
-/// Gathers the ranges whenever replication needs that, for as long as the lease lasts.
+/// Gathers the global ranges whenever replication needs that, for as long as the lease lasts.
 async fn monitor(db: Weak<TxnDb>) {
     while let Some(pause) = db.upgrade().map(|db| db.backend.pause(RENEW_INTERVAL)) {
         pause.await;
         let Some(db) = db.upgrade().filter(|db| !db.backend.is_over()) else { return };
-        if db.peers.has_remote_ranges() && db.peers.leader_node().is_ok_and(|node| node.needs_all_ranges()) {
-            tracing::info!("gathering all ranges: replication needs them at the meta leader");
+        if db.peers.leader_node().is_ok_and(|node| node.needs_all_ranges())
+            && db.leaders().into_keys().any(|range| !db.ranges().is_placed(range))
+        {
+            tracing::info!("gathering all global ranges: replication needs them at the meta leader");
             // It fails only when the lease ends.
-            drop(db.gather().await);
+            drop(transfer::gather_global(&db).await);
         }
     }
 }

@@ -101,5 +101,5 @@ async fn renew(db: &TxnDb, node: &dyn GatewayNode, meta_leader: &Peer) -> Result
     db.observe(Ts(renewed.snapshot));
     db.raise_safe_points(renewed.safe_points.unwrap_or_default());
     node.renew(sent, Duration::from_micros(renewed.granted_micros));
-    Ok(())
+    db.close_gaps().await
 }

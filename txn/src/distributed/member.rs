@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::snapshot::AppliedIndexes;
-use cluster::{Applied, Gateway, Leader, Lease, Node, NodeId, ProposeError};
+use cluster::{Applied, Descriptor, Gateway, Leader, Lease, Node, NodeId, ProposeError};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use storage::engine::{ApplyState, RangeId};
@@ -18,7 +18,7 @@ pub(crate) trait Member: Send + Sync + 'static {
     fn lease(&self) -> &Arc<Lease>;
     /// The monotonic clock.
     fn mono(&self) -> Duration;
-    /// At or beyond every entry that the participant has been notified of.
+    /// At or beyond every entry that the participant has been notified of. `None`: the range cannot be read now.
     fn apply_state(&self, range: RangeId) -> Option<ApplyState>;
     /// Ends when the participant has been notified of these entries.
     fn reach(&self, applied_indexes: AppliedIndexes) -> Outcome;
@@ -28,7 +28,7 @@ pub(crate) trait Member: Send + Sync + 'static {
 pub(crate) trait LeaderNode: Member {
     fn delegate(&self, range: RangeId, to: NodeId) -> Outcome;
     fn reclaim(&self, range: RangeId) -> Outcome;
-    fn can_lead(&self, node: NodeId) -> bool;
+    fn can_lead(&self, node: NodeId, range: &Descriptor) -> bool;
     fn needs_all_ranges(&self) -> bool;
 }
 
@@ -36,7 +36,7 @@ pub(crate) trait LeaderNode: Member {
 pub(crate) trait GatewayNode: Member {
     fn renew(&self, sent: Duration, granted: Duration);
     fn end(&self);
-    fn accept(&self, range: RangeId, version: u64) -> Outcome;
+    fn accept(&self, range: RangeId, version: u64, after: u64) -> Outcome;
     fn give_back(&self, range: RangeId) -> Outcome;
 }
 
@@ -71,7 +71,7 @@ impl<N: Leased> Member for N {
     }
 
     fn apply_state(&self, range: RangeId) -> Option<ApplyState> {
-        Node::apply_state(self, range)
+        Node::known_state(self, range)
     }
 
     fn reach(&self, applied_indexes: AppliedIndexes) -> Outcome {
@@ -88,8 +88,8 @@ impl LeaderNode for Leader {
         Leader::reclaim(self, range).boxed()
     }
 
-    fn can_lead(&self, node: NodeId) -> bool {
-        Leader::can_lead(self, node)
+    fn can_lead(&self, node: NodeId, range: &Descriptor) -> bool {
+        Leader::can_lead_range(self, node, range)
     }
 
     fn needs_all_ranges(&self) -> bool {
@@ -106,8 +106,8 @@ impl GatewayNode for Gateway {
         Gateway::end(self);
     }
 
-    fn accept(&self, range: RangeId, version: u64) -> Outcome {
-        Gateway::accept(self, range, version).boxed()
+    fn accept(&self, range: RangeId, version: u64, after: u64) -> Outcome {
+        Gateway::accept(self, range, version, after).boxed()
     }
 
     fn give_back(&self, range: RangeId) -> Outcome {

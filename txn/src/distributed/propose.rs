@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Propose};
-use cluster::{Descriptor, Ranges, Route, SpanSet, SplitAt};
+use cluster::{Descriptor, Leader, Node, Ranges, Route, SpanSet, SplitAt};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use storage::Ts;
@@ -19,6 +19,7 @@ use super::peer::{Peer, Reply};
 use super::routing::Lead;
 use super::{Peers, wire};
 use crate::backend::{Backend, Job, Proposed, QUEUE_PAUSE, Rejected};
+use crate::db::off_thread;
 use crate::injected::Bug;
 use crate::participant::RANGE;
 use crate::{Error, Participant, Result, TxnDb};
@@ -32,7 +33,7 @@ pub(crate) struct RoutedBackend {
 }
 
 impl RoutedBackend {
-    fn leader(&self, range: RangeId) -> Option<Peer> {
+    fn leader_of(&self, range: RangeId) -> Option<Peer> {
         self.peers.has_remote_ranges().then(|| self.peers.routing.of_range(range).peer().cloned())?
     }
 
@@ -51,7 +52,11 @@ impl RoutedBackend {
         batch: &WriteBatch,
     ) -> Result<(), Rejected> {
         match reply.await {
-            Ok(proto::Proposed { applied: Some(applied), .. }) => self.reach(&applied).await,
+            Ok(proto::Proposed { applied: Some(applied), .. }) => {
+                self.reach(&applied).await?;
+                self.notify_if_placed(range, batch);
+                Ok(())
+            }
             Ok(proto::Proposed { has_split: true, .. }) => Err(Rejected::Moved),
             Ok(_) => Err(Rejected::Busy),
             Err(Error::DiskFull) => Err(Rejected::Not(Error::DiskFull)),
@@ -64,8 +69,23 @@ impl RoutedBackend {
                     self.wait().await?;
                 }
                 // Proposing it again is right either way, but a change feed would hear of it twice.
-                if has_arrived(&*self.local, batch).unwrap_or(false) { Ok(()) } else { Err(Rejected::Busy) }
+                loop {
+                    let (local, copy) = (self.local.clone(), batch.clone());
+                    match off_thread(move || Ok(has_arrived(&*local, &copy)?)).await {
+                        Ok(true) => break self.notify_if_placed(range, batch),
+                        Err(error) if error.passes() => self.wait().await?,
+                        Ok(false) | Err(_) => return Err(Rejected::Busy),
+                    }
+                }
+                Ok(())
             }
+        }
+    }
+
+    /// This node may never apply it. To hear of it twice does no harm.
+    fn notify_if_placed(&self, range: RangeId, batch: &WriteBatch) {
+        if self.local.ranges().is_placed(range) {
+            self.participant.on_applied(batch);
         }
     }
 
@@ -115,12 +135,20 @@ impl Backend for RoutedBackend {
         self.local.engine()
     }
 
+    fn node(&self) -> Option<&Node> {
+        self.local.node()
+    }
+
+    fn leader(&self) -> Option<&Leader> {
+        self.local.leader()
+    }
+
     fn ranges(&self) -> &Ranges {
         self.local.ranges()
     }
 
     fn propose(&self, route: Route, batch: WriteBatch) -> Proposed {
-        match self.leader(route.range) {
+        match self.leader_of(route.range) {
             Some(leader) => self.forward(leader, route, batch),
             None => self.local.propose(route, batch),
         }
@@ -129,7 +157,7 @@ impl Backend for RoutedBackend {
     fn propose_together(&self, batches: Vec<(Route, WriteBatch)>) -> Vec<Proposed> {
         let (mut local, mut forwarded) = (vec![], vec![]);
         for (route, batch) in batches {
-            forwarded.push(match self.leader(route.range) {
+            forwarded.push(match self.leader_of(route.range) {
                 Some(leader) => Some(self.forward(leader, route, batch)),
                 None => {
                     local.push((route, batch));

@@ -4,7 +4,7 @@
 //! before it takes its own. A node's newest timestamp is also *fresh* for the ranges that it leads, since it applies every
 //! commit there before the client hears of it. For other ranges only the oracle's is (`refresh`).
 //!
-//! Rows are always read from this node's replica. The leader of another range first *closes* the timestamp for a whole index: it
+//! Rows are read from this node's replica, or from any if it has none. The leader of another range first *closes* the timestamp for a whole index: it
 //! waits for the commits in progress, and says how far the reader has to apply. So a statement asks once an index and node,
 //! however many rows it reads.
 //!
@@ -13,9 +13,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use cluster::Descriptor;
 use cluster::keys::META;
+use cluster::limits::UNAVAILABLE_TIMEOUT;
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Close, Closed, ClosedIndex, Read, SafePoints, Seal, Timestamp};
 use cluster::snapshot::AppliedIndexes;
@@ -27,6 +29,7 @@ use super::epoch::{Epoch, safe_points};
 use super::peer::Peer;
 use super::read_lease::{self, Recalls};
 use super::wire;
+use crate::feed::Relay;
 use crate::injected::Bug;
 use crate::key::{self, Coverage};
 use crate::participant::cache::Newest;
@@ -86,8 +89,23 @@ impl TxnDb {
         let request = Kind::Timestamp(Timestamp { is_for_commit: true, close });
         let closed: Closed = self.peers.meta_leader().ok_or(Error::NotLeader)?.call(request).await?;
         let ts = Ts(closed.ts);
+        if closed.has_feed {
+            self.participant.taps.relay.get_or_init(|| self.relay());
+        }
         stamp(ts);
         self.admit(&closed.indexes, ts.prev()).await.map(|()| ts)
+    }
+
+    /// Passes on the batches of the placed ranges that this gateway leads: the meta leader may have no replica of them.
+    fn relay(&self) -> Relay {
+        // The participant holds the result, and the node holds the participant.
+        let (peers, backend) = (Arc::downgrade(&self.peers), Arc::downgrade(&self.local_backend));
+        Box::new(move |range, batch| {
+            let Some((peers, backend)) = peers.upgrade().zip(backend.upgrade()) else { return };
+            if backend.ranges().is_placed(range) && peers.routing.of_range(range).is_here() {
+                peers.meta_leader().inspect(|peer| peer.notify(Kind::Relay(wire::bytes(batch.as_bytes()))));
+            }
+        })
     }
 
     /// At a gateway: `seal`.
@@ -123,19 +141,29 @@ impl TxnDb {
             || self.participant.injected.has(Bug::RemoteRangesUnclosed)
     }
 
-    /// Has the leaders of a span close `ts`. If one of them has just changed, the span is still open afterwards.
-    pub(crate) async fn close_remote(&self, span: &Span, ts: Ts) -> Result<()> {
+    /// Has the leaders of a span close `ts`. If one of them has just changed, the span is still open afterwards. `since`: when the
+    /// first attempt failed.
+    pub(crate) async fn close_remote(&self, span: &Span, ts: Ts, since: &mut Option<Duration>) -> Result<()> {
         let asked_at = self.peers.read_leases.recalls();
         let indexes = close_elsewhere(self, self.peers.epoch(), std::slice::from_ref(span), ts).await;
         self.admit(&indexes, ts).await?;
         self.hold_leases(&indexes, ts, asked_at);
-        if self.is_complete(span, ts) { Ok(()) } else { self.await_leader().await }
+        let is_open =
+            |range: &Arc<Descriptor>| range.range != META && !self.has_closed(prefix_of(span), range, ts);
+        let Some(open) = self.backend.ranges().overlapping(span).into_iter().find(is_open) else {
+            return Ok(());
+        };
+        let now = self.peers.member()?.mono();
+        if open.is_placed() && *since.get_or_insert(now) + UNAVAILABLE_TIMEOUT <= now {
+            return Err(storage::Error::Unavailable { range: open.range.0 }.into());
+        }
+        self.await_leader().await
     }
 
     /// Waits until a large transaction's rows of a temporary table have come through the log.
     pub(super) async fn await_logged(&self, span: &Span, ts: Ts) -> Result<()> {
         while !self.is_complete(span, ts) {
-            self.close_remote(span, ts).await?;
+            self.close_remote(span, ts, &mut None).await?;
         }
         Ok(())
     }
@@ -230,11 +258,15 @@ pub(super) async fn timestamp(db: &Arc<TxnDb>, from: &Epoch, request: Timestamp)
         // A wait here could be for a commit that waits for this one's timestamp.
         let ts = Box::pin(db.now()).await?;
         let indexes = spans.iter().filter_map(|span| try_close_here(db, span, ts.prev())).collect();
-        return Ok(Closed { ts: ts.0, indexes });
+        return Ok(Closed { ts: ts.0, indexes, has_feed: db.participant.taps.is_open() });
     }
     db.refresh().await?;
     let ts = db.snapshot_ts();
-    Ok(Closed { ts: ts.0, indexes: Box::pin(close_all(db, from.peer.epoch, &spans, ts)).await? })
+    Ok(Closed {
+        ts: ts.0,
+        indexes: Box::pin(close_all(db, from.peer.epoch, &spans, ts)).await?,
+        has_feed: false,
+    })
 }
 
 pub(super) async fn seal(db: &TxnDb, from: &Epoch, seal: Seal) -> Result<SafePoints> {
@@ -244,7 +276,11 @@ pub(super) async fn seal(db: &TxnDb, from: &Epoch, seal: Seal) -> Result<SafePoi
 
 pub(super) async fn close(db: &Arc<TxnDb>, from: u32, close: Close) -> Result<Closed> {
     let spans: Vec<Span> = close.spans.into_iter().map(wire::span).collect();
-    Ok(Closed { ts: close.ts, indexes: Box::pin(close_all(db, from, &spans, Ts(close.ts))).await? })
+    Ok(Closed {
+        ts: close.ts,
+        indexes: Box::pin(close_all(db, from, &spans, Ts(close.ts))).await?,
+        has_feed: false,
+    })
 }
 
 pub(super) async fn read(db: &Arc<TxnDb>, read: Read) -> Result<proto::Version> {

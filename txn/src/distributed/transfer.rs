@@ -12,12 +12,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::time::Duration;
 
+use cluster::driver::Change;
 use cluster::keys::{FIRST_DATA, META};
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Holds, Recall};
 use cluster::{Descriptor, NodeId, ProposeError, SpanSet};
-use futures::future::try_join_all;
+use futures::future::{Either, join_all, select, try_join_all};
 use parking_lot::Mutex;
 use storage::engine::RangeId;
 use tokio::sync::Notify;
@@ -34,6 +36,9 @@ use crate::{Error, Result, TxnDb, Uncancellable};
 /// which costs the lease.
 pub(crate) const MAX_CONCURRENT_RECALLS: usize = 32;
 
+/// How long a range takes no commits while it waits for those in progress. One may wait for a range that is unavailable.
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
+
 /// The moves that are under way, one a range.
 #[derive(Default)]
 pub(super) struct Moves {
@@ -41,11 +46,17 @@ pub(super) struct Moves {
     released: Notify,
     /// How many `Gathered` there are.
     gatherers: AtomicUsize,
+    /// How many calls of `with_ranges_drained` there are.
+    drainers: AtomicUsize,
 }
 
 struct Claim<'m>(&'m Moves, RangeId);
 
 impl Moves {
+    pub(super) fn is_draining(&self) -> bool {
+        self.drainers.load(SeqCst) > 0
+    }
+
     async fn claim(&self, range: RangeId) -> Claim<'_> {
         loop {
             let released = self.released.notified();
@@ -89,11 +100,11 @@ impl TxnDb {
             let _claim = db.peers.moves.claim(range).await;
             let target = target(&db, range, to)?;
             let leader = db.peers.routing.of_range(range).peer().map(|peer| peer.epoch);
-            if leader == target.as_ref().map(|epoch| epoch.peer.epoch) {
+            if leader.is_some() && leader == target.as_ref().map(|epoch| epoch.peer.epoch) {
                 return Ok(());
             }
             recall(&db, range).await?;
-            let Some(target) = target else { return Ok(()) };
+            let Some(target) = target else { return lead_here(&db, range).await };
             delegate(&db, range, &target).await
         })
         .await
@@ -127,6 +138,25 @@ impl TxnDb {
         .await
     }
 
+    /// As `with_ranges_here`, and no commit is in progress in them meanwhile. `false`: some commit has not ended in time.
+    pub(crate) async fn with_ranges_drained(
+        self: &Arc<Self>,
+        ranges: BTreeSet<RangeId>,
+        work: impl Future<Output = Result<bool>> + Send + 'static,
+    ) -> Result<bool> {
+        let (db, drained) = (self.clone(), ranges.clone());
+        self.with_ranges_here(ranges, async move {
+            db.peers.moves.drainers.fetch_add(1, SeqCst);
+            let drains = join_all(drained.iter().map(|range| drain(&db, *range)));
+            let is_drained = matches!(select(drains, db.backend.pause(DRAIN_TIMEOUT)).await, Either::Left(_));
+            let result = if is_drained { work.await } else { Ok(false) };
+            db.peers.routing.change(|table| table.leads.retain(|range, _| !drained.contains(range)));
+            db.peers.moves.drainers.fetch_sub(1, SeqCst);
+            result
+        })
+        .await
+    }
+
     /// At the meta leader: brings all ranges here.
     pub async fn gather(self: &Arc<Self>) -> Result<Gathered> {
         if self.peers.is_gateway() {
@@ -134,7 +164,7 @@ impl TxnDb {
         }
         // A move claims its range and then looks for gatherers, so one of the two sees the other.
         let gathered = Gathered::new(&self.peers);
-        recall_where(self, |_| true).await.map(|()| gathered)
+        recall_where(self, |_, _| true).await.map(|()| gathered)
     }
 }
 
@@ -143,13 +173,15 @@ fn target(db: &TxnDb, range: RangeId, to: NodeId) -> Result<Option<Arc<Epoch>>> 
     let refuse = |reason| Err(Error::CannotMove { reason });
     let Ok(node) = db.peers.leader_node() else { return refuse("this node does not lead a cluster") };
     let epoch = db.epochs().into_iter().find(|epoch| epoch.peer.channel.peer() == to && epoch.takes_ranges());
+    let Some(known) = db.backend.ranges().get(range) else { return refuse("there is no such range") };
     match epoch {
-        _ if db.backend.ranges().get(range).is_none() => refuse("there is no such range"),
         _ if to == node.id() => Ok(None),
         _ if range == META || range == FIRST_DATA => refuse("the meta leader always leads this range"),
         None => refuse("the node runs no sessions"),
-        _ if !node.can_lead(to) => refuse("the node is not a healthy voter"),
-        _ if node.needs_all_ranges() => refuse("replication needs all ranges at the meta leader for now"),
+        _ if !node.can_lead(to, &known) => refuse("the node is not a healthy voter"),
+        _ if node.needs_all_ranges() && !known.is_placed() => {
+            refuse("replication needs all ranges at the meta leader for now")
+        }
         _ if db.peers.moves.gatherers.load(SeqCst) > 0 || db.participant.large.len() > 0 => {
             refuse("a large or prepared transaction keeps all ranges at the meta leader")
         }
@@ -161,23 +193,33 @@ fn target(db: &TxnDb, range: RangeId, to: NodeId) -> Result<Option<Arc<Epoch>>> 
 pub(super) async fn give_back(db: &Arc<TxnDb>, epoch: &Epoch) -> Result<()> {
     epoch.begin_leaving();
     let number = epoch.peer.epoch;
-    recall_where(db, move |leader| leader == number).await
+    recall_where(db, move |_, leader| leader == number).await
 }
 
-/// Recalls the ranges of some epochs, also those that are on their way there.
+pub(super) async fn gather_global(db: &Arc<TxnDb>) -> Result<()> {
+    let global = Arc::new(db.ranges().global());
+    recall_where(db, move |range, _| global.contains_key(&range)).await
+}
+
+/// Recalls some ranges of some epochs, also those that are on their way there.
 async fn recall_where(
     db: &Arc<TxnDb>,
-    of: impl Fn(u32) -> bool + Copy + Send + Sync + 'static,
+    of: impl Fn(RangeId, u32) -> bool + Clone + Send + Sync + 'static,
 ) -> Result<()> {
-    let is_wanted = move |lead: &Lead| lead.peer().is_some_and(|peer| of(peer.epoch));
+    let is_wanted = move |range: RangeId, lead: &Lead| lead.peer().is_some_and(|peer| of(range, peer.epoch));
     let mut ranges = db.peers.moves.claimed.lock().clone();
-    ranges
-        .extend(db.peers.routing.table().leads.iter().filter(|(_, lead)| is_wanted(lead)).map(|(id, _)| *id));
+    ranges.extend(
+        db.peers.routing.table().leads.iter().filter(|(id, lead)| is_wanted(**id, lead)).map(|(id, _)| *id),
+    );
     let recall_one = |range| {
-        let db = db.clone();
+        let (db, is_wanted) = (db.clone(), is_wanted.clone());
         Uncancellable::new(async move {
             let _claim = db.peers.moves.claim(range).await;
-            if is_wanted(&db.peers.routing.of_range(range)) { recall(&db, range).await } else { Ok(()) }
+            if is_wanted(range, &db.peers.routing.of_range(range)) {
+                recall(&db, range).await
+            } else {
+                Ok(())
+            }
         })
     };
     for some in Vec::from_iter(ranges).chunks(MAX_CONCURRENT_RECALLS) {
@@ -190,7 +232,11 @@ async fn recall_where(
 async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
     let (node, peer) = (db.peers.leader_node()?, &to.peer);
     // A range that has just been split off may not have elected this node yet.
-    node.reclaim(range).await.map_err(loop_error)?;
+    let after = node.reclaim(range).await.map_err(loop_error)?.index;
+    // A commit in an unavailable range would never drain.
+    if after == u64::MAX || db.peers.member()?.apply_state(range).is_none() {
+        return Err(Error::CannotMove { reason: "the range is unavailable" });
+    }
     drain(db, range).await;
     super::read_lease::recall_for_range(db, range).await;
     let Descriptor { spans, version, .. } = &*descriptor(db, range);
@@ -200,7 +246,7 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
         // which start again: so it comes second.
         let holds = row_locks(db, spans, |owner| owner.epoch() != peer.epoch);
         db.participant.locks.release_where(|key, owner| owner.epoch() == peer.epoch && is_row(spans, key));
-        peer.call::<()>(Kind::Lead(proto::Lead { range: range.0, holds, version: *version }))
+        peer.call::<()>(Kind::Lead(proto::Lead { range: range.0, holds, version: *version, after }))
     });
     let delegated = match node.delegate(range, peer.channel.peer()).await {
         Ok(_) => accepted.await,
@@ -218,17 +264,38 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
 /// The range is claimed.
 async fn recall(db: &TxnDb, range: RangeId) -> Result<()> {
     let Lead::At(peer) = db.peers.routing.of_range(range) else { return Ok(()) };
-    let spans = descriptor(db, range).spans.iter().map(wire::put_span).collect();
+    let known = descriptor(db, range);
+    let spans = known.spans.iter().map(wire::put_span).collect();
     if peer.call::<()>(Kind::Recall(Recall { range: range.0, spans })).await.is_err() {
         peer.channel.close();
         if let Some(epoch) = db.epoch_of(peer.epoch) {
             epoch.reaches(Phase::Expired).await;
         }
+        if known.is_placed() {
+            db.participant.taps.missed(db.backend.next_ts()?);
+        }
     }
     db.peers.leader_node()?.reclaim(range).await.map_err(loop_error)?;
+    if !known.spans.iter().all(|span| db.ranges().is_span_local(span)) {
+        db.participant.on_gap(&known.spans);
+    }
     db.peers.routing.change(|table| table.leads.remove(&range));
     db.participant.metrics.leader_transfers.add(1);
     Ok(())
+}
+
+/// A placed range that the meta leader stores saves a hop if it is its Raft leader too.
+async fn lead_here(db: &TxnDb, range: RangeId) -> Result<()> {
+    let known = db.ranges().get(range).filter(|known| known.is_placed());
+    match db.backend.leader().zip(known) {
+        Some((leader, known)) if known.voters().contains(&leader.id()) => {
+            match leader.change(&known, Change::Leader(leader.id())).await {
+                Err(ProposeError::LeadershipLost) => Err(Error::LeadershipLost),
+                _ => Ok(()),
+            }
+        }
+        _ => Ok(()),
+    }
 }
 
 /// A gateway's half of `delegate`.
@@ -238,7 +305,7 @@ pub(super) async fn accept(db: &TxnDb, lead: proto::Lead) -> Result<()> {
         table.leads.insert(range, Lead::Arriving(meta_leader.clone()));
         locks::install(db, lead.holds);
     });
-    db.peers.gateway_node()?.accept(range, lead.version).await.map_err(loop_error)?;
+    db.peers.gateway_node()?.accept(range, lead.version, lead.after).await.map_err(loop_error)?;
     db.peers.routing.change(|table| table.leads.insert(range, Lead::Here));
     Ok(())
 }

@@ -16,7 +16,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use storage::Ts;
-use storage::engine::{Engine as _, RangeId, Snapshot as _, Span, btree_span, is_in_btree, reaches_btree};
+use storage::engine::{
+    ApplyState, Engine as _, RangeId, Snapshot as _, Span, btree_span, is_in_btree, reaches_btree,
+};
 
 use super::sweep::WORTH_PART;
 use super::{Covered, History, record, stored};
@@ -140,15 +142,22 @@ impl TxnDb {
     async fn forget_btree_before(self: &Arc<Self>, safe: Ts) -> Result<()> {
         let safe = Ts(self.btree_gc.floor.fetch_max(safe.0, SeqCst)).max(safe);
         self.await_remote_ranges(safe).await?;
-        let applied_indexes =
-            self.backend.engine().ranges()?.into_iter().flat_map(|(range, state)| [range.0, state.applied]);
+        // The next round tries again.
+        let Some(states) = self.backend.known_states()? else { return Ok(()) };
+        let in_btree = |range: RangeId| {
+            !self.ranges().is_placed(range)
+                || self.ranges().get(range).is_some_and(|it| it.spans.meets(&btree_span()))
+        };
+        let applied_indexes = states
+            .into_iter()
+            .filter(|(range, _)| in_btree(*range))
+            .flat_map(|(range, state)| [range.0, state.applied]);
         let row: Vec<u8> =
             std::iter::once(safe.0).chain(applied_indexes).flat_map(u64::to_be_bytes).collect();
         let mut pipeline = Pipeline::new(self.clone());
         pipeline.send(record(SAFE_POINT, &row)).await?;
         pipeline.drain().await?;
-        self.backend.engine().set_btree_safe_point(safe);
-        Ok(())
+        self.restore_btree_safe_point()
     }
 
     pub(super) fn restore_btree_safe_point(&self) -> Result<()> {
@@ -156,11 +165,20 @@ impl TxnDb {
         let (safe, applied_indexes) = stored(&snapshot, SAFE_POINT)?;
         self.btree_gc.raise_floor(safe);
         for [range, applied] in applied_indexes.as_chunks::<2>().0 {
-            if snapshot.state(RangeId(*range))?.is_none_or(|state| state.applied < *applied) {
-                return Ok(());
+            let (range, needed) = (RangeId(*range), ApplyState { applied: *applied, term: 0 });
+            let own = snapshot.state(range)?;
+            match self.backend.node().filter(|node| own.is_none() && is_elsewhere(node, range)) {
+                // A replica that this node fetches later has come as far.
+                Some(node) => drop(node.reach(vec![(range, needed)])),
+                None if own.is_none_or(|state| state.applied < needed.applied) => return Ok(()),
+                None => {}
             }
         }
         self.backend.engine().set_btree_safe_point(safe);
         Ok(())
     }
+}
+
+fn is_elsewhere(node: &cluster::Node, range: RangeId) -> bool {
+    node.ranges().get(range).is_some_and(|known| known.is_placed() && !known.has_replica(node.id()))
 }

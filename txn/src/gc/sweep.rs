@@ -75,7 +75,10 @@ impl TxnDb {
         for index in found {
             let span = Span { hi: prefix_end(&index), lo: index };
             // Others' rows lie in the same files.
-            let bytes = self.backend.engine().compacted_with(&span)?;
+            let bytes = match self.ranges().is_span_local(&span) {
+                true => self.backend.engine().compacted_with(&span)?,
+                false => self.backend.approx_bytes(&span)?,
+            };
             let mut history = self.gc.lock();
             if history.due.get(&span.lo).is_some_and(|due| due.bytes >= bytes / WORTH_PART) {
                 let due = history.due.remove(&span.lo);

@@ -1,51 +1,177 @@
-//! Recovers unfinished parallel commits after a restart, by the commit rule of the parent module.
+//! Recovers the unfinished parallel commits of earlier leases, by the commit rule of the parent module.
+//!
+//! Global ranges are recovered before the lease serves anybody. A placed range is read when it has been fenced, which may take any
+//! time, and stays closed until every commit that has left something there is decided. That takes the ranges of the commit's
+//! other parts. A placed range splits only while no commit in it is undecided, so one without intents hides no such part.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
-use storage::engine::{Direction, Iter as _, RangeId, ReadMode, Snapshot as _, Space, Span};
+use cluster::keys::META;
+use storage::engine::{Op, RangeId, Space};
 use storage::{Ts, mvcc};
 
 use super::record::{self, Lock, Record};
 use super::{CommitMetadata, take_back};
-use crate::cursor::Cursor;
 use crate::injected::Bug;
-use crate::key::LOCAL_BYTE;
-use crate::{Key, Result, TxnDb};
+use crate::{Error, Key, Result, TxnDb};
+
+/// How long a new lease waits for its placed ranges before it serves without some, and how often it looks.
+const START_TIMEOUT: Duration = Duration::from_millis(500);
+const START_POLL: Duration = Duration::from_millis(5);
+const LATER_POLL: Duration = Duration::from_millis(50);
 
 /// Names a commit: its timestamp is its own.
-pub(super) type Name = (RangeId, Ts);
+type Name = (RangeId, Ts);
 
 #[derive(Default)]
-pub(super) struct Found {
+struct Found {
     record: Option<Record>,
     /// By intent.
     locks: BTreeMap<Key, Lock>,
+    /// The ranges in which these were found.
+    ranges: BTreeSet<RangeId>,
+}
+
+#[derive(Default)]
+struct Recovery {
+    /// Commits of this lease lie above it.
+    floor: Ts,
+    read: BTreeSet<RangeId>,
+    /// Those that are undecided, and those that have happened while some range is unread. That may hold a lock, which means the
+    /// opposite without its record.
+    commits: BTreeMap<Name, Found>,
 }
 
 /// Removes the versions of commits that have not happened, then returns: reads are right from here on. Those
 /// that have happened are resolved in the background.
 pub(crate) async fn recover(db: &Arc<TxnDb>) -> Result<()> {
-    for ((primary, ts), found) in find(db)? {
-        let happened = found.has_happened() || db.participant.injected.has(Bug::IntentsUncounted);
-        let intents = found.locks.keys().cloned().collect();
-        let metadata = CommitMetadata { primary, ts, intents };
-        if happened {
-            db.resolver.add(db, metadata);
-        } else {
-            tracing::info!(ts = ts.0, "an incomplete parallel commit is rolled back");
-            take_back(db, &metadata, &found.keys()).await?;
+    let (floor, mut waited) = (db.snapshot_ts(), Duration::ZERO);
+    // The versions under those that are rolled back are needed.
+    let (mut recovery, pin) = (Recovery { floor, ..Recovery::default() }, db.pins.pin(db.gc_safe_point()));
+    loop {
+        match recovery.advance(db).await? {
+            Progress::Done => return Ok(()),
+            Progress::PlacedRangesLeft if waited >= START_TIMEOUT => break,
+            Progress::PlacedRangesLeft | Progress::GlobalRangesLeft => db.backend.pause(START_POLL).await,
         }
+        waited += START_POLL;
     }
+    let db = db.clone();
+    db.backend.clone().spawn(Box::pin(async move {
+        let _pin = pin;
+        while !db.backend.is_over() && !matches!(recovery.advance(&db).await, Ok(Progress::Done)) {
+            db.backend.pause(LATER_POLL).await;
+        }
+    }));
     Ok(())
 }
 
+enum Progress {
+    GlobalRangesLeft,
+    PlacedRangesLeft,
+    Done,
+}
+
+impl Recovery {
+    async fn advance(&mut self, db: &Arc<TxnDb>) -> Result<Progress> {
+        let closed = || db.backend.leader().map(|leader| leader.unrecovered()).unwrap_or_default();
+        if db.backend.is_over() {
+            return Err(Error::LeadershipLost);
+        }
+        let before = closed();
+        let fenced = before.iter().filter(|(_, is_fenced)| **is_fenced).map(|(range, _)| *range);
+        let global = if self.read.is_empty() { db.ranges().global() } else { Default::default() };
+        for range in global.into_keys().filter(|range| *range != META).chain(fenced) {
+            if !self.read.contains(&range) && is_available(self.read_range(db, range))? {
+                self.read.insert(range);
+            }
+        }
+        let unread = BTreeSet::from_iter(
+            before.keys().chain(closed().keys()).copied().filter(|it| !self.read.contains(it)),
+        );
+        let mut held = BTreeSet::new();
+        for (name, found) in std::mem::take(&mut self.commits) {
+            let has_happened = found.has_happened(db, name.0, &unread);
+            let metadata = CommitMetadata {
+                primary: name.0,
+                ts: name.1,
+                intents: found.locks.keys().cloned().collect(),
+            };
+            match has_happened {
+                Some(true) if unread.is_empty() => db.resolver.add(db, metadata),
+                Some(false) if is_available(roll_back(db, &metadata, &found).await)? => {}
+                _ => {
+                    held.extend(found.ranges.iter().filter(|_| has_happened != Some(true)));
+                    self.commits.insert(name, found);
+                }
+            }
+        }
+        let opened = before.keys().filter(|range| self.read.contains(*range) && !held.contains(*range));
+        opened.for_each(|range| db.backend.leader().into_iter().for_each(|leader| leader.recovered(*range)));
+        Ok(match held.iter().any(|range| !db.ranges().is_placed(*range)) {
+            true => Progress::GlobalRangesLeft,
+            false if before.is_empty() && unread.is_empty() && self.commits.is_empty() => Progress::Done,
+            false => Progress::PlacedRangesLeft,
+        })
+    }
+
+    fn read_range(&mut self, db: &TxnDb, range: RangeId) -> Result<()> {
+        for op in db.backend.intents(range)?.iter() {
+            let Op::Put { space, key, value } = op else { continue };
+            let (key, ts) = mvcc::split(key)?;
+            let (name, lock) = match (space, record::owner(key)) {
+                (Space::Data, Some(name)) => (name, None),
+                (Space::Data, None) => continue,
+                (Space::Intent, _) => {
+                    record::read_lock(value).map(|lock| ((lock.primary, ts), Some(lock)))?
+                }
+            };
+            if name.1 > self.floor {
+                continue;
+            }
+            let found = self.commits.entry(name).or_default();
+            found.ranges.insert(range);
+            match lock {
+                Some(lock) => drop(found.locks.insert(Key::copy_from_slice(key), lock)),
+                None => found.record = mvcc::read_version(value)?.row.map(record::read).transpose()?,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// `false`: a placed range has not taken it, and it is to be tried again.
+fn is_available(result: Result<()>) -> Result<bool> {
+    match result {
+        Err(Error::Storage(storage::Error::Unavailable { .. })) => Ok(false),
+        result => result.map(|()| true),
+    }
+}
+
+async fn roll_back(db: &Arc<TxnDb>, metadata: &CommitMetadata, found: &Found) -> Result<()> {
+    tracing::info!(ts = metadata.ts.0, "an incomplete parallel commit is rolled back");
+    take_back(db, metadata, &found.keys()).await
+}
+
 impl Found {
-    fn has_happened(&self) -> bool {
+    /// `None`: that depends on a range that is unread.
+    fn has_happened(&self, db: &TxnDb, primary: RangeId, unread: &BTreeSet<RangeId>) -> Option<bool> {
+        // A range that is unknown may have split off an unread one.
+        let is_read =
+            |range: Option<RangeId>| range.map_or(unread.is_empty(), |range| !unread.contains(&range));
         match &self.record {
-            None => false,
-            Some(Record::Committed) => true,
-            Some(Record::Staged { intents, .. }) => intents.iter().all(|key| self.locks.contains_key(key)),
+            _ if db.participant.injected.has(Bug::IntentsUncounted) => Some(true),
+            None => is_read(db.ranges().get(primary).map(|known| known.range)).then_some(false),
+            Some(Record::Committed) => Some(true),
+            Some(Record::Staged { intents, .. }) => {
+                let mut missing = intents.iter().filter(|key| !self.locks.contains_key(*key)).peekable();
+                match missing.peek() {
+                    None => Some(true),
+                    Some(_) => missing.any(|key| is_read(db.ranges().id_of(key))).then_some(false),
+                }
+            }
         }
     }
 
@@ -60,25 +186,10 @@ impl Found {
     }
 }
 
-pub(super) fn find(db: &TxnDb) -> Result<BTreeMap<Name, Found>> {
-    let mut found: BTreeMap<Name, Found> = BTreeMap::new();
-    let snapshot = db.backend.snapshot();
-    let local = Span { lo: vec![LOCAL_BYTE], hi: vec![LOCAL_BYTE + 1] };
-    let mut records = Cursor::open(&snapshot, &local, Direction::Forward, Ts::MAX, None, ReadMode::Block)?;
-    while let Some((key, _, row)) = records.current()? {
-        if let Some((name, row)) = record::owner(key).zip(row) {
-            found.entry(name).or_default().record = Some(record::read(row)?);
-        }
-        records.advance()?;
-    }
-    let tables = Span { lo: vec![LOCAL_BYTE + 1], hi: vec![] };
-    let mut locks = snapshot.iter(Space::Intent, &tables, ReadMode::Block)?;
-    let mut valid = locks.seek_ge(&tables.lo)?;
-    while valid {
-        let (intent, ts) = mvcc::split(locks.key())?;
-        let lock = record::read_lock(locks.value())?;
-        found.entry((lock.primary, ts)).or_default().locks.insert(Key::copy_from_slice(intent), lock);
-        valid = locks.next()?;
-    }
-    Ok(found)
+/// How many commits have left a record or a lock.
+#[cfg(test)]
+pub(super) fn count(db: &TxnDb) -> Result<usize> {
+    let mut recovery = Recovery { floor: Ts::MAX, ..Recovery::default() };
+    db.ranges().all().into_keys().try_for_each(|range| recovery.read_range(db, range))?;
+    Ok(recovery.commits.len())
 }

@@ -70,5 +70,5 @@ fn record_at(key: &[u8], value: &[u8]) -> Option<Record> {
 
 /// Commits that have left a record or a lock.
 pub(crate) fn left_behind(db: &TxnDb) -> usize {
-    recover::find(db).expect("memory does not fail").len()
+    recover::count(db).unwrap_or(usize::MAX / 2)
 }

@@ -27,6 +27,8 @@ pub(crate) struct Changes {
     indexes: Box<[Padded<ChangeCounter>]>,
     /// Changes that may touch any index.
     all: Padded<ChangeCounter>,
+    /// Changes whose timestamps are unknown. Nothing gets a stamp while there are any.
+    gaps: AtomicU64,
 }
 
 /// Names the contents of a span.
@@ -38,7 +40,7 @@ pub struct Stamp {
 
 impl Changes {
     pub(crate) fn new() -> Changes {
-        Changes { indexes: key::shards(INDEXES), all: Padded::default() }
+        Changes { indexes: key::shards(INDEXES), all: Padded::default(), gaps: AtomicU64::new(0) }
     }
 
     /// A change at `ts` of the index whose prefix has this hash has been applied.
@@ -50,16 +52,30 @@ impl Changes {
         self.all.0.note(ts);
     }
 
+    pub(crate) fn open_gap(&self) {
+        self.gaps.fetch_add(1, SeqCst);
+    }
+
+    pub(crate) fn gaps(&self) -> u64 {
+        self.gaps.load(SeqCst)
+    }
+
+    /// `ts` was issued after so many gaps had been opened.
+    pub(crate) fn close_gaps(&self, gaps: u64, ts: Ts) {
+        self.note_all(ts);
+        self.gaps.fetch_sub(gaps, SeqCst);
+    }
+
     /// At or above every version of an index that has been applied.
     pub(crate) fn newest(&self, coverage: Coverage) -> Ts {
-        let Coverage::Index(prefix) = coverage else { return Ts::MAX };
+        let (Coverage::Index(prefix), 0) = (coverage, self.gaps()) else { return Ts::MAX };
         let index = &self.indexes[key::shard_of(prefix, INDEXES)].0;
         Ts(index.newest.load(SeqCst).max(self.all.0.newest.load(SeqCst)))
     }
 
     /// The stamp of a view at `ts`; `None` when something newer has been applied.
     pub(crate) fn stamp(&self, coverage: Coverage, ts: Ts) -> Option<Stamp> {
-        let Coverage::Index(prefix) = coverage else { return None };
+        let (Coverage::Index(prefix), 0) = (coverage, self.gaps()) else { return None };
         let index = self.indexes[key::shard_of(prefix, INDEXES)].0.seen_by(ts)?;
         Some(Stamp { index, all: self.all.0.seen_by(ts)? })
     }

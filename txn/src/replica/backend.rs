@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::{Ranges, Route};
+use cluster::{Node, Ranges, Route};
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use storage::Ts;
@@ -14,13 +14,14 @@ use crate::{Error, Result};
 
 pub(super) struct ReadOnly {
     engine: Arc<AnyEngine>,
-    /// None: only writers ask where keys lie.
+    node: Option<Arc<Node>>,
+    /// Without a node, none: only writers and remote reads ask where keys lie.
     ranges: Ranges,
 }
 
 impl ReadOnly {
-    pub(super) fn new(engine: Arc<AnyEngine>) -> ReadOnly {
-        ReadOnly { engine, ranges: Ranges::default() }
+    pub(super) fn new(engine: Arc<AnyEngine>, node: Option<Arc<Node>>) -> ReadOnly {
+        ReadOnly { engine, node, ranges: Ranges::default() }
     }
 }
 
@@ -34,7 +35,11 @@ impl Backend for ReadOnly {
     }
 
     fn ranges(&self) -> &Ranges {
-        &self.ranges
+        self.node().map_or(&self.ranges, Node::ranges)
+    }
+
+    fn node(&self) -> Option<&Node> {
+        self.node.as_deref()
     }
 
     fn propose(&self, _: Route, _: WriteBatch) -> Proposed {

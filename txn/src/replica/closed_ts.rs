@@ -1,7 +1,7 @@
 //! Closed timestamps, the leader's side of a follower read: how far a follower must have applied to see all of a snapshot.
 
 use storage::Ts;
-use storage::engine::{ApplyState, Engine as _, RangeId, Span};
+use storage::engine::{ApplyState, RangeId, Span};
 
 use crate::{Result, TxnDb};
 
@@ -29,14 +29,14 @@ impl TxnDb {
     /// Closes `ts`, which the caller has pinned, for all keys. Waits for the commits in progress at or below it.
     ///
     /// `None`: a large transaction at or below it is still being moved. Its versions and the removal of its spill area are in
-    /// the logs of different ranges, which a follower applies in any order.
+    /// the logs of different ranges, which a follower applies in any order. Or a placed range is between two leaders.
     pub async fn close_timestamp(&self, ts: Ts) -> Result<Option<ClosedTimestamp>> {
         self.close_span(&Span { lo: vec![], hi: vec![] }, ts, None).await?;
         // Before the applied indexes: what has left the list is within them.
         if !self.participant.large.unresolved(ts).is_empty() {
             return Ok(None);
         }
-        let applied_indexes = self.backend.engine().ranges()?;
+        let Some(applied_indexes) = self.backend.known_states()? else { return Ok(None) };
         Ok(Some(ClosedTimestamp { ts, applied_indexes, horizon: self.issue_ts().await? }))
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Each process plays its `role` as the server does, so it is the meta leader or a gateway. A test holds the `cluster` from
 //! outside. It runs single statements there (`commits`, `locks`, `leases`, `moves`, `cost`), or the random `workload` under faults
-//! (`storms`), whose `history` is checked. Each of the `injected_bugs` must fail one of these.
+//! (`storms`), whose `history` is checked. With five nodes the ranges are `placed`. Each of the `injected_bugs` must fail one of these.
 //!
 //! Tasks interleave only where they wait, so races between threads are left to `txn/schedules`. Calls that block their thread
 //! for a round trip, such as `LockSession::try_lock`, cannot be simulated.
@@ -17,6 +17,7 @@ mod injected_bugs;
 mod leases;
 mod locks;
 mod moves;
+mod placed;
 mod role;
 mod storms;
 mod workload;
@@ -87,8 +88,16 @@ fn run<T>(
 
 /// Runs all of the seeds on three nodes, and then fails for those that have.
 fn passes<T>(seeds: impl Iterator<Item = u64>, scenario: impl Fn(&mut Cluster) -> T) -> Vec<T> {
+    passes_on(3, seeds, scenario)
+}
+
+fn passes_on<T>(
+    nodes: usize,
+    seeds: impl Iterator<Item = u64>,
+    scenario: impl Fn(&mut Cluster) -> T,
+) -> Vec<T> {
     let (good, bad): (Vec<_>, Vec<_>) =
-        seeds.map(|seed| run(seed, 3, None, &scenario)).partition(Result::is_ok);
+        seeds.map(|seed| run(seed, nodes, None, &scenario)).partition(Result::is_ok);
     let bad: Vec<String> = bad.into_iter().filter_map(Result::err).collect();
     assert!(bad.is_empty(), "{} seeds failed:\n{}", bad.len(), bad.join("\n"));
     good.into_iter().flatten().collect()

@@ -8,7 +8,7 @@ use storage::engine::Span;
 
 use crate::commit::check_span;
 use crate::injected::Bug;
-use crate::key::{coverage, hash};
+use crate::key::hash;
 use crate::{Error, Key, Result, Transaction, TxnDb};
 
 /// A required read: what must still hold when the transaction commits.
@@ -128,7 +128,7 @@ impl Transaction {
             }
         }
         for span in spans {
-            if db.participant.changes.stamp(coverage(&span), since).is_some() {
+            if db.stamp(&db.participant.changes, &span, since).is_some() {
                 continue;
             }
             let required = RequiredSpan { span, since, may_change: MayChange::Nothing };

@@ -2,6 +2,7 @@
 
 use super::Payload;
 use crate::members::{MemberState, Profile, Start};
+use crate::net::RangeNote;
 use crate::net::link::Welcome;
 use crate::net::request::{Reply, Request, Status};
 use crate::net::tls::Credentials;
@@ -65,9 +66,11 @@ impl Payload for Request {
                 start_count: start.count,
                 start_nonce: start.nonce,
             }),
-            Request::SetState { node, state } => {
-                request::Kind::SetState(proto::SetState { node: node.0, state: encode_state(state) })
-            }
+            Request::SetState { node, state, may_shrink } => request::Kind::SetState(proto::SetState {
+                node: node.0,
+                state: encode_state(state),
+                may_shrink,
+            }),
             Request::Status => request::Kind::Status(Empty {}),
         };
         proto::Request { kind: Some(kind) }
@@ -83,9 +86,11 @@ impl Payload for Request {
                 profile: decode_profile(announce.profile?)?,
                 start: Start { count: announce.start_count, nonce: announce.start_nonce },
             },
-            request::Kind::SetState(set) => {
-                Request::SetState { node: NodeId(set.node), state: decode_state(set.state)? }
-            }
+            request::Kind::SetState(set) => Request::SetState {
+                node: NodeId(set.node),
+                state: decode_state(set.state)?,
+                may_shrink: set.may_shrink,
+            },
             request::Kind::Status(_) => Request::Status,
         })
     }
@@ -208,6 +213,13 @@ fn encode_status(status: Status) -> proto::Status {
         term: status.term,
         ranges: status.ranges as u64,
         nodes: status.nodes.into_iter().map(encode_node).collect(),
+        range_notes: Vec::from_iter(
+            status.range_notes.into_iter().map(|RangeNote { range, state, reason }| proto::RangeNote {
+                range,
+                state,
+                reason,
+            }),
+        ),
     }
 }
 
@@ -218,6 +230,13 @@ fn decode_status(status: proto::Status) -> Option<Status> {
         term: status.term,
         ranges: status.ranges.try_into().ok()?,
         nodes: status.nodes.into_iter().map(decode_node).collect::<Option<_>>()?,
+        range_notes: Vec::from_iter(
+            status.range_notes.into_iter().map(|proto::RangeNote { range, state, reason }| RangeNote {
+                range,
+                state,
+                reason,
+            }),
+        ),
     })
 }
 

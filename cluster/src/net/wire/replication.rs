@@ -49,6 +49,7 @@ fn encode_frame(frame: Frame) -> proto::Frame {
     let kind = match frame {
         Frame::Raft { range, retained, message } => Kind::Raft(encode_raft(range, retained, message)),
         Frame::Campaign(range) => Kind::Campaign(range.0),
+        Frame::Placement(envelope) => Kind::Placement(envelope),
         Frame::TruncationPoint(point) => {
             let ranges =
                 point.into_iter().map(|(range, index)| truncation_point::Range { id: range.0, index });
@@ -64,6 +65,7 @@ fn decode_frame(frame: proto::Frame) -> Option<Frame> {
             Frame::Raft { range: RangeId(it.range), retained: it.retained, message: decode_raft(it)? }
         }
         Kind::Campaign(range) => Frame::Campaign(RangeId(range)),
+        Kind::Placement(envelope) => Frame::Placement(envelope),
         Kind::TruncationPoint(point) => Frame::TruncationPoint(
             point.ranges.iter().map(|range| (RangeId(range.id), range.index)).collect(),
         ),

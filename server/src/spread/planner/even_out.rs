@@ -17,6 +17,8 @@ pub(super) struct Layout {
     pub(super) fixed: BTreeSet<RangeId>,
     /// Nodes that may get more.
     pub(super) targets: Vec<NodeId>,
+    /// Of the ranges that only some nodes can lead.
+    pub(super) allowed: BTreeMap<RangeId, Vec<NodeId>>,
 }
 
 /// Ranges that move together.
@@ -29,13 +31,39 @@ impl Layout {
     /// Returns the moves.
     pub(super) fn by_count(&mut self) -> Vec<(RangeId, NodeId)> {
         let units: Vec<_> = self.leaders.keys().map(|range| Unit { ranges: vec![*range], load: 1 }).collect();
-        self.changes(|layout| layout.even_out(&units, 0))
+        self.changes(|layout| {
+            layout.bring_to_replicas(|_| true);
+            layout.even_out(&units, 0);
+        })
+    }
+
+    /// Gives each of some ranges that is not on a node which may lead it to the one of those that leads the fewest. Returns the moves.
+    pub(super) fn bring_to_replicas(&mut self, is_meant: impl Fn(RangeId) -> bool) -> Vec<(RangeId, NodeId)> {
+        let (mut counts, mut moved) = (BTreeMap::<NodeId, usize>::new(), vec![]);
+        self.leaders.values().for_each(|node| *counts.entry(*node).or_default() += 1);
+        for (range, allowed) in self.allowed.iter().filter(|(range, _)| is_meant(**range)) {
+            let best =
+                allowed.iter().filter(|node| self.targets.contains(node)).min_by_key(|node| counts.get(node));
+            if let Some((best, leader)) =
+                best.zip(self.leaders.get_mut(range).filter(|it| !allowed.contains(it)))
+            {
+                *counts.entry(std::mem::replace(leader, *best)).or_default() -= 1;
+                *counts.entry(*best).or_default() += 1;
+                moved.push((*range, *best));
+            }
+        }
+        moved
+    }
+
+    fn may_lead(&self, node: NodeId, range: &RangeId) -> bool {
+        self.allowed.get(range).is_none_or(|allowed| allowed.contains(&node))
     }
 
     /// Returns the moves.
     pub(super) fn by_load(&mut self, commits: &[Commit]) -> Vec<(RangeId, NodeId)> {
         let units = units(commits);
         self.changes(|layout| {
+            layout.bring_to_replicas(|range| units.iter().any(|unit| unit.ranges.contains(&range)));
             units.iter().for_each(|unit| layout.unite(unit));
             layout.even_out(&units, MIN_GAP_PERCENT);
         })
@@ -70,7 +98,9 @@ impl Layout {
     }
 
     fn place(&mut self, unit: &Unit, node: NodeId) {
-        for range in unit.ranges.iter().filter(|range| !self.fixed.contains(range)) {
+        let movable =
+            unit.ranges.iter().filter(|range| !self.fixed.contains(range) && self.may_lead(node, range));
+        for range in Vec::from_iter(movable) {
             self.leaders.entry(*range).and_modify(|leader| *leader = node);
         }
     }
@@ -88,16 +118,22 @@ impl Layout {
         }
         loop {
             let load = |node: &NodeId| loads.get(node).copied().unwrap_or(0);
-            let Some(target) = self.targets.iter().copied().min_by_key(load) else { return };
+            let mut targets = self.targets.clone();
+            targets.sort_by_key(load);
             // From the busiest node, the unit that leaves the two most even. Of equal ones, the newest.
             let gain = |(unit, node): &(&Unit, NodeId)| {
+                let target =
+                    *targets.iter().find(|to| unit.ranges.iter().all(|range| self.may_lead(**to, range)))?;
                 let peak = (load(node) - unit.load).max(load(&target) + unit.load);
                 let is_uneven = load(node).saturating_sub(load(&target)) * 100 > load(node) * min_gap_percent;
-                Some((load(node), load(node).checked_sub(peak).filter(|gain| is_uneven && *gain > 0)?))
+                Some((
+                    (load(node), load(node).checked_sub(peak).filter(|gain| is_uneven && *gain > 0)?),
+                    target,
+                ))
             };
             let best =
-                movable.iter_mut().filter_map(|it| Some((gain(it)?, it))).max_by_key(|(gain, _)| *gain);
-            let Some((_, (unit, node))) = best else { return };
+                movable.iter_mut().filter_map(|it| Some((gain(it)?, it))).max_by_key(|((gain, _), _)| *gain);
+            let Some(((_, target), (unit, node))) = best else { return };
             *loads.entry(std::mem::replace(node, target)).or_default() -= unit.load;
             *loads.entry(target).or_default() += unit.load;
             self.place(unit, target);

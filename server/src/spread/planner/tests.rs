@@ -20,6 +20,7 @@ impl World {
             settings: SpreadSettings { mode, busy_cpu: 0.7, idle_cpu: 0.4, spread_delay, gather_delay },
             meta_leader: M,
             older_member: None,
+            candidates: BTreeMap::new(),
             nodes: (1..=3).map(|id| (NodeId(id), idle)).collect(),
             leaders: (2..2 + ranges).map(|id| (RangeId(id), M)).collect(),
         };

@@ -51,8 +51,13 @@ impl Nodes {
 
     /// A new node must have the next id.
     pub(super) fn start(&mut self, id: u64) {
+        self.start_with(id, &[]);
+    }
+
+    pub(super) fn start_with(&mut self, id: u64, own_options: &[&str]) {
         let words = self.words();
-        let server = Server::start(&self.dir(id), &words.iter().map(String::as_str).collect::<Vec<_>>());
+        let words = Vec::from_iter(words.iter().map(String::as_str).chain(own_options.iter().copied()));
+        let server = Server::start(&self.dir(id), &words);
         assert!(
             server.status_block.contains(&format!("node        {id} of cluster")),
             "{}",

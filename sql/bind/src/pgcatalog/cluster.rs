@@ -55,6 +55,8 @@ pub(super) fn ranges(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>
     let tables = |range| tables.get(&range).into_iter().flatten().copied().map(Datum::Oid).collect();
     let ids = |ids: &[u64]| Datum::array(Oid::INT8, ids.iter().copied().map(number).collect());
     let row = |range: &RangeRow| {
+        let placed = range.placed.as_ref();
+        let target = placed.map(|it| &it.target_voters).filter(|voters| !voters.is_empty());
         let known = [
             ("id", number(range.id)),
             ("start_key", key(&range.start_key, seen)),
@@ -66,6 +68,10 @@ pub(super) fn ranges(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>
             ("bytes", range.bytes.map_or(Datum::Null, number)),
             ("tables", Datum::array(Oid::REGCLASS, tables(range.id))),
             ("commits_per_second", Datum::Float8(range.commits_per_second.round())),
+            ("placement", name(placed.map_or("global", |it| &it.policy))),
+            ("state", optional(placed.map(|it| &it.state[..]))),
+            ("target_voters", target.map_or(Datum::Null, |voters| ids(voters))),
+            ("reason", optional(placed.map(|it| &it.reason[..]).filter(|reason| !reason.is_empty()))),
         ];
         named(view, &known)
     };

@@ -143,6 +143,8 @@ pub struct RangeRow {
     pub bytes: Option<u64>,
     /// An estimate, of all nodes.
     pub commits_per_second: f64,
+    /// `None`: every node stores it.
+    pub placed: Option<cluster::proto::server::status::Placed>,
 }
 
 /// SQL over a store without a cluster.

@@ -13,7 +13,7 @@ use simulator::world::MS;
 
 use super::sleep;
 use crate::injected::Bug;
-use crate::{Key, Limits, Result, Transaction, TxnDb};
+use crate::{Key, Limits, Placements, Result, Transaction, TxnDb};
 
 const RETRY_INTERVAL: u64 = 50 * MS;
 
@@ -31,6 +31,8 @@ pub(super) struct Service {
 #[derive(Default)]
 pub(super) struct Services {
     pub(super) bug: Option<Bug>,
+    /// `None`: no range is placed.
+    pub(super) placements: Mutex<Option<Placements>>,
     pub(super) open: Mutex<BTreeMap<NodeId, Service>>,
 }
 
@@ -99,8 +101,21 @@ async fn lead(node: &Arc<Node>, leader: Leader, services: &Services) -> Result<(
     let db = TxnDb::lead(leader, Limits::default()).await?;
     let state = db.view(db.snapshot_ts()).get(&prepared_key()).await?;
     let restored = Arc::new(Mutex::new(state.map(|state| db.restore(&state).expect("it was stored whole"))));
-    let _offered = Offered::new(services, Service { node: node.clone(), db, lease: lease.clone(), restored });
-    lease.ended().await;
+    let _offered = Offered::new(
+        services,
+        Service { node: node.clone(), db: db.clone(), lease: lease.clone(), restored },
+    );
+    let place = async {
+        loop {
+            sleep(RETRY_INTERVAL).await;
+            let placements = services.placements.lock().clone();
+            if let Some(placements) = placements {
+                // It fails only when the lease ends.
+                drop(db.place_ranges(&placements).await);
+            }
+        }
+    };
+    select(pin!(lease.ended()), pin!(place)).await;
     Ok(())
 }
 

@@ -11,7 +11,7 @@ use simulator::world::{MS, SECOND};
 
 use super::cluster::{Cluster, TIMEOUT, holds};
 use super::workload::{Mix, Workload};
-use super::{LEASE_DELAY, history, passes, role, seeds};
+use super::{LEASE_DELAY, history, passes, placed, role, seeds};
 use crate::Isolation;
 use crate::testing::report::Report;
 
@@ -67,7 +67,14 @@ pub(super) fn calm(cluster: &mut Cluster, mix: Mix, isolation: Isolation) -> Rep
 
 /// On the processes that run now, and on all later ones.
 fn start(cluster: &mut Cluster, mix: Mix, isolation: Isolation, has_faults: bool) -> Arc<Workload> {
-    let (nodes, seed) = (cluster.spread(), cluster.world.random(0..u64::MAX));
+    let nodes = match cluster.world.operator.nodes {
+        placed::NODES => {
+            cluster.place();
+            cluster.world.nodes()
+        }
+        _ => cluster.spread().to_vec(),
+    };
+    let seed = cluster.world.random(0..u64::MAX);
     cluster.run_for(LEASE_DELAY);
     let workload = Arc::new(Workload::new(cluster.services.clone(), seed, mix, isolation, has_faults));
     for node in nodes {
@@ -85,12 +92,23 @@ fn finish(cluster: &mut Cluster, workload: &Workload) -> Report {
     cluster.heal();
     let hangs = || workload.state.lock().running.first().map(|txn| format!("transaction {txn} hangs"));
     holds(cluster.world.wait(TIMEOUT, |_| hangs()));
+    if cluster.services.placements.lock().is_some() {
+        cluster.set_policy(Default::default());
+        cluster.await_replicas(3);
+    }
     cluster.await_cleanup();
     for node in cluster.world.nodes() {
         let versions = cluster.on(node, history::versions(&cluster.db(node)));
         workload.state.lock().history.check(&versions.expect("a read without faults"));
     }
     let mut report = std::mem::take(&mut workload.state.lock().report);
+    for metrics in
+        cluster.world.processes().map(|process| process.node.metrics()).filter(|it| it.replicas_removed > 0)
+    {
+        report.add("remote reads", metrics.remote_reads);
+        report.add("fetched replicas", metrics.replicas_fetched);
+        report.add("removed replicas", metrics.replicas_removed);
+    }
     report.add("messages", cluster.world.channels.sent);
     report.add("failovers", cluster.world.report.of(Counter::Lease) - 1);
     report.trace(&[cluster.world.report.trace, cluster.world.now / MS]);
@@ -98,7 +116,7 @@ fn finish(cluster: &mut Cluster, workload: &Workload) -> Report {
 }
 
 /// Runs that never meet a thing prove nothing about it.
-fn assert_covers(reports: &[Report], once_a_seed: &[&str]) {
+pub(super) fn assert_covers(reports: &[Report], once_a_seed: &[&str]) {
     let mut total = Report::default();
     reports.iter().for_each(|report| total.add_all(report));
     eprintln!("{} runs\n{total}", reports.len());
@@ -111,7 +129,9 @@ fn assert_covers(reports: &[Report], once_a_seed: &[&str]) {
         "splits",
         "span moves",
     ];
-    for what in common.iter().chain(once_a_seed).filter(|_| reports.len() >= 8) {
+    let is_due =
+        |what: &&&str| reports.len() >= 8 && (**what != "span moves" || !once_a_seed.contains(&"merges"));
+    for what in common.iter().chain(once_a_seed).filter(is_due) {
         assert!(total.get(what) >= reports.len() as u64, "too few {what}");
     }
 }

@@ -5,7 +5,8 @@ use std::ops::Range;
 use std::pin::pin;
 use std::sync::Arc;
 
-use cluster::NodeId;
+use cluster::placement::Target;
+use cluster::{NodeId, SplitAt};
 use futures::future::{Either, join, join_all, select};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
@@ -55,6 +56,13 @@ pub(super) struct WorkloadState {
     /// Transactions and moves that are under way.
     pub(super) running: BTreeSet<u64>,
     pub(super) is_stopped: bool,
+    ranges: usize,
+}
+
+impl WorkloadState {
+    fn note_ranges(&mut self, count: usize) {
+        self.report.add("merges", std::mem::replace(&mut self.ranges, count).saturating_sub(count) as u64);
+    }
 }
 
 /// A transaction or a move, until it ends or its process dies.
@@ -77,7 +85,8 @@ impl Workload {
         has_faults: bool,
     ) -> Workload {
         let (rng, (history, report, running)) = (StdRng::seed_from_u64(seed), Default::default());
-        let state = WorkloadState { rng, last_txn: 0, history, report, running, is_stopped: false };
+        let state =
+            WorkloadState { rng, last_txn: 0, history, report, running, is_stopped: false, ranges: 0 };
         Workload { services, mix, isolation, has_faults, state: Mutex::new(state) }
     }
 
@@ -131,6 +140,8 @@ impl Workload {
             Some(Err(Error::WriteConflict { .. } | Error::ReadConflict { .. })) if !always_waits => {
                 "conflicts"
             }
+            // A real node waits for the range, which one thread cannot.
+            Some(Err(error)) if error.to_string().contains("is unavailable") => "unavailable",
             Some(Err(error)) if !self.has_faults => {
                 panic!("a statement has failed without a fault: {error:?}")
             }
@@ -147,6 +158,12 @@ impl Workload {
             let Some(Service { db, .. }) = self.services.of(node).filter(|it| it.db.epoch() == 0) else {
                 continue;
             };
+            if db.ranges().has_placed() {
+                let _running = self.begin();
+                // The planner or another operator may be in the way.
+                drop(self.reshape(&db).await);
+                continue;
+            }
             let (_running, key, to) = (self.begin(), self.any_key(), NodeId(self.random(1..4)));
             let moved = async {
                 if db.ranges().all().len() < MAX_RANGES && self.chance(10) {
@@ -174,6 +191,37 @@ impl Workload {
                 Err(error) => assert!(self.has_faults, "a move has failed without a fault: {error}"),
             }
         }
+    }
+
+    /// Splits, merges or moves a placed range.
+    async fn reshape(&self, db: &Arc<TxnDb>) -> Result<()> {
+        let keys = [self.any_key(), self.any_key()];
+        let [range, other] = keys.each_ref().map(|key| db.ranges().find(key));
+        let (Some(range), Some(other)) = (range, other) else { return Ok(()) };
+        let count = db.ranges().all().len();
+        self.state.lock().note_ranges(count);
+        match self.random(0..100) {
+            0..12 if count < MAX_RANGES && range.can_split(&SplitAt::Key(keys[0].to_vec())) => {
+                if db.split_range(&range, SplitAt::Key(keys[0].to_vec())).await? {
+                    self.count("splits");
+                }
+            }
+            0..25 => db.request_merge(range.range, other.range),
+            25..40 => {
+                let mut nodes = Vec::from_iter((1..=super::placed::NODES as u64).map(NodeId));
+                nodes.shuffle(&mut self.state.lock().rng);
+                db.request_move(
+                    range.range,
+                    Target { voters: nodes[..3].iter().copied().collect(), ..Target::default() },
+                );
+            }
+            _ => {
+                let to = range.voters()[self.random(0..range.voters().len() as u64) as usize];
+                db.move_leader(range.range, to).await?;
+                self.count("moves");
+            }
+        }
+        Ok(())
     }
 
     /// One account goes to the range of another one.

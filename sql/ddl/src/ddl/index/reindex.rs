@@ -35,7 +35,7 @@ pub(in crate::ddl) async fn run(
         cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
     }
     if let Some(tablespace) = tablespace {
-        move_all(&indexes, tablespace, cx).await?;
+        move_all(&indexes, what, tablespace, cx).await?;
     }
     for oid in indexes {
         let Some(index) = cx.txn.catalog().snapshot().index(oid).cloned() else { continue };
@@ -62,12 +62,19 @@ pub(in crate::ddl) async fn run(
     Ok(())
 }
 
-/// The option TABLESPACE. Primary keys stay with their tables, and partitioned indexes keep their default for new parts.
-async fn move_all(indexes: &[Oid], tablespace: &str, cx: &mut ExecContext<'_>) -> Result<()> {
+/// The option TABLESPACE. Primary keys stay with their tables, which is an error if one is named, and
+/// partitioned indexes keep their default for new parts.
+async fn move_all(
+    indexes: &[Oid],
+    what: Reindexed,
+    tablespace: &str,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
     assign::named(cx, tablespace)?;
     let catalog = cx.txn.catalog().shared().clone();
     for index in indexes.iter().filter_map(|oid| catalog.index(*oid)) {
-        if !index.primary && catalog.table(index.table).is_some_and(|table| table.partitioned.is_none()) {
+        let may_move = !index.primary || what == Reindexed::Index;
+        if may_move && catalog.table(index.table).is_some_and(|table| table.partitioned.is_none()) {
             assign::move_index(cx, index, tablespace).await?;
         }
     }

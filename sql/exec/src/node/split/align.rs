@@ -24,7 +24,8 @@ impl SqlNode {
             }
         }
         // Dropped storage shows the splits until its successor has them.
-        Ok(!self.move_spans(moves).await? && !self.move_spans(self.dropped_spans()).await?)
+        Ok(!self.move_spans(moves).await?
+            && !self.move_spans(self.without_copies(self.dropped_spans()).await?).await?)
     }
 
     /// Before a split of the group, which would otherwise give new storage ranges of its own.
@@ -70,7 +71,20 @@ impl SqlNode {
             .collect()
     }
 
-    fn live_storage(&self) -> SpanSet {
+    /// A placed range would copy dropped rows to other nodes. Its span goes after a later change, when they are collected.
+    async fn without_copies(&self, dropped: Vec<SpanMove>) -> Result<Vec<SpanMove>> {
+        let mut kept = vec![];
+        for it in dropped.into_iter().filter(|it| it.source != it.target) {
+            let is_placed = self.db.ranges().is_placed(it.source);
+            if !is_placed || self.db.approx_bytes_of(it.span.clone().into()).await.map_err(txn_error)? == 0 {
+                kept.push(it);
+            }
+        }
+        Ok(kept)
+    }
+
+    /// The keys of the tables and indexes that exist.
+    pub fn live_storage(&self) -> SpanSet {
         let mut prefixes = vec![];
         for catalog in self.catalog.all() {
             for object in catalog.objects() {
@@ -82,7 +96,7 @@ impl SqlNode {
         prefixes.iter().map(|prefix| prefix_span(prefix)).collect()
     }
 
-    /// One move for each pair of ranges. A range keeps what would leave it empty. Returns whether any was due.
+    /// One move for each pair of ranges. A global range keeps what would leave it empty. Returns whether any was due.
     async fn move_spans(&self, moves: Vec<SpanMove>) -> Result<bool> {
         let mut by_ranges: BTreeMap<[RangeId; 2], Vec<Span>> = BTreeMap::new();
         for SpanMove { source, target, span } in moves {
@@ -94,7 +108,11 @@ impl SqlNode {
             let [Some(source), Some(target)] = ranges.map(|range| self.db.ranges().get(range)) else {
                 continue;
             };
-            if source.cede(&spans, &target).is_none() {
+            let is_possible = match source.is_placed() || target.is_placed() {
+                true => self.db.may_merge(source.range, target.range),
+                false => source.cede(&spans, &target).is_some(),
+            };
+            if !is_possible {
                 continue;
             }
             was_due = true;

@@ -74,18 +74,19 @@ pub(super) fn read(
     version: u64,
     path: impl Fn(u64) -> PathBuf,
 ) -> Result<BTreeMap<u64, Option<Segment>>> {
-    let (mut apply_state_copies, mut segments) = (vec![], BTreeMap::new());
+    let (mut apply_state_copies, mut segments) = (BTreeMap::new(), BTreeMap::new());
+    let mut is_current = None;
     for item in store.db().iterator_cf(store.family(ColumnFamilyId::Delta), IteratorMode::Start) {
         let (key, value) = item.map_err(|e| store.error("read", e))?;
         let Some(([kind, id @ ..], user_key)) = key.split_first_chunk::<9>() else { continue };
         let number = u64::from_be_bytes(*id);
         match *kind {
-            APPLY_STATE => apply_state_copies.push(store::decode_entry(store, id, &value)?),
+            APPLY_STATE => apply_state_copies.extend([store::decode_entry(store, id, &value)?]),
             SEGMENT if user_key.is_empty() => {
-                segments.insert(
-                    number,
-                    entry(number, &value, path(number)).filter(|_| apply_state_copies == states),
-                );
+                // A range that has left this node leaves its copy behind.
+                let is_copied = |(range, state): &(_, _)| apply_state_copies.get(range) == Some(state);
+                let is_current = *is_current.get_or_insert_with(|| states.iter().all(is_copied));
+                segments.insert(number, entry(number, &value, path(number)).filter(|_| is_current));
             }
             SEGMENT => {
                 if let Some(segment) = segments.entry(number).or_default() {

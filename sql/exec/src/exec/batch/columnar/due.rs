@@ -54,6 +54,27 @@ pub(super) fn key_ranges(db: &TxnDb, codec: &TableCodec, care: RebuildScope) -> 
         }
         return Ok(vec![]);
     }
+    if !db.ranges().has_placed() {
+        return due_within(copies, format, &whole, &segments, care);
+    }
+    // A segment covers only rows that this node stores.
+    let (local, mut due) = (db.ranges().local_parts(&whole), vec![]);
+    for part in local.iter() {
+        let is_inside = |segment: &Arc<Segment>| part.lo <= segment.span.lo && segment.span.hi <= part.hi;
+        let inside = Vec::from_iter(copies.segments(part).into_iter().filter(is_inside));
+        due.extend(due_within(copies, format, part, &inside, care)?);
+    }
+    Ok(due)
+}
+
+/// `segments` are those in the span `whole`.
+fn due_within(
+    copies: Copies<'_>,
+    format: &ColumnarFormat,
+    whole: &Span,
+    segments: &[Arc<Segment>],
+    care: RebuildScope,
+) -> Result<Vec<KeyRange>> {
     let min = if care == RebuildScope::All || segments.is_empty() { 1 } else { min_rows(format) };
     let (mut due, mut from) = (vec![], whole.lo.clone());
     // A small segment goes into the key range behind it.

@@ -1,0 +1,430 @@
+//! The meta leader's side of assignments: which voter leads each placed range, under this lease.
+//!
+//! A range that nobody serves is offered to one live voter after the other. The lease does not depend on it: a range without a
+//! majority is unavailable, and the others go on.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use storage::engine::RangeId;
+
+use super::forward::Forwarded;
+use crate::descriptor::Role;
+use crate::driver::Driver;
+use crate::limits::{
+    ACCEPT_TIMEOUT, ASSIGNMENT_TIMEOUT, HEARTBEAT_INTERVAL, RECALL_TIMEOUT, SURVEY_INTERVAL,
+};
+use crate::proto::placement::envelope::Kind;
+use crate::proto::placement::{Assign, Envelope, Report, Serving, Survey};
+use crate::ranges::Table;
+use crate::remote::Gate;
+use crate::{Applied, Descriptor, NodeId, ProposeError};
+
+pub(super) struct Assignments<W> {
+    /// Empty without a lease.
+    pub(super) ranges: BTreeMap<RangeId, Assignment<W>>,
+    /// Those that wait for something.
+    pub(super) busy: BTreeSet<RangeId>,
+    has_new_ranges: bool,
+    last_number: u64,
+    pub(super) last_sequence: u64,
+    live: BTreeSet<NodeId>,
+    survey_at: Duration,
+}
+
+impl<W> Default for Assignments<W> {
+    fn default() -> Assignments<W> {
+        let (ranges, busy, has_new_ranges, last_number, last_sequence, live, survey_at) = Default::default();
+        Assignments { ranges, busy, has_new_ranges, last_number, last_sequence, live, survey_at }
+    }
+}
+
+pub(super) struct Assignment<W> {
+    pub(super) phase: Phase,
+    pub(super) number: u64,
+    pub(super) assignee: Assignee,
+    /// When the phase began, or its last proposal was answered.
+    pub(super) since: Duration,
+    /// It takes over when the proposals in flight have ended.
+    pub(super) successor: Option<Assignee>,
+    pub(super) proposals: VecDeque<Forwarded<W>>,
+    /// The nodes that have refused since it was last served.
+    refusers: Vec<NodeId>,
+    /// A gateway may have proposed entries that the meta leader does not know of.
+    was_delegated: bool,
+    /// Each until some time, for that node or for any that serves the meta leader.
+    waiters: Vec<(W, Option<Assignee>, Duration)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Assignee {
+    pub(super) node: NodeId,
+    pub(super) is_gateway: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Phase {
+    Vacant { retry_at: Duration },
+    Offered { repeat_at: Duration },
+    Served,
+}
+
+impl<W> Driver<W> {
+    /// Before the lease is announced.
+    pub(in crate::driver) fn begin_assignments(&mut self) {
+        self.end_assignments();
+        for range in self.shared.ranges.table().by_id.values().filter(|range| range.is_placed()) {
+            self.set_gate(range.range, Some(Gate::Unfenced));
+            self.add_assignment(range.range, None);
+        }
+        self.directory_recorded();
+        self.refresh_readable();
+    }
+
+    pub(in crate::driver) fn end_assignments(&mut self) {
+        for range in Vec::from_iter(self.placed.assignments.ranges.keys().copied()) {
+            self.remove_assignment(range, ProposeError::LeadershipLost);
+        }
+        self.placed.assignments = Assignments::default();
+    }
+
+    fn add_assignment(&mut self, range: RangeId, node: Option<NodeId>) {
+        let assignment = Assignment {
+            phase: Phase::Vacant { retry_at: Duration::ZERO },
+            number: 0,
+            assignee: Assignee { node: node.unwrap_or(self.node), is_gateway: false },
+            since: self.env.mono(),
+            successor: None,
+            proposals: VecDeque::new(),
+            refusers: vec![],
+            was_delegated: false,
+            waiters: vec![],
+        };
+        let assignments = &mut self.placed.assignments;
+        assignments.ranges.insert(range, assignment);
+        assignments.busy.insert(range);
+        assignments.has_new_ranges = true;
+    }
+
+    fn remove_assignment(&mut self, range: RangeId, why: ProposeError) {
+        let Some(assignment) = self.placed.assignments.ranges.remove(&range) else { return };
+        self.replies.extend(assignment.proposals.into_iter().map(|proposal| proposal.abandon(why)));
+        self.replies.extend(assignment.waiters.into_iter().map(|(waiter, ..)| (waiter, Err(why))));
+        self.shared.leaders.lock().remove(&range);
+        self.set_gate(range, None);
+    }
+
+    /// Before the table takes these descriptors. A new range is as safe to read as those that had its keys.
+    pub(super) fn replace_assignments(&mut self, table: &Table, news: &[Arc<Descriptor>]) {
+        if self.lease().is_none() {
+            return;
+        }
+        for new in news.iter().filter(|new| new.is_placed()) {
+            if !self.placed.assignments.ranges.contains_key(&new.range) {
+                let parent = table.replaced_by(new).next().map(|parent| parent.range);
+                let is_open = |old: &Arc<Descriptor>| self.shared.progress.gate(old.range).is_none();
+                if parent.is_none() || !table.replaced_by(new).all(is_open) {
+                    self.set_gate(new.range, Some(Gate::Unfenced));
+                }
+                let parent = parent.and_then(|parent| self.placed.assignments.ranges.get(&parent));
+                self.add_assignment(new.range, parent.map(|parent| parent.assignee.node));
+            }
+        }
+        let kept = BTreeSet::from_iter(news.iter().map(|new| new.range));
+        for old in news.iter().flat_map(|new| table.replaced_by(new)).filter(|old| !kept.contains(&old.range))
+        {
+            self.remove_assignment(old.range, ProposeError::RangeChanged);
+        }
+    }
+
+    fn set_gate(&mut self, range: RangeId, gate: Option<Gate>) {
+        self.shared.progress.set_gate(range, gate);
+        self.placed.unreadable.insert(range);
+    }
+
+    /// See [`Leader::recovered`](crate::Leader::recovered).
+    pub(in crate::driver) fn on_recovered(&mut self, range: RangeId) {
+        if self.shared.progress.gate(range) == Some(Gate::Unrecovered) {
+            self.set_gate(range, None);
+        }
+    }
+
+    pub(super) fn assign_new_ranges(&mut self) {
+        if std::mem::take(&mut self.placed.assignments.has_new_ranges) {
+            self.look_after_assignments(self.env.mono());
+        }
+    }
+
+    pub(super) fn look_after_assignments(&mut self, now: Duration) {
+        if self.lease().is_none() {
+            return;
+        }
+        let members = self.shared.members.all();
+        let live = members.keys().copied().filter(|node| *node == self.node || self.is_live(*node)).collect();
+        if self.placed.assignments.live != live || self.placed.assignments.survey_at <= now {
+            (self.placed.assignments.live, self.placed.assignments.survey_at) = (live, now + SURVEY_INTERVAL);
+            self.survey_nodes();
+        }
+        for range in std::mem::take(&mut self.placed.assignments.busy) {
+            self.look_after_assignment(range, now);
+        }
+    }
+
+    /// Also finds the ranges whose leader is gone, or should not lead.
+    fn survey_nodes(&mut self) {
+        let live = self.placed.assignments.live.clone();
+        let unfit = BTreeSet::from_iter(live.iter().copied().filter(|node| self.reluctance(*node) > 0));
+        let (mut sums, mut due) = (BTreeMap::<NodeId, u64>::new(), vec![]);
+        for (range, it) in self.placed.assignments.ranges.iter().filter(|(_, it)| it.phase == Phase::Served) {
+            *sums.entry(it.assignee.node).or_default() += it.number;
+            if !live.contains(&it.assignee.node)
+                || unfit.contains(&it.assignee.node) && !it.assignee.is_gateway
+            {
+                due.push((*range, it.assignee.node));
+            }
+        }
+        for (range, node) in due {
+            let better = self.choose(range).filter(|better| self.reluctance(*better) < self.reluctance(node));
+            match better {
+                _ if !live.contains(&node) => self.vacate(range, None),
+                Some(node) => self.hand_on(range, Assignee { node, is_gateway: false }),
+                None => {}
+            }
+        }
+        let live_nodes = Vec::from_iter(live.iter().map(|node| node.0));
+        for node in live {
+            let survey =
+                Survey { live_nodes: live_nodes.clone(), assignments: sums.get(&node).copied().unwrap_or(0) };
+            self.order(node, RangeId(0), 0, Kind::Survey(survey));
+        }
+    }
+
+    fn look_after_assignment(&mut self, range: RangeId, now: Duration) {
+        let Some(it) = self.placed.assignments.ranges.get(&range) else { return };
+        let (assignee, is_live) = (it.assignee, self.placed.assignments.live.contains(&it.assignee.node));
+        match it.phase {
+            Phase::Vacant { retry_at } if retry_at <= now => self.offer_to_next(range, now),
+            Phase::Offered { .. }
+                if !is_live || it.since + 2 * ASSIGNMENT_TIMEOUT + it.transfer_time() <= now =>
+            {
+                self.vacate(range, None);
+            }
+            Phase::Offered { repeat_at } if repeat_at <= now => self.send_offer(range, now),
+            Phase::Served if it.is_unanswered(now) && assignee.is_gateway => self.give_up_changes(range),
+            Phase::Served if it.is_unanswered(now) => self.offer_to(range, assignee),
+            _ => {}
+        }
+        self.expire_proposals(range, now);
+        self.wake_waiters(range, now);
+        let it = self.placed.assignments.ranges.get(&range);
+        if it
+            .is_some_and(|it| it.phase != Phase::Served || !it.proposals.is_empty() || !it.waiters.is_empty())
+        {
+            self.placed.assignments.busy.insert(range);
+        }
+    }
+
+    fn reluctance(&self, node: NodeId) -> u8 {
+        self.unwillingness(node) + u8::from(self.has_full_disk(node))
+    }
+
+    /// `None`: no voter is left to try, or too few are live.
+    fn choose(&self, range: RangeId) -> Option<NodeId> {
+        let (it, known) = self.placed.assignments.ranges.get(&range).zip(self.shared.ranges.get(range))?;
+        let is_live = |node: &NodeId| self.placed.assignments.live.contains(node);
+        let mut voters = known.nodes(&[Role::Voter, Role::Incoming, Role::Outgoing]);
+        let has_majority =
+            |voters: Vec<NodeId>| voters.iter().filter(|node| is_live(node)).count() > voters.len() / 2;
+        // The directory may be a change behind, after which the live ones are enough.
+        if !has_majority(known.voters()) && self.shared.progress.gate(range).is_none() && !known.is_joint() {
+            return None;
+        }
+        let turn = range.0 as usize % voters.len().max(1);
+        voters.rotate_left(turn);
+        voters.retain(|node| is_live(node) && !it.refusers.contains(node));
+        voters.into_iter().min_by_key(|node| (self.reluctance(*node), *node != it.assignee.node))
+    }
+
+    fn offer_to_next(&mut self, range: RangeId, now: Duration) {
+        if let Some(node) = self.choose(range) {
+            return self.offer_to(range, Assignee { node, is_gateway: false });
+        }
+        if let Some(it) = self.placed.assignments.ranges.get_mut(&range) {
+            it.refusers.clear();
+            it.phase = Phase::Vacant { retry_at: now + HEARTBEAT_INTERVAL };
+        }
+    }
+
+    pub(super) fn offer_to(&mut self, range: RangeId, assignee: Assignee) {
+        let (assignments, now) = (&mut self.placed.assignments, self.env.mono());
+        let Some(it) = assignments.ranges.get_mut(&range) else { return };
+        assignments.last_number += 1;
+        assignments.busy.insert(range);
+        (it.number, it.assignee, it.since, it.successor) = (assignments.last_number, assignee, now, None);
+        it.was_delegated |= assignee.is_gateway;
+        it.proposals.iter_mut().for_each(Forwarded::put_in_doubt);
+        self.shared.leaders.lock().remove(&range);
+        self.send_offer(range, now);
+    }
+
+    fn send_offer(&mut self, range: RangeId, now: Duration) {
+        let asks_for_intents = self.shared.progress.gate(range) == Some(Gate::Unfenced);
+        let Some(it) = self.placed.assignments.ranges.get_mut(&range) else { return };
+        it.phase = Phase::Offered { repeat_at: now + 3 * HEARTBEAT_INTERVAL };
+        let (Assignee { node, is_gateway: is_for_gateway }, number) = (it.assignee, it.number);
+        self.order(node, range, number, Kind::Assign(Assign { is_for_gateway, asks_for_intents }));
+    }
+
+    pub(super) fn order(&mut self, to: NodeId, range: RangeId, assignment: u64, kind: Kind) {
+        let Some(term) = self.lease().map(|lease| lease.term().0) else { return };
+        self.send_placement(
+            to,
+            Envelope { term, range: range.0, assignment, descriptors: vec![], kind: Some(kind) },
+        );
+    }
+
+    /// The assignee does not serve the range. The next one is that with the longer log, if it has named one.
+    fn vacate(&mut self, range: RangeId, ahead: Option<NodeId>) {
+        let now = self.env.mono();
+        let Some(it) = self.placed.assignments.ranges.get_mut(&range) else { return };
+        if it.phase != Phase::Served {
+            it.refusers.push(it.assignee.node);
+        }
+        let failed = std::mem::replace(&mut it.assignee.is_gateway, false).then_some(it.assignee.node);
+        let is_failed =
+            |(_, wanted, _): &mut (W, Option<Assignee>, _)| wanted.is_some_and(|to| Some(to.node) == failed);
+        let waiters = it.waiters.extract_if(.., is_failed);
+        self.replies.extend(waiters.map(|(waiter, ..)| (waiter, Err(ProposeError::CannotDelegate))));
+        it.assignee.node = ahead.unwrap_or(it.assignee.node);
+        it.successor = None;
+        self.placed.assignments.busy.insert(range);
+        self.shared.leaders.lock().remove(&range);
+        self.offer_to_next(range, now);
+    }
+
+    /// Moves the leadership without putting a proposal in doubt.
+    pub(super) fn hand_on(&mut self, range: RangeId, to: Assignee) {
+        if let Some(it) = self.placed.assignments.ranges.get_mut(&range) {
+            it.successor = Some(to).filter(|to| *to != it.assignee);
+            self.send_proposals(range);
+        }
+    }
+
+    pub(super) fn on_answer(&mut self, from: NodeId, envelope: &Envelope, answer: Kind) {
+        let range = RangeId(envelope.range);
+        let it = self.placed.assignments.ranges.get(&range);
+        let phase =
+            it.filter(|it| it.number == envelope.assignment && it.assignee.node == from).map(|it| it.phase);
+        match (answer, phase) {
+            (Kind::Serving(serving), Some(Phase::Offered { .. })) => self.on_serving(range, serving),
+            (Kind::Refused(refused), Some(Phase::Offered { .. } | Phase::Served)) => {
+                self.vacate(range, refused.ahead.map(NodeId));
+            }
+            (Kind::Proposed(proposed), _) => self.on_proposed(range, proposed, phase == Some(Phase::Served)),
+            (Kind::Report(report), _) => self.on_report(from, report),
+            _ => {}
+        }
+    }
+
+    fn on_serving(&mut self, range: RangeId, serving: Serving) {
+        // Otherwise its descriptor has left a gap, which the report of another replica will close.
+        let is_known = |known: Arc<Descriptor>| {
+            (known.version, known.conf_version) >= (serving.version, serving.conf_version)
+        };
+        let now = self.env.mono();
+        let it = self.placed.assignments.ranges.get_mut(&range);
+        let Some(it) = it.filter(|_| self.shared.ranges.get(range).is_some_and(is_known)) else { return };
+        (it.phase, it.since, it.was_delegated) = (Phase::Served, now, it.assignee.is_gateway);
+        it.refusers.clear();
+        self.shared.leaders.lock().insert(range, it.assignee.node);
+        self.require(range, serving.applied.unwrap_or_default().into());
+        match self.shared.progress.gate(range) {
+            Some(Gate::Unfenced) if serving.has_intents => self.set_gate(range, Some(Gate::Unrecovered)),
+            Some(Gate::Unfenced | Gate::Reclaiming) => self.set_gate(range, None),
+            Some(Gate::Unrecovered) | None => {}
+        }
+        self.send_proposals(range);
+        self.wake_waiters(range, now);
+    }
+
+    /// A node that has restarted has forgotten its assignments.
+    fn on_report(&mut self, from: NodeId, report: Report) {
+        let (served, now) = (BTreeSet::from_iter(report.assignments), self.env.mono());
+        let is_lost = |it: &Assignment<W>| {
+            it.phase == Phase::Served
+                && it.assignee.node == from
+                && it.since + SURVEY_INTERVAL <= now
+                && !served.contains(&it.number)
+        };
+        let ranges = self.placed.assignments.ranges.iter();
+        for range in Vec::from_iter(ranges.filter(|(_, it)| is_lost(it)).map(|(range, _)| *range)) {
+            self.vacate(range, None);
+        }
+    }
+
+    /// See [`Leader::delegate`](crate::Leader::delegate) and [`Change::Leader`](super::Change::Leader).
+    pub(in crate::driver) fn assign_to(&mut self, range: RangeId, node: NodeId, is_gateway: bool, waiter: W) {
+        let is_voter = self
+            .shared
+            .ranges
+            .get(range)
+            .is_some_and(|it| it.voters().contains(&node) && it.frozen_for().is_none());
+        let is_fit = is_voter
+            && self.placed.assignments.live.contains(&node)
+            && self.shared.progress.gate(range).is_none();
+        let it = self.placed.assignments.ranges.get_mut(&range);
+        let Some(it) = it.filter(|it| is_fit && it.phase == Phase::Served && !it.assignee.is_gateway) else {
+            return self.replies.push((waiter, Err(ProposeError::CannotDelegate)));
+        };
+        let (to, now) = (Assignee { node, is_gateway }, self.env.mono());
+        it.waiters.push((waiter, Some(to), now + ACCEPT_TIMEOUT));
+        self.placed.assignments.busy.insert(range);
+        self.hand_on(range, to);
+        self.wake_waiters(range, now);
+    }
+
+    /// See [`Leader::reclaim`](crate::Leader::reclaim). Its gateway's node goes on leading it, which needs no election.
+    pub(in crate::driver) fn reclaim_placed(&mut self, range: RangeId, waiter: W) {
+        let now = self.env.mono();
+        let Some(it) = self.placed.assignments.ranges.get_mut(&range) else {
+            return self.replies.push((waiter, Err(ProposeError::NotLeader)));
+        };
+        it.waiters.push((waiter, None, now + RECALL_TIMEOUT));
+        it.successor.take_if(|successor| successor.is_gateway);
+        if it.assignee.is_gateway {
+            self.vacate(range, None);
+        }
+        self.placed.assignments.busy.insert(range);
+        self.wake_waiters(range, now);
+    }
+
+    fn wake_waiters(&mut self, range: RangeId, now: Duration) {
+        let index = self.shared.known_state(range).applied;
+        let Some(it) = self.placed.assignments.ranges.get_mut(&range) else { return };
+        let serving = Some(it.assignee).filter(|_| it.phase == Phase::Served);
+        let mut is_unsettled = false;
+        for (waiter, wanted, until) in std::mem::take(&mut it.waiters) {
+            let result = match (wanted, serving) {
+                (Some(_), _) if wanted == serving => Ok(Applied { range, index }),
+                (None, Some(Assignee { is_gateway: false, .. })) => Ok(Applied { range, index }),
+                _ if now < until => {
+                    it.waiters.push((waiter, wanted, until));
+                    continue;
+                }
+                (Some(_), _) => {
+                    it.successor.take_if(|successor| Some(*successor) == wanted);
+                    Err(ProposeError::CannotDelegate)
+                }
+                (None, _) => {
+                    is_unsettled |= it.was_delegated;
+                    Ok(Applied { range, index: u64::MAX })
+                }
+            };
+            self.replies.push((waiter, result));
+        }
+        if is_unsettled && self.shared.progress.gate(range).is_none() {
+            self.set_gate(range, Some(Gate::Reclaiming));
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Remote reads on the wire: one request at a time on a connection, which is kept for the next one. They have a thread of their
+//! own, so that a caller may block on any other.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use prost::Message as _;
+
+use super::link::{Link, Purpose, within};
+use super::{Net, NetError, wire};
+use crate::NodeId;
+use crate::limits::LINK_TIMEOUT;
+use crate::proto::placement::{Request, Response};
+use crate::remote::{Fetch, FetchStep};
+
+/// Idle connections to one node that are kept.
+const MAX_IDLE: usize = 16;
+/// A replica that takes longer counts as unreachable, and the next one is asked.
+const READ_TIMEOUT: Duration = Duration::from_secs(3);
+/// Before a fetch asks for its chunk again.
+const RESUME_PAUSE: Duration = Duration::from_millis(500);
+
+#[derive(Default)]
+pub(super) struct IdleLinks(Mutex<BTreeMap<NodeId, Vec<Link>>>);
+
+impl Net {
+    pub(super) fn read_from(&self, node: NodeId, request: &Request) -> Option<Response> {
+        let (net, request) = (self.own.upgrade()?, request.encode_to_vec());
+        let exchange = self.reads.spawn(async move {
+            let idle = net.idle_links.0.lock().get_mut(&node).and_then(Vec::pop);
+            let was_idle = idle.is_some();
+            match within(READ_TIMEOUT, net.exchange(node, idle, &request)).await {
+                // The node may have restarted since.
+                Err(NetError::Io(error)) if was_idle && error.kind() != io::ErrorKind::TimedOut => {
+                    net.idle_links.0.lock().remove(&node);
+                    within(READ_TIMEOUT, net.exchange(node, None, &request)).await
+                }
+                result => result,
+            }
+        });
+        let result = crate::rpc::block_on(exchange).ok()?;
+        result.inspect_err(|error| tracing::debug!(node = node.0, %error, "a remote read has failed")).ok()
+    }
+
+    async fn exchange(&self, node: NodeId, idle: Option<Link>, request: &[u8]) -> Result<Response, NetError> {
+        let mut link = match idle {
+            Some(link) => link,
+            None => self
+                .dial(node, Purpose::Reads)
+                .await
+                .and_then(|link| Ok(link.give_up_after(LINK_TIMEOUT).map(|()| link)?))?,
+        };
+        wire::write_message(&mut link, request).await?;
+        let response = Bytes::from(wire::read_message(&mut link, wire::MAX_LENGTH).await?);
+        let mut idle_links = self.idle_links.0.lock();
+        let idle = idle_links.entry(node).or_default();
+        idle.extend((idle.len() < MAX_IDLE).then_some(link));
+        Ok(Response::decode(response).map_err(io::Error::from)?)
+    }
+
+    pub(super) async fn serve_reads(self: Arc<Net>, mut link: Link) -> Result<(), NetError> {
+        link.move_here()?;
+        loop {
+            let request = Bytes::from(wire::read_message(&mut link, wire::MAX_LENGTH).await?);
+            let (request, node) = (Request::decode(request).map_err(io::Error::from)?, self.node()?);
+            let serve = move || node.serve_read(&request).encode_to_vec();
+            let response = tokio::task::spawn_blocking(serve).await.map_err(io::Error::other)?;
+            wire::write_message(&mut link, &response).await?;
+            self.sent_bytes.fetch_add(response.len() as u64, Relaxed);
+        }
+    }
+
+    pub(super) async fn run_fetch(self: Arc<Net>, mut fetch: Fetch) {
+        loop {
+            let (node, began) = (self.node(), tokio::time::Instant::now());
+            let step = move || (node.map_or(FetchStep::Interrupted, |node| fetch.step(&node)), fetch);
+            let Ok((step, stepped)) = tokio::task::spawn_blocking(step).await else { return };
+            let pause = match step {
+                FetchStep::Received(bytes) => {
+                    Duration::from_secs_f64(bytes as f64 / self.snapshot_rate.load(Relaxed) as f64)
+                }
+                FetchStep::Interrupted => RESUME_PAUSE,
+                FetchStep::Ended => return,
+            };
+            fetch = stepped;
+            tokio::time::sleep_until(began + pause).await;
+        }
+    }
+
+    /// Bytes a second at which this node fetches the snapshots of placed ranges.
+    pub fn set_snapshot_rate(&self, bytes: u64) {
+        self.snapshot_rate.store(bytes.max(1), Relaxed);
+    }
+}

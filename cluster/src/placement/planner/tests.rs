@@ -1,0 +1,215 @@
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+
+use super::*;
+use crate::descriptor::{Placed, Replica, Role};
+use crate::keys;
+
+const MIB: u64 = 1 << 20;
+
+/// Nodes that carry out each plan at once.
+#[derive(Default)]
+struct World {
+    nodes: Vec<NodeView>,
+    ranges: Vec<RangeView>,
+}
+
+fn descriptor(range: RangeId, target: &Target) -> Arc<Descriptor> {
+    let replica = |node: NodeId| Replica {
+        node,
+        replica: node.0,
+        role: if target.voters.contains(&node) { Role::Voter } else { Role::Learner },
+    };
+    let first = Descriptor::first(range, keys::tables(), NodeId(1));
+    Arc::new(Descriptor {
+        replicas: target.nodes().map(replica).collect(),
+        placed: Some(Placed::default()),
+        ..first
+    })
+}
+
+fn policy(regions: &str, survive: Survive) -> Policy {
+    Policy { regions: regions.split_whitespace().map(str::to_owned).collect(), survive, ..Policy::default() }
+}
+
+impl World {
+    /// A word a node, from id 1 on: a letter for its region, and one for its zone.
+    fn new(nodes: &str) -> World {
+        let mut world = World::default();
+        nodes.split(' ').for_each(|locality| world.join(locality));
+        world
+    }
+
+    fn join(&mut self, locality: &str) {
+        let (region, zone) = locality.split_at(1);
+        let locality = Locality { region: region.to_owned(), zone: zone.to_owned() };
+        self.nodes.push(NodeView {
+            id: NodeId(self.nodes.len() as u64 + 1),
+            locality,
+            condition: Condition::Live,
+        });
+    }
+
+    fn add(&mut self, bytes: u64, policy: Policy, voters: &[u64]) {
+        let target = Target { voters: voters.iter().copied().map(NodeId).collect(), ..Target::default() };
+        let descriptor = descriptor(RangeId(self.ranges.len() as u64 + 3), &target);
+        self.ranges.push(RangeView { descriptor, bytes, policy: Arc::new(policy), target: None });
+    }
+
+    fn set(&mut self, node: usize, condition: Condition) {
+        self.nodes[node - 1].condition = condition;
+    }
+
+    /// Returns the last plan, and how many replicas were copied. No replica may return to a node that it has left.
+    fn settle(&mut self) -> (Plan, usize) {
+        let (mut left, mut copies) = (BTreeSet::new(), 0);
+        for _ in 0..100 {
+            let plan = plan(&self.nodes, &self.ranges);
+            if plan.moves.is_empty() {
+                return (plan, copies);
+            }
+            for Move { range, target, .. } in plan.moves {
+                let view = &mut self.ranges[range.0 as usize - 3];
+                let before = Target::of(&view.descriptor);
+                for new in target.nodes().filter(|node| !before.contains(*node)) {
+                    assert!(!left.contains(&(range, new)), "{range:?} returns to {new:?}");
+                    copies += 1;
+                }
+                left.extend(before.nodes().filter(|node| !target.contains(*node)).map(|node| (range, node)));
+                view.descriptor = descriptor(range, &target);
+            }
+        }
+        panic!("the plans do not end");
+    }
+
+    fn replicas(&self, range: usize) -> (Vec<u64>, Vec<u64>) {
+        let Target { voters, learners } = Target::of(&self.ranges[range].descriptor);
+        (voters.iter().map(|node| node.0).collect(), learners.iter().map(|node| node.0).collect())
+    }
+
+    /// The largest distance of a live node's bytes from their mean, in percent.
+    fn skew(&self) -> u64 {
+        let bytes = |node: &NodeView| -> u64 {
+            self.ranges
+                .iter()
+                .filter(|range| range.descriptor.has_replica(node.id))
+                .map(|range| range.bytes)
+                .sum()
+        };
+        let all =
+            Vec::from_iter(self.nodes.iter().filter(|node| node.condition == Condition::Live).map(bytes));
+        let mean = all.iter().sum::<u64>() / all.len() as u64;
+        all.iter().map(|bytes| bytes.abs_diff(mean) * 100 / mean).max().unwrap_or(0)
+    }
+}
+
+#[test]
+fn new_nodes_get_their_share_and_give_it_back() {
+    let mut world = World::new("aa aa aa aa aa aa");
+    (0..60).for_each(|_| world.add(100 * MIB, Policy::default(), &[1, 2, 3]));
+    let (_, copies) = world.settle();
+    assert!(world.skew() <= 10 && copies <= 90, "{} % with {copies} copies", world.skew());
+    (4..=6).for_each(|node| world.set(node, Condition::Decommissioning));
+    assert!(plan(&world.nodes, &world.ranges).moves.iter().all(|it| it.reason == Reason::Decommission));
+    world.settle();
+    assert!((0..60).all(|range| world.replicas(range) == (vec![1, 2, 3], vec![])));
+}
+
+#[test]
+fn ranges_that_were_on_all_nodes_spread_without_a_copy() {
+    let mut world = World::new("aa aa aa aa aa");
+    (0..50).for_each(|_| world.add(MIB, Policy::default(), &[1, 2, 3, 4, 5]));
+    assert_eq!((world.settle().1, world.skew()), (0, 0));
+}
+
+#[test]
+fn a_dead_voter_is_replaced_and_never_just_dropped() {
+    let mut world = World::new("aa aa aa");
+    world.add(MIB, Policy::default(), &[1, 2, 3]);
+    world.set(3, Condition::Dead);
+    assert_eq!((world.settle().1, world.replicas(0).0), (0, vec![1, 2, 3]));
+    world.join("aa");
+    world.set(3, Condition::Away);
+    assert_eq!(world.settle().1, 0, "a short silence moves nothing");
+    world.set(3, Condition::Dead);
+    assert_eq!(plan(&world.nodes, &world.ranges).moves[0].reason, Reason::DeadNode);
+    assert_eq!((world.settle().1, world.replicas(0).0), (1, vec![1, 2, 4]));
+}
+
+#[test]
+fn a_cluster_shrinks_to_one_node() {
+    let mut world = World::new("aa aa aa");
+    world.add(MIB, Policy::default(), &[1, 2, 3]);
+    world.set(1, Condition::Decommissioning);
+    world.settle();
+    assert_eq!(world.replicas(0), (vec![2], vec![3]));
+    world.set(2, Condition::Decommissioning);
+    world.settle();
+    assert_eq!(world.replicas(0), (vec![3], vec![]));
+}
+
+#[test]
+fn zones_come_before_bytes() {
+    let mut world = World::new("aa aa aa aa ab ac");
+    (0..20).for_each(|_| world.add(MIB, Policy::default(), &[1, 2, 3]));
+    world.settle();
+    assert!((0..20).all(|range| world.replicas(range).0[1..] == [5, 6]));
+    assert_eq!((0..20).filter(|range| world.replicas(*range).0[0] == 4).count(), 5);
+}
+
+#[test]
+fn regions_hold_what_their_policy_says() {
+    let mut world = World::new("aa ab ac ba bb bc ca cb cc");
+    world.add(MIB, policy("b", Survive::Zone), &[1, 2, 3]);
+    world.add(MIB, policy("c a", Survive::Zone), &[1, 2, 3]);
+    world.add(MIB, policy("a b c", Survive::Region), &[1, 2, 3]);
+    world.add(MIB, Policy { replicas: Replicas::All, ..policy("a b", Survive::Zone) }, &[7, 8, 9]);
+    assert!(world.settle().0.unmet.is_empty());
+    let regions = |nodes: Vec<u64>| Vec::from_iter(nodes.into_iter().map(|node| (node - 1) / 3));
+    assert_eq!(world.replicas(0), (vec![4, 5, 6], vec![]));
+    assert_eq!((world.replicas(1).0, regions(world.replicas(1).1)), (vec![7, 8, 9], vec![0]));
+    assert_eq!(regions(world.replicas(2).0), [0, 1, 2]);
+    assert_eq!(world.replicas(3), (vec![1, 2, 3], vec![4, 5, 6]));
+}
+
+#[test]
+fn a_policy_that_cannot_be_met_says_why_and_keeps_its_copies() {
+    let mut world = World::new("aa ab ba");
+    world.add(MIB, policy("x", Survive::Zone), &[1, 2, 3]);
+    world.add(MIB, policy("a", Survive::Zone), &[1, 2, 3]);
+    world.add(MIB, policy("", Survive::Region), &[1, 2, 3]);
+    world.add(MIB, Policy { replicas: Replicas::Count(5), ..Policy::default() }, &[1, 2, 3]);
+    let (plan, copies) = world.settle();
+    let expected = [
+        "region x has no live node",
+        "3 voters need as many nodes in a; the others are elsewhere",
+        "one region has a majority of the voters; surviving its loss takes three regions",
+        "5 voters need as many nodes",
+    ];
+    assert_eq!((Vec::from_iter(plan.unmet.values().map(String::as_str)), copies), (expected.to_vec(), 0));
+}
+
+#[test]
+fn sizes_that_drift_move_nothing_back() {
+    for seed in 0..20 {
+        let (mut rng, mut world) = (StdRng::seed_from_u64(seed), World::new("aa ab ac"));
+        (0..200).for_each(|_| world.add(rng.random_range(MIB..500 * MIB), Policy::default(), &[1, 2, 3]));
+        "aa ab ac aa ab ac".split(' ').for_each(|locality| world.join(locality));
+        world.settle();
+        assert!(world.skew() <= 10, "seed {seed}: {} %", world.skew());
+        world.ranges.iter_mut().for_each(|range| range.bytes += range.bytes / 100 * rng.random_range(0..3));
+        assert!(world.settle().1 <= 3, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_hundred_nodes_share_twenty_thousand_ranges() {
+    let (mut rng, mut world) = (StdRng::seed_from_u64(1), World::new("aa aa aa"));
+    (3..100).for_each(|_| world.join("aa"));
+    for _ in 0..20_000 {
+        let first = rng.random_range(1..=88);
+        world.add(rng.random_range(MIB..500 * MIB), Policy::default(), &[first, first + 1, first + 2]);
+    }
+    world.settle();
+    assert!(world.skew() <= 10, "{} %", world.skew());
+}

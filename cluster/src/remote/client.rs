@@ -1,0 +1,164 @@
+//! Finds a replica that serves a read. All calls block.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use storage::engine::{AnyEngine, Engine as _, RangeId, Span, WriteBatch};
+use storage::{Error, Result};
+
+use super::read_ahead::ReadAhead;
+use super::{Access, Exports, serve};
+use crate::driver::Shared;
+use crate::limits::UNAVAILABLE_TIMEOUT;
+use crate::metrics::Counters;
+use crate::proto::placement::request::{Kind, Spans};
+use crate::proto::placement::{self as proto, Request, Response};
+use crate::ranges::Table;
+use crate::transport::Transport;
+use crate::{Descriptor, Env, NodeId, SpanSet};
+
+/// The pauses between two rounds over the replicas double from the first to the last.
+const FIRST_PAUSE: Duration = Duration::from_millis(1);
+const LAST_PAUSE: Duration = Duration::from_millis(64);
+/// A node that has not answered is asked last for so long.
+const SUSPECT_FOR: Duration = Duration::from_secs(10);
+
+/// Both ends of remote reads at one node.
+pub(crate) struct Reads {
+    pub(super) node: NodeId,
+    pub(super) engine: Arc<AnyEngine>,
+    pub(super) shared: Arc<Shared>,
+    pub(super) env: Arc<dyn Env>,
+    pub(super) exports: Exports,
+    pub(super) read_ahead: ReadAhead,
+    transport: Option<Arc<dyn Transport>>,
+    /// The replica of each range that has served last.
+    preferred: Mutex<BTreeMap<RangeId, NodeId>>,
+    suspected_until: Mutex<BTreeMap<NodeId, Duration>>,
+}
+
+impl Reads {
+    pub(crate) fn new(
+        node: NodeId,
+        engine: Arc<AnyEngine>,
+        shared: Arc<Shared>,
+        env: Arc<dyn Env>,
+        transport: Option<Arc<dyn Transport>>,
+    ) -> Arc<Reads> {
+        let (exports, read_ahead, preferred, suspected_until) = Default::default();
+        Arc::new(Reads {
+            node,
+            engine,
+            shared,
+            env,
+            exports,
+            read_ahead,
+            transport,
+            preferred,
+            suspected_until,
+        })
+    }
+
+    /// Sends the request that `build` makes from the ranges as they are at each attempt, until a replica serves it.
+    pub(super) fn request<T>(
+        &self,
+        access: Access,
+        build: impl Fn(&Table) -> Option<(Arc<Descriptor>, Kind, T)>,
+    ) -> Result<(Response, T)> {
+        let (until, mut pause) = (self.env.mono() + UNAVAILABLE_TIMEOUT, FIRST_PAUSE);
+        loop {
+            let built = build(&self.shared.ranges.table());
+            let range = built.as_ref().map_or(0, |(range, ..)| range.range.0);
+            if let Some((range, kind, extra)) = built
+                && self.shared.progress.is_open(range.range, access)
+                && let Some((_, response)) = self.ask_replicas(&range, kind)?
+            {
+                return Ok((response, extra));
+            }
+            if until <= self.env.mono() || !self.transport.as_ref().is_some_and(|it| it.wait(pause)) {
+                return Err(Error::Unavailable { range });
+            }
+            pause = LAST_PAUSE.min(pause * 2);
+        }
+    }
+
+    /// One round over the replicas.
+    pub(super) fn ask_replicas(&self, range: &Descriptor, kind: Kind) -> Result<Option<(NodeId, Response)>> {
+        let needs_entries = !matches!(kind, Kind::Size(_) | Kind::Middle(_));
+        let min = needs_entries.then(|| self.shared.known_state(range.range).into());
+        let request = Request { range: range.range.0, version: range.version, min, kind: Some(kind) };
+        for node in self.by_distance(range) {
+            if let Some(response) = self.ask(node, &request)?.filter(|response| response.is_served) {
+                self.preferred.lock().insert(range.range, node);
+                return Ok(Some((node, response)));
+            }
+        }
+        Ok(None)
+    }
+
+    pub(super) fn ask(&self, node: NodeId, request: &Request) -> Result<Option<Response>> {
+        if node == self.node {
+            return self.serve(request).map(Some);
+        }
+        Counters::add(&self.shared.counters.remote_reads, 1);
+        let response = self.transport.as_ref().and_then(|transport| transport.read(node, request));
+        if response.is_none() {
+            self.suspected_until.lock().insert(node, self.env.mono() + SUSPECT_FOR);
+        }
+        Ok(response)
+    }
+
+    fn by_distance(&self, range: &Descriptor) -> Vec<NodeId> {
+        let (members, now) = (self.shared.members.all(), self.env.mono());
+        let locality = |node| members.get(&node).map(|member| &member.profile.locality);
+        let (own, preferred) = (locality(self.node), self.preferred.lock().get(&range.range).copied());
+        let suspected_until = self.suspected_until.lock();
+        let mut nodes = Vec::from_iter(range.replicas.iter().map(|replica| replica.node));
+        nodes.sort_by_key(|node| {
+            let is_suspected = suspected_until.get(node).is_some_and(|until| now < *until);
+            let is_far = locality(*node).map(|it| &it.region) != own.map(|it| &it.region);
+            (is_suspected, is_far, Some(*node) != preferred, locality(*node) != own)
+        });
+        nodes
+    }
+
+    /// Estimated bytes of the part of some spans that lies in one range. It does not wait for the range.
+    pub(crate) fn bytes_in(&self, range: &Descriptor, spans: &SpanSet) -> Result<u64> {
+        let spans = range.spans.intersection(spans);
+        if self.shared.ranges.table().is_local(range) {
+            return spans.iter().map(|span| self.engine.approx_bytes(span)).sum();
+        }
+        let answer = self.ask_replicas(range, Kind::Size(put_spans(&spans)))?;
+        answer.map(|(_, response)| response.number).ok_or(Error::Unavailable { range: range.range.0 })
+    }
+
+    /// Of spans of one range.
+    pub(crate) fn middle_key(&self, spans: &SpanSet) -> Result<Option<Vec<u8>>> {
+        let range = spans.first().and_then(|span| self.shared.ranges.find(&span.lo));
+        let Some(range) = range.filter(|range| range.is_placed()) else {
+            return crate::split::choose(&self.engine, spans);
+        };
+        let answer = self.ask_replicas(&range, Kind::Middle(put_spans(spans)))?;
+        Ok(answer.and_then(|(_, response)| Some(response.entries.first()?.key.to_vec())))
+    }
+
+    /// See [`Node::intents`](crate::Node::intents).
+    pub(crate) fn intents(&self, range: RangeId) -> Result<WriteBatch> {
+        if let Some(global) = self.shared.ranges.get(range).filter(|range| !range.is_placed()) {
+            return serve::intents(&self.engine.snapshot(), &global, usize::MAX);
+        }
+        let build = |table: &Table| Some((table.by_id.get(&range)?.clone(), Kind::Intents(true), ()));
+        WriteBatch::from_bytes(self.request(Access::Recovery, build)?.0.batch.into())
+    }
+}
+
+pub(super) fn put_span(span: &Span) -> proto::Span {
+    proto::Span { lo: Bytes::copy_from_slice(&span.lo), hi: Bytes::copy_from_slice(&span.hi) }
+}
+
+fn put_spans(spans: &SpanSet) -> Spans {
+    Spans { spans: spans.iter().map(put_span).collect() }
+}

@@ -1,0 +1,79 @@
+//! How far a replica of each placed range must have come to serve this node's reads.
+
+use std::collections::BTreeMap;
+
+use parking_lot::RwLock;
+use storage::engine::{ApplyState, RangeId};
+
+use crate::proto::placement::Position;
+
+/// Why the meta leader cannot read a placed range yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Gate {
+    /// Proposals of an earlier lease may still commit.
+    Unfenced,
+    /// It may show parts of commits that have not happened.
+    Unrecovered,
+    /// Proposals of a gateway may still commit.
+    Reclaiming,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Access {
+    Ordinary,
+    /// Also to ranges that await [`Leader::recovered`](crate::Leader::recovered).
+    Recovery,
+}
+
+/// The loop thread alone changes it.
+#[derive(Default)]
+pub(crate) struct Progress {
+    /// Only rises. The handler is not notified of the entries up to it.
+    required: RwLock<BTreeMap<RangeId, ApplyState>>,
+    gates: RwLock<BTreeMap<RangeId, Gate>>,
+}
+
+impl Progress {
+    pub(crate) fn required(&self, range: RangeId) -> ApplyState {
+        self.required.read().get(&range).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn require(&self, range: RangeId, state: ApplyState) {
+        let mut required = self.required.write();
+        let known = required.entry(range).or_default();
+        if known.applied < state.applied {
+            *known = state;
+        }
+    }
+
+    pub(crate) fn gate(&self, range: RangeId) -> Option<Gate> {
+        self.gates.read().get(&range).copied()
+    }
+
+    pub(crate) fn is_open(&self, range: RangeId, access: Access) -> bool {
+        self.gate(range).is_none_or(|gate| gate == Gate::Unrecovered && access == Access::Recovery)
+    }
+
+    pub(crate) fn set_gate(&self, range: RangeId, gate: Option<Gate>) {
+        match gate {
+            Some(gate) => self.gates.write().insert(range, gate),
+            None => self.gates.write().remove(&range),
+        };
+    }
+
+    pub(crate) fn gates(&self) -> BTreeMap<RangeId, Gate> {
+        self.gates.read().clone()
+    }
+}
+
+impl From<ApplyState> for Position {
+    fn from(state: ApplyState) -> Position {
+        Position { index: state.applied, term: state.term }
+    }
+}
+
+impl From<Position> for ApplyState {
+    fn from(position: Position) -> ApplyState {
+        ApplyState { applied: position.index, term: position.term }
+    }
+}

@@ -1,0 +1,115 @@
+//! Runs the placer (`TxnDb::place_ranges`) at the meta leader, and reports on the placed ranges.
+
+use super::Balancer;
+use cluster::keys::{FIRST_DATA, user_tables};
+use cluster::net::RangeNote;
+use cluster::placement::{Condition, DEFAULT_REPLICAS, PARTIAL_REPLICAS};
+use cluster::proto::server::status::Placed;
+use cluster::{Descriptor, Leader};
+use sql::catalog::SPAN_SETS;
+use sql::node::SqlNode;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use storage::engine::RangeId;
+use txn::{Placements, RangeStatus, TxnDb};
+
+/// Between two rounds, while something is under way and otherwise. A change of the catalog is noticed after the first.
+const BUSY_INTERVAL: Duration = Duration::from_millis(100);
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
+
+const HEALTHY: &str = "ok";
+
+/// Whether a range with the default policy would leave out some node.
+pub(super) fn has_spare_nodes(leader: &Leader) -> bool {
+    leader.members().present().iter().filter(|member| member.state.stays()).count() > DEFAULT_REPLICAS.into()
+}
+
+impl Balancer {
+    /// `max_bytes`: at which ranges split.
+    pub(super) async fn place(self: Arc<Self>, sql: Arc<SqlNode>, max_bytes: u64) {
+        let (mut placements, mut catalog, mut next_round) = (Placements::default(), None, Instant::now());
+        loop {
+            let published = sql.catalog.last_published();
+            if catalog.replace(published) != Some(published) {
+                let policies = sql.placements().into_iter().map(|(spans, policy)| (spans, Arc::new(policy)));
+                placements = Placements { policies: policies.collect(), live: sql.live_storage(), max_bytes };
+                next_round = Instant::now();
+            }
+            if next_round <= Instant::now() {
+                let is_busy =
+                    self.is_placing(&sql, &placements).await && self.round(&sql.db, &placements).await;
+                next_round = Instant::now() + if is_busy { Duration::ZERO } else { IDLE_INTERVAL };
+            }
+            tokio::time::sleep(BUSY_INTERVAL).await;
+        }
+    }
+
+    /// A database that has one range and no policy stays on all nodes.
+    async fn is_placing(&self, sql: &SqlNode, placements: &Placements) -> bool {
+        let (leader, ranges) = (self.leader(), sql.db.ranges());
+        let is_split = || ranges.overlapping(&user_tables()).iter().any(|range| range.range != FIRST_DATA);
+        let is_due = ranges.has_placed()
+            || leader.members().present().len() > 1 && !placements.policies.is_empty()
+            || has_spare_nodes(leader) && is_split();
+        // Otherwise a member has an older version.
+        is_due && self.require(SPAN_SETS.name).await.is_ok() && self.require(PARTIAL_REPLICAS).await.is_ok()
+    }
+
+    async fn round(&self, db: &Arc<TxnDb>, placements: &Placements) -> bool {
+        db.place_ranges(placements).await.unwrap_or_else(|error| {
+            if !self.leader().lease().is_over() {
+                tracing::warn!(%error, "the placement of ranges has failed; it will be retried");
+            }
+            false
+        })
+    }
+
+    /// What the views show of the placed ranges.
+    pub(super) fn placed(&self) -> BTreeMap<RangeId, Placed> {
+        let db = self.db();
+        let (statuses, nodes) = (db.placed_ranges(), self.leader().node_views());
+        let followers = self.leader().followers();
+        let is_up = |node| {
+            let is_member = nodes.iter().any(|it| it.id == node && it.condition != Condition::Dead);
+            is_member && followers.get(&node).is_none_or(|follower| follower.is_live)
+        };
+        let row = |range: Arc<Descriptor>| {
+            let status = statuses.get(&range.range).cloned().unwrap_or_default();
+            let down =
+                Vec::from_iter(range.voters().into_iter().filter(|node| !is_up(*node)).map(|node| node.0));
+            (range.range, describe(status, &down, range.voters().len()))
+        };
+        db.ranges().all().into_values().filter(|range| range.is_placed()).map(row).collect()
+    }
+
+    /// For `phantomdb cluster status`: the placed ranges that are not as they should be.
+    pub(crate) fn range_notes(&self) -> Vec<RangeNote> {
+        let notable = self.placed().into_iter().filter(|(_, placed)| placed.state != HEALTHY);
+        notable
+            .map(|(range, Placed { state, reason, .. })| RangeNote { range: range.0, state, reason })
+            .collect()
+    }
+}
+
+fn describe(status: RangeStatus, down: &[u64], voters: usize) -> Placed {
+    let list = |nodes: &[u64]| Vec::from_iter(nodes.iter().map(u64::to_string)).join(", ");
+    let are_down = || format!("of its {voters} voters these are down: {}", list(down));
+    let (state, reason) = match (&status.moving, &status.unmet) {
+        _ if down.len() * 2 >= voters => ("unavailable", are_down()),
+        (Some(moving), _) if !down.is_empty() => ("under-replicated", moving.reason.name().to_owned()),
+        (None, _) if !down.is_empty() => ("under-replicated", are_down()),
+        (Some(moving), _) => ("moving", moving.reason.name().to_owned()),
+        (None, _) if !status.is_settled => ("moving", "it waits for its turn".to_owned()),
+        (None, Some(why)) => ("unmet", why.clone()),
+        (None, None) => (HEALTHY, String::new()),
+    };
+    let target_voters = status.moving.iter().flat_map(|it| &it.target.voters).map(|node| node.0).collect();
+    Placed {
+        policy: status.policy.to_string(),
+        state: state.to_owned(),
+        reason,
+        target_voters,
+        bytes: status.bytes,
+    }
+}

@@ -1,0 +1,264 @@
+//! Carries out the placement planner's decisions (`cluster::placement`), at the meta leader and for one lease.
+//!
+//! Its caller runs one round after the other, and no round waits for a range. A round
+//! 1. gives user tables ranges that are placed, and that have one policy each (`divide`);
+//! 2. plans, and takes the next steps of the `moves` that are under way;
+//! 3. `merge`s ranges: small neighbours, and new storage into the range of its table group.
+//!
+//! Nothing here outlives the lease. The next one plans again from the descriptors.
+
+mod divide;
+mod merge;
+mod moves;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::driver::Change;
+use cluster::placement::{
+    self, Condition, Led, Move, NodeView, Policy, RangeView, Replicas, Survive, Target,
+};
+use cluster::{Descriptor, Leader, NodeId, ProposeError, SpanSet};
+use parking_lot::Mutex;
+use storage::engine::RangeId;
+
+use crate::db::off_thread;
+use crate::{Error, Result, TxnDb};
+
+/// How often the size of a range is measured while it is written to.
+const SIZE_INTERVAL: Duration = Duration::from_secs(5);
+/// Sizes that one round measures at most: each may take a millisecond and a round trip.
+const MAX_MEASUREMENTS: usize = 256;
+/// In one round.
+const MAX_LEADER_TRANSFERS: usize = 32;
+/// For the followers of a range that has just been placed.
+const CATCH_UP_TIME: Duration = Duration::from_secs(1);
+
+/// What the layer above knows.
+#[derive(Clone, Debug, Default)]
+pub struct Placements {
+    /// Disjoint. Other keys have the default policy.
+    pub policies: Vec<(SpanSet, Arc<Policy>)>,
+    /// The keys of tables that exist. A range without any keeps its policy until it is empty: dropped rows stay in their region.
+    pub live: SpanSet,
+    /// At which ranges split.
+    pub max_bytes: u64,
+}
+
+/// Of a placed range, as of the last round.
+#[derive(Clone, Debug, Default)]
+pub struct RangeStatus {
+    pub bytes: Option<u64>,
+    pub policy: Arc<Policy>,
+    pub moving: Option<Move>,
+    /// The last plan had no move for it, under this policy.
+    pub is_settled: bool,
+    /// Why the policy cannot be met.
+    pub unmet: Option<String>,
+    /// The live voters that stay, and are in the policy's first region if any of them is.
+    pub leaders: Vec<NodeId>,
+    /// The version of the spans and the applied index when it was measured, and the time.
+    measured: Option<(u64, u64, Duration)>,
+}
+
+#[derive(Default)]
+pub(crate) struct Placer {
+    ranges: Mutex<BTreeMap<RangeId, RangeStatus>>,
+    merges: merge::Merges,
+    moves_begin_at: Mutex<Duration>,
+}
+
+/// What a round goes by.
+struct Round<'r> {
+    db: &'r Arc<TxnDb>,
+    leader: &'r Leader,
+    placements: &'r Placements,
+    nodes: Vec<NodeView>,
+}
+
+impl TxnDb {
+    /// One round; for one caller. Every member must know the format features `span-sets` and `partial-replicas`. Returns
+    /// whether something is under way, so that the next round should come soon.
+    pub async fn place_ranges(self: &Arc<Self>, placements: &Placements) -> Result<bool> {
+        let leader = self.backend.leader().ok_or(Error::NotLeader)?;
+        let round = Round { db: self, leader, placements, nodes: leader.node_views() };
+        self.close_gaps().await?;
+        let has_global_tables = round.has_global_tables();
+        let is_dividing = round.divide().await?;
+        round.review().await?;
+        // A node that leaves a range before it has applied the birth of a global child needs a snapshot of all global ranges.
+        let now = leader.env().mono();
+        if has_global_tables || round.has_global_tables() {
+            *self.placer.moves_begin_at.lock() = now + CATCH_UP_TIME;
+        }
+        let is_early = now < *self.placer.moves_begin_at.lock();
+        let is_moving = !is_early && round.move_replicas().await?;
+        let is_merging = !is_early && round.merge().await?;
+        round.place_leaders().await;
+        Ok(is_dividing || is_early || is_moving || is_merging)
+    }
+
+    /// Unless the range is moving already.
+    #[cfg(test)]
+    pub(crate) fn request_move(&self, range: RangeId, target: Target) {
+        if let Some(status) = self.placer.ranges.lock().get_mut(&range) {
+            status.moving.get_or_insert(Move { range, target, reason: placement::Reason::Balance });
+        }
+    }
+
+    /// At the meta leader.
+    pub fn placed_ranges(&self) -> BTreeMap<RangeId, RangeStatus> {
+        self.placer.ranges.lock().clone()
+    }
+}
+
+impl Round<'_> {
+    fn placed(&self) -> Vec<Arc<Descriptor>> {
+        self.db.ranges().all().into_values().filter(|range| range.is_placed()).collect()
+    }
+
+    fn node(&self, id: NodeId) -> Option<&NodeView> {
+        self.nodes.iter().find(|node| node.id == id)
+    }
+
+    fn is_live(&self, id: NodeId) -> bool {
+        self.node(id).is_some_and(|node| node.condition == Condition::Live)
+    }
+
+    /// `Ok(false)`: not now.
+    async fn change(&self, range: &Descriptor, change: Change) -> Result<bool> {
+        has_changed(self.leader.change(range, change).await)
+    }
+
+    /// Brings the status of every range up to date.
+    async fn review(&self) -> Result<()> {
+        let (placed, now, mut due) = (self.placed(), self.leader.env().mono(), vec![]);
+        let delegated = self.db.leaders();
+        {
+            let mut all = self.db.placer.ranges.lock();
+            let mut before = std::mem::take(&mut *all);
+            for range in &placed {
+                let known = before.remove(&range.range);
+                let applied = self.leader.known_state(range.range).map_or(0, |state| state.applied);
+                let is_empty = |known: &RangeStatus| {
+                    known.bytes == Some(0) && known.measured.is_some_and(|(_, index, _)| index == applied)
+                };
+                let policy = self.policy_of(range).unwrap_or_else(|| match &known {
+                    Some(known) if is_empty(known) && !delegated.contains_key(&range.range) => Arc::default(),
+                    Some(known) => known.policy.clone(),
+                    None => Arc::new(self.present_policy(range)),
+                });
+                let mut status = known.unwrap_or_default();
+                (status.is_settled, status.policy) = (status.is_settled && policy == status.policy, policy);
+                status.leaders = self.leaders_of(range, &status);
+                let is_due = |(version, index, at): (u64, u64, Duration)| {
+                    let is_written = index != applied || delegated.contains_key(&range.range);
+                    version != range.version || is_written && at + SIZE_INTERVAL <= now
+                };
+                if status.measured.is_none_or(is_due) {
+                    due.push((status.measured.map(|(.., at)| at), range.clone(), applied));
+                }
+                all.insert(range.range, status);
+            }
+        }
+        due.sort_by_key(|(at, ..)| *at);
+        due.truncate(MAX_MEASUREMENTS);
+        let (db, leader) = (self.db.clone(), self.leader.clone());
+        off_thread(move || {
+            for (_, range, applied) in due {
+                let bytes = leader.range_bytes(&range).ok();
+                db.placer.ranges.lock().entry(range.range).and_modify(|status| {
+                    (status.bytes, status.measured) =
+                        (bytes.or(status.bytes), Some((range.version, applied, now)));
+                });
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    /// `None`: it holds no table.
+    fn policy_of(&self, range: &Descriptor) -> Option<Arc<Policy>> {
+        let meets = |spans: &SpanSet| range.spans.iter().any(|span| spans.meets(span));
+        let named = self.placements.policies.iter().find(|(spans, _)| meets(spans));
+        named.map(|(_, policy)| policy.clone()).or_else(|| meets(&self.placements.live).then(Arc::default))
+    }
+
+    /// For dropped rows whose policy has gone with an earlier lease: they stay in the regions that have them.
+    fn present_policy(&self, range: &Descriptor) -> Policy {
+        let voters = range.voters();
+        let regions = BTreeSet::from_iter(
+            voters.iter().filter_map(|node| Some(self.node(*node)?.locality.region.clone())),
+        );
+        if regions.contains("") {
+            return Policy::default();
+        }
+        let replicas = if voters.len() == 1 { Replicas::Count(1) } else { Replicas::default() };
+        let survive = if regions.len() > 1 { Survive::Region } else { Survive::Zone };
+        Policy { replicas, regions: regions.into_iter().collect(), survive }
+    }
+
+    fn leaders_of(&self, range: &Descriptor, status: &RangeStatus) -> Vec<NodeId> {
+        let stays = |node: &NodeId| status.moving.as_ref().is_none_or(|it| it.target.voters.contains(node));
+        let mut voters = range.voters();
+        voters.retain(|node| self.is_live(*node) && stays(node));
+        let is_home = |node: &NodeId| {
+            self.node(*node).map(|node| &node.locality.region) == status.policy.regions.first()
+        };
+        if voters.iter().any(is_home) {
+            voters.retain(is_home);
+        }
+        voters
+    }
+
+    /// Of the ranges without a gateway. While the meta leader stores all of them, it saves a round trip by leading those that have
+    /// no home region. In a spread cluster they are the balancer's.
+    async fn place_leaders(&self) {
+        let (leaders, delegated) = (self.leader.placed_leaders(), self.db.leaders());
+        let is_even =
+            delegated.is_empty() && self.placed().iter().any(|range| !range.has_replica(self.leader.id()));
+        let led = |(range, status): (&RangeId, &RangeStatus)| {
+            let leader = *leaders.get(range).filter(|_| !delegated.contains_key(range))?;
+            let may_move = status.moving.is_none() && (is_even || !status.policy.regions.is_empty());
+            Some(Led {
+                range: *range,
+                leader,
+                candidates: if may_move { status.leaders.clone() } else { vec![leader] },
+            })
+        };
+        let led = Vec::from_iter(self.db.placer.ranges.lock().iter().filter_map(led));
+        let due = placement::leader_transfers(&led, MAX_LEADER_TRANSFERS).into_iter();
+        let due = Vec::from_iter(due.filter_map(|(range, to)| Some((self.db.ranges().get(range)?, to))));
+        // The next round tries again.
+        futures::future::join_all(due.iter().map(|(range, to)| self.change(range, Change::Leader(*to))))
+            .await;
+    }
+
+    fn plan(&self) -> placement::Plan {
+        let (all, merging) = (self.db.placer.ranges.lock(), self.db.placer.merges.ranges());
+        let view = |descriptor: Arc<Descriptor>| {
+            let status = all.get(&descriptor.range)?;
+            let is_pinned = merging.contains(&descriptor.range) || descriptor.frozen_for().is_some();
+            let target = status.moving.as_ref().map(|it| it.target.clone());
+            let target = target.or(is_pinned.then(|| Target::of(&descriptor)));
+            Some(RangeView {
+                bytes: status.bytes.unwrap_or(0),
+                policy: status.policy.clone(),
+                target,
+                descriptor,
+            })
+        };
+        placement::plan(&self.nodes, &Vec::from_iter(self.placed().into_iter().filter_map(view)))
+    }
+}
+
+fn has_changed<T>(outcome: Result<T, ProposeError>) -> Result<bool> {
+    match outcome {
+        Ok(_) => Ok(true),
+        Err(ProposeError::LeadershipLost | ProposeError::Unknown | ProposeError::ShuttingDown) => {
+            Err(Error::LeadershipLost)
+        }
+        Err(_) => Ok(false),
+    }
+}

@@ -1,0 +1,50 @@
+//! Separates user tables from the keys that every node needs, places their ranges, and splits those where the policy changes.
+
+use cluster::driver::Change;
+use cluster::keys::{FIRST_DATA, user_tables};
+use cluster::{Descriptor, SpanSet, SplitAt};
+
+use super::{Round, has_changed};
+use crate::Result;
+
+impl Round<'_> {
+    /// Returns whether any range was due.
+    pub(super) async fn divide(&self) -> Result<bool> {
+        let mut was_due = false;
+        for range in self.db.ranges().all().into_values().filter(|range| range.range >= FIRST_DATA) {
+            let tables = range.spans.intersection(&user_tables().into());
+            match self.part_to_split(&range, &tables) {
+                Some(part) => drop(self.db.split_range(&range, SplitAt::Spans(part)).await?),
+                None if range.is_placed() || tables.is_empty() || range.range == FIRST_DATA => continue,
+                None => {
+                    let (leader, global) = (self.leader.clone(), range.clone());
+                    let place = async move { has_changed(leader.change(&global, Change::Place).await) };
+                    self.db.with_ranges_drained([range.range].into(), place).await?;
+                }
+            }
+            was_due = true;
+        }
+        Ok(was_due)
+    }
+
+    fn part_to_split(&self, range: &Descriptor, tables: &SpanSet) -> Option<SpanSet> {
+        let is_part = |part: &SpanSet| !part.is_empty() && *part != range.spans;
+        if !range.is_placed() {
+            return Some(tables.clone()).filter(is_part);
+        }
+        let meeting = self
+            .placements
+            .policies
+            .iter()
+            .filter(|(spans, _)| range.spans.iter().any(|span| spans.meets(span)));
+        meeting
+            .map(|(spans, _)| range.spans.intersection(spans))
+            .find(is_part)
+            .filter(|_| range.frozen_for().is_none())
+    }
+
+    pub(super) fn has_global_tables(&self) -> bool {
+        let tables = user_tables();
+        self.db.ranges().global().values().any(|range| range.range > FIRST_DATA && range.spans.meets(&tables))
+    }
+}

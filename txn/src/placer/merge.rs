@@ -1,0 +1,169 @@
+//! Merges a range, the source, into another one. The source first gets the replicas of its target.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::descriptor::Placed;
+use cluster::driver::Change;
+use cluster::placement::{Move, Reason, Target};
+use cluster::{Descriptor, Leader};
+use parking_lot::Mutex;
+use storage::engine::RangeId;
+
+use super::{Round, has_changed};
+use crate::{Result, TxnDb};
+
+/// In parts of the size at which ranges split: a range has been large from a quarter on, and is small below a sixteenth. Two
+/// ranges stay below half of it together, so the result does not split again soon.
+const LARGE_PART: u64 = 4;
+const SMALL_PART: u64 = 16;
+const MERGED_PART: u64 = 2;
+/// Merges that are under way at once.
+const MAX_MERGES: usize = 16;
+/// Both ranges take no commits while a step is retried so often: the records of earlier ones have to be resolved.
+const ATTEMPTS: u32 = 30;
+const RETRY_PAUSE: Duration = Duration::from_millis(5);
+/// A merge that fails so often is given up, and its ranges are free to move.
+const MAX_FAILURES: u32 = 5;
+
+/// By source: the target, and the failures so far.
+#[derive(Default)]
+pub(super) struct Merges(Mutex<BTreeMap<RangeId, (RangeId, u32)>>);
+
+impl Merges {
+    pub(super) fn ranges(&self) -> BTreeSet<RangeId> {
+        self.0.lock().iter().flat_map(|(source, (target, _))| [*source, *target]).collect()
+    }
+
+    /// Unless either is part of another merge.
+    fn add(&self, source: RangeId, target: RangeId) {
+        let mut merges = self.0.lock();
+        let is_taken =
+            |range| merges.iter().any(|(source, (target, _))| *source == range || *target == range);
+        if merges.len() < MAX_MERGES && !is_taken(source) && !is_taken(target) {
+            merges.insert(source, (target, 0));
+        }
+    }
+}
+
+impl TxnDb {
+    /// At the meta leader: whether two ranges are placed, and by the same policy.
+    pub fn may_merge(&self, source: RangeId, target: RangeId) -> bool {
+        let ranges = self.placer.ranges.lock();
+        let both = ranges.get(&source).zip(ranges.get(&target)).filter(|_| source != target);
+        both.is_some_and(|(source, target)| source.policy == target.policy || source.bytes == Some(0))
+    }
+
+    /// It happens in one of the next rounds, or not at all.
+    pub(crate) fn request_merge(&self, source: RangeId, target: RangeId) {
+        if self.may_merge(source, target) {
+            self.placer.merges.add(source, target);
+        }
+    }
+}
+
+impl Round<'_> {
+    /// Returns whether any is under way.
+    pub(super) async fn merge(&self) -> Result<bool> {
+        self.review_sizes().await?;
+        let merges = self.db.placer.merges.0.lock().clone();
+        for (source, (target, failures)) in &merges {
+            let both = self.db.ranges().get(*source).zip(self.db.ranges().get(*target));
+            let failures = match both.filter(|_| self.db.may_merge(*source, *target)) {
+                Some((source, target)) => failures + self.advance_merge(source, target).await?,
+                None => MAX_FAILURES,
+            };
+            match failures < MAX_FAILURES {
+                true => self.db.placer.merges.0.lock().insert(*source, (*target, failures)),
+                false => self.db.placer.merges.0.lock().remove(source),
+            };
+        }
+        Ok(!merges.is_empty())
+    }
+
+    /// Marks the large ranges, thaws those that an earlier lease has left frozen, and finds small neighbours.
+    async fn review_sizes(&self) -> Result<()> {
+        let (sizes, delegated, max) = (self.db.placed_ranges(), self.db.leaders(), self.placements.max_bytes);
+        let bytes = |range: RangeId| sizes.get(&range).and_then(|status| status.bytes);
+        for range in self.placed() {
+            let (Some(marks), Some(own)) = (range.placed, bytes(range.range)) else { continue };
+            let wanted = Placed { frozen_for: None, was_large: marks.was_large || own >= max / LARGE_PART };
+            if marks != wanted {
+                self.change(&range, Change::Mark(wanted)).await?;
+            }
+            // A gateway leads it for its load.
+            if !marks.was_large || own >= max / SMALL_PART || delegated.contains_key(&range.range) {
+                continue;
+            }
+            let fits = |other: &RangeId| {
+                bytes(*other).is_some_and(|other| own + other < max / MERGED_PART)
+                    && self.db.may_merge(range.range, *other)
+                    && !delegated.contains_key(other)
+            };
+            if let Some(target) =
+                self.db.ranges().neighbours(&range).into_iter().filter(fits).min_by_key(|it| bytes(*it))
+            {
+                self.db.placer.merges.add(range.range, target);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns how much that counts as a failure.
+    async fn advance_merge(&self, source: Arc<Descriptor>, target: Arc<Descriptor>) -> Result<u32> {
+        let wanted = Target::of(&target);
+        if !wanted.nodes().all(|node| self.is_live(node)) {
+            return Ok(MAX_FAILURES);
+        }
+        {
+            let mut all = self.db.placer.ranges.lock();
+            if [&source, &target]
+                .iter()
+                .any(|range| all.get(&range.range).is_none_or(|it| it.moving.is_some()))
+            {
+                return Ok(0);
+            }
+            if target.is_joint() {
+                return Ok(MAX_FAILURES);
+            }
+            if let Some(status) = all.get_mut(&source.range).filter(|_| !wanted.is_reached_by(&source)) {
+                super::moves::log(status.moving.insert(Move {
+                    range: source.range,
+                    target: wanted,
+                    reason: Reason::Merge,
+                }));
+                return Ok(0);
+            }
+        }
+        let ranges = [source.range, target.range].into();
+        let merged = merge(self.db.clone(), self.leader.clone(), source, target);
+        Ok(if self.db.with_ranges_drained(ranges, merged).await? { MAX_FAILURES } else { 1 })
+    }
+}
+
+/// A source that stays frozen is thawed by the next round.
+async fn merge(
+    db: Arc<TxnDb>,
+    leader: Leader,
+    source: Arc<Descriptor>,
+    target: Arc<Descriptor>,
+) -> Result<bool> {
+    let marks = source.placed.unwrap_or_default();
+    let repeat = async |range: &Descriptor, change: Change| {
+        for _ in 0..ATTEMPTS {
+            if has_changed(leader.change(range, change.clone()).await)? {
+                return Ok(true);
+            }
+            db.backend.pause(RETRY_PAUSE).await;
+        }
+        Ok::<_, crate::Error>(false)
+    };
+    if !repeat(&source, Change::Mark(Placed { frozen_for: Some(target.range), ..marks })).await? {
+        return Ok(false);
+    }
+    if repeat(&target, Change::Merge(source.range)).await? {
+        return Ok(true);
+    }
+    repeat(&source, Change::Mark(Placed { frozen_for: None, ..marks })).await.map(|_| false)
+}

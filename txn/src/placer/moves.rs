@@ -1,0 +1,114 @@
+//! Begins the moves of a plan, a few for each node, and takes their steps.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use cluster::driver::Change;
+use cluster::placement::{Condition, Move, Reason};
+use cluster::{Descriptor, NodeId, ProposeError};
+use futures::future::try_join_all;
+use storage::engine::RangeId;
+
+use super::{Round, has_changed};
+use crate::Result;
+
+/// A node fetches one replica at a time. The others wait as learners, so that it never idles.
+const MAX_INCOMING: usize = 4;
+const MAX_MOVES: usize = 256;
+
+impl Round<'_> {
+    /// Returns whether any is under way.
+    pub(super) async fn move_replicas(&self) -> Result<bool> {
+        self.end_moves();
+        self.begin_moves();
+        let moves =
+            Vec::from_iter(self.db.placer.ranges.lock().values().filter_map(|status| status.moving.clone()));
+        try_join_all(moves.iter().map(|it| self.advance(it))).await?;
+        Ok(!moves.is_empty())
+    }
+
+    /// Those that are done, and those that wait for a node that has failed.
+    fn end_moves(&self) {
+        for (range, status) in self.db.placer.ranges.lock().iter_mut() {
+            let Some(range) = status.moving.as_ref().and_then(|_| self.db.ranges().get(*range)) else {
+                continue;
+            };
+            let is_usable = |node: NodeId| {
+                range.voters().contains(&node)
+                    || self.node(node).is_some_and(|node| node.condition <= Condition::Away)
+            };
+            status.moving.take_if(|it| it.target.is_reached_by(&range) || !it.target.nodes().all(is_usable));
+        }
+    }
+
+    fn begin_moves(&self) {
+        let mut plan = self.plan();
+        let due = BTreeSet::from_iter(plan.moves.iter().map(|it| it.range));
+        let mut all = self.db.placer.ranges.lock();
+        let (mut incoming, mut count) = (BTreeMap::<NodeId, usize>::new(), 0);
+        for (range, status) in all.iter_mut() {
+            (status.unmet, status.is_settled) =
+                (plan.unmet.remove(range).filter(|_| self.holds_table(*range)), !due.contains(range));
+            count += usize::from(status.moving.is_some());
+            status
+                .moving
+                .iter()
+                .flat_map(|it| self.newcomers(it))
+                .for_each(|node| *incoming.entry(node).or_default() += 1);
+        }
+        // A balance that is struck without the sizes would have to be undone.
+        let knows_sizes = all.values().all(|status| status.measured.is_some());
+        for planned in plan.moves.into_iter().filter(|it| knows_sizes || it.reason < Reason::Policy) {
+            let newcomers = self.newcomers(&planned);
+            let has_room = count < MAX_MOVES
+                && newcomers.iter().all(|node| incoming.get(node).is_none_or(|n| *n < MAX_INCOMING));
+            if let Some(status) = all.get_mut(&planned.range).filter(|_| has_room) {
+                newcomers.into_iter().for_each(|node| *incoming.entry(node).or_default() += 1);
+                log(&planned);
+                (status.moving, count) = (Some(planned), count + 1);
+            }
+        }
+    }
+
+    fn holds_table(&self, range: RangeId) -> bool {
+        self.db.ranges().get(range).is_some_and(|range| self.policy_of(&range).is_some())
+    }
+
+    /// The nodes that may have to fetch the range.
+    fn newcomers(&self, it: &Move) -> Vec<NodeId> {
+        let Some(range) = self.db.ranges().get(it.range) else { return vec![] };
+        let is_new = |node: &NodeId| {
+            !range.has_replica(*node) || it.target.voters.contains(node) && !range.voters().contains(node)
+        };
+        it.target.nodes().filter(is_new).collect()
+    }
+
+    /// As far as it goes without a wait.
+    async fn advance(&self, it: &Move) -> Result<()> {
+        while let Some(range) = self.unfinished(it) {
+            match self.leader.change(&range, Change::Replicas(it.target.clone())).await {
+                Err(ProposeError::CannotDelegate) => return self.recall(it.range).await,
+                outcome if has_changed(outcome)? => {}
+                _ => break,
+            }
+            // The step of an interim target may change nothing.
+            if self.db.ranges().get(it.range).is_some_and(|now| now.conf_version == range.conf_version) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn unfinished(&self, it: &Move) -> Option<Arc<Descriptor>> {
+        self.db.ranges().get(it.range).filter(|range| !it.target.is_reached_by(range))
+    }
+
+    async fn recall(&self, range: RangeId) -> Result<()> {
+        self.db.move_leader(range, self.leader.id()).await
+    }
+}
+
+pub(super) fn log(it: &Move) {
+    let voters = Vec::from_iter(it.target.voters.iter().map(|node| node.0));
+    tracing::info!(range = it.range.0, ?voters, reason = it.reason.name(), "the replicas of a range move");
+}
