@@ -339,6 +339,9 @@ failover: build
 partitions: build
 	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 $(PARTITION_ARGS)
 
+bench-placement: server
+	python3 -B bench/placement.py $(PHANTOMDB) $(PLACEMENT_ARGS)
+
 cluster-speed: build
 	$(BIN)/bench cluster-speed --binary $(PHANTOMDB) $(SPEED_ARGS)
 
