@@ -18,7 +18,7 @@ use crate::injected::Bug;
 use crate::{Error, Key, Result, TxnDb};
 
 /// How long a new lease waits for its placed ranges before it serves without some, and how often it looks.
-const START_TIMEOUT: Duration = Duration::from_millis(500);
+const START_TIMEOUT: Duration = Duration::from_millis(300);
 const START_POLL: Duration = Duration::from_millis(5);
 const LATER_POLL: Duration = Duration::from_millis(50);
 
@@ -47,16 +47,16 @@ struct Recovery {
 /// Removes the versions of commits that have not happened, then returns: reads are right from here on. Those
 /// that have happened are resolved in the background.
 pub(crate) async fn recover(db: &Arc<TxnDb>) -> Result<()> {
-    let (floor, mut waited) = (db.snapshot_ts(), Duration::ZERO);
+    let now = || db.backend.leader().map_or(Duration::ZERO, |leader| leader.env().mono());
+    let (floor, began) = (db.snapshot_ts(), now());
     // The versions under those that are rolled back are needed.
     let (mut recovery, pin) = (Recovery { floor, ..Recovery::default() }, db.pins.pin(db.gc_safe_point()));
     loop {
         match recovery.advance(db).await? {
             Progress::Done => return Ok(()),
-            Progress::PlacedRangesLeft if waited >= START_TIMEOUT => break,
+            Progress::PlacedRangesLeft if began + START_TIMEOUT <= now() => break,
             Progress::PlacedRangesLeft | Progress::GlobalRangesLeft => db.backend.pause(START_POLL).await,
         }
-        waited += START_POLL;
     }
     let db = db.clone();
     db.backend.clone().spawn(Box::pin(async move {
@@ -91,7 +91,7 @@ impl Recovery {
         let unread = BTreeSet::from_iter(
             before.keys().chain(closed().keys()).copied().filter(|it| !self.read.contains(it)),
         );
-        let mut held = BTreeSet::new();
+        let (mut held, mut failure) = (BTreeSet::new(), None);
         for (name, found) in std::mem::take(&mut self.commits) {
             let has_happened = found.has_happened(db, name.0, &unread);
             let metadata = CommitMetadata {
@@ -99,9 +99,15 @@ impl Recovery {
                 ts: name.1,
                 intents: found.locks.keys().cloned().collect(),
             };
+            // Its ranges are not read again, so a commit must stay on the list whatever fails.
+            let is_undone = has_happened == Some(false)
+                && is_available(roll_back(db, &metadata, &found).await).unwrap_or_else(|error| {
+                    failure = Some(error);
+                    false
+                });
             match has_happened {
                 Some(true) if unread.is_empty() => db.resolver.add(db, metadata),
-                Some(false) if is_available(roll_back(db, &metadata, &found).await)? => {}
+                Some(false) if is_undone => {}
                 _ => {
                     held.extend(found.ranges.iter().filter(|_| has_happened != Some(true)));
                     self.commits.insert(name, found);
@@ -110,6 +116,7 @@ impl Recovery {
         }
         let opened = before.keys().filter(|range| self.read.contains(*range) && !held.contains(*range));
         opened.for_each(|range| db.backend.leader().into_iter().for_each(|leader| leader.recovered(*range)));
+        failure.map_or(Ok(()), Err)?;
         Ok(match held.iter().any(|range| !db.ranges().is_placed(*range)) {
             true => Progress::GlobalRangesLeft,
             false if before.is_empty() && unread.is_empty() && self.commits.is_empty() => Progress::Done,
