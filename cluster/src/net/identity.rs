@@ -11,9 +11,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use storage::vfs::{RealVfs, Vfs as _, read_file, replace_file};
-use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::tls::Credentials;
+use super::tls::{Credentials, MemberTls};
 use crate::NodeId;
 use crate::members::Start;
 
@@ -71,8 +70,7 @@ pub struct Identity {
 
 pub(super) struct Secrets {
     pub(super) token: String,
-    pub(super) connector: TlsConnector,
-    pub(super) acceptor: TlsAcceptor,
+    pub(super) tls: MemberTls,
 }
 
 impl Record {
@@ -131,8 +129,7 @@ impl Identity {
                 };
                 replace_file(&RealVfs, &dir.join(TOKEN), format!("{token}\n").as_bytes())
                     .map_err(io::Error::other)?;
-                let (connector, acceptor) = credentials.ends().map_err(io::Error::other)?;
-                Some(Secrets { token, connector, acceptor })
+                Some(Secrets { token, tls: MemberTls::new(credentials.clone(), record.cluster, record.id)? })
             }
             (None, _) => {
                 return Err(io::Error::other(

@@ -192,9 +192,12 @@ pub(super) async fn open(
         };
         own.exchange(&mut socket).await?.ok_or(Rejection::Unjoined)?;
         let connector = match dialer {
-            Dialer::Node { identity, .. } => {
-                identity.secrets.as_ref().map(|secrets| secrets.connector.clone())
-            }
+            Dialer::Node { identity, .. } => identity
+                .secrets
+                .as_ref()
+                .map(|secrets| secrets.tls.ends())
+                .transpose()?
+                .map(|(connector, _)| connector),
             Dialer::Guest(_) => own.is_secure.then(tls::guest_end).transpose()?,
         };
         let stream = match connector {

@@ -55,7 +55,9 @@ impl Net {
     async fn admit(&self, mut socket: TcpStream) -> Result<(Link, Hello), NetError> {
         Preamble::of(&self.identity).exchange(&mut socket).await?;
         let mut stream = match &self.identity.secrets {
-            Some(secrets) => MaybeTlsStream::Tls(Box::new(secrets.acceptor.accept(socket).await?.into())),
+            Some(secrets) => {
+                MaybeTlsStream::Tls(Box::new(secrets.tls.ends()?.1.accept(socket).await?.into()))
+            }
             None => MaybeTlsStream::Plain(socket),
         };
         let hello = wire::read_message(&mut stream, wire::MAX_SMALL_LENGTH).await?;

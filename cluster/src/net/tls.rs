@@ -1,15 +1,18 @@
 //! TLS authentication between the nodes of a secure cluster.
 //!
 //! The first node creates a certificate authority, which signs a certificate for each node: its only name is
-//! `node-<id>.phantomdb`. Every member has the authority's key, since any may become leader and admit others. Certificates do
-//! not expire; a removed node is rejected by its id.
+//! `node-<id>.phantomdb`. Every member has the authority's key, since any may become leader and admit others. So a node
+//! also signs its own certificate: at each start, and whenever the last one is a third through its life (`MemberTls`). A removed
+//! node is rejected by its id. The certificate in the stored credentials never expires; only older builds show it.
 //!
 //! Guests, which are joining nodes and operators, have no certificate and can check none. They and their host each prove
 //! that they know the join token, by an HMAC of keys of that very TLS session: of no use to anybody in between.
 
 use std::io;
 use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 
+use parking_lot::Mutex;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use ring::hmac;
 use serde::{Deserialize, Serialize};
@@ -28,6 +31,46 @@ use crate::NodeId;
 
 /// The name that every node accepts: whom a connection has reached is checked by its certificate afterwards.
 const ANY_NODE: &str = "node.phantomdb";
+
+const LIFETIME: Duration = Duration::from_secs(90 * 24 * 3600);
+/// The rest of the lifetime allows for wrong clocks.
+const RENEW_AFTER: Duration = Duration::from_secs(30 * 24 * 3600);
+
+/// Both ends of connections between members. Open connections outlast the certificate that they began with.
+pub(super) struct MemberTls {
+    stored: Credentials,
+    identity: (ClusterId, NodeId),
+    /// With the time of their certificate.
+    ends: Mutex<Option<(SystemTime, (TlsConnector, TlsAcceptor))>>,
+}
+
+impl MemberTls {
+    pub(super) fn new(stored: Credentials, cluster: ClusterId, node: NodeId) -> io::Result<MemberTls> {
+        let tls = MemberTls { stored, identity: (cluster, node), ends: Mutex::default() };
+        tls.ends().map(|_| tls)
+    }
+
+    pub(super) fn ends(&self) -> io::Result<(TlsConnector, TlsAcceptor)> {
+        self.ends_at(now())
+    }
+
+    fn ends_at(&self, now: SystemTime) -> io::Result<(TlsConnector, TlsAcceptor)> {
+        let (mut known, (cluster, node)) = (self.ends.lock(), self.identity);
+        if let Some((_, ends)) = known.as_ref().filter(|(issued, _)| now < *issued + RENEW_AFTER) {
+            return Ok(ends.clone());
+        }
+        let ends = self.stored.sign(cluster, node, Some(now + LIFETIME))?.ends().map_err(io::Error::other)?;
+        if known.replace((now, ends.clone())).is_some() {
+            tracing::info!("this node has renewed its certificate");
+        }
+        Ok(ends)
+    }
+}
+
+/// By the clock that rustls checks certificates with.
+fn now() -> SystemTime {
+    SystemTime::UNIX_EPOCH + Duration::from_secs(UnixTime::now().as_secs())
+}
 
 /// All in PEM.
 #[derive(Clone, Serialize, Deserialize)]
@@ -50,21 +93,24 @@ impl Credentials {
 
     /// Those of another node.
     pub(super) fn issue(&self, cluster: ClusterId, node: NodeId) -> io::Result<Credentials> {
+        self.sign(cluster, node, None)
+    }
+
+    /// With a new key.
+    fn sign(&self, cluster: ClusterId, node: NodeId, expiry: Option<SystemTime>) -> io::Result<Credentials> {
         let issue = || -> Result<Credentials, rcgen::Error> {
             let issuer = Issuer::new(authority(cluster), KeyPair::from_pem(&self.authority_key)?);
             let (key, mut params) =
                 (KeyPair::generate()?, CertificateParams::new([name(node), ANY_NODE.into()])?);
             params.distinguished_name.push(DnType::CommonName, name(node));
+            params.not_after = expiry.map_or(params.not_after, Into::into);
             let certificate = params.signed_by(&key, &issuer)?.pem();
             Ok(Credentials { certificate, key: key.serialize_pem(), ..self.clone() })
         };
         issue().map_err(io::Error::other)
     }
 
-    /// Both ends of a connection between members.
-    pub(super) fn ends(
-        &self,
-    ) -> Result<(TlsConnector, TlsAcceptor), Box<dyn std::error::Error + Send + Sync>> {
+    fn ends(&self) -> Result<(TlsConnector, TlsAcceptor), Box<dyn std::error::Error + Send + Sync>> {
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_slice(self.authority.as_bytes())?)?;
         let (roots, provider) = (Arc::new(roots), Arc::new(default_provider()));
@@ -182,5 +228,33 @@ impl ServerCertVerifier for TokenDecides {
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.0.signature_verification_algorithms.supported_schemes()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    async fn connects(connector: TlsConnector, acceptor: TlsAcceptor) -> bool {
+        let (near, far) = tokio::io::duplex(1 << 16);
+        let (near, far) = tokio::join!(connector.connect(any_node(), near), acceptor.accept(far));
+        near.is_ok_and(|near| is_node(&near.into(), NodeId(1)))
+            && far.is_ok_and(|far| is_node(&far.into(), NodeId(1)))
+    }
+
+    #[tokio::test]
+    async fn an_expired_certificate_is_refused_at_both_ends_until_its_node_renews_it() {
+        let identity = (ClusterId(7), NodeId(1));
+        let stored = Credentials::found(identity.0, identity.1).unwrap();
+        let (connector, acceptor) = stored.ends().unwrap();
+        let tls = MemberTls { stored, identity, ends: Mutex::default() };
+        let long_ago = now() - LIFETIME - Duration::from_secs(60);
+        for (time, is_valid) in
+            [(long_ago, false), (long_ago + RENEW_AFTER / 2, false), (long_ago + RENEW_AFTER, true)]
+        {
+            let own = tls.ends_at(time).unwrap();
+            assert_eq!(connects(own.0, acceptor.clone()).await, is_valid);
+            assert_eq!(connects(connector.clone(), own.1).await, is_valid);
+        }
     }
 }
