@@ -13,7 +13,7 @@
   import Table from '../../ui/Table.svelte';
   import Log from './Log.svelte';
 
-  type Range = Record<'id' | 'leader' | 'voters' | 'tables' | 'bytes' | 'commits', Value>;
+  type Range = Record<'id' | 'leader' | 'voters' | 'tables' | 'bytes' | 'commits' | 'state', Value>;
 
   /** The first ranges always stay at the meta leader. */
   const FIXED_RANGES = 2;
@@ -22,7 +22,7 @@
   const ranges = new Resource(
     () =>
       query<Range>(`SELECT id, leader, array_to_string(voters, ', ') AS voters, array_to_string(tables, ', ') AS tables, bytes,
-      commits_per_second AS commits FROM pg_ranges ORDER BY id`),
+      commits_per_second AS commits, concat_ws(': ', state, nullif(reason, '')) AS state FROM pg_ranges ORDER BY id`),
     POLL_MS,
   );
   const maxCommits = $derived(ranges.data?.reduce((max, it) => Math.max(max, Number(it.commits)), 0) ?? 0);
@@ -113,6 +113,7 @@
             { label: 'Tables', key: 'tables', cell: tables, wide: true },
             { label: 'Leader', key: 'leader', format: integer },
             { label: 'Voters', key: 'voters' },
+            { label: 'State', key: 'state' },
             { label: 'Size', key: 'bytes', format: bytes },
             { label: 'Commits /s', key: 'commits', format: amount, cell: load },
             { label: 'Actions', cell: move },
