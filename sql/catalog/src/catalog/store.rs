@@ -15,6 +15,7 @@
 //! | large object | `table prefix (sid 17) · …` | see `large_object::store` |
 //! | commit mark | `table prefix (sid 18) · …` | see `commit_mark` |
 //! | abandoned storage | `table prefix (sid 4, index 0) · first key bytes` | end of the span |
+//! | unfinished storage, which a running `RESTORE` fills | the same with index 1 | the same |
 //!
 //! Objects that all databases share (roles, databases, tablespaces) are stored under database 0. The name row is what makes a
 //! name unique: two transactions that create it conflict on it.
@@ -443,14 +444,32 @@ pub fn jobs_span() -> Span {
 
 /// Key of the record of a span of keys that nothing refers to any more.
 pub fn abandoned_key(span: &Span) -> Vec<u8> {
-    let mut key = KeyWriter::table(ABANDONED, 0);
+    span_record_key(0, span)
+}
+
+/// The same of a span that nothing refers to yet.
+pub fn unfinished_key(span: &Span) -> Vec<u8> {
+    span_record_key(1, span)
+}
+
+fn span_record_key(index: u32, span: &Span) -> Vec<u8> {
+    let mut key = KeyWriter::table(ABANDONED, index);
     key.push_bytes(&span.lo, ColumnOrder::KEY);
     key.finish()
 }
 
-/// The records of such spans that `view` shows, each with its key.
+/// The records of abandoned spans that `view` shows, each with its key.
 pub async fn abandoned(view: &ReadView) -> Result<Vec<(Key, Span)>> {
-    let mut scan = view.scan(abandoned_records(), Direction::Forward);
+    span_records(view, abandoned_records()).await
+}
+
+/// The same of unfinished ones.
+pub async fn unfinished(view: &ReadView) -> Result<Vec<(Key, Span)>> {
+    span_records(view, prefix_span(&table_prefix(ABANDONED, 1))).await
+}
+
+async fn span_records(view: &ReadView, records: Span) -> Result<Vec<(Key, Span)>> {
+    let mut scan = view.scan(records, Direction::Forward);
     let (mut block, mut found) = (KvBlock::default(), vec![]);
     while scan.next_block(1024, 1 << 20, &mut block).await.map_err(crate::txn_error)? {
         for (key, row) in block.iter() {

@@ -43,9 +43,13 @@ pub(super) async fn copy_rows(
     to: &TableDescriptor,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
-    let indexes = catalog.indexes_of(from.oid).flat_map(|index| index_prefixes(from, index));
-    let wanted: Vec<_> = std::iter::once(table_prefix(from.storage_id, 0)).chain(indexes).collect();
-    copy_span(data_snapshot, &storage_of(from), &wanted, &storage_of(to), cx).await
+    copy_span(data_snapshot, &storage_of(from), &prefixes_of(catalog, from), &storage_of(to), cx).await
+}
+
+/// Of a table's rows, and of the entries of its indexes.
+pub(super) fn prefixes_of(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Vec<Vec<u8>> {
+    let indexes = catalog.indexes_of(table.oid).flat_map(|index| index_prefixes(table, index));
+    std::iter::once(table_prefix(table.storage_id, 0)).chain(indexes).collect()
 }
 
 /// Copies the keys of a span that begin as one of `wanted` does to a span that begins otherwise. Each of `wanted` must lie

@@ -7,7 +7,7 @@
 //! - `oids`: where descriptors name objects. `roles`: owners, privileges and policies follow roles by name.
 //! - `tablespaces`: matched by name.
 //! - `counterpart`: what a table needs, found here by name. `texts`: its expressions. `references`: its foreign keys.
-//! - `rows`: copied as they are, or value by value where they hold OIDs that change.
+//! - `rows`: copied as they are, or value by value where they hold OIDs that change. A database may `stream` them.
 
 mod counterpart;
 mod database;
@@ -16,6 +16,7 @@ mod references;
 mod roles;
 mod rows;
 mod source;
+mod stream;
 mod table;
 mod tablespaces;
 mod texts;

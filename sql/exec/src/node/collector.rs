@@ -35,6 +35,7 @@ pub(super) fn start(node: &Arc<SqlNode>) {
     spawn(
         node,
         every(pause, Arc::downgrade(node), async |node: Arc<SqlNode>| {
+            abandon_unfinished(&node).await?;
             erase_abandoned(&node).await?;
             node.db.collect_garbage().await.map_err(txn_error)
         }),
@@ -69,6 +70,23 @@ async fn every(pause: Duration, node: Weak<SqlNode>, round: impl AsyncFn(Arc<Sql
             tracing::warn!(%error, "garbage collection");
         }
     }
+}
+
+/// A restore holds the safe point below its records. So one that is there and has stayed is of a restore that has failed.
+async fn abandon_unfinished(node: &SqlNode) -> Result<()> {
+    let db = &node.db;
+    let old = store::unfinished(&db.view(db.gc_safe_point())).await?;
+    if old.is_empty() {
+        return Ok(());
+    }
+    let (left, mut txn) =
+        (store::unfinished(&db.view(db.snapshot_ts())).await?, db.begin(TxnOptions::default()));
+    for (key, span) in old.into_iter().filter(|record| left.contains(record)) {
+        txn.require_alive(key.clone());
+        txn.delete(key);
+        txn.put(store::abandoned_key(&span).into(), span.hi.into());
+    }
+    txn.commit().await.map(drop).map_err(txn_error)
 }
 
 /// Erases the storage that was dropped at or below the safe point.

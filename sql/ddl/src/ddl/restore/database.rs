@@ -4,10 +4,10 @@ use super::oids::Renumbering;
 use super::roles::Roles;
 use super::rows::{Translation, has_user_types};
 use super::source::RestoreSource;
-use super::tablespaces;
+use super::{stream, tablespaces};
 use crate::catalog::feature::LARGE_OBJECTS_FEATURE;
 use crate::catalog::sagas::SAGA_SCHEMA;
-use crate::catalog::{CatalogSnapshot, DatabaseDescriptor, Descriptor};
+use crate::catalog::{CatalogSnapshot, DatabaseDescriptor, Descriptor, TableDescriptor};
 use crate::ddl::duplicate::{add_elsewhere, copy_span, count_from, lasting};
 use crate::ddl::fill::Filler;
 use crate::ddl::{change, table};
@@ -53,7 +53,15 @@ pub(super) async fn restore(source: &RestoreSource, name: &str, cx: &mut ExecCon
     let filled = objects.iter().filter(|object| keeps_sagas || object.schema() != sagas);
     let tables: Vec<_> = filled.filter_map(|object| then.table(object.oid())).collect();
     let translation = Translation { source, here: &here, oids: &oids };
-    translation.fill(&tables, |table| !oids.is_empty() && has_user_types(table), cx).await?;
+    let may_differ = |table: &TableDescriptor| !oids.is_empty() && has_user_types(table);
+    let may_stream = stream::is_needed(cx.node);
+    let (streamed, others): (Vec<_>, Vec<_>) = tables.into_iter().partition(|table| {
+        may_stream && table.partitioned.is_none() && source.holder(table).is_none() && !may_differ(table)
+    });
+    for old in streamed {
+        stream::copy_rows(&*source.data_snapshot, (then, old), translation.new_table(old)?, cx).await?;
+    }
+    translation.fill(&others, may_differ, cx).await?;
     add_large_objects(source, database, &mut roles, cx).await?;
     source.unfinished.iter().for_each(|(_, notice)| cx.notice(notice.clone()));
     roles.report(cx);

@@ -31,6 +31,12 @@ pub(super) struct Translation<'t> {
 }
 
 impl Translation<'_> {
+    pub(super) fn new_table(&self, old: &TableDescriptor) -> Result<&TableDescriptor> {
+        self.here
+            .table(self.oids.of(old.oid))
+            .ok_or_else(|| SqlError::internal("a restored table is not there"))
+    }
+
     /// Fills the counterparts of some tables. `may_differ`: whether a table's bytes may be wrong here.
     pub(super) async fn fill(
         &self,
@@ -44,11 +50,7 @@ impl Translation<'_> {
             match self.source.holder(old) {
                 Some(whole) => together.entry(whole).or_default().push(old.oid),
                 None if may_differ(old) => self.rows(old.oid, &[old.oid], cx).await?,
-                None => {
-                    let new = self.here.table(self.oids.of(old.oid));
-                    let new = new.ok_or_else(|| SqlError::internal("a restored table is not there"))?;
-                    copy_rows(&*self.source.data_snapshot, (then, old), new, cx).await?;
-                }
+                None => copy_rows(&*self.source.data_snapshot, (then, old), self.new_table(old)?, cx).await?,
             }
         }
         for (whole, partitions) in together {
