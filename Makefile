@@ -388,6 +388,9 @@ sim: setup
 	PHANTOM_SEEDS=$(RESTARTS) $(call cargo,release,test) -p txn -p features --lib -- --nocapture testing::restart_simulation testing::crashes
 	PHANTOM_SEEDS=$(STORMS) $(call cargo,release,test) -p txn -p features --lib -- --nocapture testing::spread
 
+sim-scale: setup
+	$(call cargo,release,test) -p txn -p features --lib -- --nocapture --ignored testing::spread::scale
+
 log-cases: setup
 	PHANTOM_CASES=$(CASES) $(call RUN_CARGO,test) --test log_model --test conformance -- --nocapture
 	PHANTOM_CASES=$(CASES) $(call RUN_CARGO,test) --test sim every_crash_point -- --nocapture

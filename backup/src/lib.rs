@@ -44,7 +44,7 @@ pub use plan::{Plan, RestoreTarget};
 pub use prune::{Pruned, prune};
 pub use repository::{Features, Repository, RepositoryConfig};
 pub use restore::Restore;
-pub use service::{Database, Running, ScheduleStatus, Service, TakeRequest};
+pub use service::{Database, Running, ScheduleStatus, Service, ShareWriter, TakeRequest};
 pub use snapshot::{DroppedSpans, RestoreSnapshot, Rows};
 pub use state::Schedule;
 pub use verify::{Verified, verify};

@@ -39,6 +39,9 @@ pub struct Manifest {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Part {
     pub(crate) first: Hex,
+    /// In the names of its files; `None`: its position.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) number: Option<usize>,
     pub(crate) entries: u64,
     /// Of its two files.
     pub(crate) bytes: u64,
@@ -90,6 +93,14 @@ impl Manifest {
 
     pub fn bytes(&self) -> u64 {
         self.parts.iter().map(|part| part.bytes).sum()
+    }
+
+    pub(crate) fn rows_file(&self, part: usize) -> String {
+        self.id.rows_file(self.parts[part].number.unwrap_or(part))
+    }
+
+    pub(crate) fn chunks_file(&self, part: usize) -> String {
+        self.id.chunks_file(self.parts[part].number.unwrap_or(part))
     }
 
     /// The part in which a key lies.

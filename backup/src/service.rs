@@ -1,14 +1,19 @@
 //! The backups of one lease: those that are requested (`request`), and those of each `schedule`, with its `archiver`.
+//! Followers write `shares` of them (`share_writer`).
 
 mod archiver;
 mod request;
 mod schedule;
+mod share_writer;
+mod shares;
 
 pub use request::{Database, Running, TakeRequest};
+pub use share_writer::ShareWriter;
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
+use cluster::rpc::Channel;
 use parking_lot::Mutex;
 use storage::Ts;
 use tokio_util::sync::CancellationToken;
@@ -35,6 +40,7 @@ pub struct Service {
     /// One backup of a target runs at a time.
     target_locks: Mutex<HashMap<Target, Weak<tokio::sync::Mutex<()>>>>,
     running: Mutex<Vec<Weak<request::Watched>>>,
+    followers: Mutex<shares::Channels>,
     stopping: CancellationToken,
 }
 
@@ -75,10 +81,15 @@ impl Service {
     /// Must be called before garbage collection first runs: from here on it waits for the archives.
     pub async fn open(db: Arc<TxnDb>, features: Arc<dyn Features>) -> Result<Arc<Service>> {
         let state = Remembered::load(&db).await?;
-        let (runs, target_locks, running, stopping) = Default::default();
-        let service = Service { db, features, state, runs, target_locks, running, stopping };
+        let (runs, target_locks, running, followers, stopping) = Default::default();
+        let service = Service { db, features, state, runs, target_locks, running, followers, stopping };
         service.state.get().schedules.into_iter().for_each(|scheduled| drop(service.enter(scheduled)));
         Ok(Arc::new(service))
+    }
+
+    /// The node at the other end has a [`ShareWriter`], once it knows placed ranges.
+    pub fn add_follower(&self, channel: Arc<Channel>) {
+        self.followers.lock().insert(channel.peer(), channel);
     }
 
     /// Lets the schedules run.

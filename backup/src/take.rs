@@ -15,6 +15,7 @@ pub(crate) mod parts;
 
 use std::collections::{HashSet, VecDeque};
 
+use cluster::SpanSet;
 use parking_lot::Mutex;
 use storage::engine::Span;
 use storage::{Ts, mvcc};
@@ -22,7 +23,7 @@ use txn::{Export, KvBlock};
 
 use crate::manifest::Part;
 use crate::owner::require_owner;
-use crate::{Error, Manifest, Repository, Result, Work};
+use crate::{BackupId, Error, Manifest, Repository, Result, Work};
 use chunk::{Chunk, KeySum};
 use pace::Pace;
 use parts::{CHUNK_BYTES, Parts};
@@ -38,40 +39,57 @@ pub(crate) struct Progress {
     pub(crate) entries_read: u64,
     pub(crate) bytes_written: u64,
     pub(crate) key: Vec<u8>,
+    /// Of a backup in several shares. Otherwise `key` tells.
+    pub(crate) fraction: Option<f64>,
 }
 
 /// What goes into one backup.
 pub(crate) struct BackupSource<'b> {
+    pub(crate) id: &'b BackupId,
     pub(crate) export: &'b Export,
     /// Ascending, apart from each other.
     pub(crate) spans: &'b [Span],
     pub(crate) parent: Option<&'b Manifest>,
 }
 
-/// Writes the parts of `manifest`, which has none yet, and then the manifest.
-pub(crate) fn take(
+/// Some keys of a backup, which one node writes. A chunk of the parent that reaches into it from the share before is not compared.
+pub(crate) struct Share {
+    /// Zero for the first one.
+    pub(crate) number: usize,
+    pub(crate) keys: Span,
+}
+
+pub(crate) fn write_share(
     work: &Work,
     repository: &Repository,
     source: &BackupSource<'_>,
-    mut manifest: Manifest,
+    share: &Share,
     progress: &Mutex<Progress>,
-) -> Result<Manifest> {
-    let parts = Parts::new(work, repository, &manifest.id);
-    let mut comparison = Comparison::new(Parent::new(work, repository, source.parent), parts)?;
+) -> Result<Vec<Part>> {
+    let parts = Parts::new(work, repository, source.id, share.number);
+    let mut comparison =
+        Comparison::new(Parent::new(work, repository, source.parent), parts, &share.keys.lo)?;
     let (mut pace, mut entries_read) = (Pace::new(), 0);
-    for span in source.spans {
+    let spans = SpanSet::from_iter(source.spans.iter().cloned()).intersection(&share.keys.clone().into());
+    for span in spans.iter() {
         source.export.rows(span, |key, value| {
             entries_read += 1;
             if entries_read % LOOK_UP_EVERY == 0 {
                 let bytes_written = comparison.parts.written.iter().map(|part| part.bytes).sum();
-                *progress.lock() = Progress { entries_read, bytes_written, key: key.to_vec() };
+                *progress.lock() =
+                    Progress { entries_read, bytes_written, key: key.to_vec(), fraction: None };
                 work.check()?;
                 pace.rest();
             }
             comparison.add(key, value)
         })?;
     }
-    manifest.parts = comparison.finish()?;
+    progress.lock().entries_read = entries_read;
+    comparison.finish(&share.keys)
+}
+
+/// Writes a manifest whose parts have been written.
+pub(crate) fn complete(work: &Work, repository: &Repository, manifest: Manifest) -> Result<Manifest> {
     check_files(work, repository, &manifest)?;
     manifest.cluster.map_or(Ok(()), |cluster| require_owner(work, repository, cluster))?;
     let json = serde_json::to_vec(&manifest).expect("a manifest is plain data");
@@ -84,7 +102,7 @@ pub(crate) fn check_files(work: &Work, repository: &Repository, backup: &Manifes
     let listed = repository.store.list(work, &backup.id.directory())?;
     let listed: HashSet<String> = listed.into_iter().map(|file| file.name).collect();
     let mut files =
-        (0..backup.parts.len()).flat_map(|part| [backup.id.rows_file(part), backup.id.chunks_file(part)]);
+        (0..backup.parts.len()).flat_map(|part| [backup.rows_file(part), backup.chunks_file(part)]);
     match files.find(|file| !listed.contains(file)) {
         Some(file) => Err(Error::Missing { file: repository.store.show(&file) }),
         None => Ok(()),
@@ -103,6 +121,13 @@ struct Parent<'b> {
 impl<'b> Parent<'b> {
     fn new(work: &'b Work, repository: &'b Repository, backup: Option<&'b Manifest>) -> Parent<'b> {
         Parent { work, repository, backup, next_part: 0, chunks: VecDeque::new() }
+    }
+
+    /// Passes over the chunks that begin before a key.
+    fn seek(&mut self, key: &[u8]) -> Result<()> {
+        self.next_part = self.backup.map_or(0, |backup| backup.part_of(key));
+        while self.next_if(|chunk| &chunk.first[..] < key)?.is_some() {}
+        Ok(())
     }
 
     fn next_if(&mut self, is_wanted: impl FnOnce(&mut Chunk) -> bool) -> Result<Option<Chunk>> {
@@ -129,11 +154,14 @@ struct Comparison<'b> {
 }
 
 impl<'b> Comparison<'b> {
-    fn new(mut parent: Parent<'b>, mut parts: Parts<'b>) -> Result<Comparison<'b>> {
-        let (since, undecided) =
-            (parent.backup.map_or(Ts::ZERO, |backup| backup.ts), parent.next_if(|_| true)?);
+    fn new(mut parent: Parent<'b>, mut parts: Parts<'b>, first: &[u8]) -> Result<Comparison<'b>> {
+        parent.seek(first)?;
+        let (since, undecided) = (
+            parent.backup.map_or(Ts::ZERO, |backup| backup.ts),
+            parent.next_if(|chunk| chunk.first == first)?,
+        );
         if undecided.is_none() {
-            parts.switch_chunk(&[], true)?;
+            parts.switch_chunk(first, true)?;
         }
         let (all_keys, old_keys) = Default::default();
         Ok(Comparison { parent, since, parts, undecided, rows: KvBlock::new(), all_keys, old_keys })
@@ -153,8 +181,8 @@ impl<'b> Comparison<'b> {
         if self.rows.bytes() >= MAX_UNDECIDED { self.decide(|_| true) } else { Ok(()) }
     }
 
-    fn finish(mut self) -> Result<Vec<Part>> {
-        self.leave_chunks(|_| true)?;
+    fn finish(mut self, keys: &Span) -> Result<Vec<Part>> {
+        self.leave_chunks(|next| keys.contains(&next.first))?;
         self.end_chunk()?;
         self.parts.finish()
     }

@@ -112,7 +112,7 @@ impl Verified {
 
 pub(crate) fn read_part(work: &Work, repository: &Repository, backup: &Manifest, part: usize) -> Result<u64> {
     Chunk::of_part(work, repository, backup, part)?;
-    let name = backup.id.rows_file(part);
+    let name = backup.rows_file(part);
     let entries = count(&repository.sorted(&name, repository.get(work, &name)?)?)?;
     if entries == backup.parts[part].entries {
         Ok(entries)

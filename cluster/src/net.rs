@@ -6,7 +6,7 @@
 //! - Towards each other node there is one for heartbeats and one for frames (`peers`), so that a lease acknowledgement
 //!   never waits behind data; each is recreated when no `keepalive` comes. A snapshot has one of its own (`transfer`), and so has
 //!   each client that is handed on. Remote `reads` keep some open.
-//! - A `request` comes from a node or an operator; the leader handles it (`admin`). `timers` is what every node does
+//! - A `request` comes from a node or an operator; the leader handles it (`admin`, `lost_ranges`). `timers` is what every node does
 //!   by itself. `features` keeps nodes of different versions from data that they cannot read.
 //!
 //! Three threads: `heartbeat` has the heartbeats and their timer and nothing else, `reads` the remote reads, `rpc` all the rest.
@@ -21,6 +21,7 @@ mod keepalive;
 mod latency;
 mod legacy;
 mod link;
+mod lost_ranges;
 mod peers;
 mod port;
 mod reads;
@@ -50,7 +51,7 @@ pub use features::FeatureGateError;
 pub use identity::{ClusterId, Identity, Security};
 pub use join::{JoinOptions, enter};
 pub use link::{Link, Rejection};
-pub use request::{MAX_RANGE_NOTES, Operator, RangeNote, Status};
+pub use request::{LostRange, MAX_RANGE_NOTES, Operator, RangeNote, Status};
 pub use stream::MaybeTlsStream;
 pub use wire::Encoding;
 

@@ -1,16 +1,20 @@
 //! The ranges that this node knows of, by id and by key, and which of them it reads from its own engine. Readers load one
 //! pointer and take no lock; the loop thread alone changes the table.
 
+mod shared_map;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use arc_swap::ArcSwap;
+use bytes::Bytes;
 use storage::engine::{RangeId, Span};
 
 use crate::keys::FIRST_DATA;
 use crate::spans::ends_before;
 use crate::{Descriptor, SpanSet};
+use shared_map::SharedMap;
 
 /// A range as a proposer knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,11 +50,12 @@ pub(crate) type Descriptors = BTreeMap<RangeId, Arc<Descriptor>>;
 
 #[derive(Clone, Default)]
 pub(crate) struct Table {
-    pub(crate) by_id: Arc<Descriptors>,
-    /// The spans of all ranges, in order. They do not overlap.
-    by_key: Arc<[Entry]>,
+    pub(crate) by_id: SharedMap<RangeId, Arc<Descriptor>>,
+    global: SharedMap<RangeId, Arc<Descriptor>>,
+    /// The spans of all ranges, by their first keys. They do not overlap.
+    by_key: SharedMap<Bytes, Entry>,
     /// Once a range is placed: those of tables whose replica here may be read, each with the version of its spans.
-    readable: BTreeMap<RangeId, u64>,
+    readable: SharedMap<RangeId, u64>,
     has_placed: bool,
 }
 
@@ -67,8 +72,7 @@ impl Table {
 
     /// The span and the range of the last keys before a bound; an empty one is behind all.
     pub(crate) fn before(&self, bound: &[u8]) -> Option<(&Span, &Arc<Descriptor>)> {
-        let rank = self.by_key.partition_point(|entry| bound.is_empty() || &span_of(entry).lo[..] < bound);
-        let entry = self.by_key.get(rank.checked_sub(1)?)?;
+        let entry = self.by_key.last_where(|lo| bound.is_empty() || &lo[..] < bound)?;
         let reaches = |span: &Span| span.hi.is_empty() || !bound.is_empty() && bound <= &span.hi[..];
         Some((span_of(entry), &entry.0)).filter(|(span, _)| reaches(span))
     }
@@ -78,13 +82,14 @@ impl Table {
         self.by_id.get(&new.range).into_iter().chain(new.spans.iter().flat_map(|span| self.overlapping(span)))
     }
 
+    /// Whether a descriptor is later than all that it would replace.
+    pub(crate) fn is_behind(&self, new: &Descriptor) -> bool {
+        self.replaced_by(new).all(|known| new.supersedes(known))
+    }
+
     /// Those of some descriptors, which do not overlap, that are later than the known ones and leave no key without a range.
     pub(crate) fn news<'d>(&self, all: impl Iterator<Item = &'d Arc<Descriptor>>) -> Vec<Arc<Descriptor>> {
-        let is_news = |new: &&Arc<Descriptor>| {
-            self.by_id.get(&new.range).is_none_or(|known| !Arc::ptr_eq(known, new))
-                && self.replaced_by(new).all(|known| new.supersedes(known))
-        };
-        let mut news: Vec<Arc<Descriptor>> = all.filter(is_news).cloned().collect();
+        let mut news: Vec<Arc<Descriptor>> = all.filter(|new| self.is_behind(new)).cloned().collect();
         loop {
             let covered: SpanSet = news.iter().flat_map(|new| new.spans.iter().cloned()).collect();
             let is_covered = |span: &Span| covered.span_of(&span.lo).is_some_and(|it| !ends_before(it, span));
@@ -98,18 +103,24 @@ impl Table {
 
     /// With these in place of the ranges that they replace.
     pub(crate) fn with(&self, news: &[Arc<Descriptor>]) -> Table {
-        let mut by_id = Descriptors::clone(&self.by_id);
-        news.iter().flat_map(|new| self.replaced_by(new)).for_each(|old| drop(by_id.remove(&old.range)));
-        by_id.extend(news.iter().map(|new| (new.range, new.clone())));
-        let kept = self
-            .by_key
-            .iter()
-            .filter(|(old, _)| by_id.get(&old.range).is_some_and(|it| Arc::ptr_eq(it, old)));
-        let added = news.iter().flat_map(|new| (0..new.spans.len()).map(|at| (new.clone(), at)));
-        let mut by_key: Vec<Entry> = kept.cloned().chain(added).collect();
-        by_key.sort_by(|a, b| span_of(a).lo.cmp(&span_of(b).lo));
-        let has_placed = self.has_placed || news.iter().any(|new| new.is_placed());
-        Table { by_id: Arc::new(by_id), by_key: by_key.into(), has_placed, ..self.clone() }
+        let mut table = self.clone();
+        let replaced = news.iter().flat_map(|new| self.replaced_by(new)).map(|old| (old.range, old));
+        for old in BTreeMap::from_iter(replaced).into_values() {
+            table.by_id.remove(&old.range);
+            table.global.remove(&old.range);
+            old.spans.iter().for_each(|span| table.by_key.remove(&span.lo[..]));
+        }
+        for new in news {
+            table.by_id.insert(new.range, new.clone());
+            match new.is_placed() {
+                true => table.has_placed = true,
+                false => table.global.insert(new.range, new.clone()),
+            }
+            for (at, span) in new.spans.iter().enumerate() {
+                table.by_key.insert(Bytes::copy_from_slice(&span.lo), (new.clone(), at));
+            }
+        }
+        table
     }
 
     /// Without any range.
@@ -125,22 +136,17 @@ impl Table {
         match version {
             Some(version) => self.readable.insert(range, version),
             None => self.readable.remove(&range),
-        };
-    }
-
-    /// How many spans begin at or below a key.
-    fn rank(&self, key: &[u8]) -> usize {
-        self.by_key.partition_point(|entry| &span_of(entry).lo[..] <= key)
+        }
     }
 
     pub(crate) fn find(&self, key: &[u8]) -> Option<(&Span, &Arc<Descriptor>)> {
-        let entry = self.by_key.get(self.rank(key).checked_sub(1)?)?;
+        let entry = self.by_key.last_where(|lo| &lo[..] <= key)?;
         Some((span_of(entry), &entry.0)).filter(|(span, _)| span.contains(key))
     }
 
     /// A range comes once for each of its spans.
     pub(crate) fn overlapping(&self, span: &Span) -> impl Iterator<Item = &Arc<Descriptor>> {
-        let from = self.by_key[self.rank(&span.lo).saturating_sub(1)..].iter();
+        let from = self.by_key.values_from(|lo| lo[..] <= span.lo[..]);
         from.take_while(|entry| span.hi.is_empty() || span_of(entry).lo < span.hi)
             .filter(|entry| span_of(entry).meets(span))
             .map(|(range, _)| range)
@@ -154,13 +160,16 @@ pub struct Ranges(ArcSwap<Table>, AtomicBool);
 impl Ranges {
     /// All ranges, as they are now.
     pub fn all(&self) -> BTreeMap<RangeId, Arc<Descriptor>> {
-        Descriptors::clone(&self.0.load().by_id)
+        self.0.load().by_id.values().map(|range| (range.range, range.clone())).collect()
+    }
+
+    pub fn count(&self) -> usize {
+        self.0.load().by_id.len()
     }
 
     /// Those that every node stores.
     pub fn global(&self) -> BTreeMap<RangeId, Arc<Descriptor>> {
-        let table = self.0.load();
-        table.by_id.iter().filter(|(_, range)| !range.is_placed()).map(|(id, it)| (*id, it.clone())).collect()
+        self.0.load().global.values().map(|range| (range.range, range.clone())).collect()
     }
 
     /// Whether some range is placed. Once true, it stays so.

@@ -1,4 +1,4 @@
-//! Calls between the meta leader and one other node, in both directions, over one ordered connection.
+//! Calls between the meta leader and one other node, or between two gateways, in both directions, over one ordered connection.
 //!
 //! A [`Channel`] has no socket: it hands envelopes to a [`Wire`] and is fed those that arrive. `net` has the real wire, and the
 //! tests another. Nothing is lost, repeated or reordered: when the connection fails, the channel closes for good.

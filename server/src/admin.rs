@@ -7,7 +7,7 @@ use crate::cli::{ClusterCommand, NodeCommand, OneNode, Show, Target};
 use crate::config::{rpc_address, security};
 use crate::start::{StartError, failed, print};
 use cluster::members::MemberState;
-use cluster::net::{NetError, Operator, Rejection, Status};
+use cluster::net::{LostRange, NetError, Operator, Rejection, Status};
 use cluster::{NodeId, NodeStatus};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -41,10 +41,46 @@ pub async fn node(command: NodeCommand) -> Result<(), StartError> {
     }
 }
 
-pub async fn cluster(ClusterCommand::Status(show): ClusterCommand) -> Result<(), StartError> {
-    let status = send_request(&show).await?;
-    print(&if show.json { json(&status)? } else { summary(&status) });
-    status.leader.map(drop).ok_or_else(|| failed("the contacted node knows no leader"))
+pub async fn cluster(command: ClusterCommand) -> Result<(), StartError> {
+    match command {
+        ClusterCommand::Status(show) => {
+            let status = send_request(&show).await?;
+            print(&if show.json { json(&status)? } else { summary(&status) });
+            status.leader.map(drop).ok_or_else(|| failed("the contacted node knows no leader"))
+        }
+        ClusterCommand::Recover { lost_nodes, accept_data_loss, target } => {
+            recover(&operator(&target)?, lost_nodes.into_iter().map(NodeId).collect(), accept_data_loss).await
+        }
+    }
+}
+
+async fn recover(operator: &Operator, lost_nodes: Vec<NodeId>, accepts_loss: bool) -> Result<(), StartError> {
+    let line = |LostRange { range, survivor }| match survivor {
+        Some(node) => {
+            format!("range {range} keeps what node {} has, and may lose its last commits\n", node.0)
+        }
+        None => format!("range {range} loses all its rows\n"),
+    };
+    loop {
+        let request = async || operator.recover_ranges(lost_nodes.clone(), accepts_loss).await;
+        let (ranges, further) = with_retries(operator, request).await?;
+        let is_none = ranges.is_empty();
+        print(&String::from_iter(ranges.into_iter().map(line)));
+        match (accepts_loss, further) {
+            (true, 0) => {
+                print("Done. The lost nodes are being decommissioned: see phantomdb cluster status\n")
+            }
+            (true, _) => continue,
+            (false, _) if is_none => {
+                print("Every range has a majority without these nodes: decommission them.\n")
+            }
+            (false, 0) => print("Nothing was changed. Add --accept-data-loss to go on.\n"),
+            (false, _) => {
+                print(&format!("and {further} more\nNothing was changed. Add --accept-data-loss to go on.\n"))
+            }
+        }
+        return Ok(());
+    }
 }
 
 fn operator(target: &Target) -> Result<Operator, StartError> {
@@ -111,7 +147,7 @@ async fn request_state(node: &OneNode, state: MemberState, done: &str) -> Result
         if began.elapsed() > REPORT_AFTER && !std::mem::replace(&mut is_reported, true) {
             print(
                 "waiting for its replicas to move to nodes that are live and caught up: see phantomdb cluster status\n\
-                 a range that is unavailable cannot move before its nodes return\n",
+                 a range that is unavailable cannot move before its nodes return, or phantomdb cluster recover\n",
             );
         }
         sleep(POLL_INTERVAL).await;

@@ -44,13 +44,17 @@ impl Features for StoredFeatures {
     }
 }
 
+pub(crate) fn features_of(store: &Arc<Store>) -> Arc<dyn Features> {
+    Arc::new(StoredFeatures(Some(store.clone())))
+}
+
 impl LeaderBackups {
     pub(crate) async fn open(
         db: &Arc<TxnDb>,
         store: &Arc<Store>,
         dir: &Path,
     ) -> backup::Result<Arc<LeaderBackups>> {
-        let features: Arc<dyn Features> = Arc::new(StoredFeatures(Some(store.clone())));
+        let features = features_of(store);
         let service = Service::open(db.clone(), features.clone()).await?;
         let data_dir = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
         Ok(Arc::new(LeaderBackups { service, features, data_dir }))

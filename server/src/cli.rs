@@ -79,6 +79,17 @@ pub enum NodeCommand {
 pub enum ClusterCommand {
     /// Show the leader, the voters and how many failures they survive; fails without a leader
     Status(Show),
+    /// Revive the ranges that some lost nodes have left without a majority, and decommission these nodes
+    Recover {
+        /// The ids of the nodes that are gone for good, with commas
+        #[arg(long, value_name = "IDS", value_delimiter = ',', required = true)]
+        lost_nodes: Vec<u64>,
+        /// Do it; without this, only show what would be lost
+        #[arg(long)]
+        accept_data_loss: bool,
+        #[command(flatten)]
+        target: Target,
+    },
 }
 
 #[derive(clap::Args)]

@@ -164,7 +164,7 @@ fn log_and_engine(page: &mut Page, node: &cluster::Node) {
         "Proposals rejected because of overload or a full disk",
         total.rejected,
     );
-    let ranges = node.ranges().all().len();
+    let ranges = node.ranges().count();
     page.gauge(
         "phantomdb_ranges",
         "Ranges of this node, the one of its own metadata included",

@@ -148,9 +148,9 @@ impl Role {
         sessions.find(pid).inspect(|_| sessions.cancel(pid, secret)).is_some()
     }
 
-    /// Takes a follower's channel, if this node is the meta leader of `term`. The follower tries again otherwise.
+    /// Takes a follower's channel, if this node is the meta leader of `term` or a gateway. The follower tries again otherwise.
     pub(crate) fn accept_channel(&self, link: Link, from: NodeId, term: Term, runtime: Handle) {
-        if let Some(services) = self.leading().filter(|services| services.lease.term() == term)
+        if let Some(services) = self.services().filter(|services| services.lease.term() == term)
             && let Some(net) = &self.node.net
         {
             spread::serve_follower(&services, net.open_channel(link, from, runtime));

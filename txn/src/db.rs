@@ -201,7 +201,7 @@ impl TxnDb {
         let hash = key::hash(key);
         if self.participant.close_ts_for_key(hash, key, ts).is_some()
             || !self.is_closed(key, ts)
-            || !self.is_local(key)
+            || !self.is_heard(key)
         {
             return Lookup::Wait;
         }
@@ -300,9 +300,10 @@ impl TxnDb {
         }
     }
 
-    /// Whether the participant hears of every write of a key, so that what it remembers of it holds.
-    fn is_local(&self, key: &[u8]) -> bool {
-        self.backend.ranges().is_local(key)
+    /// Whether the participant hears of every write of a key, so that what it remembers of it holds. The meta leader hears of its
+    /// own proposals without a replica, and forgets the keys of a range when it recalls it.
+    fn is_heard(&self, key: &[u8]) -> bool {
+        self.backend.ranges().is_local(key) || self.peers.is_meta_leader() && self.leads_key(key)
     }
 
     /// Names what the index of a span holds for a snapshot that is closed there. `None`: it has changed since, or may have.
@@ -334,7 +335,7 @@ impl TxnDb {
 
     /// As `read`, for a caller that has closed its timestamp for the key, or holds its latch.
     pub(crate) async fn read_closed(self: &Arc<Self>, hash: u64, key: &[u8], ts: Ts) -> Result<Newest> {
-        if self.is_local(key)
+        if self.is_heard(key)
             && let Some(newest) = self.participant.cache.get(hash, key)
             && newest.ts <= ts
             && !self.btree_gc.has_lost(key, ts)

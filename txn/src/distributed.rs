@@ -1,11 +1,12 @@
 //! Transactions on several nodes. Until a gateway joins, none of this runs: the rest of the crate pays one atomic load.
 //!
-//! The meta leader has one channel to each gateway (`peer`, `service`, `wire`), and gateways have none to each other. A transfer
+//! The meta leader has one channel to each gateway (`peer`, `service`, `wire`), and gateways need none to each other. A transfer
 //! from a session on a gateway goes like this:
 //! 1. The gateway has joined for an epoch (`gateway`), which the meta leader renews and ends (`epoch`). The meta leader may have
 //!    made it the leader of some ranges (`transfer`); `routing` knows of which.
 //! 2. A statement gets a snapshot, and reads this node's replica, or any if it has none. For a range that is led elsewhere, its leader first closes
-//!    the timestamp (`reads`, `closed`), unless the index is at rest (`read_lease`).
+//!    the timestamp (`reads`, `closed`), unless the index is at rest (`read_lease`). Another gateway is asked `direct`ly, and
+//!    a `stale` snapshot needs nobody.
 //! 3. A row lock is taken here, at the meta leader, and at the range's leader (`locks`, `lock_batch`, `unlock`). The meta leader collects all
 //!    waits (`lock_report`) and finds the cycles that no node sees alone (`deadlock`).
 //! 4. A commit within one range that is led here asks only for its timestamp. Any other one goes to the meta leader (`commit`,
@@ -21,6 +22,7 @@
 mod closed;
 pub(crate) mod commit;
 mod deadlock;
+mod direct;
 mod epoch;
 mod export;
 mod gateway;
@@ -36,6 +38,7 @@ pub(crate) mod read_lease;
 pub(crate) mod reads;
 mod routing;
 mod service;
+mod stale;
 mod transfer;
 pub(crate) mod unlock;
 mod wire;
@@ -43,6 +46,7 @@ mod wire;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
+pub use direct::Dial;
 pub(crate) use export::Exported;
 pub(crate) use member::{GatewayNode, LeaderNode, Member};
 use peer::Peer;
@@ -72,6 +76,8 @@ pub(crate) struct Peers {
     routing: Routing,
     closed: closed::ClosedIndexes,
     read_leases: read_lease::ReadLeases,
+    direct: direct::DirectLinks,
+    stale: stale::StaleSnapshot,
     waiters: deadlock::Waiters,
     announced: locks::queue::Announced,
     moves: transfer::Moves,
@@ -85,8 +91,19 @@ impl Peers {
             Role::Gateway { meta_leader, .. } => Lead::At(meta_leader.clone()),
             Role::Alone | Role::MetaLeader(_) => Lead::Here,
         });
-        let (closed, read_leases, waiters, announced, moves, last_commit) = Default::default();
-        Arc::new(Peers { role, routing, closed, read_leases, waiters, announced, moves, last_commit })
+        let (closed, read_leases, direct, stale, waiters, announced, moves, last_commit) = Default::default();
+        Arc::new(Peers {
+            role,
+            routing,
+            closed,
+            read_leases,
+            direct,
+            stale,
+            waiters,
+            announced,
+            moves,
+            last_commit,
+        })
     }
 
     /// Whether sessions run on more than one node.
@@ -106,6 +123,11 @@ impl Peers {
 
     pub(crate) fn is_gateway(&self) -> bool {
         matches!(self.role, Role::Gateway { .. })
+    }
+
+    /// Of a cluster.
+    pub(crate) fn is_meta_leader(&self) -> bool {
+        matches!(self.role, Role::MetaLeader(_))
     }
 
     /// Zero at the meta leader.

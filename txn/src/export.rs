@@ -64,6 +64,12 @@ impl Export {
         self.pin.ts()
     }
 
+    /// Fails if versions that it needs in a span have been collected.
+    pub fn check(&self, span: &Span) -> Result<()> {
+        self.db.check_age(self.ts())?;
+        self.db.btree_gc.check(span, self.ts())
+    }
+
     /// Shows of each key that has a row the newest version, engine keys ascending. Blocks.
     pub fn rows<E: From<Error>>(
         &self,

@@ -87,6 +87,8 @@ pub(crate) enum Bug {
     ReplicaStartsInformed,
     /// A statement takes its node's snapshot for ranges that other nodes lead.
     StaleSnapshots,
+    /// A gateway that another one asks for a fresh snapshot closes that one's own.
+    DirectSnapshotsStale,
     /// Such ranges are read without a word from their leaders.
     RemoteRangesUnclosed,
     /// A commit, or a range that leaves, does not recall the read leases of its indexes.

@@ -80,7 +80,7 @@ pub use cluster::{Route, SpanSet, SplitAt, placement};
 pub use commit::Commit;
 pub use db::{Gauges, Lookup, TxnDb};
 pub use detach::Uncancellable;
-pub use distributed::Gathered;
+pub use distributed::{Dial, Gathered};
 pub use error::{DeadlockEdge, Error, Result};
 pub use export::{Export, lasting};
 pub use feed::{Feed, Window};

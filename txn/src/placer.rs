@@ -28,6 +28,8 @@ use crate::{Error, Result, TxnDb};
 
 /// How often the size of a range is measured while it is written to.
 const SIZE_INTERVAL: Duration = Duration::from_secs(5);
+/// It is measured again after that until it stays the same: the engine gives back the space of removed rows later.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(15);
 /// Sizes that one round measures at most: each may take a millisecond and a round trip.
 const MAX_MEASUREMENTS: usize = 256;
 /// In one round.
@@ -60,6 +62,8 @@ pub struct RangeStatus {
     pub leaders: Vec<NodeId>,
     /// The version of the spans and the applied index when it was measured, and the time.
     measured: Option<(u64, u64, Duration)>,
+    /// The last two measurements have agreed, without a write in between.
+    is_size_stable: bool,
 }
 
 #[derive(Default)]
@@ -154,7 +158,9 @@ impl Round<'_> {
                 status.leaders = self.leaders_of(range, &status);
                 let is_due = |(version, index, at): (u64, u64, Duration)| {
                     let is_written = index != applied || delegated.contains_key(&range.range);
-                    version != range.version || is_written && at + SIZE_INTERVAL <= now
+                    version != range.version
+                        || is_written && at + SIZE_INTERVAL <= now
+                        || !status.is_size_stable && at + RECHECK_INTERVAL <= now
                 };
                 if status.measured.is_none_or(is_due) {
                     due.push((status.measured.map(|(.., at)| at), range.clone(), applied));
@@ -169,6 +175,8 @@ impl Round<'_> {
             for (_, range, applied) in due {
                 let bytes = leader.range_bytes(&range).ok();
                 db.placer.ranges.lock().entry(range.range).and_modify(|status| {
+                    status.is_size_stable = bytes.is_none_or(|bytes| Some(bytes) == status.bytes)
+                        && status.measured.is_some_and(|(_, index, _)| index == applied);
                     (status.bytes, status.measured) =
                         (bytes.or(status.bytes), Some((range.version, applied, now)));
                 });
@@ -237,6 +245,7 @@ impl Round<'_> {
 
     fn plan(&self) -> placement::Plan {
         let (all, merging) = (self.db.placer.ranges.lock(), self.db.placer.merges.ranges());
+        let loads = self.db.range_loads();
         let view = |descriptor: Arc<Descriptor>| {
             let status = all.get(&descriptor.range)?;
             let is_pinned = merging.contains(&descriptor.range) || descriptor.frozen_for().is_some();
@@ -244,6 +253,7 @@ impl Round<'_> {
             let target = target.or(is_pinned.then(|| Target::of(&descriptor)));
             Some(RangeView {
                 bytes: status.bytes.unwrap_or(0),
+                commits_per_second: loads.get(&descriptor.range).copied().unwrap_or(0.0),
                 policy: status.policy.clone(),
                 target,
                 descriptor,

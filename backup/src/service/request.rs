@@ -6,12 +6,14 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use parking_lot::Mutex;
 use storage::Ts;
 use storage::engine::Span;
-use txn::{Export, ReadView};
+use txn::{Export, ReadView, TxnDb};
 
 use super::Service;
+use super::shares::{Channels, SharedBackup, close_timestamp};
+use crate::manifest::Part;
 use crate::state::{Last, Target, everything_else};
 use crate::store::Location;
-use crate::take::{BackupSource, Progress, check_files, take};
+use crate::take::{BackupSource, Progress, Share, check_files, complete, write_share};
 use crate::{
     BackupId, ClusterId, Error, Manifest, OwnershipPolicy, Repository, RepositoryConfig, Result, Work,
     contents, time,
@@ -55,12 +57,12 @@ pub struct Running {
 }
 
 pub(super) struct Watched {
-    request: TakeRequest,
+    pub(super) request: TakeRequest,
     cluster: ClusterId,
-    export: Export,
-    spans: Vec<Span>,
+    pub(super) export: Export,
+    pub(super) spans: Vec<Span>,
     is_incremental: AtomicBool,
-    progress: Mutex<Progress>,
+    pub(super) progress: Mutex<Progress>,
 }
 
 impl Service {
@@ -91,7 +93,11 @@ impl Service {
         tracing::info!(location, snapshot, "a backup begins; garbage collection waits at its snapshot");
 
         let parent = last.as_ref().map(|last| last.id.clone());
-        let backup = Work::run(move |work| watched.write(work, &repository, parent, epoch)).await?;
+        let (mut followers, db) = (self.followers.lock().clone(), self.db.clone());
+        followers.retain(|_, channel| db.ranges().has_placed() && !channel.is_closed());
+        let write =
+            move |work: &Work| watched.write(work, &Arc::new(repository), (parent, epoch), (&db, &followers));
+        let backup = Work::run(write).await?;
 
         let full = last.filter(|_| backup.parent.is_some()).map_or(ts, |last| last.full);
         let last = Last { target, id: backup.id.clone(), ts, full };
@@ -109,7 +115,7 @@ impl Service {
     pub fn running(&self) -> Vec<Running> {
         let all: Vec<_> = self.running.lock().iter().filter_map(std::sync::Weak::upgrade).collect();
         let row = |watched: Arc<Watched>| {
-            let Progress { entries_read, bytes_written, key } = watched.progress.lock().clone();
+            let Progress { entries_read, bytes_written, key, fraction } = watched.progress.lock().clone();
             let TakeRequest { pid, schedule, place, database, .. } = &watched.request;
             Running {
                 pid: *pid,
@@ -120,7 +126,8 @@ impl Service {
                 ts: watched.export.ts(),
                 entries_read,
                 bytes_written,
-                fraction_done: self.fraction(&watched.spans, &key),
+                fraction_done: fraction
+                    .map_or_else(|| self.fraction(&watched.spans, &key), |done| done.min(1.0)),
             }
         };
         all.into_iter().map(row).collect()
@@ -159,11 +166,11 @@ impl Service {
 
 impl Watched {
     fn write(
-        &self,
+        self: &Arc<Self>,
         work: &Work,
-        repository: &Repository,
-        parent: Option<BackupId>,
-        epoch: Option<Ts>,
+        repository: &Arc<Repository>,
+        (parent, epoch): (Option<BackupId>, Option<Ts>),
+        cluster: (&TxnDb, &Channels),
     ) -> Result<Manifest> {
         let parent = match parent.map(|id| usable(work, repository, id)).transpose() {
             Err(error @ (Error::Missing { .. } | Error::Damaged { .. })) => {
@@ -184,13 +191,42 @@ impl Watched {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             parts: vec![],
         };
-        let source = BackupSource { export: &self.export, spans: &self.spans, parent: parent.as_ref() };
-        take(work, repository, &source, manifest, &self.progress).inspect_err(|error| {
-            // A full store needs the room. The manifest may have arrived although its response has not, so it goes first.
-            if !matches!(error, Error::Cancelled | Error::Store { .. }) {
-                let _ = remove(work, repository, &id);
+        let parts = self.write_parts(work, repository, &id, parent, cluster);
+        parts.and_then(|parts| complete(work, repository, Manifest { parts, ..manifest })).inspect_err(
+            |error| {
+                // A full store needs the room. The manifest may have arrived although its response has not, so it goes first.
+                if !matches!(error, Error::Cancelled | Error::Store { .. }) {
+                    let _ = remove(work, repository, &id);
+                }
+            },
+        )
+    }
+
+    fn write_parts(
+        self: &Arc<Self>,
+        work: &Work,
+        repository: &Arc<Repository>,
+        id: &BackupId,
+        parent: Option<Manifest>,
+        (db, followers): (&TxnDb, &Channels),
+    ) -> Result<Vec<Part>> {
+        if !followers.is_empty() {
+            if let Some(closed) = work.wait(close_timestamp(db, self.export.ts()))? {
+                let (watched, repository, parent) = (self.clone(), repository.clone(), parent.map(Arc::new));
+                return work.wait(
+                    SharedBackup { watched, repository, id: id.clone(), parent, closed }.write(db, followers),
+                );
             }
-        })
+            tracing::warn!("some range has no leader, so this node writes the whole backup");
+        }
+        let source = BackupSource { id, export: &self.export, spans: &self.spans, parent: parent.as_ref() };
+        write_share(
+            work,
+            repository,
+            &source,
+            &Share { number: 0, keys: Span { lo: vec![], hi: vec![] } },
+            &self.progress,
+        )
     }
 }
 

@@ -61,7 +61,7 @@ impl Stored {
     }
 
     fn rows(&self, work: &Work, part: usize) -> Result<Arc<KvfReader>> {
-        let name = self.manifest.id.rows_file(part);
+        let name = self.manifest.rows_file(part);
         cached(&self.rows, part, || self.repository.sorted(&name, self.repository.get(work, &name)?))
     }
 

@@ -43,7 +43,7 @@ impl Chunk {
         backup: &Manifest,
         part: usize,
     ) -> Result<Vec<Chunk>> {
-        let name = backup.id.chunks_file(part);
+        let name = backup.chunks_file(part);
         let mut cursor = KvfCursor::new(Arc::new(repository.sorted(&name, repository.get(work, &name)?)?));
         let mut chunks = vec![];
         while cursor.advance()? {

@@ -17,6 +17,9 @@ pub(crate) const FILE_BYTES: u64 = 8 << 20;
 /// Chunks of a part whose rows have hardly changed.
 const MAX_CHUNKS: usize = 32 << 10;
 
+/// The files of a share are numbered from a multiple of this on.
+const PARTS_PER_SHARE: usize = 1_000_000;
+
 /// A sorted export file in memory.
 pub(crate) struct FileBuilder {
     file: Arc<MemoryFile>,
@@ -40,6 +43,7 @@ pub(super) struct Parts<'b> {
     work: &'b Work,
     repository: &'b Repository,
     id: &'b BackupId,
+    share: usize,
     pub(super) written: Vec<Part>,
     rows: FileBuilder,
     /// Those of the part being written.
@@ -49,11 +53,17 @@ pub(super) struct Parts<'b> {
 }
 
 impl<'b> Parts<'b> {
-    pub(super) fn new(work: &'b Work, repository: &'b Repository, id: &'b BackupId) -> Parts<'b> {
+    pub(super) fn new(
+        work: &'b Work,
+        repository: &'b Repository,
+        id: &'b BackupId,
+        share: usize,
+    ) -> Parts<'b> {
         Parts {
             work,
             repository,
             id,
+            share,
             written: vec![],
             rows: FileBuilder::new(),
             chunks: vec![],
@@ -101,13 +111,21 @@ impl<'b> Parts<'b> {
     }
 
     fn write_part(&mut self) -> Result<()> {
-        let (chunks, number, mut builder) =
-            (std::mem::take(&mut self.chunks), self.written.len(), FileBuilder::new());
+        let (chunks, number, mut builder) = (
+            std::mem::take(&mut self.chunks),
+            self.share * PARTS_PER_SHARE + self.written.len(),
+            FileBuilder::new(),
+        );
         chunks.iter().try_for_each(|chunk| builder.writer.add(&chunk.first, &chunk.value()))?;
         let (entries, of_rows) = self.rows.put(self.work, self.repository, &self.id.rows_file(number))?;
         let (_, of_chunks) = builder.put(self.work, self.repository, &self.id.chunks_file(number))?;
         let first = Hex(chunks.into_iter().next().unwrap_or_default().first);
-        self.written.push(Part { first, entries, bytes: of_rows + of_chunks });
+        self.written.push(Part {
+            first,
+            number: (self.share > 0).then_some(number),
+            entries,
+            bytes: of_rows + of_chunks,
+        });
         Ok(())
     }
 }

@@ -23,7 +23,7 @@ use crate::tasks::Tasks;
 use crate::world::{Due, MS, Pid, Verdict, World};
 
 /// Small, so that logs are truncated and followers need snapshots.
-const LOG: LogOptions = LogOptions { segment_bytes: 8 << 10, cache_bytes: 4 << 10, max_bytes: 32 << 10 };
+pub const LOG: LogOptions = LogOptions { segment_bytes: 8 << 10, cache_bytes: 4 << 10, max_bytes: 32 << 10 };
 pub const RESERVE_BYTES: u64 = LOG.segment_bytes;
 /// A disk that has room for the reserve and two segments, and not for all the log that a node would like to keep.
 pub const SMALL_DISK_BYTES: u64 = LOG.max_bytes + RESERVE_BYTES / 2;
@@ -200,7 +200,7 @@ impl World {
         let (injected, millis) = (self.injected, (self.now / MS).cast_signed());
         let (clock, wire) =
             (Arc::new(Clock::default()), Arc::new(Wire::new(node, self.net.reachable.clone())));
-        let host = self.host(node);
+        let (log_options, host) = (self.log, self.host(node));
         clock.jump(millis + host.wall_offset_millis);
         let upwards = Arc::new(Upwards::default());
         let options = NodeOptions {
@@ -217,7 +217,7 @@ impl World {
             }),
             ..NodeOptions::default()
         };
-        let log = RaftLog::open(Arc::new(host.vfs.clone()), Path::new("/log"), LOG)?;
+        let log = RaftLog::open(Arc::new(host.vfs.clone()), Path::new("/log"), log_options)?;
         let (opened, driver) = Node::open(options, host.engine.clone(), log, clock.clone(), injected)?;
         opened.set_replica_handler(upwards.clone());
         host.starts += 1;

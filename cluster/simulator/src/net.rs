@@ -111,6 +111,8 @@ pub struct Net {
     pub slow: BTreeMap<NodeId, u64>,
     /// Packets of frames that have been sent.
     pub frames: u64,
+    /// Heartbeats too, counted for the sender and for the receiver.
+    pub packets: BTreeMap<NodeId, u64>,
     /// Snapshots, by sender and receiver, for whose installation the sender waits.
     pub installs: Vec<(Pid, Pid)>,
     /// When the last packet of a connection arrives; heartbeats have their own.
@@ -149,6 +151,7 @@ impl World {
 
     fn send(&mut self, mut packet: Packet) {
         let network_faults = self.net.network_faults;
+        [packet.from, packet.to].into_iter().for_each(|node| *self.net.packets.entry(node).or_default() += 1);
         if self.net.cut.contains(&(packet.from, packet.to)) {
             return;
         }

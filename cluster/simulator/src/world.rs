@@ -10,12 +10,13 @@ use cluster::driver::{Event, InjectedBug};
 use futures::channel::oneshot;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+use storage::log::LogOptions;
 
 use crate::availability::Availability;
 use crate::channels::{Channels, Direction};
 use crate::faults::Fault;
 use crate::gateways::Gateways;
-use crate::host::{Host, Process, Waiter};
+use crate::host::{Host, LOG, Process, Waiter};
 use crate::ledger::Ledger;
 use crate::load::Load;
 use crate::net::{Net, Packet};
@@ -62,6 +63,8 @@ pub struct World {
     pub now: u64,
     pub rng: StdRng,
     pub hosts: BTreeMap<NodeId, Host>,
+    /// Of the processes that start from now on.
+    pub log: LogOptions,
     pub net: Net,
     pub channels: Channels,
     /// What each process runs beside its loop.
@@ -116,6 +119,7 @@ impl World {
             now: 0,
             rng: StdRng::seed_from_u64(seed),
             hosts: BTreeMap::new(),
+            log: LOG,
             net: Net::default(),
             channels: Channels::default(),
             program: None,

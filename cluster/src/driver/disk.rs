@@ -33,6 +33,9 @@ const RESERVE_PART: u64 = 8;
 /// disk. After this time a follower has learned that they are committed.
 const SECOND_CHECKPOINT_DELAY: Duration = HEARTBEAT_INTERVAL.saturating_mul(2);
 
+/// Replicas that are removed within this time share a flush and a compaction.
+const RECLAIM_DELAY: Duration = Duration::from_secs(3);
+
 /// What the loop knows of its disk and its voters'.
 #[derive(Default)]
 pub(super) struct DiskState {
@@ -50,6 +53,7 @@ pub(super) struct DiskState {
     checkpoint_request: (u64, Duration),
     /// When to request a second one for that segment, if older segments remain.
     repeat_at: Option<Duration>,
+    reclaim_at: Option<Duration>,
     wants_checkpoint: bool,
 }
 
@@ -67,8 +71,10 @@ impl DiskState {
         self.is_low() || self.quorum_trouble.is_some()
     }
 
-    pub(super) fn request_checkpoint(&mut self) {
-        self.wants_checkpoint = true;
+    /// After the removal of a replica, whose space the checkpoint gives back.
+    pub(super) fn request_checkpoint(&mut self, now: Duration) {
+        self.wants_checkpoint |= self.is_low();
+        self.reclaim_at.get_or_insert(now + RECLAIM_DELAY);
     }
 
     /// Only the meta leader hears of the disks of the others.
@@ -124,7 +130,8 @@ pub(crate) fn durable_indexes(engine: &AnyEngine) -> Result<Vec<(RangeId, u64)>>
 impl<W> Driver<W> {
     /// Whether a checkpoint is due for the sake of the disk, since this was last called.
     pub fn take_checkpoint_request(&mut self) -> bool {
-        std::mem::take(&mut self.disk.wants_checkpoint)
+        let is_due = self.disk.reclaim_at.take_if(|at| *at <= self.env.mono()).is_some();
+        std::mem::take(&mut self.disk.wants_checkpoint) || is_due
     }
 
     /// Measures the disk if enough time has passed or enough was written.

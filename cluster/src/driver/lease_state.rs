@@ -173,6 +173,8 @@ impl<W> Driver<W> {
     pub(super) fn hand_over(&mut self) {
         if self.lease().is_some() && self.successors().next().is_some() && !self.defers_hand_over() {
             self.begin_hand_over();
+        } else if self.has_reset_ranges() && self.successors().next().is_none() {
+            self.resign(None);
         }
     }
 

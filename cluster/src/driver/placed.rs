@@ -7,6 +7,7 @@
 //!   new assignment and repeats them: a batch may be applied twice, but its outcome is known for as long as the lease lasts.
 //! - A node fetches the `replicas` that the directory gives it, and removes those that it takes away.
 //! - A replica serves its own node's reads only while it is `readable`.
+//! - An operator can `reset` a range that has lost its majority.
 //!
 //! Whatever a replica cannot make sense of, it ends by removing its data and fetching a snapshot. Its log and its vote stay.
 
@@ -17,6 +18,7 @@ mod forward;
 mod lead;
 mod readable;
 mod replicas;
+mod reset;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -26,7 +28,7 @@ use storage::engine::RangeId;
 use super::Driver;
 use crate::proto::placement::Envelope;
 use crate::proto::placement::envelope::Kind;
-use crate::{NodeId, Result};
+use crate::{Descriptor, NodeId, Result, Term};
 pub use change::Change;
 pub(crate) use lead::Fence;
 pub(crate) use replicas::removal;
@@ -38,14 +40,16 @@ pub(super) struct PlacedRanges<W> {
     replicas: replicas::Replicas,
     /// Local replicas that are not readable, or may have ceased to be.
     unreadable: BTreeSet<RangeId>,
+    /// The ranges that this node is to be the only voter of.
+    resets: Vec<Descriptor>,
     /// What this node has said to itself, as meta leader and as replica.
     loopback: VecDeque<Envelope>,
 }
 
 impl<W> Default for PlacedRanges<W> {
     fn default() -> PlacedRanges<W> {
-        let (directory, assignments, leads, replicas, unreadable, loopback) = Default::default();
-        PlacedRanges { directory, assignments, leads, replicas, unreadable, loopback }
+        let (directory, assignments, leads, replicas, unreadable, resets, loopback) = Default::default();
+        PlacedRanges { directory, assignments, leads, replicas, unreadable, resets, loopback }
     }
 }
 
@@ -55,6 +59,7 @@ impl<W> Driver<W> {
             Some(Kind::Assign(assign)) => self.on_assign(from, &envelope, assign),
             Some(Kind::Propose(propose)) => self.on_propose(from, &envelope, propose),
             Some(Kind::Survey(survey)) => self.on_survey(from, &envelope, survey),
+            Some(Kind::Reset(descriptor)) => self.on_reset(Term(envelope.term), &descriptor),
             Some(answer) if self.lease().is_some_and(|lease| lease.term().0 == envelope.term) => {
                 self.learn_reported(&envelope.descriptors);
                 self.on_answer(from, &envelope, answer);
@@ -81,6 +86,7 @@ impl<W> Driver<W> {
     /// When nothing waits to be appended or applied. Returns whether there is more to do.
     pub(super) fn settle_placed(&mut self) -> Result<bool> {
         if self.shared.ranges.has_placed() {
+            self.reset_replicas()?;
             self.settle_replicas()?;
             self.record_directory();
             self.assign_new_ranges();

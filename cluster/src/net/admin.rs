@@ -18,7 +18,7 @@ pub(super) const MAX_CLOCK_OFFSET: Duration = Duration::from_secs(60);
 /// Voters that a cluster which has had them keeps at least, unless its operator insists.
 const MIN_VOTERS: usize = 3;
 
-fn later(why: impl ToString) -> Rejection {
+pub(super) fn later(why: impl ToString) -> Rejection {
     Rejection::Later(why.to_string())
 }
 
@@ -65,6 +65,9 @@ impl Net {
             Request::Announce { node, profile, start } => self.announce(&leader?, node, profile, start).await,
             Request::SetState { node, state, may_shrink } => {
                 self.set_state(&leader?, node, state, may_shrink).await
+            }
+            Request::RecoverRanges { lost_nodes, accepts_loss } => {
+                self.recover_ranges(&leader?, &lost_nodes, accepts_loss).await
             }
         }
     }
@@ -136,7 +139,7 @@ impl Net {
         self.store(leader, &[Member { id: node, state, profile, start }]).await
     }
 
-    async fn set_state(
+    pub(super) async fn set_state(
         &self,
         leader: &Leader,
         node: NodeId,
@@ -202,8 +205,7 @@ impl Net {
 
     /// As this node sees it.
     fn status_of(&self, node: &Node) -> Status {
-        let (term, ranges) =
-            (node.leaseholder().borrow().term().map(|term| term.0), node.ranges().all().len());
+        let (term, ranges) = (node.leaseholder().borrow().term().map(|term| term.0), node.ranges().count());
         Status {
             cluster: self.identity.cluster(),
             leader: node.leader_id(),

@@ -68,8 +68,13 @@ impl Net {
         loop {
             let request = Bytes::from(wire::read_message(&mut link, wire::MAX_LENGTH).await?);
             let (request, node) = (Request::decode(request).map_err(io::Error::from)?, self.node()?);
-            let serve = move || node.serve_read(&request).encode_to_vec();
-            let response = tokio::task::spawn_blocking(serve).await.map_err(io::Error::other)?;
+            let response = match node.try_serve_read(&request) {
+                Some(response) => response.encode_to_vec(),
+                None => {
+                    let serve = move || node.serve_read(&request).encode_to_vec();
+                    tokio::task::spawn_blocking(serve).await.map_err(io::Error::other)?
+                }
+            };
             wire::write_message(&mut link, &response).await?;
             self.sent_bytes.fetch_add(response.len() as u64, Relaxed);
         }

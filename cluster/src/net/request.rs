@@ -36,6 +36,10 @@ pub(super) enum Request {
         may_shrink: bool,
     },
     Status,
+    RecoverRanges {
+        lost_nodes: Vec<NodeId>,
+        accepts_loss: bool,
+    },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -43,6 +47,15 @@ pub(super) enum Reply {
     Joined { cluster: ClusterId, node: NodeId, credentials: Option<Credentials> },
     Done,
     Status(Status),
+    LostRanges { ranges: Vec<LostRange>, further: u64 },
+}
+
+/// A placed range without a majority.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct LostRange {
+    pub range: u64,
+    /// The node with the best of its remaining replicas. `None`: all its rows are lost.
+    pub survivor: Option<NodeId>,
 }
 
 /// A cluster as its leader sees it; without one, as far as the contacted node knows it.
@@ -111,6 +124,19 @@ impl Operator {
         self.send_request(&Request::SetState { node, state: MemberState::Decommissioning, may_shrink: true })
             .await
             .map(drop)
+    }
+
+    /// The first ranges that these nodes leave without a majority, and how many more there are. With `accepts_loss` the nodes are
+    /// decommissioned, and those first ranges go on without them.
+    pub async fn recover_ranges(
+        &self,
+        lost_nodes: Vec<NodeId>,
+        accepts_loss: bool,
+    ) -> Result<(Vec<LostRange>, u64), NetError> {
+        match self.send_request(&Request::RecoverRanges { lost_nodes, accepts_loss }).await? {
+            Reply::LostRanges { ranges, further } => Ok((ranges, further)),
+            _ => Err(unexpected()),
+        }
     }
 
     pub(super) async fn send_request(&self, request: &Request) -> Result<Reply, NetError> {

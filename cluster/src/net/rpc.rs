@@ -40,16 +40,16 @@ impl Wire for Socket {
 }
 
 impl Net {
-    /// Opens a channel to the meta leader of `term`. Handlers that wait run on `runtime`.
+    /// Opens a channel to the meta leader of `term`, or to one of its gateways. Handlers that wait run on `runtime`.
     pub async fn rpc_channel(
         &self,
-        leader: NodeId,
+        node: NodeId,
         term: Term,
         runtime: Handle,
     ) -> Result<Arc<Channel>, NetError> {
-        let mut link = self.dial(leader, Purpose::Rpc).await?;
+        let mut link = self.dial(node, Purpose::Rpc).await?;
         wire::write_message(&mut link, &Open { term: term.0 }.encode_to_vec()).await?;
-        Ok(self.open_channel(link, leader, runtime))
+        Ok(self.open_channel(link, node, runtime))
     }
 
     /// Runs a channel over a connection, until either of them closes.

@@ -1,8 +1,9 @@
 //! Id allocators: named counters in the meta group.
 
 use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use storage::engine::{Engine as _, WriteBatch};
+use storage::engine::{Engine as _, RangeId, WriteBatch};
 use tokio::sync::Mutex;
 
 use super::Leader;
@@ -13,9 +14,23 @@ use crate::{Error, Result};
 #[derive(Default)]
 pub(super) struct Allocators {
     allocation_lock: Mutex<()>,
+    spare_range_ids: Mutex<Range<u64>>,
+    /// Splits that have asked for an id and have not got one. A cancelled one only makes a block larger.
+    waiting_splits: AtomicU64,
 }
 
 impl Allocators {
+    /// Splits that wait together share one entry of the meta group, which every node has to apply.
+    pub(super) async fn range_id(&self, node: &Leader) -> Result<RangeId> {
+        self.waiting_splits.fetch_add(1, Relaxed);
+        let mut spare = self.spare_range_ids.lock().await;
+        let count = self.waiting_splits.fetch_sub(1, Relaxed);
+        if spare.is_empty() {
+            *spare = self.allocate(node, "range", keys::FIRST_DATA.0 + 1, count).await?;
+        }
+        Ok(RangeId(spare.next().expect("it has just been filled")))
+    }
+
     pub(super) async fn allocate(
         &self,
         node: &Leader,

@@ -13,7 +13,7 @@ use crate::driver::{Change, Event};
 use crate::members::MemberState;
 use crate::placement::{Condition, NodeView};
 use crate::remote::Gate;
-use crate::{Descriptor, Lease, NodeId, ProposeError, Result, Route, SpanSet, SplitAt, keys};
+use crate::{Descriptor, Lease, NodeId, ProposeError, Result, Route, SpanSet, SplitAt};
 
 /// See the module documentation. When the lease is over everything is rejected with `LeadershipLost`.
 #[derive(Clone)]
@@ -158,7 +158,7 @@ impl Leader {
         if !parent.can_split(&at) {
             return Err(ProposeError::RangeChanged.into());
         }
-        let child = RangeId(self.allocate_ids("range", keys::FIRST_DATA.0 + 1, 1).await?.start);
+        let child = self.ids.range_id(self).await?;
         let (term, route) = (self.lease.term(), parent.route());
         self.submit(|waiter| Event::Split { term, route, at, child, waiter }).await?;
         Ok(child)

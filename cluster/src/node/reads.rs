@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 
-use storage::engine::{AnySnapshot, ApplyState, Engine as _, RangeId, Span, WriteBatch};
+use storage::engine::{AnySnapshot, ApplyState, Engine as _, RangeId, ReadMode, Span, WriteBatch};
 
 use super::Node;
 use crate::driver::Event;
@@ -85,7 +85,7 @@ impl Node {
 
     /// Answers another node's read.
     pub fn serve_read(&self, request: &Request) -> Response {
-        let response = self.reads.serve(request).unwrap_or_else(|error| {
+        let response = self.reads.serve(request, ReadMode::Block).unwrap_or_else(|error| {
             tracing::warn!(range = request.range, %error, "a read of another node has failed");
             Response::default()
         });
@@ -96,6 +96,11 @@ impl Node {
             self.mailbox.post(Event::Committed { range: RangeId(request.range), state: min.into() });
         }
         response
+    }
+
+    /// The same for a lookup whose row is in memory, which saves a switch of threads.
+    pub(crate) fn try_serve_read(&self, request: &Request) -> Option<Response> {
+        self.reads.serve(request, ReadMode::CacheOnly).ok().filter(|response| response.is_served)
     }
 
     pub(crate) fn reads(&self) -> &Arc<Reads> {

@@ -3,6 +3,10 @@
 //! First each range gets the best nodes for its policy. It keeps those that it has unless others are strictly better: fit, in its
 //! regions, or in more failure domains. Then replicas go from nodes above the mean to nodes below it, but only if the gap between
 //! the two is wider than the range, by a margin. Each move lowers one of these measures, so no later move undoes it.
+//!
+//! When nothing else is to be done, a node that applies too many commits swaps a busy replica for a quiet one (`load`).
+
+mod load;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -41,6 +45,7 @@ pub enum Condition {
 pub struct RangeView {
     pub descriptor: Arc<Descriptor>,
     pub bytes: u64,
+    pub commits_per_second: f64,
     pub policy: Arc<Policy>,
     /// Of a move that is under way.
     pub target: Option<Target>,
@@ -54,6 +59,7 @@ pub enum Reason {
     FullDisk,
     Policy,
     Balance,
+    Load,
     Merge,
 }
 
@@ -65,6 +71,7 @@ impl Reason {
             Reason::FullDisk => "a disk is full",
             Reason::Policy => "to meet its placement",
             Reason::Balance => "to balance bytes",
+            Reason::Load => "to balance load",
             Reason::Merge => "to merge it",
         }
     }
@@ -87,16 +94,16 @@ pub struct Plan {
 
 struct Planner<'p> {
     nodes: BTreeMap<NodeId, &'p NodeView>,
-    /// Bytes, once all moves have ended.
-    loads: BTreeMap<NodeId, u64>,
+    /// Once all moves have ended.
+    bytes: BTreeMap<NodeId, u64>,
 }
 
 /// Lower is better: the sum of the voters' unfitness, their pairs in one region, and their pairs in one zone.
 type Score = (usize, usize, usize);
 
 pub fn plan(nodes: &[NodeView], ranges: &[RangeView]) -> Plan {
-    let loads = nodes.iter().map(|node| (node.id, 0)).collect();
-    let mut planner = Planner { nodes: nodes.iter().map(|node| (node.id, node)).collect(), loads };
+    let bytes = nodes.iter().map(|node| (node.id, 0)).collect();
+    let mut planner = Planner { nodes: nodes.iter().map(|node| (node.id, node)).collect(), bytes };
     let mut ranges = Vec::from_iter(ranges);
     ranges.sort_by_key(|range| (std::cmp::Reverse(range.bytes), range.descriptor.range));
     // One with spare replicas, as a range that was global, counts only where it will stay.
@@ -107,7 +114,7 @@ pub fn plan(nodes: &[NodeView], ranges: &[RangeView]) -> Plan {
         range.target.clone().unwrap_or(if has_spares { Target::default() } else { now })
     };
     ranges.iter().for_each(|range| planner.shift(range, &Target::default(), &counted(range)));
-    let (mut plan, mut settled) = (Plan::default(), vec![]);
+    let (mut plan, mut settled, count) = (Plan::default(), vec![], ranges.len());
     for range in ranges.into_iter().filter(|range| range.target.is_none()) {
         planner.shift(range, &counted(range), &Target::default());
         let target = planner.best(range);
@@ -122,7 +129,13 @@ pub fn plan(nodes: &[NodeView], ranges: &[RangeView]) -> Plan {
             }),
         }
     }
-    plan.moves.extend(settled.into_iter().filter_map(|(range, now)| planner.rebalance(range, &now)));
+    // Busy ranges go last: they may be where they are for their load.
+    let mean = settled.iter().map(|(range, _)| range.commits_per_second).sum::<f64>() / count.max(1) as f64;
+    settled.sort_by_key(|(range, _)| range.commits_per_second > mean);
+    plan.moves.extend(settled.iter().filter_map(|(range, now)| planner.rebalance(range, now)));
+    if plan.moves.is_empty() && settled.len() == count {
+        plan.moves = planner.even_out_load(&settled);
+    }
     plan.moves.sort_by_key(|it| it.reason);
     plan
 }
@@ -156,8 +169,8 @@ fn is_in(regions: &[String], node: &NodeView) -> bool {
 impl Planner<'_> {
     fn shift(&mut self, range: &RangeView, from: &Target, to: &Target) {
         let weight = range.bytes + REPLICA_BYTES;
-        from.nodes().for_each(|node| *self.loads.entry(node).or_default() -= weight);
-        to.nodes().for_each(|node| *self.loads.entry(node).or_default() += weight);
+        from.nodes().for_each(|node| *self.bytes.entry(node).or_default() -= weight);
+        to.nodes().for_each(|node| *self.bytes.entry(node).or_default() += weight);
     }
 
     fn views(&self, nodes: impl IntoIterator<Item = NodeId>) -> Vec<&NodeView> {
@@ -216,7 +229,7 @@ impl Planner<'_> {
                     in_zone,
                     is_new,
                     node.condition,
-                    self.loads[&node.id],
+                    self.bytes[&node.id],
                 )
             };
             let best = usable
@@ -250,7 +263,7 @@ impl Planner<'_> {
             _ => false,
         };
         let mut usable = Vec::from_iter(self.nodes.values().copied().filter(is_usable));
-        usable.sort_by_key(|node| (!now.contains(node.id), self.loads[&node.id]));
+        usable.sort_by_key(|node| (!now.contains(node.id), self.bytes[&node.id]));
         usable.retain(|node| is_in(&policy.regions, node));
         if policy.replicas == Replicas::All {
             return usable.iter().map(|node| node.id).collect();
@@ -311,38 +324,38 @@ impl Planner<'_> {
         if policy.replicas == Replicas::All || holders.iter().any(|node| node.condition != Condition::Live) {
             return None;
         }
-        holders.sort_by_key(|node| std::cmp::Reverse(self.loads[&node.id]));
+        holders.sort_by_key(|node| std::cmp::Reverse(self.bytes[&node.id]));
         let (from, to) =
             holders.iter().find_map(|from| Some((from.id, self.lighter(policy, now, from, weight)?)))?;
-        let swap = |nodes: &BTreeSet<NodeId>| {
-            nodes.iter().map(|node| if *node == from { to } else { *node }).collect()
-        };
-        let target = Target { voters: swap(&now.voters), learners: swap(&now.learners) };
+        let target = now.replacing(from, to);
         self.shift(range, now, &target);
         Some(Move { range: range.descriptor.range, target, reason: Reason::Balance })
     }
 
-    /// The lightest of the nodes that could stand in for `from`, if a move there is worth it.
-    fn lighter(&self, policy: &Policy, now: &Target, from: &NodeView, weight: u64) -> Option<NodeId> {
-        let load = |node: &NodeView| self.loads[&node.id];
-        let live = || self.nodes.values().copied().filter(|node| node.condition == Condition::Live);
-        if live().all(|node| load(from) <= load(node) + weight + load(from) / MARGIN_PART / 2) {
-            return None;
-        }
-        let voters = self.views(now.voters.iter().copied());
-        let is_as_good = |node: &&NodeView| match now.voters.contains(&from.id) {
-            _ if node.locality == from.locality => true,
+    /// Whether the policy is met as well with a replica on `to` instead of `from`.
+    fn is_as_good(&self, policy: &Policy, now: &Target, from: &NodeView, to: &NodeView) -> bool {
+        match now.voters.contains(&from.id) {
+            _ if to.locality == from.locality => true,
             true => {
-                let swapped =
-                    Vec::from_iter(voters.iter().map(|it| if it.id == from.id { *node } else { *it }));
+                let voters = self.views(now.voters.iter().copied());
+                let swapped = Vec::from_iter(voters.iter().map(|it| if it.id == from.id { to } else { *it }));
                 Self::score(policy, &swapped) <= Self::score(policy, &voters)
             }
-            false => node.locality.region == from.locality.region,
-        };
-        let peers = Vec::from_iter(live().filter(is_as_good));
-        let mean = peers.iter().map(|node| load(node)).sum::<u64>() / peers.len().max(1) as u64;
-        let to = peers.into_iter().filter(|node| !now.contains(node.id)).min_by_key(|node| load(node))?;
-        (load(to) < mean && mean < load(from) && load(to) + weight + mean / MARGIN_PART < load(from))
+            false => to.locality.region == from.locality.region,
+        }
+    }
+
+    /// The lightest of the nodes that could stand in for `from`, if a move there is worth it.
+    fn lighter(&self, policy: &Policy, now: &Target, from: &NodeView, weight: u64) -> Option<NodeId> {
+        let bytes = |node: &NodeView| self.bytes[&node.id];
+        let live = || self.nodes.values().copied().filter(|node| node.condition == Condition::Live);
+        if live().all(|node| bytes(from) <= bytes(node) + weight + bytes(from) / MARGIN_PART / 2) {
+            return None;
+        }
+        let peers = Vec::from_iter(live().filter(|node| self.is_as_good(policy, now, from, node)));
+        let mean = peers.iter().map(|node| bytes(node)).sum::<u64>() / peers.len().max(1) as u64;
+        let to = peers.into_iter().filter(|node| !now.contains(node.id)).min_by_key(|node| bytes(node))?;
+        (bytes(to) < mean && mean < bytes(from) && bytes(to) + weight + mean / MARGIN_PART < bytes(from))
             .then_some(to.id)
     }
 }

@@ -26,6 +26,14 @@ impl Target {
         self.voters.iter().chain(&self.learners).copied()
     }
 
+    /// With the replica of one node on another.
+    pub(super) fn replacing(&self, from: NodeId, to: NodeId) -> Target {
+        let swap = |nodes: &BTreeSet<NodeId>| {
+            nodes.iter().map(|node| if *node == from { to } else { *node }).collect()
+        };
+        Target { voters: swap(&self.voters), learners: swap(&self.learners) }
+    }
+
     pub fn contains(&self, node: NodeId) -> bool {
         self.voters.contains(&node) || self.learners.contains(&node)
     }

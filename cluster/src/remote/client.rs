@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use storage::engine::{AnyEngine, Engine as _, RangeId, Span, WriteBatch};
+use storage::engine::{AnyEngine, Engine as _, RangeId, ReadMode, Span, WriteBatch};
 use storage::{Error, Result};
 
 use super::read_ahead::ReadAhead;
@@ -78,6 +78,9 @@ impl Reads {
             {
                 return Ok((response, extra));
             }
+            if self.shared.progress.gate(RangeId(range)).is_some() {
+                self.shared.progress.awaited.lock().insert(RangeId(range));
+            }
             if until <= self.env.mono() || !self.transport.as_ref().is_some_and(|it| it.wait(pause)) {
                 return Err(Error::Unavailable { range });
             }
@@ -101,7 +104,7 @@ impl Reads {
 
     pub(super) fn ask(&self, node: NodeId, request: &Request) -> Result<Option<Response>> {
         if node == self.node {
-            return self.serve(request).map(Some);
+            return self.serve(request, ReadMode::Block).map(Some);
         }
         Counters::add(&self.shared.counters.remote_reads, 1);
         let response = self.transport.as_ref().and_then(|transport| transport.read(node, request));
@@ -109,6 +112,13 @@ impl Reads {
             self.suspected_until.lock().insert(node, self.env.mono() + SUSPECT_FOR);
         }
         Ok(response)
+    }
+
+    /// How far a node has applied a range, if it has all its keys. `None`: it does not respond.
+    pub(crate) fn applied_at(&self, node: NodeId, range: &Descriptor) -> Option<Option<u64>> {
+        let kind = Some(Kind::Size(put_spans(&range.spans)));
+        let request = Request { range: range.range.0, version: range.version, min: None, kind };
+        Some(self.ask(node, &request).ok()??.applied.map(|applied| applied.index))
     }
 
     fn by_distance(&self, range: &Descriptor) -> Vec<NodeId> {

@@ -1,8 +1,8 @@
 //! How far a replica of each placed range must have come to serve this node's reads.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use storage::engine::{ApplyState, RangeId};
 
 use crate::proto::placement::Position;
@@ -25,12 +25,14 @@ pub enum Access {
     Recovery,
 }
 
-/// The loop thread alone changes it.
+/// The loop thread alone changes it, but for `awaited`.
 #[derive(Default)]
 pub(crate) struct Progress {
     /// Only rises. The handler is not notified of the entries up to it.
     required: RwLock<BTreeMap<RangeId, ApplyState>>,
     gates: RwLock<BTreeMap<RangeId, Gate>>,
+    /// The ranges at whose gates readers wait.
+    pub(super) awaited: Mutex<BTreeSet<RangeId>>,
 }
 
 impl Progress {
@@ -59,6 +61,10 @@ impl Progress {
             Some(gate) => self.gates.write().insert(range, gate),
             None => self.gates.write().remove(&range),
         };
+    }
+
+    pub(crate) fn take_awaited(&self) -> BTreeSet<RangeId> {
+        std::mem::take(&mut self.awaited.lock())
     }
 
     pub(crate) fn gates(&self) -> BTreeMap<RangeId, Gate> {

@@ -41,7 +41,11 @@ struct Chunks {
 }
 
 impl Reads {
-    pub(crate) fn serve(&self, request: &Request) -> Result<Response> {
+    /// `CacheOnly` serves lookups at most.
+    pub(crate) fn serve(&self, request: &Request, mode: ReadMode) -> Result<Response> {
+        if mode == ReadMode::CacheOnly && !matches!(request.kind, Some(Kind::Get(_) | Kind::GetVersion(_))) {
+            return Err(storage::Error::WouldBlock);
+        }
         if let Some(Kind::Chunk(chunk)) = &request.kind {
             return self.chunk(chunk);
         }
@@ -58,12 +62,12 @@ impl Reads {
             return Ok(Response::default());
         }
         let response = match kind {
-            Kind::Get(get) => found(engine.get(space(get.is_intent), &get.key, ReadMode::Block)?),
-            Kind::GetVersion(get) => match engine.get_le_ts(&get.key, Ts(get.ts), ReadMode::Block)? {
+            Kind::Get(get) => found(engine.get(space(get.is_intent), &get.key, mode)?),
+            Kind::GetVersion(get) => match engine.get_le_ts(&get.key, Ts(get.ts), mode)? {
                 Some((ts, value)) => Response { number: ts.0, ..found(Some(value)) },
                 None => Response::default(),
             },
-            Kind::Scan(scan) => Response { applied: Some(state.into()), ..page(&engine, scan)? },
+            Kind::Scan(scan) => page(&engine, scan)?,
             Kind::Size(spans) => {
                 let bytes =
                     spans_of(spans).iter().map(|span| self.engine.approx_bytes(span)).sum::<Result<_>>();
@@ -81,7 +85,7 @@ impl Reads {
             Kind::Export(export) => return self.export(&engine, &own, state, export),
             Kind::Chunk(_) => return Ok(Response::default()),
         };
-        Ok(Response { is_served: true, ..response })
+        Ok(Response { is_served: true, applied: Some(state.into()), ..response })
     }
 
     fn export(

@@ -18,6 +18,7 @@ const GC_INTERVAL: Duration = Duration::from_secs(2);
 /// See the module.
 pub(crate) struct Following {
     reader: QueryServer,
+    pub(super) replica: Arc<Replica>,
     cluster: Arc<cluster::Node>,
     stopped: CancellationToken,
 }
@@ -48,7 +49,8 @@ impl Following {
         tokio::spawn(stopped.clone().run_until_cancelled_owned(tidy(replica.clone())));
         super::low_disk::start(role, replica.db());
         Arc::new(Following {
-            reader: QueryServer::new(replica, sql_options(node, Source::Replica)),
+            reader: QueryServer::new(replica.clone(), sql_options(node, Source::Replica)),
+            replica,
             cluster: node.cluster.clone(),
             stopped,
         })

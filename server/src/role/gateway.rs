@@ -8,7 +8,9 @@ use super::services::{Admission, DRAIN, MetaLeader, Services, until};
 use super::view::{Source, sql_options};
 use crate::spread::{self, MetaLeaderClient};
 use crate::store::RANGE_LEADERS;
+use backup::ShareWriter;
 use bytes::Bytes;
+use cluster::net::Net;
 use cluster::proto::server::{CommitSample, Directive, Report, directive::Order};
 use cluster::rpc::{Channel, Handler, Service};
 use cluster::{Gateway, Leaseholder, NoHandler, NodeId, Term};
@@ -79,6 +81,14 @@ impl Handler for Directives {
     }
 }
 
+fn dial(net: Arc<Net>, term: Term) -> txn::Dial {
+    let runtime = Handle::current();
+    Box::new(move |node| {
+        let (net, runtime) = (net.clone(), runtime.clone());
+        async move { net.rpc_channel(node, term, runtime).await.ok() }.boxed()
+    })
+}
+
 impl Role {
     /// Until the process is to end and this node runs no sessions.
     pub(super) async fn serve_meta_leaders(self: &Arc<Role>) {
@@ -114,6 +124,11 @@ impl Role {
         let (channel, (order, orders)) = (&channel.0, watch::channel(Order::Retire));
         let directives = Directives { role: self.clone(), meta_leader: (channel.peer(), term), order };
         channel.serve(Service::Server, Arc::new(directives));
+        if let Some(following) = self.following() {
+            let features = crate::backups::features_of(&self.node.store);
+            let writer = ShareWriter::new(self.node.cluster.clone(), following.replica.clone(), features);
+            channel.serve(Service::Backup, Arc::new(writer));
+        }
         let (mut heard, mut leaseholder) = (orders.clone(), self.node.cluster.leaseholder());
         let is_silent = async { while let Ok(Ok(())) = timeout(SILENCE_TIMEOUT, heard.changed()).await {} };
         let is_replaced = async {
@@ -154,6 +169,7 @@ impl Role {
         let lease_start = client.lease_start().await.map_err(|e| e.to_string())?;
         let db = TxnDb::join(gateway, channel.clone(), self.node.budget.txn.clone()).await;
         let db = db.map_err(|e| format!("transactions: {e}"))?;
+        self.node.net.clone().into_iter().for_each(|net| db.dial_gateways_with(dial(net, lease.term())));
         let mock_secret =
             sql::shared::mock_secret(&db).await.map_err(|e| format!("the login secret: {e}"))?;
         let (options, sessions) =

@@ -17,7 +17,7 @@ use txn::TxnDb;
 const PIDS_PER_TERM: u64 = 1_000_000;
 
 pub(crate) struct LeaderServices {
-    pub(super) backups: Arc<LeaderBackups>,
+    pub(crate) backups: Arc<LeaderBackups>,
     pub(crate) resumption: Arc<Resumption>,
     pub(crate) balancer: Arc<Balancer>,
 }

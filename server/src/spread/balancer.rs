@@ -7,6 +7,7 @@ use crate::role::{Role, node_rows, until};
 use crate::store::{RANGE_LEADERS, Store};
 use cluster::keys::{FIRST_DATA, META};
 use cluster::net::Net;
+use cluster::placement::Replicas;
 use cluster::proto::server::{Directive, Gateway, Report, Status, directive::Order};
 use cluster::rpc::{Channel, Service};
 use cluster::{Leader, NodeId};
@@ -28,6 +29,8 @@ use tokio_util::sync::CancellationToken;
 use txn::TxnDb;
 
 const PLAN_INTERVAL: Duration = Duration::from_millis(250);
+/// A round looks at every range. Its interval grows by itself for each so many of them.
+const RANGES_PER_INTERVAL: usize = 500;
 /// How often a follower gets a directive: while the cluster has or wants gateways, and otherwise.
 const SPREAD_DIRECTIVE_INTERVAL: Duration = Duration::from_millis(100);
 const DIRECTIVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -129,6 +132,11 @@ impl Balancer {
 
     pub(super) fn leader(&self) -> &Leader {
         &self.leader
+    }
+
+    /// Keeps the cost of idle rounds the same however many ranges there are.
+    pub(super) fn scaled(&self, interval: Duration) -> Duration {
+        interval * (1 + self.db.ranges().count() / RANGES_PER_INTERVAL) as u32
     }
 
     pub(super) fn db(&self) -> &TxnDb {
@@ -329,7 +337,7 @@ impl Balancer {
             {
                 tracing::warn!(%error, "ranges were not split by load");
             }
-            sleep(PLAN_INTERVAL).await;
+            sleep(self.scaled(PLAN_INTERVAL)).await;
         }
     }
 
@@ -338,7 +346,9 @@ impl Balancer {
         let own = NodeLoad { cpu: self.cpu.share(), is_open: true, can_lead: true };
         let (mut nodes, followers) = (BTreeMap::from([(meta_leader, own)]), self.leader.followers());
         let of_range = |(range, status): (RangeId, txn::RangeStatus)| {
-            (range, Candidates { has_home: !status.policy.regions.is_empty(), nodes: status.leaders })
+            let (has_home, is_read_mostly) =
+                (!status.policy.regions.is_empty(), status.policy.replicas == Replicas::All);
+            (range, Candidates { has_home, is_read_mostly, nodes: status.leaders })
         };
         let candidates = BTreeMap::from_iter(self.db.placed_ranges().into_iter().map(of_range));
         for (node, (_, report)) in self.followers.lock().iter().filter(|(_, (_, report))| report.is_available)

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use storage::engine::RangeId;
 use txn::{Placements, RangeStatus, TxnDb};
 
-/// Between two rounds, while something is under way and otherwise. A change of the catalog is noticed after the first.
+/// Between two rounds, while something is under way and otherwise. A change of the catalog or of a node is noticed after the first.
 const BUSY_INTERVAL: Duration = Duration::from_millis(100);
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -29,7 +29,12 @@ impl Balancer {
     /// `max_bytes`: at which ranges split.
     pub(super) async fn place(self: Arc<Self>, sql: Arc<SqlNode>, max_bytes: u64) {
         let (mut placements, mut catalog, mut next_round) = (Placements::default(), None, Instant::now());
+        let mut conditions = vec![];
         loop {
+            let now = Vec::from_iter(self.leader().node_views().into_iter().map(|node| node.condition));
+            if std::mem::replace(&mut conditions, now) != conditions {
+                next_round = Instant::now();
+            }
             let published = sql.catalog.last_published();
             if catalog.replace(published) != Some(published) {
                 let policies = sql.placements().into_iter().map(|(spans, policy)| (spans, Arc::new(policy)));
@@ -39,7 +44,8 @@ impl Balancer {
             if next_round <= Instant::now() {
                 let is_busy =
                     self.is_placing(&sql, &placements).await && self.round(&sql.db, &placements).await;
-                next_round = Instant::now() + if is_busy { Duration::ZERO } else { IDLE_INTERVAL };
+                next_round =
+                    Instant::now() + if is_busy { Duration::ZERO } else { self.scaled(IDLE_INTERVAL) };
             }
             tokio::time::sleep(BUSY_INTERVAL).await;
         }

@@ -49,6 +49,8 @@ pub(super) struct Candidates {
     pub(super) nodes: Vec<NodeId>,
     /// They are those of its home region. One of them leads it, unless `phantom.spread` is off.
     pub(super) has_home: bool,
+    /// Every node stores it. It stays with the meta leader, which alone grants read leases.
+    pub(super) is_read_mostly: bool,
 }
 
 impl Picture {
@@ -58,6 +60,10 @@ impl Picture {
 
     fn has_home(&self, range: RangeId) -> bool {
         self.candidates.get(&range).is_some_and(|it| it.has_home)
+    }
+
+    fn is_read_mostly(&self, range: RangeId) -> bool {
+        self.candidates.get(&range).is_some_and(|it| it.is_read_mostly)
     }
 }
 
@@ -184,6 +190,7 @@ impl Planner {
     fn expire(&mut self, picture: &Picture) {
         self.assignment
             .retain(|range, it| picture.leaders.contains_key(range) && picture.may_lead(it.node, *range));
+        self.assignment.retain(|range, it| it.is_pinned || !picture.is_read_mostly(*range));
         let before = self.assignment.len();
         self.assignment.retain(|_, placement| picture.nodes.contains_key(&placement.node));
         if self.assignment.len() < before {
@@ -296,11 +303,14 @@ impl Planner {
         let node_of = |range: &RangeId| self.assignment.get(range).map_or(picture.meta_leader, |it| it.node);
         let is_fixed = |it: &Placement| it.is_pinned || picture.now - it.since < cooldown;
         let fixed = self.assignment.iter().filter(|(_, placement)| is_fixed(placement));
+        let (read_mostly, others): (Vec<_>, Vec<_>) =
+            picture.candidates.iter().partition(|(_, it)| it.is_read_mostly);
+        let read_mostly = read_mostly.into_iter().map(|(range, _)| *range);
         Layout {
             leaders: picture.leaders.keys().map(|range| (*range, node_of(range))).collect(),
-            fixed: fixed.map(|(range, _)| *range).chain([FIRST_DATA]).collect(),
+            fixed: fixed.map(|(range, _)| *range).chain(read_mostly).chain([FIRST_DATA]).collect(),
             targets: picture.nodes.iter().filter(|(_, node)| node.can_lead).map(|(id, _)| *id).collect(),
-            allowed: picture.candidates.iter().map(|(range, it)| (*range, it.nodes.clone())).collect(),
+            allowed: others.into_iter().map(|(range, it)| (*range, it.nodes.clone())).collect(),
         }
     }
 

@@ -68,7 +68,7 @@ pub(crate) async fn ship(
     cx: &mut ExecContext<'_>,
 ) -> Result<Option<RunningRemoteQuery>> {
     let method = method_of(remote_query.plan);
-    let Some((snapshot, closed)) = close_timestamp(&remote_query, method, cx).await? else { return Ok(None) };
+    let Some((snapshot, closed)) = close_timestamp(&remote_query, cx).await? else { return Ok(None) };
     let (node, offset) = (cx.node, remote_query.statement.range.start);
     let (params, request) = (remote_query.params, request(remote_query, &closed, cx));
     let width = request.columns.len();
@@ -114,15 +114,19 @@ fn safe_point(node: &SqlNode, method: TableMethod) -> Ts {
     }
 }
 
+/// The oldest one that a stale read of a follower-safe query may use.
+pub(crate) fn oldest_snapshot(plan: &Plan, node: &SqlNode) -> Ts {
+    plan.catalog.version.max(safe_point(node, method_of(plan)))
+}
+
 /// The snapshot to read at, pinned, and its closed timestamp.
 async fn close_timestamp(
     remote_query: &RemoteQuery<'_>,
-    method: TableMethod,
     cx: &mut ExecContext<'_>,
 ) -> Result<Option<(ReadView, Arc<ClosedSnapshot>)>> {
     let node = cx.node;
     let recent = remote_query.staleness.and_then(|age| node.followers.closed_within(age));
-    let oldest = remote_query.plan.catalog.version.max(safe_point(node, method));
+    let oldest = oldest_snapshot(remote_query.plan, node);
     if let Some(recent) = recent.filter(|recent| recent.closed_ts.ts >= oldest) {
         return Ok(Some((node.db.view(recent.closed_ts.ts).pinned(), recent)));
     }

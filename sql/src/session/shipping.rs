@@ -11,8 +11,25 @@ use crate::shared::Phase;
 use crate::syntax::Statement;
 use crate::types::Datum;
 use futures::future::BoxFuture;
+use std::time::Duration;
+use txn::ReadView;
 
 impl Session {
+    fn max_staleness(&self) -> Option<Duration> {
+        let is_alone = self.txn.phase == Phase::Implicit && !self.txn.modes.isolation.keeps_snapshot();
+        self.settings.live().max_staleness.filter(|_| is_alone)
+    }
+
+    /// At a gateway: an older snapshot that a query accepts, and that needs no word from any leader.
+    pub(super) fn stale_view(&self, plan: &Plan) -> Option<ReadView> {
+        let is_untouched = self.txn.handle.as_ref()?.is_untouched() && plan.catalog.local_version == 0;
+        let max_age = self.max_staleness().filter(|_| plan.follower_safe.is_some() && is_untouched)?;
+        self.node
+            .db
+            .stale_view(max_age)
+            .filter(|view| view.ts() >= follower::oldest_snapshot(plan, &self.node))
+    }
+
     /// Hands a query that has its locks to a follower. `None`: it runs here.
     pub(super) fn ship<'a>(
         &'a mut self,
@@ -28,9 +45,7 @@ impl Session {
             {
                 return Ok(None);
             }
-            let modes = self.txn.modes;
-            let is_alone = self.txn.phase == Phase::Implicit && !modes.isolation.keeps_snapshot();
-            let staleness = self.settings.live().max_staleness.filter(|_| is_alone);
+            let (modes, staleness) = (self.txn.modes, self.max_staleness());
             let remote_query =
                 RemoteQuery { plan, statement, params, settings: self.settings.in_force(), modes, staleness };
             let shipped = self.with_context(async |cx| follower::ship(remote_query, cx).await).await?;

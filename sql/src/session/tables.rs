@@ -92,11 +92,12 @@ impl Session {
             if !self.lock_now(plan)? {
                 Box::pin(self.with_context(async |cx| wait_for_tables(cx, plan).await)).await?;
             }
-            if self.node.db.needs_refresh()
-                && !self.is_fresh_for(&prepared, params)?
-                && !self.refresh_snapshot(&prepared, params).await?
-            {
-                continue;
+            let mut stale = None;
+            if self.node.db.needs_refresh() && !self.is_fresh_for(&prepared, params)? {
+                stale = self.stale_view(plan);
+                if stale.is_none() && !self.refresh_snapshot(&prepared, params).await? {
+                    continue;
+                }
             }
             if may_miss_child_tables(plan, &self.node) {
                 self.ensure_handle()?;
@@ -107,6 +108,9 @@ impl Session {
             let catalog = run::snapshot(self.txn.handle.as_ref().expect("a query has one"));
             if prepared.fits(catalog, &self.info) {
                 self.require_tables(plan);
+                if let Some((handle, view)) = self.txn.handle.as_mut().zip(stale) {
+                    handle.read_in(view);
+                }
                 return Ok(prepared);
             }
             let fresh = self.replan(&prepared);

@@ -88,6 +88,7 @@ async fn run(db: Arc<TxnDb>, node: Arc<dyn GatewayNode>, meta_leader: Peer) {
 }
 
 async fn renew(db: &TxnDb, node: &dyn GatewayNode, meta_leader: &Peer) -> Result<()> {
+    db.peers.stale.expire(node.mono());
     // First: a snapshot that is taken after the look at the pins is not older.
     let snapshot = db.snapshot_ts();
     let oldest = db.pins.oldest().into_iter().chain(db.btree_gc.oldest_view()).fold(snapshot, Ts::min);

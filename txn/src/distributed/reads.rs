@@ -64,22 +64,33 @@ impl TxnDb {
     }
 
     async fn fetch_snapshot(&self, spans: &[Span]) -> Result<()> {
-        let ts = match self.peers.meta_leader() {
-            _ if self.participant.injected.has(Bug::StaleSnapshots) => return Ok(()),
-            None => self.backend.next_ts()?,
-            Some(meta_leader) => {
-                let close = spans.iter().filter(|span| !self.is_fresh(span)).map(wire::put_span).collect();
-                let asked_at = self.peers.read_leases.recalls();
-                self.participant.metrics.remote_requests.add(1);
-                let request = Kind::Timestamp(Timestamp { is_for_commit: false, close });
-                let closed: Closed = meta_leader.call(request).await?;
-                self.admit(&closed.indexes, Ts(closed.ts)).await?;
-                self.hold_leases(&closed.indexes, Ts(closed.ts), asked_at);
-                Ts(closed.ts)
+        if self.participant.injected.has(Bug::StaleSnapshots) {
+            return Ok(());
+        }
+        if !self.peers.is_gateway() {
+            return self.backend.next_ts().map(|ts| self.observe(ts));
+        }
+        let spans = Vec::from_iter(spans.iter().filter(|span| !self.is_fresh(span)).cloned());
+        match self.close_directly(&spans, self.snapshot_ts(), true).await {
+            Some(Closed { ts, indexes, .. }) => {
+                self.admit(&indexes, Ts(ts)).await.map(|()| self.observe(Ts(ts)))
             }
-        };
+            None => self.snapshot_from_meta_leader(&spans).await.map(drop),
+        }
+    }
+
+    /// At a gateway: a snapshot that is fresh for all ranges, and closed for these spans as far as their leaders answer.
+    pub(super) async fn snapshot_from_meta_leader(&self, spans: &[Span]) -> Result<Ts> {
+        let (close, asked_at) =
+            (spans.iter().map(wire::put_span).collect(), self.peers.read_leases.recalls());
+        self.participant.metrics.remote_requests.add(1);
+        let request = Kind::Timestamp(Timestamp { is_for_commit: false, close });
+        let closed: Closed = self.peers.meta_leader().ok_or(Error::NotLeader)?.call(request).await?;
+        let ts = Ts(closed.ts);
+        self.admit(&closed.indexes, ts).await?;
+        self.hold_leases(&closed.indexes, ts, asked_at);
         self.observe(ts);
-        Ok(())
+        Ok(ts)
     }
 
     /// At a gateway: a new timestamp. `stamp` hears of it before this waits for anything else. The spans are closed below it
@@ -145,7 +156,11 @@ impl TxnDb {
     /// first attempt failed.
     pub(crate) async fn close_remote(&self, span: &Span, ts: Ts, since: &mut Option<Duration>) -> Result<()> {
         let asked_at = self.peers.read_leases.recalls();
-        let indexes = close_elsewhere(self, self.peers.epoch(), std::slice::from_ref(span), ts).await;
+        let spans = std::slice::from_ref(span);
+        let indexes = match self.close_directly(spans, ts, false).await {
+            Some(closed) => closed.indexes,
+            None => close_elsewhere(self, self.peers.epoch(), spans, ts).await,
+        };
         self.admit(&indexes, ts).await?;
         self.hold_leases(&indexes, ts, asked_at);
         let is_open =
@@ -180,6 +195,7 @@ impl TxnDb {
             indexes.iter().flat_map(|index| index.ranges.iter().filter(move |of| !is_known(index, of)));
         self.reach(wire::applied_indexes(needed)).await?;
         indexes.iter().for_each(|index| self.peers.closed.add(index, ts));
+        self.note_leaders(indexes);
         Ok(())
     }
 
@@ -283,6 +299,16 @@ pub(super) async fn close(db: &Arc<TxnDb>, from: u32, close: Close) -> Result<Cl
     })
 }
 
+/// For another gateway. In this order: a node's snapshot is fresh for what it has led before.
+pub(super) async fn close_for_gateway(db: &Arc<TxnDb>, request: Close) -> Result<Closed> {
+    if !request.spans.iter().all(|span| db.leads(&wire::span(span.clone()))) {
+        return Err(Error::NotLeader);
+    }
+    let is_fresh = request.is_fresh && !db.participant.injected.has(Bug::DirectSnapshotsStale);
+    let ts = if is_fresh { request.ts.max(db.snapshot_ts().0) } else { request.ts };
+    close(db, 0, Close { ts, ..request }).await
+}
+
 pub(super) async fn read(db: &Arc<TxnDb>, read: Read) -> Result<proto::Version> {
     if db.peers.is_gateway() && !db.leads_key(&read.key) {
         return Err(Error::NotLeader);
@@ -318,7 +344,9 @@ async fn close_elsewhere(db: &TxnDb, but: u32, spans: &[Span], ts: Ts) -> Vec<Cl
     }
     leaders.remove(&but);
     db.participant.metrics.remote_requests.add(leaders.len() as u64);
-    let ask = |(peer, spans): (Peer, _)| peer.call::<Closed>(Kind::Close(Close { ts: ts.0, spans }));
+    let ask = |(peer, spans): (Peer, _)| {
+        peer.call::<Closed>(Kind::Close(Close { ts: ts.0, spans, is_fresh: false }))
+    };
     let answers = futures::future::join_all(leaders.into_values().map(ask)).await;
     answers.into_iter().flatten().flat_map(|closed| closed.indexes).collect()
 }
@@ -348,7 +376,8 @@ fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIndex> {
     }
     let ranges = led_here(db, &index).iter().filter_map(|range| db.applied(range)).collect();
     let last_change = db.participant.changes.newest(coverage).0;
-    Some(ClosedIndex { prefix: wire::bytes(prefix), last_change, ranges, is_leased: false })
+    let gateway = db.peers.gateway_node().ok().map(|node| node.id().0);
+    Some(ClosedIndex { prefix: wire::bytes(prefix), last_change, ranges, is_leased: false, gateway })
 }
 
 /// Other nodes see the rows of a large transaction only when they lie in their ranges.

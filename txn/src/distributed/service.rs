@@ -27,6 +27,9 @@ pub(super) struct LeaderService {
 /// A gateway's end.
 pub(super) struct GatewayService(pub(super) Arc<GatewayEnd>);
 
+/// A gateway's end of a channel from another one.
+pub(super) struct DirectService(pub(super) Arc<TxnDb>);
+
 pub(super) struct GatewayEnd {
     pub(super) db: Arc<TxnDb>,
     pub(super) latches: HeldLatches,
@@ -56,6 +59,19 @@ impl Handler for GatewayService {
     fn handle(&self, _: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
         let end = self.0.clone();
         respond(async move { within_lease(&end.db, kind(body)?, |kind| at_gateway(&end, kind)).await })
+    }
+}
+
+impl Handler for DirectService {
+    fn handle(&self, _: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
+        let db = self.0.clone();
+        respond(async move {
+            let serve = async |kind| match kind {
+                Kind::Close(close) => reads::close_for_gateway(&db, close).await.map(encode),
+                _ => Err(malformed()),
+            };
+            within_lease(&db, kind(body)?, serve).await
+        })
     }
 }
 

@@ -21,6 +21,7 @@ use cluster::proto::txn::{self as proto, Holds, Recall};
 use cluster::{Descriptor, NodeId, ProposeError, SpanSet};
 use futures::future::{Either, join_all, select, try_join_all};
 use parking_lot::Mutex;
+use storage::Ts;
 use storage::engine::RangeId;
 use tokio::sync::Notify;
 
@@ -246,7 +247,8 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
         // which start again: so it comes second.
         let holds = row_locks(db, spans, |owner| owner.epoch() != peer.epoch);
         db.participant.locks.release_where(|key, owner| owner.epoch() == peer.epoch && is_row(spans, key));
-        peer.call::<()>(Kind::Lead(proto::Lead { range: range.0, holds, version: *version, after }))
+        let snapshot = db.snapshot_ts().0;
+        peer.call::<()>(Kind::Lead(proto::Lead { range: range.0, holds, version: *version, after, snapshot }))
     });
     let delegated = match node.delegate(range, peer.channel.peer()).await {
         Ok(_) => accepted.await,
@@ -279,6 +281,10 @@ async fn recall(db: &TxnDb, range: RangeId) -> Result<()> {
     if !known.spans.iter().all(|span| db.ranges().is_span_local(span)) {
         db.participant.on_gap(&known.spans);
     }
+    // This node's snapshot has to be fresh for the range from here on, although it may not have heard of the gateway's commits.
+    if known.is_placed() {
+        db.observe(db.backend.next_ts()?);
+    }
     db.peers.routing.change(|table| table.leads.remove(&range));
     db.participant.metrics.leader_transfers.add(1);
     Ok(())
@@ -301,6 +307,7 @@ async fn lead_here(db: &TxnDb, range: RangeId) -> Result<()> {
 /// A gateway's half of `delegate`.
 pub(super) async fn accept(db: &TxnDb, lead: proto::Lead) -> Result<()> {
     let (range, meta_leader) = (RangeId(lead.range), db.peers.meta_leader().ok_or(Error::NotLeader)?);
+    db.observe(Ts(lead.snapshot));
     db.peers.routing.change(|table| {
         table.leads.insert(range, Lead::Arriving(meta_leader.clone()));
         locks::install(db, lead.holds);

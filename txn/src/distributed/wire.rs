@@ -155,6 +155,9 @@ impl Error {
             Error::DiskFull => plain(ErrorCode::DiskFull),
             Error::OutOfMemory => plain(ErrorCode::OutOfMemory),
             Error::NotLeader => plain(ErrorCode::NotLeader),
+            Error::Storage(storage::Error::Unavailable { range }) => {
+                proto::Error { range: *range, ..plain(ErrorCode::Unavailable) }
+            }
             Error::Cluster(source) => proto::Error { message: source.to_string(), ..plain(ErrorCode::Other) },
             Error::NoSuchSavepoint
             | Error::DamagedSerializedState
@@ -180,6 +183,7 @@ impl Error {
             ErrorCode::DiskFull => Error::DiskFull,
             ErrorCode::OutOfMemory => Error::OutOfMemory,
             ErrorCode::NotLeader => Error::NotLeader,
+            ErrorCode::Unavailable => storage::Error::Unavailable { range: error.range }.into(),
             ErrorCode::Other => Error::Cluster(error.message.into()),
         }
     }

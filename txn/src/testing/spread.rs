@@ -1,8 +1,8 @@
 //! Transactions on three nodes of the `simulator`: the shipped code from `TxnDb` down to the log, under one seed.
 //!
 //! Each process plays its `role` as the server does, so it is the meta leader or a gateway. A test holds the `cluster` from
-//! outside. It runs single statements there (`commits`, `locks`, `leases`, `moves`, `cost`), or the random `workload` under faults
-//! (`storms`), whose `history` is checked. With five nodes the ranges are `placed`. Each of the `injected_bugs` must fail one of these.
+//! outside. It runs single statements there (`commits`, `locks`, `leases`, `direct`, `moves`, `cost`), or the random `workload` under faults
+//! (`storms`), whose `history` is checked. With five nodes the ranges are `placed`, and with more they `scale`. Each of the `injected_bugs` must fail one of these.
 //!
 //! Tasks interleave only where they wait, so races between threads are left to `txn/schedules`. Calls that block their thread
 //! for a round trip, such as `LockSession::try_lock`, cannot be simulated.
@@ -12,6 +12,7 @@
 mod cluster;
 mod commits;
 mod cost;
+mod direct;
 mod history;
 mod injected_bugs;
 mod leases;
@@ -19,6 +20,7 @@ mod locks;
 mod moves;
 mod placed;
 mod role;
+mod scale;
 mod storms;
 mod workload;
 

@@ -1,7 +1,8 @@
 //! The meta leader's side of assignments: which voter leads each placed range, under this lease.
 //!
 //! A range that nobody serves is offered to one live voter after the other. The lease does not depend on it: a range without a
-//! majority is unavailable, and the others go on.
+//! majority is unavailable, and the others go on. A new lease offers the ranges that statements wait for at once, and
+//! the others in batches, so that their elections do not hold those up.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -21,6 +22,9 @@ use crate::ranges::Table;
 use crate::remote::Gate;
 use crate::{Applied, Descriptor, NodeId, ProposeError};
 
+/// Of first offers that nobody waits for, and that are not answered yet.
+const MAX_OPEN_OFFERS: usize = 128;
+
 pub(super) struct Assignments<W> {
     /// Empty without a lease.
     pub(super) ranges: BTreeMap<RangeId, Assignment<W>>,
@@ -31,12 +35,22 @@ pub(super) struct Assignments<W> {
     pub(super) last_sequence: u64,
     live: BTreeSet<NodeId>,
     survey_at: Duration,
+    pub(super) has_reset_ranges: bool,
 }
 
 impl<W> Default for Assignments<W> {
     fn default() -> Assignments<W> {
         let (ranges, busy, has_new_ranges, last_number, last_sequence, live, survey_at) = Default::default();
-        Assignments { ranges, busy, has_new_ranges, last_number, last_sequence, live, survey_at }
+        Assignments {
+            ranges,
+            busy,
+            has_new_ranges,
+            last_number,
+            last_sequence,
+            live,
+            survey_at,
+            has_reset_ranges: false,
+        }
     }
 }
 
@@ -68,6 +82,17 @@ pub(super) enum Phase {
     Vacant { retry_at: Duration },
     Offered { repeat_at: Duration },
     Served,
+}
+
+impl<W> Assignment<W> {
+    fn is_unoffered(&self) -> bool {
+        self.phase == Phase::Vacant { retry_at: Duration::ZERO }
+    }
+
+    /// An offer that takes longer has a dead node to wait for, and holds no other one back.
+    fn is_freshly_offered(&self, now: Duration) -> bool {
+        matches!(self.phase, Phase::Offered { .. }) && now < self.since + 3 * HEARTBEAT_INTERVAL
+    }
 }
 
 impl<W> Driver<W> {
@@ -166,9 +191,19 @@ impl<W> Driver<W> {
             (self.placed.assignments.live, self.placed.assignments.survey_at) = (live, now + SURVEY_INTERVAL);
             self.survey_nodes();
         }
-        for range in std::mem::take(&mut self.placed.assignments.busy) {
-            self.look_after_assignment(range, now);
-        }
+        let (busy, awaited) =
+            (std::mem::take(&mut self.placed.assignments.busy), self.shared.progress.take_awaited());
+        let all = |range| self.placed.assignments.ranges.get(range);
+        let open = busy.iter().filter_map(all).filter(|it| it.is_freshly_offered(now)).count();
+        let may_wait = |range: &RangeId| {
+            let it = self.placed.assignments.ranges.get(range);
+            !awaited.contains(range)
+                && it.is_some_and(|it| it.is_unoffered() && it.proposals.is_empty() && it.waiters.is_empty())
+        };
+        let (mut waiting, mut due): (Vec<_>, Vec<_>) = busy.into_iter().partition(may_wait);
+        due.extend(waiting.drain(..waiting.len().min(MAX_OPEN_OFFERS.saturating_sub(open))));
+        self.placed.assignments.busy.extend(waiting);
+        due.into_iter().for_each(|range| self.look_after_assignment(range, now));
     }
 
     /// Also finds the ranges whose leader is gone, or should not lead.
@@ -256,12 +291,17 @@ impl<W> Driver<W> {
         }
     }
 
+    pub(super) fn next_assignment_number(&mut self) -> u64 {
+        self.placed.assignments.last_number += 1;
+        self.placed.assignments.last_number
+    }
+
     pub(super) fn offer_to(&mut self, range: RangeId, assignee: Assignee) {
+        let number = self.next_assignment_number();
         let (assignments, now) = (&mut self.placed.assignments, self.env.mono());
         let Some(it) = assignments.ranges.get_mut(&range) else { return };
-        assignments.last_number += 1;
         assignments.busy.insert(range);
-        (it.number, it.assignee, it.since, it.successor) = (assignments.last_number, assignee, now, None);
+        (it.number, it.assignee, it.since, it.successor) = (number, assignee, now, None);
         it.was_delegated |= assignee.is_gateway;
         it.proposals.iter_mut().for_each(Forwarded::put_in_doubt);
         self.shared.leaders.lock().remove(&range);

@@ -29,6 +29,8 @@ pub enum Change {
     Mark(Placed),
     /// Takes all keys of a range that is frozen for this one, and has the same replicas.
     Merge(RangeId),
+    /// Asks a node to become the only voter, which loses commits. The lease has to end afterwards.
+    Reset(NodeId),
 }
 
 impl<W> Driver<W> {
@@ -41,6 +43,7 @@ impl<W> Driver<W> {
             (Some(_), Change::Leader(node)) => return self.assign_to(route.range, node, false, waiter),
             // A new meta leader would take it for a global range.
             _ if !self.placed.directory.lists(route.range) => Err(ProposeError::NotLeader),
+            (Some(known), Change::Reset(node)) => return self.request_reset(term, &known, node, waiter),
             (Some(known), Change::Replicas(target)) => self.check_replicas(&known, target),
             (Some(known), Change::Mark(marks)) => self.check_mark(&known, marks),
             (Some(known), Change::Merge(source)) => self.check_merge(&known, source),

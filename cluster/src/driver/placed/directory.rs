@@ -2,7 +2,10 @@
 //!
 //! A range's own log decides its descriptor, so the copy may lag. Replicas that are ahead of it tell the meta leader, which
 //! records what it learns. Descriptors only ever supersede each other, so the order of these reports does not matter.
+//!
+//! An update looks only at the descriptors that have changed, or that have had to wait. Its cost does not grow with the cluster.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 
@@ -19,25 +22,90 @@ use crate::{Descriptor, Result};
 
 #[derive(Default)]
 pub(super) struct Directory {
-    listed: Descriptors,
-    /// Of this node's replicas, also the global ones.
-    pub(super) own: Descriptors,
+    listed: Source,
+    /// This node's replicas, also the global ones.
+    own: Source,
     /// Those of them that are placed and ahead of the directory, encoded.
-    pub(super) unlisted: Vec<Bytes>,
-    /// The table may have placed ranges that the directory lacks.
+    unlisted: BTreeMap<RangeId, Bytes>,
+    /// The ranges in which the directory is behind the table.
+    unrecorded: BTreeSet<RangeId>,
+    /// That has yet to be proposed.
     is_behind: bool,
     is_recording: bool,
-    /// It has a range that the table cannot take without a gap.
-    pub(super) is_ahead_of_table: bool,
+}
+
+/// Descriptors that the table learns from.
+#[derive(Default)]
+struct Source {
+    all: Descriptors,
+    /// Since the last update of the table. After it: those that the table cannot take without a gap.
+    changed: BTreeSet<RangeId>,
+}
+
+impl Source {
+    fn set(&mut self, range: RangeId, descriptor: Option<Arc<Descriptor>>) {
+        match descriptor {
+            Some(descriptor) => self.all.insert(range, descriptor),
+            None => self.all.remove(&range),
+        };
+        self.changed.insert(range);
+    }
+
+    fn changed(&self) -> Vec<Arc<Descriptor>> {
+        self.changed.iter().filter_map(|range| self.all.get(range)).cloned().collect()
+    }
+
+    fn keep_news(&mut self, table: &Table) {
+        self.changed.retain(|range| self.all.get(range).is_some_and(|new| table.is_behind(new)));
+    }
 }
 
 impl Directory {
     pub(super) fn lists(&self, range: RangeId) -> bool {
-        self.listed.contains_key(&range)
+        self.listed.all.contains_key(&range)
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.listed.is_empty()
+        self.listed.all.is_empty()
+    }
+
+    /// Whether it has a range that the table cannot take without a gap.
+    pub(super) fn is_ahead_of_table(&self) -> bool {
+        !self.listed.changed.is_empty()
+    }
+
+    pub(super) fn own(&self) -> &Descriptors {
+        &self.own.all
+    }
+
+    /// An update of the table must follow.
+    pub(super) fn remove_own(&mut self, range: RangeId) {
+        self.own.set(range, None);
+    }
+
+    pub(super) fn unlisted(&self) -> Vec<Bytes> {
+        self.unlisted.values().cloned().collect()
+    }
+
+    /// After a change of a range, in the table or in either source.
+    fn compare(&mut self, table: &Table, range: RangeId) {
+        let listed = self.listed.all.get(&range);
+        let is_ahead =
+            |it: &&Arc<Descriptor>| it.is_placed() && listed.is_none_or(|listed| it.supersedes(listed));
+        match self.own.all.get(&range).filter(is_ahead) {
+            Some(own) => self.unlisted.insert(range, own.encode().into()),
+            None => self.unlisted.remove(&range),
+        };
+        let is_unrecorded = match table.by_id.get(&range) {
+            Some(known) => is_ahead(&known),
+            None => {
+                listed.is_some_and(|listed| table.replaced_by(listed).any(|known| known.supersedes(listed)))
+            }
+        };
+        match is_unrecorded {
+            true => self.unrecorded.insert(range),
+            false => self.unrecorded.remove(&range),
+        };
     }
 }
 
@@ -46,11 +114,11 @@ impl<W> Driver<W> {
     pub(in crate::driver) fn load_ranges(&mut self) -> Result<()> {
         let (engine, span) = (self.engine.snapshot(), keys::directory());
         let (mut entries, mut listed) =
-            (engine.iter(Space::Data, &span, ReadMode::Block)?, Descriptors::new());
+            (engine.iter(Space::Data, &span, ReadMode::Block)?, Source::default());
         let mut more = entries.seek_ge(&span.lo)?;
         while more {
             let descriptor = listed_descriptor(entries.value())?;
-            listed.insert(descriptor.range, descriptor);
+            listed.set(descriptor.range, Some(descriptor));
             more = entries.next()?;
         }
         // A snapshot of the global ranges takes the place of all other replicas.
@@ -59,11 +127,12 @@ impl<W> Driver<W> {
                 self.close_group(range);
             }
         }
-        let mut own = Descriptors::new();
+        let mut own = Source::default();
         for range in self.groups.keys() {
-            own.extend(Descriptor::load(&engine, *range)?.map(|descriptor| (*range, Arc::new(descriptor))));
+            own.set(*range, Descriptor::load(&engine, *range)?.map(Arc::new));
         }
         self.placed.directory = Directory { listed, own, ..Directory::default() };
+        self.placed.replicas.look_at_missing();
         self.update_table(self.shared.ranges.table().emptied(), &[]);
         Ok(())
     }
@@ -73,8 +142,8 @@ impl<W> Driver<W> {
         let own = &mut self.placed.directory.own;
         let mut has_changed = false;
         for descriptor in descriptors {
-            if own.get(&descriptor.range).is_none_or(|known| **known != descriptor) {
-                own.insert(descriptor.range, Arc::new(descriptor));
+            if own.all.get(&descriptor.range).is_none_or(|known| **known != descriptor) {
+                own.set(descriptor.range, Some(Arc::new(descriptor)));
                 has_changed = true;
             }
         }
@@ -85,10 +154,7 @@ impl<W> Driver<W> {
 
     /// A group has been opened, or its replica has been found unfit and removed.
     pub(in crate::driver) fn put_opened(&mut self, range: RangeId, descriptor: Option<Descriptor>) {
-        match descriptor {
-            Some(descriptor) => self.placed.directory.own.insert(range, Arc::new(descriptor)),
-            None => self.placed.directory.own.remove(&range),
-        };
+        self.placed.directory.own.set(range, descriptor.map(Arc::new));
         self.learn(&[]);
     }
 
@@ -99,9 +165,9 @@ impl<W> Driver<W> {
             let (Op::Put { key, .. } | Op::Delete { key, .. }) = op else { continue };
             let Some(range) = keys::listed_range(key) else { continue };
             match op {
-                Op::Put { value, .. } => listed.insert(range, listed_descriptor(value)?),
-                _ => listed.remove(&range),
-            };
+                Op::Put { value, .. } => listed.set(range, Some(listed_descriptor(value)?)),
+                _ => listed.set(range, None),
+            }
             has_changed = true;
         }
         if has_changed {
@@ -124,42 +190,48 @@ impl<W> Driver<W> {
 
     fn update_table(&mut self, mut table: Table, reported: &[Arc<Descriptor>]) {
         let Directory { own, listed, .. } = &self.placed.directory;
-        let (own, listed) = (Vec::from_iter(own.values().cloned()), Vec::from_iter(listed.values().cloned()));
+        let (mut changed, had_placed) = (&own.changed | &listed.changed, table.has_placed());
+        let (own, listed) = (own.changed(), listed.changed());
         // Each source may hold what the other needs to leave no gap.
         for source in [&own[..], &listed[..], reported, &own[..]] {
             let news = table.news(source.iter());
             if !news.is_empty() {
+                changed.extend(
+                    news.iter().flat_map(|new| table.replaced_by(new).chain([new])).map(|it| it.range),
+                );
                 self.replace_assignments(&table, &news);
                 table = table.with(&news);
             }
         }
-        if table.has_placed() {
-            self.placed.unreadable.extend(self.placed.directory.own.keys());
-            self.mark_readable(&mut table);
-            self.mark_placed_groups(&table);
-        }
-        let is_news = |new: &Arc<Descriptor>| table.replaced_by(new).all(|known| new.supersedes(known));
-        self.placed.directory.is_ahead_of_table = listed.iter().any(is_news);
-        self.shared.is_directory_behind.store(table.has_placed(), SeqCst);
-        self.shared.ranges.publish(table);
         let directory = &mut self.placed.directory;
-        let is_ahead = |own: &&Arc<Descriptor>| {
-            own.is_placed() && directory.listed.get(&own.range).is_none_or(|listed| own.supersedes(listed))
-        };
-        directory.unlisted = own.iter().filter(is_ahead).map(|own| own.encode().into()).collect();
+        if table.has_placed() && !had_placed {
+            changed.extend(directory.own.all.keys());
+        }
+        [&mut directory.own, &mut directory.listed].into_iter().for_each(|source| source.keep_news(&table));
+        changed.iter().for_each(|range| directory.compare(&table, *range));
         directory.is_behind = true;
-        self.placed.replicas.is_due = true;
+        self.shared.is_directory_behind.fetch_or(!directory.unrecorded.is_empty(), SeqCst);
+        if table.has_placed() {
+            // A replica that is not the table's is unreadable, and any change of its keys may concern it.
+            changed.extend(&self.placed.unreadable);
+            self.placed.unreadable.extend(&changed);
+            self.mark_readable(&mut table);
+            changed.iter().for_each(|range| self.mark_placed_group(&table, *range));
+            self.placed.replicas.due.extend(changed);
+        }
+        self.shared.ranges.publish(table);
     }
 
     /// A replica may learn from the directory that it is placed, before it has applied that.
-    fn mark_placed_groups(&mut self, table: &Table) {
-        for (range, own) in &self.placed.directory.own {
-            if (own.is_placed()
-                || table.replaced_by(own).any(|known| known.is_placed()) && *range > keys::FIRST_DATA)
-                && let Some(group) = self.groups.get_mut(range)
-            {
-                group.place();
-            }
+    fn mark_placed_group(&mut self, table: &Table, range: RangeId) {
+        let Some((own, group)) = self.placed.directory.own().get(&range).zip(self.groups.get_mut(&range))
+        else {
+            return;
+        };
+        if own.is_placed()
+            || range > keys::FIRST_DATA && table.replaced_by(own).any(|known| known.is_placed())
+        {
+            group.place();
         }
     }
 
@@ -171,14 +243,10 @@ impl<W> Driver<W> {
             return;
         }
         let (table, mut batch) = (self.shared.ranges.table(), WriteBatch::new());
-        for known in table.by_id.values().filter(|known| known.is_placed()) {
-            if directory.listed.get(&known.range).is_none_or(|listed| known.supersedes(listed)) {
-                keys::put(&mut batch, keys::directory_entry(known.range), &known.encode());
-            }
-        }
-        for listed in directory.listed.values().filter(|listed| !table.by_id.contains_key(&listed.range)) {
-            if table.replaced_by(listed).any(|known| known.supersedes(listed)) {
-                keys::delete(&mut batch, keys::directory_entry(listed.range));
+        for range in &directory.unrecorded {
+            match table.by_id.get(range) {
+                Some(known) => keys::put(&mut batch, keys::directory_entry(*range), &known.encode()),
+                None => keys::delete(&mut batch, keys::directory_entry(*range)),
             }
         }
         self.shared.is_directory_behind.store(!batch.is_empty(), SeqCst);

@@ -212,7 +212,7 @@ impl<W> Driver<W> {
     }
 
     fn answer(&mut self, to: NodeId, range: RangeId, fence: Fence, kind: Kind) {
-        let (Fence { term, assignment }, descriptors) = (fence, self.placed.directory.unlisted.clone());
+        let (Fence { term, assignment }, descriptors) = (fence, self.placed.directory.unlisted());
         self.send_placement(to, Envelope { term, range: range.0, assignment, descriptors, kind: Some(kind) });
     }
 
@@ -324,7 +324,8 @@ impl<W> Driver<W> {
         let assignments = Vec::from_iter(
             self.placed.leads.ranges.values().filter(is_served).map(|lead| lead.fence.assignment),
         );
-        if assignments.iter().sum::<u64>() != survey.assignments || !self.placed.directory.unlisted.is_empty()
+        if assignments.iter().sum::<u64>() != survey.assignments
+            || !self.placed.directory.unlisted().is_empty()
         {
             self.answer(from, RangeId(0), Fence::of(envelope), Kind::Report(Report { assignments }));
         }

@@ -54,7 +54,7 @@ impl<W> Driver<W> {
             self.mark_readable(&mut table);
             self.shared.ranges.publish(table);
         } else {
-            let own = &self.placed.directory.own;
+            let own = self.placed.directory.own();
             self.placed
                 .unreadable
                 .retain(|range| own.contains_key(range) && table.readable_version(*range).is_none());
@@ -68,7 +68,7 @@ impl<W> Driver<W> {
             std::mem::take(&mut self.placed.unreadable).into_iter().filter(|range| *range > FIRST_DATA)
         {
             let version = self.readable_version(table, range);
-            match self.placed.directory.own.get(&range) {
+            match self.placed.directory.own().get(&range) {
                 Some(_) if version.is_none() => drop(self.placed.unreadable.insert(range)),
                 Some(own) if version != table.readable_version(range) => {
                     gained.extend(own.spans.iter().cloned())
@@ -83,7 +83,7 @@ impl<W> Driver<W> {
     }
 
     fn readable_version(&self, table: &Table, range: RangeId) -> Option<u64> {
-        let (own, known) = self.placed.directory.own.get(&range).zip(table.by_id.get(&range))?;
+        let (own, known) = self.placed.directory.own().get(&range).zip(table.by_id.get(&range))?;
         let progress = &self.shared.progress;
         let is_readable = own.version == known.version
             && range > FIRST_DATA

@@ -29,8 +29,8 @@ const MAX_DOUBLINGS: u32 = 4;
 
 #[derive(Default)]
 pub(super) struct Replicas {
-    /// The table of ranges has changed.
-    pub(super) is_due: bool,
+    /// The ranges that have changed, in the table or here.
+    pub(super) due: BTreeSet<RangeId>,
     doomed: BTreeSet<RangeId>,
     /// Removed, while their entries are still in the log.
     removed: BTreeSet<RangeId>,
@@ -46,6 +46,11 @@ pub(super) struct Replicas {
 impl Replicas {
     pub(super) fn is_doomed(&self, range: RangeId) -> bool {
         self.doomed.contains(&range)
+    }
+
+    /// The table is built again, and may not have them.
+    pub(super) fn look_at_missing(&mut self) {
+        self.due.extend(self.missing.keys());
     }
 }
 
@@ -85,15 +90,9 @@ impl<W> Driver<W> {
         if has_ended {
             self.end_fetch()?;
         }
-        if std::mem::take(&mut self.placed.replicas.is_due) {
-            self.compare_with_directory();
-        }
+        self.compare_with_directory();
         if !self.placed.replicas.doomed.is_empty() {
-            self.refresh_readable();
-            while let Some(range) = self.placed.replicas.doomed.first().copied() {
-                self.remove_replica(range)?;
-            }
-            self.learn(&[]);
+            self.remove_doomed()?;
             self.compare_with_directory();
         }
         if has_ended {
@@ -102,21 +101,34 @@ impl<W> Driver<W> {
         Ok(())
     }
 
+    pub(super) fn remove_doomed(&mut self) -> Result<()> {
+        self.refresh_readable();
+        while let Some(range) = self.placed.replicas.doomed.first().copied() {
+            self.remove_replica(range)?;
+        }
+        self.learn(&[]);
+        Ok(())
+    }
+
     fn compare_with_directory(&mut self) {
+        if self.placed.replicas.due.is_empty() {
+            return;
+        }
         let table = self.shared.ranges.table();
-        let own = self.placed.directory.own.values();
-        let obsolete = Vec::from_iter(own.filter(|own| self.is_obsolete(&table, own)).map(|own| own.range));
-        obsolete.into_iter().for_each(|range| self.doom(range));
-        let lacks = |known: &&Arc<Descriptor>| {
-            known.is_placed() && known.has_replica(self.node) && !self.groups.contains_key(&known.range)
-        };
-        let before = std::mem::take(&mut self.placed.replicas.missing);
-        let missing = table.by_id.values().filter(lacks);
-        let votes = missing.clone().any(|known| known.voters().contains(&self.node));
-        self.placed.replicas.missing = missing
-            .map(|known| (known.range, before.get(&known.range).copied().unwrap_or_default()))
-            .collect();
-        self.shared.lacks_voters.store(votes, SeqCst);
+        for range in std::mem::take(&mut self.placed.replicas.due) {
+            if self.own_descriptor(range).is_some_and(|own| self.is_obsolete(&table, own)) {
+                self.doom(range);
+            }
+            let is_listed =
+                table.by_id.get(&range).is_some_and(|it| it.is_placed() && it.has_replica(self.node));
+            if is_listed && !self.groups.contains_key(&range) {
+                self.placed.replicas.missing.entry(range).or_default();
+            } else {
+                self.placed.replicas.missing.remove(&range);
+            }
+        }
+        let mut missing = self.placed.replicas.missing.keys().filter_map(|range| table.by_id.get(range));
+        self.shared.lacks_voters.store(missing.any(|known| known.voters().contains(&self.node)), SeqCst);
     }
 
     fn is_obsolete(&self, table: &Table, own: &Descriptor) -> bool {
@@ -128,14 +140,14 @@ impl<W> Driver<W> {
         }
         // It has been merged. A replica that has yet to apply the merge needs it for that.
         let will_merge = |known: &Arc<Descriptor>| {
-            self.placed.directory.own.get(&known.range).is_some_and(|target| target.version < known.version)
+            self.placed.directory.own().get(&known.range).is_some_and(|target| target.version < known.version)
         };
         table.replaced_by(own).any(|known| known.is_placed() && known.supersedes(own))
             && !table.replaced_by(own).any(will_merge)
     }
 
     fn remove_replica(&mut self, range: RangeId) -> Result<()> {
-        if let Some(own) = self.placed.directory.own.get(&range).cloned() {
+        if let Some(own) = self.placed.directory.own().get(&range).cloned() {
             self.remove_data(range, own.engine_spans())?;
             tracing::info!(range = range.0, "a replica is removed from this node");
             Counters::add(&self.shared.counters.replicas_removed, 1);
@@ -148,7 +160,7 @@ impl<W> Driver<W> {
         let batch = removal(&self.engine.snapshot(), &spans)?;
         self.engine.apply(&[(range, &batch, ApplyState::ABSENT)])?;
         self.shared.removed_spans.lock().extend(spans.intersection(&keys::tables().into()).iter().cloned());
-        self.disk.request_checkpoint();
+        self.disk.request_checkpoint(self.env.mono());
         Ok(())
     }
 
@@ -163,7 +175,7 @@ impl<W> Driver<W> {
         self.work.task.forget_commit_index(range);
         self.shared.progress.require(range, self.shared.apply_state(range).unwrap_or_default());
         self.shared.apply_states.closed(range);
-        self.placed.directory.own.remove(&range);
+        self.placed.directory.remove_own(range);
         self.placed.unreadable.insert(range);
         let replicas = &mut self.placed.replicas;
         replicas.doomed.remove(&range);
@@ -183,7 +195,7 @@ impl<W> Driver<W> {
         let is_free = |known: &&Arc<Descriptor>| {
             self.placed
                 .directory
-                .own
+                .own()
                 .values()
                 .all(|own| !known.spans.iter().any(|span| own.spans.meets(span)))
         };
@@ -209,7 +221,8 @@ impl<W> Driver<W> {
             *failures += 1;
         }
         let replicas = &mut self.placed.replicas;
-        (replicas.fetching, replicas.fetched, replicas.is_due) = (None, None, true);
+        (replicas.fetching, replicas.fetched) = (None, None);
+        replicas.due.insert(range);
         Ok(())
     }
 
@@ -242,7 +255,7 @@ impl<W> Driver<W> {
 
     /// At a start: what a fetch has left behind.
     pub(in crate::driver) fn remove_orphans(&mut self) -> Result<()> {
-        let own = self.placed.directory.own.values().flat_map(|own| own.spans.iter().cloned());
+        let own = self.placed.directory.own().values().flat_map(|own| own.spans.iter().cloned());
         let orphans = SpanSet::from(keys::tables()).difference(&own.collect());
         let batch = removal(&self.engine.snapshot(), &orphans)?;
         if self.shared.ranges.has_placed() && !batch.is_empty() {
@@ -297,7 +310,7 @@ impl<W> Driver<W> {
         let firsts =
             self.work.blocked.iter().filter_map(|(range, entries)| Some((*range, entries.front()?.index)));
         // The table lacks a global range that was born in the log of a placed one.
-        let gap = self.placed.directory.is_ahead_of_table.then_some((keys::META, 0));
+        let gap = self.placed.directory.is_ahead_of_table().then_some((keys::META, 0));
         for (range, index) in Vec::from_iter(firsts.chain(gap)) {
             let since = before.get(&range).filter(|(at, _)| *at == index).map_or(now, |(_, since)| *since);
             self.placed.replicas.blocked.insert(range, (index, since));
@@ -314,7 +327,7 @@ impl<W> Driver<W> {
 
     /// The descriptor of this node's replica.
     pub(in crate::driver) fn own_descriptor(&self, range: RangeId) -> Option<&Arc<Descriptor>> {
-        self.placed.directory.own.get(&range)
+        self.placed.directory.own().get(&range)
     }
 
     /// Whether a range is known not to be global any more.

@@ -4,7 +4,7 @@ use super::Payload;
 use crate::members::{MemberState, Profile, Start};
 use crate::net::RangeNote;
 use crate::net::link::Welcome;
-use crate::net::request::{Reply, Request, Status};
+use crate::net::request::{LostRange, Reply, Request, Status};
 use crate::net::tls::Credentials;
 use crate::net::transfer::Verdict;
 use crate::net::{ClusterId, Rejection};
@@ -72,6 +72,10 @@ impl Payload for Request {
                 may_shrink,
             }),
             Request::Status => request::Kind::Status(Empty {}),
+            Request::RecoverRanges { lost_nodes, accepts_loss } => {
+                let lost_nodes = lost_nodes.into_iter().map(|node| node.0).collect();
+                request::Kind::RecoverRanges(proto::RecoverRanges { lost_nodes, accepts_loss })
+            }
         };
         proto::Request { kind: Some(kind) }
     }
@@ -92,6 +96,10 @@ impl Payload for Request {
                 may_shrink: set.may_shrink,
             },
             request::Kind::Status(_) => Request::Status,
+            request::Kind::RecoverRanges(it) => Request::RecoverRanges {
+                lost_nodes: it.lost_nodes.into_iter().map(NodeId).collect(),
+                accepts_loss: it.accepts_loss,
+            },
         })
     }
 }
@@ -110,6 +118,16 @@ impl Payload for Result<Reply, Rejection> {
             }),
             Ok(Reply::Done) => reply::Kind::Done(Empty {}),
             Ok(Reply::Status(status)) => reply::Kind::Status(encode_status(status)),
+            Ok(Reply::LostRanges { ranges, further }) => {
+                let encode = |it: LostRange| proto::LostRange {
+                    range: it.range,
+                    survivor: it.survivor.map(|node| node.0),
+                };
+                reply::Kind::LostRanges(proto::LostRanges {
+                    ranges: ranges.into_iter().map(encode).collect(),
+                    further,
+                })
+            }
         };
         proto::Reply { kind: Some(kind) }
     }
@@ -124,6 +142,11 @@ impl Payload for Result<Reply, Rejection> {
             }),
             reply::Kind::Done(_) => Ok(Reply::Done),
             reply::Kind::Status(status) => Ok(Reply::Status(decode_status(status)?)),
+            reply::Kind::LostRanges(proto::LostRanges { ranges, further }) => {
+                let decode =
+                    |it: proto::LostRange| LostRange { range: it.range, survivor: it.survivor.map(NodeId) };
+                Ok(Reply::LostRanges { ranges: ranges.into_iter().map(decode).collect(), further })
+            }
         })
     }
 }

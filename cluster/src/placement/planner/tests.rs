@@ -53,7 +53,13 @@ impl World {
     fn add(&mut self, bytes: u64, policy: Policy, voters: &[u64]) {
         let target = Target { voters: voters.iter().copied().map(NodeId).collect(), ..Target::default() };
         let descriptor = descriptor(RangeId(self.ranges.len() as u64 + 3), &target);
-        self.ranges.push(RangeView { descriptor, bytes, policy: Arc::new(policy), target: None });
+        self.ranges.push(RangeView {
+            descriptor,
+            bytes,
+            commits_per_second: 0.0,
+            policy: Arc::new(policy),
+            target: None,
+        });
     }
 
     fn set(&mut self, node: usize, condition: Condition) {
@@ -212,4 +218,36 @@ fn a_hundred_nodes_share_twenty_thousand_ranges() {
     }
     world.settle();
     assert!(world.skew() <= 10, "{} %", world.skew());
+}
+
+#[test]
+fn busy_ranges_spread_by_swaps_that_keep_the_bytes_even() {
+    let mut world = World::new("aa aa aa aa aa aa");
+    for range in 0..60 {
+        world.add(100 * MIB, Policy::default(), if range < 30 { &[1, 2, 3] } else { &[4, 5, 6] });
+    }
+    let busiest = |world: &World| {
+        let held = |node: &NodeView| {
+            world
+                .ranges
+                .iter()
+                .filter(|it| it.commits_per_second > 0.0 && it.descriptor.has_replica(node.id))
+                .count()
+        };
+        world.nodes.iter().map(held).max()
+    };
+    for (load, expected) in [(2.0, (8, 0)), (100.0, (5, 18))] {
+        world.ranges[..8].iter_mut().for_each(|range| range.commits_per_second = load);
+        let (_, copies) = world.settle();
+        assert_eq!((busiest(&world), copies, world.skew()), (Some(expected.0), expected.1, 0), "{load}");
+    }
+}
+
+#[test]
+fn a_single_busy_range_stays() {
+    let mut world = World::new("aa aa aa aa aa aa");
+    world.add(MIB, Policy::default(), &[1, 2, 3]);
+    world.add(MIB, Policy::default(), &[4, 5, 6]);
+    world.ranges[0].commits_per_second = 5000.0;
+    assert_eq!(world.settle().1, 0);
 }

@@ -2,7 +2,7 @@
 
 use super::nodes::{Nodes, metric};
 use super::spread::{becomes, error};
-use crate::process::harness::{run, value};
+use crate::process::harness::{connect, run, value};
 use tokio_postgres::Client;
 
 const OPTIONS: &[&str] = &["--insecure", "--replace-after=2s"];
@@ -127,4 +127,114 @@ async fn rows_follow_their_tablespace_and_an_unmet_policy_is_reported() {
     let status = run(&["cluster", "status", "--data-dir", nodes.dir(2).to_str().unwrap()]).unwrap();
     assert!(status.contains("is unmet") && status.contains("mars"), "{status}");
     assert_eq!(value(&client, ROWS).await, ALL_ROWS);
+}
+
+fn cluster_recover(nodes: &Nodes, on: u64, arguments: &[&str]) -> Result<String, String> {
+    run(&[&["cluster", "recover", "--data-dir", nodes.dir(on).to_str().unwrap()], arguments].concat())
+}
+
+#[tokio::test]
+async fn ranges_of_a_lost_region_go_on_from_their_learner_or_empty() {
+    let (mut nodes, client) = table_in_us().await;
+    value(&client, "ALTER TABLESPACE us SET (regions = 'us,eu')").await;
+    value(&client, "CREATE TABLESPACE only_us WITH (regions = 'us', replicas = 1)").await;
+    value(&client, "CREATE TABLE lost (k int PRIMARY KEY) TABLESPACE only_us; INSERT INTO lost VALUES (1)")
+        .await;
+    becomes(&client, VOTERS, "2 true").await;
+    becomes(
+        &client,
+        "SELECT DISTINCT voters || learners FROM pg_ranges WHERE 'lost' = ANY (tables::text[])",
+        "{3}",
+    )
+    .await;
+    assert_eq!(value(&client, "SELECT k FROM lost WHERE k = 1").await, "1");
+    assert!(cluster_recover(&nodes, 1, &["--lost-nodes=3"]).unwrap_err().contains("node 3 is live"));
+
+    nodes.kill(3);
+    assert_eq!(error(&client, "UPDATE t SET v = v WHERE k = 1").await, "58000");
+    let report = cluster_recover(&nodes, 2, &["--lost-nodes=3"]).unwrap();
+    assert!(
+        ["keeps what node", "loses all its rows", "Nothing was changed"].iter().all(|it| report.contains(it)),
+        "{report}"
+    );
+    cluster_recover(&nodes, 2, &["--lost-nodes=3", "--accept-data-loss"]).unwrap();
+    nodes.admin(2, &["decommission", "3"]).unwrap();
+    for _ in 0..2 {
+        assert_eq!(nodes.value(2, ROWS).await, ALL_ROWS);
+        assert_eq!(nodes.value(2, "UPDATE t SET v = v WHERE k = 1 RETURNING v").await, "1");
+        assert_eq!(nodes.value(2, "SELECT count(*) FROM lost WHERE k = 1").await, "0");
+        nodes.running.clear();
+        (1..=2).for_each(|id| nodes.start(id));
+    }
+}
+
+#[tokio::test]
+async fn every_node_writes_its_share_of_a_backup_that_restores_on_one() {
+    const SUM: &str = "SELECT count(*) || ' ' || sum(hashtext(k || v)) FROM big";
+    let (mut nodes, location) = (Nodes::three(OPTIONS).await, tempfile::tempdir().unwrap());
+    let (client, location) = (nodes.client(1).await, location.path().to_str().unwrap());
+    value(&client, "CREATE TABLE big (k int PRIMARY KEY, v text) WITH (replicas = 1)").await;
+    value(&client, "SELECT pg_split_range('big', n) FROM generate_series(1000, 5000, 1000) n").await;
+    let text = "(SELECT string_agg(md5(n || ' ' || m), '') FROM generate_series(1, 100) m)";
+    for first in [0, 1000, 2000, 3000, 4000, 5000] {
+        value(
+            &client,
+            &format!("INSERT INTO big SELECT n, {text} FROM generate_series({first}, {first} + 999) n"),
+        )
+        .await;
+    }
+    let holders = "SELECT count(DISTINCT voters) || ' ' || bool_and(state = 'ok' AND bytes > 1 << 20) \
+                   FROM pg_ranges WHERE 'big' = ANY (tables::text[])";
+    becomes(&client, holders, "3 true").await;
+
+    let backup = format!("BACKUP CLUSTER TO '{location}' WITH (incremental)");
+    value(&client, &backup).await;
+    for id in [2, 3] {
+        assert!(nodes.running[&id].log().contains("has written a share of a backup"), "node {id}");
+    }
+    // Around the bounds of the shares, which then move.
+    value(&client, "DELETE FROM big WHERE k % 1000 IN (0, 999); UPDATE big SET v = 'new' WHERE k % 500 = 7")
+        .await;
+    value(&client, "SELECT pg_split_range('big', 2503)").await;
+    becomes(&client, holders, "3 true").await;
+    value(&client, &backup).await;
+    let sum = value(&client, SUM).await;
+    value(&client, &format!("RESTORE DATABASE postgres AS copy FROM '{location}'")).await;
+    let copy = connect(nodes.running[&2].login().dbname("copy")).await.unwrap();
+    assert_eq!(value(&copy, SUM).await, sum);
+
+    nodes.running.clear();
+    run(&["backup", "verify", location]).unwrap();
+    let mut restored = Nodes::new(OPTIONS);
+    run(&["restore", "--from", location, "--data-dir", restored.dir(1).to_str().unwrap()]).unwrap();
+    restored.start(1);
+    assert_eq!(restored.value(1, SUM).await, sum);
+}
+
+#[tokio::test]
+async fn a_gateway_reads_a_stale_snapshot_only_where_a_query_allows_it() {
+    let mut nodes = Nodes::new(&["--insecure", "--spread=always"]);
+    (1..=3).for_each(|id| nodes.start(id));
+    nodes.have_voters(&[1, 2, 3]).await;
+    let writer = nodes.client(1).await;
+    value(&writer, "CREATE TABLE t (k int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0)").await;
+    becomes(&writer, "SELECT count(*) FROM pg_nodes WHERE gateway", 2).await;
+    let reader = nodes.client(2).await;
+    value(&reader, "SET phantom.read_from = any; SET phantom.max_staleness = '5min'").await;
+    let read = "SELECT v FROM t WHERE k = 1";
+    let mut written = String::new();
+    // The first snapshot is closed in the background.
+    for _ in 0..200 {
+        written = value(&writer, "UPDATE t SET v = v + 1 RETURNING v").await;
+        if value(&reader, read).await != written {
+            break;
+        }
+    }
+    assert_ne!(value(&reader, read).await, written);
+    assert_eq!(value(&reader, &format!("{read} FOR SHARE")).await, written);
+    value(&reader, "BEGIN").await;
+    assert_eq!(value(&reader, read).await, written);
+    value(&reader, "COMMIT").await;
+    value(&writer, "ALTER TABLE t ADD w int").await;
+    assert_eq!(value(&reader, read).await, written);
 }

@@ -119,6 +119,7 @@ fn the_round_trips_of_reads_and_row_locks() {
         assert_eq!(places.map(|(node, range)| lock(cluster, node, &key(range, 0))), costs);
         let many = |range| Vec::from_iter((0..1000).map(|n| key(range, n)));
         assert_eq!(places.map(|(node, range)| read(cluster, node, &many(range))), costs);
+        assert_eq!(read(cluster, gateway, &many(2)), (1, 2), "by now the gateways have a channel");
         let snapshots = [leader, gateway].map(|node| cost(cluster, node, cluster.db(node).refresh()));
         assert_eq!(snapshots, [(0, 0), (1, 2)]);
     });

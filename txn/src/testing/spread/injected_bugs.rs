@@ -4,7 +4,7 @@ use super::cluster::Cluster;
 use super::commits::{Fault, fault_at_each_message};
 use super::leases::{Change, read_after};
 use super::workload::Mix;
-use super::{locks, moves, run, storms};
+use super::{direct, locks, moves, run, storms};
 use crate::Isolation;
 use crate::injected::Bug;
 
@@ -24,6 +24,11 @@ fn counters(cluster: &mut Cluster) {
 #[test]
 fn stale_snapshots() {
     caught(Bug::StaleSnapshots, &["stale read"], counters);
+}
+
+#[test]
+fn direct_snapshots_stale() {
+    caught(Bug::DirectSnapshotsStale, &["stale read"], direct::reads_see_the_last_commit);
 }
 
 #[test]

@@ -23,7 +23,7 @@ impl Change {
 }
 
 /// A READ COMMITTED statement that reads one row.
-fn select(cluster: &mut Cluster, node: NodeId, key: &Key) -> Bytes {
+pub(super) fn select(cluster: &mut Cluster, node: NodeId, key: &Key) -> Bytes {
     let db = cluster.db(node);
     let row = cluster.on(node, async {
         db.refresh_for(&[span_of(key)]).await?;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
 use cluster::placement::{Policy, Replicas};
@@ -11,6 +12,7 @@ use simulator::world::{MS, SECOND, World};
 use storage::engine::{Engine as _, Iter as _, ReadMode, Snapshot as _, Space};
 
 use super::cluster::{Cluster, TIMEOUT, holds, split};
+use super::leases::select;
 use super::storms::{assert_covers, calm, storm};
 use super::workload::Mix;
 use super::{key, passes_on, seeds, table};
@@ -65,7 +67,7 @@ impl Cluster {
         self.db(self.meta_leader()).ranges().find(key).expect("ranges tile the keys").voters()
     }
 
-    fn write(&mut self, node: NodeId, keys: &[Key], row: &'static str) {
+    pub(super) fn write(&mut self, node: NodeId, keys: &[Key], row: &'static str) {
         let txn = self.update(node, keys, row);
         self.on(node, txn.commit()).expect("a commit without faults");
     }
@@ -113,6 +115,43 @@ fn every_node_reads_and_writes_ranges_that_it_does_not_store() {
                 assert_eq!(cluster.has_rows_of(node, &key), cluster.voters(&key).contains(&node));
             }
         }
+    });
+}
+
+/// Returns a row of a range that the meta leader does not store, and one of its voters.
+pub(super) fn remote_row(cluster: &mut Cluster) -> (Key, NodeId) {
+    cluster.place();
+    cluster.set_policy(Policy { replicas: Replicas::Count(1), ..Policy::default() });
+    cluster.await_replicas(1);
+    let held = one_key_a_range().into_iter().map(|key| (cluster.voters(&key)[0], key));
+    let (holder, key) =
+        held.max_by_key(|(holder, _)| *holder != cluster.meta_leader()).expect("there are three");
+    (key, holder)
+}
+
+#[test]
+fn the_meta_leader_caches_the_rows_that_it_writes_without_a_replica() {
+    passes_on(NODES, seeds(4), |cluster| {
+        let ((row, _), leader) = (remote_row(cluster), cluster.meta_leader());
+        cluster.write(leader, std::slice::from_ref(&row), "first");
+        let misses = |cluster: &Cluster| cluster.db(leader).metrics().cache_misses;
+        let before = misses(cluster);
+        cluster.write(leader, std::slice::from_ref(&row), "second");
+        assert_eq!((select(cluster, leader, &row), misses(cluster)), ("second".into(), before));
+    });
+}
+
+#[test]
+fn the_meta_leader_sees_the_commits_of_a_range_that_returns_without_a_replica() {
+    passes_on(NODES, seeds(4), |cluster| {
+        let ((row, holder), leader) = (remote_row(cluster), cluster.meta_leader());
+        cluster.write(leader, std::slice::from_ref(&row), "cached");
+        cluster.services.placer_pause.store(60 * SECOND, Relaxed);
+        cluster.run_for(100 * MS);
+        cluster.move_leader(&row, holder);
+        cluster.write(holder, std::slice::from_ref(&row), "unheard");
+        cluster.move_leader(&row, leader);
+        assert_eq!(select(cluster, leader, &row), "unheard");
     });
 }
 
@@ -212,6 +251,13 @@ fn isolation_holds_in_storms_while_replicas_move() {
         passes_on(NODES, [seed].into_iter(), move |cluster| storm(cluster, mix, isolation))
     });
     assert_covers(&Vec::from_iter(runs), &COVERED);
+}
+
+/// In this storm a new meta leader fails to roll a commit back at its first attempt.
+#[test]
+fn a_range_stays_closed_until_its_incomplete_commit_is_rolled_back() {
+    let (mix, isolation) = kind_of(35);
+    passes_on(NODES, 35..36, |cluster| storm(cluster, mix, isolation));
 }
 
 #[test]

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use cluster::rpc::Channel;
 use cluster::{Gateway, Leader, Lease, Leaseholder, NoHandler, Node, NodeId, Term};
-use futures::future::{join, select};
+use futures::FutureExt;
+use futures::future::{join, ready, select};
 use parking_lot::Mutex;
 use simulator::tasks::Runtime;
 use simulator::world::MS;
@@ -33,6 +35,10 @@ pub(super) struct Services {
     pub(super) bug: Option<Bug>,
     /// `None`: no range is placed.
     pub(super) placements: Mutex<Option<Placements>>,
+    /// Microseconds that the placer adds to its interval.
+    pub(super) placer_pause: AtomicU64,
+    /// As in a cluster that is not spread.
+    pub(super) has_no_gateways: AtomicBool,
     pub(super) open: Mutex<BTreeMap<NodeId, Service>>,
 }
 
@@ -73,6 +79,7 @@ pub(super) async fn run(node: Arc<Node>, services: Arc<Services>) {
             // Either role fails only when its lease or its channel ends.
             match (node.leader(), leaseholder) {
                 (Some(leader), _) => drop(lead(&node, leader, &services).await),
+                _ if services.has_no_gateways.load(Relaxed) => {}
                 (_, Leaseholder::At(leader, term)) if node.is_caught_up() && !node.has_full_disk() => {
                     follow(&node, leader, term, &services).await;
                 }
@@ -89,8 +96,9 @@ async fn accept(node: NodeId, services: &Services) {
     let runtime = Runtime::current().expect("a task runs in a process");
     loop {
         let (channel, term) = runtime.accept().await;
-        match services.of(node).filter(|it| it.lease.term() == term && it.db.epoch() == 0) {
-            Some(service) => service.db.serve_gateway(&channel),
+        match services.of(node).filter(|it| it.lease.term() == term) {
+            Some(service) if service.db.epoch() == 0 => service.db.serve_gateway(&channel),
+            Some(service) => service.db.serve_direct(&channel),
             None => channel.close(),
         }
     }
@@ -107,7 +115,7 @@ async fn lead(node: &Arc<Node>, leader: Leader, services: &Services) -> Result<(
     );
     let place = async {
         loop {
-            sleep(RETRY_INTERVAL).await;
+            sleep(RETRY_INTERVAL + services.placer_pause.load(Relaxed)).await;
             let placements = services.placements.lock().clone();
             if let Some(placements) = placements {
                 // It fails only when the lease ends.
@@ -138,6 +146,10 @@ async fn serve_epoch(
     services: &Services,
 ) -> Result<()> {
     let db = TxnDb::join(gateway.clone(), channel.clone(), Limits::default()).await?;
+    let term = gateway.lease().term();
+    db.dial_gateways_with(Box::new(move |to| {
+        ready(Runtime::current().map(|runtime| runtime.dial(to, term))).boxed()
+    }));
     let service =
         Service { node: node.clone(), db, lease: gateway.lease().clone(), restored: Arc::default() };
     let _offered = Offered::new(services, service);

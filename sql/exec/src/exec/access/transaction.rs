@@ -157,6 +157,11 @@ impl TxnHandle {
         }
     }
 
+    /// The statement that has just begun only reads, and does so in this view.
+    pub fn read_in(&mut self, view: ReadView) {
+        self.view = Some(view);
+    }
+
     /// Goes on with the snapshot of a statement, though a lock has opened the store's transaction since.
     pub fn keep_snapshot(&mut self, outer: OuterStatement) {
         if !self.has_statement() {

@@ -13,8 +13,12 @@ const LIGHTEST: u64 = 10;
 impl SqlNode {
     /// Splits every range of tables that holds more than `max` bytes, once. To be called periodically; reads the engine.
     pub async fn split_by_size(&self, max: u64) -> Result<()> {
-        let mut groups = None;
+        let (mut groups, placed) = (None, self.db.placed_ranges());
         for range in self.db.ranges().overlapping(&txn::lasting()) {
+            // The placer has measured it since its last writes, or soon will.
+            if placed.get(&range.range).and_then(|status| status.bytes).is_some_and(|bytes| bytes <= max) {
+                continue;
+            }
             let bytes = self.bytes(&range.spans).await?;
             if bytes <= max {
                 continue;

@@ -1,0 +1,107 @@
+//! `phantomdb cluster recover`: finds the placed ranges that some lost nodes have left without a majority, and resets each to its
+//! best remaining replica (`driver::placed::reset`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::try_join_all;
+
+use super::admin::later;
+use super::request::{LostRange, Reply};
+use super::{Net, Rejection};
+use crate::descriptor::Role;
+use crate::driver::Change;
+use crate::members::MemberState;
+use crate::placement::Condition;
+use crate::{Descriptor, Leader, NodeId};
+
+/// Of one request. Each takes a round trip and a checkpoint.
+const MAX_RESETS: usize = 64;
+/// A node reports a reset with the next survey.
+const RESET_TIMEOUT: Duration = Duration::from_secs(4);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+impl Net {
+    /// Without `accepts_loss` it changes nothing.
+    pub(super) async fn recover_ranges(
+        &self,
+        leader: &Leader,
+        lost_nodes: &[NodeId],
+        accepts_loss: bool,
+    ) -> Result<Reply, Rejection> {
+        lost_nodes.iter().try_for_each(|node| check_is_down(leader, *node))?;
+        let mut ranges = Vec::from_iter(leader.ranges().all().into_values());
+        ranges.retain(|range| range.is_placed() && lacks_majority(range, lost_nodes));
+        let further = ranges.split_off(ranges.len().min(MAX_RESETS)).len() as u64;
+        let lost = try_join_all(ranges.iter().map(|range| survey(leader, range, lost_nodes))).await?;
+        if accepts_loss {
+            for node in lost_nodes {
+                self.set_state(leader, *node, MemberState::Decommissioning, true).await?;
+            }
+            try_join_all(ranges.iter().zip(&lost).map(|(range, lost)| reset(leader, range, lost.survivor)))
+                .await?;
+            // The layer above may remember lost rows, and waits for lost commits. The next lease begins from what is there.
+            if further == 0 && !lost.is_empty() {
+                leader.hand_over();
+            }
+        }
+        Ok(Reply::LostRanges { ranges: lost, further })
+    }
+}
+
+fn check_is_down(leader: &Leader, node: NodeId) -> Result<(), Rejection> {
+    let never = |why| Err(Rejection::Never(format!("node {} {why}", node.0)));
+    match leader.members().get(node) {
+        None => never("is not a member of this cluster"),
+        _ if node == leader.id() || leader.followers().get(&node).is_some_and(|it| it.is_live) => {
+            never("is live")
+        }
+        _ => Ok(()),
+    }
+}
+
+/// In either half of a joint configuration.
+fn lacks_majority(range: &Descriptor, lost_nodes: &[NodeId]) -> bool {
+    [Role::Incoming, Role::Outgoing].into_iter().any(|role| {
+        let voters = range.nodes(&[Role::Voter, role]);
+        voters.iter().filter(|node| !lost_nodes.contains(node)).count() <= voters.len() / 2
+    })
+}
+
+/// Asks all other replicas, learners too, how far they have applied.
+async fn survey(
+    leader: &Leader,
+    range: &Arc<Descriptor>,
+    lost_nodes: &[NodeId],
+) -> Result<LostRange, Rejection> {
+    let mut others = Vec::from_iter(range.replicas.iter().map(|replica| replica.node));
+    others.retain(|node| !lost_nodes.contains(node));
+    let (reads, range) = (leader.reads().clone(), range.clone());
+    let ask_all = move || {
+        let mut states = vec![];
+        for node in others {
+            let silent = || {
+                let (node, range) = (node.0, range.range.0);
+                Rejection::Never(format!(
+                    "node {node} stores range {range} and does not respond: start it, or name it too"
+                ))
+            };
+            states.extend(reads.applied_at(node, &range).ok_or_else(silent)?.map(|index| (index, node)));
+        }
+        Ok(LostRange { range: range.range.0, survivor: states.into_iter().max().map(|(_, node)| node) })
+    };
+    tokio::task::spawn_blocking(ask_all).await.map_err(later)?
+}
+
+async fn reset(leader: &Leader, range: &Descriptor, survivor: Option<NodeId>) -> Result<(), Rejection> {
+    let live = leader.node_views().into_iter().find(|node| node.condition == Condition::Live);
+    let node = survivor.or(live.map(|node| node.id)).ok_or_else(|| later("no node can take a range"))?;
+    leader.change(range, Change::Reset(node)).await.map_err(later)?;
+    let is_reset = async {
+        while leader.ranges().get(range.range).is_some_and(|now| now.version == range.version) {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    let late = |_| later(format!("node {} has not taken range {} yet", node.0, range.range.0));
+    tokio::time::timeout(RESET_TIMEOUT, is_reset).await.map_err(late)
+}
