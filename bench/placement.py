@@ -1,11 +1,14 @@
-"""Placed ranges on real nodes of one machine: rebalancing under load, latency across regions, and the cost of idle ranges.
+"""Placed ranges on real nodes of one machine: rebalancing under load, latency across regions, the cost of idle ranges, a
+database that is larger than a disk, and a rolling upgrade.
 
-Needs Linux, psql and pgbench. Usage: placement.py BINARY [rebalance] [regions] [idle] [--ranges N]
+Needs Linux, psql and pgbench. Usage: placement.py BINARY [rebalance] [regions] [idle] [--ranges N] [large] [upgrade --old BINARY]
+`large` mounts small file systems, and so needs root.
 """
 
 import argparse
 import os
 import re
+import shutil
 import socket
 import statistics
 import subprocess
@@ -13,10 +16,13 @@ import tempfile
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, suppress
+from itertools import count, takewhile
 from pathlib import Path
 
 TIMEOUT_SECONDS = 600
 RATE = 100
+DISK_MIB = 700
 PLACED = "pg_ranges WHERE placement <> 'global'"
 SHARES = f"""SELECT node, sum(bytes), count(*) FILTER (WHERE leader = node)
              FROM (SELECT * FROM {PLACED}) r, unnest(voters) node GROUP BY 1 ORDER BY 1"""
@@ -49,16 +55,21 @@ class Cluster:
         self.binary, self.directory = binary, directory
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
         self.ports: dict[int, int] = {}
+        self.memory = "1GiB"
         self.join: list[str] = []
+        self.options: dict[int, list[str]] = {}
 
     def add(self, *options: str) -> None:
         node, rpc = len(self.ports) + 1, f"127.0.0.1:{free_port()}"
         self.ports[node] = free_port()
         self.join.append(rpc)
-        command = [self.binary, "start", "--insecure", "--memory=1GiB", f"--data-dir={self.directory}/{node}"]
-        command += [f"--sql-addr=127.0.0.1:{self.ports[node]}", "--http-addr=127.0.0.1:0"]
-        command += [f"--rpc-addr={rpc}", f"--join={self.join[0]}", *options]
-        with open(self.directory / f"{node}.log", "wb") as log:
+        addresses = [f"--sql-addr=127.0.0.1:{self.ports[node]}", "--http-addr=127.0.0.1:0", f"--rpc-addr={rpc}"]
+        self.options[node] = [f"--data-dir={self.directory}/{node}", *addresses, f"--join={self.join[0]}", *options]
+        self.start(node)
+
+    def start(self, node: int) -> None:
+        command = [self.binary, "start", "--insecure", f"--memory={self.memory}", *self.options[node]]
+        with open(self.directory / f"{node}.log", "ab") as log:
             self.processes[node] = subprocess.Popen(command, stdout=log, stderr=log)
         wait_until(lambda: self.sql("SELECT 1", node) == "1")
 
@@ -110,7 +121,8 @@ def under_load(cluster: Cluster, name: str, step: Callable[[], object]) -> None:
 
 
 def rebalance(cluster: Cluster) -> None:
-    options = ("--replace-after=5s",)
+    # The default rate is for nodes with a machine each.
+    options = ("--replace-after=5s", "--snapshot-rate=1MiB")
     for _ in range(3):
         cluster.add(*options)
     cluster.run(1, "pgbench", "-iq", "-s10", "-IdtpG")
@@ -176,22 +188,86 @@ def idle(cluster: Cluster, ranges: int) -> None:
     print(f"the meta leader dies: a commit after {first:.1f} s, a scan of all ranges after {first + rest:.1f} s")
 
 
+def large(cluster: Cluster) -> None:
+    """The rows do not compress, and have three replicas."""
+    disks = [cluster.directory / str(node) for node in range(1, 10)]
+    checksum = "SELECT count(*), sum(hashtext(md5(v))), sum(length(v)) >> 20 FROM t"
+    # Memtables, and the files of their compactions, have to be small beside such a disk.
+    cluster.memory = "256MiB"
+    with ExitStack() as mounts:
+        for disk in disks:
+            disk.mkdir()
+            subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_MIB}M", "tmpfs", disk], check=True)
+            mounts.callback(subprocess.check_call, ["umount", "--lazy", str(disk)])
+            cluster.add("--range-size=32MiB", "--gc-ttl=5s")
+        in_large, began = "\\c large\n", time.monotonic()
+        cluster.sql(f"CREATE DATABASE large;{in_large}CREATE TABLE t (k int PRIMARY KEY, v bytea)")
+        for first in range(0, 1100 * DISK_MIB, 2000):
+            rows = "".join(f"{k}\t\\\\x{os.urandom(1024).hex()}\n" for k in range(first, first + 2000))
+            cluster.run(1, "psql", "large", "-Xc", "COPY t FROM STDIN", text=rows)
+        loaded, expected = time.monotonic(), cluster.sql(in_large + checksum)
+        cluster.sql(f"BACKUP DATABASE large TO '{cluster.directory}/backups'; DROP DATABASE large")
+        backed_up = time.monotonic()
+        wait_until(lambda: all(shutil.disk_usage(disk).used < DISK_MIB << 18 for disk in disks), pause=2)
+        emptied = time.monotonic()
+        cluster.sql(f"RESTORE DATABASE large FROM '{cluster.directory}/backups'")
+        times = f"load {loaded - began:.0f} s, backup {backed_up - loaded:.0f} s, restore {time.monotonic() - emptied:.0f} s"
+        if cluster.sql(in_large + checksum) != expected:
+            raise AssertionError("the table has changed")
+        print(f"{expected.split('|')[2]} MiB of rows on nine disks of {DISK_MIB} MiB: {times}; the checksums agree")
+
+
+def upgrade(cluster: Cluster, old: str) -> None:
+    """A client writes through the nodes in turn all the while."""
+    new, cluster.binary = cluster.binary, old
+    for _ in range(5):
+        cluster.add()
+    cluster.run(1, "pgbench", "-iq", "-s2")
+    cluster.sql("CREATE TABLE acknowledged (k int PRIMARY KEY)")
+    checksum, cluster.binary = cluster.sql(CHECKSUM), new
+
+    def roll() -> None:
+        for node in range(1, 6):
+            cluster.processes[node].terminate()
+            cluster.processes[node].wait()
+            cluster.start(node)
+        cluster.sql("SELECT pg_split_range('pgbench_accounts', aid) FROM generate_series(20000, 180000, 20000) aid")
+        wait_until(lambda: len(cluster.shares()) == 5 and cluster.is_settled(), pause=1)
+
+    rolled, acknowledged = ThreadPoolExecutor().submit(roll), []
+    for key in takewhile(lambda _: not rolled.done(), count()):
+        with suppress(subprocess.CalledProcessError):
+            cluster.run(key % 5 + 1, "pgbench", "-n", "-t5")
+            acknowledged.append(cluster.sql(f"INSERT INTO acknowledged VALUES ({key}) RETURNING k", key % 5 + 1))
+    rolled.result()
+    for node in range(1, 6):
+        is_whole = set(acknowledged) <= set(cluster.sql("TABLE acknowledged", node).split())
+        if not is_whole or cluster.sql(CHECKSUM, node) != checksum or cluster.sql(BALANCES, node) != "t":
+            raise AssertionError(f"node {node} lacks commits")
+    print(f"five nodes upgraded and placed; all {6 * len(acknowledged)} acknowledged commits add up")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary")
     parser.add_argument("parts", nargs="*", default=["rebalance", "regions", "idle"])
-    parser.add_argument("--ranges", type=int, default=1000)
+    parser.add_argument("--ranges", type=int, default=5000)
+    parser.add_argument("--old", help="the binary to upgrade from")
     arguments = parser.parse_args()
     parts: dict[str, Callable[[Cluster], None]] = {
         "rebalance": rebalance,
         "regions": regions,
         "idle": lambda cluster: idle(cluster, arguments.ranges),
+        "large": large,
+        "upgrade": lambda cluster: upgrade(cluster, arguments.old),
     }
     for part in [parts[name] for name in arguments.parts]:
         with tempfile.TemporaryDirectory(dir="/var/tmp") as directory:
             cluster = Cluster(arguments.binary, Path(directory))
             try:
                 part(cluster)
+            except subprocess.CalledProcessError as error:
+                raise SystemExit(error.stderr) from error
             finally:
                 for node in list(cluster.processes):
                     cluster.kill(node)

@@ -48,9 +48,12 @@ pub async fn load(target: &Target, scale: Scale) -> Result<Duration, Error> {
     Ok(began.elapsed())
 }
 
-/// Divides PhantomDB's warehouses evenly over `ranges` ranges.
+/// Divides PhantomDB's warehouses evenly over `ranges` ranges. All of them read the items.
 pub async fn split(target: &Target, scale: Scale, ranges: i32) -> Result<(), tokio_postgres::Error> {
     let client = connect(target).await?;
+    if ranges > 1 {
+        client.batch_execute("ALTER TABLE item SET (replicas = all)").await?;
+    }
     for range in 1..ranges {
         let first = 1 + i64::from(range) * i64::from(scale.warehouses) / i64::from(ranges);
         client.execute("SELECT pg_split_range('warehouse', $1::int8)", &[&first]).await?;
