@@ -81,6 +81,11 @@ pub trait Host: Send + Sync + 'static {
         vec![]
     }
 
+    /// At the meta leader: what has keys in some spans, as an operator knows it.
+    fn contents(&self, _: &crate::SpanSet) -> Vec<String> {
+        vec![]
+    }
+
     /// The format features that this node's directory names: the first node may have had them before its cluster.
     fn needs(&self) -> Vec<String>;
 }

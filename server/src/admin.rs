@@ -55,11 +55,16 @@ pub async fn cluster(command: ClusterCommand) -> Result<(), StartError> {
 }
 
 async fn recover(operator: &Operator, lost_nodes: Vec<NodeId>, accepts_loss: bool) -> Result<(), StartError> {
-    let line = |LostRange { range, survivor }| match survivor {
-        Some(node) => {
-            format!("range {range} keeps what node {} has, and may lose its last commits\n", node.0)
-        }
-        None => format!("range {range} loses all its rows\n"),
+    let line = |LostRange { range, survivor, contents }| {
+        let fate = match survivor {
+            _ if contents.is_empty() => "holds no table".to_owned(),
+            Some(node) => format!("keeps what node {} has, and may lose its last commits", node.0),
+            None => "loses all its rows".to_owned(),
+        };
+        format!(
+            "range {range} {fate}\n{}",
+            String::from_iter(contents.iter().map(|it| format!("    {it}\n")))
+        )
     };
     loop {
         let request = async || operator.recover_ranges(lost_nodes.clone(), accepts_loss).await;
@@ -68,7 +73,10 @@ async fn recover(operator: &Operator, lost_nodes: Vec<NodeId>, accepts_loss: boo
         print(&String::from_iter(ranges.into_iter().map(line)));
         match (accepts_loss, further) {
             (true, 0) => {
-                print("Done. The lost nodes are being decommissioned: see phantomdb cluster status\n")
+                print("Done. The lost nodes are being decommissioned: see phantomdb cluster status\n");
+                print(
+                    "REINDEX the tables above before they take writes: their indexes may not match their rows.\n",
+                );
             }
             (true, _) => continue,
             (false, _) if is_none => {

@@ -95,9 +95,12 @@ fn report(node: NodeId, recovery: &Recovery) -> String {
             "may tear    the last transactions: each range keeps what it has. Check constraints and run REINDEX\n"
         }
     };
-    let lost = String::from_iter(recovery.lost.iter().map(|range| {
-        let holders = list(range.replicas.iter().map(|replica| replica.node.0).collect());
-        format!("loses       all rows of range {}, which is on nodes {holders}\n", range.range.0)
+    let losses = [("all rows", &recovery.lost), ("the newer rows", &recovery.outdated)];
+    let lost = String::from_iter(losses.into_iter().flat_map(|(rows, ranges)| {
+        ranges.iter().map(move |range| {
+            let holders = list(range.replicas.iter().map(|replica| replica.node.0).collect());
+            format!("loses       {rows} of range {}, which is on nodes {holders}\n", range.range.0)
+        })
     }));
     format!(
         "node        {}, of the voters {voters}\n\

@@ -232,6 +232,11 @@ impl Host for RpcHost {
         }
     }
 
+    fn contents(&self, spans: &cluster::SpanSet) -> Vec<String> {
+        let services = self.0.upgrade().and_then(|listener| listener.shared.role.services());
+        services.map(|it| it.sql.relations_in(spans)).unwrap_or_default()
+    }
+
     fn range_notes(&self) -> Vec<cluster::net::RangeNote> {
         let services = self.0.upgrade().and_then(|listener| listener.shared.role.services());
         services

@@ -3,7 +3,7 @@
 //! Its caller runs one round after the other, and no round waits for a range. A round
 //! 1. gives user tables ranges that are placed, and that have one policy each (`divide`);
 //! 2. plans, and takes the next steps of the `moves` that are under way;
-//! 3. `merge`s ranges: small neighbours, and new storage into the range of its table group.
+//! 3. `merge`s ranges: small neighbours, empty ones without a table, and new storage into the range of its table group.
 //!
 //! Nothing here outlives the lease. The next one plans again from the descriptors.
 
@@ -30,6 +30,8 @@ use crate::{Error, Result, TxnDb};
 const SIZE_INTERVAL: Duration = Duration::from_secs(5);
 /// It is measured again after that until it stays the same: the engine gives back the space of removed rows later.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(15);
+/// A range that has held no table for so long has no uncommitted one either, as a rule. Otherwise a merge only undoes its splits.
+const UNUSED_TIME: Duration = Duration::from_secs(10);
 /// Sizes that one round measures at most: each may take a millisecond and a round trip.
 const MAX_MEASUREMENTS: usize = 256;
 /// In one round.
@@ -64,6 +66,15 @@ pub struct RangeStatus {
     measured: Option<(u64, u64, Duration)>,
     /// The last two measurements have agreed, without a write in between.
     is_size_stable: bool,
+    /// Since when it has held no table.
+    unused_since: Option<Duration>,
+}
+
+impl RangeStatus {
+    /// Its tables were dropped or truncated, and their rows are gone.
+    fn is_abandoned(&self, now: Duration) -> bool {
+        self.bytes == Some(0) && self.unused_since.is_some_and(|since| since + UNUSED_TIME <= now)
+    }
 }
 
 #[derive(Default)]
@@ -148,12 +159,19 @@ impl Round<'_> {
                 let is_empty = |known: &RangeStatus| {
                     known.bytes == Some(0) && known.measured.is_some_and(|(_, index, _)| index == applied)
                 };
-                let policy = self.policy_of(range).unwrap_or_else(|| match &known {
+                let of_tables = self.policy_of(range);
+                let unused_since = known
+                    .as_ref()
+                    .and_then(|it| it.unused_since)
+                    .or(Some(now))
+                    .filter(|_| of_tables.is_none());
+                let policy = of_tables.unwrap_or_else(|| match &known {
+                    Some(known) if known.is_abandoned(now) => Arc::default(),
                     Some(known) if is_empty(known) && !delegated.contains_key(&range.range) => Arc::default(),
                     Some(known) => known.policy.clone(),
                     None => Arc::new(self.present_policy(range)),
                 });
-                let mut status = known.unwrap_or_default();
+                let mut status = RangeStatus { unused_since, ..known.unwrap_or_default() };
                 (status.is_settled, status.policy) = (status.is_settled && policy == status.policy, policy);
                 status.leaders = self.leaders_of(range, &status);
                 let is_due = |(version, index, at): (u64, u64, Duration)| {

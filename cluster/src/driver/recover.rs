@@ -33,6 +33,8 @@ pub struct Recovery {
     pub known_until: Ts,
     /// The placed ranges that this node does not store.
     pub lost: Vec<Arc<Descriptor>>,
+    /// Those that have left this node, but whose rows it still has as they were then.
+    pub outdated: Vec<Arc<Descriptor>>,
 }
 
 impl<W> Driver<W> {
@@ -48,7 +50,11 @@ impl<W> Driver<W> {
         let known_until = Ts(keys::get_u64(&self.engine.snapshot(), &keys::tso_limit())?.unwrap_or(0));
         let data_ranges = self.groups.len().saturating_sub(1);
         let (voters, lost) = (meta.voters(), self.lost_ranges());
-        Ok(Recovery { others, voters, data_ranges, entries, uncertain_entries, known_until, lost })
+        let is_whole_loss =
+            |range: &Descriptor| lost.iter().any(|it| (it.range, &it.spans) == (range.range, &range.spans));
+        let mut outdated = Vec::from_iter(self.shared.ranges.all().into_values());
+        outdated.retain(|range| range.is_placed() && !range.has_replica(self.node) && !is_whole_loss(range));
+        Ok(Recovery { others, voters, data_ranges, entries, uncertain_entries, known_until, lost, outdated })
     }
 
     /// With the keys that no replica of this node has. One that is behind may have some of them.

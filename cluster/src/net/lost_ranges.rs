@@ -33,7 +33,14 @@ impl Net {
         let mut ranges = Vec::from_iter(leader.ranges().all().into_values());
         ranges.retain(|range| range.is_placed() && lacks_majority(range, lost_nodes));
         let further = ranges.split_off(ranges.len().min(MAX_RESETS)).len() as u64;
-        let lost = try_join_all(ranges.iter().map(|range| survey(leader, range, lost_nodes))).await?;
+        let survivors = try_join_all(ranges.iter().map(|range| survivor(leader, range, lost_nodes))).await?;
+        let contents =
+            |range: &Descriptor| self.host.get().map(|host| host.contents(&range.spans)).unwrap_or_default();
+        let lost = Vec::from_iter(ranges.iter().zip(survivors).map(|(range, survivor)| LostRange {
+            range: range.range.0,
+            survivor,
+            contents: contents(range),
+        }));
         if accepts_loss {
             for node in lost_nodes {
                 self.set_state(leader, *node, MemberState::Decommissioning, true).await?;
@@ -69,11 +76,11 @@ fn lacks_majority(range: &Descriptor, lost_nodes: &[NodeId]) -> bool {
 }
 
 /// Asks all other replicas, learners too, how far they have applied.
-async fn survey(
+async fn survivor(
     leader: &Leader,
     range: &Arc<Descriptor>,
     lost_nodes: &[NodeId],
-) -> Result<LostRange, Rejection> {
+) -> Result<Option<NodeId>, Rejection> {
     let mut others = Vec::from_iter(range.replicas.iter().map(|replica| replica.node));
     others.retain(|node| !lost_nodes.contains(node));
     let (reads, range) = (leader.reads().clone(), range.clone());
@@ -88,7 +95,7 @@ async fn survey(
             };
             states.extend(reads.applied_at(node, &range).ok_or_else(silent)?.map(|index| (index, node)));
         }
-        Ok(LostRange { range: range.range.0, survivor: states.into_iter().max().map(|(_, node)| node) })
+        Ok(states.into_iter().max().map(|(_, node)| node))
     };
     tokio::task::spawn_blocking(ask_all).await.map_err(later)?
 }

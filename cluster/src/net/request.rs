@@ -51,11 +51,13 @@ pub(super) enum Reply {
 }
 
 /// A placed range without a majority.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LostRange {
     pub range: u64,
     /// The node with the best of its remaining replicas. `None`: all its rows are lost.
     pub survivor: Option<NodeId>,
+    /// The tables and indexes that have keys in it.
+    pub contents: Vec<String>,
 }
 
 /// A cluster as its leader sees it; without one, as far as the contacted node knows it.

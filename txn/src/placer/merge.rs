@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use cluster::descriptor::Placed;
 use cluster::driver::Change;
-use cluster::placement::{Move, Reason, Target};
+use cluster::placement::{Move, Policy, Reason, Target};
 use cluster::{Descriptor, Leader};
 use parking_lot::Mutex;
 use storage::engine::RangeId;
 
-use super::{Round, has_changed};
+use super::{RangeStatus, Round, has_changed};
 use crate::{Result, TxnDb};
 
 /// In parts of the size at which ranges split: a range has been large from a quarter on, and is small below a sixteenth. Two
@@ -82,7 +82,7 @@ impl Round<'_> {
         Ok(!merges.is_empty())
     }
 
-    /// Marks the large ranges, thaws those that an earlier lease has left frozen, and finds small neighbours.
+    /// Marks the large ranges, thaws those that an earlier lease has left frozen, and finds ranges to merge.
     async fn review_sizes(&self) -> Result<()> {
         let (sizes, delegated, max) = (self.db.placed_ranges(), self.db.leaders(), self.placements.max_bytes);
         let bytes = |range: RangeId| sizes.get(&range).and_then(|status| status.bytes);
@@ -91,6 +91,9 @@ impl Round<'_> {
             let wanted = Placed { frozen_for: None, was_large: marks.was_large || own >= max / LARGE_PART };
             if marks != wanted {
                 self.change(&range, Change::Mark(wanted)).await?;
+            }
+            if let Some(target) = self.successor(&range, &sizes) {
+                self.db.placer.merges.add(range.range, target);
             }
             // A gateway leads it for its load.
             if !marks.was_large || own >= max / SMALL_PART || delegated.contains_key(&range.range) {
@@ -108,6 +111,13 @@ impl Round<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The neighbour that takes the keys of an abandoned range. One with another policy would split them off again.
+    fn successor(&self, range: &Descriptor, all: &BTreeMap<RangeId, RangeStatus>) -> Option<RangeId> {
+        all.get(&range.range).filter(|own| own.is_abandoned(self.leader.env().mono()))?;
+        let has_default = |other: &RangeId| all.get(other).is_some_and(|it| *it.policy == Policy::default());
+        self.db.ranges().neighbours(range).into_iter().find(has_default)
     }
 
     /// Returns how much that counts as a failure.

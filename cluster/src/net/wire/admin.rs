@@ -122,6 +122,7 @@ impl Payload for Result<Reply, Rejection> {
                 let encode = |it: LostRange| proto::LostRange {
                     range: it.range,
                     survivor: it.survivor.map(|node| node.0),
+                    contents: it.contents,
                 };
                 reply::Kind::LostRanges(proto::LostRanges {
                     ranges: ranges.into_iter().map(encode).collect(),
@@ -143,8 +144,11 @@ impl Payload for Result<Reply, Rejection> {
             reply::Kind::Done(_) => Ok(Reply::Done),
             reply::Kind::Status(status) => Ok(Reply::Status(decode_status(status)?)),
             reply::Kind::LostRanges(proto::LostRanges { ranges, further }) => {
-                let decode =
-                    |it: proto::LostRange| LostRange { range: it.range, survivor: it.survivor.map(NodeId) };
+                let decode = |it: proto::LostRange| LostRange {
+                    range: it.range,
+                    survivor: it.survivor.map(NodeId),
+                    contents: it.contents,
+                };
                 Ok(Reply::LostRanges { ranges: ranges.into_iter().map(decode).collect(), further })
             }
         })

@@ -2,7 +2,7 @@
 
 use super::nodes::{Nodes, metric};
 use super::spread::{becomes, error};
-use crate::process::harness::{connect, run, value};
+use crate::process::harness::{comes, connect, run, value};
 use tokio_postgres::Client;
 
 const OPTIONS: &[&str] = &["--insecure", "--replace-after=2s"];
@@ -87,6 +87,23 @@ async fn dropped_rows_stay_in_their_region_under_another_leader() {
 }
 
 #[tokio::test]
+async fn the_ranges_of_truncated_and_dropped_tables_merge_away() {
+    let mut nodes = Nodes::new(&["--insecure", "--gc-ttl=1s"]);
+    (1..=3).for_each(|id| nodes.start(id));
+    nodes.have_voters(&[1, 2, 3]).await;
+    let client = nodes.client(1).await;
+    value(&client, "CREATE TABLE t (k int PRIMARY KEY) WITH (replicas = 1)").await;
+    for _ in 0..3 {
+        value(&client, "TRUNCATE t; INSERT INTO t VALUES (1)").await;
+        becomes(&client, VOTERS, "1 true").await;
+    }
+    value(&client, "DROP TABLE t").await;
+    let placed =
+        "SELECT string_agg(cardinality(voters)::text, ',') FROM pg_ranges WHERE placement <> 'global'";
+    becomes(&client, placed, 3).await;
+}
+
+#[tokio::test]
 async fn recover_names_the_ranges_that_it_loses_and_keeps_the_others() {
     let (mut nodes, client) = table_in_us().await;
     value(&client, "CREATE TABLE kept AS SELECT 1 AS k").await;
@@ -96,6 +113,13 @@ async fn recover_names_the_ranges_that_it_loses_and_keeps_the_others() {
         3,
     )
     .await;
+    // After a crash the node could have its old replicas again.
+    let gone: f64 =
+        value(&client, "SELECT count(*) FROM pg_ranges WHERE voters = '{3}'").await.parse().unwrap();
+    let removed =
+        async || (metric(&nodes.running[&1], "phantomdb_replicas_removed_total ") >= gone).then_some(());
+    comes("the removal of the replicas", removed).await;
+    nodes.running.remove(&1).unwrap().stop();
     nodes.running.clear();
     let report =
         run(&["recover", "--accept-data-loss", "--data-dir", nodes.dir(1).to_str().unwrap()]).unwrap();
@@ -154,7 +178,14 @@ async fn ranges_of_a_lost_region_go_on_from_their_learner_or_empty() {
     assert_eq!(error(&client, "UPDATE t SET v = v WHERE k = 1").await, "58000");
     let report = cluster_recover(&nodes, 2, &["--lost-nodes=3"]).unwrap();
     assert!(
-        ["keeps what node", "loses all its rows", "Nothing was changed"].iter().all(|it| report.contains(it)),
+        [
+            "keeps what node",
+            "loses all its rows\n    table postgres.public.lost\n",
+            "    index t_v_key of table postgres.public.t\n",
+            "Nothing was changed"
+        ]
+        .iter()
+        .all(|it| report.contains(it)),
         "{report}"
     );
     cluster_recover(&nodes, 2, &["--lost-nodes=3", "--accept-data-loss"]).unwrap();

@@ -4,13 +4,13 @@ use super::CatalogCx;
 use super::cluster::{key, number, reads_all};
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{name, named, oid};
-use crate::catalog::keys::index_prefixes;
-use crate::catalog::{Descriptor, GroupMember, TableGroup, VirtualTable};
+use crate::catalog::keys::stored_prefixes;
+use crate::catalog::{GroupMember, TableGroup, VirtualTable};
 use crate::types::{self, Datum};
 use crate::{Oid, Result};
 use std::collections::{BTreeMap, HashMap};
 use storage::engine::Span;
-use storage::key::{KeyDatum, UNLOGGED_SIDS, prefix_span, table_prefix};
+use storage::key::{KeyDatum, prefix_span};
 
 /// The keys of a table's rows, or of one of its indexes, that lie in one span of a range.
 struct Piece {
@@ -22,18 +22,10 @@ struct Piece {
 
 fn pieces(cx: &CatalogCx<'_>) -> Vec<Piece> {
     let Some(node) = &cx.session.node else { return vec![] };
-    let tables = cx.all(|object| match object {
-        Descriptor::Table(table) if table.partitioned.is_none() && table.storage_id < UNLOGGED_SIDS => {
-            Some(table)
-        }
-        _ => None,
-    });
     let mut pieces = vec![];
-    for table in tables {
-        let indexes = cx.catalog.indexes_of(table.oid).filter(|index| index.has_entries());
-        let indexes = indexes
-            .flat_map(|index| index_prefixes(table, index).into_iter().map(|it| (Some(index.oid), it)));
-        for (index, prefix) in [(None, table_prefix(table.storage_id, 0))].into_iter().chain(indexes) {
+    for table in super::constraint::tables(cx) {
+        for (index, prefix) in stored_prefixes(cx.catalog, table) {
+            let index = index.map(|index| index.oid);
             let mut rest = prefix_span(&prefix);
             while rest.lo < rest.hi
                 && let Some((route, span)) = node.db.ranges().first_part(&rest)

@@ -109,3 +109,18 @@ pub fn second_prefix(table: &TableDescriptor, index: &IndexDescriptor) -> Option
 pub fn index_prefixes(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<Vec<u8>> {
     std::iter::once(entries_prefix(table, index)).chain(second_prefix(table, index)).collect()
 }
+
+/// The prefixes of a table's rows and of each index with entries. A partitioned or temporary table has none in any range.
+pub fn stored_prefixes<'c>(
+    catalog: &'c CatalogSnapshot,
+    table: &'c TableDescriptor,
+) -> impl Iterator<Item = (Option<&'c IndexDescriptor>, Vec<u8>)> {
+    let indexes = catalog.indexes_of(table.oid).filter(|index| index.has_entries());
+    let indexes =
+        indexes.flat_map(|index| index_prefixes(table, index).into_iter().map(move |it| (Some(index), it)));
+    let is_stored = table.partitioned.is_none() && table.storage_id < storage::key::UNLOGGED_SIDS;
+    [(None, storage::key::table_prefix(table.storage_id, 0))]
+        .into_iter()
+        .chain(indexes)
+        .filter(move |_| is_stored)
+}

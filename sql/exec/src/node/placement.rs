@@ -1,8 +1,12 @@
-//! What the catalog asks of the nodes that store each key span.
+//! What the catalog asks of the nodes that store each key span, and what is in a span.
 
 use super::SqlNode;
+use crate::catalog::keys::stored_prefixes;
+use crate::catalog::schema_name;
+use crate::quote::quote_identifier;
 use std::collections::BTreeMap;
 use storage::engine::Span;
+use storage::key::prefix_span;
 use txn::SpanSet;
 use txn::placement::Policy;
 
@@ -17,5 +21,25 @@ impl SqlNode {
             }
         }
         by_policy.into_iter().map(|(policy, spans)| (spans.into_iter().collect(), policy)).collect()
+    }
+
+    /// The tables and indexes of all databases that have keys in some spans.
+    pub fn relations_in(&self, spans: &SpanSet) -> Vec<String> {
+        let mut found = vec![];
+        for catalog in self.catalog.all() {
+            let database = catalog.get(catalog.database).map_or("", |it| it.name());
+            for table in catalog.objects().filter_map(|it| catalog.table(it.oid())) {
+                let schema = schema_name(&catalog, table.schema);
+                let shown = [database, &schema, &table.name].map(quote_identifier).join(".");
+                let inside = stored_prefixes(&catalog, table).filter(|(_, it)| spans.meets(&prefix_span(it)));
+                found.extend(inside.map(|(index, _)| match index {
+                    None => format!("table {shown}"),
+                    Some(index) => format!("index {} of table {shown}", quote_identifier(&index.name)),
+                }));
+            }
+        }
+        found.sort();
+        found.dedup();
+        found
     }
 }

@@ -70,7 +70,7 @@ async fn move_all(
     tablespace: &str,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
-    assign::named(cx, tablespace)?;
+    assign::admit(cx, assign::named(cx, tablespace)?).await?;
     let catalog = cx.txn.catalog().shared().clone();
     for index in indexes.iter().filter_map(|oid| catalog.index(*oid)) {
         let may_move = !index.primary || what == Reindexed::Index;
