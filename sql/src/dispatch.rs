@@ -2,6 +2,7 @@
 //! `max_rows` are out, or the statement is done.
 //!
 //! - `function`, `procedure`: calls of user-defined functions, and CALL. `ddl`: statements without a plan, and `event_trigger` around them.
+//! - `rewritten`: the statements that rules have made of one.
 //! - `utility`: those of the session that functions can run too.
 //! - `runner`: the same for statements inside statements.
 
@@ -9,6 +10,7 @@ mod ddl;
 mod event_trigger;
 mod function;
 mod procedure;
+mod rewritten;
 mod runner;
 pub(crate) mod utility;
 
@@ -45,6 +47,7 @@ enum ExecutionState {
     Query(QueryState),
     Modify(ModifyState),
     Parts(Box<PartsState>),
+    Rewritten(Box<PartsState>),
     Ddl,
     Explain(ExplainState),
     Call,
@@ -60,6 +63,7 @@ pub fn start(plan: &Arc<Plan>, params: Vec<Datum>) -> Execution {
         PlanKind::Query(_) => ExecutionState::Query(QueryState::default()),
         PlanKind::Modify(_) => ExecutionState::Modify(ModifyState::default()),
         PlanKind::Parts(_) => ExecutionState::Parts(Box::default()),
+        PlanKind::Rewritten(_) => ExecutionState::Rewritten(Box::default()),
         PlanKind::Ddl(_) | PlanKind::Denied(_) => ExecutionState::Ddl,
         PlanKind::Explain(_) => ExecutionState::Explain(ExplainState::default()),
         PlanKind::Call(_) => ExecutionState::Call,
@@ -91,7 +95,7 @@ impl ExecutionState {
             ExecutionState::PartitionTree(state) => state.sent() == 0,
             ExecutionState::Query(state) => state.sent() == 0,
             // Its own errors say so.
-            ExecutionState::Modify(_) => true,
+            ExecutionState::Modify(_) | ExecutionState::Rewritten(_) => true,
             ExecutionState::Parts(_)
             | ExecutionState::Explain(_)
             | ExecutionState::Call
@@ -156,6 +160,9 @@ impl Execution {
             (ExecutionState::Parts(state), PlanKind::Parts(parts)) => {
                 Box::pin(modifying_cte::run(state, plan, parts, params, cx, max_rows, sink))
             }
+            (ExecutionState::Rewritten(state), PlanKind::Rewritten(steps)) => {
+                Box::pin(rewritten::run(state, plan, steps, params, cx, max_rows, sink))
+            }
             (ExecutionState::Ddl, PlanKind::Ddl(statement)) => {
                 Box::pin(ddl::run(statement, cx).map_ok(Progress::Done))
             }
@@ -217,6 +224,7 @@ fn finished_tag(kind: &PlanKind) -> String {
         | PlanKind::Parts(_)
         | PlanKind::Call(_) => "SELECT 0".into(),
         PlanKind::Modify(plan) => plan.tag(0),
+        PlanKind::Rewritten(plan) => plan.empty_tag(),
         PlanKind::Explain(_) => "EXPLAIN".into(),
         PlanKind::Procedure(_) => "CALL".into(),
         PlanKind::Ddl(_) | PlanKind::Denied(_) => String::new(),

@@ -197,6 +197,15 @@ impl Transaction {
         ts
     }
 
+    /// Makes the writes of the running statement visible to `view`, at the same snapshot.
+    pub fn advance_statement(&mut self) {
+        self.end_prefetch();
+        let limit = self.freeze();
+        if let Some(statement) = &mut self.statement {
+            statement.limit = limit;
+        }
+    }
+
     /// The running statement, for `resume_statement` after others that run inside of it.
     pub fn running_statement(&self) -> Option<Statement> {
         let running = self.statement.as_ref()?;

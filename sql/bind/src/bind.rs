@@ -13,7 +13,7 @@
 //! - `typename`: type names; `literal`: constants; `implied`: when one predicate implies another.
 //! - `select`, `with` and its `traversal`, `from` with `table_function`, `group`, `dml` with `assign`, `element` and `conflict`, `merge`:
 //!   whole statements; `stored`: those of views, `updatable` and `view_update`: changes through one; `subfield`: changes of a column's
-//!   fields; `security` and `row_security`: policies.
+//!   fields; `security` and `row_security`: policies. `rule`: rules; `written`: statements before rules, views and policies change them.
 //!
 //! One `Binder` serves one statement. Query levels nest on a stack; a column reference records how many levels up its query is.
 
@@ -48,6 +48,7 @@ mod resolve;
 mod row;
 mod row_key;
 mod row_security;
+mod rule;
 mod scope;
 mod security;
 mod select;
@@ -67,6 +68,7 @@ mod volatility;
 mod walk;
 mod window;
 mod with;
+mod written;
 mod xml;
 
 pub use coerce::{declared_type, is_polymorphic};
@@ -81,15 +83,17 @@ pub use mention::{Mentions, TextKind, mentions, stored_mentions};
 pub use names::Names;
 pub use names::function::shown as function_shown;
 pub use procedure::bind_call;
+pub use rule::bind_rule;
 pub use scope::{not_assigned, system_column_name, system_column_number, system_column_type};
 pub use security::{bind_policy, bind_policy_shown, names_in_policy, reject_silence};
-pub use stored::{bind_stored, bind_unread, rebind_stored};
-pub(crate) use stored::{bind_view_shown, bind_view_unread};
+pub use stored::{bind_body_statement, bind_stored, bind_unread, rebind_stored};
+pub(crate) use stored::{bind_definition_shown, bind_view_shown, bind_view_unread};
 pub use support::{SupportFunction, aggregate_steps, support_function};
 pub use updatable::Layer;
 pub use user_call::{concrete_function, runs_statements};
 pub use volatility::{changes, may_change, text_cast_types};
 pub use walk::{same as same_expr, same_over};
+pub(crate) use written::{Change, Definition, Written};
 
 use crate::catalog::{
     Bindings, CatalogSnapshot, Descriptor, FunctionArg, FunctionDescriptor, StoredQuery, TableDescriptor,
@@ -288,6 +292,9 @@ fn check_open_params(bound: &Bound, params: &ParamTypes) -> Result<()> {
         Bound::Modify(modify) => {
             modify.for_each_expr(&mut look);
             modify.for_each_query(0, &mut |query, _| query.for_each_expr(&mut look));
+        }
+        Bound::Rewritten(rewritten) => {
+            return rewritten.written.iter().try_for_each(|it| check_open_params(it, params));
         }
     }
     match open {
@@ -638,21 +645,9 @@ impl<'a> Binder<'a> {
     }
 
     fn statement(&mut self, tree: &ast::Statement) -> Result<Bound> {
-        match tree {
-            ast::Statement::Query(query) => match &*query.body {
-                ast::SetExpr::Insert(inner)
-                | ast::SetExpr::Update(inner)
-                | ast::SetExpr::Delete(inner)
-                | ast::SetExpr::Merge(inner) => {
-                    self.modify_with(inner, query.with.as_ref()).map(Bound::Modify)
-                }
-                _ => {
-                    let mut bound = self.query(query)?;
-                    self.finish_unknown_targets(&mut bound);
-                    Ok(Bound::Query(bound))
-                }
-            },
-            other => self.modify_with(other, None).map(Bound::Modify),
+        match self.written(tree)? {
+            Written::Query(query) => Ok(Bound::Query(query)),
+            Written::Change(change) => self.rewritten(*change),
         }
     }
 }

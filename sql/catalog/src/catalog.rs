@@ -104,6 +104,8 @@ pub struct CatalogSnapshot {
     extensions: Arc<BTreeMap<String, Oid>>,
     text_search: Arc<BTreeMap<(TextSearchKind, Oid, String), Oid>>,
     event_triggers: Arc<BTreeMap<String, Oid>>,
+    /// By relation and name.
+    rules: Arc<BTreeMap<(Oid, String), Oid>>,
     /// Built-in object -> the record of its changes.
     builtins: Arc<HashMap<(BuiltinClass, Oid), Oid>>,
     /// Table -> its indexes, in creation (OID) order.
@@ -353,6 +355,19 @@ impl CatalogSnapshot {
         })
     }
 
+    /// The rules of a relation in the order of their names, in which they fire.
+    pub fn rules_of(&self, relation: Oid) -> impl Iterator<Item = &RuleDescriptor> {
+        let from = self.rules.range((relation, String::new())..);
+        from.take_while(move |((of, _), _)| *of == relation).filter_map(|(_, oid)| self.rule(*oid))
+    }
+
+    pub fn rule(&self, oid: Oid) -> Option<&RuleDescriptor> {
+        match &**self.get(oid)? {
+            Descriptor::Rule(rule) => Some(rule),
+            _ => None,
+        }
+    }
+
     pub fn extension(&self, name: &str) -> Option<&ExtensionDescriptor> {
         match self.extensions.get(name).and_then(|oid| self.get(*oid)).map(|d| &**d) {
             Some(Descriptor::Extension(extension)) => Some(extension),
@@ -442,6 +457,7 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.text_search)
                     .insert((TextSearchKind::Dictionary, it.schema, name), oid);
             }
+            Descriptor::Rule(r) => drop(Arc::make_mut(&mut self.rules).insert((r.relation, name), oid)),
             Descriptor::Operator(_) => drop(Arc::make_mut(&mut self.operators).insert((name, oid))),
             Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).insert((s.schema, name), oid)),
             Descriptor::Collation(c) => {
@@ -512,6 +528,7 @@ impl CatalogSnapshot {
             Descriptor::TextSearchConfiguration(_) | Descriptor::TextSearchDictionary(_) => {
                 Arc::make_mut(&mut self.text_search).retain(|_, known| *known != oid);
             }
+            Descriptor::Rule(r) => drop(Arc::make_mut(&mut self.rules).remove(&(r.relation, name))),
             Descriptor::Operator(_) => drop(Arc::make_mut(&mut self.operators).remove(&(name, oid))),
             Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).remove(&(s.schema, name))),
             Descriptor::Collation(c) => drop(Arc::make_mut(&mut self.collations).remove(&(c.schema, name))),

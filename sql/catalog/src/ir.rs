@@ -18,7 +18,7 @@ pub use properties::{Properties, Rewrite};
 
 use crate::Oid;
 use crate::types::{Datum, TypeRef};
-use crate::words::{LockStrength, Privileges};
+use crate::words::{LockStrength, Privileges, TriggerEvent};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -405,6 +405,18 @@ pub struct Query {
     pub of_function: bool,
     /// The rows that row security allows, or a view with `security_barrier`: no predicate from outside may see others.
     pub secured: bool,
+    pub read_as: ReadAs,
+}
+
+/// Whose privileges the relations of a query need. Rules put the parts of several roles' statements into one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ReadAs {
+    /// Those that count in the query around it.
+    #[default]
+    Enclosing,
+    Role(Oid),
+    /// Nobody's: it is a copy of a part of `Rewritten::written`.
+    Checked,
 }
 
 /// TABLESAMPLE: a random sample of a table's rows.
@@ -780,6 +792,26 @@ pub enum ConflictAction {
 pub enum Bound {
     Query(Query),
     Modify(Modify),
+    Rewritten(Rewritten),
+}
+
+/// What rules have made of a modification.
+#[derive(Clone, Debug)]
+pub struct Rewritten {
+    /// The modifications that rules have fired on, first the statement itself. They need their privileges and locks, but do
+    /// not run.
+    pub written: Vec<Bound>,
+    /// Queries and modifications, which run one after the other. At most one has RETURNING.
+    pub steps: Vec<Bound>,
+    /// The step whose rows the command tag counts.
+    pub counted: Option<usize>,
+    pub event: TriggerEvent,
+}
+
+impl Rewritten {
+    pub fn parts(&self) -> impl Iterator<Item = &Bound> {
+        self.written.iter().chain(&self.steps)
+    }
 }
 
 impl SortKey {

@@ -5,7 +5,7 @@
 //! - `change`: writing descriptors and their names; waiting for users of a table.
 //! - one file per kind of object; `alter`, `column`, `retype` and `rename` for what happens to relations later.
 //! - `partition`, `inherit`: child tables; `partition_tree`: what the two share. `check`: CHECK constraints.
-//! - `function`, `trigger`, `event_trigger`; `extension` makes those of an extension.
+//! - `function`, `trigger`, `event_trigger`, `rule`; `extension` makes those of an extension.
 //! - `role`, `grant`, `owner`, `policy`: privileges and ownership; `setting`: session defaults.
 //! - `builtin`, `language`: what can be changed about built-in objects; `absent`: DROP of kinds that users cannot create.
 //! - `hint`: storage and replication options that change no result; `logged` is of that kind.
@@ -73,6 +73,7 @@ mod rewrite;
 mod role;
 mod routine;
 mod row_value;
+mod rule;
 pub mod saga;
 mod schema;
 mod sequence;

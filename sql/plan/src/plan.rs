@@ -14,7 +14,7 @@
 //! - `key_subquery`, `order`, `predicate`, `explain`: what both executors go by.
 //! - `inner`, `body`: plans of the statements in functions.
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
-//! - `modifying_cte`: data-modifying CTEs. `tables`: the tables a statement uses, and their locks.
+//! - `modifying_cte`: data-modifying CTEs. `rewritten`: what rules make of a statement. `tables`: the tables a statement uses, and their locks.
 //! - `call`: a user-defined function, called by a statement of its own. `cursor`: queries whose rows know their places.
 //! - `cost_class`: what takes long though it touches few rows. `follower_safe`: what another node can run. `outline`: a plan in one line.
 //! - `footprint`: what a statement reads at its snapshot.
@@ -54,6 +54,7 @@ pub mod prepare;
 mod prune;
 mod pull_up;
 mod query;
+mod rewritten;
 mod select;
 mod size;
 mod table_read;
@@ -103,6 +104,7 @@ pub use prune::Pruning;
 pub use prune::carried_to;
 pub use pull_up::{narrow_shared_ctes, pull_up};
 pub use query::{QueryPlan, RowRun};
+pub use rewritten::RewrittenPlan;
 pub use select::SelectPlan;
 pub use select::plan_select;
 pub(crate) use select::sequence_calls;
@@ -157,6 +159,8 @@ pub enum PlanKind {
     Modify(Box<ModifyPlan>),
     /// Data-modifying CTEs, with the statement around them.
     Parts(Box<PartsPlan>),
+    /// A modification that has fired rules.
+    Rewritten(Box<RewrittenPlan>),
     Ddl(Box<Statement>),
     Explain(Box<ExplainPlan>),
     /// The role may not run it. PostgreSQL says so when the statement starts, not when it is prepared.

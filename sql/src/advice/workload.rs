@@ -98,6 +98,8 @@ fn calls_functions(bound: &Bound) -> bool {
     match bound {
         Bound::Query(query) => query.for_each_query(0, &mut visit),
         Bound::Modify(modify) => modify.for_each_query(0, &mut visit),
+        // It gets no advice.
+        Bound::Rewritten(_) => {}
     }
     calls
 }

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::bind::ParamTypes;
 use crate::exec::access::instrument::Instrument;
-use crate::exec::access::{ExecContext, Progress, RowSink, is_for_follower};
+use crate::exec::access::{Discard, ExecContext, Progress, RowSink, is_for_follower};
 use crate::exec::query::{QueryRun, query_planning};
 use crate::expr::{CallContext, EvalContext};
 use crate::ir::CteBody;
@@ -211,11 +211,21 @@ async fn steps(
         PlanKind::Modify(modify) => point::modify(explain, modify, params, cx).await,
         PlanKind::Query(plan) => query::query(explain, plan, params, cx).await,
         PlanKind::Parts(plan) => Box::pin(parts(explain, plan, params, cx)).await,
+        PlanKind::Rewritten(_) => Box::pin(rewritten(explain, params, cx)).await,
         PlanKind::Call(call) => Ok(actual::measured(Node::new("Result"), explain.result(&**call))),
         PlanKind::Ddl(_) | PlanKind::Procedure(_) => Ok(Node { is_unmeasured: true, ..Node::new("Result") }),
         PlanKind::Denied(error) => Err(error.clone()),
         PlanKind::Explain(_) => Err(SqlError::not_built("EXPLAIN of a statement of this kind")),
     }
+}
+
+/// The statements that rules have made, in the order in which they run.
+async fn rewritten(explain: &Explaining<'_>, params: &[Datum], cx: &mut ExecContext<'_>) -> Result<Node> {
+    let mut children = vec![];
+    for step in &explain.of.steps {
+        children.push(tree(&Explaining { of: step, ..*explain }, params, cx).await?);
+    }
+    Ok(Node { children, is_unmeasured: true, ..Node::new("Rules") })
 }
 
 /// A statement over its data-modifying CTEs.
@@ -246,16 +256,4 @@ async fn parts(
     ctes.sort_by_key(|(index, _)| *index);
     root.children.splice(0..0, ctes.into_iter().map(|(_, node)| node));
     Ok(root)
-}
-
-struct Discard;
-
-impl RowSink for Discard {
-    fn row(&mut self, _: &[Datum]) -> Result<()> {
-        Ok(())
-    }
-
-    fn is_full(&self) -> bool {
-        false
-    }
 }

@@ -20,10 +20,9 @@ use super::statements::Prepared;
 use crate::dispatch::utility;
 use crate::error::Notice;
 use crate::ir::OutputColumn;
-use crate::privilege::Object;
 use crate::privilege::member::{CHECKPOINT, has_privileges_of};
 use crate::syntax::backup::BackupStatement;
-use crate::syntax::{Body, Discard, RequiredPrivilege, SessionStatement, Statement};
+use crate::syntax::{Body, Discard, SessionStatement, Statement};
 use crate::types::{Datum, TypeRef};
 use crate::words::Ending;
 use crate::{Oid, Result, SqlError, SqlState, settings};
@@ -103,10 +102,7 @@ impl Session {
                     Box::pin(self.finish_prepared(gid, Ending::Rollback)).await
                 }
                 SessionStatement::SetSnapshot(id) => self.import_snapshot(id),
-                SessionStatement::NotBuilt { what, takes } => {
-                    takes.as_ref().map_or(Ok(()), |right| self.require(right))?;
-                    Err(SqlError::not_built(what))
-                }
+                SessionStatement::NotBuilt(what) => Err(SqlError::not_built(what)),
                 SessionStatement::SetConstraints { names, deferred } => {
                     Box::pin(self.set_constraints(names.as_deref(), *deferred)).await
                 }
@@ -171,22 +167,14 @@ impl Session {
         self.notices.push(Notice { severity: "WARNING", error: SqlError::new(code, message) });
     }
 
-    /// 42501 without the privilege.
-    fn require(&mut self, right: &RequiredPrivilege) -> Result<()> {
-        let info = self.info()?;
-        let message = match right {
-            RequiredPrivilege::Superuser(_) if info.superuser => return Ok(()),
-            RequiredPrivilege::Superuser(what) => format!("permission denied to {what}"),
-            RequiredPrivilege::Table(name) => {
-                let found = utility::relation(&info.catalog, &info, name)?;
-                let owner = Object::of(&found).map_or(Oid::NONE, |object| object.owner);
-                if has_privileges_of(&info.catalog, info.role, owner) {
-                    return Ok(());
-                }
-                format!("must be owner of table {}", found.name())
+    /// 42501 for other roles.
+    fn require_superuser(&mut self, action: &str) -> Result<()> {
+        match self.info()?.superuser {
+            true => Ok(()),
+            false => {
+                Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied to {action}")))
             }
-        };
-        Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
+        }
     }
 
     fn checkpoint(&mut self) -> Result<Outcome> {

@@ -6,7 +6,7 @@
 //! - `alter`: ALTER of relations, types, domains, schemas and databases.
 //! - `function`: functions, DO; `trigger`, `event_trigger`; `options`: function attributes.
 //! - `parameters`: aggregates, collations, range types. `cast`, `operator`, `text_search`.
-//! - `policy`: policies of tables, `statistics`: extended statistics. `saga`: sagas.
+//! - `policy`: policies of tables, `rule`: rules, `statistics`: extended statistics. `saga`: sagas.
 //! - `schema`: a schema with its first objects. `tablespace`: tablespaces.
 //! - `absent`: kinds of objects that users cannot create.
 //! - here: DROP, COMMENT, REINDEX, REFRESH, and what all parsers share.
@@ -22,6 +22,7 @@ mod options;
 mod parameters;
 mod partition;
 mod policy;
+mod rule;
 pub(super) mod saga;
 mod schema;
 mod statistics;
@@ -52,6 +53,7 @@ pub use options::{RoutineOptions, SettingClause};
 pub use parameters::{CreateAggregate, Parameters};
 pub use partition::{BoundValues, Detaching, ForValues, KeyElement, PartitionBy, Placed};
 pub use policy::{CreatePolicy, PolicyTerms};
+pub use rule::{CreateRule, RuleName, RuleStatement};
 pub use saga::{CreateSaga, Retry, SagaStep, Work};
 pub use statistics::{CreateStatistics, StatisticsChange};
 pub use table::{CreateTable, LikePart, TableElement, TableOrigin};
@@ -162,6 +164,7 @@ pub enum DdlStatement {
         table: ObjectName,
         if_exists: bool,
     },
+    Rule(RuleStatement),
     CreatePolicy(CreatePolicy),
     AlterPolicy {
         name: Ident,
@@ -496,6 +499,12 @@ pub enum AlterAction {
     },
     /// ATTACH PARTITION of an index.
     AttachIndex(ObjectName),
+    /// DISABLE and ENABLE RULE.
+    Rule {
+        name: Ident,
+        /// `None`: it does not fire.
+        fires: Option<Fires>,
+    },
     /// DISABLE and ENABLE TRIGGER.
     Triggers {
         /// `None`: they do not run.
@@ -544,6 +553,7 @@ pub enum CommentOn {
     Routine { kind: RoutineKind, name: RoutineName },
     Trigger { name: Ident, on: ObjectName },
     Policy { name: Ident, on: ObjectName },
+    Rule(RuleName),
     Cast { source: DataType, target: DataType },
     Statistics(ObjectName),
     Operator(OperatorSignature),
@@ -604,6 +614,9 @@ fn drop(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     c.expect(&["drop"])?;
     if c.take(&["statistics"]) {
         return statistics::drop(c).map(Some);
+    }
+    if c.take(&["rule"]) {
+        return rule::drop(c).map(Some);
     }
     if let Some(dropped) = policy::drop(c)? {
         return Ok(Some(dropped));
@@ -670,6 +683,8 @@ fn comment(c: &mut Cursor<'_>) -> Result<DdlStatement> {
         let name = c.ident()?;
         c.expect(&["on"])?;
         CommentOn::Trigger { name, on: c.object_name()? }
+    } else if c.take(&["rule"]) {
+        CommentOn::Rule(rule::name(c)?)
     } else if c.take(&["policy"]) {
         let name = c.ident()?;
         c.expect(&["on"])?;

@@ -148,15 +148,6 @@ pub enum ExplainFormat {
     Xml,
 }
 
-/// The privilege that a statement requires.
-#[derive(Clone, Debug)]
-pub enum RequiredPrivilege {
-    /// To own the table of that name.
-    Table(Vec<String>),
-    /// To be a superuser; otherwise permission is denied to do this.
-    Superuser(String),
-}
-
 /// Statements that the session executes itself.
 #[derive(Clone, Debug)]
 pub enum SessionStatement {
@@ -181,12 +172,8 @@ pub enum SessionStatement {
     CommitPrepared(String),
     RollbackPrepared(String),
     SetSnapshot(String),
-    /// A known but unsupported statement, which fails with 0A000 under this name. A role without the privilege gets a
-    /// permission error instead.
-    NotBuilt {
-        what: &'static str,
-        takes: Option<RequiredPrivilege>,
-    },
+    /// A known but unsupported statement, which fails with 0A000 under this name.
+    NotBuilt(&'static str),
     SetConstraints {
         /// Possibly qualified names; `None`: ALL.
         names: Option<Vec<Vec<String>>>,

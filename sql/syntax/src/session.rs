@@ -2,8 +2,8 @@
 
 use super::cursor::Cursor;
 use super::{
-    AlterSystem, Body, Discard, FetchDirection, Isolation, LockTable, RequiredPrivilege, SessionStatement,
-    SetScope, Statement, TransactionModes, statement, with_parser,
+    AlterSystem, Body, Discard, FetchDirection, Isolation, LockTable, SessionStatement, SetScope, Statement,
+    TransactionModes, statement, with_parser,
 };
 use sql_types::types::format::OutputFormat;
 use sql_types::types::{Io, TypeRef, interval_typmod};
@@ -18,7 +18,7 @@ const NOT_BUILT: &[(&[&str], &str)] =
 /// Parses a session statement; `None` for any other.
 pub(super) fn session(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
     if let Some((_, name)) = NOT_BUILT.iter().find(|(words, _)| starts_with(c, words)) {
-        return Ok(Some(SessionStatement::NotBuilt { what: name, takes: None }));
+        return Ok(Some(SessionStatement::NotBuilt(name)));
     }
     let Some(first) = c.word() else { return Ok(None) };
     let parsed = match first {
@@ -80,22 +80,9 @@ pub(super) fn session(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
     Ok(Some(parsed))
 }
 
-/// Statements that not everybody may run, and that begin like DDL. Most of them are not implemented.
-pub(super) fn guarded(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
-    let (what, takes) = if c.take(&["create", "rule"]) || c.take(&["create", "or", "replace", "rule"]) {
-        while !c.take(&["to"]) {
-            if c.at_end() {
-                return Err(c.error());
-            }
-            c.at += 1;
-        }
-        ("CREATE RULE", Some(RequiredPrivilege::Table(c.qualified()?)))
-    } else if c.take(&["alter", "system"]) {
-        return Ok(Some(SessionStatement::AlterSystem(alter_system(c)?)));
-    } else {
-        return Ok(None);
-    };
-    Ok(Some(SessionStatement::NotBuilt { what, takes }))
+/// ALTER SYSTEM, which begins like DDL.
+pub(super) fn system(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
+    c.take(&["alter", "system"]).then(|| alter_system(c).map(SessionStatement::AlterSystem)).transpose()
 }
 
 fn alter_system(c: &mut Cursor<'_>) -> Result<AlterSystem> {

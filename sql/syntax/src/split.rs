@@ -146,7 +146,7 @@ fn body(text: &Arc<str>, mut tokens: Vec<TokenWithSpan>, end: usize) -> Result<B
             | "analyse" | "do" | "lock" | "cluster" | "reindex" | "refresh" | "load" | "security" | "import"
             | "reassign",
         ) => {
-            if let Some(statement) = session::guarded(&mut cursor)? {
+            if let Some(statement) = session::system(&mut cursor)? {
                 return Ok(Body::Session(Box::new(statement)));
             }
             if let Some(statement) = access::access(&mut cursor)? {

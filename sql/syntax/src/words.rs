@@ -92,7 +92,18 @@ pub enum TriggerEvent {
     Truncate,
 }
 
-/// In which sessions a trigger runs.
+impl TriggerEvent {
+    pub fn command(self) -> &'static str {
+        match self {
+            TriggerEvent::Insert => "INSERT",
+            TriggerEvent::Update => "UPDATE",
+            TriggerEvent::Delete => "DELETE",
+            TriggerEvent::Truncate => "TRUNCATE",
+        }
+    }
+}
+
+/// In which sessions a trigger or a rule fires.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fires {
     #[default]
@@ -100,6 +111,13 @@ pub enum Fires {
     /// Where `session_replication_role` is `replica`.
     Replica,
     Always,
+}
+
+impl Fires {
+    /// `is_replica`: the session's `session_replication_role`.
+    pub fn in_session(self, is_replica: bool) -> bool {
+        self == Fires::Always || (self == Fires::Replica) == is_replica
+    }
 }
 
 /// The statements that a policy is for.

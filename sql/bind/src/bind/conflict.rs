@@ -17,13 +17,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The inference specification of ON CONFLICT, over range 0.
-pub(super) struct Inference {
-    pub(super) keys: Vec<Expr>,
-    pub(super) condition: Option<Expr>,
+#[derive(Clone)]
+pub(crate) struct Inference {
+    pub(crate) keys: Vec<Expr>,
+    pub(crate) condition: Option<Expr>,
 }
 
 impl Binder<'_> {
-    /// A view has no indexes, so for a view the clause has no arbiter yet and comes with its inference specification.
+    /// With an inference specification the clause has no arbiter yet: the table may be beneath a view.
     pub(super) fn on_conflict(
         &mut self,
         descriptor: &Arc<Descriptor>,
@@ -34,13 +35,8 @@ impl Binder<'_> {
         let arbiter = match &conflict.conflict_target {
             None => None,
             Some(ConflictTarget::Columns(names)) => {
-                let inference = self.inference(table, names)?;
-                if self.catalog.view(table.oid).is_some() {
-                    open = Some(inference);
-                    None
-                } else {
-                    Some(self.arbiter(table, &inference)?)
-                }
+                open = Some(self.inference(table, names)?);
+                None
             }
             Some(ConflictTarget::OnConstraint(name)) => {
                 let ident = name.0.last().and_then(|p| p.as_ident()).map_or("", |i| i.value.as_str());

@@ -9,11 +9,13 @@ use super::scope::Clause;
 use super::subfield::is_part;
 use super::updatable::Command;
 use super::walk::any;
+use super::written::Change;
 use crate::catalog::{Column, Descriptor, Identity, TableDescriptor};
 use crate::ir::{
     Expr, ExprKind, FromItem, InsertSource, Modify, ModifyKind, Offset, Overriding, Query, Target,
 };
 use crate::syntax::lexer::offset_of;
+use crate::syntax::only::follows_only;
 use crate::syntax::rewrite::{SYSTEM_VALUE, USER_VALUE, cursor_of, mark_of};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -25,7 +27,7 @@ use std::sync::Arc;
 
 impl Binder<'_> {
     /// A modification with its enclosing WITH clause.
-    pub(super) fn modify_with(&mut self, tree: &Statement, with: Option<&ast::With>) -> Result<Modify> {
+    pub(super) fn change(&mut self, tree: &Statement, with: Option<&ast::With>) -> Result<Change> {
         let around = std::mem::replace(&mut self.clause, Clause::Select);
         self.push_level();
         let outcome = match with {
@@ -49,17 +51,22 @@ impl Binder<'_> {
         let table = self.catalog.get(table.oid()).cloned().unwrap_or(table);
         let mut modify =
             Modify { table, kind, query, returning, row_checks: vec![], uses: vec![], current_of };
-        let view = self.through_views(&mut modify, inference)?;
-        self.secure(&mut modify, view.as_ref())?;
-        Ok(modify)
+        if self.stored_query().is_some() {
+            self.renew_target(&mut modify);
+        }
+        Ok(Change { modify, inference, view: None, cascades: false })
     }
 
-    /// The table to change, or a view in the shape of one.
-    pub(super) fn target_table(
-        &mut self,
-        name: &ast::ObjectName,
-        command: Command,
-    ) -> Result<Arc<Descriptor>> {
+    /// The table to change, or a view in the shape of one. A stored statement gets it as it was then.
+    fn target_table(&mut self, name: &ast::ObjectName, command: Command) -> Result<Arc<Descriptor>> {
+        let descriptor = self.changeable(name, command)?;
+        let parts: Vec<&str> = name.0.iter().filter_map(|it| Some(&*it.as_ident()?.value)).collect();
+        let dotted = parts.join(".");
+        self.note_relation(&dotted, &descriptor);
+        Ok(self.as_then(&dotted, parts.last().copied().unwrap_or_default(), descriptor))
+    }
+
+    fn changeable(&mut self, name: &ast::ObjectName, command: Command) -> Result<Arc<Descriptor>> {
         let descriptor = self.relation(name)?;
         let at = name.0.first().and_then(|part| part.as_ident()).and_then(|p| offset_of(p.span));
         let unmergeable = |kind: &str| {
@@ -309,6 +316,9 @@ impl Binder<'_> {
         let range = self.add_table(&descriptor, alias, true)?;
         let at = name.0.first().and_then(|part| part.as_ident()).and_then(|p| offset_of(p.span));
         self.level().query.ranges[range.0 as usize].kind = self.rows_named(&descriptor, at);
+        if at.is_some_and(|at| follows_only(self.text, at)) {
+            self.level().query.only.push(range);
+        }
         self.level().query.from.push(FromItem::Range(range));
         Ok(descriptor)
     }
@@ -356,7 +366,6 @@ pub(super) struct Parts {
     pub(super) kind: ModifyKind,
     pub(super) returning: Vec<Target>,
     pub(super) current_of: Option<String>,
-    /// The target of ON CONFLICT of a view: its index is one of the table beneath.
     pub(super) inference: Option<Inference>,
 }
 

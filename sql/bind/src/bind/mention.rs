@@ -3,12 +3,13 @@
 use super::bindings::{ColumnUse, columns_used};
 use super::scope::Clause;
 use super::stored::Naming;
+use super::written::Definition;
 use super::{Binder, ParamTypes};
 use crate::catalog::{
     Bindings, CatalogSnapshot, Descriptor, FunctionDescriptor, StoredQuery, StoredRelation, TableDescriptor,
 };
 use crate::info::SessionInfo;
-use crate::ir::{Bound, Offset, Query, Target};
+use crate::ir::{Offset, Query, Target};
 use crate::syntax::lexer::{end_of, offset_of};
 use crate::syntax::{self, Body};
 use crate::types::TypeRef;
@@ -26,7 +27,7 @@ pub enum TextKind<'a> {
     Policy(&'a TableDescriptor, &'a [StoredRelation]),
     /// WHEN, over `old` and `new`.
     Trigger(&'a TableDescriptor),
-    /// Of a view, or of a function's body.
+    /// Of a view, of a function's body or of a rule.
     Query(&'a StoredQuery, Option<&'a FunctionDescriptor>),
 }
 
@@ -75,7 +76,7 @@ pub fn mentions(
     text: &str,
     kind: TextKind<'_>,
 ) -> Mentions {
-    let trace = |bind: &dyn Fn(&mut Binder<'_>) -> Result<Bound>| {
+    let trace = |bind: &dyn Fn(&mut Binder<'_>) -> Result<Query>| {
         let mut params = match kind {
             TextKind::Query(_, Some(function)) => ParamTypes::of_function(catalog, function),
             _ => ParamTypes::default(),
@@ -95,7 +96,7 @@ pub fn mentions(
         let Naming::Traced(_, found) = binder.names else { return Ok(Mentions::default()) };
         let mut found = found.into_inner();
         // The error is reported when the text is used.
-        if let Ok(Bound::Query(query)) = bound {
+        if let Ok(query) = bound {
             found.is_whole = true;
             found.columns = columns_used(catalog, &query, &mut found.bindings.row_types);
         }
@@ -104,7 +105,9 @@ pub fn mentions(
     let found = match kind {
         TextKind::Query(..) => syntax::parse(text).and_then(|statements| match statements.first() {
             Some(syntax::Statement { body: Body::Bindable(tree), nesting, .. }) => {
-                syntax::with_deep_stack(*nesting, || trace(&|binder| binder.statement(tree)))
+                syntax::with_deep_stack(*nesting, || {
+                    trace(&|binder| binder.own_definition(tree).map(Definition::into_outline))
+                })
             }
             _ => Ok(Mentions::default()),
         }),
@@ -115,7 +118,7 @@ pub fn mentions(
 
 impl Binder<'_> {
     /// The expression as the only target of a query.
-    fn trace_expr(&mut self, tree: &ast::Expr, kind: TextKind<'_>) -> Result<Bound> {
+    fn trace_expr(&mut self, tree: &ast::Expr, kind: TextKind<'_>) -> Result<Query> {
         let shared = |table: &TableDescriptor| Arc::new(Descriptor::Table(table.clone()));
         self.push_level();
         match kind {
@@ -132,7 +135,7 @@ impl Binder<'_> {
         if let TextKind::Value(_, Some(want)) = kind {
             expr = self.assign(expr, want, None)?;
         }
-        Ok(Bound::Query(Query { targets: vec![Target::of(expr)], ..self.pop_level() }))
+        Ok(Query { targets: vec![Target::of(expr)], ..self.pop_level() })
     }
 
     pub(super) fn mention_literal(&self, at: Offset, ty: Oid) {

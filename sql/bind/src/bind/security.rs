@@ -272,7 +272,7 @@ fn leaks_target(condition: &Expr) -> bool {
 }
 
 /// Whether an expression reads the row to change, in its subqueries too.
-fn reads_target(expr: &Expr) -> bool {
+pub(super) fn reads_target(expr: &Expr) -> bool {
     let mut found = false;
     expr.walk(&mut |e| {
         found |= target_column(e, 0).is_some();

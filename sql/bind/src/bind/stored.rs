@@ -1,17 +1,20 @@
-//! View queries, stored as text. The original bindings of the names are stored with the text, so renaming a table or a column,
-//! or adding one, does not change the view.
+//! The statements of views, functions and rules, stored as text. The original bindings of the names are stored with the text, so renaming a table or a column,
+//! or adding one, does not change them.
 
 use super::bindings::columns_used;
 use super::mention::{Mentions, TextKind};
 use super::select::output_columns;
+use super::written::{Definition, Written};
 use super::{BindContext, Binder};
 use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
 use crate::catalog::{
-    Descriptor, FunctionDescriptor, StoredQuery, StoredRelation, TableDescriptor, UserCast, ViewDescriptor,
+    Descriptor, FunctionDescriptor, RULE_RELATION, RulePart, StoredQuery, StoredRelation, TableDescriptor,
+    UserCast, ViewDescriptor,
 };
-use crate::ir::{Bound, FromColumn, FromKind, Offset, Query};
+use crate::ir::{FromColumn, FromEntry, FromKind, Modify, ModifyKind, Offset, Query};
 use crate::syntax::{self, Body, Statement};
 use crate::{Oid, Result, SqlError, SqlState};
+use sqlparser::ast;
 use std::cell::RefCell;
 use std::sync::Arc;
 
@@ -35,19 +38,38 @@ pub(super) enum Naming<'a> {
 
 /// Binds the query of a new view. The second result is what the view stores.
 pub fn bind_stored(cx: &mut BindContext<'_>, statement: &Statement) -> Result<(Query, StoredQuery)> {
-    bind_noted(cx, statement, false)
+    only_query(bind_noted(cx, statement, false, None)?)
 }
 
 /// The same for a query that does not run now: no policy is a part of it.
 pub fn bind_unread(cx: &mut BindContext<'_>, statement: &Statement) -> Result<(Query, StoredQuery)> {
-    bind_noted(cx, statement, true)
+    only_query(bind_noted(cx, statement, true, None)?)
 }
 
-fn bind_noted(
+/// The same for a statement of a function. A modification gives its outline.
+pub fn bind_body_statement(cx: &mut BindContext<'_>, statement: &Statement) -> Result<(Query, StoredQuery)> {
+    let (definition, stored) = bind_noted(cx, statement, true, None)?;
+    if matches!(&definition.statement, Written::Change(it) if matches!(it.modify.kind, ModifyKind::Merge(_)))
+    {
+        return Err(SqlError::not_built("MERGE in an unquoted function body"));
+    }
+    Ok((definition.into_outline(), stored))
+}
+
+fn only_query((definition, stored): (Definition, StoredQuery)) -> Result<(Query, StoredQuery)> {
+    match definition.statement {
+        Written::Query(query) => Ok((query, stored)),
+        Written::Change(_) => Err(SqlError::not_built("a view of this statement")),
+    }
+}
+
+/// `rule`: the statement is this part of a rule on that relation.
+pub(super) fn bind_noted(
     cx: &mut BindContext<'_>,
     statement: &Statement,
     is_unread: bool,
-) -> Result<(Query, StoredQuery)> {
+    rule: Option<(RulePart, &Arc<Descriptor>)>,
+) -> Result<(Definition, StoredQuery)> {
     let Body::Bindable(tree) = &statement.body else { return Err(SqlError::internal("not a query")) };
     let (catalog, search_path, session) = (cx.catalog, cx.search_path, cx.session);
     let params = &mut *cx.params;
@@ -55,21 +77,20 @@ fn bind_noted(
         let mut binder = Binder::new(catalog, search_path, session, params, &statement.text);
         binder.names = Naming::Noted(RefCell::default());
         binder.is_unread = is_unread;
-        let Bound::Query(query) = binder.statement(tree)? else {
-            return Err(SqlError::not_built("a view of this statement"));
-        };
+        let definition = binder.definition(tree, rule)?;
         let Naming::Noted(noted) = binder.names else { return Err(SqlError::internal("names not noted")) };
         let mut stored = noted.into_inner();
         stored.text = statement.text[statement.range.clone()].to_owned();
+        stored.rule_part = rule.map(|(part, _)| part);
         stored.functions.iter_mut().for_each(|(at, _)| *at -= statement.range.start);
-        let read = columns_used(catalog, &query, &mut stored.row_types);
+        let read = columns_used(catalog, &definition.clone().into_outline(), &mut stored.row_types);
         for relation in &mut stored.relations {
             let own = read.iter().filter(|used| used.table == relation.oid);
             relation.used = own.map(|used| used.column).collect();
             relation.used.sort_unstable();
             relation.used.dedup();
         }
-        Ok((query, stored))
+        Ok((definition, stored))
     })
 }
 
@@ -91,9 +112,19 @@ pub(crate) fn bind_view_shown(cx: &mut BindContext<'_>, stored: &StoredQuery) ->
     Binder { as_written: true, ..binder }.stored(stored)
 }
 
+/// The same for any stored statement.
+pub(crate) fn bind_definition_shown(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Definition> {
+    let binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, &stored.text);
+    Binder { as_written: true, ..binder }.stored_definition(stored)
+}
+
 impl<'a> Binder<'a> {
-    /// The query behind a stored text, bound on its own.
+    /// The query behind a stored text, bound on its own; the outline of any other statement.
     pub(super) fn stored(&mut self, stored: &StoredQuery) -> Result<Query> {
+        self.stored_definition(stored).map(Definition::into_outline)
+    }
+
+    pub(super) fn stored_definition(&mut self, stored: &StoredQuery) -> Result<Definition> {
         let statements = syntax::parse(&stored.text)?;
         let Some(Statement { body: Body::Bindable(tree), nesting, .. }) = statements.first() else {
             return Err(SqlError::internal("a stored text is no query"));
@@ -105,10 +136,42 @@ impl<'a> Binder<'a> {
         inner.as_written = self.as_written;
         inner.is_unread = self.is_unread;
         inner.guarded.clone_from(&self.guarded);
-        match syntax::with_deep_stack(*nesting, || inner.statement(tree))? {
-            Bound::Query(query) => Ok(query),
-            Bound::Modify(_) => Err(SqlError::internal("a stored text is no query")),
+        syntax::with_deep_stack(*nesting, || inner.own_definition(tree))
+    }
+
+    /// The statement of the stored text that is being bound.
+    pub(super) fn own_definition(&mut self, tree: &ast::Statement) -> Result<Definition> {
+        let relation = self.stored_relation_oid(RULE_RELATION).and_then(|oid| self.catalog.get(oid));
+        self.definition(tree, self.stored_query().and_then(|stored| stored.rule_part).zip(relation))
+    }
+
+    /// A table under the name and with the columns that a stored statement knows. `key`: its name there, with the schema.
+    pub(super) fn as_then(&self, key: &str, name: &str, descriptor: Arc<Descriptor>) -> Arc<Descriptor> {
+        let Some((then, table)) = self.stored_relation(key).zip(descriptor.as_table()) else {
+            return descriptor;
+        };
+        let mut table = TableDescriptor { name: name.to_owned(), ..table.into_owned() };
+        for column in &mut table.columns {
+            match then.columns.iter().find(|(number, _)| *number == column.number) {
+                Some((_, name)) => column.name.clone_from(name),
+                None => column.dropped = true,
+            }
         }
+        Arc::new(Descriptor::Table(table))
+    }
+
+    /// Undoes `as_then` in a bound modification.
+    pub(super) fn renew_target(&self, modify: &mut Modify) {
+        let own =
+            if matches!(modify.kind, ModifyKind::Insert { .. }) { modify.query.ranges.len() } else { 1 };
+        modify.query.ranges[..own].iter_mut().for_each(|range| self.renew_range(range));
+    }
+
+    pub(super) fn renew_range(&self, range: &mut FromEntry) {
+        let (FromKind::Table(then) | FromKind::PartitionTree(then)) = &mut range.kind else { return };
+        let Some(table) = self.catalog.get(then.oid()).and_then(|now| now.as_table()) else { return };
+        range.columns = self.table_columns("", &table);
+        *then = Arc::new(Descriptor::Table(table.into_owned()));
     }
 
     /// The query of a view, with the rows that its owner sees; of a `security_invoker`, that the session's role sees.

@@ -7,6 +7,7 @@ use super::coerce::place;
 use super::dml::{check_width, only_values};
 use super::scope::Clause;
 use super::select::output_columns;
+use super::stored::Naming;
 use crate::catalog::{Column, TableDescriptor};
 use crate::ir::{
     ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Offset, Query, Target,
@@ -76,6 +77,7 @@ impl Binder<'_> {
         set: &mut Vec<(i16, Expr)>,
         in_parts: &mut Vec<&'t Column>,
     ) -> Result<()> {
+        self.reject_in_definition()?;
         let place = place_of(table, name)?;
         let column = place.column;
         reject_update(column)?;
@@ -94,6 +96,16 @@ impl Binder<'_> {
         let value = self.part_value(Clause::Update, &place, value)?;
         set.push((column.number, self.changed(Clause::Update, old, place.given(value))?));
         Ok(())
+    }
+
+    /// A dump could not show such an assignment.
+    fn reject_in_definition(&self) -> Result<()> {
+        match self.names {
+            Naming::Noted(_) => {
+                Err(SqlError::not_built("assigning to a field or an element in a stored statement"))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// The value for an assignment target, not yet coerced.
@@ -182,6 +194,7 @@ impl Binder<'_> {
         names: &[ObjectName],
         query: &ast::Query,
     ) -> Result<(Vec<i16>, InsertSource)> {
+        self.reject_in_definition()?;
         let places = names.iter().map(|name| place_of(table, name)).collect::<Result<Vec<_>>>()?;
         let columns = columns_of(&places)?;
         let numbers = columns.iter().map(|column| column.number).collect();

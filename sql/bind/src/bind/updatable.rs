@@ -23,7 +23,7 @@ pub(super) enum Command {
 
 /// Why a view is not automatically updatable.
 #[derive(Clone, Copy, Debug)]
-pub struct NotUpdatable(&'static str);
+pub struct NotUpdatable(pub(super) &'static str);
 
 impl NotUpdatable {
     pub fn sentence(self) -> String {

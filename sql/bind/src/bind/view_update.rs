@@ -2,10 +2,12 @@
 //! base relation, repeatedly, until the target is a table or a view with an INSTEAD OF trigger.
 
 use super::assign::reject_update;
+use super::body::bind_calling_text;
 use super::conflict::Inference;
 use super::security::{both, guarded, with_privileges_of};
 use super::updatable::{Command, Layer, TARGET, substitute, target_column};
-use super::{BindContext, Binder, ParamTypes, bind_expr_text};
+use super::written::Change;
+use super::{BindContext, Binder, ParamTypes};
 use crate::catalog::{CheckOption, Column, Descriptor, TableDescriptor, ViewDescriptor};
 use crate::ir::{
     CheckedRow, ConflictAction, Expr, ExprKind, FromIndex, FromKind, GivenSlot, InsertSource, Modify,
@@ -22,54 +24,43 @@ use std::sync::Arc;
 const EXCLUDED: FromIndex = FromIndex(1);
 
 impl Binder<'_> {
-    /// Rewrites a modification of a view into one of its base relation. Returns the innermost view.
-    pub(super) fn through_views(
-        &mut self,
-        modify: &mut Modify,
-        mut inference: Option<Inference>,
-    ) -> Result<Option<Arc<Descriptor>>> {
-        if !matches!(*modify.table, Descriptor::View(_)) {
-            return Ok(None);
-        }
-        if modify.current_of.is_some() {
+    /// Rewrites a modification of a view into one of its base relation; `false`: the target stays.
+    pub(super) fn through_view(&mut self, change: &mut Change) -> Result<bool> {
+        let descriptor = change.modify.table.clone();
+        let Descriptor::View(view) = &*descriptor else { return Ok(false) };
+        if change.modify.current_of.is_some() {
             let message = "WHERE CURRENT OF on a view is not implemented";
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
-        modify.uses.push(self.written_use(modify, inference.as_ref()));
-        let (mut last, mut cascades) = (None, false);
-        loop {
-            let descriptor = modify.table.clone();
-            let Descriptor::View(view) = &*descriptor else { break };
-            if view.has_instead_of(command_of(modify).1) {
-                self.stop_at(modify, view, &descriptor)?;
-                break;
-            }
-            let layer = self.layer(view, &descriptor, command_of(modify).0)?;
-            self.fill_view_defaults(modify, view)?;
-            self.descend(modify, view, &layer, inference.as_mut())?;
-            let is_checked = cascades || view.check_option().is_some();
-            cascades |= view.check_option() == Some(CheckOption::Cascaded);
-            if let Some(filter) = layer.filter {
-                keep_to(modify, view, filter, is_checked);
-            }
-            last = Some(descriptor);
+        self.note_use(change);
+        let modify = &mut change.modify;
+        if view.has_instead_of(command_of(modify).1) {
+            self.stop_at(modify, view, &descriptor)?;
+            return Ok(false);
         }
-        if let (Some(inference), Some(table)) = (&inference, modify.table.as_table())
-            && let ModifyKind::Insert { on_conflict: Some(on_conflict), .. } = &mut modify.kind
-        {
-            on_conflict.arbiter = Some(self.arbiter(&table, inference)?);
+        let layer = self.layer(view, &descriptor, command_of(modify).0)?;
+        self.fill_view_defaults(modify, view)?;
+        self.descend(modify, view, &layer, change.inference.as_mut())?;
+        let is_checked = change.cascades || view.check_option().is_some();
+        change.cascades |= view.check_option() == Some(CheckOption::Cascaded);
+        if let Some(filter) = layer.filter {
+            keep_to(modify, view, filter, is_checked);
         }
-        Ok(last)
+        change.view = Some(descriptor);
+        Ok(true)
     }
 
-    /// What the statement requires of the view that it names.
-    fn written_use(&self, modify: &Modify, inference: Option<&Inference>) -> TargetUse {
+    /// Settles what the statement requires of the relation that it names, before anything is added to it.
+    pub(super) fn note_use(&self, Change { modify, inference, .. }: &mut Change) {
+        if !modify.uses.is_empty() {
+            return;
+        }
         let mut used = target_use(self.catalog, self.role, modify);
-        if let Some(Inference { keys, condition }) = inference {
+        if let Some(Inference { keys, condition }) = &*inference {
             used.privileges = used.privileges.with(Privileges::SELECT);
             keys.iter().chain(condition).for_each(|e| e.walk(&mut |e| used.read.extend(target_column(e, 0))));
         }
-        used
+        modify.uses.push(used);
     }
 
     /// The view stays the target: the rows to change are those that it shows.
@@ -104,23 +95,38 @@ impl Binder<'_> {
         Ok(layer)
     }
 
-    fn view_default(&self, column: &Column) -> Result<Option<Expr>> {
+    /// The default of a column, else of its domain.
+    pub(super) fn declared_default(&self, column: &Column) -> Result<Option<Expr>> {
         let of_domain = || self.catalog.domain(column.ty.oid)?.default.as_ref();
-        let Some(text) = column.default.as_ref().or_else(of_domain) else { return Ok(None) };
+        column
+            .default
+            .as_ref()
+            .or_else(of_domain)
+            .map(|text| self.column_expression(text, None, column))
+            .transpose()
+    }
+
+    /// A stored expression that gives a column its value.
+    pub(super) fn column_expression(
+        &self,
+        text: &str,
+        table: Option<&TableDescriptor>,
+        column: &Column,
+    ) -> Result<Expr> {
         let (catalog, search_path, session) = (self.catalog, self.search_path, self.session);
         let mut cx = BindContext { catalog, search_path, session, params: &mut ParamTypes::default() };
-        bind_expr_text(&mut cx, text, None, Some(column.ty)).map(Some)
+        bind_calling_text(&mut cx, text, table, column.ty)
     }
 
     /// The view's defaults override those of its base relation. SET knows only the view's: without one, DEFAULT is null.
     fn fill_view_defaults(&self, modify: &mut Modify, view: &ViewDescriptor) -> Result<()> {
         for (number, value) in set_of(&mut modify.kind).iter_mut().filter(|(_, value)| is_default(value)) {
             let column = column_of(&view.columns, *number)?;
-            *value = self.view_default(column)?.unwrap_or_else(|| Expr::constant(Datum::Null, column.ty));
+            *value = self.declared_default(column)?.unwrap_or_else(|| Expr::constant(Datum::Null, column.ty));
         }
         let ModifyKind::Insert { columns, source, .. } = &mut modify.kind else { return Ok(()) };
         for column in &view.columns {
-            let Some(default) = self.view_default(column)? else { continue };
+            let Some(default) = self.declared_default(column)? else { continue };
             match (columns.iter().position(|number| *number == column.number), &mut *source) {
                 (Some(at), InsertSource::Values(rows)) => {
                     let values = rows.iter_mut().filter_map(|row| row.get_mut(at));
@@ -224,7 +230,7 @@ impl Binder<'_> {
     }
 }
 
-fn command_of(modify: &Modify) -> (Command, TriggerEvent) {
+pub(super) fn command_of(modify: &Modify) -> (Command, TriggerEvent) {
     match modify.kind {
         ModifyKind::Insert { .. } => (Command::Insert, TriggerEvent::Insert),
         ModifyKind::Update { .. } => (Command::Update, TriggerEvent::Update),
@@ -233,7 +239,7 @@ fn command_of(modify: &Modify) -> (Command, TriggerEvent) {
     }
 }
 
-fn is_default(value: &Expr) -> bool {
+pub(super) fn is_default(value: &Expr) -> bool {
     matches!(value.kind, ExprKind::Default)
 }
 
@@ -318,7 +324,7 @@ fn keep_to(modify: &mut Modify, view: &ViewDescriptor, filter: Expr, is_checked:
 }
 
 /// Changes every expression that can read the target. WITH queries and the source of an INSERT cannot.
-fn change_exprs(modify: &mut Modify, change: rewrite::Change<'_>) -> Result<()> {
+pub(super) fn change_exprs(modify: &mut Modify, change: rewrite::Change<'_>) -> Result<()> {
     let ctes = std::mem::take(&mut modify.query.ctes);
     rewrite::query(&mut modify.query, 0, change)?;
     modify.query.ctes = ctes;

@@ -99,8 +99,8 @@ impl Binder<'_> {
                     return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
                 }
                 let own = may_recurse.then_some(CteMeaning::Modifying(at));
-                let modify =
-                    self.as_itself(with_item, own, |binder| binder.modify_with(inner, tree.with.as_ref()))?;
+                let modify = self
+                    .as_itself(with_item, own, |binder| binder.change_in_with(inner, tree.with.as_ref()))?;
                 let outputs = target_columns(&modify.returning);
                 (CteBody::Modify(Box::new(modify)), outputs)
             }

@@ -72,7 +72,7 @@ pub fn parts<'c>(catalog: &'c CatalogSnapshot, descriptor: &'c Descriptor) -> Ve
             }
         }
     }
-    if !descriptor.stored_queries().is_empty() && !matches!(descriptor, Descriptor::Function(_)) {
+    if !descriptor.stored_queries().is_empty() && descriptor.as_table().is_some() {
         add(PartKind::Internal, PG_REWRITE, rule_of(own), "");
     }
     let of_domain = catalog.domain(own).into_iter().flat_map(|domain| &domain.checks);

@@ -3,7 +3,7 @@
 use super::CatalogCx;
 use super::cast::PG_CAST;
 use super::collation::PG_COLLATION;
-use super::depend::{PG_POLICY, PG_STATISTIC_EXT};
+use super::depend::{PG_POLICY, PG_REWRITE, PG_STATISTIC_EXT};
 use super::event_trigger::PG_EVENT_TRIGGER;
 use super::extension::PG_EXTENSION;
 use super::operator::PG_OPERATOR;
@@ -111,6 +111,7 @@ fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String
         Descriptor::Schema(s) => add(PG_NAMESPACE, s.oid, 0, &s.comment),
         Descriptor::Extension(e) => add(PG_EXTENSION, e.oid, 0, &e.comment),
         Descriptor::Collation(c) => add(PG_COLLATION, c.oid, 0, &c.comment),
+        Descriptor::Rule(r) => add(PG_REWRITE, r.oid, 0, &r.comment),
         Descriptor::Operator(o) => add(PG_OPERATOR, o.oid, 0, &o.comment),
         Descriptor::EventTrigger(t) => add(PG_EVENT_TRIGGER, t.oid, 0, &t.comment),
         Descriptor::TextSearchConfiguration(it) => add(PG_TS_CONFIG, it.oid, 0, &it.comment),

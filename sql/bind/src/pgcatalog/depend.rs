@@ -18,7 +18,7 @@ use crate::bind::{TextKind, keys_relied_on, stored_mentions};
 use crate::catalog::builtin::value::{letter, oid};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
-    Bindings, Column, Descriptor, ExpressionOwner, ExtensionDescriptor, FunctionDescriptor, StoredRowType,
+    Bindings, Column, Descriptor, ExpressionOwner, ExtensionDescriptor, StoredQuery, StoredRowType,
     TableDescriptor, Trigger, TypeDefinition, UserCastMethod, ViewDescriptor, domain_row, stored_functions,
     virtual_table,
 };
@@ -75,7 +75,11 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
                 rows.extend(extension.map(|extension| row((PG_PROC, f.oid, 0), extension, 'e')));
                 let leads = f.depends_on.iter().map(|extension| (PG_EXTENSION, *extension, 0));
                 rows.extend(leads.map(|extension| row((PG_PROC, f.oid, 0), extension, 'x')));
-                of_body(cx, f, &mut rows);
+                of_statements(cx, (PG_PROC, f.oid, 0), f.stored_queries(), &mut rows);
+            }
+            Descriptor::Rule(rule) => {
+                rows.push(row((PG_REWRITE, rule.oid, 0), (PG_CLASS, rule.relation, 0), 'a'));
+                of_statements(cx, (PG_REWRITE, rule.oid, 0), &rule.queries, &mut rows);
             }
             _ => {}
         }
@@ -364,10 +368,10 @@ fn of_view(cx: &CatalogCx<'_>, view: &ViewDescriptor, rows: &mut Vec<Row>) {
     }
 }
 
-/// A function with an unquoted body needs what that names.
-fn of_body(cx: &CatalogCx<'_>, function: &FunctionDescriptor, rows: &mut Vec<Row>) {
+/// A rule, or a function with an unquoted body, needs what its statements name.
+fn of_statements(cx: &CatalogCx<'_>, own: Object, queries: &[StoredQuery], rows: &mut Vec<Row>) {
     let mut needed = BTreeSet::new();
-    for query in function.stored_queries() {
+    for query in queries {
         needed.extend(query.functions.iter().map(|(_, called)| (PG_PROC, *called, 0)));
         needed.extend(bound_to(cx, &query.types, &query.row_types));
         for relation in &query.relations {
@@ -375,7 +379,7 @@ fn of_body(cx: &CatalogCx<'_>, function: &FunctionDescriptor, rows: &mut Vec<Row
             needed.extend(columns.iter().map(|column| (PG_CLASS, relation.oid, *column)));
         }
     }
-    rows.extend(needed.into_iter().map(|needed| row((PG_PROC, function.oid, 0), needed, 'n')));
+    rows.extend(needed.into_iter().map(|needed| row(own, needed, 'n')));
 }
 
 /// Views and materialized views.
@@ -402,6 +406,7 @@ pub(super) fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
         Descriptor::TextSearchDictionary(_) => PG_TS_DICT,
         Descriptor::EventTrigger(_) => PG_EVENT_TRIGGER,
         Descriptor::Operator(_) => PG_OPERATOR,
+        Descriptor::Rule(_) => PG_REWRITE,
         Descriptor::Schema(_) => PG_NAMESPACE,
         Descriptor::Extension(_) => PG_EXTENSION,
         Descriptor::Database(_) => PG_DATABASE,

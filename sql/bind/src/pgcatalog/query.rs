@@ -5,15 +5,18 @@
 //! expressions begin.
 //!
 //! `columns`: what the columns of FROM are called; `from`: its items; `subquery`: queries in expressions; `body`:
-//! those of functions.
+//! those of functions. `change`: modifications, `rule`: rules.
 
 mod body;
+mod change;
 mod columns;
 mod from;
+mod rule;
 mod subquery;
 
 pub(crate) use body::unquoted_body;
 pub(super) use columns::ColumnNames;
+pub(crate) use rule::rule_definition;
 
 use super::expression::{Printer, Scope, Style};
 use crate::Oid;
@@ -51,10 +54,8 @@ pub(super) fn query(
 impl<'a> Printer<'a> {
     /// A query; `columns`: the names of its results where they are not its own, `None`: nobody uses their names.
     fn query(&mut self, query: &'a Query, columns: Option<&[String]>) {
-        let names = self.range_names(query);
-        self.scopes.push(Scope::Query(query, names, ColumnNames::of(self.names.catalog, query, self.then)));
         let indent = self.indent;
-        self.with(&query.ctes);
+        self.enter(query);
         match &query.set_op {
             Some(set_op) => self.set_op(set_op, columns),
             None => self.select(query, columns),
@@ -78,6 +79,20 @@ impl<'a> Printer<'a> {
         self.row_locks(query);
         self.indent = indent;
         self.scopes.pop();
+    }
+
+    /// Opens the scope of a query, and writes its WITH clause.
+    fn enter(&mut self, query: &'a Query) {
+        let names = self.range_names(query);
+        self.scopes.push(Scope::Query(query, names, ColumnNames::of(self.names.catalog, query, self.then)));
+        self.with(&query.ctes);
+    }
+
+    fn filter(&mut self, filter: Option<&'a Expr>) {
+        if let Some(filter) = filter {
+            self.clause(" WHERE ", 1);
+            self.expr(filter, false);
+        }
     }
 
     /// A clause's word on a line of its own.
@@ -245,12 +260,9 @@ impl<'a> Printer<'a> {
                 self.text(")");
             }
         }
-        self.targets(query, columns);
-        self.from(query);
-        if let Some(filter) = &query.filter {
-            self.clause(" WHERE ", 1);
-            self.expr(filter, false);
-        }
+        self.targets(&query.targets, columns);
+        self.items(" FROM ", query, &query.from);
+        self.filter(query.filter.as_ref());
         if !query.group_by.is_empty() || query.grouping_sets.is_some() {
             self.clause(" GROUP BY ", 1);
             match &query.grouping_sets {
@@ -307,8 +319,8 @@ impl<'a> Printer<'a> {
         }
     }
 
-    fn targets(&mut self, query: &'a Query, columns: Option<&[String]>) {
-        for (at, target) in visible(query).enumerate() {
+    fn targets(&mut self, targets: &'a [Target], columns: Option<&[String]>) {
+        for (at, target) in targets.iter().filter(|target| !target.junk).enumerate() {
             self.text(if at > 0 { "," } else { "" });
             let start = self.out.len();
             self.text(" ");

@@ -239,7 +239,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             replica_identity: t.replica_identity,
             of_type: if t.of_type == Oid::NONE { Oid::NONE } else { derived::row_type(t.of_type) },
             populated: t.materialized.as_ref().is_none_or(|m| m.populated),
-            rules: t.materialized.is_some(),
+            rules: t.materialized.is_some() || catalog.rules_of(t.oid).next().is_some(),
             triggers: has_triggers(catalog, t),
             secured: (t.row_security.enabled, t.row_security.forced),
             acl: privilege::acl(names, t.acl.as_ref()),

@@ -1,14 +1,17 @@
-//! `pg_rewrite`: the rule of each view.
+//! `pg_rewrite` and `pg_rules`: the rule of each view, and those of CREATE RULE.
 //!
 //! `ev_action` is a node tree in PostgreSQL's text format with only the target list filled in. Clients such as PostgREST read it
 //! to learn which column of a table is behind each column of a view.
 
 use super::CatalogCx;
 use super::depend::{rule_of, with_rules};
+use super::expression::Style;
+use super::query::rule_definition;
 use super::views::bound_view;
-use crate::catalog::ViewDescriptor;
 use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{flag, letter, name, oid};
+use crate::catalog::builtin::value::{flag, letter, name, oid, optional};
+use crate::catalog::{Descriptor, RuleDescriptor, ViewDescriptor};
+use crate::words::{Fires, TriggerEvent};
 use crate::{Oid, Result};
 
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
@@ -16,7 +19,41 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         let place = [oid(rule_of(view.oid)), name("_RETURN"), oid(view.oid)];
         [&place[..], &[letter('1'), letter('O'), flag(true), name("<>"), name(action(cx, view))]].concat()
     };
-    Ok(with_rules(cx).iter().map(rule).collect())
+    Ok(with_rules(cx).iter().map(rule).chain(own_rules(cx).into_iter().map(own_row)).collect())
+}
+
+fn own_rules<'a>(cx: &CatalogCx<'a>) -> Vec<&'a RuleDescriptor> {
+    cx.all(|it| if let Descriptor::Rule(rule) = it { Some(rule) } else { None })
+}
+
+fn own_row(rule: &RuleDescriptor) -> Row {
+    let event = match rule.event {
+        TriggerEvent::Update => '2',
+        TriggerEvent::Insert => '3',
+        TriggerEvent::Delete | TriggerEvent::Truncate => '4',
+    };
+    let enabled = match rule.fires {
+        None => 'D',
+        Some(Fires::Origin) => 'O',
+        Some(Fires::Replica) => 'R',
+        Some(Fires::Always) => 'A',
+    };
+    let condition = if rule.condition().is_some() { "{CONDITION}" } else { "<>" };
+    let place = [oid(rule.oid), name(&rule.name), oid(rule.relation)];
+    [&place[..], &[letter(event), letter(enabled), flag(rule.is_instead), name(condition), name("()")]]
+        .concat()
+}
+
+/// `pg_rules`.
+pub(super) fn shown(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let names = cx.names();
+    let row = |rule: &RuleDescriptor| {
+        let relation = cx.catalog.get(rule.relation);
+        let schema = relation.and_then(|it| names.schema(it.schema()?));
+        let definition = name(rule_definition(&names, rule, Style::Plain)?);
+        Ok(vec![optional(schema), optional(relation.map(|it| it.name())), name(&rule.name), definition])
+    };
+    own_rules(cx).into_iter().map(row).collect()
 }
 
 fn action(cx: &CatalogCx<'_>, view: &ViewDescriptor) -> String {

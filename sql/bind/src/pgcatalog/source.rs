@@ -108,7 +108,7 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_replication_slots", VirtualSource::Empty),
     ("pg_rewrite", VirtualSource::Computed(rewrite::rows)),
     ("pg_roles", VirtualSource::Computed(role::roles)),
-    ("pg_rules", VirtualSource::Empty),
+    ("pg_rules", VirtualSource::Computed(rewrite::shown)),
     ("pg_saga_definitions", VirtualSource::Computed(saga::definitions)),
     // Before the first saga of a database: then they are views (`catalog::sagas::view`).
     ("pg_saga_steps", VirtualSource::Empty),

@@ -47,8 +47,11 @@ fn of_columns(names: &Names<'_>, relation: Oid, wanted: Option<&[i16]>, triggers
     };
     let bits =
         [(TriggerEvent::Insert, INSERT), (TriggerEvent::Update, UPDATE), (TriggerEvent::Delete, DELETE)];
-    let instead =
-        bits.into_iter().filter(|(event, _)| triggers == Triggers::Count && view.has_instead_of(*event));
+    let has_rule =
+        |event| names.catalog.rules_of(relation).any(|it| it.event == event && it.replaces_statement());
+    let instead = bits
+        .into_iter()
+        .filter(|(event, _)| has_rule(*event) || triggers == Triggers::Count && view.has_instead_of(*event));
     let instead: i32 = instead.map(|(_, bit)| bit).sum();
     let Ok(Ok(layer)) = bound_view(names, view).and_then(Layer::of) else { return instead };
     let columns =

@@ -29,7 +29,7 @@ pub(super) fn tables(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             optional(names.role(t.owner)),
             tablespace(cx, t.tablespace),
             flag(cx.catalog.indexes_of(t.oid).next().is_some()),
-            flag(false),
+            flag(cx.catalog.rules_of(t.oid).next().is_some()),
             flag(triggers),
             flag(t.row_security.enabled),
         ]

@@ -148,9 +148,12 @@ fn builtin_key(index: Oid, at: usize) -> Datum {
     Datum::text(builtin_columns(*table, keys.items.get(at..at + 1).unwrap_or_default()))
 }
 
-/// Only views have rules.
 fn rule_definition(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let names = cx.names();
+    let style = if is_true(args, 1) { Style::Pretty } else { Style::Plain };
+    if let Some(rule) = cx.catalog.rule(oid(args, 0)?) {
+        return crate::pgcatalog::query::rule_definition(&names, rule, style).map(Datum::text);
+    }
     let view = part_of(cx.catalog, PG_REWRITE, oid(args, 0)?).and_then(|(.., view)| {
         match &**cx.catalog.get(view)? {
             Descriptor::View(view) => Some(view.clone()),
@@ -159,9 +162,9 @@ fn rule_definition(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         }
     });
     let Some(view) = view else { return Ok(Datum::Null) };
-    let (style, name) = match args.get(1) {
-        Some(Datum::Bool(true)) => (Style::Pretty, names.relation_shown(view.oid)),
-        _ => (Style::Plain, names.relation_qualified(view.oid)),
+    let name = match style {
+        Style::Pretty => names.relation_shown(view.oid),
+        Style::Plain => names.relation_qualified(view.oid),
     };
     let query = view_definition(&names, &view, style);
     Ok(optional(

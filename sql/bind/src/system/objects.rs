@@ -82,6 +82,9 @@ fn stored_part_of(catalog: &CatalogSnapshot, class: Oid, object: Oid) -> Option<
     catalog.objects().find_map(|descriptor| {
         let whole = descriptor.oid();
         let (what, name) = match (class, &**descriptor) {
+            (PG_REWRITE, Descriptor::Rule(rule)) if rule.oid == object => {
+                return Some(("rule", &rule.name[..], rule.relation));
+            }
             (PG_REWRITE, _) if derived::member(whole, 0) == object => {
                 return Some(("rule", "_RETURN", whole));
             }

@@ -25,6 +25,7 @@ pub(crate) fn bound(bound: &Bound) -> String {
     match bound {
         Bound::Query(q) => query(q, 0),
         Bound::Modify(m) => modify(m, 0),
+        Bound::Rewritten(_) => unreachable!("no script has rules"),
     }
 }
 

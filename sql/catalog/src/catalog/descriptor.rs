@@ -18,6 +18,7 @@ mod index;
 mod operator;
 mod partition;
 mod policy;
+mod rule;
 mod saga;
 mod schema;
 mod sequence;
@@ -43,6 +44,7 @@ pub use index::*;
 pub use operator::*;
 pub use partition::*;
 pub use policy::*;
+pub use rule::*;
 pub use saga::*;
 pub use schema::*;
 pub use sequence::*;
@@ -81,6 +83,7 @@ pub enum Descriptor {
     TextSearchConfiguration(TextSearchConfiguration),
     EventTrigger(EventTriggerDescriptor),
     Operator(OperatorDescriptor),
+    Rule(RuleDescriptor),
     #[serde(rename = "successor")]
     ShadowTable(ShadowTableDescriptor),
 }
@@ -107,6 +110,7 @@ impl Descriptor {
             Descriptor::TextSearchConfiguration(d) => d.oid,
             Descriptor::EventTrigger(d) => d.oid,
             Descriptor::Operator(d) => d.oid,
+            Descriptor::Rule(d) => d.oid,
             Descriptor::ShadowTable(d) => d.oid,
         }
     }
@@ -131,6 +135,7 @@ impl Descriptor {
             Descriptor::TextSearchConfiguration(d) => d.database,
             Descriptor::EventTrigger(d) => d.database,
             Descriptor::Operator(d) => d.database,
+            Descriptor::Rule(d) => d.database,
             Descriptor::ShadowTable(d) => d.table.database,
         }
     }
@@ -155,6 +160,7 @@ impl Descriptor {
             Descriptor::TextSearchConfiguration(d) => d.database = database,
             Descriptor::EventTrigger(d) => d.database = database,
             Descriptor::Operator(d) => d.database = database,
+            Descriptor::Rule(d) => d.database = database,
             Descriptor::ShadowTable(d) => d.table.database = database,
         }
         self
@@ -180,7 +186,7 @@ impl Descriptor {
             Descriptor::Saga(d) => Some(d.schema),
             Descriptor::TextSearchDictionary(d) => Some(d.schema),
             Descriptor::TextSearchConfiguration(d) => Some(d.schema),
-            Descriptor::EventTrigger(_) => None,
+            Descriptor::EventTrigger(_) | Descriptor::Rule(_) => None,
             Descriptor::Operator(d) => Some(d.schema),
         }
     }
@@ -204,7 +210,9 @@ impl Descriptor {
             Descriptor::TextSearchConfiguration(d) => Some(&mut d.owner),
             Descriptor::EventTrigger(d) => Some(&mut d.owner),
             Descriptor::Operator(d) => Some(&mut d.owner),
-            Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::ShadowTable(_) => None,
+            Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::Rule(_) | Descriptor::ShadowTable(_) => {
+                None
+            }
         }
     }
 
@@ -230,6 +238,7 @@ impl Descriptor {
             | Descriptor::TextSearchConfiguration(_)
             | Descriptor::EventTrigger(_)
             | Descriptor::Operator(_)
+            | Descriptor::Rule(_)
             | Descriptor::Extension(_) => None,
         }
     }
@@ -283,6 +292,7 @@ impl Descriptor {
             Descriptor::TextSearchConfiguration(d) => &d.name,
             Descriptor::EventTrigger(d) => &d.name,
             Descriptor::Operator(d) => &d.name,
+            Descriptor::Rule(d) => &d.name,
             Descriptor::ShadowTable(d) => &d.table.name,
         }
     }

@@ -19,7 +19,7 @@ pub enum ExpressionOwner {
 type Visit<'v> = &'v mut dyn FnMut(ExpressionOwner, &str);
 
 impl Descriptor {
-    /// The query of a view or a materialized view, and those of an unquoted function body.
+    /// The query of a view or a materialized view, and the statements of an unquoted function body or a rule.
     pub fn stored_queries(&self) -> &[StoredQuery] {
         match self {
             Descriptor::View(view) => std::slice::from_ref(&view.query),
@@ -27,6 +27,7 @@ impl Descriptor {
                 std::slice::from_ref(&view.query)
             }
             Descriptor::Function(function) => function.stored_queries(),
+            Descriptor::Rule(rule) => &rule.queries,
             _ => &[],
         }
     }

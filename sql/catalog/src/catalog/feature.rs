@@ -125,6 +125,7 @@ pub const FEATURES: &[Feature] = &[
     },
     Feature { name: "collations", is_in: |object, _| matches!(object, Descriptor::Collation(_)) },
     Feature { name: "changed-builtins", is_in: |object, _| matches!(object, Descriptor::Builtin(_)) },
+    Feature { name: "rules", is_in: |object, _| matches!(object, Descriptor::Rule(_)) },
     Feature { name: "operators", is_in: |object, _| matches!(object, Descriptor::Operator(_)) },
     Feature { name: "event-triggers", is_in: |object, _| matches!(object, Descriptor::EventTrigger(_)) },
     Feature {
@@ -375,6 +376,7 @@ mod tests {
             fields::<CollationDescriptor>(),
             fields::<SagaDescriptor>(),
             fields::<OperatorDescriptor>(),
+            fields::<RuleDescriptor>(),
             fields::<EventTriggerDescriptor>(),
             fields::<TextSearchConfiguration>(),
             fields::<TextSearchDictionary>(),

@@ -371,6 +371,7 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
         Descriptor::TextSearchConfiguration(d) => ("text search configuration", d.schema),
         Descriptor::TextSearchDictionary(d) => ("text search dictionary", d.schema),
         Descriptor::EventTrigger(_) => ("event trigger", Oid::NONE),
+        Descriptor::Rule(d) => ("rule", d.relation),
         Descriptor::Operator(d) => {
             let name = format!("{} {} {}", d.left, d.name, d.right);
             return Ok(name_of(d.database, "operator", d.schema, &name)?.finish());

@@ -223,6 +223,7 @@ impl Bound {
                 modify.for_each_query(0, &mut in_query);
                 modify.for_each_expr(&mut in_expr);
             }
+            Bound::Rewritten(rewritten) => return rewritten.parts().any(|part| part.any_expr(is_one)),
         }
         found
     }

@@ -2,7 +2,7 @@
 //! tables, or on every column that is read or written.
 //!
 //! Relations inside a view are checked against the view's owner, unless it is a `security_invoker`. The view itself is checked
-//! against its reader.
+//! against its reader. The relations of a rule are checked against the owner of the rule's relation.
 
 use super::Object;
 use super::builtin::{builtin_acl, require_builtin};
@@ -10,7 +10,7 @@ use super::object::denied_relation;
 use crate::catalog::{BuiltinClass, CatalogSnapshot, Column, Descriptor, VirtualTable, virtual_table_by_oid};
 use crate::ir::{
     Bound, CastKind, ConflictAction, Cte, CteBody, Distinct, Expr, ExprKind, FrameBound, FromEntry,
-    FromIndex, FromItem, FromKind, InsertSource, MergeAction, MergeClause, Modify, ModifyKind, Query,
+    FromIndex, FromItem, FromKind, InsertSource, MergeAction, MergeClause, Modify, ModifyKind, Query, ReadAs,
     TargetUse,
 };
 use crate::registry::Registry;
@@ -28,6 +28,7 @@ pub fn check<'q>(catalog: &'q CatalogSnapshot, role: Oid, statement: &'q Bound) 
     match statement {
         Bound::Query(query) => needs.query(query),
         Bound::Modify(modify) => needs.modify(modify),
+        Bound::Rewritten(rewritten) => return rewritten.parts().try_for_each(|it| check(catalog, role, it)),
     }
     needs.check()
 }
@@ -66,7 +67,8 @@ enum Relation {
 /// One relation of the statement. Of the three kinds that columns can have, the columns are stored.
 struct Need {
     relation: Relation,
-    role: Oid,
+    /// `None`: it is checked elsewhere.
+    role: Option<Oid>,
     privileges: Privileges,
     read: BTreeSet<i16>,
     inserted: BTreeSet<i16>,
@@ -87,7 +89,7 @@ struct Needs<'q> {
     /// The current role. Functions are called as this role, in views too.
     caller: Oid,
     /// The role against which relations are checked: inside a view, the view's owner.
-    role: Oid,
+    role: Option<Oid>,
     enters_views: bool,
     list: Vec<Need>,
     levels: Vec<Level<'q>>,
@@ -100,7 +102,7 @@ impl<'q> Needs<'q> {
         Needs {
             catalog,
             caller: role,
-            role,
+            role: Some(role),
             enters_views: true,
             list: vec![],
             levels: vec![],
@@ -172,9 +174,11 @@ impl<'q> Needs<'q> {
             if !self.enters_views {
                 return;
             }
-            self.role = view.acts_as(self.caller);
+            self.role = Some(view.acts_as(self.caller));
         } else if query.of_function {
-            self.role = self.caller;
+            self.role = Some(self.caller);
+        } else {
+            self.read_as(query);
         }
         // What policies read of their table needs no privilege; the query around them has been checked for what it reads.
         let privileges = if query.secured_table().is_some() { Privileges::NONE } else { Privileges::SELECT };
@@ -185,6 +189,14 @@ impl<'q> Needs<'q> {
         self.body(query);
         self.levels.pop();
         self.role = outer;
+    }
+
+    fn read_as(&mut self, query: &Query) {
+        match query.read_as {
+            ReadAs::Enclosing => {}
+            ReadAs::Role(role) => self.role = Some(role),
+            ReadAs::Checked => self.role = None,
+        }
     }
 
     /// FOR UPDATE and its relatives need UPDATE beside SELECT.
@@ -251,6 +263,8 @@ impl<'q> Needs<'q> {
             ModifyKind::Delete => Privileges::DELETE,
             ModifyKind::Merge(_) => Privileges::NONE,
         };
+        let outer = self.role;
+        self.read_as(&modify.query);
         let target = self.add(Relation::Own(modify.table.clone()), privilege);
         let others = if privilege == Privileges::INSERT { Privileges::NONE } else { Privileges::SELECT };
         self.enter(&modify.query, others, Some(target));
@@ -283,6 +297,7 @@ impl<'q> Needs<'q> {
         self.exprs(modify.returning.iter().map(|t| &t.expr));
         self.exprs(modify.row_checks.iter().map(|check| &check.condition));
         self.levels.pop();
+        self.role = outer;
         if let Some((named, beneath)) = modify.uses.split_first() {
             self.list[target] = Need::of(named);
             self.list.extend(beneath.iter().map(Need::of));
@@ -416,20 +431,21 @@ pub fn require_execute(catalog: &CatalogSnapshot, role: Oid, function: Oid) -> R
 impl Need {
     fn of(used: &TargetUse) -> Need {
         let TargetUse { relation, role, privileges, read, inserted, updated } = used.clone();
-        Need { relation: Relation::Own(relation), role, privileges, read, inserted, updated }
+        Need { relation: Relation::Own(relation), role: Some(role), privileges, read, inserted, updated }
     }
 
     fn check(&self, catalog: &CatalogSnapshot) -> Result<()> {
+        let Some(role) = self.role else { return Ok(()) };
         let descriptor = match &self.relation {
-            Relation::Builtin(table) => return self.check_builtin(catalog, table),
+            Relation::Builtin(table) => return self.check_builtin(catalog, role, table),
             Relation::Own(descriptor) => descriptor,
         };
         let Some(object) = Object::of(descriptor) else { return Ok(()) };
         let is_read = |column| self.read.contains(&column) || self.read.contains(&WHOLE_ROW);
-        if super::as_of::hides_column(catalog, self.role, descriptor.oid(), is_read) {
+        if super::as_of::hides_column(catalog, role, descriptor.oid(), is_read) {
             return Err(denied_relation(descriptor).with_detail("The query reads a column that has been dropped or redefined, and the role could not read it at that time."));
         }
-        let missing = self.privileges.without(object.effective_privileges(catalog, self.role).held);
+        let missing = self.privileges.without(object.effective_privileges(catalog, role).held);
         if missing.is_empty() {
             return Ok(());
         }
@@ -446,7 +462,7 @@ impl Need {
         ];
         let by_columns = kinds.iter().fold(Privileges::NONE, |all, (one, _)| all.with(*one));
         let held = |one: Privileges, used: &BTreeSet<i16>| {
-            !missing.contains(one) || may_use(catalog, self.role, &object, columns, one, used)
+            !missing.contains(one) || may_use(catalog, role, &object, columns, one, used)
         };
         if by_columns.contains(missing) && kinds.iter().all(|(one, used)| held(*one, used)) {
             return Ok(());
@@ -455,10 +471,10 @@ impl Need {
     }
 
     /// Most system catalogs are readable; none is writable.
-    fn check_builtin(&self, catalog: &CatalogSnapshot, table: &VirtualTable) -> Result<()> {
+    fn check_builtin(&self, catalog: &CatalogSnapshot, role: Oid, table: &VirtualTable) -> Result<()> {
         let kind = if table.kind == 'v' { ObjectKind::View } else { ObjectKind::Table };
         let object = Object { acl: Some(builtin_acl(catalog, table)), ..Object::builtin(kind) };
-        object.require(catalog, self.role, self.privileges, table.name)
+        object.require(catalog, role, self.privileges, table.name)
     }
 }
 

@@ -53,6 +53,7 @@ impl<'a> Object<'a> {
             | Descriptor::TextSearchConfiguration(_)
             | Descriptor::EventTrigger(_)
             | Descriptor::Operator(_)
+            | Descriptor::Rule(_)
             | Descriptor::Extension(_) => return None,
         };
         let schema = if kind == ObjectKind::Schema { Some(descriptor.oid()) } else { descriptor.schema() };

@@ -30,16 +30,6 @@ fn why_missing(drop: &DropAbsent, name: &ObjectName, cx: &ExecContext<'_>) -> Re
     let (schema, last) = names::qualified(parts(name)?, cx)?;
     schema.map(|schema| names::schema_named(&schema, cx)).transpose()?;
     let (word, shown) = (drop.kind.word, display(name));
-    if let Some(relation) = &drop.relation {
-        let found = names::relation(relation, cx)?;
-        if last == "_RETURN" && !found.stored_queries().is_empty() {
-            let view = format!("{} {}", super::dependency::kind_word(&found), found.name());
-            let message = format!("cannot drop rule _RETURN on {view} because {view} requires it");
-            return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
-                .with_hint(format!("You can drop {view} instead.")));
-        }
-        return Ok(undefined(format!("rule \"{last}\" for relation \"{}\" does not exist", found.name())));
-    }
     if word == "foreign table" && names::find(name, cx)?.is_some() {
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{last}\" is not a foreign table")));
     }

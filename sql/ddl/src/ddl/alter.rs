@@ -223,6 +223,9 @@ async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_
         }
         AlterAction::RowSecurity { force: false, on } => table.row_security.enabled = *on,
         AlterAction::RowSecurity { force: true, on } => table.row_security.forced = *on,
+        AlterAction::Rule { name, fires } => {
+            super::rule::switch(&Descriptor::Table(table.clone()), name, *fires, cx).await?;
+        }
         AlterAction::Triggers { fires, which } => {
             return trigger::cloned::switch(cx, &table, which, *fires, only).await;
         }

@@ -363,6 +363,7 @@ pub(super) fn taken(descriptor: &Descriptor) -> SqlError {
         Descriptor::Function(_) => (SqlState::DUPLICATE_FUNCTION, "function"),
         Descriptor::TextSearchConfiguration(_) => (SqlState::DUPLICATE_OBJECT, "text search configuration"),
         Descriptor::TextSearchDictionary(_) => (SqlState::DUPLICATE_OBJECT, "text search dictionary"),
+        Descriptor::Rule(_) => (SqlState::DUPLICATE_OBJECT, "rule"),
         Descriptor::EventTrigger(_) => (SqlState::DUPLICATE_OBJECT, "event trigger"),
         Descriptor::Operator(_) => {
             return SqlError::new(SqlState::DUPLICATE_FUNCTION, format!("operator {name} already exists"));

@@ -25,6 +25,7 @@ pub(super) async fn set(on: &CommentOn, text: Option<&String>, cx: &mut ExecCont
         {
             return language::comment_plpgsql(text, cx).await;
         }
+        CommentOn::Rule(rule) => return super::rule::comment(rule, text, cx).await,
         CommentOn::Policy { name, on } => return policy::comment(name, on, text, cx).await,
         CommentOn::Object { kind, name } => {
             let mut descriptor = object(*kind, name, cx)?;
@@ -159,6 +160,7 @@ fn place(descriptor: &mut Descriptor) -> &mut Option<String> {
         Descriptor::TextSearchConfiguration(d) => &mut d.comment,
         Descriptor::EventTrigger(d) => &mut d.comment,
         Descriptor::Operator(d) => &mut d.comment,
+        Descriptor::Rule(d) => &mut d.comment,
         Descriptor::ShadowTable(d) => &mut d.table.comment,
     }
 }

@@ -183,6 +183,7 @@ fn dependents(
     let mut add = |object, dependency_kind| found.push((object, dependency_kind));
     keys::dependents(catalog, object, &mut add);
     if let Object::Whole(oid) = object {
+        catalog.rules_of(oid).for_each(|rule| add(Object::Whole(rule.oid), DependencyKind::Part));
         if named.contains(&oid) {
             bound::of_object(catalog, oid, &mut add);
         }
@@ -355,7 +356,7 @@ fn tables(catalog: &CatalogSnapshot) -> impl Iterator<Item = &TableDescriptor> {
     })
 }
 
-/// Views, materialized views and functions with their queries.
+/// Views, materialized views, functions and rules with their queries.
 fn stored_queries(catalog: &CatalogSnapshot) -> impl Iterator<Item = (Oid, &StoredQuery)> {
     catalog.objects().flat_map(|object| object.stored_queries().iter().map(|query| (object.oid(), query)))
 }

@@ -168,7 +168,8 @@ pub(super) fn of_kind(kind: ObjectKind, found: Arc<Descriptor>) -> Result<Arc<De
 fn kind_of(descriptor: &Descriptor) -> ObjectKind {
     match descriptor {
         Descriptor::Table(table) if table.materialized.is_some() => ObjectKind::MaterializedView,
-        Descriptor::Table(_) | Descriptor::ShadowTable(_) => ObjectKind::Table,
+        // No name finds a rule without its relation.
+        Descriptor::Table(_) | Descriptor::ShadowTable(_) | Descriptor::Rule(_) => ObjectKind::Table,
         Descriptor::Index(_) => ObjectKind::Index,
         Descriptor::Sequence(_) => ObjectKind::Sequence,
         Descriptor::View(_) => ObjectKind::View,
@@ -260,6 +261,7 @@ pub(super) fn owner_of(object: &Descriptor, catalog: &CatalogSnapshot) -> Oid {
         Descriptor::EventTrigger(d) => d.owner,
         Descriptor::Operator(d) => d.owner,
         Descriptor::Index(d) => catalog.table(d.table).map_or(Oid::NONE, |t| t.owner),
+        Descriptor::Rule(d) => catalog.get(d.relation).map_or(Oid::NONE, |it| owner_of(it, catalog)),
         Descriptor::Role(_) => Oid::NONE,
     }
 }
@@ -352,6 +354,7 @@ async fn one(object: Object, cx: &mut ExecContext<'_>) -> Result<()> {
                     cx.txn.write(cx.node, "DROP SEQUENCE")?.delete(key);
                     change::remove(cx, &found).await
                 }
+                Descriptor::Rule(rule) => super::rule::remove(rule, cx).await,
                 Descriptor::Operator(_) => {
                     change::remove(cx, &found).await?;
                     super::operator::unlink(oid, cx).await
@@ -395,7 +398,7 @@ async fn one(object: Object, cx: &mut ExecContext<'_>) -> Result<()> {
 }
 
 /// Changes the descriptor of a table or a view, unless that is gone.
-async fn change_table(
+pub(super) async fn change_table(
     oid: Oid,
     cx: &mut ExecContext<'_>,
     change: impl FnOnce(&mut TableDescriptor),

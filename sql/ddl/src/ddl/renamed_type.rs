@@ -123,6 +123,7 @@ impl Renaming<'_> {
                 let checks = domain.checks.iter_mut().map(|check| &mut check.expr);
                 self.texts(checks, row.schema, TextKind::Value(Some(&row), None));
             }
+            Descriptor::Rule(rule) => rule.queries.iter_mut().for_each(|it| self.query(it, home, None)),
             Descriptor::Function(function) => {
                 for arg in &mut function.args {
                     self.texts(&mut arg.default, home, TextKind::Value(None, Some(arg.ty)));

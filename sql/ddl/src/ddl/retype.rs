@@ -371,6 +371,7 @@ pub(super) fn reject_readers(cx: &ExecContext<'_>, relation: Oid, number: i16, n
             dependency::Object::Whole(oid) if names.catalog.function(oid).is_some() => {
                 ("by a function or procedure", "")
             }
+            dependency::Object::Whole(oid) if names.catalog.rule(oid).is_some() => ("by a view or rule", ""),
             dependency::Object::Whole(oid)
                 if names.catalog.get(oid).is_some_and(|it| !it.stored_queries().is_empty()) =>
             {

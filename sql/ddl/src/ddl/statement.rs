@@ -7,8 +7,8 @@ use super::types::{self, create_domain, create_enum};
 use super::{
     absent, aggregate, alter, cast, cluster, collation, comment, composite, create_as, database,
     event_trigger, extension, function, grant, index, language, large_object, operator, policy, range,
-    restore, routine, saga, schema, sequence, setting, statistics, table, tablespace, text_search, trigger,
-    truncate, view,
+    restore, routine, rule, saga, schema, sequence, setting, statistics, table, tablespace, text_search,
+    trigger, truncate, view,
 };
 use crate::exec::access::{ExecContext, Steps};
 use crate::syntax::access::AccessStatement;
@@ -166,6 +166,7 @@ async fn read_by_us(definition: &DdlStatement, cx: &mut ExecContext<'_>) -> Resu
         DdlStatement::DropTrigger { name, table, if_exists } => {
             trigger::drop(name, table, *if_exists, cx).await.map(|()| "DROP TRIGGER")?
         }
+        DdlStatement::Rule(statement) => rule::run(statement, cx).await.map(|()| statement.tag())?,
         DdlStatement::CreatePolicy(create) => policy::create(create, cx).await.map(|()| "CREATE POLICY")?,
         DdlStatement::AlterPolicy { name, table, rename, terms } => {
             policy::alter(name, table, rename.as_ref(), terms, cx).await.map(|()| "ALTER POLICY")?

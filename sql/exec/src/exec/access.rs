@@ -52,7 +52,7 @@ pub use read::TableReader;
 pub use route::is_for_follower;
 pub use runner::{Runner, Running};
 pub(crate) use search::AscendingSearch;
-pub use sink::AllRows;
+pub use sink::{AllRows, Discard};
 pub use sink::{Progress, RowSink};
 pub use transaction::Steps;
 pub use transaction::{MayEnd, Savepoint, TxnHandle};

@@ -106,6 +106,7 @@ impl Advisor<'_> {
     fn read_of(&self, statement: WorkloadStatement) -> Result<Option<Read>> {
         let mut query = match statement.bound {
             Bound::Query(query) => query,
+            Bound::Rewritten(_) => return Ok(None),
             Bound::Modify(modify) => match modify.kind {
                 ModifyKind::Insert { source: InsertSource::Query(query), .. } => *query,
                 ModifyKind::Update { .. } | ModifyKind::Delete => {

@@ -32,6 +32,8 @@ pub struct ExplainPlan {
     pub query: Option<Query>,
     /// The same for the rows of an INSERT.
     pub source: Option<Query>,
+    /// The same for each statement that rules have made.
+    pub steps: Vec<ExplainPlan>,
     pub follow: Vec<FollowStep>,
     /// What it was planned from, to plan it again with hypothetical indexes.
     pub origin: Option<Arc<(Explain, ParamTypes)>>,

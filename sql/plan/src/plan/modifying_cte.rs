@@ -45,6 +45,7 @@ pub(super) fn plan_parts(
     let query = match &*bound {
         Bound::Query(query) => query,
         Bound::Modify(modify) => &modify.query,
+        Bound::Rewritten(_) => return Ok(None),
     };
     let modifies = |cte: &Cte| matches!(cte.body, CteBody::Modify(_));
     if !query.ctes.iter().any(modifies) && !matches!(&*bound, Bound::Modify(it) if repeats_volatile(cx, it)) {
@@ -72,10 +73,11 @@ pub(super) fn plan_parts(
             let (plan, columns) = plan_modify(cx, modify, Around::default())?;
             (PlanKind::Modify(Box::new(plan)), columns)
         }
+        Bound::Rewritten(_) => return Ok(None),
     };
     let piped = match &*bound {
         Bound::Modify(modify) => over_cte(modify, 0, &cx.catalog)?,
-        Bound::Query(_) => None,
+        Bound::Query(_) | Bound::Rewritten(_) => None,
     };
     order.add(Part { index: None, name: None, kind, begins: vec![], piped }, read)?;
     for index in (0..ctes.len() as u32).rev().filter(|index| modifies(&ctes[*index as usize])) {

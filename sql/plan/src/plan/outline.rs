@@ -23,7 +23,7 @@ impl Plan {
                 ModifyAction::Insert { rows: InsertRows::Select(select), .. } => select.read.iter().collect(),
                 _ => return Some(BY_COST.to_owned()),
             },
-            PlanKind::Parts(_) => return Some(BY_COST.to_owned()),
+            PlanKind::Parts(_) | PlanKind::Rewritten(_) => return Some(BY_COST.to_owned()),
             PlanKind::Query(_) => return Some("batch".to_owned()),
             PlanKind::Call(_) => vec![],
             PlanKind::Ddl(_) | PlanKind::Explain(_) | PlanKind::Denied(_) | PlanKind::Procedure(_) => {

@@ -4,7 +4,7 @@ use super::call::{lone_call, plan_procedure};
 use super::choose::{Reader, executor, plan_query};
 use super::modify::{Around, plan_modify};
 use super::modifying_cte::plan_parts;
-use super::{CostClass, FollowerSafe, Locks, Plan, PlanKind, locks_of};
+use super::{CostClass, FollowerSafe, Locks, Plan, PlanKind, RewrittenPlan, locks_of};
 use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::CatalogSnapshot;
 use crate::info::SessionInfo;
@@ -67,7 +67,7 @@ pub(crate) fn prepare_with(
                 Err(denied) => (PlanKind::Denied(denied), columns_of(&bound)),
                 Ok(()) => {
                     follower_safe = FollowerSafe::of(cx, &bound);
-                    let (kind, columns) = plan_bound(cx, bound)?;
+                    let (kind, columns) = plan_bound(cx, bound, types.types())?;
                     locks = locks.with_references(&kind);
                     (kind, columns)
                 }
@@ -99,10 +99,15 @@ fn columns_of(bound: &Bound) -> Option<Vec<OutputColumn>> {
     match bound {
         Bound::Query(query) => Some(output_columns(&query.targets)),
         Bound::Modify(modify) => (!modify.returning.is_empty()).then(|| output_columns(&modify.returning)),
+        Bound::Rewritten(rewritten) => columns_of(rewritten.written.first()?),
     }
 }
 
-fn plan_bound(cx: &PlanContext, mut bound: Bound) -> Result<(PlanKind, Option<Vec<OutputColumn>>)> {
+pub(super) fn plan_bound(
+    cx: &PlanContext,
+    mut bound: Bound,
+    params: &[Oid],
+) -> Result<(PlanKind, Option<Vec<OutputColumn>>)> {
     if let Some((parts, columns)) = plan_parts(cx, &mut bound)? {
         return Ok((PlanKind::Parts(Box::new(parts)), columns));
     }
@@ -119,6 +124,10 @@ fn plan_bound(cx: &PlanContext, mut bound: Bound) -> Result<(PlanKind, Option<Ve
         Bound::Modify(modify) => {
             let (plan, columns) = plan_modify(cx, &modify, Around::default())?;
             Ok((PlanKind::Modify(Box::new(plan)), columns))
+        }
+        Bound::Rewritten(rewritten) => {
+            let columns = rewritten.written.first().and_then(columns_of);
+            Ok((PlanKind::Rewritten(Box::new(RewrittenPlan::new(cx, rewritten, params)?)), columns))
         }
     }
 }

@@ -43,13 +43,7 @@ impl TableUse {
 /// The locks of a statement; its plan adds those that foreign keys request.
 pub fn locks_of(bound: &Bound) -> Locks {
     let mut locks = Locks::default();
-    match bound {
-        Bound::Query(query) => query.for_each_query(0, &mut |query, _| locks.add_query(query)),
-        Bound::Modify(modify) => {
-            locks.add_target(modify);
-            modify.for_each_query(0, &mut |query, _| locks.add_query(query));
-        }
-    }
+    locks.add_statement(bound);
     locks.leaves_trace = locks.names_partition_tree && bound.any_expr(&has_lasting_effect);
     locks.sorted()
 }
@@ -70,18 +64,30 @@ impl Locks {
 
     /// The tables that foreign keys lead to from the changed ones.
     pub fn with_references(mut self, kind: &PlanKind) -> Locks {
+        self.add_plan(kind);
+        self.sorted()
+    }
+
+    fn add_plan(&mut self, kind: &PlanKind) {
         match kind {
             PlanKind::Modify(modify) => self.add_references(modify),
-            PlanKind::Parts(parts) => {
-                for part in &parts.parts {
-                    if let PlanKind::Modify(modify) = &part.kind {
-                        self.add_references(modify);
-                    }
-                }
+            PlanKind::Parts(parts) => parts.modifications().for_each(|modify| self.add_references(modify)),
+            PlanKind::Rewritten(rewritten) => {
+                rewritten.steps.iter().for_each(|step| self.add_plan(&step.kind))
             }
             _ => {}
         }
-        self.sorted()
+    }
+
+    fn add_statement(&mut self, bound: &Bound) {
+        match bound {
+            Bound::Query(query) => query.for_each_query(0, &mut |query, _| self.add_query(query)),
+            Bound::Modify(modify) => {
+                self.add_target(modify);
+                modify.for_each_query(0, &mut |query, _| self.add_query(query));
+            }
+            Bound::Rewritten(rewritten) => rewritten.parts().for_each(|part| self.add_statement(part)),
+        }
     }
 
     fn add_references(&mut self, plan: &ModifyPlan) {

@@ -62,6 +62,7 @@ impl Ready {
             (PlanKind::Ddl(_), first) if matches!(&*first, "CREATE" | "ALTER" | "DROP") => {
                 format!("{first} {}", words.next().unwrap_or_default())
             }
+            (PlanKind::Rewritten(rewritten), _) => rewritten.event.command().to_owned(),
             (PlanKind::Parts(_), _) => "SELECT".to_owned(),
             (_, first) => first,
         }
@@ -210,7 +211,7 @@ impl Run {
     /// calling statement, and may change nothing.
     pub(super) async fn begin(&mut self, ready: &Ready, cx: &mut ExecContext<'_>) -> Result<()> {
         let (plan, is_volatile) = (&ready.planned.plan, self.body.routine.signature.is_volatile);
-        if !is_volatile && matches!(plan.kind, PlanKind::Modify(_) | PlanKind::Parts(_) | PlanKind::Ddl(_)) {
+        if !is_volatile && (plan.kind.modifies() || matches!(plan.kind, PlanKind::Ddl(_))) {
             let message = format!("{} is not allowed in a non-volatile function", ready.command());
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }

@@ -5,7 +5,7 @@ use crate::log::audit::{self, Audit, Entry};
 use crate::session::lifecycle::Session;
 use crate::settings::{self, Defaults, joined};
 use crate::shared::system::Alteration;
-use crate::syntax::{AlterSystem, RequiredPrivilege, Statement};
+use crate::syntax::{AlterSystem, Statement};
 use crate::{Result, SqlError, SqlState};
 
 const TAG: &str = "ALTER SYSTEM";
@@ -38,11 +38,11 @@ impl Session {
     fn alteration(&mut self, alter: &AlterSystem) -> Result<Alteration> {
         self.txn.prevent_block(TAG)?;
         let AlterSystem::One { name, values } = alter else {
-            self.require(&RequiredPrivilege::Superuser("perform ALTER SYSTEM RESET ALL".to_owned()))?;
+            self.require_superuser("perform ALTER SYSTEM RESET ALL")?;
             return Ok(Alteration::ResetAll);
         };
         let value = values.as_ref().map(|values| joined(name, values)).transpose()?;
-        self.require(&RequiredPrivilege::Superuser(format!("set parameter \"{name}\"")))?;
+        self.require_superuser(&format!("set parameter \"{name}\""))?;
         let lower = name.to_lowercase();
         // What another build has stored can be removed, whatever this one thinks of it.
         if value.is_none() && self.node.system.stored().contains_key(&lower) {

@@ -15,7 +15,7 @@ pub struct AbsentKind {
     pub catalog: Option<&'static str>,
 }
 
-const KINDS: [AbsentKind; 15] = [
+const KINDS: [AbsentKind; 14] = [
     kind(&["access", "method"], "access method", Some("pg_am")),
     kind(&["conversion"], "conversion", Some("pg_conversion")),
     kind(&["foreign", "data", "wrapper"], "foreign-data wrapper", None),
@@ -24,7 +24,6 @@ const KINDS: [AbsentKind; 15] = [
     kind(&["operator", "class"], "operator class", Some("pg_opclass")),
     kind(&["operator", "family"], "operator family", Some("pg_opfamily")),
     kind(&["publication"], "publication", None),
-    kind(&["rule"], "rule", None),
     kind(&["server"], "server", None),
     kind(&["subscription"], "subscription", None),
     kind(&["text", "search", "parser"], "text search parser", Some("pg_ts_parser")),
@@ -56,8 +55,6 @@ pub struct DropAbsent {
     pub names: Vec<ObjectName>,
     /// The access method of an operator class or family.
     pub method: Option<Ident>,
-    /// The relation of a rule.
-    pub relation: Option<ObjectName>,
 }
 
 fn take_kind(c: &mut Cursor<'_>) -> Option<&'static AbsentKind> {
@@ -85,14 +82,12 @@ pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         _ => {}
     }
     let names = c.list(Cursor::object_name)?;
-    let (mut method, mut relation) = (None, None);
-    match kind.words {
-        ["operator", _] => method = Some(c.expect(&["using"]).and_then(|()| c.ident())?),
-        ["rule"] => relation = Some(c.expect(&["on"]).and_then(|()| c.object_name())?),
-        _ => {}
-    }
+    let method = match kind.words {
+        ["operator", _] => Some(c.expect(&["using"]).and_then(|()| c.ident())?),
+        _ => None,
+    };
     c.cascade();
-    Ok(Some(DdlStatement::DropAbsent(DropAbsent { kind, if_exists, names, method, relation })))
+    Ok(Some(DdlStatement::DropAbsent(DropAbsent { kind, if_exists, names, method })))
 }
 
 /// 0A000 if one of these kinds follows the command's first word.

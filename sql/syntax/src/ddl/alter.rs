@@ -17,6 +17,9 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     if c.take(&["statistics"]) {
         return super::statistics::alter(c).map(Some);
     }
+    if c.take(&["rule"]) {
+        return super::rule::alter(c).map(Some);
+    }
     if let Some(altered) = policy::alter(c)? {
         return Ok(Some(altered));
     }
@@ -243,6 +246,7 @@ fn table_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
         Some("replica") if c.word_at(1) == Some("identity") => replica_identity(c),
         Some("enable" | "disable" | "force" | "no") => match row_security(c) {
             Some(action) => Ok(action),
+            None if let Some(action) = super::rule::switch(c)? => Ok(action),
             None => triggers(c)?.ok_or_else(|| unbuilt(c)),
         },
         Some(_) => Err(unbuilt(c)),

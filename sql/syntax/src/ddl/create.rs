@@ -32,7 +32,7 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
             or_replace || temporary
         }
         Some("table" | "sequence") => or_replace,
-        Some("function" | "procedure" | "trigger" | "saga" | "aggregate") => temporary,
+        Some("function" | "procedure" | "trigger" | "rule" | "saga" | "aggregate") => temporary,
         Some("extension" | "cast" | "collation" | "operator" | "event" | "text") => or_replace || temporary,
         _ => false,
     };
@@ -72,6 +72,8 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         Some(extension(c)?)
     } else if c.take(&["event", "trigger"]) {
         Some(super::event_trigger::create(c)?)
+    } else if c.take(&["rule"]) {
+        Some(super::rule::create(c, or_replace)?)
     } else if c.take(&["saga"]) {
         Some(saga::create(c, or_replace)?)
     } else if c.take(&["statistics"]) {

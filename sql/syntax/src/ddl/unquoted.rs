@@ -16,7 +16,7 @@ fn word(token: &TokenWithSpan) -> &str {
     }
 }
 
-/// Follows the tokens of one statement, to tell the semicolons of a body from the one at its end.
+/// Follows the tokens of one statement, to tell the semicolons of a body, or of a rule's actions, from the one at its end.
 #[derive(Default)]
 pub(crate) struct OpenBlocks(usize);
 
@@ -28,6 +28,14 @@ impl OpenBlocks {
     /// `before`: the statement's tokens so far.
     pub(crate) fn step(&mut self, before: &[TokenWithSpan], token: &TokenWithSpan) {
         let [first, .., last] = before else { return };
+        if word(first) == "create" && is_rule(before) {
+            match token.token {
+                Token::LParen => self.0 += 1,
+                Token::RParen => self.0 = self.0.saturating_sub(1),
+                _ => {}
+            }
+            return;
+        }
         let is_label = last.token == Token::Period || word(last) == "as";
         match word(token) {
             "atomic" if self.0 == 0 && word(last) == "begin" && word(first) == "create" => self.0 = 1,
@@ -36,6 +44,11 @@ impl OpenBlocks {
             _ => {}
         }
     }
+}
+
+fn is_rule(create: &[TokenWithSpan]) -> bool {
+    let word_at = |at: usize| create.get(at).map_or("", word);
+    word_at(if word_at(1) == "or" { 3 } else { 1 }) == "rule"
 }
 
 /// Reads a body up to the end of the statement; `None`: none begins here.

@@ -1,7 +1,7 @@
 //! Unquoted function bodies as SQL text.
 
 use super::{ColumnNames, Printer, Scope, Style};
-use crate::bind::{BindContext, Names, ParamTypes, bind_view_shown};
+use crate::bind::{BindContext, Names, ParamTypes, Written, bind_definition_shown};
 use crate::catalog::{FunctionDescriptor, StoredQuery};
 use crate::quote::quote_identifier;
 use crate::{Oid, Result};
@@ -28,16 +28,16 @@ fn statement(
     let (catalog, session) = (names.catalog, names.session);
     let params = &mut ParamTypes::of_function(catalog, function);
     let search_path = &[function.schema, Oid::PUBLIC];
-    let query = bind_view_shown(&mut BindContext { catalog, search_path, session, params }, stored)?;
+    let bound = bind_definition_shown(&mut BindContext { catalog, search_path, session, params }, stored)?;
     let (then, scopes) = (&stored.relations, vec![Scope::Function(function)]);
     let mut printer = Printer { names, then, scopes, style: Style::Plain, out: String::new(), indent: 1 };
-    match &query.targets[..] {
-        [value] if is_return => {
-            printer.scopes.push(Scope::Query(&query, vec![], ColumnNames::default()));
+    match &bound.statement {
+        Written::Query(query) if is_return && let [value] = &query.targets[..] => {
+            printer.scopes.push(Scope::Query(query, vec![], ColumnNames::default()));
             printer.item(&value.expr, true);
             return Ok(in_one_line(&printer.out));
         }
-        _ => printer.query(&query, None),
+        statement => printer.statement(statement, None),
     }
     Ok(printer.out)
 }

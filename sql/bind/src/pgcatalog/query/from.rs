@@ -21,10 +21,10 @@ impl<'a> Printer<'a> {
         Some(format!("({})", names.iter().map(|name| quote_identifier(name)).collect::<Vec<_>>().join(", ")))
     }
 
-    pub(super) fn from(&mut self, query: &'a Query) {
-        for (at, item) in query.from.iter().enumerate() {
+    pub(super) fn items(&mut self, word: &str, query: &'a Query, items: &'a [FromItem]) {
+        for (at, item) in items.iter().enumerate() {
             match at {
-                0 => self.clause(" FROM ", 2),
+                0 => self.clause(word, 2),
                 _ => {
                     self.text(", ");
                     self.clause("", super::TARGET);
@@ -82,7 +82,7 @@ impl<'a> Printer<'a> {
         }
     }
 
-    fn range_shown(&self, query: &Query, range: FromIndex) -> String {
+    pub(super) fn range_shown(&self, query: &Query, range: FromIndex) -> String {
         match self.scopes.last() {
             Some(Scope::Query(_, names, _)) => names.get(range.0 as usize).cloned().unwrap_or_default(),
             _ => query.ranges[range.0 as usize].alias.clone(),
@@ -134,7 +134,7 @@ impl<'a> Printer<'a> {
     }
 
     /// Writes a relation's name; gives the part that it is known by without an alias.
-    fn relation(&mut self, oid: Oid) -> String {
+    pub(super) fn relation(&mut self, oid: Oid) -> String {
         let shown = self.names.relation_shown(oid).unwrap_or_default();
         self.text(&shown);
         self.names.relation(oid).map_or_else(String::new, |(_, name)| name.to_owned())

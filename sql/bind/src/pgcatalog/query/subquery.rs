@@ -46,17 +46,21 @@ impl<'a> Printer<'a> {
 
     /// Prints an expression if it is `(a, b) op (SELECT …)`, which the binder has split into its fields.
     pub(in crate::pgcatalog) fn row_with_subquery(&mut self, expr: &'a Expr) -> bool {
-        let Some((operator, left, (wrapper, query))) = compared_fields(expr) else { return false };
+        let Some((operator, left, query)) = compared_fields(expr) else { return false };
         for (at, value) in left.into_iter().enumerate() {
             self.text(if at > 0 { ", " } else { "(ROW(" });
             self.item(value, true);
         }
         self.text(&format!(") {operator} ("));
+        self.unwrapped(query);
+        self.text("))");
+        true
+    }
+
+    pub(super) fn unwrapped(&mut self, (wrapper, query): RowQuery<'a>) {
         self.scopes.push(Scope::Query(wrapper, vec![], ColumnNames::default()));
         self.query(query, None);
         self.scopes.pop();
-        self.text("))");
-        true
     }
 }
 
@@ -83,7 +87,7 @@ fn compared_fields(expr: &Expr) -> Option<(&'static str, Vec<&Expr>, RowQuery<'_
 }
 
 /// The subquery of `width` columns that a field belongs to.
-fn row_query(field: &Expr, width: usize) -> Option<RowQuery<'_>> {
+pub(super) fn row_query(field: &Expr, width: usize) -> Option<RowQuery<'_>> {
     match &as_written(field).kind {
         ExprKind::Cast { arg, explicit: false, .. } | ExprKind::Field { arg, .. } => row_query(arg, width),
         ExprKind::Subquery(subquery) => match &subquery.query.ranges[..] {

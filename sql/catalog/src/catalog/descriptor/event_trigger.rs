@@ -42,9 +42,7 @@ impl DdlEvent {
 impl EventTriggerDescriptor {
     pub fn runs(&self, event: DdlEvent, tag: &str, is_replica: bool) -> bool {
         self.event == event
-            && self
-                .fires
-                .is_some_and(|fires| fires == Fires::Always || (fires == Fires::Replica) == is_replica)
+            && self.fires.is_some_and(|fires| fires.in_session(is_replica))
             && (self.tags.is_empty() || self.tags.iter().any(|own| own == tag))
     }
 }

@@ -47,12 +47,7 @@ pub struct Trigger {
 impl Trigger {
     /// Whether it runs where `session_replication_role` is `replica`, or where it is not.
     pub fn runs(&self, is_replica: bool) -> bool {
-        !self.disabled
-            && match self.fires {
-                Fires::Origin => !is_replica,
-                Fires::Replica => is_replica,
-                Fires::Always => true,
-            }
+        !self.disabled && self.fires.in_session(is_replica)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Views and their stored queries.
 
-use super::{AclItem, Column, RowLayout, TableDescriptor, Trigger};
+use super::{AclItem, Column, RowLayout, RulePart, TableDescriptor, Trigger};
 use crate::Oid;
 use crate::words::{TriggerEvent, TriggerTiming};
 use serde::{Deserialize, Serialize};
@@ -99,7 +99,7 @@ pub struct MaterializedView {
     pub populated: bool,
 }
 
-/// The query of a view: its text, and what the names in it meant when it was written. Later
+/// The query of a view, or a statement of a function or a rule: its text, and what the names in it meant when it was written. Later
 /// renaming, and columns added later, do not change it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredQuery {
@@ -114,6 +114,9 @@ pub struct StoredQuery {
     pub functions: Vec<(usize, Oid)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub row_types: Vec<StoredRowType>,
+    /// Set in the texts of a rule.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rule_part: Option<RulePart>,
 }
 
 /// A row type whose fields a stored query or expression selects.

@@ -41,6 +41,9 @@ pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
             Some(Descriptor::Operator(_)) => {
                 format!("operator {}", names.reg_output(Oid::REGOPERATOR, oid).unwrap_or_default())
             }
+            Some(Descriptor::Rule(rule)) => {
+                format!("rule {} on {} {}", rule.name, kind(rule.relation), relation(rule.relation))
+            }
             Some(Descriptor::EventTrigger(trigger)) => format!("event trigger {}", trigger.name),
             Some(Descriptor::TextSearchConfiguration(_)) => {
                 format!(
@@ -134,6 +137,7 @@ pub(in crate::ddl) fn kind_word(descriptor: &Descriptor) -> &'static str {
         Descriptor::TextSearchDictionary(_) => "text search dictionary",
         Descriptor::EventTrigger(_) => "event trigger",
         Descriptor::Operator(_) => "operator",
+        Descriptor::Rule(_) => "rule",
         Descriptor::Collation(_) => "collation",
         Descriptor::Extension(_) => "extension",
         Descriptor::Builtin(_) => "built-in object",

@@ -3,13 +3,14 @@
 use crate::Oid;
 use crate::catalog::Descriptor;
 use crate::ddl::names::{self, fold};
-use crate::ddl::{cast, drop, operator, role, routine, statistics};
+use crate::ddl::{cast, drop, operator, role, routine, rule, statistics};
 use crate::exec::access::ExecContext;
 use crate::info::event::ObjectAddress;
 use crate::pgcatalog::address::{Part, PartKind, parts};
 use crate::syntax::access::AccessStatement;
 use crate::syntax::ddl::{
     AlterAction, CommentOn, ObjectKind, OperatorSignature, OperatorStatement, RoutineKind, RoutineName,
+    RuleName,
 };
 use crate::syntax::{Body, DdlStatement};
 use sqlparser::ast::{DataType, Ident, ObjectName};
@@ -73,6 +74,7 @@ impl Subjects<'_, '_> {
             S::RenameTrigger { name, table, .. } | S::DropTrigger { name, table, .. } => {
                 self.on_relation(PartKind::Trigger, name, table)
             }
+            S::Rule(statement) => self.rule(statement.rule()),
             S::CreatePolicy(create) => self.on_relation(PartKind::Policy, &create.name, &create.table),
             S::AlterPolicy { name, table, .. } | S::DropPolicy { name, table, .. } => {
                 self.on_relation(PartKind::Policy, name, table)
@@ -98,19 +100,21 @@ impl Subjects<'_, '_> {
             CommentOn::Routine { kind, name } => self.routine(*kind, name),
             CommentOn::Trigger { name, on } => self.on_relation(PartKind::Trigger, name, on),
             CommentOn::Policy { name, on } => self.on_relation(PartKind::Policy, name, on),
+            CommentOn::Rule(rule) => self.rule(rule),
             CommentOn::Cast { source, target } => self.cast(source, target),
             CommentOn::Statistics(name) => self.statistics(name),
             CommentOn::Operator(signature) => self.operator(signature),
         }
     }
 
-    /// What DROP OWNED drops. An index has no owner of its own.
+    /// What DROP OWNED drops. An index or a rule has no owner of its own.
     fn owned(&self, access: &AccessStatement) -> Vec<ObjectAddress> {
         let AccessStatement::DropOwned { roles, .. } = access else { return vec![] };
         let catalog = self.0.txn.catalog().snapshot();
         let roles: Vec<Oid> = roles.iter().filter_map(|name| role::resolve(name, self.0).ok()).collect();
         let owned = catalog.objects().filter(|it| {
-            !matches!(***it, Descriptor::Index(_)) && roles.contains(&drop::owner_of(it, catalog))
+            !matches!(***it, Descriptor::Index(_) | Descriptor::Rule(_))
+                && roles.contains(&drop::owner_of(it, catalog))
         });
         owned.filter_map(|it| self.whole(it.oid())).collect()
     }
@@ -151,6 +155,11 @@ impl Subjects<'_, '_> {
 
     fn on_relation(&self, kind: PartKind, name: &Ident, relation: &ObjectName) -> Option<ObjectAddress> {
         self.part(self.object(ObjectKind::Table, relation)?, |it| it.kind == kind && it.name == fold(name))
+    }
+
+    fn rule(&self, named: &RuleName) -> Option<ObjectAddress> {
+        let relation = names::find(&named.relation, self.0).ok()??;
+        self.whole(rule::find(&relation, &fold(&named.name), self.0).ok()?.oid)
     }
 
     fn routine(&self, kind: RoutineKind, name: &RoutineName) -> Option<ObjectAddress> {

@@ -114,6 +114,7 @@ fn of_definition(definition: &DdlStatement, text: &str) -> Option<String> {
         S::CreateTrigger(_) => "CREATE TRIGGER",
         S::RenameTrigger { .. } => "ALTER TRIGGER",
         S::DropTrigger { .. } => "DROP TRIGGER",
+        S::Rule(statement) => statement.tag(),
         S::CreatePolicy(_) => "CREATE POLICY",
         S::AlterPolicy { .. } => "ALTER POLICY",
         S::DropPolicy { .. } => "DROP POLICY",

@@ -1,6 +1,6 @@
 //! Unquoted function bodies are bound when they are created, as views are.
 
-use crate::bind::{BindContext, ParamTypes, bind_unread, is_polymorphic};
+use crate::bind::{BindContext, ParamTypes, bind_body_statement, is_polymorphic};
 use crate::catalog::{FunctionDescriptor, StoredQuery, UnquotedBody};
 use crate::ddl::{respell, view};
 use crate::exec::access::ExecContext;
@@ -42,14 +42,14 @@ fn stored(
     cx: &ExecContext<'_>,
 ) -> Result<(Query, StoredQuery)> {
     let not_built = |what| Err(SqlError::not_built(format!("{what} in an unquoted function body")));
-    if !matches!(&statement.body, Body::Bindable(tree) if matches!(**tree, sqlparser::ast::Statement::Query(_)))
+    if !matches!(&statement.body, Body::Bindable(tree) if !matches!(**tree, sqlparser::ast::Statement::Call(_)))
     {
-        return not_built("a statement other than a query");
+        return not_built("a utility statement");
     }
     let (catalog, search_path) = (cx.txn.catalog().snapshot(), &cx.info.search_path);
     let params = &mut ParamTypes::of_function(catalog, function);
     let (query, mut stored) =
-        bind_unread(&mut BindContext { catalog, search_path, session: cx.info, params }, statement)?;
+        bind_body_statement(&mut BindContext { catalog, search_path, session: cx.info, params }, statement)?;
     if params.types().len() > function.args.len() {
         let message = format!("there is no parameter ${}", params.types().len());
         return Err(SqlError::new(SqlState::UNDEFINED_PARAMETER, message));

@@ -78,6 +78,10 @@ impl Visitor<'_> {
                 self.all([&mut it.oid, &mut it.schema, &mut it.left, &mut it.right, &mut it.result]);
                 self.all([&mut it.function, &mut it.commutator, &mut it.negator]);
             }
+            Descriptor::Rule(it) => {
+                self.all([&mut it.oid, &mut it.relation]);
+                it.queries.iter_mut().for_each(|query| self.query(query));
+            }
             Descriptor::EventTrigger(it) => self.all([&mut it.oid, &mut it.function]),
             Descriptor::TextSearchConfiguration(it) => {
                 self.all([&mut it.oid, &mut it.schema]);

@@ -250,6 +250,14 @@ fn left_out(source: &RestoreSource, own: &BTreeSet<Oid>) -> Vec<SqlError> {
     for object in lasting(&source.catalog) {
         let (name, query) = match object {
             Descriptor::View(view) => (&view.name, Some(&view.query)),
+            Descriptor::Rule(rule) => {
+                let named =
+                    rule.queries.iter().flat_map(|query| &query.relations).map(|relation| relation.oid);
+                if named.chain([rule.relation]).any(|relation| own.contains(&relation)) {
+                    others.push(format!("rule \"{}\"", rule.name));
+                }
+                continue;
+            }
             Descriptor::Table(table) if !own.contains(&table.oid) => {
                 let keys = table
                     .foreign_keys

@@ -25,6 +25,19 @@ impl RowSink for AllRows {
     }
 }
 
+/// Keeps no row.
+pub struct Discard;
+
+impl RowSink for Discard {
+    fn row(&mut self, _: &[Datum]) -> Result<()> {
+        Ok(())
+    }
+
+    fn is_full(&self) -> bool {
+        false
+    }
+}
+
 /// How far one call of `Execution::run` came.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Progress {

@@ -157,6 +157,15 @@ impl TxnHandle {
         }
     }
 
+    /// Lets the running statement see its own writes so far. It keeps its snapshot, and cannot restart any more.
+    pub fn start_next_step(&mut self) {
+        self.sequence_batches.clear();
+        (self.view, self.restart) = (None, Restart::Impossible);
+        if let Some(txn) = &mut self.open {
+            txn.advance_statement();
+        }
+    }
+
     /// The statement that has just begun only reads, and does so in this view.
     pub fn read_in(&mut self, view: ReadView) {
         self.view = Some(view);

@@ -20,7 +20,7 @@ pub async fn pin_schema(plan: &Plan, modify: &ModifyPlan, cx: &mut ExecContext<'
 }
 
 /// The same for a table as `catalog` has it.
-pub(super) async fn pin_table(
+pub async fn pin_table(
     catalog: &CatalogSnapshot,
     table: &TableDescriptor,
     cx: &mut ExecContext<'_>,

@@ -27,25 +27,36 @@ pub async fn run(
     max_rows: Option<u64>,
     sink: &mut dyn RowSink,
 ) -> Result<Progress> {
-    let tag = match &state.done {
-        Some(tag) => tag.clone(),
-        None => {
-            let tag = run_parts(state, plan, parts, params, cx).await?;
-            state.done.insert(tag).clone()
-        }
-    };
-    let mut now = 0;
-    while let Some(row) = state.rows.pop_front() {
-        sink.row(&row)?;
-        now += 1;
-        if max_rows == Some(now) {
-            return Ok(Progress::Suspended);
-        }
-        if sink.is_full() {
-            return Ok(Progress::Paused);
-        }
+    if !state.has_run() {
+        state.done = Some(run_parts(state, plan, parts, params, cx).await?);
     }
-    Ok(Progress::Done(tag))
+    state.drain(max_rows, sink)
+}
+
+impl PartsState {
+    pub fn has_run(&self) -> bool {
+        self.done.is_some()
+    }
+
+    pub fn finish(&mut self, tag: String, rows: AllRows) {
+        (self.done, self.rows) = (Some(tag), rows.0.into());
+    }
+
+    /// Sends rows, once all parts have run.
+    pub fn drain(&mut self, max_rows: Option<u64>, sink: &mut dyn RowSink) -> Result<Progress> {
+        let mut now = 0;
+        while let Some(row) = self.rows.pop_front() {
+            sink.row(&row)?;
+            now += 1;
+            if max_rows == Some(now) {
+                return Ok(Progress::Suspended);
+            }
+            if sink.is_full() {
+                return Ok(Progress::Paused);
+            }
+        }
+        Ok(Progress::Done(self.done.clone().unwrap_or_default()))
+    }
 }
 
 async fn run_parts(

@@ -7,6 +7,7 @@ use super::key_side::{Leaf, Side, enter_referencing};
 use super::key_value::assigned;
 use super::modify::ModifyExecutor;
 use super::{constraint, foreign_key};
+use crate::catalog::RuleDescriptor;
 use crate::catalog::{CatalogSnapshot, ReferentialAction as Action, TableDescriptor};
 use crate::exec::access::deferred::keys::{Cause, Missing};
 use crate::exec::access::deferred::packed::push_values;
@@ -16,6 +17,7 @@ use crate::info::{SecurityContext, SessionInfo};
 use crate::ir::Expr;
 use crate::plan::{self, ForeignKeyPlan, ModifyPlan, PlanContext, RowExprs, TargetRows};
 use crate::types::{Datum, TypeRef};
+use crate::words::TriggerEvent;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -182,6 +184,14 @@ impl Firing<'_, '_> {
         change.action_sets = set.as_ref().map(|(columns, _)| &columns[..]);
         let done = change.change_children(changed, &leaves, set.as_ref()).await;
         change.cx.txn.resume(outer);
+        let event = if set.is_some() { TriggerEvent::Update } else { TriggerEvent::Delete };
+        let fires = |rule: &RuleDescriptor| rule.fires_on(event, change.cx.info.plan_settings().is_replica);
+        if change.affected > 0 && catalog.rules_of(named.oid).any(fires) {
+            return Err(SqlError::not_built(format!(
+                "the action of a foreign key on \"{}\", which has a rule,",
+                named.name
+            )));
+        }
         done
     }
 

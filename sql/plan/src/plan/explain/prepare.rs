@@ -82,26 +82,40 @@ impl ExplainPlan {
         plan: Arc<Plan>,
         options: Options,
     ) -> Result<ExplainPlan> {
-        let (mut query, mut source) = (None, None);
-        if let PlanKind::Select(_) | PlanKind::PartitionTree(_) | PlanKind::Modify(_) = plan.kind {
-            match bind::bind(&mut cx.bind_context(&mut types.clone()), statement)? {
-                Bound::Query(bound) => pull_up(query.insert(bound), &cx.catalog)?,
-                Bound::Modify(modify) => {
-                    if let ModifyKind::Insert { source: InsertSource::Query(rows), .. } = modify.kind {
-                        pull_up(source.insert(*rows), &cx.catalog)?;
-                    }
-                    query = Some(modify.query);
+        let needs_tree =
+            plan.kind.modifies() || matches!(plan.kind, PlanKind::Select(_) | PlanKind::PartitionTree(_));
+        let bound = needs_tree.then(|| bind::bind(&mut cx.bind_context(&mut types.clone()), statement));
+        ExplainPlan::of_bound(cx, bound.transpose()?, plan, options)
+    }
+
+    fn of_bound(
+        cx: &PlanContext,
+        bound: Option<Bound>,
+        plan: Arc<Plan>,
+        options: Options,
+    ) -> Result<ExplainPlan> {
+        let (mut query, mut source, mut steps) = (None, None, vec![]);
+        match (bound, &plan.kind) {
+            (Some(Bound::Query(bound)), PlanKind::Parts(_)) => query = Some(bound),
+            (Some(Bound::Modify(modify)), PlanKind::Parts(_)) => query = Some(modify.query),
+            (Some(Bound::Query(bound)), PlanKind::Select(_) | PlanKind::PartitionTree(_)) => {
+                pull_up(query.insert(bound), &cx.catalog)?;
+            }
+            (Some(Bound::Modify(modify)), _) => {
+                if let ModifyKind::Insert { source: InsertSource::Query(rows), .. } = modify.kind {
+                    pull_up(source.insert(*rows), &cx.catalog)?;
+                }
+                query = Some(modify.query);
+            }
+            (Some(Bound::Rewritten(bound)), PlanKind::Rewritten(planned)) => {
+                for (bound, step) in bound.steps.into_iter().zip(&planned.steps) {
+                    steps.push(ExplainPlan::of_bound(cx, Some(bound), step.clone(), options)?);
                 }
             }
-        }
-        if let PlanKind::Parts(_) = plan.kind {
-            query = Some(match bind::bind(&mut cx.bind_context(&mut types.clone()), statement)? {
-                Bound::Query(bound) => bound,
-                Bound::Modify(modify) => modify.query,
-            });
+            _ => {}
         }
         let (creation, follow, origin, planning) = (None, vec![], None, Duration::ZERO);
-        Ok(ExplainPlan { options, plan, query, source, creation, follow, origin, planning })
+        Ok(ExplainPlan { options, plan, query, source, steps, creation, follow, origin, planning })
     }
 }
 

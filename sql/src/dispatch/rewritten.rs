@@ -1,0 +1,61 @@
+//! Runs the statements that rules have made of one.
+
+use super::start;
+use crate::exec::access::{AllRows, Discard, ExecContext, Progress, RowSink};
+use crate::exec::write::constraint::pin_table;
+use crate::exec::write::modifying_cte::PartsState;
+use crate::plan::{Plan, RewrittenPlan};
+use crate::types::Datum;
+use crate::{Result, SqlError};
+use txn::TableMode;
+
+/// All steps run in the first call; the rows of RETURNING then go out.
+pub(super) async fn run(
+    state: &mut PartsState,
+    plan: &Plan,
+    rewritten: &RewrittenPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+    max_rows: Option<u64>,
+    sink: &mut dyn RowSink,
+) -> Result<Progress> {
+    if !state.has_run() {
+        pin_targets(plan, cx).await?;
+        let (tag, rows) =
+            run_steps(rewritten, params, cx).await.map_err(|error| cx.txn.restart.passed_on(error))?;
+        state.finish(tag, rows);
+    }
+    state.drain(max_rows, sink)
+}
+
+/// While the statement can still be planned again: a relation's descriptor changes with its rules.
+async fn pin_targets(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<()> {
+    // One snapshot for all steps: the transaction opens before the first of them reads.
+    cx.txn.open(cx.node);
+    let targets = plan.locks.tables.iter().filter(|used| used.mode == TableMode::RowExclusive);
+    let targets = Vec::from_iter(targets.filter_map(|used| plan.catalog.get(used.table)?.as_table()));
+    for table in &targets {
+        pin_table(&plan.catalog, table, cx).await?;
+    }
+    Ok(())
+}
+
+async fn run_steps(
+    plan: &RewrittenPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<(String, AllRows)> {
+    let (mut tag, mut rows) = (plan.empty_tag(), AllRows::default());
+    for (at, step) in plan.steps.iter().enumerate() {
+        if at > 0 {
+            cx.txn.start_next_step();
+        }
+        let sink: &mut dyn RowSink = if plan.returning == Some(at) { &mut rows } else { &mut Discard };
+        match start(step, params.to_vec()).run(cx, None, sink).await? {
+            Progress::Done(own) if plan.counted == Some(at) => tag = own,
+            Progress::Done(_) => {}
+            Progress::Paused | Progress::Suspended => return Err(SqlError::internal("a statement paused")),
+        }
+    }
+    Ok((tag, rows))
+}
