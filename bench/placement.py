@@ -167,6 +167,29 @@ def regions(cluster: Cluster) -> None:
             output = cluster.sql("\\timing on\n" + "\n".join(statement % k for k in range(41)), node)
             medians.append(statistics.median(map(float, re.findall(r"Time: ([\d.]+)", output))))
         print(f"table {table}, client in its first region: commit {medians[0]:.0f} ms, read {medians[1]:.1f} ms", flush=True)
+    lose_region(cluster)
+
+
+def lose_region(cluster: Cluster) -> None:
+    """Kills `eu`, with the meta leader, while clients in the other regions write to the tables that survive a region."""
+
+    def write(node: int, table: str) -> list[str]:
+        acknowledged, end = [], time.monotonic() + 20
+        for key in takewhile(lambda _: time.monotonic() < end, count(node * 10000)):
+            with suppress(subprocess.CalledProcessError):
+                acknowledged.append(cluster.sql(f"INSERT INTO {table} VALUES ({key}) RETURNING k", node))
+        return acknowledged
+
+    writers = [(2, "eu_safe"), (3, "us_safe"), (5, "us_safe"), (6, "eu_safe")]
+    runs = [ThreadPoolExecutor().submit(write, *writer) for writer in writers]
+    time.sleep(8)
+    for node in (1, 4, 7):
+        cluster.kill(node)
+    pause = wait_until(lambda: cluster.sql("INSERT INTO eu_safe VALUES (-1) ON CONFLICT DO NOTHING; SELECT 1", 2) == "1", pause=0.02)
+    for (_, table), run in zip(writers, runs, strict=True):
+        if not set(run.result()) <= set(cluster.sql(f"TABLE {table}", 2).split()):
+            raise AssertionError(f"{table} lacks commits")
+    print(f"region eu dies: a commit after {pause:.1f} s; all {sum(len(run.result()) for run in runs)} acknowledged commits are there")
 
 
 def idle(cluster: Cluster, ranges: int) -> None:
@@ -231,20 +254,21 @@ def upgrade(cluster: Cluster, old: str) -> None:
             cluster.processes[node].terminate()
             cluster.processes[node].wait()
             cluster.start(node)
+            time.sleep(4)
         cluster.sql("SELECT pg_split_range('pgbench_accounts', aid) FROM generate_series(20000, 180000, 20000) aid")
         wait_until(lambda: len(cluster.shares()) == 5 and cluster.is_settled(), pause=1)
 
     rolled, acknowledged = ThreadPoolExecutor().submit(roll), []
     for key in takewhile(lambda _: not rolled.done(), count()):
         with suppress(subprocess.CalledProcessError):
-            cluster.run(key % 5 + 1, "pgbench", "-n", "-t5")
+            cluster.run(key % 5 + 1, "pgbench", "-n", "-t50")
             acknowledged.append(cluster.sql(f"INSERT INTO acknowledged VALUES ({key}) RETURNING k", key % 5 + 1))
     rolled.result()
     for node in range(1, 6):
         is_whole = set(acknowledged) <= set(cluster.sql("TABLE acknowledged", node).split())
         if not is_whole or cluster.sql(CHECKSUM, node) != checksum or cluster.sql(BALANCES, node) != "t":
             raise AssertionError(f"node {node} lacks commits")
-    print(f"five nodes upgraded and placed; all {6 * len(acknowledged)} acknowledged commits add up")
+    print(f"five nodes upgraded and placed; all {51 * len(acknowledged)} acknowledged commits add up")
 
 
 def main() -> None:

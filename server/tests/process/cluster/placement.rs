@@ -70,7 +70,18 @@ async fn table_in_us() -> (Nodes, Client) {
     value(&client, "CREATE TABLESPACE us WITH (regions = 'us', replicas = 1)").await;
     value(&client, "ALTER TABLE t SET TABLESPACE us").await;
     becomes(&client, VOTERS, "1 true").await;
+    for id in [1, 2] {
+        await_each_range(&nodes, &client, &[id], "phantomdb_replicas_removed_total ").await;
+    }
     (nodes, client)
+}
+
+/// Until a counter of some nodes has counted every range of `t`. The state `ok` does not wait for a node to remove its replica, nor
+/// for a learner to fetch one.
+async fn await_each_range(nodes: &Nodes, client: &Client, ids: &[u64], counter: &str) {
+    let ranges = value(client, "SELECT count(*) FROM pg_ranges WHERE 't' = ANY (tables::text[])").await;
+    let count = || ids.iter().map(|id| metric(&nodes.running[id], counter)).sum::<f64>();
+    comes(counter, async || (count() >= ranges.parse().unwrap()).then_some(())).await;
 }
 
 #[tokio::test]
@@ -114,11 +125,6 @@ async fn recover_names_the_ranges_that_it_loses_and_keeps_the_others() {
     )
     .await;
     // After a crash the node could have its old replicas again.
-    let gone: f64 =
-        value(&client, "SELECT count(*) FROM pg_ranges WHERE voters = '{3}'").await.parse().unwrap();
-    let removed =
-        async || (metric(&nodes.running[&1], "phantomdb_replicas_removed_total ") >= gone).then_some(());
-    comes("the removal of the replicas", removed).await;
     nodes.running.remove(&1).unwrap().stop();
     nodes.running.clear();
     let report =
@@ -165,6 +171,7 @@ async fn ranges_of_a_lost_region_go_on_from_their_learner_or_empty() {
     value(&client, "CREATE TABLE lost (k int PRIMARY KEY) TABLESPACE only_us; INSERT INTO lost VALUES (1)")
         .await;
     becomes(&client, VOTERS, "2 true").await;
+    await_each_range(&nodes, &client, &[1, 2], "phantomdb_replicas_fetched_total ").await;
     becomes(
         &client,
         "SELECT DISTINCT voters || learners FROM pg_ranges WHERE 'lost' = ANY (tables::text[])",
