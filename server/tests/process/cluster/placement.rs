@@ -201,8 +201,10 @@ async fn ranges_of_a_lost_region_go_on_from_their_learner_or_empty() {
         assert_eq!(nodes.value(2, ROWS).await, ALL_ROWS);
         assert_eq!(nodes.value(2, "UPDATE t SET v = v WHERE k = 1 RETURNING v").await, "1");
         assert_eq!(nodes.value(2, "SELECT count(*) FROM lost WHERE k = 1").await, "0");
+        // Both get new addresses, and the only voter looks for nobody: the other one has to find it.
+        let leader = nodes.leader().await;
         nodes.running.clear();
-        (1..=2).for_each(|id| nodes.start(id));
+        [leader, 3 - leader].into_iter().for_each(|id| nodes.start(id));
     }
 }
 
