@@ -185,11 +185,13 @@ def lose_region(cluster: Cluster) -> None:
     time.sleep(8)
     for node in (1, 4, 7):
         cluster.kill(node)
-    pause = wait_until(lambda: cluster.sql("INSERT INTO eu_safe VALUES (-1) ON CONFLICT DO NOTHING; SELECT 1", 2) == "1", pause=0.02)
+    commit = "INSERT INTO eu_safe VALUES (-1) ON CONFLICT DO NOTHING; SELECT 1"
+    pause = wait_until(lambda: cluster.sql(commit, 2) == "1", pause=0.02)
     for (_, table), run in zip(writers, runs, strict=True):
         if not set(run.result()) <= set(cluster.sql(f"TABLE {table}", 2).split()):
             raise AssertionError(f"{table} lacks commits")
-    print(f"region eu dies: a commit after {pause:.1f} s; all {sum(len(run.result()) for run in runs)} acknowledged commits are there")
+    commits = sum(len(run.result()) for run in runs)
+    print(f"region eu dies: a commit after {pause:.1f} s; all {commits} acknowledged commits are there")
 
 
 def idle(cluster: Cluster, ranges: int) -> None:
