@@ -10,6 +10,7 @@ use crate::registry::Registry;
 use crate::statistics::{ColumnStatistics, Equality};
 use crate::table::{IndexPart, IndexSource};
 use crate::types::Datum;
+use crate::types::datetime::MICROS_PER_DAY;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
@@ -100,7 +101,9 @@ impl Contents<'_> {
             };
             let has_lower = !matches!(restrictions.lower, Bound::Unbounded);
             let has_upper = !matches!(restrictions.upper, Bound::Unbounded);
-            match comparison(predicate, ty).map(|(op, value)| (op, self.value_of(value))) {
+            match comparison(predicate, ty)
+                .map(|(op, value)| (op, self.value_of(value).map(|it| as_column(it, ty))))
+            {
                 Some(("=", value)) => is_equal(known.share_equal(value.as_ref(), self.rows), value),
                 Some(("in", list)) => is_equal(self.share_listed(known, list.as_ref()), None),
                 Some((">", Some(value))) if !has_lower => restrictions.lower = Bound::Excluded(value),
@@ -210,7 +213,18 @@ fn comparison(predicate: &Expr, ty: Oid) -> Option<(&'static str, &Expr)> {
         }
         _ => return None,
     };
-    (comparable(ty, of_value) && !depends_on_rows(value)).then_some((op, value))
+    // As in `day < date '2025-01-01' + interval '1 month'`.
+    let is_bound_of_day =
+        (ty, of_value) == (Oid::DATE, Oid::TIMESTAMP) && matches!(op, "<" | "<=" | ">" | ">=");
+    ((comparable(ty, of_value) || is_bound_of_day) && !depends_on_rows(value)).then_some((op, value))
+}
+
+/// A value that `comparison` has found, as the statistics of a column of type `ty` have it.
+fn as_column(value: Datum, ty: Oid) -> Datum {
+    match value {
+        Datum::Timestamp(at) if ty == Oid::DATE => Datum::Date(at.div_euclid(MICROS_PER_DAY) as i32),
+        other => other,
+    }
 }
 
 fn is_column(e: &Expr) -> bool {
