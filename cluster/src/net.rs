@@ -9,7 +9,8 @@
 //! - A `request` comes from a node or an operator; the leader handles it (`admin`, `lost_ranges`). `timers` is what every node does
 //!   by itself. `features` keeps nodes of different versions from data that they cannot read.
 //!
-//! Three threads: `heartbeat` has the heartbeats and their timer and nothing else, `reads` the remote reads, `rpc` all the rest.
+//! Four threads: `heartbeat` has the heartbeats and their timer and nothing else, `reads` the remote reads, `tasks` the rows of
+//! distributed queries, `rpc` all the rest.
 
 mod admin;
 mod bootstrap;
@@ -72,6 +73,10 @@ pub trait Host: Send + Sync + 'static {
     fn client(&self, link: Link);
     /// The leader has statements to run here.
     fn query(&self, link: Link);
+    /// Another node has opened a channel for distributed queries.
+    fn tasks(&self, channel: Arc<crate::rpc::Channel>) {
+        channel.close();
+    }
     /// Another node asks for this one's history. Dropping the link refuses.
     fn history(&self, _link: Link) {}
     /// A node that takes this one for the meta leader of `term` wants a channel (`Net::open_channel`). Dropping the link refuses.
@@ -120,6 +125,7 @@ pub struct Net {
     heartbeat: Handle,
     rpc: Handle,
     reads: Handle,
+    tasks: Handle,
     idle_links: reads::IdleLinks,
     snapshot_rate: AtomicU64,
     region_latency: OnceLock<Duration>,
@@ -130,7 +136,7 @@ pub struct Net {
 impl Net {
     pub fn new(identity: Identity, join_options: &JoinOptions, inbox: Inbox) -> std::io::Result<Arc<Net>> {
         let ((heartbeat, first), (rpc, second)) = (thread("heartbeat")?, thread("rpc")?);
-        let (reads, third) = thread("reads")?;
+        let ((reads, third), (tasks, fourth)) = (thread("reads")?, thread("tasks")?);
         Ok(Arc::new_cyclic(|own| Net {
             identity,
             profile: join_options.profile.clone(),
@@ -150,10 +156,11 @@ impl Net {
             heartbeat,
             rpc,
             reads,
+            tasks,
             idle_links: Default::default(),
             snapshot_rate: AtomicU64::new(SNAPSHOT_RATE),
             region_latency: OnceLock::new(),
-            stops: Mutex::new(vec![first, second, third]),
+            stops: Mutex::new(vec![first, second, third, fourth]),
         }))
     }
 

@@ -328,6 +328,18 @@ fn network(page: &mut Page, shared: &Shared) {
         "Statements that this node has run for the leader",
         role.follower_reads(),
     );
+    let tasks = role.tasks.as_ref().map(|tasks| tasks.metrics()).unwrap_or_default();
+    let help = "Plans that this node has coordinated across nodes, restarts included";
+    page.counter("phantomdb_distributed_queries", help, tasks.queries);
+    let help = "Distributed queries that this node has restarted after a task failed";
+    page.counter("phantomdb_distributed_retries", help, tasks.retries);
+    page.counter(
+        "phantomdb_distributed_tasks",
+        "Tasks of distributed queries that this node has run",
+        tasks.tasks,
+    );
+    let help = "Distributed queries that hold a snapshot, memory or files on this node";
+    page.gauge("phantomdb_distributed_open_queries", help, tasks.open_queries as f64);
 }
 
 fn errors_and_lines(page: &mut Page) {

@@ -1,6 +1,7 @@
 //! A node runs sessions (`services`) as the meta leader (`leading`) while it holds the lease. Otherwise it serves follower reads
 //! (`following`), and runs sessions as a `gateway` if the meta leader wants that. One task watches the leaseholder, switches
-//! between them, and publishes where the meta leader is. `view` exposes the cluster to SQL.
+//! between them, and publishes where the meta leader is. `view` exposes the cluster to SQL, and `tasks` to
+//! distributed queries.
 //!
 //! A leader that steps down, because it drains or its process ends, first lets all sessions become idle and migrate, and then
 //! transfers the lease (`drain`). `resumption` decides which sessions the next leader accepts.
@@ -12,6 +13,7 @@ mod leading;
 mod low_disk;
 mod resumption;
 mod services;
+mod tasks;
 mod view;
 
 use crate::config::Config;
@@ -26,6 +28,7 @@ use parking_lot::{Mutex, RwLock};
 pub(crate) use resumption::LeaseStart;
 use services::Admission;
 pub(crate) use services::{DRAIN, Services, until};
+use sql::exec::batch::TaskService;
 use sql::shared::{Configured, Sessions};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
@@ -56,6 +59,8 @@ pub(crate) struct Role {
     pub(crate) node: Node,
     pub(crate) config: Config,
     pub(crate) saga_client: Arc<SagaHttpClient>,
+    /// `None` outside of a cluster.
+    pub(crate) tasks: Option<Arc<TaskService>>,
     /// What sessions show of the configuration.
     configured: RwLock<Configured>,
     serving: watch::Sender<Serving>,
@@ -103,7 +108,14 @@ impl Role {
         configured: Configured,
         saga_targets: SagaTargets,
     ) -> Arc<Role> {
-        Arc::new(Role {
+        Arc::new_cyclic(|role| Role {
+            tasks: node.net.clone().map(|net| {
+                TaskService::new(Box::new(tasks::Host {
+                    role: role.clone(),
+                    cluster: node.cluster.clone(),
+                    net,
+                }))
+            }),
             node,
             config,
             saga_client: Arc::new(SagaHttpClient::new(saga_targets)),

@@ -226,6 +226,13 @@ impl Host for RpcHost {
         }
     }
 
+    fn tasks(&self, channel: Arc<cluster::rpc::Channel>) {
+        match self.0.upgrade().and_then(|listener| listener.shared.role.tasks.clone()) {
+            Some(tasks) => tasks.serve(&channel),
+            None => channel.close(),
+        }
+    }
+
     fn history(&self, link: Link) {
         if let Some(listener) = self.0.upgrade() {
             listener.shared.role.node.history.serve(link);

@@ -43,7 +43,7 @@ use sql_catalog::privilege;
 pub use sql_catalog::{cancel, catalog, ir, settings, statistics, txn_error};
 use sql_ddl::{ddl, jobs};
 use sql_exec::analyze;
-pub use sql_exec::{exec, node, resources};
+pub use sql_exec::{exec, node, remote, resources};
 pub use sql_functions as functions;
 use sql_plan::table;
 pub use sql_plan::{expr, plan};

@@ -7,8 +7,8 @@ use std::sync::LazyLock;
 
 /// From the bottom up; each `lib.rs` says what each is for.
 const LAYERS: &str = "txn_error memo cancel catalog ir privilege settings statistics shared info log bind pgcatalog system
-    expr table plan resources node analyze exec/access exec/batch exec/row exec/query exec/write exec jobs ddl advice history explain
-    plpgsql saga commit_mark dispatch follower copy session saga_runner distributed start";
+    expr table plan resources node remote analyze exec/access exec/batch exec/row exec/query exec/write exec jobs ddl advice history
+    explain plpgsql saga commit_mark dispatch follower copy session saga_runner distributed start";
 
 fn layer(module: &Path) -> Option<usize> {
     LAYERS.split_whitespace().position(|layer| module.starts_with(layer))

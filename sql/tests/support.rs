@@ -44,6 +44,7 @@ pub(crate) fn options(cluster: Arc<dyn Cluster>) -> SqlOptions {
         requirements: Arc::new(()),
         cluster,
         backups: None,
+        tasks: None,
         locale: Default::default(),
     }
 }

@@ -69,7 +69,7 @@ pub fn run(target: &Target, protocol: Protocol, mode: Mode, path: &Path) -> Resu
         async move { client }
     });
     runner.with_column_validator(strict_column_validator);
-    if target.options.contains("phantom.executor=batch") {
+    if ["phantom.executor=batch", "phantom.distribute=always"].iter().any(|it| target.options.contains(it)) {
         // For `skipif`.
         runner.add_label("batch");
     }

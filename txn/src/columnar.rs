@@ -40,7 +40,7 @@ impl ReadView {
             segment.newest <= self.ts()
                 && self.db().ranges().is_span_local(&segment.span)
                 && !unresolved.iter().any(|large| large.touches(&segment.span))
-                && !self.overlay().is_some_and(|overlay| overlay.touches(&segment.span))
+                && !self.has_own_writes(&segment.span)
         });
         Ok(segments)
     }

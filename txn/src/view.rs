@@ -105,6 +105,11 @@ impl ReadView {
         self.ts
     }
 
+    /// Whether the transaction has written to a span. No other node sees such rows.
+    pub fn has_own_writes(&self, span: &Span) -> bool {
+        self.overlay.as_ref().is_some_and(|overlay| overlay.touches(span))
+    }
+
     /// Never waits, costs a fraction of a microsecond: reads from own writes and the row cache.
     pub fn get_cached(&self, key: &[u8]) -> Result<Lookup> {
         if let Some(own) = self.overlay.as_ref().and_then(|overlay| overlay.get(key)) {
@@ -154,7 +159,7 @@ impl ReadView {
     /// not of the newest state, has writes of its own there, or has to remember what it reads. Waits for commits in progress,
     /// as a scan does.
     pub async fn stamp(&self, span: &Span) -> Option<Stamp> {
-        if self.reads.is_some() || self.overlay.as_ref().is_some_and(|overlay| overlay.touches(span)) {
+        if self.reads.is_some() || self.has_own_writes(span) {
             return None;
         }
         self.scan(span.clone(), Direction::Forward).close_timestamp().await.ok()?;

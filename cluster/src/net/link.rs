@@ -46,6 +46,7 @@ pub(super) enum Purpose {
     Rpc,
     History,
     Reads,
+    Tasks,
 }
 
 #[derive(Serialize, Deserialize)]

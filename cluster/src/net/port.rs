@@ -119,6 +119,7 @@ impl Net {
             (Purpose::Query, _) => return host.query(link),
             (Purpose::History, _) => return host.history(link),
             (Purpose::Rpc, Caller::Node { id, .. }) => self.accept_rpc(link, id).await,
+            (Purpose::Tasks, Caller::Node { id, .. }) => return host.tasks(self.open_task_channel(link, id)),
             (Purpose::Reads, _) => return drop(self.reads.spawn(self.clone().serve_reads(link))),
             (Purpose::Snapshot, _) => transfer::receive(&self, link).await,
             (Purpose::Frames, Caller::Node { id, start, .. }) => self.read_frames(link, id, start).await,

@@ -53,11 +53,27 @@ impl Net {
     }
 
     /// Runs a channel over a connection, until either of them closes.
-    pub fn open_channel(&self, mut link: Link, peer: NodeId, runtime: Handle) -> Arc<Channel> {
+    pub fn open_channel(&self, link: Link, peer: NodeId, runtime: Handle) -> Arc<Channel> {
+        self.carry_channel(&self.rpc, link, peer, runtime)
+    }
+
+    /// Opens a channel for distributed queries. The caller's runtime needs no I/O driver.
+    pub async fn task_channel(self: &Arc<Net>, node: NodeId) -> Result<Arc<Channel>, NetError> {
+        let net = self.clone();
+        let dial = async move { net.dial(node, Purpose::Tasks).await };
+        let link = self.tasks.spawn(dial).await.map_err(io::Error::from)??;
+        Ok(self.open_task_channel(link, node))
+    }
+
+    pub(super) fn open_task_channel(&self, link: Link, peer: NodeId) -> Arc<Channel> {
+        self.carry_channel(&self.tasks, link, peer, self.tasks.clone())
+    }
+
+    fn carry_channel(&self, thread: &Handle, mut link: Link, peer: NodeId, runtime: Handle) -> Arc<Channel> {
         let (outgoing, queue) = mpsc::unbounded_channel();
         let channel = Channel::new(peer, Arc::new(Socket { outgoing, runtime }));
         let (closes, net) = (ClosesOnDrop(channel.clone()), self.own.upgrade());
-        self.rpc.spawn(async move {
+        thread.spawn(async move {
             let (ClosesOnDrop(channel), Some(net)) = (&closes, net) else { return };
             let carry = async {
                 link.move_here()?;

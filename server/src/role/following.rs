@@ -5,7 +5,10 @@ use super::view::{Source, sql_options};
 use cluster::net::Link;
 use cluster::{NoHandler, RangeHandler};
 use futures::FutureExt;
-use sql::follower::QueryServer;
+use futures::future::BoxFuture;
+use sql::follower::{AppliedIndexes, QueryServer};
+use sql::node::SqlNode;
+use sql::remote::{Origin, Reader, broken};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::engine::{RangeId, Span, WriteBatch};
@@ -49,7 +52,7 @@ impl Following {
         tokio::spawn(stopped.clone().run_until_cancelled_owned(tidy(replica.clone())));
         super::low_disk::start(role, replica.db());
         Arc::new(Following {
-            reader: QueryServer::new(replica.clone(), sql_options(node, Source::Replica)),
+            reader: QueryServer::new(replica.clone(), sql_options(role, Source::Replica)),
             replica,
             cluster: node.cluster.clone(),
             stopped,
@@ -62,11 +65,25 @@ impl Following {
 
     /// Runs the statements that come over a link, on the runtime for work that takes long.
     pub(crate) async fn serve(self: Arc<Following>, mut link: Link) {
-        let reach =
-            |applied_indexes| self.cluster.reach(applied_indexes).map(|reached| reached.is_ok()).boxed();
         if link.move_here().is_ok() {
-            self.stopped.run_until_cancelled(self.reader.serve(link, reach)).await;
+            self.stopped.run_until_cancelled(self.reader.serve(link, |indexes| self.reach(indexes))).await;
         }
+    }
+
+    pub(super) fn node(&self) -> sql::Result<Arc<SqlNode>> {
+        self.reader.node()
+    }
+
+    /// For the tasks of a distributed query.
+    pub(super) async fn reader(&self, origin: &Origin) -> sql::Result<Reader> {
+        let reader = self.reader.reader(origin, |indexes| self.reach(indexes)).await?;
+        let (stopped, check) = (self.stopped.clone(), reader.check);
+        let check = move || if stopped.is_cancelled() { Err(broken("the follower stops")) } else { check() };
+        Ok(Reader { check: Box::new(check), ..reader })
+    }
+
+    fn reach(&self, applied_indexes: AppliedIndexes) -> BoxFuture<'static, bool> {
+        self.cluster.reach(applied_indexes).map(|reached| reached.is_ok()).boxed()
     }
 
     /// Responses end first, because none may contain writes that the replica was not notified of. The future waits for the threads.

@@ -172,8 +172,7 @@ impl Role {
         self.node.net.clone().into_iter().for_each(|net| db.dial_gateways_with(dial(net, lease.term())));
         let mock_secret =
             sql::shared::mock_secret(&db).await.map_err(|e| format!("the login secret: {e}"))?;
-        let (options, sessions) =
-            (sql_options(&self.node, Source::Gateway(client.clone())), self.new_sessions());
+        let (options, sessions) = (sql_options(self, Source::Gateway(client.clone())), self.new_sessions());
         let sql =
             sql::start_gateway(db, options, &sessions).await.map_err(|e| format!("the catalog: {e}"))?;
         Ok(Services::new(

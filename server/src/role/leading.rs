@@ -35,7 +35,7 @@ pub(super) async fn start(role: &Arc<Role>, leader: Leader) -> Result<Arc<Servic
         sessions.begin_pids_at(i32::try_from(first).expect("below the greatest"));
     }
     let balancer = Balancer::new(role, leader.clone(), db.clone(), &sessions);
-    let options = sql_options(&role.node, Source::MetaLeader(balancer.clone()));
+    let options = sql_options(role, Source::MetaLeader(balancer.clone()));
     let options =
         SqlOptions { backups: Some(backups.clone()), locale: role.config.locale.clone(), ..options };
     let mock_secret = sql::shared::mock_secret(&db).await.map_err(|e| format!("the login secret: {e}"))?;

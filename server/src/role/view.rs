@@ -1,7 +1,6 @@
 //! The cluster as SQL sees it: rows for its views, followers for its reads, and the feature gate.
 
 use crate::history::History;
-use crate::node::Node;
 use crate::spread::{Balancer, MetaLeaderClient};
 use crate::store::Store;
 use cluster::descriptor::Role;
@@ -37,7 +36,8 @@ struct View {
     dialed: AtomicUsize,
 }
 
-pub(super) fn sql_options(node: &Node, source: Source) -> SqlOptions {
+pub(super) fn sql_options(role: &super::Role, source: Source) -> SqlOptions {
+    let node = &role.node;
     let (cluster, net, store) = (node.cluster.clone(), node.net.clone(), node.store.clone());
     let view = Arc::new(View {
         source,
@@ -53,6 +53,7 @@ pub(super) fn sql_options(node: &Node, source: Source) -> SqlOptions {
         requirements: view.clone(),
         cluster: view,
         backups: None,
+        tasks: role.tasks.clone().map(|tasks| tasks as _),
         locale: Default::default(),
     }
 }

@@ -4,6 +4,7 @@ mod access;
 mod alter_system;
 mod backups;
 mod data;
+mod distributed;
 mod gateways;
 mod history;
 mod log;

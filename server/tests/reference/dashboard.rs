@@ -113,6 +113,7 @@ const ROWS: &[(&str, &[Panel])] = &[
                 &[("elections_total", "elections"), ("leases_total", "leases")],
             ),
             Panel("Follower reads", "ops", &[("follower_reads_total", "{{instance}}")]),
+            Panel("Tasks of distributed queries", "ops", &[("distributed_tasks_total", "{{instance}}")]),
         ],
     ),
 ];

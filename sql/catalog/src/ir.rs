@@ -8,6 +8,7 @@
 //! `leak`: what may be evaluated before row security; `properties`: which rewrites a tree allows.
 
 mod build;
+mod constant;
 pub mod expand;
 mod leak;
 mod properties;
@@ -19,6 +20,7 @@ pub use properties::{Properties, Rewrite};
 use crate::Oid;
 use crate::types::{Datum, TypeRef};
 use crate::words::{LockStrength, Privileges, TriggerEvent};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -44,12 +46,12 @@ pub const ROW_COLLATION_KEY: Oid = Oid(15039);
 pub type Offset = Option<usize>;
 
 /// An entry of a query's range table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct FromIndex(pub u32);
 
 /// A column of a range-table entry: number from 1 (attnum for tables; position in the output for
 /// everything else), 0: the whole row; negative: system columns as PostgreSQL numbers them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ColumnRef {
     /// 0: this query, 1: the query around it, …
     pub levels_up: u16,
@@ -57,17 +59,17 @@ pub struct ColumnRef {
     pub column: i16,
 }
 
-/// A scalar expression with its type.
-#[derive(Clone, Debug)]
+/// A scalar expression with its type. Its serialized form goes to other nodes of the same build, and is never stored.
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Expr {
     pub kind: ExprKind,
     pub ty: TypeRef,
     pub at: Offset,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ExprKind {
-    Const(Datum),
+    Const(#[serde(with = "constant")] Datum),
     Column(ColumnRef),
     /// `$n`, from 1.
     Param(u16),
@@ -164,8 +166,11 @@ pub enum ExprKind {
         arg: Box<Expr>,
         field: i16,
     },
+    #[serde(skip)]
     Subquery(Box<Subquery>),
+    #[serde(skip)]
     Aggregate(Box<Aggregate>),
+    #[serde(skip)]
     Window(Box<WindowCall>),
     /// GROUPING(…) of grouping expressions.
     Grouping(Vec<Expr>),
@@ -178,7 +183,7 @@ pub enum ExprKind {
     Default,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BoolTest {
     True,
     NotTrue,
@@ -188,7 +193,7 @@ pub enum BoolTest {
     NotUnknown,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RowCompareOp {
     Eq,
     Ne,
@@ -199,7 +204,7 @@ pub enum RowCompareOp {
 }
 
 /// How a cast is carried out (PostgreSQL's `castmethod`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CastKind {
     /// By the function of that OID; a length-coercion function gets (value, typmod, explicit).
     Function(Oid),
@@ -215,14 +220,14 @@ pub enum CastKind {
     Domain(Oid),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ArrayElementCast {
     Function(Oid),
     Relabel,
     InOut,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SessionValue {
     CurrentDate,
     CurrentTime { typmod: i32 },
@@ -235,7 +240,7 @@ pub enum SessionValue {
     CurrentSchema,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Subscript {
     Index(Expr),
     Slice { lower: Option<Expr>, upper: Option<Expr> },

@@ -5,11 +5,13 @@
 //! | `exec` | the row executor, the batch executor and writes |
 //! | `analyze` | ANALYZE |
 //! | `node` | what all statements of a node share |
+//! | `remote` | work for the sessions of other nodes |
 //! | `resources` | query memory and threads |
 
 pub mod analyze;
 pub mod exec;
 pub mod node;
+pub mod remote;
 pub mod resources;
 
 use sql_bind::{bind, info, log, pgcatalog, shared};

@@ -41,6 +41,7 @@ use crate::shared::{
 use crate::statistics::{StatisticsStore, TableId, TableStatistics};
 use crate::table::duplicate_key;
 use crate::{Oid, Result, SqlError, txn_error};
+use std::any::Any;
 use std::collections::HashMap;
 use std::sync::Arc;
 use storage::Ts;
@@ -61,6 +62,8 @@ pub struct SqlOptions {
     pub requirements: Arc<dyn Requirements>,
     pub cluster: Arc<dyn Cluster>,
     pub backups: MaybeBackups,
+    /// The `TaskService` of the batch executor, which is a layer above this one. `None`: there are no other nodes.
+    pub tasks: Option<Arc<dyn Any + Send + Sync>>,
     /// Of the databases that a new data directory begins with.
     pub locale: crate::catalog::DatabaseLocale,
 }

@@ -73,7 +73,7 @@ pub use cost_class::CostClass;
 pub use cursor::prepare_cursor;
 pub use custom::with_values;
 pub use explain::scan::{Shown, scan};
-pub use follower_safe::FollowerSafe;
+pub use follower_safe::{FollowerSafe, is_follower_safe_expr};
 pub use footprint::Footprint;
 pub use inner::{Planned, Plans, plan_inner};
 pub use key_subquery::in_list;

@@ -1,15 +1,13 @@
 //! Catalog and statistics on a follower: read from its own engine when a statement names versions that it does not have.
 
-use super::request::Request;
-use super::wire::broken;
 use crate::catalog::{CatalogSnapshot, CatalogStore};
 use crate::node::SqlNode;
+use crate::remote::{Origin, broken};
 use crate::{Oid, Result};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use storage::Ts;
 use tokio::sync::Mutex;
-use txn::ClosedTimestamp;
 
 /// Versions of the catalog that are cached: transactions that began before a change continue with theirs.
 const MAX_VERSIONS: usize = 3;
@@ -28,17 +26,16 @@ struct Loaded {
 }
 
 impl FollowerCatalogCache {
-    /// The catalog that the leader has planned a request with. `is_sound` shows whether what was read may be cached.
+    /// The catalog that the leader has planned a statement with. `is_sound` shows whether what was read may be cached.
     pub(super) async fn of(
         &self,
         node: &SqlNode,
-        request: &Request,
-        closed_ts: &ClosedTimestamp,
+        origin: &Origin,
         is_sound: impl Fn() -> Result<()>,
     ) -> Result<Arc<CatalogSnapshot>> {
-        let (version, mut loaded) = (request.context.catalog, self.0.lock().await);
+        let (version, mut loaded) = (origin.context.catalog, self.0.lock().await);
         if !loaded.catalogs.iter().any(|(known, _)| *known == version) {
-            let view = node.db.view(Ts(request.snapshot.catalog_at));
+            let view = node.db.view(Ts(origin.snapshot.catalog_at));
             let catalog = CatalogStore::load(&view, Arc::new(())).await?;
             is_sound()?;
             if loaded.catalogs.len() == MAX_VERSIONS {
@@ -46,14 +43,14 @@ impl FollowerCatalogCache {
             }
             loaded.catalogs.push_back((version, catalog));
         }
-        let statistics = Some((version, request.snapshot.statistics));
+        let statistics = Some((version, origin.snapshot.statistics));
         if loaded.statistics < statistics {
             // Uses the newest statistics: no result depends on them.
-            node.statistics.reload(&node.db.view(closed_ts.horizon)).await?;
+            node.statistics.reload(&node.db.view(Ts(origin.snapshot.horizon))).await?;
             loaded.statistics = statistics;
         }
         let found = loaded.catalogs.iter().find(|(known, _)| *known == version);
-        let catalog = found.and_then(|(_, all)| all.snapshot(Oid(request.context.database)));
+        let catalog = found.and_then(|(_, all)| all.snapshot(Oid(origin.context.database)));
         catalog.ok_or_else(|| broken("the follower does not have the database"))
     }
 }

@@ -2,22 +2,23 @@
 
 use super::reader::Shared;
 use super::request::Request;
-use super::wire::{self, Empty, Kind, broken};
+use super::wire::{self, Empty, Kind};
 use crate::cancel::CancelToken;
 use crate::error::Notice;
 use crate::exec::access::{Progress, RowSink, TxnHandle};
 use crate::info::SessionInfo;
 use crate::info::effects::Effect;
-use crate::node::SqlNode;
 use crate::plan::{self, Plan, PlanContext};
+use crate::remote::{Reader, broken, encode_report, is_of_node};
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState, dispatch, syntax};
+use crate::{Oid, Result, SqlState, dispatch, syntax};
 use cluster::proto::follower::{self as proto, Context};
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use storage::Ts;
 use tokio::sync::mpsc;
-use txn::{Access, ClosedTimestamp, Isolation, TxnOptions};
+use txn::{Access, Isolation, TxnOptions};
 
 /// Bytes of rows in one message, but for its last row.
 const MESSAGE_BYTES: usize = 64 << 10;
@@ -25,17 +26,6 @@ const MESSAGE_BYTES: usize = 64 << 10;
 const MAX_PLANS: usize = 64;
 /// The maximum length of a text whose plan is worth caching.
 const MAX_CACHED_LENGTH: usize = 4096;
-
-/// Errors of these classes are specific to this node: the query may still succeed on the leader.
-const OF_NODE: [SqlState; 7] = [
-    SqlState::CONNECTION_FAILURE,
-    SqlState::SERIALIZATION_FAILURE,
-    SqlState::INSUFFICIENT_RESOURCES,
-    SqlState::ADMIN_SHUTDOWN,
-    SqlState::SYSTEM_ERROR,
-    SqlState::SNAPSHOT_TOO_OLD,
-    SqlState::INTERNAL_ERROR,
-];
 
 /// What a stream caches for as long as its statements come with the same context.
 pub(super) struct StreamCache {
@@ -46,11 +36,8 @@ pub(super) struct StreamCache {
 
 pub(super) struct QueryExecution {
     pub(super) shared: Arc<Shared>,
-    pub(super) node: Arc<SqlNode>,
+    pub(super) reader: Reader,
     pub(super) request: Request,
-    pub(super) closed_ts: ClosedTimestamp,
-    /// What the replica said before the closed timestamp was waited for.
-    pub(super) replacements: u64,
     pub(super) cancel: CancelToken,
     /// Takes all messages but the last ones.
     pub(super) out: mpsc::Sender<Vec<u8>>,
@@ -65,40 +52,35 @@ pub(super) struct Ended {
 impl QueryExecution {
     /// An error is this node's, not the statement's.
     pub(super) async fn give(self, params: Vec<Datum>, remembered: Option<StreamCache>) -> Result<Ended> {
-        let QueryExecution { shared, node, request, closed_ts, .. } = &self;
-        let catalog = shared.catalog_cache.of(node, request, closed_ts, || self.check_sound()).await?;
-        let mut remembered = match remembered.filter(|known| known.context == request.context) {
+        let QueryExecution { shared, reader, request, .. } = &self;
+        let origin = &request.origin;
+        let mut remembered = match remembered.filter(|known| known.context == origin.context) {
             Some(known) => known,
             None => {
-                let (context, session) = (request.context.clone(), request.session_info(catalog)?);
+                let (context, session) =
+                    (origin.context.clone(), origin.session_info(reader.catalog.clone())?);
                 StreamCache { context, session, plans: FxHashMap::default() }
             }
         };
-        let info = Arc::new(request.statement_info(&remembered.session));
+        let info = Arc::new(origin.statement_info(&remembered.session));
         let plan = remembered.plan(request, &info)?;
         shared.statements.fetch_add(1, Ordering::Relaxed);
         Ok(Ended { messages: self.run(&plan, params, &info).await?, remembered })
-    }
-
-    /// Whether what has been read so far is what the snapshot holds.
-    fn check_sound(&self) -> Result<()> {
-        match self.shared.replica.replacements() == self.replacements {
-            true => Ok(()),
-            false => Err(broken("the follower's data has been replaced")),
-        }
     }
 
     /// Returns the last messages.
     async fn run(&self, plan: &Arc<Plan>, params: Vec<Datum>, info: &Arc<SessionInfo>) -> Result<Vec<u8>> {
         let options = TxnOptions { isolation: Isolation::RepeatableRead, access: Access::ReadOnly };
         let mut txn = TxnHandle::new(options, plan.catalog.clone(), info.locks.clone());
-        txn.read_at(&self.node, self.closed_ts.ts)?;
+        let (node, snapshot) = (&self.reader.node, &self.request.origin.snapshot);
+        txn.read_at(node, Ts(snapshot.ts))?;
+        txn.closed_snapshot = Some(Box::new(snapshot.clone()));
         let mut execution = dispatch::start(plan, params);
         loop {
             let (mut rows, mut notices) = (Rows::default(), vec![]);
-            let mut cx = dispatch::context(&self.node, &mut txn, info, &self.cancel, &mut notices);
+            let mut cx = dispatch::context(node, &mut txn, info, &self.cancel, &mut notices);
             let progress = execution.run(&mut cx, None, &mut rows).await;
-            self.check_sound()?;
+            (self.reader.check)()?;
             let mut messages = rows.messages(notices, info)?;
             match progress {
                 Ok(Progress::Paused | Progress::Suspended) => {
@@ -107,18 +89,18 @@ impl QueryExecution {
                 Ok(Progress::Done(_)) => {
                     return wire::put_response(&mut messages, Kind::Complete(Empty {})).map(|()| messages);
                 }
-                Err(error) if is_of_node(&error) => return Err(error),
+                Err(error)
+                    if is_of_node(&error) || error.code().class() == SqlState::INTERNAL_ERROR.class() =>
+                {
+                    return Err(error);
+                }
                 Err(error) => {
-                    let report = wire::encode_report("ERROR", &error);
+                    let report = encode_report("ERROR", &error);
                     return wire::put_response(&mut messages, Kind::Error(report)).map(|()| messages);
                 }
             }
         }
     }
-}
-
-fn is_of_node(error: &SqlError) -> bool {
-    OF_NODE.iter().any(|state| state.class() == error.code().class())
 }
 
 impl StreamCache {
@@ -166,7 +148,7 @@ impl Rows {
         }
         let mut out = vec![];
         for notice in &notices {
-            wire::put_response(&mut out, Kind::Notice(wire::encode_report(notice.severity, &notice.error)))?;
+            wire::put_response(&mut out, Kind::Notice(encode_report(notice.severity, &notice.error)))?;
         }
         if self.count > 0 {
             let rows = proto::Rows { count: self.count, values: self.values.into() };

@@ -3,10 +3,11 @@
 use super::catalog_cache::FollowerCatalogCache;
 use super::execute::{Ended, QueryExecution, StreamCache};
 use super::request::Request;
-use super::wire::{self, Empty, Inbox, Kind, broken};
+use super::wire::{self, Empty, Inbox, Kind};
 use crate::cancel::{CancelReason, CancelToken};
 use crate::exec::batch;
 use crate::node::{SqlNode, SqlOptions};
+use crate::remote::{Origin, Reader, broken, closed_timestamp};
 use crate::resources::Engine;
 use crate::shared::Stream;
 use crate::{Result, txn_error};
@@ -41,8 +42,8 @@ pub struct QueryServer {
 
 /// What the statements of all streams use.
 pub(super) struct Shared {
-    pub(super) replica: Arc<Replica>,
-    pub(super) catalog_cache: FollowerCatalogCache,
+    replica: Arc<Replica>,
+    catalog_cache: FollowerCatalogCache,
     pub(super) statements: AtomicU64,
 }
 
@@ -124,27 +125,36 @@ impl QueryServer {
         remembered: Option<StreamCache>,
     ) -> Result<Running> {
         let (request, params) = Request::read(body)?;
-        let (replica, closed_ts) = (&self.shared.replica, request.closed_timestamp());
+        let reader = self.reader(&request.origin, reach).await?;
+        let (node, cancel, (out, messages)) = (reader.node.clone(), CancelToken::default(), mpsc::channel(1));
+        let execution =
+            QueryExecution { shared: self.shared.clone(), reader, request, cancel: cancel.clone(), out };
+        Ok(Running { task: node.engine.spawn(execution.give(params, remembered))?, messages, cancel })
+    }
+
+    /// Waits until this node can read at a snapshot. `reach` is as for `serve`.
+    pub async fn reader(
+        &self,
+        origin: &Origin,
+        reach: impl Fn(AppliedIndexes) -> BoxFuture<'static, bool>,
+    ) -> Result<Reader> {
+        let (replica, closed_ts) = (self.shared.replica.clone(), closed_timestamp(&origin.snapshot));
         let replacements = replica.replacements();
         if timeout(CATCH_UP_TIMEOUT, reach(closed_ts.applied_indexes.clone())).await != Ok(true) {
             return Err(broken("the follower is behind"));
         }
         replica.admit(&closed_ts).map_err(txn_error)?;
-        let (node, cancel, (out, messages)) = (self.node()?, CancelToken::default(), mpsc::channel(1));
-        let (shared, stop) = (self.shared.clone(), cancel.clone());
-        let execution = QueryExecution {
-            shared,
-            node: node.clone(),
-            request,
-            closed_ts,
-            replacements,
-            cancel: stop,
-            out,
+        let check = move || match replica.replacements() == replacements {
+            true => Ok(()),
+            false => Err(broken("the follower's data has been replaced")),
         };
-        Ok(Running { task: node.engine.spawn(execution.give(params, remembered))?, messages, cancel })
+        let node = self.node()?;
+        let catalog = self.shared.catalog_cache.of(&node, origin, &check).await?;
+        Ok(Reader { node, catalog, check: Box::new(check) })
     }
 
-    fn node(&self) -> Result<Arc<SqlNode>> {
+    /// The threads and the memory of the queries that run here.
+    pub fn node(&self) -> Result<Arc<SqlNode>> {
         let mut started = self.node.lock();
         match &*started {
             Started::Node(node) => Ok(node.clone()),

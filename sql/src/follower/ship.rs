@@ -1,13 +1,14 @@
 //! The leader's end: a query goes to a follower, and its rows to the session's sink.
 
-use super::request::{Request, context_of, snapshot_of, transaction_of};
-use super::wire::{self, Inbox, Kind, broken};
+use super::request::Request;
+use super::wire::{self, Inbox, Kind};
 use crate::catalog::TableDescriptor;
 use crate::error::Notice;
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::info::identity::Modes;
 use crate::node::{ClosedSnapshot, FollowerConnection, SqlNode};
 use crate::plan::Plan;
+use crate::remote::{Origin, broken, context_of, decode_report, snapshot_of, transaction_of, with_catalog};
 use crate::settings::Named;
 use crate::syntax::Statement;
 use crate::types::Datum;
@@ -144,16 +145,15 @@ async fn close_timestamp(
 
 fn request(remote_query: RemoteQuery<'_>, closed: &ClosedSnapshot, cx: &ExecContext<'_>) -> Request {
     let RemoteQuery { plan, statement, settings, modes, .. } = remote_query;
-    // Catalog entries that have not changed for long cannot be read at their own timestamp any more.
-    let version = plan.catalog.version;
-    let catalog_at = if cx.node.catalog.is_unchanged_since(version) { closed.closed_ts.ts } else { version };
     Request {
-        context: context_of(cx.info, &plan.catalog, settings),
+        origin: Origin {
+            context: context_of(cx.info, &plan.catalog, settings),
+            transaction: transaction_of(cx.info, modes),
+            snapshot: with_catalog(snapshot_of(&closed.closed_ts, closed.statistics), cx.node, &plan.catalog),
+        },
         text: statement.text[statement.range.clone()].to_owned(),
         params: plan.params.clone(),
         columns: plan.columns.iter().flatten().map(|column| column.ty.oid).collect(),
-        transaction: transaction_of(cx.info, modes),
-        snapshot: snapshot_of(&closed.closed_ts, catalog_at, closed.statistics),
     }
 }
 
@@ -189,10 +189,10 @@ impl RunningRemoteQuery {
             let body = self.inbox.next(connection.stream.get_mut(), silence).await?;
             match wire::decode_response(body)? {
                 Kind::Alive(_) => {}
-                Kind::Notice(report) => self.notices.push(placed(wire::decode_report(report)?)),
+                Kind::Notice(report) => self.notices.push(placed(decode_report(report)?)),
                 Kind::Rows(rows) => break Received::Rows { left: rows.count as usize, values: rows.values },
                 Kind::Complete(_) => break Received::Complete,
-                Kind::Error(report) => break Received::Error(placed(wire::decode_report(report)?).error),
+                Kind::Error(report) => break Received::Error(placed(decode_report(report)?).error),
                 Kind::Declined(why) => return Err(broken(why)),
             }
         };

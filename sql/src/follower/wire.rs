@@ -5,11 +5,11 @@
 //!
 //! Values are opaque to the schema. Each is its length (u32 BE) and its bytes as `types::opaque` has them.
 
-use crate::error::{Fields, Notice};
+use crate::Result;
+use crate::remote::broken;
 use crate::types::{Datum, opaque};
-use crate::{Result, SqlError, SqlState};
 use bytes::{Buf, Bytes, BytesMut};
-use cluster::proto::follower::{Report, Response, report::Inner};
+use cluster::proto::follower::Response;
 use prost::Message;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -24,13 +24,6 @@ const MAX_FIELDS: usize = 1 << 20;
 const MAX_LENGTH: usize = 1 << 30;
 /// Room for one read. A body gets its memory as its bytes come.
 const READ_AHEAD: usize = 64 << 10;
-
-const SEVERITIES: [&str; 6] = ["ERROR", "WARNING", "NOTICE", "INFO", "LOG", "DEBUG"];
-
-/// A failure of the other node or of the connection to it.
-pub(super) fn broken(why: impl ToString) -> SqlError {
-    SqlError::new(SqlState::CONNECTION_FAILURE, why.to_string())
-}
 
 /// Appends a message.
 pub(super) fn put(out: &mut Vec<u8>, message: &impl Message) -> Result<()> {
@@ -121,46 +114,6 @@ pub(super) fn take_values(body: &mut Bytes, count: usize) -> Result<Vec<Datum>> 
     (0..count).map(|_| opaque::decode(&take_part(body)?)).collect()
 }
 
-/// An error or a notice.
-pub(super) fn encode_report(severity: &str, error: &SqlError) -> Report {
-    let fields = error.fields().clone();
-    Report {
-        severity: severity.to_owned(),
-        sqlstate: fields.code.code().to_owned(),
-        message: fields.message,
-        detail: fields.detail,
-        hint: fields.hint,
-        at: fields.at.map(|at| at as u64),
-        inner: fields.inner.map(|(at, text)| Inner { at: at as u64, text }),
-        context: fields.context,
-        schema: fields.schema,
-        table: fields.table,
-        column: fields.column,
-        data_type: fields.data_type,
-        constraint: fields.constraint,
-    }
-}
-
-pub(super) fn decode_report(report: Report) -> Result<Notice> {
-    let severity = SEVERITIES.into_iter().find(|known| *known == report.severity);
-    let fields = Fields {
-        code: SqlState::of_user(&report.sqlstate).ok_or_else(|| broken("not an SQLSTATE"))?,
-        message: report.message,
-        detail: report.detail,
-        hint: report.hint,
-        contended: None,
-        at: report.at.map(|at| at as usize),
-        inner: report.inner.map(|inner| (inner.at as usize, inner.text)),
-        context: report.context,
-        schema: report.schema,
-        table: report.table,
-        column: report.column,
-        data_type: report.data_type,
-        constraint: report.constraint,
-    };
-    Ok(Notice { severity: severity.ok_or_else(|| broken("an unknown severity"))?, error: fields.into() })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -196,27 +149,5 @@ mod tests {
     #[tokio::test]
     async fn a_query_of_the_release_without_protobuf_is_refused_by_its_first_bytes() {
         assert_eq!(first(b"Q\0\0\x01\0").await.unwrap_err().message(), "a message is too long");
-    }
-
-    #[test]
-    fn a_report_keeps_its_fields() {
-        let text = |text: &str| Some(text.to_owned());
-        let error = SqlError::from(Fields {
-            code: SqlState::CHECK_VIOLATION,
-            message: "no".to_owned(),
-            detail: text("detail"),
-            hint: text(""),
-            at: Some(0),
-            inner: Some((3, "inner".to_owned())),
-            context: text("context"),
-            schema: text("schema"),
-            table: text("table"),
-            column: text("column"),
-            data_type: text("type"),
-            constraint: text("constraint"),
-            contended: None,
-        });
-        let notice = decode_report(encode_report("WARNING", &error)).unwrap();
-        assert_eq!((notice.severity, notice.error), ("WARNING", error));
     }
 }

@@ -141,6 +141,11 @@ impl TxnIdentity {
         (state.modes, state.depth) = (Some(modes), depth);
     }
 
+    /// `None` before the first statement.
+    pub fn modes(&self) -> Option<Modes> {
+        self.state.lock().modes
+    }
+
     /// The value of a setting that is state of the transaction.
     pub fn setting(&self, name: &str) -> Option<&'static str> {
         self.state.lock().modes.as_ref()?.setting(name)

@@ -17,12 +17,13 @@ pub struct PlanCacheKey {
 }
 
 /// The settings that affect constants, name resolution or planning.
-const SETTINGS: [&str; 7] = [
+const SETTINGS: [&str; 8] = [
     "timezone",
     "datestyle",
     "intervalstyle",
     "row_security",
     "session_replication_role",
+    "phantom.distribute",
     "phantom.executor",
     "plpgsql.variable_conflict",
 ];

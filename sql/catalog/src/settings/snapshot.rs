@@ -71,7 +71,8 @@ impl SettingsSnapshot {
         defaults.filter(|(name, _)| self.chosen(name).is_none()).chain(self.all_chosen())
     }
 
-    fn all_chosen(&self) -> impl Iterator<Item = (&String, &String)> {
+    /// Those that are not at their defaults.
+    pub fn all_chosen(&self) -> impl Iterator<Item = (&String, &String)> {
         let session = self.session.iter().map(|(name, value)| (name, value));
         session.filter(|(name, _)| !self.changed.contains_key(*name)).chain(&self.changed)
     }

@@ -14,6 +14,7 @@
 //!    `up_to_error`: the rows that go out before an error. `spill`, `once`: hash joins and nested loops that lack memory.
 //!    `lookup`: hash joins whose keys choose the rows that a scan reads.
 //!    `barrier`: ordering barriers for DataFusion's optimizer. `wrap`: the operator that these share.
+//!    `distribute` moves large scans, and what can follow them, to all nodes.
 //! 4. Batches flow (`column`: values in Arrow; `opaque`: those without an Arrow type), and `run`
 //!    sends them to the sink as rows.
 //!
@@ -31,6 +32,7 @@ pub mod columnar;
 mod decimal;
 mod decode;
 mod demand;
+mod distribute;
 mod env;
 mod explain;
 mod functions;
@@ -65,6 +67,7 @@ mod virtual_table;
 mod window;
 mod wrap;
 
+pub use distribute::{TaskMetrics, TaskService};
 pub use env::GivenRows;
 pub use explain::{BatchRun, explain};
 pub use physical::with_planner;

@@ -192,14 +192,11 @@ impl Engine {
             }
             drop(slot);
         };
-        let task = match priority {
-            Priority::Normal => self.spawn(run)?,
-            Priority::Low => self.spawn_low(run)?,
-        };
-        Ok(Batches { rows, task })
+        Ok(Batches { rows, task: self.spawn_at(priority, run)? })
     }
 
-    fn context(&self, threads: Threads, max_rows: f64) -> Arc<TaskContext> {
+    /// For a query whose largest table has so many rows.
+    pub(crate) fn context(&self, threads: Threads, max_rows: f64) -> Arc<TaskContext> {
         let session = self.session(threads);
         if threads != Threads::All {
             return session.task_ctx();
@@ -218,7 +215,18 @@ impl Engine {
         self.normal.spawn(work)
     }
 
-    /// The same below transactions, as are the tasks and threads that it starts. It should hold nothing for long that
+    pub(crate) fn spawn_at<T: Send + 'static>(
+        &self,
+        priority: Priority,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> Result<JoinHandle<T>> {
+        match priority {
+            Priority::Normal => self.spawn(work),
+            Priority::Low => self.spawn_low(work),
+        }
+    }
+
+    /// As `spawn` but below transactions, as are the tasks and threads that it starts. It should hold nothing for long that
     /// a commit waits for.
     pub(crate) fn spawn_low<T: Send + 'static>(
         &self,

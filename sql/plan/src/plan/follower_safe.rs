@@ -61,6 +61,16 @@ impl FollowerSafe {
     }
 }
 
+/// Whether an expression without subqueries has the same value on another node.
+pub fn is_follower_safe_expr(expr: &Expr, catalog: &CatalogSnapshot) -> bool {
+    let mut look = Look::new(catalog);
+    look.expr(expr);
+    if look.may_check_domains {
+        look.domains();
+    }
+    look.passes
+}
+
 /// What a walk has found so far.
 struct Look<'c> {
     catalog: &'c CatalogSnapshot,

@@ -182,6 +182,11 @@ impl TableCodec {
         self.key.iter().map(|k| k.column)
     }
 
+    /// The position and the encoding of the first key column.
+    pub fn leading_key(&self) -> Option<(usize, KeyKind)> {
+        self.key.first().map(|first| (first.column, first.kind))
+    }
+
     pub fn has_row_id(&self) -> bool {
         self.key.is_empty()
     }

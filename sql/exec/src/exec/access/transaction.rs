@@ -18,6 +18,7 @@ use crate::shared::pending_rows::Published;
 use crate::shared::{JobRecord, RunningXid, XidStatus};
 use crate::{Oid, Result, SqlError, SqlState};
 use bytes::Bytes;
+use cluster::proto::follower::Snapshot;
 use smallvec::SmallVec;
 use std::sync::Arc;
 use storage::Ts;
@@ -74,6 +75,8 @@ pub struct TxnHandle {
     pub instrument: Option<Box<Instrument>>,
     /// See `ExecContext::note_outline`.
     pub outline: Option<Arc<str>>,
+    /// Of a follower read: what the leader has closed.
+    pub closed_snapshot: Option<Box<Snapshot>>,
 }
 
 /// A place to roll back to.
@@ -125,6 +128,7 @@ impl TxnHandle {
             changing: SmallVec::new(),
             instrument: None,
             outline: None,
+            closed_snapshot: None,
         }
     }
 

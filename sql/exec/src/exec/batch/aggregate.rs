@@ -6,12 +6,14 @@
 //!   partitions.
 //!   `first`: carries a group's value along its key.
 //!   `one`: the same accumulators without GROUP BY.
+//! - `mergeable`: those of them that can run in the tasks of a distributed query.
 //! - `user`: the kernel of an aggregate that CREATE AGGREGATE has made.
 //!
 //! A call's arguments are the aggregate's own, then its sort keys (already keys, see `key`).
 
 pub(crate) mod first;
 mod float;
+mod mergeable;
 mod numeric;
 mod one;
 mod spread;
@@ -19,6 +21,7 @@ mod user;
 
 pub(super) use first::first;
 pub(super) use float::float_aggregate;
+pub(super) use mergeable::Mergeable;
 pub(super) use numeric::numeric_aggregate;
 pub(super) use spread::exact_spread;
 pub(super) use user::kernel_of;

@@ -27,8 +27,8 @@ use datafusion::physical_plan::{ChildrenPropertiesMode, PlanProperties, ReplaceC
 use std::sync::Arc;
 
 /// What is not handed on.
-#[derive(Clone, Copy)]
-enum Forget {
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Forget {
     Order,
     /// Also constants, and which columns are equal.
     All,

@@ -1,5 +1,6 @@
 //! What every operator and function of one running query shares.
 
+use super::distribute::Scope;
 use super::measure::Reruns;
 use super::requests::SessionRequests;
 use crate::cancel::CancelToken;
@@ -30,6 +31,8 @@ pub(super) struct QueryEnv {
     pub(super) given: GivenRows,
     /// Only if the query is measured.
     pub(super) reruns: Arc<OnceLock<Reruns>>,
+    /// Only if the query may use other nodes.
+    pub(super) scope: OnceLock<Scope>,
     params: RwLock<Arc<[Datum]>>,
 }
 
@@ -68,6 +71,7 @@ impl QueryEnv {
             session,
             given,
             reruns: Arc::default(),
+            scope: OnceLock::new(),
             params: RwLock::new(params),
         })
     }
@@ -87,6 +91,7 @@ impl QueryEnv {
             session: self.session.clone(),
             given: self.given.clone(),
             reruns: self.reruns.clone(),
+            scope: OnceLock::new(),
             params: RwLock::new(self.params()),
         })
     }

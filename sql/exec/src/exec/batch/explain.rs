@@ -4,10 +4,12 @@
 //! DataFusion's projections, exchanges between threads and the two halves of an aggregate have no line of their own. Its names
 //! of columns (`c17`) are unique in a plan, so one table says what each represents.
 
+mod boundary;
 mod names;
 mod partition_tree;
 
 use super::apply::ApplyExec;
+use super::distribute::{Coordinator, with_stages};
 use super::env::{GivenRows, QueryEnv};
 use super::lower::Lowerer;
 use super::measure::Totals;
@@ -28,7 +30,7 @@ use crate::plan::{Plan, PlanKind, Shown, scan};
 use crate::types::Datum;
 use datafusion::common::JoinType;
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::aggregates::{AggregateExec, AggregateOutputMode};
+use datafusion::physical_plan::aggregates::{AggregateExec, AggregateInputMode, AggregateOutputMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::{CrossJoinExec, HashJoinExec, NestedLoopJoinExec};
@@ -40,6 +42,7 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::union::UnionExec;
+use datafusion_distributed::NetworkBoundaryExt;
 use names::Names;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -58,9 +61,16 @@ pub struct BatchRun {
 impl BatchRun {
     pub fn steps(&self, options: &Options) -> Result<Node> {
         let names = Names::new(&self.plan, options.verbose);
-        let mut root =
-            Printer { env: &self.env, names, options, hides_rows: self.hides_rows, is_subplan: false }
-                .node(&self.plan)?;
+        let coordinator = self.plan.downcast_ref::<WrapExec<Coordinator>>().map(|root| &root.wrapping);
+        let mut root = Printer {
+            env: &self.env,
+            coordinator,
+            names,
+            options,
+            hides_rows: self.hides_rows,
+            is_subplan: false,
+        }
+        .node(&self.plan)?;
         if let Some(actual) = &mut root.actual {
             actual.total = self.time.lock().as_secs_f64() * 1e3;
             actual.startup = actual.startup.min(actual.total);
@@ -101,12 +111,13 @@ pub async fn explain(
             .filter_map(|part| part.index)
             .for_each(|index| given.set(GivenSlot::With(index), vec![]));
     }
-    let (env, _requests, _guard) = super::run::environment(plan, params, given, cx);
+    let (env, _requests, _guard) = super::run::environment((plan, query), params, given, &Arc::default(), cx);
     let mut lowerer = Lowerer::new(env.clone());
     let lowered = lowerer.query(query)?;
     let read = std::mem::take(&mut *env.session.child_tables.lock());
     child_tables::enter(cx, &plan.catalog, &read).await?;
-    let plan = Planned::new(&cx.node.engine, &lowered.plan, lowerer.cost_class().threads()).await?.plan;
+    let planned = Planned::new(&cx.node.engine, &lowered.plan, lowerer.cost_class().threads()).await?;
+    let plan = with_stages(planned, &env, false).await?.plan;
     Ok(BatchRun {
         env,
         plan,
@@ -118,6 +129,7 @@ pub async fn explain(
 
 struct Printer<'a> {
     env: &'a Arc<QueryEnv>,
+    coordinator: Option<&'a Coordinator>,
     names: Names,
     options: &'a Options,
     /// Policies or a barrier view do: which segments a predicate rules out would show their values.
@@ -146,6 +158,8 @@ impl Printer<'_> {
                 _ => node.details.push(("Filter".into(), Detail::Text(text))),
             }
             return Ok(self.measured(plan, node));
+        } else if let Some(boundary) = plan.as_network_boundary() {
+            self.boundary(plan, boundary.input_stage())?
         } else if let Some(join) = plan.downcast_ref::<HashJoinExec>() {
             self.hash_join(join)?
         } else if let Some(join) = plan.downcast_ref::<NestedLoopJoinExec>() {
@@ -248,9 +262,6 @@ impl Printer<'_> {
             false => ("HashAggregate", "Hashed"),
         };
         let mut node = Node::new("Aggregate");
-        node.title = title.to_owned();
-        node.traits.push(("Strategy", strategy.to_owned()));
-        node.traits.push(("Partial Mode", "Simple".to_owned()));
         if !keys.is_empty() {
             node.details.push(("Group Key".into(), Detail::List(keys)));
         }
@@ -259,10 +270,16 @@ impl Printer<'_> {
         while let Some(below) = passed_over(input) {
             input = below;
         }
-        let input = match input.downcast_ref::<AggregateExec>() {
-            Some(partial) if partial.mode().output_mode() == AggregateOutputMode::Partial => partial.input(),
-            _ => input,
+        let is_partial = |it: &AggregateExec| it.mode().output_mode() == AggregateOutputMode::Partial;
+        let (mode, input) = match input.downcast_ref::<AggregateExec>() {
+            Some(partial) if is_partial(partial) => ("Simple", partial.input()),
+            _ if is_partial(aggregate) => ("Partial", input),
+            _ if aggregate.mode().input_mode() == AggregateInputMode::Partial => ("Finalize", input),
+            _ => ("Simple", input),
         };
+        node.title = if mode == "Simple" { title.to_owned() } else { format!("{mode} {title}") };
+        node.traits.push(("Strategy", strategy.to_owned()));
+        node.traits.push(("Partial Mode", mode.to_owned()));
         Ok(node.over(self.node(input)?))
     }
 
@@ -370,7 +387,11 @@ fn passed_over(plan: &Arc<dyn ExecutionPlan>) -> Option<&Arc<dyn ExecutionPlan>>
         || plan.is::<SortPreservingMergeExec>()
         || matches!(
             plan.name(),
-            "CooperativeExec" | "CoalesceBatchesExec" | "OutputRequirementExec" | wrap::NAME
+            "BroadcastExec"
+                | "CooperativeExec"
+                | "CoalesceBatchesExec"
+                | "OutputRequirementExec"
+                | wrap::NAME
         );
     passed.then(|| plan.children().first().copied()).flatten()
 }

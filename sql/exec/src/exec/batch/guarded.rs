@@ -36,33 +36,48 @@ pub(super) fn guarded(
     columns: Vec<(Column, Oid)>,
     returns: Oid,
 ) -> Result<Expr> {
-    let fields = columns.iter().map(|(column, ty)| Field::new(&column.name, arrow_type(*ty), true));
-    let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
-    let named = DFSchema::try_from(schema.clone()).map_err(from_df)?;
     let (properties, context) = (ExecutionProps::new(), PhysicalPlanningContext::default());
-    let operands =
-        operands.iter().map(|operand| create_physical_expr(operand, &named, &properties, &context));
-    let function = Guarded {
-        chain,
-        operands: operands.collect::<DfResult<_>>().map_err(from_df)?,
-        schema,
-        returns: arrow_type(returns),
-        signature: Signature::any(columns.len(), Volatility::Immutable),
-        name: format!("guarded{}", super::scalar::next_id()),
-    };
+    let typed = columns.iter().map(|(column, ty)| (column.name.clone(), *ty)).collect();
+    let function = Guarded::function(chain, typed, returns, |schema| {
+        let named = DFSchema::try_from(schema.clone())?;
+        operands.iter().map(|operand| create_physical_expr(operand, &named, &properties, &context)).collect()
+    });
     let args = columns.into_iter().map(|(column, _)| Expr::Column(column));
-    Ok(ScalarUDF::new_from_impl(function).call(args.collect()))
+    Ok(function.map_err(from_df)?.call(args.collect()))
 }
 
 #[derive(Debug)]
-struct Guarded {
+pub(super) struct Guarded {
     /// Identifies the expression within the process.
     name: String,
-    chain: Chain,
-    operands: Vec<Arc<dyn PhysicalExpr>>,
+    pub(super) chain: Chain,
+    pub(super) operands: Vec<Arc<dyn PhysicalExpr>>,
+    pub(super) columns: Vec<(String, Oid)>,
     schema: SchemaRef,
-    returns: DataType,
+    pub(super) returns: Oid,
     signature: Signature,
+}
+
+impl Guarded {
+    /// `operands` makes them for the schema of `columns`.
+    pub(super) fn function(
+        chain: Chain,
+        columns: Vec<(String, Oid)>,
+        returns: Oid,
+        operands: impl FnOnce(&SchemaRef) -> DfResult<Vec<Arc<dyn PhysicalExpr>>>,
+    ) -> DfResult<ScalarUDF> {
+        let fields = columns.iter().map(|(name, ty)| Field::new(name, arrow_type(*ty), true));
+        let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
+        Ok(ScalarUDF::new_from_impl(Guarded {
+            name: format!("guarded{}", super::scalar::next_id()),
+            chain,
+            operands: operands(&schema)?,
+            signature: Signature::any(columns.len(), Volatility::Immutable),
+            columns,
+            schema,
+            returns,
+        }))
+    }
 }
 
 impl Chain {
@@ -112,13 +127,13 @@ impl ScalarUDFImpl for Guarded {
     }
 
     fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
-        Ok(self.returns.clone())
+        Ok(arrow_type(self.returns))
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
         let rows = args.number_rows;
         let Some((first, others)) = self.operands.split_first().filter(|_| rows > 0) else {
-            return Ok(ColumnarValue::Array(new_empty_array(&self.returns)));
+            return Ok(ColumnarValue::Array(new_empty_array(&arrow_type(self.returns))));
         };
         let columns = args.args.into_iter().map(|arg| arg.into_array(rows)).collect::<DfResult<_>>()?;
         let batch = RecordBatch::try_new(self.schema.clone(), columns)?;

@@ -15,7 +15,7 @@ use datafusion::physical_plan::{ExecutionPlan, Partitioning, PlanProperties};
 use futures::{StreamExt, TryStreamExt, stream};
 use std::sync::Arc;
 
-struct InOrder;
+pub(super) struct InOrder;
 
 /// A plan whose partitions are read in their order wherever they come together.
 pub(crate) fn in_written_order(plan: Plan) -> DfResult<Plan> {

@@ -4,6 +4,7 @@
 //! join order follows from its selectivity.
 
 use super::column::ColumnReader;
+use super::distribute::with_stages;
 use super::env::QueryEnv;
 use super::lower::{Lowerer, reads_outer_cte};
 use super::physical::Planned;
@@ -181,7 +182,7 @@ async fn first_column(query: &Query, max: usize, env: &Arc<QueryEnv>, engine: &E
     let lowered = lowerer.query(query)?;
     let ty = lowered.columns.first().map_or(Oid::UNKNOWN, |c| c.ty.oid);
     let planned = Planned::new(engine, &lowered.plan, lowerer.cost_class().threads()).await?;
-    let mut batches = planned.start(env)?;
+    let mut batches = with_stages(planned, env, false).await?.start(env)?;
     let mut values = vec![];
     while let Some(batch) = batches.next().await? {
         env.cancel.check()?;

@@ -27,13 +27,22 @@ use std::sync::Arc;
 pub(super) fn key_expr(expr: Expr, ty: Oid, env: &Arc<QueryEnv>) -> Result<Expr> {
     Ok(match key_class(ty, &env.catalog)? {
         KeyClass::Native => expr,
-        KeyClass::Encoded => ScalarUDF::new_from_impl(KeyFunction::new(ty)).call(vec![expr]),
+        KeyClass::Encoded => key_function(ty).call(vec![expr]),
     })
+}
+
+pub(super) fn key_function(ty: Oid) -> ScalarUDF {
+    ScalarUDF::new_from_impl(KeyFunction::new(ty))
+}
+
+/// The type whose keys a function computes, if it is such a function.
+pub(super) fn key_type(function: &ScalarUDF) -> Option<Oid> {
+    function.inner().downcast_ref::<KeyFunction>().map(|key| key.ty)
 }
 
 /// Whether it is the key of its only child.
 pub(super) fn is_key(expr: &Arc<dyn PhysicalExpr>) -> bool {
-    expr.downcast_ref::<ScalarFunctionExpr>().is_some_and(|call| call.fun().inner().is::<KeyFunction>())
+    expr.downcast_ref::<ScalarFunctionExpr>().is_some_and(|call| key_type(call.fun()).is_some())
 }
 
 /// The key of a column, as a function of DataFusion.

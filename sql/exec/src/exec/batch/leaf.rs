@@ -123,6 +123,7 @@ impl TableSource {
             output: projected.iter().map(place).collect(),
             columns,
             dynamic_filters: vec![],
+            pieces: None,
             size: self.size.clone(),
             shown: self.shown.clone(),
         };

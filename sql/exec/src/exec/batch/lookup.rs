@@ -2,6 +2,7 @@
 //! offers its keys to the scans that the probe keys come from. Each scan decides by cost whether it reads by them
 //! (`scan::lookup`). The join itself runs as it was planned.
 
+use super::env::QueryEnv;
 use super::scan::ScanExec;
 use super::wrap::{self, Plan};
 use datafusion::arrow::array::RecordBatch;
@@ -46,6 +47,30 @@ pub(super) fn offer_keys(join: &HashJoinExec, build: &[RecordBatch]) -> DfResult
         scans.into_iter().for_each(|(scan, output)| scan.offer(output, keys.clone()));
     }
     Ok(())
+}
+
+/// The scans that will probably read by the keys of a join, and not from end to end.
+pub(super) fn likely_lookups<'p>(plan: &'p Plan, env: &QueryEnv) -> crate::Result<Vec<&'p ScanExec>> {
+    let (mut found, mut left) = (vec![], vec![plan]);
+    while let Some(node) = left.pop() {
+        left.extend(node.children());
+        let join =
+            node.downcast_ref::<HashJoinExec>().filter(|join| needs_only_matches(join, *join.join_type()));
+        let Some((join, keys)) = join.and_then(|join| Some((join, estimated_rows(join.left())?))) else {
+            continue;
+        };
+        for (scan, _) in join.on().iter().flat_map(|(_, key)| scans_of(join.right(), key)) {
+            if keys <= MAX_BUILD_ROWS && scan.plan().prefers_lookup(keys as f64, env)? {
+                found.push(scan);
+            }
+        }
+    }
+    Ok(found)
+}
+
+fn estimated_rows(plan: &Plan) -> Option<usize> {
+    let statistics = StatisticsContext::new().compute(plan.as_ref(), &StatisticsArgs::new()).ok()?;
+    statistics.num_rows.get_value().copied()
 }
 
 /// Whether a probe row without an equal key on the build side has no effect on a join of that type.
@@ -93,7 +118,7 @@ fn scans_of_column(plan: &Plan, at: usize) -> Vec<(&ScanExec, usize)> {
 }
 
 /// The input of a join that one of its columns comes from, and its place there. `None`: the join may put nulls in its place.
-fn preserved_side(join: &HashJoinExec, at: usize) -> Option<(&Plan, usize)> {
+pub(super) fn preserved_side(join: &HashJoinExec, at: usize) -> Option<(&Plan, usize)> {
     use JoinType::{Inner, Left, LeftAnti, LeftMark, LeftSemi, Right, RightAnti, RightMark, RightSemi};
     let at = join.projection.as_ref().map_or(at, |columns| columns[at]);
     let [left, right] = [join.left(), join.right()].map(|side| side.schema().fields().len());
@@ -139,10 +164,6 @@ fn is_better_swapped(join: &HashJoinExec) -> bool {
     if table < MIN_TABLE_ROWS || !needs_only_matches(join, join.join_type().swap()) {
         return false;
     }
-    let rows = |side: &Plan| {
-        let statistics = StatisticsContext::new().compute(side.as_ref(), &StatisticsArgs::new()).ok()?;
-        statistics.num_rows.get_value().copied()
-    };
-    let sides = rows(join.left()).zip(rows(join.right()));
+    let sides = estimated_rows(join.left()).zip(estimated_rows(join.right()));
     sides.is_some_and(|(build, probe)| probe < build && probe as f64 * MIN_RATIO <= table)
 }

@@ -57,6 +57,13 @@ pub(super) struct Totals {
 }
 
 impl Totals {
+    /// What an operator has counted itself.
+    pub(super) fn of(plan: &Plan) -> Totals {
+        let mut totals = Totals::default();
+        plan.metrics().iter().for_each(|metrics| totals.add(metrics));
+        totals
+    }
+
     fn add(&mut self, metrics: &MetricsSet) {
         self.rows += metrics.output_rows().unwrap_or(0) as u64;
         self.own_time += metrics.elapsed_compute().unwrap_or(0) as u64;
@@ -96,6 +103,15 @@ impl Sums {
 }
 
 impl Reruns {
+    /// Adds what a copy of an operator has done in a task.
+    pub(super) fn add(&self, original: &Plan, copy: Totals) {
+        let mut sums = self.0.lock();
+        let totals = sums.totals.entry(address(original)).or_default();
+        totals.rows += copy.rows;
+        totals.own_time += copy.own_time;
+        totals.poll_time += copy.poll_time;
+    }
+
     /// For after the query. No loops: the operator is in no subplan that has run.
     pub(super) fn totals(&self, plan: &Plan) -> Totals {
         let mut sums = self.0.lock();

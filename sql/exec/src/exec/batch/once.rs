@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 #[derive(Default)]
-struct Once {
+pub(super) struct Once {
     has_run: AtomicBool,
 }
 

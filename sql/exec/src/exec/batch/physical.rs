@@ -3,6 +3,7 @@
 use super::apply::ApplyNode;
 use super::barrier::physical_rules;
 use super::demand::{Demand, gathered, without_prefetch};
+use super::distribute::Coordinator;
 use super::env::QueryEnv;
 use super::in_order::{in_written_order, without_reordering};
 use super::once::without_second_tries;
@@ -12,6 +13,7 @@ use super::sort::without_large_heaps;
 use super::spill::with_spilling_joins;
 use super::unary::UnaryNode;
 use super::up_to_error::up_to_errors;
+use super::wrap::WrapExec;
 use crate::Result;
 use crate::resources::Engine;
 use crate::resources::engine::{Batches, Threads};
@@ -32,7 +34,7 @@ use std::sync::atomic::Ordering;
 /// A planned query.
 pub(crate) struct Planned {
     pub(super) plan: Arc<dyn ExecutionPlan>,
-    threads: Threads,
+    pub(super) threads: Threads,
 }
 
 impl Planned {
@@ -46,15 +48,23 @@ impl Planned {
         Ok(Planned { plan: plan.inspect(push_top_k).map_err(from_df)?, threads })
     }
 
-    pub(super) fn start(&self, env: &QueryEnv) -> Result<Batches> {
+    pub(super) fn priority(&self, env: &QueryEnv) -> Priority {
         let is_urgent = self.threads == Threads::Short || env.session.holds_locks.load(Ordering::Relaxed);
-        let priority = if is_urgent { Priority::Normal } else { Priority::Low };
-        env.session.node.engine.start(self.plan.clone(), self.threads, priority, max_rows(&self.plan))
+        if is_urgent { Priority::Normal } else { Priority::Low }
+    }
+
+    pub(super) fn start(&self, env: &QueryEnv) -> Result<Batches> {
+        env.session.node.engine.start(
+            self.plan.clone(),
+            self.threads,
+            self.priority(env),
+            max_rows(&self.plan),
+        )
     }
 
     /// The same for a client, who gets the rows before an error if the query is short. Side effects wait for `demand`.
     pub(super) fn for_client(mut self, demand: Arc<Demand>) -> Result<Planned> {
-        if self.threads == Threads::Short {
+        if self.threads == Threads::Short && !self.plan.is::<WrapExec<Coordinator>>() {
             self.plan = up_to_errors(self.plan).map_err(from_df)?;
         }
         Ok(self.on_demand(demand))

@@ -3,6 +3,7 @@
 
 use super::column::ColumnReader;
 use super::demand::Demand;
+use super::distribute::{Attempt, Scope, with_stages};
 use super::env::{GivenRows, QueryEnv};
 use super::explain::{BatchRun, hides_rows, outline};
 use super::init_plan::run_init_plans;
@@ -59,6 +60,7 @@ struct Running {
     /// Next row of the batch.
     at: usize,
     sent: u64,
+    has_ended: bool,
 }
 
 /// Runs or goes on.
@@ -72,8 +74,7 @@ pub async fn run(
     sink: &mut dyn RowSink,
 ) -> Result<Progress> {
     if state.running.is_none() {
-        state.running =
-            Some(open(plan, query, params, (state.given.clone(), state.noted.as_deref()), cx).await?);
+        state.running = Some(begin(state, (plan, query), params, cx, max_rows).await?);
     }
     let Some(running) = &mut state.running else { return Ok(Progress::Done("SELECT 0".into())) };
     let mut now = 0;
@@ -81,29 +82,57 @@ pub async fn run(
         if let Some(progress) = running.send(&mut now, max_rows, sink)? {
             return Ok(progress);
         }
-        cx.cancel.check()?;
-        running.demand.request(max_rows.map(|rows| rows - now));
-        let timed = state.noted.as_ref().and_then(|noted| noted.get()).map(|run| (run, Instant::now()));
-        let batch = running.next_batch(cx).await;
-        timed.inspect(|(run, since)| *run.time.lock() += since.elapsed());
-        match batch? {
-            Some(batch) => {
-                running.batch = Some(batch);
-                running.at = 0;
+        if running.has_ended {
+            return Ok(Progress::Done(format!("SELECT {}", running.sent)));
+        }
+        running
+            .fetch(max_rows.map(|rows| rows - now), state.noted.as_ref().and_then(|noted| noted.get()), cx)
+            .await?;
+    }
+}
+
+/// Up to the first batch. A distributed query that fails by then starts again, at the same snapshot.
+async fn begin(
+    state: &BatchState,
+    query: (&Plan, &Query),
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+    max_rows: Option<u64>,
+) -> Result<Running> {
+    let mut attempt = Arc::<Attempt>::default();
+    loop {
+        let noted = state.noted.as_ref().map(|_| OnceLock::new());
+        let first = async {
+            let mut running =
+                open(query, params, (state.given.clone(), noted.as_ref()), &attempt, cx).await?;
+            running.fetch(max_rows, noted.as_ref().and_then(OnceLock::get), cx).await.map(|()| running)
+        };
+        let first = first.await;
+        match first
+            .as_ref()
+            .err()
+            .filter(|_| cx.cancel.check().is_ok())
+            .and_then(|error| attempt.after(error))
+        {
+            Some(next) => attempt = Arc::new(next),
+            None => {
+                if let Some((wanted, run)) = state.noted.as_ref().zip(noted.and_then(OnceLock::into_inner)) {
+                    wanted.get_or_init(|| run);
+                }
+                return first;
             }
-            None => return Ok(Progress::Done(format!("SELECT {}", running.sent))),
         }
     }
 }
 
 async fn open(
-    plan: &Plan,
-    query: &Query,
+    (plan, query): (&Plan, &Query),
     params: &[Datum],
     (given, noted): (GivenRows, Option<&OnceLock<BatchRun>>),
+    attempt: &Arc<Attempt>,
     cx: &mut ExecContext<'_>,
 ) -> Result<Running> {
-    let (env, mut requests, guard) = environment(plan, params, given, cx);
+    let (env, mut requests, guard) = environment((plan, query), params, given, attempt, cx);
     if noted.is_some() {
         env.reruns.get_or_init(Default::default);
     }
@@ -121,6 +150,7 @@ async fn open(
     let demand = Arc::new(Demand::default());
     let planned = Planned::new(engine, &lowered.plan, threads).await?;
     cx.note_outline(|| outline(&planned.plan, &plan.catalog));
+    let planned = with_stages(planned, &env, noted.is_some()).await?;
     let planned = match noted {
         // The operators that stop at an error do not count their rows.
         Some(noted) => {
@@ -140,14 +170,16 @@ async fn open(
         batch: None,
         at: 0,
         sent: 0,
+        has_ended: false,
     })
 }
 
 /// What a run of the plan shares, the requests that will come from it, and the guard that ends it.
 pub(super) fn environment(
-    plan: &Plan,
+    (plan, query): (&Plan, &Query),
     params: &[Datum],
     given: GivenRows,
+    attempt: &Arc<Attempt>,
     cx: &mut ExecContext<'_>,
 ) -> (Arc<QueryEnv>, mpsc::UnboundedReceiver<Request>, QueryGuard) {
     let view = cx.txn.view(cx.node).pinned();
@@ -157,10 +189,30 @@ pub(super) fn environment(
     let (info, catalog) = (cx.info.clone(), plan.catalog.clone());
     let (cancel, guard) = cx.cancel.for_query();
     let env = QueryEnv::new(info, catalog, view, cancel, session, given, params.into());
+    if let Some(scope) = Scope::of((plan, query), &env.view, attempt, cx) {
+        env.scope.get_or_init(|| scope);
+    }
     (env, requests, guard)
 }
 
 impl Running {
+    /// Makes the next batch the current one; `wanted`: the rows that the client still fetches.
+    async fn fetch(
+        &mut self,
+        wanted: Option<u64>,
+        timed: Option<&BatchRun>,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<()> {
+        cx.cancel.check()?;
+        self.demand.request(wanted);
+        let timed = timed.map(|run| (run, Instant::now()));
+        let batch = self.next_batch(cx).await;
+        timed.inspect(|(run, since)| *run.time.lock() += since.elapsed());
+        (self.batch, self.at) = (batch?, 0);
+        self.has_ended = self.batch.is_none();
+        Ok(())
+    }
+
     /// The next batch; the wait ends when the query is cancelled. Requests are served here, where the
     /// transaction is.
     async fn next_batch(&mut self, cx: &mut ExecContext<'_>) -> Result<Option<RecordBatch>> {

@@ -3,9 +3,10 @@
 
 use super::column::{ColumnBuilder, ColumnReader, arrow_type};
 use super::env::QueryEnv;
-use crate::expr::Compiled;
+use crate::expr::{Compiled, compile};
+use crate::ir::{ColumnRef, Expr};
 use crate::resources::error::to_df;
-use crate::types::{Datum, TypeRef};
+use crate::types::Datum;
 use crate::{Oid, Result};
 use datafusion::arrow::array::ArrayRef;
 use datafusion::arrow::datatypes::DataType;
@@ -18,6 +19,7 @@ use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use datafusion::scalar::ScalarValue;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -29,12 +31,9 @@ struct RowExpression {
     id: u64,
     name: String,
     compiled: Compiled,
-    args: Vec<Oid>,
-    returns: Oid,
+    source: RowSource,
     env: Arc<QueryEnv>,
     signature: Signature,
-    /// Gives a new value for every row, even without arguments.
-    volatile: bool,
     /// Cached results for values of the only argument that were seen before.
     memo: Mutex<Memo>,
 }
@@ -57,40 +56,48 @@ pub(super) fn next_id() -> u64 {
     NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
-/// Wraps an expression over arguments of the types `args`.
-pub(super) fn row_function(
-    compiled: Compiled,
-    args: Vec<Oid>,
-    returns: TypeRef,
-    volatile: bool,
-    env: &Arc<QueryEnv>,
-) -> ScalarUDF {
+/// An expression, and the columns that are its first arguments.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct RowSource {
+    pub(super) expr: Expr,
+    pub(super) columns: Vec<ColumnRef>,
+    /// The types of all arguments.
+    pub(super) args: Vec<Oid>,
+    /// Gives a new value for every row, even without arguments.
+    pub(super) volatile: bool,
+}
+
+/// What a function of a plan was compiled from, if it is one of these.
+pub(super) fn source_of(function: &ScalarUDF) -> Option<&RowSource> {
+    function.inner().downcast_ref::<RowExpression>().map(|own| &own.source)
+}
+
+pub(super) fn row_function(source: RowSource, env: &Arc<QueryEnv>) -> Result<ScalarUDF> {
+    let RowSource { expr, columns, args, volatile } = &source;
+    let compiled = compile(expr, &|column| columns.iter().position(|c| *c == column))?;
     let id = next_id();
     // An expression without columns must not be computed while planning: its error may never be due.
-    let volatility = if volatile || args.is_empty() { Volatility::Volatile } else { Volatility::Immutable };
+    let volatility = if *volatile || args.is_empty() { Volatility::Volatile } else { Volatility::Immutable };
     let signature = match args.len() {
         0 => Signature::nullary(volatility),
         n => Signature::any(n, volatility),
     };
-    ScalarUDF::new_from_impl(RowExpression {
+    Ok(ScalarUDF::new_from_impl(RowExpression {
         id,
         name: format!("expr{id}"),
         compiled,
-        args,
-        returns: returns.oid,
+        source,
         env: env.clone(),
         signature,
-        volatile,
         memo: Mutex::default(),
-    })
+    }))
 }
 
 /// Whether an expression gives something new, or does something, each time it runs.
 pub(super) fn is_volatile(expr: &Arc<dyn PhysicalExpr>) -> bool {
     let found = expr.exists(|part| {
         let call = part.downcast_ref::<ScalarFunctionExpr>();
-        let own = call.and_then(|call| call.fun().inner().downcast_ref::<RowExpression>());
-        Ok(own.is_some_and(|own| own.volatile))
+        Ok(call.and_then(|call| source_of(call.fun())).is_some_and(|source| source.volatile))
     });
     found.unwrap_or(true)
 }
@@ -113,14 +120,14 @@ impl RowExpression {
     fn rows(&self, arrays: &[ArrayRef], rows: usize) -> Result<ArrayRef> {
         let readers = arrays
             .iter()
-            .zip(&self.args)
+            .zip(&self.source.args)
             .map(|(array, ty)| ColumnReader::new(array, *ty))
             .collect::<Result<Vec<_>>>()?;
         let params = self.env.params();
         let eval = self.env.eval(&params);
         let mut row = vec![Datum::Null; readers.len()];
-        let mut builder = ColumnBuilder::new(self.returns, rows);
-        if let ([reader], false) = (&readers[..], self.volatile)
+        let mut builder = ColumnBuilder::new(self.source.expr.ty.oid, rows);
+        if let ([reader], false) = (&readers[..], self.source.volatile)
             && let Some(mut memo) = self.memo.try_lock()
             && reader.integer(0).is_some()
         {
@@ -180,11 +187,11 @@ impl ScalarUDFImpl for RowExpression {
     }
 
     fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
-        Ok(arrow_type(self.returns))
+        Ok(arrow_type(self.source.expr.ty.oid))
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
-        let once = !self.volatile && args.args.iter().all(|a| matches!(a, ColumnarValue::Scalar(_)));
+        let once = !self.source.volatile && args.args.iter().all(|a| matches!(a, ColumnarValue::Scalar(_)));
         let rows = if once { 1 } else { args.number_rows };
         let arrays = args.args.iter().map(|a| a.to_array(rows)).collect::<DfResult<Vec<_>>>()?;
         let array = self.rows(&arrays, rows).map_err(to_df)?;

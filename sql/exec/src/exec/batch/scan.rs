@@ -4,7 +4,7 @@
 //! `segment` of its columnar copy, which its `zone`s may rule out, or a `morsel` of rows (`decode`). Columns of both stay in
 //! memory (`resources::columns`), and updated rows `overlay` a segment's. All pass the `scan_filter`, and `run` gathers what is left
 //! into full batches. A top-k query reads the segments with the best bounds first (`top_k`). Below a join with few keys, a
-//! `lookup` replaces the planned access.
+//! `lookup` replaces the planned access, and in a distributed query a `share` does.
 
 mod cut;
 mod input;
@@ -16,6 +16,7 @@ mod partition_tree;
 mod run;
 mod scan_filter;
 mod segment;
+mod share;
 mod step;
 mod top_k;
 mod zone;
@@ -52,8 +53,10 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 use top_k::Wanted;
 
+pub(super) use lookup::KEY_TYPES;
 pub(super) use partition_tree::{ChildTable, PartitionTree};
 pub(super) use run::{COUNTS, LOOKUP_KEYS};
+pub(super) use share::Piece;
 pub(super) use top_k::push_top_k;
 
 /// Rows below which one partition reads a table, whatever the rest of the query does.
@@ -76,12 +79,14 @@ pub(super) struct ScanPlan {
     pub(super) output: Vec<usize>,
     /// Predicates over the columns that go out, of operators above: rows that fail them are not needed.
     pub(super) dynamic_filters: Vec<Arc<dyn PhysicalExpr>>,
+    /// In a task: all that it reads.
+    pub(super) pieces: Option<Arc<[Piece]>>,
     pub(super) size: TableSize,
     pub(super) shown: Arc<ShownScan>,
 }
 
 impl ScanPlan {
-    fn rows(&self) -> f64 {
+    pub(super) fn rows(&self) -> f64 {
         self.partition_tree.as_ref().map_or(self.size.all, |partition_tree| partition_tree.scanned)
     }
 }
@@ -150,6 +155,7 @@ impl ScanExec {
         let mut offered = self.keys.lock();
         let keys = std::mem::take(&mut *offered);
         if !keys.is_empty()
+            && self.plan.pieces.is_none()
             && let Some((plan, searches)) = self.plan.by_keys(&keys, &self.env)?
         {
             self.lookup.get_or_init(|| Arc::new(plan));

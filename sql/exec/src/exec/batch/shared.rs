@@ -2,9 +2,13 @@
 //! recursive one.
 
 use super::demand::{GATHERED_ROWS, compact, gathered};
+use super::distribute::{Coordinator, with_stages};
 use super::env::QueryEnv;
+use super::physical::Planned;
+use super::wrap::WrapExec;
 use crate::SqlError;
 use crate::ir::{Properties, Rewrite};
+use crate::resources::engine::Threads;
 use crate::resources::error::{from_df, to_df};
 use crate::types::Datum;
 use datafusion::arrow::array::RecordBatch;
@@ -50,7 +54,13 @@ impl SharedPlan {
 
     pub(super) async fn plan(&self, state: &dyn Session) -> DfResult<Arc<Shared>> {
         let plan = self.planned.get_or_try_init(|| async {
-            let plan = state.create_physical_plan(&self.logical).await?;
+            let mut plan = state.create_physical_plan(&self.logical).await?;
+            // Only a result that is computed once can come from other nodes.
+            if !self.is_lazy && self.around.is_empty() {
+                let threads =
+                    if state.config().target_partitions() > 1 { Threads::All } else { Threads::One };
+                plan = with_stages(Planned { plan, threads }, &self.env, false).await.map_err(to_df)?.plan;
+            }
             Ok(Arc::new(Shared {
                 plan: if self.is_lazy { plan } else { gathered(plan, None) },
                 is_lazy: self.is_lazy,
@@ -119,7 +129,10 @@ impl Shared {
             Some(computed) => computed,
             none => {
                 let memory = MemoryConsumer::new("CTE").register(context.memory_pool());
-                let input = Some(execute_stream(reset_plan_states(self.plan.clone())?, context.clone())?);
+                let is_distributed = self.plan.is::<WrapExec<Coordinator>>();
+                let plan =
+                    if is_distributed { self.plan.clone() } else { reset_plan_states(self.plan.clone())? };
+                let input = Some(execute_stream(plan, context.clone())?);
                 none.insert(Computed {
                     params,
                     rounds,

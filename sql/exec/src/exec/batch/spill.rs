@@ -24,7 +24,9 @@ use datafusion::physical_plan::{
 use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, TryStreamExt, stream};
 use std::sync::{Arc, OnceLock};
-use table::{Gathered, Table};
+use table::Gathered;
+
+pub(super) use table::Table;
 
 /// How often rows are split. Keys that are still too many then are mostly one and the same.
 const MAX_SPLITS: u64 = 3;

@@ -299,6 +299,10 @@ pub(super) struct UnaryExec {
 }
 
 impl UnaryExec {
+    pub(super) fn reruns_input(&self) -> bool {
+        matches!(*self.recipe.work, Work::PartitionRounds(_))
+    }
+
     fn new(input: Arc<dyn ExecutionPlan>, recipe: Arc<Recipe>) -> UnaryExec {
         let added = schema_of(&recipe.added);
         let fields: Vec<Arc<Field>> = input.schema().fields().iter().chain(added.fields()).cloned().collect();

@@ -85,8 +85,13 @@ pub(super) fn find(function: Oid) -> Option<&'static Vector> {
 
 /// The operator that a function of a plan computes, for EXPLAIN.
 pub(super) fn operator_of(function: &ScalarUDF) -> Option<&'static str> {
-    let call = function.inner().downcast_ref::<VectorCall>()?;
-    Registry::get().operators().iter().find(|o| o.function == call.vector.row.oid).map(|o| o.name)
+    let function = oid_of(function)?;
+    Registry::get().operators().iter().find(|o| o.function == function).map(|o| o.name)
+}
+
+/// What a function of a plan is the vectorized implementation of.
+pub(super) fn oid_of(function: &ScalarUDF) -> Option<Oid> {
+    function.inner().downcast_ref::<VectorCall>().map(|call| call.vector.row.oid)
 }
 
 pub(super) struct Vector {

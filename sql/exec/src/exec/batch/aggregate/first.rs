@@ -3,6 +3,7 @@
 //! The new groups of a batch get the next numbers, so their values are appended. Among themselves they are numbered in
 //! any order: keys whose hashes collide come last.
 
+use crate::Oid;
 use crate::SqlError;
 use crate::exec::batch::column::arrow_type;
 use crate::resources::error::to_df;
@@ -20,13 +21,15 @@ use std::sync::Arc;
 /// The function for a column of type `ty`.
 pub(crate) fn first(ty: TypeRef) -> AggregateUDF {
     AggregateUDF::new_from_impl(First {
+        ty: ty.oid,
         returns: arrow_type(ty.oid),
         signature: Signature::any(1, Volatility::Immutable),
     })
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct First {
+pub(super) struct First {
+    pub(super) ty: Oid,
     returns: DataType,
     signature: Signature,
 }

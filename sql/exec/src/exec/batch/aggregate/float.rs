@@ -19,14 +19,15 @@ pub(in crate::exec::batch) fn float_aggregate(function: Oid, returns: Oid) -> Op
     let work = FloatWork::of(function)?;
     let single = returns == Oid::FLOAT4;
     let signature = Signature::any(1, Volatility::Immutable);
-    Some(AggregateUDF::new_from_impl(FloatAggregate { work, single, signature }))
+    Some(AggregateUDF::new_from_impl(FloatAggregate { function, work, single, signature }))
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct FloatAggregate {
+pub(super) struct FloatAggregate {
+    pub(super) function: Oid,
     work: FloatWork,
     /// The result is a float4.
-    single: bool,
+    pub(super) single: bool,
     signature: Signature,
 }
 

@@ -23,8 +23,8 @@ pub(in crate::exec::batch) fn exact_spread(spread: Spread) -> AggregateUDF {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct ExactSpread {
-    spread: Spread,
+pub(super) struct ExactSpread {
+    pub(super) spread: Spread,
     signature: Signature,
 }
 

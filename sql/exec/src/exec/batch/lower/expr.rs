@@ -4,9 +4,8 @@
 use super::{Lowerer, Scope};
 use crate::exec::batch::column::{arrow_type, scalar};
 use crate::exec::batch::key::key_expr;
-use crate::exec::batch::scalar::row_function;
+use crate::exec::batch::scalar::{RowSource, row_function};
 use crate::exec::batch::vector::{self, Failure};
-use crate::expr::compile;
 use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, Properties, Rewrite, rewrite};
 use crate::plan::order::{KeyClass, group_class, key_class};
 use crate::registry::{OperatorRow, Registry};
@@ -273,7 +272,6 @@ impl Lowerer {
     /// The whole tree as one function of the columns it reads.
     fn function(&self, e: &Expr, scope: &Scope) -> Result<DfExpr> {
         let columns = columns_of(e);
-        let compiled = compile(e, &|column| columns.iter().position(|c| *c == column))?;
         let mut args = vec![];
         let mut types = vec![];
         for column in &columns {
@@ -287,7 +285,8 @@ impl Lowerer {
             args.push(self.function(&Expr::constant(Datum::Bool(true), TypeRef::of(Oid::BOOL)), scope)?);
             types.push(Oid::BOOL);
         }
-        let function = row_function(compiled, types, e.ty, volatile, &self.env);
+        let function =
+            row_function(RowSource { expr: e.clone(), columns, args: types, volatile }, &self.env)?;
         Ok(Arc::new(function).call(args))
     }
 }

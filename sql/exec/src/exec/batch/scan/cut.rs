@@ -57,9 +57,13 @@ pub(super) fn serves(segment: &Segment, codec: &TableCodec, positions: &[usize])
 
 pub(super) async fn cut(part: &Part, env: &QueryEnv, memory: &QueryMemory) -> Result<Cut> {
     let codec = &part.read.codec;
-    codec.count_scan(&env.info, part.read.access.through());
-    let params = env.params();
-    let span = row_span(&part.read, &env.eval(&params))?.filter(|span| span.lo < span.hi);
+    let span = match &part.span {
+        Some(span) => Some(span.clone()),
+        None => {
+            codec.count_scan(&env.info, part.read.access.through());
+            row_span(&part.read, &env.eval(&env.params()))?.filter(|span| span.lo < span.hi)
+        }
+    };
     let view = env.view.clone().pinned();
     let mut cut = Cut { view, span: codec.span(), morsels: vec![], cached: None, has_copy: false };
     let Some(span) = span else { return Ok(cut) };
@@ -87,7 +91,7 @@ pub(super) async fn cut(part: &Part, env: &QueryEnv, memory: &QueryMemory) -> Re
 fn wants_work(part: &Part, copy: &[Arc<Segment>], env: &QueryEnv) -> bool {
     let (codec, format) = (&part.read.codec, part.read.codec.columnar_format());
     match copy {
-        [] => format.is_wanted(part.rows) && env.session.node.columnar.is_rescanned(codec),
+        [] => format.is_wanted(part.table_rows) && env.session.node.columnar.is_rescanned(codec),
         _ => format.mode == Columnar::Off || copy.iter().any(|segment| segment.shape != format.shape),
     }
 }

@@ -7,7 +7,7 @@ use super::cut::{copy_of, is_allowed, serves};
 use super::morsels::{Morsels, Taker};
 use super::scan_filter::ScanFilter;
 use super::top_k::Best;
-use super::{ChildTable, ONE_PARTITION, ScanPlan};
+use super::{ChildTable, ONE_PARTITION, Piece, ScanPlan};
 use crate::Result;
 use crate::exec::access::read::Cursor;
 use crate::exec::batch::decode::{RowDecoder, shows_writers};
@@ -20,6 +20,7 @@ use datafusion::arrow::array::{ArrayRef, RecordBatch};
 use datafusion::execution::memory_pool::MemoryPool;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use storage::engine::Span;
 use storage::segment::{Chunk, Contents};
 use tokio::sync::OnceCell;
 use txn::KvBlock;
@@ -109,6 +110,8 @@ pub(super) struct Shared {
 struct Share {
     /// Its position in the partition tree, if there is one.
     child_table: usize,
+    /// In a task: the part of the table that is read.
+    piece: Option<Piece>,
     is_begun: AtomicBool,
     morsels: Arc<Morsels>,
 }
@@ -132,6 +135,10 @@ pub(super) struct Part {
     pub(super) read: Arc<TableRead>,
     pub(super) positions: Vec<usize>,
     pub(super) rows: f64,
+    /// Of the whole table, if a task reads only a part of it.
+    pub(super) table_rows: f64,
+    /// In a task: what is read in place of the access path.
+    pub(super) span: Option<Span>,
 }
 
 impl Part {
@@ -142,7 +149,7 @@ impl Part {
             Some(child_table) => child_table.positions(&plan.positions, plan.read.codec.width())?,
             None => plan.positions.clone(),
         };
-        Ok(Part { child_table: place, read: read.clone(), positions, rows })
+        Ok(Part { child_table: place, read: read.clone(), positions, rows, table_rows: rows, span: None })
     }
 
     /// The decoded column of that number in a segment.
@@ -184,6 +191,11 @@ impl Input {
     /// Whether rows that go out early spare reading others.
     pub(super) fn is_urgent(&self) -> bool {
         self.scan_filter.has_first_rows()
+    }
+
+    /// A share begins within a segment, so its first batch is small: later ones must not pass it.
+    pub(super) fn keeps_order(&self) -> bool {
+        self.plan.pieces.is_some() && !self.manner.parallel
     }
 
     /// The child table that what came last is of.
@@ -228,8 +240,11 @@ impl Input {
                 .partition_tree
                 .as_ref()
                 .map(|partition_tree| &partition_tree.child_tables[share.child_table]);
-            let part = Part::of(&self.plan, share.child_table, child_table)?;
-            let by_morsels = self.manner.by_morsels(&part);
+            let mut part = Part::of(&self.plan, share.child_table, child_table)?;
+            if let Some(piece) = &share.piece {
+                (part.span, part.rows) = (Some(piece.span.clone()), piece.rows);
+            }
+            let by_morsels = part.span.is_some() || self.manner.by_morsels(&part);
             let is_first = !share.is_begun.swap(true, Ordering::Relaxed);
             if !(is_first || (by_morsels && part.rows >= ONE_PARTITION)) {
                 continue;
@@ -252,13 +267,20 @@ impl Input {
 }
 
 fn shares(plan: &ScanPlan, env: &QueryEnv) -> Result<Vec<Share>> {
+    let share = |child_table, piece| Share {
+        child_table,
+        piece,
+        is_begun: AtomicBool::new(false),
+        morsels: Arc::default(),
+    };
+    if let Some(pieces) = &plan.pieces {
+        return Ok(pieces.iter().map(|piece| share(piece.child_table, Some(piece.clone()))).collect());
+    }
     let child_tables = match &plan.partition_tree {
         Some(partition_tree) => partition_tree.of_run(&env.eval(&env.params()))?,
         None => vec![0],
     };
-    let share =
-        |child_table| Share { child_table, is_begun: AtomicBool::new(false), morsels: Arc::default() };
-    Ok(child_tables.into_iter().map(share).collect())
+    Ok(child_tables.into_iter().map(|child_table| share(child_table, None)).collect())
 }
 
 async fn next_rows(

@@ -16,7 +16,7 @@ use rustc_hash::FxHashSet;
 use std::sync::Arc;
 
 /// Types whose values are equal exactly where their Arrow values are.
-const KEY_TYPES: [Oid; 11] = [
+pub(in crate::exec::batch) const KEY_TYPES: [Oid; 11] = [
     Oid::INT2,
     Oid::INT4,
     Oid::INT8,
@@ -75,6 +75,18 @@ impl ScanPlan {
                 Some(tree) => tree.child_tables.iter().any(in_child),
                 None => has_index(&self.read.codec, position),
             }
+    }
+
+    /// Whether so many keys are likely to be looked up.
+    pub(in crate::exec::batch) fn prefers_lookup(&self, keys: f64, env: &QueryEnv) -> Result<bool> {
+        let largest = self.partition_tree.iter().flat_map(|tree| &tree.child_tables);
+        let read =
+            largest.max_by(|a, b| a.size.all.total_cmp(&b.size.all)).map_or(&self.read, |child| &child.read);
+        let params = env.params();
+        let eval = env.eval(&params);
+        let contents = Contents::of(&env.session.node.statistics, &env.view, &read.codec, &eval)?;
+        let max = contents.max_lookup_keys(&read.access, ReaderKind::of_batches(&env.view));
+        Ok(max.is_some_and(|max| keys <= max as f64))
     }
 
     /// The plan of one run that reads by `keys`, and the number of its searches. `None`: this plan is cheaper.

@@ -50,7 +50,8 @@ impl Taker {
         scan_filter: &ScanFilter,
     ) -> Result<Option<Filtered>> {
         let sifted = self.sift(part, env, scan_filter).await?;
-        let counted = env.info.tracking.counts.then(|| part.read.access.through());
+        // The coordinator counts for its tasks.
+        let counted = (env.info.tracking.counts && part.span.is_none()).then(|| part.read.access.through());
         Ok(sifted.inspect(|sifted| part.read.codec.count_rows(counted, sifted.rows)))
     }
 

@@ -75,6 +75,11 @@ impl PartitionTree {
         Ok(PartitionTree { rounds: Some((rounds.clone(), places)), ..self })
     }
 
+    /// Whether every run reads all child tables.
+    pub(super) fn is_fixed(&self) -> bool {
+        self.pruning.is_none() && self.rounds.is_none()
+    }
+
     /// Positions of the child tables that one run reads.
     pub(super) fn of_run(&self, eval: &EvalContext<'_>) -> Result<Vec<usize>> {
         if let Some((rounds, places)) = &self.rounds {

@@ -14,8 +14,9 @@ use std::sync::atomic::Ordering;
 
 /// What a scan counts, as EXPLAIN ANALYZE calls it.
 pub(in crate::exec::batch) const COUNTS: [&str; 5] =
-    [LOOKUP_KEYS, "Rows Removed by Filter", "Rows from Kept Columns", "Segments Read", "Segments Skipped"];
+    [LOOKUP_KEYS, REMOVED, "Rows from Kept Columns", "Segments Read", "Segments Skipped"];
 pub(in crate::exec::batch) const LOOKUP_KEYS: &str = "Lookup Keys";
+pub(super) const REMOVED: &str = "Rows Removed by Filter";
 
 pub(super) struct Running {
     env: Arc<QueryEnv>,
@@ -73,7 +74,8 @@ impl Running {
     fn take(&mut self, sifted: Filtered) -> Result<()> {
         self.count(&sifted);
         // The rows of a segment have no order that anybody knows of.
-        let may_pass_others = matches!(sifted.origin, Origin::Segment | Origin::CachedSegment);
+        let may_pass_others = matches!(sifted.origin, Origin::Segment | Origin::CachedSegment)
+            && !self.input.as_ref().is_some_and(Input::keeps_order);
         for batch in sifted.batches {
             match may_pass_others && batch.num_rows() >= self.batch_rows / 2 {
                 true => self.ready.push_back(batch),

@@ -17,7 +17,7 @@ const SMALL: usize = 1 << 20;
 
 /// An operator between a hash join and its build side.
 #[derive(Default)]
-pub(super) struct Table {
+pub(in crate::exec::batch) struct Table {
     /// By partition, from `gather` until the join takes them.
     rows: Mutex<Vec<Option<SendableRecordBatchStream>>>,
 }
