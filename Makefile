@@ -88,7 +88,7 @@ OLDER      ?=
 # Parts of `make test` that run concurrently, longest first. Parts with several nodes form their own group: a node that
 # is starved of CPU loses its lease. For that reason test-console, with its browser, runs alone.
 NODE_PARTS    := test-sql test-smoke test-diff test-clients test-dumps
-CLUSTER_PARTS := test-follower test-sdk test-failover test-deploy test-docs
+CLUSTER_PARTS := test-distributed test-follower test-sdk test-failover test-deploy test-docs
 
 # No target is a file.
 .PHONY: $(shell sed -n 's/^\([a-z][a-z-]*\):.*/\1/p' Makefile)
@@ -225,6 +225,9 @@ test-failover:
 test-follower:
 	$(SQLLOGIC) --nodes 3 --through follower --protocol $(PROTOCOL) sqllogic/suites
 
+test-distributed:
+	$(SQLLOGIC) --nodes 3 --protocol $(PROTOCOL) --options "-c phantom.distribute=always" sqllogic/suites
+
 test-clients:
 	@scripts/setup.sh clients
 	$(WITH) --secure -- clients/run.sh lint django sqlalchemy sequelize
@@ -342,6 +345,9 @@ partitions: build
 
 bench-placement: server
 	python3 -B bench/placement.py $(PHANTOMDB) $(PLACEMENT_ARGS)
+
+bench-distributed: server
+	python3 -B bench/distributed.py $(PHANTOMDB) $(DISTRIBUTED_ARGS)
 
 cluster-speed: build
 	$(BIN)/bench cluster-speed --binary $(PHANTOMDB) $(SPEED_ARGS)

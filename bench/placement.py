@@ -9,91 +9,21 @@ import argparse
 import os
 import re
 import shutil
-import socket
 import statistics
 import subprocess
-import tempfile
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from itertools import count, takewhile
-from pathlib import Path
 
-TIMEOUT_SECONDS = 600
+from cluster import PLACED, Cluster, temporary_cluster, wait_until
+
 RATE = 100
 DISK_MIB = 700
-PLACED = "pg_ranges WHERE placement <> 'global'"
-SHARES = f"""SELECT node, sum(bytes), count(*) FILTER (WHERE leader = node)
-             FROM (SELECT * FROM {PLACED}) r, unnest(voters) node GROUP BY 1 ORDER BY 1"""
 BALANCES = """SELECT (SELECT sum(abalance) FROM pgbench_accounts) = sum(delta)
                  AND (SELECT sum(tbalance) FROM pgbench_tellers) = sum(delta) FROM pgbench_history"""
 CHECKSUM = "SELECT count(*), sum(hashtext(aid || ' ' || bid)) FROM pgbench_accounts"
-
-
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
-
-
-def wait_until(condition: Callable[[], bool], pause: float = 0.2) -> float:
-    """Returns the seconds that it took. A failed query counts as "not yet"."""
-    began = time.monotonic()
-    while time.monotonic() - began < TIMEOUT_SECONDS:
-        try:
-            if condition():
-                return time.monotonic() - began
-        except subprocess.CalledProcessError:
-            pass
-        time.sleep(pause)
-    raise TimeoutError("the cluster did not get there")
-
-
-class Cluster:
-    def __init__(self, binary: str, directory: Path) -> None:
-        self.binary, self.directory = binary, directory
-        self.processes: dict[int, subprocess.Popen[bytes]] = {}
-        self.ports: dict[int, int] = {}
-        self.memory = "1GiB"
-        self.join: list[str] = []
-        self.options: dict[int, list[str]] = {}
-
-    def add(self, *options: str) -> None:
-        node, rpc = len(self.ports) + 1, f"127.0.0.1:{free_port()}"
-        self.ports[node] = free_port()
-        self.join.append(rpc)
-        addresses = [f"--sql-addr=127.0.0.1:{self.ports[node]}", "--http-addr=127.0.0.1:0", f"--rpc-addr={rpc}"]
-        self.options[node] = [f"--data-dir={self.directory}/{node}", *addresses, f"--join={self.join[0]}", *options]
-        self.start(node)
-
-    def start(self, node: int) -> None:
-        command = [self.binary, "start", "--insecure", f"--memory={self.memory}", *self.options[node]]
-        with open(self.directory / f"{node}.log", "ab") as log:
-            self.processes[node] = subprocess.Popen(command, stdout=log, stderr=log)
-        wait_until(lambda: self.sql("SELECT 1", node) == "1")
-
-    def kill(self, node: int) -> None:
-        process = self.processes.pop(node)
-        process.kill()
-        process.wait()
-
-    def run(self, node: int, *command: str, text: str = "") -> str:
-        env = dict(os.environ, PGHOST="127.0.0.1", PGPORT=str(self.ports[node]), PGUSER="postgres", PGDATABASE="postgres")
-        return subprocess.run(command, env=env, input=text, capture_output=True, text=True, check=True).stdout.strip()
-
-    def sql(self, text: str, node: int = 1) -> str:
-        return self.run(node, "psql", "-XqAt", "-v", "ON_ERROR_STOP=1", text=text)
-
-    def shares(self) -> list[list[int]]:
-        return [[int(cell or 0) for cell in row.split("|")] for row in self.sql(SHARES).splitlines()]
-
-    def is_settled(self) -> bool:
-        return self.sql(f"SELECT bool_and(state = 'ok') FROM {PLACED}") == "t"
-
-    def cpu_seconds(self) -> list[float]:
-        fields = (Path(f"/proc/{process.pid}/stat").read_text().split() for process in self.processes.values())
-        return [(int(stat[13]) + int(stat[14])) / os.sysconf("SC_CLK_TCK") for stat in fields]
 
 
 def skew(values: list[int]) -> float:
@@ -288,15 +218,8 @@ def main() -> None:
         "upgrade": lambda cluster: upgrade(cluster, arguments.old),
     }
     for part in [parts[name] for name in arguments.parts]:
-        with tempfile.TemporaryDirectory(dir="/var/tmp") as directory:
-            cluster = Cluster(arguments.binary, Path(directory))
-            try:
-                part(cluster)
-            except subprocess.CalledProcessError as error:
-                raise SystemExit(error.stderr) from error
-            finally:
-                for node in list(cluster.processes):
-                    cluster.kill(node)
+        with temporary_cluster(arguments.binary) as cluster:
+            part(cluster)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,213 @@
+"""Distributed queries on real nodes of one machine: CPU per node, equal results, kills and cancels.
+
+Needs Linux, psql and pgbench. Each part compares with `phantom.distribute = off`, and fails if a result differs.
+"""
+
+import argparse
+import re
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from functools import partial
+from pathlib import Path
+from random import Random
+
+from cluster import Cluster, temporary_cluster, wait_until
+from random_queries import SCHEMA, WRITER, Generator
+
+BENCH = Path(__file__).parent
+TPCH_TABLES = ["region", "nation", "part", "supplier", "partsupp", "customer", "orders", "lineitem"]
+QUERIES, RETRIES = "phantomdb_distributed_queries_total", "phantomdb_distributed_retries_total"
+# Enough ranges for six nodes.
+LARGE_DATA = ["--range-size=64MiB"]
+SHUFFLE = "SELECT count(*), sum(n), sum(m) FROM (SELECT b.r, sum(a.n) n, count(*) m FROM a JOIN b ON a.r = b.k GROUP BY 1) q"
+
+
+def run(cluster: Cluster, mode: str, text: str, node: int = 1) -> str:
+    return cluster.sql(f"SET phantom.distribute = {mode};\n{text}", node)
+
+
+def settle(cluster: Cluster) -> None:
+    """Waits for compactions and columnar copies, whose CPU time is not that of a query."""
+
+    def is_idle() -> bool:
+        before = sum(cluster.cpu_seconds())
+        time.sleep(1)
+        return sum(cluster.cpu_seconds()) - before < 0.04 * len(cluster.processes)
+
+    wait_until(is_idle)
+
+
+def measure(cluster: Cluster, mode: str, queries: dict[str, str], rounds: int) -> dict[str, tuple[str, list[float]]]:
+    """The rows of each query, with floats rounded, and its CPU seconds on each node. Earlier rounds have the copies built."""
+    for _ in range(3):
+        for query in queries.values():
+            run(cluster, mode, query)
+        settle(cluster)
+    results = {}
+    for name, query in queries.items():
+        before = cluster.cpu_seconds()
+        rows = run(cluster, mode, f"{query};\n" * rounds)
+        used = [(after - first) / rounds for first, after in zip(before, cluster.cpu_seconds(), strict=True)]
+        results[name] = re.sub(r"\d+\.\d{9,}", lambda number: f"{float(number[0]):.9g}", rows), used
+    return results
+
+
+def compare_cpu(cluster: Cluster, queries: dict[str, str], arguments: argparse.Namespace) -> None:
+    """On three nodes, where one has all rows for `off`, and again when the cluster has grown to `--nodes`."""
+    alone = measure(cluster, "off", queries, arguments.rounds)
+    baseline = sum(used[0] for _, used in alone.values())
+    for nodes in sorted({3, arguments.nodes}):
+        if nodes > 3:
+            for _ in range(3, nodes):
+                cluster.add(*LARGE_DATA)
+            wait_until(lambda: len(cluster.shares()) == len(cluster.processes) and cluster.is_settled(), pause=2)
+        spread = measure(cluster, "auto", queries, arguments.rounds)
+        for name, (rows, used) in spread.items():
+            if rows != alone[name][0]:
+                raise AssertionError(f"{name} gives other rows")
+            print(f"{name}: one node {alone[name][1][0]:.2f} s; nodes {' '.join(f'{it:.2f}' for it in used)}")
+        shares = [sum(node) / baseline for node in zip(*(used for _, used in spread.values()), strict=True)]
+        text = f"{nodes} nodes: equal rows, {cluster.metric(RETRIES):.0f} restarts; of one node's {baseline:.2f} s"
+        print(f"{text} the busiest takes {max(shares):.2f}, all {sum(shares):.2f}", flush=True)
+
+
+def tpch(cluster: Cluster, arguments: argparse.Namespace) -> None:
+    cluster.sql((BENCH / "tpch/schema.sql").read_text())
+    for table in TPCH_TABLES:
+        cluster.sql(f"\\copy {table} FROM '{arguments.tpch}/{table}.csv' CSV HEADER")
+    cluster.sql("ALTER TABLE lineitem ADD FOREIGN KEY (l_orderkey) REFERENCES orders NOT VALID; ANALYZE")
+    compare_cpu(cluster, {path.stem: path.read_text() for path in sorted(BENCH.glob("tpch/q*.sql"))}, arguments)
+
+
+def events(cluster: Cluster, arguments: argparse.Namespace) -> None:
+    cluster.sql((BENCH / "events/schema.sql").read_text())
+    cluster.sql(f"\\copy events FROM '{arguments.events}'\nANALYZE")
+    texts = (BENCH / "events/queries.sql").read_text().split("\n\n")
+    compare_cpu(cluster, {text[3:6]: text for text in texts}, arguments)
+
+
+@contextmanager
+def in_background(*steps: Callable[[], object]) -> Iterator[None]:
+    """Repeats each step on a thread of its own."""
+    stopped = threading.Event()
+
+    def repeat(step: Callable[[], object]) -> None:
+        while not stopped.is_set():
+            step()
+
+    running = [ThreadPoolExecutor().submit(repeat, step) for step in steps]
+    try:
+        yield
+    finally:
+        stopped.set()
+        for thread in running:
+            thread.result()
+
+
+def generated(cluster: Cluster, arguments: argparse.Namespace) -> None:
+    """Each batch of queries runs in one snapshot, beside a writer and while the replicas of two tables move."""
+    cluster.sql(SCHEMA + "SELECT pg_split_range('a', k) FROM generate_series(11000, 44000, 11000) k")
+    generator, random = Generator(arguments.seed), Random(arguments.seed)
+
+    def move() -> None:
+        replicas = random.choice([1, 3])
+        cluster.sql(f"ALTER TABLE a SET (replicas = {replicas}); ALTER TABLE b SET (replicas = {replicas})")
+        time.sleep(10)
+
+    def compare(batch: list[str], node: int) -> None:
+        text = "".join(f"{query};\n\\echo ===\n" for query in batch)
+        script = f"BEGIN ISOLATION LEVEL REPEATABLE READ;\n{text}SET phantom.distribute = always;\n{text}"
+        results = [result.strip() for result in run(cluster, "off", script, node).split("===")]
+        for query, alone, spread in zip(batch, results, results[len(batch) :], strict=False):
+            if alone != spread:
+                raise AssertionError(f"{query}\ngives\n{spread}\ninstead of\n{alone}")
+
+    with in_background(move, lambda: cluster.run(1, "pgbench", "-n", "-R10", "-T2", "--max-tries=10", "-f-", text=WRITER)):
+        for first in range(0, arguments.queries, 20):
+            compare([generator.query() for _ in range(20)], first // 20 % len(cluster.processes) + 1)
+    plans, restarts, moves = (int(cluster.metric(name)) for name in (QUERIES, RETRIES, "phantomdb_replicas_removed_total"))
+    print(f"{arguments.queries} queries give equal rows: {plans} distributed plans, {restarts} restarts, {moves} replica moves")
+
+
+def kills(cluster: Cluster, arguments: argparse.Namespace) -> None:
+    """A node other than the meta leader dies while two clients run queries."""
+    cluster.sql(SCHEMA)
+    expected, outcomes = run(cluster, "off", SHUFFLE), {"right": 0, "failed": 0}
+
+    def query() -> None:
+        try:
+            if set(run(cluster, "always", f"{SHUFFLE};" * 5).splitlines()) != {expected}:
+                raise AssertionError("a query gives other rows")
+            outcomes["right"] += 5
+        except subprocess.CalledProcessError as error:
+            print(error.stderr, file=sys.stderr)
+            outcomes["failed"] += 1
+
+    def runs_tasks(node: int) -> bool:
+        plan = run(cluster, "always", f"EXPLAIN {SHUFFLE}")
+        return any(str(node) in line for line in plan.splitlines() if "Nodes:" in line)
+
+    with in_background(query, query):
+        for kill in range(arguments.kills):
+            node = kill % (len(cluster.processes) - 1) + 2
+            cluster.kill(node)
+            cluster.start(node)
+            wait_until(partial(runs_tasks, node), pause=0.1)
+    restarts = int(cluster.metric(RETRIES))
+    print(f"{arguments.kills} kills: {outcomes['right']} right results, {outcomes['failed']} errors, {restarts} restarts")
+
+
+def temporary_files(cluster: Cluster) -> list[Path]:
+    return [path for path in (cluster.directory / "tmp").rglob("*") if path.is_file()]
+
+
+def cancels(cluster: Cluster, arguments: argparse.Namespace) -> None:
+    """By `statement_timeout`, at random moments. Every 25th query runs long enough to spill with `--memory 256MiB`."""
+    cluster.sql(SCHEMA)
+    rows = "SELECT DISTINCT a.t || b.k || ' ' || a.k t FROM a JOIN b ON a.r % 500 = b.r"
+    random, spills = Random(arguments.seed), set()
+    timeouts = (random.randint(1, 1500 if number % 25 == 0 else 60) for number in range(arguments.cancels))
+    script = "".join(f"SET statement_timeout = {it}; SELECT max(t) FROM ({rows}) q;\n\\echo :SQLSTATE\n" for it in timeouts)
+
+    def watch() -> None:
+        with suppress(FileNotFoundError):
+            spills.update(temporary_files(cluster))
+        time.sleep(0.1)
+
+    with in_background(watch):
+        states = cluster.run(1, "psql", "-XqAt", text=f"SET phantom.distribute = always;\n{script}").split()
+    wait_until(lambda: cluster.metric("phantomdb_distributed_open_queries") == 0 and not temporary_files(cluster))
+    if states.count("57014") != arguments.cancels:
+        raise AssertionError(f"the outcomes are {set(states)}")
+    print(f"{arguments.cancels} cancels: no query is open, and none of {len(spills)} temporary files is left")
+
+
+def main() -> None:
+    parts = {part.__name__: part for part in (tpch, events, generated, kills, cancels)}
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binary")
+    parser.add_argument("parts", nargs="*", default=["generated", "kills", "cancels"], help=", ".join(parts))
+    parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("--memory", default="2GiB", help="of each node")
+    parser.add_argument("--tpch", default="/var/tmp/phantomdb-tpch/tpch-1-csv", help="the files that `bench tpch` has made")
+    parser.add_argument("--events", help="the file that `bench events` has made")
+    for name, default in (("rounds", 3), ("queries", 20000), ("kills", 200), ("cancels", 1000), ("seed", 1)):
+        parser.add_argument(f"--{name}", type=int, default=default)
+    arguments = parser.parse_args()
+    for part in [parts[name] for name in arguments.parts]:
+        with temporary_cluster(arguments.binary) as cluster:
+            cluster.memory = arguments.memory
+            grows = part in (tpch, events)
+            options = ["--spread=always"] if part is generated else LARGE_DATA if grows and arguments.nodes > 3 else []
+            for _ in range(3 if grows else arguments.nodes):
+                cluster.add(*options)
+            part(cluster, arguments)
+
+
+if __name__ == "__main__":
+    main()
