@@ -112,6 +112,25 @@ async fn each_kind_of_plan_gives_the_rows_of_one_node() {
 }
 
 #[tokio::test]
+async fn auto_distributes_a_scan_but_not_a_lookup() {
+    let (nodes, client) = loaded(INSECURE).await;
+    // So few rows are worth tasks only when other nodes store them.
+    let table = "CREATE TABLE stock (item int, shop int, PRIMARY KEY (item, shop)) WITH (replicas = 1);
+        INSERT INTO stock SELECT i, s FROM generate_series(1, 3000) i, generate_series(1, 50) s; ANALYZE stock";
+    value(&client, table).await;
+    value(&client, "SELECT pg_split_range('stock', n) FROM generate_series(500, 2500, 500) n").await;
+    value(&client, "RESET phantom.distribute; SET phantom.executor = batch").await;
+    let join =
+        |column| format!("SELECT count(*) FROM stock JOIN customers ON id = {column} WHERE id % 40 = 0");
+    comes("the moves", async || {
+        (boundaries(&client, &join("shop")).await == "Gather Broadcast").then_some(())
+    })
+    .await;
+    assert_eq!(value(&client, &join("shop")).await, "3000");
+    assert!(!is_distributed(&nodes, &client, &join("item")).await);
+}
+
+#[tokio::test]
 async fn tasks_have_the_snapshot_role_and_settings_of_their_statement() {
     let (nodes, client) = loaded(INSECURE).await;
     let policy = "CREATE ROLE clerk; GRANT SELECT ON orders TO clerk; ALTER TABLE orders ENABLE ROW LEVEL SECURITY;

@@ -59,8 +59,8 @@ pub(super) fn likely_lookups<'p>(plan: &'p Plan, env: &QueryEnv) -> crate::Resul
         let Some((join, keys)) = join.and_then(|join| Some((join, estimated_rows(join.left())?))) else {
             continue;
         };
-        for (scan, _) in join.on().iter().flat_map(|(_, key)| scans_of(join.right(), key)) {
-            if keys <= MAX_BUILD_ROWS && scan.plan().prefers_lookup(keys as f64, env)? {
+        for (scan, output) in join.on().iter().flat_map(|(_, key)| scans_of(join.right(), key)) {
+            if keys <= MAX_BUILD_ROWS && scan.plan().prefers_lookup(output, keys as f64, env)? {
                 found.push(scan);
             }
         }

@@ -6,7 +6,7 @@ use crate::exec::batch::column::{ColumnReader, arrow_type};
 use crate::exec::batch::env::QueryEnv;
 use crate::exec::batch::leaf::ShownScan;
 use crate::ir::{Expr, Rewrite};
-use crate::plan::{Contents, Reached, ReaderKind, TableRead};
+use crate::plan::{Access, Contents, Reached, ReaderKind, TableRead};
 use crate::table::{IndexSource, TableCodec};
 use crate::types::{Datum, opaque};
 use crate::{Oid, Result};
@@ -77,11 +77,24 @@ impl ScanPlan {
             }
     }
 
-    /// Whether so many keys are likely to be looked up.
-    pub(in crate::exec::batch) fn prefers_lookup(&self, keys: f64, env: &QueryEnv) -> Result<bool> {
-        let largest = self.partition_tree.iter().flat_map(|tree| &tree.child_tables);
-        let read =
-            largest.max_by(|a, b| a.size.all.total_cmp(&b.size.all)).map_or(&self.read, |child| &child.read);
+    /// Whether so many values of the column that goes out at that place are likely to be looked up.
+    pub(in crate::exec::batch) fn prefers_lookup(
+        &self,
+        output: usize,
+        keys: f64,
+        env: &QueryEnv,
+    ) -> Result<bool> {
+        let (children, position) = (
+            self.partition_tree.iter().flat_map(|tree| &tree.child_tables),
+            self.positions[self.output[output]],
+        );
+        let (read, position) = match children.max_by(|a, b| a.size.all.total_cmp(&b.size.all)) {
+            Some(largest) => (&largest.read, largest.columns.position(position)),
+            None => (&self.read, Some(position)),
+        };
+        if !position.is_some_and(|position| leads_index(read, position)) {
+            return Ok(false);
+        }
         let params = env.params();
         let eval = env.eval(&params);
         let contents = Contents::of(&env.session.node.statistics, &env.view, &read.codec, &eval)?;
@@ -160,4 +173,12 @@ fn has_index(codec: &TableCodec, position: usize) -> bool {
     let mut parts = codec.indexes.iter().flat_map(|index| &index.parts);
     codec.key_columns().any(|at| at == position)
         || parts.any(|part| matches!(part.source, IndexSource::Column(at) if at == position))
+}
+
+/// Whether a column begins an index, or follows the columns of the primary key that a read has values for.
+fn leads_index(read: &TableRead, position: usize) -> bool {
+    let known = if let Access::Rows(range) = &read.access { range.equal.len() } else { 0 };
+    let mut firsts = read.codec.indexes.iter().filter_map(|index| index.parts.first());
+    read.codec.key_columns().take(known + 1).any(|at| at == position)
+        || firsts.any(|part| matches!(part.source, IndexSource::Column(at) if at == position))
 }
