@@ -204,6 +204,11 @@ async fn timeouts_and_the_death_of_the_coordinator_end_all_tasks() {
     }
     assert!(metric(&nodes.running[&2], TASKS) > 0.0);
     nothing_is_left(&nodes).await;
+    let shuffled = "SELECT max(t) FROM (SELECT DISTINCT note || line || l.id t FROM orders JOIN lines l ON customer = amount % 100) q";
+    for millis in 1..60 {
+        assert_eq!(error(&client, &format!("SET statement_timeout = {millis}; {shuffled}")).await, "57014");
+    }
+    nothing_is_left(&nodes).await;
     let running = tokio::spawn(async move { client.simple_query(endless).await.is_err() });
     comes("its tasks", async || (metric(&nodes.running[&3], OPEN) > 0.0).then_some(())).await;
     nodes.kill(1);

@@ -7,7 +7,7 @@
 //! 3. The `coordinator` opens the query on all nodes, watches them, and runs what is left of the plan.
 //!
 //! On every node:
-//! 4. The `service` takes the calls of `tasks.proto`. A `worker` decodes its plans (`codec`) and runs them.
+//! 4. The `service` takes the calls of `tasks.proto`. A `worker` decodes its plans (`codec`) and runs each `task`.
 //! 5. Consumers pull batches through the `exchange`. `measure` collects the counts for EXPLAIN ANALYZE.
 //!
 //! A stage has one task on each node, or a single one on the coordinator, which needs no encoding and so may hold any operator.
@@ -23,6 +23,7 @@ mod scope;
 mod service;
 mod shares;
 mod stages;
+mod task;
 mod worker;
 
 pub(super) use coordinator::Coordinator;

@@ -80,7 +80,7 @@ impl Exchange {
 
     async fn set_plan(&self, task: Task, tasks: usize, plan: Plan, shares: &Arc<Shares>) -> Result<()> {
         if tasks == 1 {
-            return self.service.query(&self.query)?.set_plan(task, tasks, plan).await;
+            return self.service.query(&self.query).map(|query| query.set_plan(task, tasks, plan));
         }
         let plan = Codec::encode_task(&self.env, &plan, shares, task.number as usize).map_err(from_df)?;
         let request = SetPlan { task: Some(task), tasks: tasks as u32, plan };
@@ -145,7 +145,7 @@ fn task_of(key: TaskKey) -> Task {
     Task { stage: key.stage_id as u32, number: key.task_number as u32 }
 }
 
-fn decoded<T>(value: MaybeEncoded<T>) -> DfResult<T> {
+pub(super) fn decoded<T>(value: MaybeEncoded<T>) -> DfResult<T> {
     match value {
         MaybeEncoded::Decoded(value) => Ok(value),
         MaybeEncoded::Encoded(_) => internal_err!("a part of a plan has been encoded early"),

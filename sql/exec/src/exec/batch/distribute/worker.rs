@@ -1,9 +1,10 @@
 //! One query's tasks on this node.
 
 use super::codec::Codec;
-use super::exchange::{Exchange, encode_batch, url_of};
+use super::exchange::{Exchange, encode_batch};
 use super::measure::counts_of;
 use super::service::{TaskService, ended, on_query_threads, respond};
+use super::task::RunningTask;
 use crate::exec::batch::env::QueryEnv;
 use crate::exec::batch::wrap::Plan;
 use crate::info::effects::Effect;
@@ -16,20 +17,15 @@ use bytes::Bytes;
 use cluster::proto::follower::Empty;
 use cluster::proto::tasks::{Execute, Measurements, Open, Partition, Response, SetPlan, Task};
 use cluster::proto::tasks::{execute::Head, measurements::OfTask, response};
-use datafusion::execution::{SendableRecordBatchStream, SessionStateBuilder, TaskContext};
-use datafusion_distributed::{
-    DistributedExt, DistributedTaskContext, ExecuteTaskRequest, MaybeEncoded, ProducerHead, SetPlanRequest,
-    TaskKey, Worker, WorkerQueryContext,
-};
-use futures::{StreamExt, TryStreamExt, stream};
-use http::HeaderMap;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion_distributed::{DistributedExt, DistributedTaskContext, MaybeEncoded, ProducerHead};
+use futures::TryStreamExt;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use std::future::ready;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::sync::watch;
-use uuid::Uuid;
 
 type Check = Box<dyn Fn() -> Result<()> + Send + Sync>;
 
@@ -42,10 +38,8 @@ pub(super) struct OpenQuery {
     priority: Priority,
     /// `Reader::check`; `None` on the coordinator.
     check: Option<Check>,
-    /// Of this query alone, so its tasks need no query id.
-    worker: Worker,
     context: Arc<TaskContext>,
-    plans: watch::Sender<FxHashMap<Task, Plan>>,
+    tasks: watch::Sender<FxHashMap<Task, Arc<RunningTask>>>,
     /// Those that other nodes read, between two of their calls.
     partitions: Mutex<FxHashMap<Partition, SendableRecordBatchStream>>,
     /// Rows and bytes.
@@ -58,10 +52,6 @@ pub(super) fn context_of(env: &QueryEnv, open: &Open) -> Arc<TaskContext> {
     env.session.node.engine.context(if open.is_parallel { Threads::All } else { Threads::One }, open.max_rows)
 }
 
-fn key_of(task: Task) -> TaskKey {
-    TaskKey { query_id: Uuid::nil(), stage_id: task.stage as usize, task_number: task.number as usize }
-}
-
 impl OpenQuery {
     pub(super) fn new(
         service: &Arc<TaskService>,
@@ -71,31 +61,18 @@ impl OpenQuery {
         check: Option<Check>,
         alive: watch::Receiver<()>,
     ) -> Arc<OpenQuery> {
-        let context = context_of(&env, open);
-        let config = context.session_config().clone();
+        let local = context_of(&env, open);
+        let config = local.session_config().clone();
         let config = config.with_extension(Arc::new(OpenCount(service.counters.open_queries.clone())));
-        let (config, runtime) = (
-            config.with_distributed_channel_resolver(Exchange::new(service, id, &env)),
-            context.runtime_env(),
-        );
-        // The crate's own configuration refers to the worker, which would then never be dropped.
-        let session = move |mut given: WorkerQueryContext| {
-            let task =
-                given.builder.config().as_ref().and_then(|it| it.get_extension::<DistributedTaskContext>());
-            let config = task.into_iter().fold(config.clone(), |config, task| config.with_extension(task));
-            ready(Ok(SessionStateBuilder::new()
-                .with_config(config)
-                .with_runtime_env(runtime.clone())
-                .build()))
-        };
+        let config = config.with_distributed_channel_resolver(Exchange::new(service, id, &env));
+        let context = Arc::new(TaskContext::default().with_session_config(config).with_runtime(local.runtime_env()));
         Arc::new(OpenQuery {
             service: service.clone(),
             codec: Codec::new(&env),
             priority: if open.is_urgent { Priority::Normal } else { Priority::Low },
             check,
-            worker: Worker::from_session_builder(session),
             context,
-            plans: watch::Sender::default(),
+            tasks: watch::Sender::default(),
             partitions: Mutex::default(),
             sent: Mutex::default(),
             alive,
@@ -120,38 +97,25 @@ impl OpenQuery {
 
     pub(super) async fn decode_plan(self: Arc<Self>, SetPlan { task, tasks, plan }: SetPlan) -> Result<()> {
         let plan = self.codec.decode_task(plan, &self.context).map_err(from_df)?;
-        self.set_plan(task.unwrap_or_default(), tasks as usize, plan).await
-    }
-
-    /// `tasks`: of its stage.
-    pub(super) async fn set_plan(&self, task: Task, tasks: usize, plan: Plan) -> Result<()> {
-        let request = SetPlanRequest {
-            task_key: key_of(task),
-            task_count: tasks,
-            plan: MaybeEncoded::Decoded(plan.clone()),
-            work_unit_feed_declarations: vec![],
-            target_worker_url: url_of(self.service.workers.host.id()),
-            query_start_time_ns: 0,
-        };
-        let mut alive = self.alive.clone();
-        // The worker drops a task when this stream ends.
-        let lifetime = stream::once(async move { alive.changed().await }).filter_map(|_| ready(None));
-        drop(
-            self.worker
-                .coordinator_channel(HeaderMap::new(), request, lifetime.boxed())
-                .await
-                .map_err(from_df)?,
-        );
-        self.plans.send_modify(|plans| drop(plans.insert(task, plan)));
-        self.service.counters.tasks.fetch_add(1, Ordering::Relaxed);
+        self.set_plan(task.unwrap_or_default(), tasks as usize, plan);
         Ok(())
     }
 
-    /// A consumer may come before the plan. The worker itself would wait for ten seconds only.
-    async fn plan(&self, task: Task) -> Result<Plan> {
-        let mut plans = self.plans.subscribe();
-        let plans = plans.wait_for(|plans| plans.contains_key(&task)).await.map_err(|_| ended())?;
-        Ok(plans[&task].clone())
+    /// `tasks`: of its stage.
+    pub(super) fn set_plan(&self, task: Task, tasks: usize, plan: Plan) {
+        let position = DistributedTaskContext { task_index: task.number as usize, task_count: tasks };
+        let running = Arc::new(RunningTask::new(plan, &self.context, position));
+        self.tasks.send_modify(|tasks| drop(tasks.insert(task, running)));
+        self.service.counters.tasks.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// A consumer may come before the plan.
+    async fn task(&self, task: Task) -> Result<Arc<RunningTask>> {
+        let (mut tasks, mut alive) = (self.tasks.subscribe(), self.alive.clone());
+        tokio::select! {
+            Ok(tasks) = tasks.wait_for(|tasks| tasks.contains_key(&task)) => Ok(tasks[&task].clone()),
+            _ = alive.changed() => Err(ended()),
+        }
     }
 
     pub(super) async fn execute(
@@ -160,14 +124,7 @@ impl OpenQuery {
         (first, end): (usize, usize),
         producer_head: ProducerHead,
     ) -> Result<Vec<SendableRecordBatchStream>> {
-        self.plan(task).await?;
-        let request = ExecuteTaskRequest {
-            task_key: key_of(task),
-            target_partition_start: first,
-            target_partition_end: end,
-            producer_head,
-        };
-        Ok(self.worker.execute_task(request).await.map_err(from_df)?.0)
+        self.task(task).await?.execute(first..end, producer_head).map_err(from_df)
     }
 
     pub(super) async fn execute_for_peer(
@@ -181,7 +138,7 @@ impl OpenQuery {
                 ProducerHead::BroadcastExec { output_partitions: partitions as usize }
             }
             Some(Head::Shuffle(bytes)) => {
-                let schema = self.plan(id).await?.schema();
+                let schema = self.task(id).await?.plan.schema();
                 let partitioning =
                     self.codec.decode_partitioning(bytes, &schema, &self.context).map_err(from_df)?;
                 ProducerHead::RepartitionExec { partitioning: MaybeEncoded::Decoded(partitioning) }
@@ -227,16 +184,16 @@ impl OpenQuery {
     }
 
     pub(super) fn measurements(&self) -> Measurements {
-        let (plans, sent) = (self.plans.borrow(), self.sent.lock());
-        let of_task = |(task, plan): (&Task, &Plan)| {
+        let (tasks, sent) = (self.tasks.borrow(), self.sent.lock());
+        let of_task = |(task, running): (&Task, &Arc<RunningTask>)| {
             let (rows_sent, bytes_sent) = sent.get(task).copied().unwrap_or_default();
-            OfTask { task: Some(*task), operators: counts_of(plan), rows_sent, bytes_sent }
+            OfTask { task: Some(*task), operators: counts_of(&running.plan), rows_sent, bytes_sent }
         };
-        Measurements { tasks: plans.iter().map(of_task).collect() }
+        Measurements { tasks: tasks.iter().map(of_task).collect() }
     }
 
     /// As it runs.
     pub(super) fn running_plan(&self, task: Task) -> Option<Plan> {
-        self.plans.borrow().get(&task).cloned()
+        self.tasks.borrow().get(&task).map(|running| running.plan.clone())
     }
 }
