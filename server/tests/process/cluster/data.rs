@@ -48,6 +48,24 @@ async fn a_large_transaction_reaches_every_node_while_others_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_split_by_size_keeps_small_table_groups_whole() {
+    let nodes = Nodes::three(SMALL_RANGES).await;
+    let each = |statement: &str| (1..=5).map(|n| statement.replace('#', &n.to_string())).collect::<String>();
+    // The middle key lies between the parents and their children.
+    let tables = each("CREATE TABLE parent# (k int PRIMARY KEY, pad text);")
+        + &each("CREATE TABLE child# (k int PRIMARY KEY REFERENCES parent#, pad text);")
+        + &each("INSERT INTO parent# SELECT k, md5(k || 'p#') FROM generate_series(1, 3000) k;")
+        + &each("INSERT INTO child# SELECT k, md5(k || 'c#') FROM generate_series(1, 3000) k;");
+    let client = nodes.client(1).await;
+    value(&client, &tables).await;
+    let ranges = "SELECT count(DISTINCT range_id) > 1 FROM pg_range_spans";
+    comes("a split", async || (value(&client, ranges).await == "t").then_some(())).await;
+    let alone =
+        "SELECT FROM pg_range_spans GROUP BY range_id, right(table_name::text, 1) HAVING count(*) <> 2";
+    assert_eq!(value(&client, &format!("SELECT count(*) FROM ({alone}) q")).await, "0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn followers_read_the_last_commit_and_a_new_index_has_the_rows_of_all_nodes() {
     let nodes = Nodes::three(SMALL_RANGES).await;
     nodes.value(1, "CREATE TABLE t (k serial PRIMARY KEY, v int); INSERT INTO t (v) SELECT 0 FROM generate_series(1, 5000)").await;

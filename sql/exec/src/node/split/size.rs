@@ -1,4 +1,4 @@
-//! Splits ranges that have grown too large: at a value of a table group if one has most of the bytes, else at a key.
+//! Splits ranges that have grown too large: at a value of a table group if one has most of the bytes, else at a key between groups.
 
 use super::SqlNode;
 use crate::catalog::{SPAN_SETS, TableGroup};
@@ -7,7 +7,7 @@ use storage::engine::Span;
 use storage::key::prefix_end;
 use txn::{SpanSet, SplitAt};
 
-/// Neither side of a split at a value may be lighter than this part of the group's bytes in the range: a tenth.
+/// Neither side of a split that follows groups may be lighter than this part of the bytes that it divides: a tenth.
 const LIGHTEST: u64 = 10;
 
 impl SqlNode {
@@ -24,38 +24,79 @@ impl SqlNode {
                 continue;
             }
             let groups = groups.get_or_insert_with(|| self.table_groups());
-            let at = match self.split_at_value(groups, &range.spans, bytes).await? {
-                // In the middle of a rolling upgrade a range still has to split.
-                Some(given) => match self.options.requirements.require(&SPAN_SETS) {
-                    Ok(()) => Some(SplitAt::Spans(given)),
-                    Err(storage::Error::NewerThanNode { .. }) => {
-                        self.split_at_key(&range.spans, bytes).await?
-                    }
-                    Err(error) => return Err(error.into()),
-                },
-                None => self.split_at_key(&range.spans, bytes).await?,
-            };
-            if let Some(at) = at {
+            if let Some(at) = self.split_point(groups, &range.spans, bytes).await? {
                 self.db.split_range(&range, at).await.map_err(txn_error)?;
             }
         }
         Ok(())
     }
 
-    /// The upper half of the group that has most of a range's `bytes`.
-    async fn split_at_value(
+    async fn split_point(
         &self,
         groups: &[TableGroup],
         held: &SpanSet,
         bytes: u64,
-    ) -> Result<Option<SpanSet>> {
+    ) -> Result<Option<SplitAt>> {
+        let at_key = self.split_at_key(held, bytes).await?;
+        let given = match (self.dominant(groups, held, bytes).await?, &at_key) {
+            (Some((group, own)), _) => self.upper_half(group, held, &own).await?,
+            (None, Some(at)) => self.with_whole_groups(groups, held, at, bytes).await?,
+            (None, None) => None,
+        };
+        let Some(given) = given else { return Ok(at_key) };
+        match self.options.requirements.require(&SPAN_SETS) {
+            Ok(()) => Ok(Some(SplitAt::Spans(given))),
+            // In the middle of a rolling upgrade a range still has to split.
+            Err(storage::Error::NewerThanNode { .. }) => Ok(at_key),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// The group that has most of a range's `bytes`, with its keys there.
+    async fn dominant<'g>(
+        &self,
+        groups: &'g [TableGroup],
+        held: &SpanSet,
+        bytes: u64,
+    ) -> Result<Option<(&'g TableGroup, SpanSet)>> {
         for group in groups.iter().filter(|group| !group.is_one_span()) {
             let own = held.intersection(&group.spans());
             if !own.is_empty() && self.bytes(&own).await? > bytes / 2 {
-                return self.upper_half(group, held, &own).await;
+                return Ok(Some((group, own)));
             }
         }
         Ok(None)
+    }
+
+    /// What a split at a key gives away, with each group that it would divide on one side. `None`: it divides none.
+    async fn with_whole_groups(
+        &self,
+        groups: &[TableGroup],
+        held: &SpanSet,
+        at: &SplitAt,
+        bytes: u64,
+    ) -> Result<Option<SpanSet>> {
+        let upper = match at {
+            SplitAt::Key(lo) => held.intersection(&Span { lo: lo.clone(), ..txn::lasting() }.into()),
+            SplitAt::Spans(given) => given.clone(),
+        };
+        let groups = groups.iter().filter(|group| !group.is_one_span());
+        let own = groups.map(|group| held.intersection(&union(&group.spans(), &group.keyless_spans())));
+        let is_divided =
+            |own: &SpanSet| !own.intersection(&upper).is_empty() && !own.difference(&upper).is_empty();
+        let divided: Vec<SpanSet> = own.filter(is_divided).collect();
+        if divided.is_empty() {
+            return Ok(None);
+        }
+        let mut given = divided.iter().fold(upper.clone(), |given, own| given.difference(own));
+        let mut weight = self.bytes(&given).await?;
+        for own in &divided {
+            let more = self.bytes(own).await?;
+            if 2 * weight + more < bytes {
+                (given, weight) = (union(&given, own), weight + more);
+            }
+        }
+        Ok((weight.min(bytes.saturating_sub(weight)) > bytes / LIGHTEST).then_some(given))
     }
 
     /// Looks for the middle in the heaviest member. `own` are the group's keys among those that the range holds.
@@ -103,4 +144,8 @@ impl SqlNode {
     async fn bytes(&self, spans: &SpanSet) -> Result<u64> {
         self.db.approx_bytes_of(spans.clone()).await.map_err(txn_error)
     }
+}
+
+fn union(a: &SpanSet, b: &SpanSet) -> SpanSet {
+    a.iter().chain(b.iter()).cloned().collect()
 }
