@@ -112,6 +112,27 @@ async fn each_kind_of_plan_gives_the_rows_of_one_node() {
 }
 
 #[tokio::test]
+async fn the_keys_of_a_small_join_reach_a_scan_below_a_shuffle() {
+    let (nodes, client) = loaded(INSECURE).await;
+    for (key, names, passing) in [("customer", "'customer 3', 'customer 90'", 1040), ("note", "'nobody'", 0)]
+    {
+        let own = if key == "note" { "name" } else { "id" };
+        let query = format!(
+            "SELECT name, n FROM customers c LEFT JOIN (SELECT {key} k, count(*) n FROM orders GROUP BY 1) o ON k = c.{own}
+             WHERE name IN ({names}, 'customer 7') ORDER BY 1"
+        );
+        assert!(!same_rows(&client, &query).await.is_empty());
+        let plan =
+            rows(&client, &format!("EXPLAIN (ANALYZE, COSTS OFF, TIMING OFF) {query}")).await.join("\n");
+        assert!(
+            plan.contains("Shuffle") && plan.contains(&format!("on orders (actual rows={passing} ")),
+            "{plan}"
+        );
+    }
+    nothing_is_left(&nodes).await;
+}
+
+#[tokio::test]
 async fn auto_distributes_a_scan_but_not_a_lookup() {
     let (nodes, client) = loaded(INSECURE).await;
     // So few rows are worth tasks only when other nodes store them.
@@ -151,6 +172,7 @@ async fn tasks_have_the_snapshot_role_and_settings_of_their_statement() {
     nodes.value(2, "DELETE FROM orders WHERE id % 2 = 0").await;
     assert_eq!(same_rows(&client, SUM).await, before);
     for statement in [
+        "SELECT n FROM (VALUES (1)) v (n) GROUP BY 1 HAVING max(n) < (SELECT avg(customer) FROM orders)",
         "CREATE TABLE copied AS SELECT DISTINCT id FROM orders",
         "INSERT INTO copied SELECT DISTINCT id FROM orders",
         "CREATE MATERIALIZED VIEW m AS SELECT DISTINCT id FROM orders",

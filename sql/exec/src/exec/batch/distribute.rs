@@ -4,7 +4,8 @@
 //! 1. `scope` says whether other nodes see what the statement sees, and closes its snapshot.
 //! 2. `stages` cuts the planned operators: `shares` divides the keys of each large scan among the nodes, and `place` moves operators
 //!    into tasks, with a network boundary wherever rows have to change nodes. A `broadcast` is bounded.
-//! 3. The `coordinator` opens the query on all nodes, watches them, and runs what is left of the plan.
+//! 3. The `coordinator` opens the query on all nodes, watches them, and runs what is left of the plan. `deferred` stages wait
+//!    for the keys of a join there.
 //!
 //! On every node:
 //! 4. The `service` takes the calls of `tasks.proto`. A `worker` decodes its plans (`codec`) and runs each `task`.
@@ -16,6 +17,7 @@
 mod broadcast;
 mod codec;
 mod coordinator;
+mod deferred;
 mod exchange;
 mod measure;
 mod place;
@@ -27,6 +29,7 @@ mod task;
 mod worker;
 
 pub(super) use coordinator::Coordinator;
+pub(super) use deferred::Deferred;
 pub(super) use scope::{Attempt, Scope};
 pub use service::{TaskMetrics, TaskService};
 pub(super) use stages::with_stages;

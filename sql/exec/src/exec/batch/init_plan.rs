@@ -1,7 +1,7 @@
 //! Uncorrelated subqueries, evaluated before planning. Where a key or an index column is compared with a subquery that reads
 //! nothing of the query around it, its result becomes a constant, and the table is read by that key instead of from end to end.
 //! A scalar subquery that any other column is compared with becomes a constant too: the scan evaluates the predicate, and the
-//! join order follows from its selectivity.
+//! join order follows from its selectivity. One in HAVING does so in order to run on all threads and nodes.
 
 use super::column::ColumnReader;
 use super::distribute::with_stages;
@@ -49,7 +49,7 @@ async fn run_scalars(query: &mut Query, env: &Arc<QueryEnv>, engine: &Engine) ->
     Ok(())
 }
 
-/// The last, and so an innermost, of the scalar subqueries that a WHERE compares a table's column with.
+/// The last, and so an innermost, of the scalar subqueries that a WHERE compares a table's column with, or a HAVING anything.
 fn next_scalar<'q>(
     query: &'q Query,
     tried: &[SubqueryId],
@@ -58,6 +58,7 @@ fn next_scalar<'q>(
     let mut found = vec![];
     query.for_each_query(0, &mut |inner, _| {
         found.extend(inner.filter.iter().flat_map(conjuncts_of).filter_map(|e| compared_scalar(e, inner)));
+        found.extend(inner.having.iter().flat_map(conjuncts_of).filter_map(scalar_operand));
     });
     found.retain(|subquery| !tried.contains(&subquery.id));
     if found.is_empty() || tried.len() == MAX_SCALARS {
@@ -85,6 +86,14 @@ fn compared_scalar<'e>(conjunct: &'e Expr, query: &Query) -> Option<&'e Subquery
             }
             _ => None,
         }
+    })
+}
+
+fn scalar_operand(conjunct: &Expr) -> Option<&Subquery> {
+    let ExprKind::Call { args, .. } = &conjunct.kind else { return None };
+    args.iter().find_map(|operand| match &uncast(operand).kind {
+        ExprKind::Subquery(subquery) if matches!(subquery.kind, SubqueryKind::Scalar) => Some(&**subquery),
+        _ => None,
     })
 }
 

@@ -1,10 +1,11 @@
 //! Lookup joins. Once the build side of a hash join has been gathered (`spill`), and before its probe side starts, the join
 //! offers its keys to the scans that the probe keys come from. Each scan decides by cost whether it reads by them
-//! (`scan::lookup`). The join itself runs as it was planned.
+//! (`scan::lookup`), and one in `Deferred` tasks filters by them. The join itself runs as it was planned.
 
+use super::distribute::Deferred;
 use super::env::QueryEnv;
 use super::scan::ScanExec;
-use super::wrap::{self, Plan};
+use super::wrap::{self, Plan, WrapExec};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
@@ -23,6 +24,7 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::union::UnionExec;
+use datafusion_distributed::{BroadcastExec, NetworkBoundaryExt};
 use std::sync::Arc;
 
 /// A larger build side offers no keys: they would be held outside the query's memory.
@@ -49,8 +51,17 @@ pub(super) fn offer_keys(join: &HashJoinExec, build: &[RecordBatch]) -> DfResult
     Ok(())
 }
 
-/// The scans that will probably read by the keys of a join, and not from end to end.
-pub(super) fn likely_lookups<'p>(plan: &'p Plan, env: &QueryEnv) -> crate::Result<Vec<&'p ScanExec>> {
+/// Whether a join would offer its keys to a scan if its probe side were `probe`.
+pub(super) fn offers_keys(join: &HashJoinExec, probe: &Plan) -> bool {
+    needs_only_matches(join, *join.join_type())
+        && join.on().iter().any(|(build, key)| !is_volatile(build) && !scans_of(probe, key).is_empty())
+}
+
+/// The scans that will probably read by the keys of a join, and not from end to end; each with the number of keys.
+pub(super) fn likely_lookups<'p>(
+    plan: &'p Plan,
+    env: &QueryEnv,
+) -> crate::Result<Vec<(&'p ScanExec, usize)>> {
     let (mut found, mut left) = (vec![], vec![plan]);
     while let Some(node) = left.pop() {
         left.extend(node.children());
@@ -59,9 +70,9 @@ pub(super) fn likely_lookups<'p>(plan: &'p Plan, env: &QueryEnv) -> crate::Resul
         let Some((join, keys)) = join.and_then(|join| Some((join, estimated_rows(join.left())?))) else {
             continue;
         };
-        for (scan, output) in join.on().iter().flat_map(|(_, key)| scans_of(join.right(), key)) {
+        for (scan, output) in join.on().iter().flat_map(|(_, key)| indexed_scans_of(join.right(), key)) {
             if keys <= MAX_BUILD_ROWS && scan.plan().prefers_lookup(output, keys as f64, env)? {
-                found.push(scan);
+                found.push((scan, keys));
             }
         }
     }
@@ -81,8 +92,12 @@ fn needs_only_matches(join: &HashJoinExec, kind: JoinType) -> bool {
         && join.null_equality() == NullEquality::NullEqualsNothing
 }
 
-/// The scans that a value of a plan's rows comes from, with its place in their output, if an index has that column. A row
-/// that such a scan leaves out changes no row of the plan that has another value.
+fn indexed_scans_of<'p>(plan: &'p Plan, value: &Arc<dyn PhysicalExpr>) -> Vec<(&'p ScanExec, usize)> {
+    scans_of(plan, value).into_iter().filter(|(scan, output)| scan.plan().is_indexed(*output)).collect()
+}
+
+/// The scans that a value of a plan's rows comes from, with its place in their output. A row that such a scan leaves out changes
+/// no row of the plan that has another value.
 fn scans_of<'p>(plan: &'p Plan, value: &Arc<dyn PhysicalExpr>) -> Vec<(&'p ScanExec, usize)> {
     if let Some(cast) = value.downcast_ref::<CastExpr>().filter(|cast| *cast.cast_type() == DataType::Int64) {
         return scans_of(plan, cast.expr());
@@ -94,7 +109,9 @@ fn scans_of_column(plan: &Plan, at: usize) -> Vec<(&ScanExec, usize)> {
     if plan.fetch().is_some() {
         vec![]
     } else if let Some(scan) = plan.downcast_ref::<ScanExec>() {
-        scan.plan().is_indexed(at).then_some((scan, at)).into_iter().collect()
+        scan.plan().takes_keys(at).then_some((scan, at)).into_iter().collect()
+    } else if let Some(deferred) = plan.downcast_ref::<WrapExec<Deferred>>() {
+        scans_of_column(&deferred.wrapping.plan, at)
     } else if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
         scans_of(projection.input(), &projection.expr()[at].expr)
     } else if let Some(filter) = plan.downcast_ref::<FilterExec>() {
@@ -109,6 +126,8 @@ fn scans_of_column(plan: &Plan, at: usize) -> Vec<(&ScanExec, usize)> {
         || plan.is::<RepartitionExec>()
         || plan.is::<CoalescePartitionsExec>()
         || plan.is::<CooperativeExec>()
+        || plan.is::<BroadcastExec>()
+        || plan.is_network_boundary()
         || plan.name() == wrap::NAME
     {
         plan.children().into_iter().flat_map(|input| scans_of_column(input, at)).collect()
@@ -159,7 +178,7 @@ impl PhysicalOptimizerRule for LookupSides {
 }
 
 fn is_better_swapped(join: &HashJoinExec) -> bool {
-    let scans = join.on().iter().flat_map(|(key, _)| scans_of(join.left(), key));
+    let scans = join.on().iter().flat_map(|(key, _)| indexed_scans_of(join.left(), key));
     let table = scans.map(|(scan, _)| scan.plan().size.all).fold(0.0, f64::max);
     if table < MIN_TABLE_ROWS || !needs_only_matches(join, join.join_type().swap()) {
         return false;

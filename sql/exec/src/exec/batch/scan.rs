@@ -53,7 +53,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 use top_k::Wanted;
 
-pub(super) use lookup::KEY_TYPES;
+pub(super) use lookup::{KEY_TYPES, MAX_FILTER_KEYS};
 pub(super) use partition_tree::{ChildTable, PartitionTree};
 pub(super) use run::{COUNTS, LOOKUP_KEYS};
 pub(super) use share::Piece;
@@ -147,13 +147,19 @@ impl ScanExec {
 
     /// Tells the scan before it runs that only rows with one of `values` in a column of its output are needed.
     pub(super) fn offer(&self, output: usize, values: Vec<ArrayRef>) {
-        self.keys.lock().push(JoinKeys { column: self.plan.output[output], values });
+        self.keys.lock().push(JoinKeys { output, values });
+    }
+
+    /// The offered keys as predicates over the columns that go out, for tasks.
+    pub(super) fn key_filters(&self) -> crate::Result<Vec<Arc<dyn PhysicalExpr>>> {
+        self.keys.lock().iter().filter_map(|keys| keys.as_filter(&self.schema()).transpose()).collect()
     }
 
     /// The first partition decides for all, which wait for it, whether the offered keys are looked up.
     fn choose_access(&self) -> crate::Result<()> {
         let mut offered = self.keys.lock();
-        let keys = std::mem::take(&mut *offered);
+        let mut keys = std::mem::take(&mut *offered);
+        keys.retain(|keys| self.plan.is_indexed(keys.output));
         if !keys.is_empty()
             && self.plan.pieces.is_none()
             && let Some((plan, searches)) = self.plan.by_keys(&keys, &self.env)?

@@ -37,8 +37,7 @@ impl Wrapping for BroadcastGuard {
     ) -> DfResult<SendableRecordBatchStream> {
         let (max, mut bytes) = (max_bytes(&**context.memory_pool()), 0);
         let guarded = AssertUnwindSafe(input.execute(partition, context)?).catch_unwind().map(move |batch| {
-            let batch = batch
-                .map_err(|_| to_df(SqlError::internal("the query ended in a fault of the server")))??;
+            let batch = batch.map_err(|_| to_df(super::service::panicked()))??;
             let batch = super::exchange::compacted(&batch)?;
             bytes += batch.get_array_memory_size();
             if bytes > max {

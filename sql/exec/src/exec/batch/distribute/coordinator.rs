@@ -2,6 +2,7 @@
 //!
 //! Dropping its stream ends the query everywhere. The first failure of any node fails it, so no result is partial.
 
+use super::deferred::deferred_stages;
 use super::exchange::{Dispatch, Exchange, url_of};
 use super::measure::{self, Head, Sent};
 use super::service::{Registration, TaskService, ended};
@@ -87,8 +88,8 @@ impl Coordinator {
         }
         opened?;
 
-        let exchange =
-            Exchange::new(&service, &id, env).with_dispatch(Dispatch { shares: shares.clone(), failures });
+        let dispatch = Dispatch { shares: shares.clone(), deferred: deferred_stages(&plan), failures };
+        let exchange = Exchange::new(&service, &id, env).with_dispatch(dispatch);
         let (head, context) = (Head::default(), self.context(exchange));
         let batches =
             DistributedExec::new(head.clone().over(plan.clone())).execute(0, context).map_err(from_df)?;

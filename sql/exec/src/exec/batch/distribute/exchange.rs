@@ -4,7 +4,8 @@
 //! node hand each other their streams.
 
 use super::codec::Codec;
-use super::service::TaskService;
+use super::deferred::DeferredStages;
+use super::service::{TaskService, ended, panicked};
 use super::shares::Shares;
 use crate::exec::batch::env::QueryEnv;
 use crate::exec::batch::wrap::Plan;
@@ -32,8 +33,9 @@ use datafusion_distributed::{
 };
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
-use futures::{StreamExt, TryStreamExt};
+use futures::{FutureExt, StreamExt, TryStreamExt};
 use http::HeaderMap;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 use url::Url;
@@ -46,9 +48,9 @@ pub(super) fn url_of(node: u64) -> Url {
 }
 
 /// What the coordinator needs to send plans.
-#[derive(Clone)]
 pub(super) struct Dispatch {
     pub(super) shares: Arc<Shares>,
+    pub(super) deferred: DeferredStages,
     /// The crate would report a refused plan only after the query's last row.
     pub(super) failures: mpsc::UnboundedSender<Result<()>>,
 }
@@ -60,7 +62,7 @@ pub(super) struct Exchange {
     query: Bytes,
     env: Arc<QueryEnv>,
     node: u64,
-    dispatch: Option<Dispatch>,
+    dispatch: Option<Arc<Dispatch>>,
 }
 
 impl Exchange {
@@ -71,7 +73,7 @@ impl Exchange {
     }
 
     pub(super) fn with_dispatch(self, dispatch: Dispatch) -> Exchange {
-        Exchange { dispatch: Some(dispatch), ..self }
+        Exchange { dispatch: Some(Arc::new(dispatch)), ..self }
     }
 
     fn is_here(&self) -> bool {
@@ -172,12 +174,23 @@ impl WorkerChannel for Exchange {
         _: ExecutionPlanMetricsSet,
         _: &Arc<TaskContext>,
     ) -> DfResult<BoxStream<'static, DfResult<WorkerToCoordinatorMsg>>> {
-        let Some(dispatch) = &self.dispatch else { return internal_err!("a worker sends a plan") };
-        let (task, plan) = (task_of(request.task_key), decoded(request.plan)?);
-        if let Err(error) = self.set_plan(task, request.task_count, plan, &dispatch.shares).await {
-            // The query may have ended.
-            let _ = dispatch.failures.send(Err(error));
-        }
+        let Some(dispatch) = self.dispatch.clone() else { return internal_err!("a worker sends a plan") };
+        let (exchange, task, plan) = (self.clone(), task_of(request.task_key), decoded(request.plan)?);
+        // Apart from the crate's own tasks, for which it waits after the last row: a deferred stage may never be due.
+        tokio::spawn(async move {
+            let send = async {
+                if let Some(mut is_due) = dispatch.deferred.get(&task.stage).cloned() {
+                    is_due.wait_for(|is_due| *is_due).await.map_err(|_| ended())?;
+                }
+                exchange.set_plan(task, request.task_count, plan, &dispatch.shares).await
+            };
+            let sent =
+                AssertUnwindSafe(send).catch_unwind().map(|sent| sent.unwrap_or_else(|_| Err(panicked())));
+            tokio::select! {
+                () = dispatch.failures.closed() => {}
+                sent = sent => if sent.is_err() { drop(dispatch.failures.send(sent)) },
+            }
+        });
         Ok(stream::empty().boxed())
     }
 

@@ -109,7 +109,7 @@ pub(super) async fn on_query_threads<T: Send + 'static>(
 ) -> Result<T> {
     match AbortOnDropHandle::new(node.engine.spawn_at(priority, work)?).await {
         Ok(done) => done,
-        Err(error) if error.is_panic() => Err(SqlError::internal("the query ended in a fault of the server")),
+        Err(error) if error.is_panic() => Err(panicked()),
         Err(_) => Err(broken("the node stops")),
     }
 }
@@ -231,6 +231,10 @@ impl TaskService {
 
 pub(super) fn ended() -> SqlError {
     broken("the query has ended on one of its nodes")
+}
+
+pub(super) fn panicked() -> SqlError {
+    SqlError::internal("the query ended in a fault of the server")
 }
 
 pub(super) fn respond(kind: response::Kind) -> Response {

@@ -19,7 +19,7 @@ use txn::ReadView;
 
 /// A smaller scan is not worth a stage. A row of another node costs as much as `REMOTE_ROW` local ones.
 const MIN_ROWS: f64 = 100_000.0;
-const REMOTE_ROW: f64 = 20.0;
+const REMOTE_ROW: f64 = 100.0;
 /// So many slices for each task keep the shares within about a tenth of each other.
 const SLICES_PER_TASK: usize = 4;
 
@@ -29,6 +29,8 @@ pub(super) struct TableScan {
     tables: Vec<(Piece, Arc<TableCodec>, Vec<Slice>)>,
     /// In local rows.
     cost: f64,
+    /// This node lacks some of its rows.
+    pub(super) is_remote: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -65,19 +67,20 @@ pub(super) struct Shares {
 impl TableScan {
     pub(super) fn of(scan: &ScanExec, scope: &Scope, env: &QueryEnv) -> Option<TableScan> {
         let whole = scan.plan().whole_pieces(env)?;
-        let (mut tables, mut cost) = (vec![], 0.0);
+        let (mut tables, mut cost, mut is_remote) = (vec![], 0.0, false);
         for (piece, codec) in whole {
             let slices = by_range(&piece, env);
             let is_local = |slice: &Slice| env.session.node.db.ranges().is_span_local(&slice.span);
             cost +=
                 slices.iter().map(|it| it.rows * if is_local(it) { 1.0 } else { REMOTE_ROW }).sum::<f64>();
+            is_remote |= !slices.iter().all(is_local);
             tables.push((piece, codec, slices));
         }
         let is_visible = |codec: &TableCodec| scope.shows_table(codec, env);
         let is_divided = (scope.is_forced || cost >= MIN_ROWS)
             && is_visible(&scan.plan().read.codec)
             && tables.iter().all(|(_, codec, _)| is_visible(codec));
-        is_divided.then(|| TableScan { id: scan.id(), tables, cost })
+        is_divided.then(|| TableScan { id: scan.id(), tables, cost, is_remote })
     }
 
     /// Of each of its placed ranges.
@@ -219,7 +222,7 @@ impl Shares {
         env: &QueryEnv,
     ) -> Result<Shares> {
         let mut shares = Shares { nodes: nodes.to_vec(), scans: FxHashMap::default() };
-        for TableScan { id, mut tables, cost } in scans {
+        for TableScan { id, mut tables, cost, .. } in scans {
             let count = tables.iter().map(|(_, _, slices)| slices.len()).sum::<usize>().max(1);
             let rows: f64 = tables.iter().map(|(piece, ..)| piece.rows).sum();
             for (_, _, slices) in &mut tables {

@@ -27,6 +27,8 @@ use std::sync::Arc;
 
 /// A shuffle has a stream between every two nodes.
 const MAX_NODES: usize = 32;
+/// Tasks are cheaper than looking up more keys on other nodes.
+const MAX_REMOTE_LOOKUPS: usize = 100;
 
 /// The plan with its large scans, and what can follow them, on all nodes; or the plan as it is.
 pub(in crate::exec::batch) async fn with_stages(
@@ -70,10 +72,12 @@ fn divisible_scans(plan: &Plan, scope: &Scope, env: &QueryEnv) -> Result<Vec<Tab
     let (mut scans, mut left) = (vec![], vec![plan]);
     let lookups = if scope.is_forced { vec![] } else { likely_lookups(plan, env)? };
     while let Some(node) = left.pop() {
-        if let Some(scan) = node.downcast_ref::<ScanExec>()
-            && !lookups.iter().any(|other| std::ptr::eq(*other, scan))
-        {
-            scans.extend(TableScan::of(scan, scope, env));
+        if let Some(scan) = node.downcast_ref::<ScanExec>() {
+            let keys =
+                lookups.iter().filter(|(other, _)| std::ptr::eq(*other, scan)).map(|(_, keys)| *keys).min();
+            let is_cheaper =
+                |table: &TableScan| keys.is_none_or(|keys| table.is_remote && keys > MAX_REMOTE_LOOKUPS);
+            scans.extend(TableScan::of(scan, scope, env).filter(is_cheaper));
         }
         // A network boundary is read once.
         if !node.downcast_ref::<UnaryExec>().is_some_and(UnaryExec::reruns_input) {

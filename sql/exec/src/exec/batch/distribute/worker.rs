@@ -65,7 +65,8 @@ impl OpenQuery {
         let config = local.session_config().clone();
         let config = config.with_extension(Arc::new(OpenCount(service.counters.open_queries.clone())));
         let config = config.with_distributed_channel_resolver(Exchange::new(service, id, &env));
-        let context = Arc::new(TaskContext::default().with_session_config(config).with_runtime(local.runtime_env()));
+        let context =
+            Arc::new(TaskContext::default().with_session_config(config).with_runtime(local.runtime_env()));
         Arc::new(OpenQuery {
             service: service.clone(),
             codec: Codec::new(&env),

@@ -7,11 +7,16 @@ use crate::exec::batch::env::QueryEnv;
 use crate::exec::batch::leaf::ShownScan;
 use crate::ir::{Expr, Rewrite};
 use crate::plan::{Access, Contents, Reached, ReaderKind, TableRead};
+use crate::resources::error::from_df;
 use crate::table::{IndexSource, TableCodec};
 use crate::types::{Datum, opaque};
 use crate::{Oid, Result};
 use datafusion::arrow::array::ArrayRef;
 use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::Schema;
+use datafusion::common::ScalarValue;
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::{Column, in_list, lit};
 use rustc_hash::FxHashSet;
 use std::sync::Arc;
 
@@ -30,11 +35,15 @@ pub(in crate::exec::batch) const KEY_TYPES: [Oid; 11] = [
     Oid::TIMESTAMPTZ,
 ];
 
+/// Of the distinct keys that a task gets as a filter.
+pub(in crate::exec::batch) const MAX_FILTER_KEYS: usize = 10_000;
+const MAX_FILTER_BYTES: usize = 2 << 20;
+
 /// A join above wants only the rows that have one of these values in a column.
 #[derive(Debug)]
 pub(super) struct JoinKeys {
-    /// Among the decoded columns.
-    pub(super) column: usize,
+    /// Among the columns that go out.
+    pub(super) output: usize,
     pub(super) values: Vec<ArrayRef>,
 }
 
@@ -59,18 +68,43 @@ impl JoinKeys {
         }
         Ok(Some(values))
     }
+
+    /// `schema` is that of the scan. `None`: they are too many.
+    pub(super) fn as_filter(&self, schema: &Schema) -> Result<Option<Arc<dyn PhysicalExpr>>> {
+        let (field, mut values, mut bytes) = (schema.field(self.output), FxHashSet::default(), 0);
+        for array in &self.values {
+            let array = cast(array, field.data_type()).map_err(of_arrow)?;
+            for row in (0..array.len()).filter(|row| array.is_valid(*row)) {
+                let value = ScalarValue::try_from_array(&array, row).map_err(from_df)?;
+                let size = value.size();
+                bytes += if values.insert(value) { size } else { 0 };
+                if values.len() > MAX_FILTER_KEYS || bytes > MAX_FILTER_BYTES {
+                    return Ok(None);
+                }
+            }
+        }
+        if values.is_empty() {
+            return Ok(Some(lit(false)));
+        }
+        let column = Arc::new(Column::new(field.name(), self.output));
+        in_list(column, values.into_iter().map(lit).collect(), &false, schema).map(Some).map_err(from_df)
+    }
 }
 
 impl ScanPlan {
+    /// Whether the column that goes out at that place is one of the table, of a type in `KEY_TYPES`.
+    pub(in crate::exec::batch) fn takes_keys(&self, output: usize) -> bool {
+        let column = self.output[output];
+        KEY_TYPES.contains(&self.columns[column].ty.oid) && self.positions[column] < self.read.codec.width()
+    }
+
     /// Whether the primary key or an index has the column that goes out at that place, in the table or a child table.
     pub(in crate::exec::batch) fn is_indexed(&self, output: usize) -> bool {
-        let column = self.output[output];
-        let position = self.positions[column];
+        let position = self.positions[self.output[output]];
         let in_child = |child: &ChildTable| {
             child.columns.position(position).is_some_and(|own| has_index(&child.read.codec, own))
         };
-        KEY_TYPES.contains(&self.columns[column].ty.oid)
-            && position < self.read.codec.width()
+        self.takes_keys(output)
             && match &self.partition_tree {
                 Some(tree) => tree.child_tables.iter().any(in_child),
                 None => has_index(&self.read.codec, position),
@@ -158,8 +192,9 @@ impl ScanPlan {
         let Some(max) = contents.max_lookup_keys(&planned.access, reader) else { return Ok(None) };
         let mut lists = vec![];
         for keys in keys {
-            let values = keys.distinct(self.columns[keys.column].ty.oid, max)?;
-            lists.extend(values.map(|values| (positions[keys.column] as i16 + 1, values)));
+            let column = self.output[keys.output];
+            let values = keys.distinct(self.columns[column].ty.oid, max)?;
+            lists.extend(values.map(|values| (positions[column] as i16 + 1, values)));
         }
         if lists.is_empty() {
             return Ok(None);

@@ -31,6 +31,8 @@ impl Codec {
             position: *at as u32,
         };
         let child_tables = plan.partition_tree.iter().flat_map(|tree| &tree.child_tables);
+        let offered = exec.key_filters().map_err(to_df)?;
+        let dynamic_filters = plan.dynamic_filters.iter().chain(&offered);
         Ok(Scan {
             table: plan.read.codec.table.oid.0,
             paths: plan.read.codec.path_columns().map(|(_, path)| encode_path(path)).collect(),
@@ -41,7 +43,7 @@ impl Codec {
             output: plan.output.iter().map(|at| *at as u32).collect(),
             filters: plan.filters.iter().map(|filter| self.encode_expr(filter)).collect::<DfResult<_>>()?,
             // No result depends on them.
-            dynamic_filters: plan.dynamic_filters.iter().filter_map(|it| self.encode_expr(it).ok()).collect(),
+            dynamic_filters: dynamic_filters.filter_map(|it| self.encode_expr(it).ok()).collect(),
             pieces: pieces.into_iter().map(encode_piece).collect(),
             partitions: exec.properties().output_partitioning().partition_count() as u32,
             rows: plan.rows(),

@@ -27,6 +27,8 @@ impl Placer<'_> {
         let alignment = input.alignment.as_ref().and_then(|alignment| alignment.among(keys));
         let cost = input.cost.blocking(self.estimates.rows(&input.original));
         if alignment.is_some() || aggregate.mode().output_mode() == AggregateOutputMode::Partial {
+            let is_last = aggregate.mode().output_mode() == AggregateOutputMode::Final;
+            let cost = cost.working(if is_last { self.estimates.grouping(node) } else { 0.0 });
             let plan = rebuilt(node, vec![input.plan])?;
             return Ok(Placed::Spread(Spread { plan, original: node.clone(), alignment, cost }));
         }
@@ -56,7 +58,7 @@ impl Placer<'_> {
             plan,
             original: node.clone(),
             alignment: None,
-            cost: cost.blocking(groups),
+            cost: cost.blocking(self.estimates.grouping(&original)),
         }))
     }
 }

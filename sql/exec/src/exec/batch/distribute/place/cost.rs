@@ -28,6 +28,8 @@ pub(super) struct Cost {
     /// The rows that the scans give, as long as nothing above them has to read all before it gives one.
     streamed: f64,
     is_blocking: bool,
+    /// The part of the estimated result that a filter from above takes out.
+    dropped: f64,
 }
 
 impl Cost {
@@ -43,6 +45,7 @@ impl Cost {
             stages: self.stages + other.stages,
             streamed: self.streamed.max(other.streamed),
             is_blocking: self.is_blocking || other.is_blocking,
+            dropped: 0.0,
         }
     }
 
@@ -68,9 +71,20 @@ impl Cost {
         Cost { exchange: self.exchange + exchange, stages: self.stages + 1.0, ..self }
     }
 
-    /// On one node a dynamic filter lets only this part of the rows out of the scans. Tasks have to do without it.
+    /// The work that is left out when a filter lets only this part of the rows out of the scans.
+    fn spared(self, selectivity: f64) -> f64 {
+        (self.work - self.scans).max(0.0) * (1.0 - selectivity)
+    }
+
+    /// With the filter of a join, on one node as in tasks.
+    pub(super) fn filtered(self, selectivity: f64) -> Cost {
+        let (work, exchange) = (self.work - self.spared(selectivity), self.exchange * selectivity);
+        Cost { work, exchange, dropped: 1.0 - selectivity, ..self }
+    }
+
+    /// One node has the filter of a join, and tasks have to do without it.
     pub(super) fn unfiltered(self, selectivity: f64) -> Cost {
-        let spared = (self.work - self.scans).max(0.0) * (1.0 - selectivity);
+        let spared = self.spared(selectivity);
         Cost { work: self.work - spared, exchange: self.exchange + spared, ..self }
     }
 
@@ -83,6 +97,10 @@ impl Cost {
     /// Whether so many tasks are faster than one node, if their result costs `sending`.
     pub(super) fn pays(self, sending: f64, tasks: usize) -> bool {
         let saved = self.work * (1.0 - 1.0 / tasks as f64);
-        saved > self.exchange * EXCHANGE_SHARE + sending + QUERY + (self.stages + 1.0) * STAGE
+        saved
+            > self.exchange * EXCHANGE_SHARE
+                + sending * (1.0 - self.dropped)
+                + QUERY
+                + (self.stages + 1.0) * STAGE
     }
 }

@@ -18,6 +18,8 @@ const BYTES_PER_UNIT: f64 = 16.0;
 const VARIABLE_BYTES: usize = 32;
 /// A shuffle copies each row before it sends it.
 const SHUFFLE: f64 = 1.5;
+/// A group misses the CPU's caches when it is made, merged and emitted, which costs more than sending it.
+const GROUP: f64 = 3.0;
 
 #[derive(Clone, Copy)]
 struct Estimate {
@@ -74,6 +76,11 @@ impl Estimates {
 
     pub(super) fn shuffling(&self, plan: &Plan) -> f64 {
         self.sending(plan) * SHUFFLE
+    }
+
+    /// Of an aggregate, beyond its input rows.
+    pub(super) fn grouping(&self, plan: &Plan) -> f64 {
+        self.sending(plan) * GROUP
     }
 
     /// Each further task receives the rows, and builds a table of them.

@@ -4,7 +4,9 @@ use super::alignment::Alignment;
 use super::cost::Cost;
 use super::{Placed, Placer, Spread, in_one_partition, rebuilt};
 use crate::exec::batch::distribute::broadcast::BroadcastGuard;
-use crate::exec::batch::scan::ScanExec;
+use crate::exec::batch::distribute::deferred::Deferred;
+use crate::exec::batch::lookup::offers_keys;
+use crate::exec::batch::scan::{MAX_FILTER_KEYS, ScanExec};
 use crate::exec::batch::wrap::{Plan, Wrapping};
 use datafusion::common::{JoinType, Result as DfResult};
 use datafusion::physical_plan::ExecutionPlanProperties;
@@ -15,6 +17,8 @@ use std::sync::Arc;
 
 /// A dynamic filter counts if it lets less than this part of the rows through.
 const SELECTIVE: f64 = 0.25;
+/// The coordinator joins so many probe rows itself, if tasks can then filter by the keys of the build side.
+const FEW_MATCHES: f64 = 100_000.0;
 
 impl Placer<'_> {
     pub(super) fn join(&mut self, node: &Plan, build: Placed, probe: Placed) -> DfResult<Placed> {
@@ -37,10 +41,19 @@ impl Placer<'_> {
         let is_cheaper = shuffling < self.estimates.broadcasting(left, self.rules.tasks);
         let shuffled = may_reorder.filter(|_| !may_broadcast || is_cheaper);
         let selectivity = self.estimates.selectivity(left);
-        if !self.rules.is_forced
-            && selectivity < SELECTIVE
-            && loses_filter(node, shuffled.is_none().then_some(&probe.plan))
+        let stays_in_stage = may_broadcast && shuffled.is_none();
+        let loses_filter =
+            selectivity < SELECTIVE && loses_filter(node, stays_in_stage.then_some(&probe.plan));
+        if loses_filter
+            && self.estimates.rows(left) <= MAX_FILTER_KEYS as f64
+            && self.estimates.rows(right) * selectivity <= FEW_MATCHES
+            && hashed.is_some_and(|join| offers_keys(join, &probe.plan))
         {
+            probe.cost = probe.cost.filtered(selectivity);
+            let probe = Placed::Local(Deferred::plan(self.gathered(probe)?));
+            return self.on_coordinator(node, vec![build, probe]);
+        }
+        if loses_filter && !self.rules.is_forced {
             probe.cost = probe.cost.unfiltered(selectivity);
             let rows = self.estimates.rows(right) * selectivity;
             let cost = probe.cost.working(rows).exchanging(if shuffled.is_some() { shuffling } else { 0.0 });
