@@ -1,10 +1,11 @@
 """Distributed queries on real nodes of one machine: CPU per node, equal results, kills and cancels.
 
-Needs Linux, psql and pgbench. Each part compares with `phantom.distribute = off`, and fails if a result differs.
+Needs Linux, psql and pgbench. A part that compares results with `phantom.distribute = off` fails if one differs.
 """
 
 import argparse
 import re
+import statistics
 import subprocess
 import sys
 import threading
@@ -21,6 +22,9 @@ from random_queries import SCHEMA, WRITER, Generator
 
 BENCH = Path(__file__).parent
 TPCH_TABLES = ["region", "nation", "part", "supplier", "partsupp", "customer", "orders", "lineitem"]
+# The foreign keys that make table groups, which have to be known when ranges split.
+TPCH_GROUPS = """ALTER TABLE lineitem ADD FOREIGN KEY (l_orderkey) REFERENCES orders;
+    ALTER TABLE partsupp ADD FOREIGN KEY (ps_partkey) REFERENCES part"""
 QUERIES, RETRIES = "phantomdb_distributed_queries_total", "phantomdb_distributed_retries_total"
 # Enough ranges for six nodes.
 LARGE_DATA = ["--range-size=64MiB"]
@@ -76,12 +80,47 @@ def compare_cpu(cluster: Cluster, queries: dict[str, str], arguments: argparse.N
         print(f"{text} the busiest takes {max(shares):.2f}, all {sum(shares):.2f}", flush=True)
 
 
-def tpch(cluster: Cluster, arguments: argparse.Namespace) -> None:
-    cluster.sql((BENCH / "tpch/schema.sql").read_text())
+def load_tpch(cluster: Cluster, files: str, keys: str = "") -> dict[str, str]:
+    """Returns the queries by their names."""
+    cluster.sql((BENCH / "tpch/schema.sql").read_text() + keys)
     for table in TPCH_TABLES:
-        cluster.sql(f"\\copy {table} FROM '{arguments.tpch}/{table}.csv' CSV HEADER")
-    cluster.sql("ALTER TABLE lineitem ADD FOREIGN KEY (l_orderkey) REFERENCES orders NOT VALID; ANALYZE")
-    compare_cpu(cluster, {path.stem: path.read_text() for path in sorted(BENCH.glob("tpch/q*.sql"))}, arguments)
+        cluster.sql(f"\\copy {table} FROM '{files}/{table}.csv' CSV HEADER")
+    cluster.sql("ANALYZE")
+    return {path.stem: path.read_text() for path in sorted(BENCH.glob("tpch/q*.sql"))}
+
+
+def tpch(cluster: Cluster, arguments: argparse.Namespace) -> None:
+    compare_cpu(cluster, load_tpch(cluster, arguments.tpch, TPCH_GROUPS), arguments)
+
+
+def large(cluster: Cluster, arguments: argparse.Namespace) -> None:
+    """Each query once, for data that is too large to be measured in several rounds."""
+    for name, query in load_tpch(cluster, arguments.tpch).items():
+        began = time.monotonic()
+        rows = len(run(cluster, "auto", query).splitlines())
+        print(f"{name}: {rows} rows in {time.monotonic() - began:.1f} s", flush=True)
+    statuses = (Path(f"/proc/{process.pid}/status").read_text() for process in cluster.processes.values())
+    peak = max(int(status.split("VmHWM:")[1].split()[0]) for status in statuses)
+    plans, restarts = (int(cluster.metric(name)) for name in (QUERIES, RETRIES))
+    print(f"{plans} distributed plans, {restarts} restarts; a node's resident memory was at most {peak >> 10} MiB")
+
+
+def transactions(cluster: Cluster, arguments: argparse.Namespace) -> None:
+    """The CPU time of all nodes per pgbench transaction, in pairs of short runs with `auto` and `off`."""
+
+    def cost(script: str, mode: str) -> float:
+        before = sum(cluster.cpu_seconds())
+        options = f"options=-cphantom.distribute={mode}"
+        report = cluster.run(1, "pgbench", "-n", "-Mprepared", "-c8", "-T2", "-b", script, options)
+        return (sum(cluster.cpu_seconds()) - before) / int(re.findall(r"actually processed: (\d+)", report)[0])
+
+    cluster.run(1, "pgbench", "-is10")
+    settle(cluster)
+    for script in ("select-only", "tpcb-like"):
+        orders = (("auto", "off") if pair % 2 else ("off", "auto") for pair in range(arguments.pairs))
+        pairs = [{mode: cost(script, mode) for mode in order} for order in orders]
+        low, middle, high = statistics.quantiles(pair["auto"] / pair["off"] for pair in pairs)
+        print(f"{script}: auto takes {middle:.3f} of off; quartiles {low:.3f} and {high:.3f}", flush=True)
 
 
 def events(cluster: Cluster, arguments: argparse.Namespace) -> None:
@@ -188,7 +227,7 @@ def cancels(cluster: Cluster, arguments: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in (tpch, events, generated, kills, cancels)}
+    parts = {part.__name__: part for part in (tpch, events, large, transactions, generated, kills, cancels)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary")
     parser.add_argument("parts", nargs="*", default=["generated", "kills", "cancels"], help=", ".join(parts))
@@ -196,7 +235,7 @@ def main() -> None:
     parser.add_argument("--memory", default="2GiB", help="of each node")
     parser.add_argument("--tpch", default="/var/tmp/phantomdb-tpch/tpch-1-csv", help="the files that `bench tpch` has made")
     parser.add_argument("--events", help="the file that `bench events` has made")
-    for name, default in (("rounds", 3), ("queries", 20000), ("kills", 200), ("cancels", 1000), ("seed", 1)):
+    for name, default in {"rounds": 3, "pairs": 20, "queries": 20000, "kills": 200, "cancels": 1000, "seed": 1}.items():
         parser.add_argument(f"--{name}", type=int, default=default)
     arguments = parser.parse_args()
     for part in [parts[name] for name in arguments.parts]:
