@@ -38,7 +38,8 @@ class Generator:
         number, low = self.random.randrange(13), self.random.randrange(55000)
         templates = [f"{{}}.g = {number}", f"{{}}.k % 13 <> {number}", f"{{}}.k > {low // 8}", f"{{}}.r < {low}", "{}.g IS NULL",
                      f"{{}}.t LIKE '%{number}%'", f"{{}}.n < {number * 9}.5", f"({{}}.g <> 0 AND 12 / {{}}.g > {number % 4})",
-                     f"{{}}.g IN (1, {number})", f"{{}}.n > (SELECT avg(n) FROM a WHERE g = {number})"]
+                     f"{{}}.g IN (1, {number})", f"{{}}.n > (SELECT avg(n) FROM a WHERE g = {number})",
+                     f"{{}}.k < {number * 20}"]
         return self.of(templates, aliases)
 
     def subquery(self, aliases: list[str]) -> str:
@@ -51,8 +52,9 @@ class Generator:
 
     def source(self, alias: str) -> str:
         grouped = "(SELECT k, min(r) r, max(g) g, sum(n) n, min(t) t FROM b GROUP BY k)"
+        shuffled = "(SELECT r k, min(k) r, max(g) g, sum(n) n, min(t) t FROM a GROUP BY r)"
         both = "(SELECT k, r, g, n, t FROM a WHERE g < 6 UNION ALL SELECT k, r, g, n, t FROM b WHERE i = 1)"
-        return f"{self.random.choice(['a', 'a', 'a', 'b', 'b', 'b', 'c', grouped, both])} {alias}"
+        return f"{self.random.choice(['a', 'a', 'a', 'b', 'b', 'b', 'c', grouped, shuffled, both])} {alias}"
 
     def rows(self) -> tuple[str, list[str]]:
         """FROM and WHERE. One side of each join is a key, so no join multiplies the skewed values of `r`."""
