@@ -54,8 +54,8 @@ async fn a_split_by_size_keeps_small_table_groups_whole() {
     // The middle key lies between the parents and their children.
     let tables = each("CREATE TABLE parent# (k int PRIMARY KEY, pad text);")
         + &each("CREATE TABLE child# (k int PRIMARY KEY REFERENCES parent#, pad text);")
-        + &each("INSERT INTO parent# SELECT k, md5(k || 'p#') FROM generate_series(1, 3000) k;")
-        + &each("INSERT INTO child# SELECT k, md5(k || 'c#') FROM generate_series(1, 3000) k;");
+        + &each("INSERT INTO parent# SELECT k, md5(k || 'p#') FROM generate_series(1, 7000) k;")
+        + &each("INSERT INTO child# SELECT k, md5(k || 'c#') FROM generate_series(1, 7000) k;");
     let client = nodes.client(1).await;
     value(&client, &tables).await;
     let ranges = "SELECT count(DISTINCT range_id) > 1 FROM pg_range_spans";
