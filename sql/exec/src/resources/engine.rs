@@ -276,6 +276,8 @@ fn state(
     options.optimizer.enable_topk_dynamic_filter_pushdown = once;
     // It loses rows: see `exec::batch::scan::top_k`.
     options.optimizer.enable_aggregate_dynamic_filter_pushdown = false;
+    // It takes the limit of a sort through DISTINCT into an aggregate below, whose groups may have equal values.
+    options.optimizer.enable_topk_aggregation = false;
     let tuning = &mut options.optimizer;
     tuning.hash_join_single_partition_threshold_rows =
         tuning.hash_join_single_partition_threshold_rows.max(SHARED_TABLE_ROWS / partitions);
