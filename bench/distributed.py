@@ -151,7 +151,17 @@ def in_background(*steps: Callable[[], object]) -> Iterator[None]:
 def generated(cluster: Cluster, arguments: argparse.Namespace) -> None:
     """Each batch of queries runs in one snapshot, beside a writer and while the replicas of two tables move."""
     cluster.sql(SCHEMA + "SELECT pg_split_range('a', k) FROM generate_series(11000, 44000, 11000) k")
-    generator, random = Generator(arguments.seed), Random(arguments.seed)
+    generator, random, failures = Generator(arguments.seed), Random(arguments.seed), list[str]()
+
+    def retried(step: Callable[[], object]) -> None:
+        """A query on one node fails when a range leaves that node during a columnar scan."""
+        try:
+            step()
+        except subprocess.CalledProcessError as error:
+            if "a change of the leader" not in error.stderr:
+                raise
+            failures.append(error.stderr)
+            retried(step)
 
     def move() -> None:
         replicas = random.choice([1, 3])
@@ -166,11 +176,13 @@ def generated(cluster: Cluster, arguments: argparse.Namespace) -> None:
             if alone != spread:
                 raise AssertionError(f"{query}\ngives\n{spread}\ninstead of\n{alone}")
 
-    with in_background(move, lambda: cluster.run(1, "pgbench", "-n", "-R10", "-T2", "--max-tries=10", "-f-", text=WRITER)):
+    write = partial(cluster.run, 1, "pgbench", "-n", "-R10", "-T2", "--max-tries=10", "-f-", text=WRITER)
+    with in_background(partial(retried, move), write):
         for first in range(0, arguments.queries, 20):
-            compare([generator.query() for _ in range(20)], first // 20 % len(cluster.processes) + 1)
+            retried(partial(compare, [generator.query() for _ in range(20)], first // 20 % len(cluster.processes) + 1))
     plans, restarts, moves = (int(cluster.metric(name)) for name in (QUERIES, RETRIES, "phantomdb_replicas_removed_total"))
     print(f"{arguments.queries} queries give equal rows: {plans} distributed plans, {restarts} restarts, {moves} replica moves")
+    print(f"{len(failures)} transactions were retried after a change of the leader")
 
 
 def kills(cluster: Cluster, arguments: argparse.Namespace) -> None:
