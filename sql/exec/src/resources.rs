@@ -7,6 +7,7 @@
 
 pub mod blocking_task;
 pub mod columns;
+mod dependencies;
 pub mod engine;
 pub mod error;
 mod held;

@@ -286,6 +286,13 @@ fn state(
     // Joins keep the order that `lower::order` gave them.
     let mut rules = Optimizer::new().rules;
     rules.retain(|rule| rule.name() != "eliminate_cross_join");
+    // It drops sort keys: an aggregate claims that a key of one side of a join determines all of its group keys.
+    rules.retain(|rule| rule.name() != "eliminate_duplicated_expr");
+    let pruning = rules.iter().position(|rule| rule.name() == "optimize_projections");
+    rules.insert(
+        pruning.expect("DataFusion has this rule"),
+        Arc::new(super::dependencies::ForgetDependencies),
+    );
     let own: Arc<dyn OptimizerRule + Send + Sync> = Arc::new(PushDown::default());
     rules.iter_mut().filter(|rule| rule.name() == own.name()).for_each(|rule| *rule = own.clone());
     planner(SessionStateBuilder::new(), inner)
