@@ -45,19 +45,16 @@ impl ReadView {
         Ok(segments)
     }
 
-    /// The rows that have changed in one of `segments`, as `Copies::delta`. May wait for the disk.
-    pub fn delta(&self, segment: &Segment, known: Settled) -> Result<Delta> {
+    /// The rows that have changed in one of `segments`, as `Copies::delta`. May wait for the disk. `None`: its range has left
+    /// this node since, and only a scan finds its rows.
+    pub fn delta(&self, segment: &Segment, known: Settled) -> Result<Option<Delta>> {
         let copies =
             self.db().copies().ok_or(Error::Storage(storage::Error::Malformed { what: "segment" }))?;
         let is_stored = || self.db().ranges().is_span_local(&segment.span);
         let was_stored = is_stored();
         let delta = copies.delta(segment, self.ts(), known)?;
-        // Its rows may have left this node since the scan began.
-        if !was_stored || !is_stored() {
-            return Err(Error::NotLeader);
-        }
         self.check()?;
-        Ok(delta)
+        Ok((was_stored && is_stored()).then_some(delta))
     }
 
     /// Fails when the view is not good any more, as every read of it would.

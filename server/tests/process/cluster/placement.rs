@@ -8,6 +8,7 @@ use tokio_postgres::Client;
 const OPTIONS: &[&str] = &["--insecure", "--replace-after=2s"];
 const ROWS: &str = "SELECT count(*) || ' ' || sum(v) FROM t";
 const ALL_ROWS: &str = "4000 8002000";
+const SEGMENTS_READ: &str = "phantomdb_columnar_segments_read_total ";
 
 /// The numbers of voters that the ranges of `t` have, once none of them moves.
 const VOTERS: &str = "SELECT string_agg(DISTINCT CASE state WHEN 'ok' THEN cardinality(voters || learners)::text END, ',') \
@@ -58,8 +59,8 @@ async fn a_cluster_grows_repairs_itself_and_shrinks_to_one_node() {
     assert_eq!(nodes.value(leader, ROWS).await, ALL_ROWS);
 }
 
-/// Nodes 1 and 2 in `eu`, and the table on node 3 alone, in `us`.
-async fn table_in_us() -> (Nodes, Client) {
+/// Nodes 1 and 2 in `eu`, and node 3 in `us`.
+async fn two_regions() -> (Nodes, Client) {
     let mut nodes = Nodes::new(OPTIONS);
     for (id, region) in (1..).zip(["eu", "eu", "us"]) {
         nodes.start_with(id, &[&format!("--locality=region={region}")]);
@@ -68,12 +69,22 @@ async fn table_in_us() -> (Nodes, Client) {
     let client = nodes.client(1).await;
     fill(&client).await;
     value(&client, "CREATE TABLESPACE us WITH (regions = 'us', replicas = 1)").await;
-    value(&client, "ALTER TABLE t SET TABLESPACE us").await;
-    becomes(&client, VOTERS, "1 true").await;
-    for id in [1, 2] {
-        await_each_range(&nodes, &client, &[id], "phantomdb_replicas_removed_total ").await;
-    }
     (nodes, client)
+}
+
+/// The table on node 3 alone.
+async fn table_in_us() -> (Nodes, Client) {
+    let (nodes, client) = two_regions().await;
+    value(&client, "ALTER TABLE t SET TABLESPACE us").await;
+    await_move_to_us(&nodes, &client).await;
+    (nodes, client)
+}
+
+async fn await_move_to_us(nodes: &Nodes, client: &Client) {
+    becomes(client, VOTERS, "1 true").await;
+    for id in [1, 2] {
+        await_each_range(nodes, client, &[id], "phantomdb_replicas_removed_total ").await;
+    }
 }
 
 /// Until a counter of some nodes has counted every range of `t`. The state `ok` does not wait for a node to remove its replica, nor
@@ -82,6 +93,29 @@ async fn await_each_range(nodes: &Nodes, client: &Client, ids: &[u64], counter: 
     let ranges = value(client, "SELECT count(*) FROM pg_ranges WHERE 't' = ANY (tables::text[])").await;
     let count = || ids.iter().map(|id| metric(&nodes.running[id], counter)).sum::<f64>();
     comes(counter, async || (count() >= ranges.parse().unwrap()).then_some(())).await;
+}
+
+#[tokio::test]
+async fn a_columnar_scan_goes_on_after_its_ranges_have_left_the_node() {
+    let (nodes, client) = two_regions().await;
+    let copied = "ALTER TABLE t DROP CONSTRAINT t_v_key, SET (columnar = on, segment_rows = 2000);
+        INSERT INTO t SELECT n, n FROM generate_series(4001, 48000) n";
+    for statement in [copied, "ANALYZE t", "UPDATE t SET v = -v WHERE k % 1000 = 0"] {
+        value(&client, statement).await;
+    }
+    let mut reader = nodes.client(1).await;
+    value(&reader, "SET phantom.distribute = off; SET phantom.executor = batch").await;
+    let reader = reader.transaction().await.unwrap();
+    let before = metric(&nodes.running[&1], SEGMENTS_READ);
+    let portal = reader.bind("SELECT k + v FROM t", &[]).await.unwrap();
+    reader.query_portal(&portal, 1).await.unwrap();
+    value(&client, "ALTER TABLE t SET TABLESPACE us").await;
+    await_move_to_us(&nodes, &client).await;
+    let read = metric(&nodes.running[&1], SEGMENTS_READ) - before;
+    assert!((1.0..24.0).contains(&read), "the scan has read {read} of 24 segments");
+    let rest = reader.query_portal(&portal, 0).await.unwrap();
+    let expected = (2..=48000).map(|k| if k % 1000 == 0 { 0 } else { 2 * k });
+    assert!(rest.iter().map(|row| row.get::<_, i32>(0)).eq(expected));
 }
 
 #[tokio::test]

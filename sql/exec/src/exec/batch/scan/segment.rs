@@ -1,7 +1,7 @@
 //! One segment of a columnar copy, with the rows that have changed laid over it.
 //!
-//! Nothing of a segment goes out before all of it has passed the filter: when its file turns out to be damaged, its span can
-//! still be read from the rows.
+//! Nothing of a segment goes out before all of it has passed the filter: when its file turns out to be damaged, or its range
+//! has left the node, its span can still be read from the rows.
 
 use super::cut::Cut;
 use super::input::{Filtered, Origin, Part};
@@ -23,7 +23,7 @@ use rustc_hash::FxHashMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use storage::engine::lsm::Segment;
+use storage::engine::lsm::{Delta, Segment};
 use txn::KvBlock;
 
 /// What changes cost a reader, in rows of a scan (`Segment::pay`): looking at them at all, and fetching a changed one.
@@ -53,10 +53,10 @@ impl<'r> SegmentRead<'r> {
         SegmentRead { part, env, cut, memory, segment, keys: None, is_read: false, damage: None }
     }
 
-    /// On a thread that may wait for the disk. `None`: the file cannot be read, and the segment has been dropped.
+    /// On a thread that may wait for the disk. `None`: the span has to be read from the rows. A damaged segment is dropped.
     pub(super) fn run(mut self, scan_filter: &ScanFilter) -> Result<Option<Filtered>> {
         let sifted = self.sift(scan_filter);
-        let Some(error) = self.damage else { return sifted.map(Some) };
+        let Some(error) = self.damage else { return sifted };
         let (node, codec) = (&self.env.session.node, &self.part.read.codec);
         tracing::warn!(%error, table = codec.table.name, "a segment of a columnar copy is rebuilt from the rows");
         node.columnar.segments_damaged.fetch_add(1, Ordering::Relaxed);
@@ -69,9 +69,10 @@ impl<'r> SegmentRead<'r> {
         Ok(None)
     }
 
-    fn sift(&mut self, scan_filter: &ScanFilter) -> Result<Filtered> {
+    fn sift(&mut self, scan_filter: &ScanFilter) -> Result<Option<Filtered>> {
         self.cut.view.check().map_err(txn_error)?;
-        let (part, contents, patch) = (self.part, &self.segment.contents, self.patch()?);
+        let Some(patch) = self.patch()? else { return Ok(None) };
+        let (part, contents) = (self.part, &self.segment.contents);
         let (mut sifted, work) = (Filtered::none(Origin::Skipped), &self.env.session.node.columnar);
         if scan_filter.excludes(contents.rows, &|at| part.chunk(contents, at)) {
             work.segments_skipped.fetch_add(1, Ordering::Relaxed);
@@ -82,7 +83,7 @@ impl<'r> SegmentRead<'r> {
             work.segments_read.fetch_add(1, Ordering::Relaxed);
         }
         self.sift_rows(scan_filter, &patch.added, &mut sifted)?;
-        Ok(sifted)
+        Ok(Some(sifted))
     }
 
     fn sift_file(&mut self, scan_filter: &ScanFilter, patch: &Patch, sifted: &mut Filtered) -> Result<()> {
@@ -155,8 +156,9 @@ impl<'r> SegmentRead<'r> {
         Ok((before, before < rows && key_at(before) == key))
     }
 
-    fn patch(&mut self) -> Result<Arc<Patch>> {
-        let Some(changed) = self.segment.changed() else { return Ok(Arc::default()) };
+    /// `None`: the changed rows have left this node.
+    fn patch(&mut self) -> Result<Option<Arc<Patch>>> {
+        let Some(changed) = self.segment.changed() else { return Ok(Some(Arc::default())) };
         let cached = match self.cut.cached.as_ref().and_then(|table| table.get(Slot::Patch, self.segment.id))
         {
             Some(Cached::Patch(patch)) => patch,
@@ -165,7 +167,9 @@ impl<'r> SegmentRead<'r> {
         let mut patch =
             if cached.settled.since <= self.cut.view.ts() { cached.clone() } else { Arc::default() };
         if patch.settled.through < changed {
-            patch = Arc::new(self.caught_up(&patch)?);
+            let delta = self.cut.view.delta(self.segment, patch.settled).map_err(txn_error)?;
+            let Some(delta) = delta else { return Ok(None) };
+            patch = Arc::new(self.caught_up(&patch, &delta)?);
         }
         if patch.settled.through > cached.settled.through {
             self.keep(Slot::Patch, Cached::Patch(patch.clone()), patch.bytes());
@@ -174,15 +178,14 @@ impl<'r> SegmentRead<'r> {
         if columnar::is_worn(self.segment) {
             columnar::wish(&self.env.session.node, &self.part.read.codec);
         }
-        Ok(patch)
+        Ok(Some(patch))
     }
 
-    fn caught_up(&mut self, patch: &Patch) -> Result<Patch> {
-        let delta = self.cut.view.delta(self.segment, patch.settled).map_err(txn_error)?;
+    fn caught_up(&mut self, patch: &Patch, delta: &Delta) -> Result<Patch> {
         self.segment.pay(FETCH_TOLL * delta.rows.len() as u64);
         let places =
             delta.rows.iter().map(|(key, _)| self.place(key).map(|(place, has)| has.then_some(place)));
-        Ok(patch.with(&delta, &places.collect::<Result<Vec<_>>>()?))
+        Ok(patch.with(delta, &places.collect::<Result<Vec<_>>>()?))
     }
 
     /// The column at a position, or else the keys, from memory or from the file.
