@@ -150,18 +150,9 @@ def in_background(*steps: Callable[[], object]) -> Iterator[None]:
 
 def generated(cluster: Cluster, arguments: argparse.Namespace) -> None:
     """Each batch of queries runs in one snapshot, beside a writer and while the replicas of two tables move."""
-    cluster.sql(SCHEMA + "SELECT pg_split_range('a', k) FROM generate_series(11000, 44000, 11000) k")
-    generator, random, failures = Generator(arguments.seed), Random(arguments.seed), list[str]()
-
-    def retried(step: Callable[[], object]) -> None:
-        """A query on one node fails when a range leaves that node during a columnar scan."""
-        try:
-            step()
-        except subprocess.CalledProcessError as error:
-            if "a change of the leader" not in error.stderr:
-                raise
-            failures.append(error.stderr)
-            retried(step)
+    cluster.sql(SCHEMA.format(rows=arguments.rows))
+    cluster.sql(f"SELECT pg_split_range('a', n * {arguments.rows // 5}) FROM generate_series(1, 4) n")
+    generator, random = Generator(arguments.seed, arguments.rows), Random(arguments.seed)
 
     def move() -> None:
         replicas = random.choice([1, 3])
@@ -176,18 +167,17 @@ def generated(cluster: Cluster, arguments: argparse.Namespace) -> None:
             if alone != spread:
                 raise AssertionError(f"{query}\ngives\n{spread}\ninstead of\n{alone}")
 
-    write = partial(cluster.run, 1, "pgbench", "-n", "-R10", "-T2", "--max-tries=10", "-f-", text=WRITER)
-    with in_background(partial(retried, move), write):
+    writer = WRITER.format(rows=arguments.rows)
+    with in_background(move, lambda: cluster.run(1, "pgbench", "-n", "-R10", "-T2", "--max-tries=10", "-f-", text=writer)):
         for first in range(0, arguments.queries, 20):
-            retried(partial(compare, [generator.query() for _ in range(20)], first // 20 % len(cluster.processes) + 1))
+            compare([generator.query() for _ in range(20)], first // 20 % len(cluster.processes) + 1)
     plans, restarts, moves = (int(cluster.metric(name)) for name in (QUERIES, RETRIES, "phantomdb_replicas_removed_total"))
     print(f"{arguments.queries} queries give equal rows: {plans} distributed plans, {restarts} restarts, {moves} replica moves")
-    print(f"{len(failures)} transactions were retried after a change of the leader")
 
 
 def kills(cluster: Cluster, arguments: argparse.Namespace) -> None:
     """A node other than the meta leader dies while two clients run queries."""
-    cluster.sql(SCHEMA)
+    cluster.sql(SCHEMA.format(rows=arguments.rows))
     expected, outcomes = run(cluster, "off", SHUFFLE), {"right": 0, "failed": 0}
 
     def query() -> None:
@@ -219,7 +209,7 @@ def temporary_files(cluster: Cluster) -> list[Path]:
 
 def cancels(cluster: Cluster, arguments: argparse.Namespace) -> None:
     """By `statement_timeout`, at random moments. Every 25th query runs long enough to spill with `--memory 256MiB`."""
-    cluster.sql(SCHEMA)
+    cluster.sql(SCHEMA.format(rows=arguments.rows))
     rows = "SELECT DISTINCT a.t || b.k || ' ' || a.k t FROM a JOIN b ON a.r % 500 = b.r"
     random, spills = Random(arguments.seed), set()
     timeouts = (random.randint(1, 1500 if number % 25 == 0 else 60) for number in range(arguments.cancels))
@@ -247,6 +237,7 @@ def main() -> None:
     parser.add_argument("--memory", default="2GiB", help="of each node")
     parser.add_argument("--tpch", default="/var/tmp/phantomdb-tpch/tpch-1-csv", help="the files that `bench tpch` has made")
     parser.add_argument("--events", help="the file that `bench events` has made")
+    parser.add_argument("--rows", type=int, default=55000, help="of the tables of generated, kills and cancels")
     for name, default in {"rounds": 3, "pairs": 20, "queries": 20000, "kills": 200, "cancels": 1000, "seed": 1}.items():
         parser.add_argument(f"--{name}", type=int, default=default)
     arguments = parser.parse_args()

@@ -2,21 +2,22 @@
 
 from random import Random
 
+# `{rows}` is the size of `a` and `b`. Below 50,000 a plan has one thread, and so no shuffle.
 SCHEMA = """
 CREATE TABLE a (k int PRIMARY KEY, r int, g int, n numeric, t text);
 CREATE TABLE b (k int REFERENCES a, i int, r int, g int, n numeric, t text, PRIMARY KEY (k, i));
 CREATE TABLE c (k int PRIMARY KEY, r int, g int, n numeric, t text) PARTITION BY RANGE (k);
 CREATE TABLE c1 PARTITION OF c FOR VALUES FROM (MINVALUE) TO (300);
 CREATE TABLE c2 PARTITION OF c DEFAULT;
-INSERT INTO a SELECT k, nullif(k * 7 % 55001, 14), nullif(k % 13, 5), k % 997 * 0.25, nullif(md5((k % 500)::text), md5('3'))
-  FROM generate_series(1, 55000) k;
+INSERT INTO a SELECT k, nullif(k * 7 % ({rows} + 1), 14), nullif(k % 13, 5), k % 997 * 0.25,
+  nullif(md5((k % 500)::text), md5('3')) FROM generate_series(1, {rows}) k;
 INSERT INTO b SELECT k, i, CASE WHEN k % 3 = 0 THEN 1 ELSE k * i % 1009 END, nullif(k % 7, 2), k % 89 * 1.25, 'b' || k % 211
-  FROM generate_series(1, 55000, 2) k, generate_series(1, 2) i;
+  FROM generate_series(1, {rows}, 2) k, generate_series(1, 2) i;
 INSERT INTO c SELECT k, k * 31, nullif(k % 5, 0), k * 0.01, 'b' || k FROM generate_series(1, 1000) k;
 ANALYZE;
 """
 # A pgbench script.
-WRITER = """\\set k random(1, 55000)
+WRITER = """\\set k random(1, {rows})
 UPDATE a SET g = :k % 11, n = n + 1 WHERE k = :k;
 DELETE FROM b WHERE k = :k AND i = 2;
 INSERT INTO b VALUES (:k, 3, :k, 1, 0.50, 'new') ON CONFLICT DO NOTHING;
@@ -28,14 +29,14 @@ AGGREGATES = ["count(*)", "count({}.g)", "sum({}.r)", "sum({}.n)", "avg({}.k)", 
 
 
 class Generator:
-    def __init__(self, seed: int) -> None:
-        self.random = Random(seed)
+    def __init__(self, seed: int, table_rows: int) -> None:
+        self.random, self.table_rows = Random(seed), table_rows
 
     def of(self, templates: list[str], aliases: list[str]) -> str:
         return self.random.choice(templates).replace("{}", self.random.choice(aliases))
 
     def predicate(self, aliases: list[str]) -> str:
-        number, low = self.random.randrange(13), self.random.randrange(55000)
+        number, low = self.random.randrange(13), self.random.randrange(self.table_rows)
         templates = [f"{{}}.g = {number}", f"{{}}.k % 13 <> {number}", f"{{}}.k > {low // 8}", f"{{}}.r < {low}", "{}.g IS NULL",
                      f"{{}}.t LIKE '%{number}%'", f"{{}}.n < {number * 9}.5", f"({{}}.g <> 0 AND 12 / {{}}.g > {number % 4})",
                      f"{{}}.g IN (1, {number})", f"{{}}.n > (SELECT avg(n) FROM a WHERE g = {number})",
