@@ -81,8 +81,8 @@ class Cluster:
         return self.sql(f"SELECT bool_and(state = 'ok') FROM {PLACED}") == "t"
 
     def cpu_seconds(self) -> list[float]:
-        fields = (Path(f"/proc/{process.pid}/stat").read_text().split() for process in self.processes.values())
-        return [(int(stat[13]) + int(stat[14])) / os.sysconf("SC_CLK_TCK") for stat in fields]
+        """By the clock that `clock_getcpuclockid` names on Linux: `/proc` counts only hundredths of a second."""
+        return [time.clock_gettime(~process.pid << 3 | 2) for process in self.processes.values()]
 
     def metric(self, name: str) -> float:
         """The sum over the nodes that run."""

@@ -106,19 +106,20 @@ def large(cluster: Cluster, arguments: argparse.Namespace) -> None:
 
 
 def transactions(cluster: Cluster, arguments: argparse.Namespace) -> None:
-    """The CPU time of all nodes per pgbench transaction, in pairs of short runs with `auto` and `off`."""
+    """The CPU time of all nodes per pgbench transaction, with `auto` and `off`. The runs of a pair are so short that the
+    machine's speed hardly changes between them."""
 
-    def cost(script: str, mode: str) -> float:
+    def cost(script: str, count: int, mode: str) -> float:
         before = sum(cluster.cpu_seconds())
         options = f"options=-cphantom.distribute={mode}"
-        report = cluster.run(1, "pgbench", "-n", "-Mprepared", "-c8", "-T2", "-b", script, options)
-        return (sum(cluster.cpu_seconds()) - before) / int(re.findall(r"actually processed: (\d+)", report)[0])
+        cluster.run(1, "pgbench", "-n", "-Mprepared", "-c8", f"-t{count}", "-b", script, options)
+        return sum(cluster.cpu_seconds()) - before
 
-    cluster.run(1, "pgbench", "-is10")
+    cluster.run(1, "pgbench", "-is2")
     settle(cluster)
-    for script in ("select-only", "tpcb-like"):
+    for script, count in (("select-only", 400), ("tpcb-like", 20)):
         orders = (("auto", "off") if pair % 2 else ("off", "auto") for pair in range(arguments.pairs))
-        pairs = [{mode: cost(script, mode) for mode in order} for order in orders]
+        pairs = [{mode: cost(script, count, mode) for mode in order} for order in orders]
         low, middle, high = statistics.quantiles(pair["auto"] / pair["off"] for pair in pairs)
         print(f"{script}: auto takes {middle:.3f} of off; quartiles {low:.3f} and {high:.3f}", flush=True)
 
@@ -238,7 +239,7 @@ def main() -> None:
     parser.add_argument("--tpch", default="/var/tmp/phantomdb-tpch/tpch-1-csv", help="the files that `bench tpch` has made")
     parser.add_argument("--events", help="the file that `bench events` has made")
     parser.add_argument("--rows", type=int, default=55000, help="of the tables of generated, kills and cancels")
-    for name, default in {"rounds": 3, "pairs": 20, "queries": 20000, "kills": 200, "cancels": 1000, "seed": 1}.items():
+    for name, default in {"rounds": 3, "pairs": 150, "queries": 20000, "kills": 200, "cancels": 1000, "seed": 1}.items():
         parser.add_argument(f"--{name}", type=int, default=default)
     arguments = parser.parse_args()
     for part in [parts[name] for name in arguments.parts]:
