@@ -6,7 +6,7 @@
 //!
 //! - `source`: where each relation of `catalog::builtin` gets its rows; `cache`: cached rows, with indexes.
 //! - a file for each group of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
-//!   `aggregate`, `cast`, `collation`, `operator`, `rewrite`, `changed_builtins`,
+//!   `aggregate`, `cast`, `collation`, `operator`, `operator_family`, `rewrite`, `changed_builtins`,
 //!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `event_trigger`, `policy`, `extension`, `partition`, `database`, `sequence`, `text_search` with `token_type`, `comment`; the
 //!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `cluster`.
 //! - `address`: the objects that a descriptor holds.
@@ -39,6 +39,7 @@ mod jobs;
 pub(crate) mod key_triggers;
 mod locks;
 pub(crate) mod operator;
+pub(crate) mod operator_family;
 pub mod partition;
 pub mod policy;
 pub mod privilege;

@@ -26,6 +26,7 @@ mod history;
 mod inherited;
 pub mod keys;
 mod naming;
+mod operator_families;
 mod overlay;
 mod partition_tree;
 pub mod placement;
@@ -97,6 +98,7 @@ pub struct CatalogSnapshot {
     collations: Arc<BTreeMap<(Oid, String), Oid>>,
     /// Operators by name and OID, whatever their schemas and operands.
     operators: Arc<BTreeSet<(String, Oid)>>,
+    operator_families: Arc<BTreeSet<Oid>>,
     sagas: Arc<BTreeMap<(Oid, String), Oid>>,
     roles: Arc<BTreeMap<String, Oid>>,
     databases: Arc<BTreeMap<String, Oid>>,
@@ -459,6 +461,7 @@ impl CatalogSnapshot {
             }
             Descriptor::Rule(r) => drop(Arc::make_mut(&mut self.rules).insert((r.relation, name), oid)),
             Descriptor::Operator(_) => drop(Arc::make_mut(&mut self.operators).insert((name, oid))),
+            Descriptor::OperatorFamily(_) => drop(Arc::make_mut(&mut self.operator_families).insert(oid)),
             Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).insert((s.schema, name), oid)),
             Descriptor::Collation(c) => {
                 Arc::make_mut(&mut self.collations).insert((c.schema, name), oid);
@@ -530,6 +533,7 @@ impl CatalogSnapshot {
             }
             Descriptor::Rule(r) => drop(Arc::make_mut(&mut self.rules).remove(&(r.relation, name))),
             Descriptor::Operator(_) => drop(Arc::make_mut(&mut self.operators).remove(&(name, oid))),
+            Descriptor::OperatorFamily(_) => drop(Arc::make_mut(&mut self.operator_families).remove(&oid)),
             Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).remove(&(s.schema, name))),
             Descriptor::Collation(c) => drop(Arc::make_mut(&mut self.collations).remove(&(c.schema, name))),
             Descriptor::Function(f) => {

@@ -59,6 +59,7 @@ mod migrate;
 mod names;
 mod online;
 mod operator;
+mod operator_family;
 mod owner;
 mod partition;
 mod partition_tree;

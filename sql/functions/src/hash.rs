@@ -134,14 +134,22 @@ pub fn is_hashable(ty: Oid) -> bool {
 /// The hash that picks a row's partition, from the values of the key with their types. It is PostgreSQL's, whose dumps
 /// fill each partition by itself.
 pub fn partition_hash<'v>(key: impl Iterator<Item = (Oid, &'v Datum)>) -> Result<u64> {
-    const SEED: u64 = 0x7A5B_2236_7996_DCFD;
-    key.filter(|(_, value)| !value.is_null()).try_fold(0u64, |all, (ty, value)| {
-        let own = typed_hash(ty, value, SEED)?.wrapping_add(0x49a0_f4dd_15e5_a8e3);
+    combine_hashes(
+        key.filter(|(_, value)| !value.is_null()).map(|(ty, value)| typed_hash(ty, value, PARTITION_SEED)),
+    )
+}
+
+pub const PARTITION_SEED: u64 = 0x7A5B_2236_7996_DCFD;
+
+/// The hash of a partition key, from those of its values that are not null.
+pub fn combine_hashes(mut hashes: impl Iterator<Item = Result<u64>>) -> Result<u64> {
+    hashes.try_fold(0u64, |all, own| {
+        let own = own?.wrapping_add(0x49a0_f4dd_15e5_a8e3);
         Ok(all ^ own.wrapping_add(all << 54).wrapping_add(all >> 7))
     })
 }
 
-fn typed_hash(ty: Oid, value: &Datum, seed: u64) -> Result<u64> {
+pub fn typed_hash(ty: Oid, value: &Datum, seed: u64) -> Result<u64> {
     match (ty, value) {
         (_, Datum::Null) => Ok(0),
         (Oid::BPCHAR, _) => hash(&trimmed(value)?, seed),

@@ -65,7 +65,7 @@ mod xml;
 
 pub use aggregate::{AggregateKernel, AggregateState, Hypothetical, aggregate, hypothetical};
 pub use context::{Caller, KernelContext, ScalarFn};
-pub use hash::{is_hashable, partition_hash};
+pub use hash::{PARTITION_SEED, combine_hashes, is_hashable, partition_hash, typed_hash};
 pub use locale::check_locale;
 pub use lookup::{by_oid, scalar, set_returning};
 

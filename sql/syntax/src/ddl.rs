@@ -5,7 +5,7 @@
 //! - `table`: CREATE TABLE; `partition`: keys and bounds of partitions.
 //! - `alter`: ALTER of relations, types, domains, schemas and databases.
 //! - `function`: functions, DO; `trigger`, `event_trigger`; `options`: function attributes.
-//! - `parameters`: aggregates, collations, range types. `cast`, `operator`, `text_search`.
+//! - `parameters`: aggregates, collations, range types. `cast`, `operator`, `operator_family`, `text_search`.
 //! - `policy`: policies of tables, `rule`: rules, `statistics`: extended statistics. `saga`: sagas.
 //! - `schema`: a schema with its first objects. `tablespace`: tablespaces.
 //! - `absent`: kinds of objects that users cannot create.
@@ -18,6 +18,7 @@ mod create;
 mod event_trigger;
 mod function;
 mod operator;
+mod operator_family;
 mod options;
 mod parameters;
 mod partition;
@@ -49,6 +50,7 @@ pub use function::{
 };
 pub(super) use function::{routine_kind, routine_name};
 pub use operator::{OperatorName, OperatorSignature, OperatorStatement};
+pub use operator_family::{ClassItem, CreateClass, FamilyAction, FamilyName, MemberSlot};
 pub use options::{RoutineOptions, SettingClause};
 pub use parameters::{CreateAggregate, Parameters};
 pub use partition::{BoundValues, Detaching, ForValues, KeyElement, PartitionBy, Placed};
@@ -140,6 +142,7 @@ pub enum DdlStatement {
     CreateTextSearch(CreateTextSearch),
     DropAbsent(DropAbsent),
     Operator(Box<OperatorStatement>),
+    OperatorFamily(FamilyName, FamilyAction),
     CreateExtension(CreateExtension),
     CreateFunction(CreateFunction),
     AlterRoutine {
@@ -557,6 +560,7 @@ pub enum CommentOn {
     Cast { source: DataType, target: DataType },
     Statistics(ObjectName),
     Operator(OperatorSignature),
+    OperatorFamily(FamilyName),
 }
 
 /// Parses a DDL statement; `None` leaves it to the `sqlparser` crate.
@@ -627,6 +631,9 @@ fn drop(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     if let Some(dropped) = absent::drop(c)? {
         return Ok(Some(dropped));
     }
+    if let Some(kind) = operator_family::kind(c) {
+        return operator_family::drop(c, kind).map(Some);
+    }
     if c.take(&["operator"]) {
         return operator::drop(c).map(Some);
     }
@@ -694,6 +701,8 @@ fn comment(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     } else if c.take(&["cast"]) {
         let (source, target) = cast::types(c)?;
         CommentOn::Cast { source, target }
+    } else if let Some(kind) = operator_family::kind(c) {
+        CommentOn::OperatorFamily(operator_family::name(c, kind)?)
     } else if let Some(kind) = routine_kind(c) {
         CommentOn::Routine { kind, name: routine_name(c)? }
     } else {

@@ -199,3 +199,41 @@ impl From<LockStrength> for LockMode {
         }
     }
 }
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FamilyKind {
+    Class,
+    Family,
+}
+
+impl FamilyKind {
+    pub fn word(self) -> &'static str {
+        match self {
+            FamilyKind::Class => "operator class",
+            FamilyKind::Family => "operator family",
+        }
+    }
+
+    pub fn catalog(self) -> &'static str {
+        match self {
+            FamilyKind::Class => "pg_opclass",
+            FamilyKind::Family => "pg_opfamily",
+        }
+    }
+}
+
+/// What an operator family consists of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MemberKind {
+    Operator,
+    Function,
+}
+
+impl MemberKind {
+    pub fn word(self) -> &'static str {
+        match self {
+            MemberKind::Operator => "operator",
+            MemberKind::Function => "function",
+        }
+    }
+}

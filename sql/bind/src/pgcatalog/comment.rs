@@ -112,6 +112,7 @@ fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String
         Descriptor::Extension(e) => add(PG_EXTENSION, e.oid, 0, &e.comment),
         Descriptor::Collation(c) => add(PG_COLLATION, c.oid, 0, &c.comment),
         Descriptor::Rule(r) => add(PG_REWRITE, r.oid, 0, &r.comment),
+        Descriptor::OperatorFamily(it) => add(super::operator_family::catalog_of(it), it.oid, 0, &it.comment),
         Descriptor::Operator(o) => add(PG_OPERATOR, o.oid, 0, &o.comment),
         Descriptor::EventTrigger(t) => add(PG_EVENT_TRIGGER, t.oid, 0, &t.comment),
         Descriptor::TextSearchConfiguration(it) => add(PG_TS_CONFIG, it.oid, 0, &it.comment),

@@ -11,6 +11,7 @@ use super::expression::{self, StoredExprKind};
 use super::extension::PG_EXTENSION;
 use super::key_triggers;
 use super::operator::PG_OPERATOR;
+use super::operator_family::{PG_OPCLASS, PG_OPFAMILY};
 use super::relation::PG_CLASS;
 use super::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use super::views::{bound_view, own_views};
@@ -26,6 +27,7 @@ use crate::oid::derived;
 use crate::privilege::need::relations_read;
 use crate::registry::{RangeRow, Registry, extension};
 use crate::types::Datum;
+use crate::words::MemberKind;
 use crate::{Oid, Result, privilege};
 use std::collections::BTreeSet;
 
@@ -101,6 +103,9 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             rows.push(row(column(0), (PG_TYPE, derived::row_type(table.of_type), 0), 'n'));
         }
         for part in table.partitioned.iter().flat_map(|key| &key.columns) {
+            rows.extend(
+                (part.class >= Oid::FIRST_USER).then(|| row(column(0), (PG_OPCLASS, part.class, 0), 'n')),
+            );
             rows.extend(part.expr.is_none().then(|| row(column(part.column), column(0), 'i')));
         }
         of_defaults(table.oid, &table.columns, &mut rows);
@@ -257,6 +262,21 @@ fn made_of(cx: &CatalogCx<'_>, descriptor: &Descriptor) -> Vec<Row> {
                 .into_iter()
                 .for_each(|dictionary| needs((PG_TS_CONFIG, own, 0), PG_TS_DICT, dictionary, 'n'));
         }
+        Descriptor::OperatorFamily(it) => {
+            let catalog = super::operator_family::catalog_of(it);
+            if let Some(class) = it.class {
+                needs((catalog, own, 0), PG_OPFAMILY, class.family, 'a');
+                [class.input, class.storage]
+                    .into_iter()
+                    .for_each(|ty| needs((catalog, own, 0), PG_TYPE, ty, 'n'));
+            }
+            let (on_holder, on_object) = if it.class.is_some() { ('i', 'n') } else { ('a', 'a') };
+            for (listed_in, entry, member) in super::operator_family::members(it) {
+                let of_object = if member.kind == MemberKind::Operator { PG_OPERATOR } else { PG_PROC };
+                needs((listed_in, entry, 0), catalog, own, on_holder);
+                needs((listed_in, entry, 0), of_object, member.object, on_object);
+            }
+        }
         Descriptor::Operator(operator) => {
             let types = BTreeSet::from([operator.left, operator.right, operator.result]);
             types.into_iter().for_each(|ty| needs((PG_OPERATOR, own, 0), PG_TYPE, ty, 'n'));
@@ -406,6 +426,7 @@ pub(super) fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
         Descriptor::TextSearchDictionary(_) => PG_TS_DICT,
         Descriptor::EventTrigger(_) => PG_EVENT_TRIGGER,
         Descriptor::Operator(_) => PG_OPERATOR,
+        Descriptor::OperatorFamily(it) => super::operator_family::catalog_of(it),
         Descriptor::Rule(_) => PG_REWRITE,
         Descriptor::Schema(_) => PG_NAMESPACE,
         Descriptor::Extension(_) => PG_EXTENSION,

@@ -101,7 +101,8 @@ fn part_shown(names: &Names<'_>, table: &TableDescriptor, part: &IndexColumn) ->
     if ![Oid::NONE, own_collation(names.catalog, table, part)].contains(&part.collation) {
         shown += &format!(" COLLATE {}", names.collation_shown(part.collation).unwrap_or_default());
     }
-    if let Some(class) = class_name(part.class) {
+    let own = names.catalog.operator_family(part.class).map(|class| names.family_qualified(class));
+    if let Some(class) = own.or_else(|| class_name(part.class)) {
         shown += &format!(" {class}");
     }
     shown

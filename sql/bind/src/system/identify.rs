@@ -13,6 +13,7 @@ use crate::pgcatalog::depend::{PG_ATTRDEF, PG_STATISTIC_EXT};
 use crate::pgcatalog::event_trigger::PG_EVENT_TRIGGER;
 use crate::pgcatalog::extension::PG_EXTENSION;
 use crate::pgcatalog::operator::PG_OPERATOR;
+use crate::pgcatalog::operator_family::{PG_OPCLASS, PG_OPFAMILY};
 use crate::pgcatalog::relation::PG_CLASS;
 use crate::pgcatalog::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use crate::pgcatalog::types;
@@ -117,6 +118,12 @@ fn whole(names: &Names<'_>, class: Oid, object: Oid, column: i32) -> Option<Iden
                 Some(name),
                 &qualified(names.schema(schema)?, name),
             )
+        }
+        PG_OPCLASS | PG_OPFAMILY if object >= Oid::FIRST_USER => {
+            let it = names.catalog.operator_family(object)?;
+            let identity =
+                format!("{} USING {}", qualified(names.schema(it.schema)?, &it.name), it.method.name());
+            new(it.kind().word(), names.schema(it.schema), Some(&it.name), &identity)
         }
         PG_EVENT_TRIGGER => {
             let name = names.catalog.get(object)?.name();

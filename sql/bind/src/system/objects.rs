@@ -16,6 +16,7 @@ use crate::pgcatalog::event_trigger::PG_EVENT_TRIGGER;
 use crate::pgcatalog::extension::PG_EXTENSION;
 use crate::pgcatalog::index::of_access_method;
 use crate::pgcatalog::key_triggers;
+use crate::pgcatalog::operator_family::{PG_OPCLASS, PG_OPFAMILY};
 use crate::pgcatalog::relation::PG_CLASS;
 use crate::pgcatalog::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use crate::pgcatalog::updatable::{self, Triggers};
@@ -146,6 +147,9 @@ pub(super) fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) ->
         PG_CAST if object >= Oid::FIRST_USER => {
             let cast = catalog.casts().iter().find(|cast| cast.oid == object)?;
             Some(format!("cast from {} to {}", names.type_shown(cast.source), names.type_shown(cast.target)))
+        }
+        PG_OPCLASS | PG_OPFAMILY if object >= Oid::FIRST_USER => {
+            Some(names.family_described(catalog.operator_family(object)?))
         }
         PG_EVENT_TRIGGER => named("event trigger", catalog.get(object)?.name()),
         PG_STATISTIC_EXT => match statistics_name(catalog, object)? {

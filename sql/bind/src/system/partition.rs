@@ -57,6 +57,9 @@ fn satisfies_hash(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         );
         return Err(invalid(&message));
     }
+    if key.columns.iter().any(|part| part.class >= Oid::FIRST_USER) {
+        return Err(SqlError::not_built("satisfies_hash_partition with a user-defined operator class"));
+    }
     let hash = partition_hash(types.into_iter().zip(values))?;
     Ok(Datum::Bool(hash % u64::from(modulus.unsigned_abs()) == u64::from(remainder.unsigned_abs())))
 }

@@ -14,12 +14,12 @@ pub(super) const TABLE: Table = &[
     }),
     ("pg_conversion_is_visible", |cx, args| builtin_visible(cx, args, "pg_conversion")),
     ("pg_function_is_visible", function),
-    ("pg_opclass_is_visible", |cx, args| builtin_visible(cx, args, "pg_opclass")),
+    ("pg_opclass_is_visible", |cx, args| family_visible(cx, args, "pg_opclass")),
     ("pg_operator_is_visible", |cx, args| match cx.catalog.operator(oid(args, 0)?) {
         Some(own) => Ok(Datum::Bool(cx.names().operator_is_visible(own))),
         None => builtin_visible(cx, args, "pg_operator"),
     }),
-    ("pg_opfamily_is_visible", |cx, args| builtin_visible(cx, args, "pg_opfamily")),
+    ("pg_opfamily_is_visible", |cx, args| family_visible(cx, args, "pg_opfamily")),
     ("pg_statistics_obj_is_visible", |cx, args| {
         let visible = policy::statistics_visible(&cx.names(), oid(args, 0)?);
         Ok(visible.map_or(Datum::Null, Datum::Bool))
@@ -89,5 +89,12 @@ fn by_name(cx: &SystemContext<'_>, args: &[Datum], ty: Oid) -> Result<Datum> {
             SqlState::INVALID_NAME | SqlState::SYNTAX_ERROR => Err(error),
             _ => Ok(Datum::Null),
         },
+    }
+}
+
+fn family_visible(cx: &SystemContext<'_>, args: &[Datum], catalog: &'static str) -> Result<Datum> {
+    match cx.catalog.operator_family(oid(args, 0)?).filter(|own| own.kind().catalog() == catalog) {
+        Some(own) => Ok(Datum::Bool(cx.names().family_is_visible(own))),
+        None => builtin_visible(cx, args, catalog),
     }
 }

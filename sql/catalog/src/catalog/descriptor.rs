@@ -16,6 +16,7 @@ mod extension;
 mod function;
 mod index;
 mod operator;
+mod operator_family;
 mod partition;
 mod policy;
 mod rule;
@@ -42,6 +43,7 @@ pub use extension::*;
 pub use function::*;
 pub use index::*;
 pub use operator::*;
+pub use operator_family::*;
 pub use partition::*;
 pub use policy::*;
 pub use rule::*;
@@ -83,6 +85,7 @@ pub enum Descriptor {
     TextSearchConfiguration(TextSearchConfiguration),
     EventTrigger(EventTriggerDescriptor),
     Operator(OperatorDescriptor),
+    OperatorFamily(OperatorFamilyDescriptor),
     Rule(RuleDescriptor),
     #[serde(rename = "successor")]
     ShadowTable(ShadowTableDescriptor),
@@ -107,6 +110,7 @@ impl Descriptor {
             Descriptor::Extension(d) => d.oid,
             Descriptor::Builtin(d) => d.oid,
             Descriptor::TextSearchDictionary(d) => d.oid,
+            Descriptor::OperatorFamily(d) => d.oid,
             Descriptor::TextSearchConfiguration(d) => d.oid,
             Descriptor::EventTrigger(d) => d.oid,
             Descriptor::Operator(d) => d.oid,
@@ -132,6 +136,7 @@ impl Descriptor {
             Descriptor::Extension(d) => d.database,
             Descriptor::Builtin(d) => d.database,
             Descriptor::TextSearchDictionary(d) => d.database,
+            Descriptor::OperatorFamily(d) => d.database,
             Descriptor::TextSearchConfiguration(d) => d.database,
             Descriptor::EventTrigger(d) => d.database,
             Descriptor::Operator(d) => d.database,
@@ -157,6 +162,7 @@ impl Descriptor {
             Descriptor::Extension(d) => d.database = database,
             Descriptor::Builtin(d) => d.database = database,
             Descriptor::TextSearchDictionary(d) => d.database = database,
+            Descriptor::OperatorFamily(d) => d.database = database,
             Descriptor::TextSearchConfiguration(d) => d.database = database,
             Descriptor::EventTrigger(d) => d.database = database,
             Descriptor::Operator(d) => d.database = database,
@@ -185,6 +191,7 @@ impl Descriptor {
             Descriptor::Collation(d) => Some(d.schema),
             Descriptor::Saga(d) => Some(d.schema),
             Descriptor::TextSearchDictionary(d) => Some(d.schema),
+            Descriptor::OperatorFamily(d) => Some(d.schema),
             Descriptor::TextSearchConfiguration(d) => Some(d.schema),
             Descriptor::EventTrigger(_) | Descriptor::Rule(_) => None,
             Descriptor::Operator(d) => Some(d.schema),
@@ -207,6 +214,7 @@ impl Descriptor {
             Descriptor::Extension(d) => Some(&mut d.owner),
             Descriptor::Builtin(d) => Some(&mut d.owner),
             Descriptor::TextSearchDictionary(d) => Some(&mut d.owner),
+            Descriptor::OperatorFamily(d) => Some(&mut d.owner),
             Descriptor::TextSearchConfiguration(d) => Some(&mut d.owner),
             Descriptor::EventTrigger(d) => Some(&mut d.owner),
             Descriptor::Operator(d) => Some(&mut d.owner),
@@ -235,6 +243,7 @@ impl Descriptor {
             | Descriptor::ShadowTable(_)
             | Descriptor::Collation(_)
             | Descriptor::TextSearchDictionary(_)
+            | Descriptor::OperatorFamily(_)
             | Descriptor::TextSearchConfiguration(_)
             | Descriptor::EventTrigger(_)
             | Descriptor::Operator(_)
@@ -289,6 +298,7 @@ impl Descriptor {
             Descriptor::Extension(d) => &d.name,
             Descriptor::Builtin(d) => &d.name,
             Descriptor::TextSearchDictionary(d) => &d.name,
+            Descriptor::OperatorFamily(d) => &d.name,
             Descriptor::TextSearchConfiguration(d) => &d.name,
             Descriptor::EventTrigger(d) => &d.name,
             Descriptor::Operator(d) => &d.name,

@@ -127,6 +127,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { name: "changed-builtins", is_in: |object, _| matches!(object, Descriptor::Builtin(_)) },
     Feature { name: "rules", is_in: |object, _| matches!(object, Descriptor::Rule(_)) },
     Feature { name: "operators", is_in: |object, _| matches!(object, Descriptor::Operator(_)) },
+    Feature { name: "operator-families", is_in: |object, _| matches!(object, Descriptor::OperatorFamily(_)) },
     Feature { name: "event-triggers", is_in: |object, _| matches!(object, Descriptor::EventTrigger(_)) },
     Feature {
         name: "text-search-objects",
@@ -376,6 +377,9 @@ mod tests {
             fields::<CollationDescriptor>(),
             fields::<SagaDescriptor>(),
             fields::<OperatorDescriptor>(),
+            fields::<OperatorFamilyDescriptor>(),
+            fields::<OperatorClass>(),
+            fields::<FamilyMember>(),
             fields::<RuleDescriptor>(),
             fields::<EventTriggerDescriptor>(),
             fields::<TextSearchConfiguration>(),

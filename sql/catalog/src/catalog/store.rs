@@ -372,6 +372,10 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
         Descriptor::TextSearchDictionary(d) => ("text search dictionary", d.schema),
         Descriptor::EventTrigger(_) => ("event trigger", Oid::NONE),
         Descriptor::Rule(d) => ("rule", d.relation),
+        Descriptor::OperatorFamily(d) => {
+            let name = format!("{} {}", d.method.name(), d.name);
+            return Ok(name_of(d.database, d.kind().word(), d.schema, &name)?.finish());
+        }
         Descriptor::Operator(d) => {
             let name = format!("{} {} {}", d.left, d.name, d.right);
             return Ok(name_of(d.database, "operator", d.schema, &name)?.finish());

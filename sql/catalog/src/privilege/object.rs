@@ -50,6 +50,7 @@ impl<'a> Object<'a> {
             | Descriptor::ShadowTable(_)
             | Descriptor::Collation(_)
             | Descriptor::TextSearchDictionary(_)
+            | Descriptor::OperatorFamily(_)
             | Descriptor::TextSearchConfiguration(_)
             | Descriptor::EventTrigger(_)
             | Descriptor::Operator(_)

@@ -1,6 +1,6 @@
 //! DROP of the kinds of objects that users cannot create: what it names is built in, or missing.
 
-use super::names::{self, display, fold, parts};
+use super::names::{self, display, parts};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::virtual_table;
 use crate::exec::access::ExecContext;
@@ -10,9 +10,6 @@ use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 pub(super) fn drop(drop: &DropAbsent, cx: &mut ExecContext<'_>) -> Result<String> {
-    if let Some(method) = drop.method.as_ref().map(fold).filter(|method| !has("pg_am", method, cx)) {
-        return Err(undefined(format!("access method \"{method}\" does not exist")));
-    }
     for name in &drop.names {
         if let Some(missing) = names::unless_missing(why_missing(drop, name, cx), drop.if_exists, cx)? {
             names::missing(missing, drop.if_exists, cx)?;
@@ -36,8 +33,7 @@ fn why_missing(drop: &DropAbsent, name: &ObjectName, cx: &ExecContext<'_>) -> Re
     if drop.kind.catalog.is_some_and(|catalog| has(catalog, &last, cx)) {
         return Err(SqlError::not_built(format!("dropping a built-in {word}")));
     }
-    let method = drop.method.as_ref().map(|method| format!(" for access method \"{}\"", fold(method)));
-    Ok(undefined(format!("{word} \"{shown}\" does not exist{}", method.unwrap_or_default())))
+    Ok(undefined(format!("{word} \"{shown}\" does not exist")))
 }
 
 fn has(catalog: &'static str, name: &str, cx: &ExecContext<'_>) -> bool {

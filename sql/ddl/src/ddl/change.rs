@@ -365,6 +365,11 @@ pub(super) fn taken(descriptor: &Descriptor) -> SqlError {
         Descriptor::TextSearchDictionary(_) => (SqlState::DUPLICATE_OBJECT, "text search dictionary"),
         Descriptor::Rule(_) => (SqlState::DUPLICATE_OBJECT, "rule"),
         Descriptor::EventTrigger(_) => (SqlState::DUPLICATE_OBJECT, "event trigger"),
+        Descriptor::OperatorFamily(it) => {
+            let (kind, method) = (it.kind().word(), it.method.name());
+            let message = format!("{kind} \"{name}\" for access method \"{method}\" already exists");
+            return SqlError::new(SqlState::DUPLICATE_OBJECT, message);
+        }
         Descriptor::Operator(_) => {
             return SqlError::new(SqlState::DUPLICATE_FUNCTION, format!("operator {name} already exists"));
         }

@@ -4,7 +4,9 @@ use super::names::{display, fold, parts};
 use super::{
     cast, change, composite, dependency, drop, language, names, policy, role, routine, statistics, types,
 };
-use crate::catalog::{Column, Descriptor, OperatorDescriptor, Trigger, TypeDefinition};
+use crate::catalog::{
+    Column, Descriptor, OperatorDescriptor, OperatorFamilyDescriptor, Trigger, TypeDefinition,
+};
 use crate::exec::access::ExecContext;
 use crate::syntax::ddl::{CommentOn, ObjectKind};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -55,6 +57,10 @@ pub(super) async fn set(on: &CommentOn, text: Option<&String>, cx: &mut ExecCont
         CommentOn::Constraint { name, on, domain } => constraint(name, on, *domain, text, cx)?,
         CommentOn::Cast { source, target } => return cast::comment(source, target, text, cx).await,
         CommentOn::Statistics(name) => return statistics::comment(name, text, cx).await,
+        CommentOn::OperatorFamily(name) => Descriptor::OperatorFamily(OperatorFamilyDescriptor {
+            comment: text,
+            ..super::operator_family::existing(name, cx)?
+        }),
         CommentOn::Operator(signature) => Descriptor::Operator(OperatorDescriptor {
             comment: text,
             ..super::operator::existing(signature, cx)?
@@ -157,6 +163,7 @@ fn place(descriptor: &mut Descriptor) -> &mut Option<String> {
         Descriptor::Extension(d) => &mut d.comment,
         Descriptor::Builtin(d) => &mut d.comment,
         Descriptor::TextSearchDictionary(d) => &mut d.comment,
+        Descriptor::OperatorFamily(d) => &mut d.comment,
         Descriptor::TextSearchConfiguration(d) => &mut d.comment,
         Descriptor::EventTrigger(d) => &mut d.comment,
         Descriptor::Operator(d) => &mut d.comment,

@@ -8,11 +8,13 @@ mod bound;
 mod keys;
 mod message;
 mod named;
+mod operator_family;
 mod texts;
 
 use crate::catalog::sagas::SAGA_SCHEMA;
 pub(super) use bound::readers_of_column;
 pub(super) use message::{confirm, describe, kind_word, required_by};
+pub(super) use operator_family::partitioned_by;
 use texts::{of_call, of_cast, of_collation, of_extension, of_type_name};
 
 use super::partition::is_in_key;
@@ -183,6 +185,7 @@ fn dependents(
     let mut add = |object, dependency_kind| found.push((object, dependency_kind));
     keys::dependents(catalog, object, &mut add);
     if let Object::Whole(oid) = object {
+        operator_family::dependents(catalog, oid, &mut add);
         catalog.rules_of(oid).for_each(|rule| add(Object::Whole(rule.oid), DependencyKind::Part));
         if named.contains(&oid) {
             bound::of_object(catalog, oid, &mut add);

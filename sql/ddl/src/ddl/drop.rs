@@ -183,7 +183,7 @@ fn kind_of(descriptor: &Descriptor) -> ObjectKind {
         Descriptor::TextSearchConfiguration(_) => ObjectKind::TextSearchConfiguration,
         Descriptor::TextSearchDictionary(_) => ObjectKind::TextSearchDictionary,
         Descriptor::EventTrigger(_) => ObjectKind::EventTrigger,
-        Descriptor::Operator(_) => ObjectKind::Operator,
+        Descriptor::Operator(_) | Descriptor::OperatorFamily(_) => ObjectKind::Operator,
         Descriptor::Collation(_) => ObjectKind::Collation,
         Descriptor::Extension(_) | Descriptor::Builtin(_) => ObjectKind::Extension,
     }
@@ -260,6 +260,7 @@ pub(super) fn owner_of(object: &Descriptor, catalog: &CatalogSnapshot) -> Oid {
         Descriptor::TextSearchConfiguration(d) => d.owner,
         Descriptor::EventTrigger(d) => d.owner,
         Descriptor::Operator(d) => d.owner,
+        Descriptor::OperatorFamily(d) => d.owner,
         Descriptor::Index(d) => catalog.table(d.table).map_or(Oid::NONE, |t| t.owner),
         Descriptor::Rule(d) => catalog.get(d.relation).map_or(Oid::NONE, |it| owner_of(it, catalog)),
         Descriptor::Role(_) => Oid::NONE,
@@ -306,7 +307,7 @@ pub(super) async fn remove(all: Vec<Dependent>, cx: &mut ExecContext<'_>) -> Res
         }
         one(dependent.object, cx).await?;
     }
-    Ok(())
+    Box::pin(super::operator_family::forget(cx)).await
 }
 
 /// The table that an object is a part of.

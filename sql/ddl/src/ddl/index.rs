@@ -22,6 +22,7 @@ use crate::syntax::tablespace;
 use crate::table::stale_index::depends_on_version;
 use crate::table::{can_store_included, is_collated, is_searchable};
 use crate::types::TypeRef;
+use crate::words::FamilyKind;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     CreateIndex, Expr, Ident, IndexColumn as AstColumn, ObjectName, OrderBySort, Value, ValueWithSpan,
@@ -278,6 +279,11 @@ pub(super) fn index_column(
         let message = "column does not have dimensions";
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
     }
+    if let Some(class) = &column.operator_class
+        && super::operator_family::find(FamilyKind::Class, method, class, cx)?.is_some()
+    {
+        return Err(SqlError::not_built("an index with a user-defined operator class"));
+    }
     resolved.class = match &column.operator_class {
         Some(class) if method == AccessMethod::Btree => operator_class(cx, class, base)?,
         class if method != AccessMethod::Btree => other_class(cx, method, class.as_ref(), base)?,
@@ -377,7 +383,7 @@ pub(super) fn reject_type(cx: &ExecContext<'_>, table: &TableDescriptor, column:
     Ok(())
 }
 
-fn not_accepted(cx: &ExecContext<'_>, class: &str, ty: Oid) -> SqlError {
+pub(super) fn not_accepted(cx: &ExecContext<'_>, class: &str, ty: Oid) -> SqlError {
     let ty = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info }.format_type(ty, -1);
     SqlError::new(
         SqlState::DATATYPE_MISMATCH,

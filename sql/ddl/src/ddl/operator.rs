@@ -238,18 +238,20 @@ fn find(name: &OperatorName, operands: [Oid; 2], cx: &ExecContext<'_>) -> Result
     Ok(find_in(&schemas, &name.symbol, operands, cx))
 }
 
+/// A built-in or user-defined operator.
+pub(super) fn resolve(name: &OperatorName, [left, right]: [Oid; 2], cx: &ExecContext<'_>) -> Result<Oid> {
+    find(name, [left, right], cx)?.ok_or_else(|| {
+        let shown = |ty| if ty == Oid::NONE { String::new() } else { names(cx).type_shown(ty) };
+        let message = format!("{} {} {}", shown(left), written(name), shown(right));
+        SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("operator does not exist: {}", message.trim()))
+    })
+}
+
 /// The user-defined operator that a statement names.
 pub(super) fn existing(signature: &OperatorSignature, cx: &ExecContext<'_>) -> Result<OperatorDescriptor> {
     let left = signature.left.as_ref().map_or(Ok(Oid::NONE), |ty| resolve_type(cx, ty).map(|ty| ty.oid))?;
     let right = resolve_type(cx, &signature.right)?.oid;
-    let Some(found) = find(&signature.name, [left, right], cx)? else {
-        let shown = |ty| if ty == Oid::NONE { String::new() } else { names(cx).type_shown(ty) };
-        let message = format!("{} {} {}", shown(left), written(&signature.name), shown(right));
-        return Err(SqlError::new(
-            SqlState::UNDEFINED_FUNCTION,
-            format!("operator does not exist: {}", message.trim()),
-        ));
-    };
+    let found = resolve(&signature.name, [left, right], cx)?;
     cx.txn.catalog().snapshot().operator(found).cloned().ok_or_else(|| {
         let shown = names(cx).reg_output(Oid::REGOPERATOR, found).unwrap_or_default();
         SqlError::not_built(format!("changing the built-in operator {shown}"))

@@ -96,6 +96,7 @@ fn owner_without_acl(object: &Descriptor) -> Option<Oid> {
         Descriptor::Operator(it) => Some(it.owner),
         Descriptor::TextSearchConfiguration(it) => Some(it.owner),
         Descriptor::TextSearchDictionary(it) => Some(it.owner),
+        Descriptor::OperatorFamily(it) => Some(it.owner),
         Descriptor::EventTrigger(it) => Some(it.owner),
         _ => None,
     }

@@ -135,6 +135,9 @@ async fn read_by_us(definition: &DdlStatement, cx: &mut ExecContext<'_>) -> Resu
         DdlStatement::DropCast { source, target, if_exists, cascade } => {
             cast::drop(source, target, *if_exists, *cascade, cx).await.map(|()| "DROP CAST")?
         }
+        DdlStatement::OperatorFamily(name, action) => {
+            Box::pin(super::operator_family::run(name, action, cx)).await?
+        }
         DdlStatement::Operator(statement) => Box::pin(operator::run(statement, cx)).await?,
         DdlStatement::CreateEventTrigger(create) => {
             event_trigger::create(create, cx).await.map(|()| "CREATE EVENT TRIGGER")?

@@ -53,7 +53,11 @@ impl Partitionwise {
             if catalog.table(table.oid()).is_none_or(|table| table.partitioned.is_none()) {
                 return Ok(None);
             }
-            keys.of.insert(range, Partitions::of(catalog, table.oid())?);
+            let partitions = Partitions::of(catalog, table.oid())?;
+            if partitions.has_user_hash() {
+                return Ok(None);
+            }
+            keys.of.insert(range, partitions);
         }
         let groups = is_on("enable_partitionwise_aggregate") && keys.part_groups(query);
         let fits =

@@ -10,9 +10,12 @@ pub use partition_constraint::PartitionConstraint;
 
 use super::codec::position;
 use super::index::{IndexExpr, IndexSource};
-use crate::catalog::{CatalogSnapshot, IndexColumn, RangeEdge, TableDescriptor};
+use crate::catalog::{
+    CatalogSnapshot, IndexColumn, RangeEdge, TableDescriptor, domain_row, function_oid_name,
+};
 use crate::expr::{EvalContext, StoredCalls};
-use crate::functions::partition_hash;
+use crate::functions::{PARTITION_SEED, combine_hashes, typed_hash};
+use crate::registry::Registry;
 use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 use smallvec::SmallVec;
@@ -26,6 +29,9 @@ pub struct KeyPart {
     /// Of a domain its base type.
     pub ty: TypeRef,
     calls: StoredCalls,
+    /// The function of a user-defined hash class, over a row with the value.
+    hash: Option<IndexExpr>,
+    has_own_equality: bool,
 }
 
 /// The partitions directly below a partitioned table.
@@ -65,8 +71,12 @@ impl Partitions {
         self.parts.iter().map(value).collect()
     }
 
-    /// The partition that takes a key; it may have partitions itself.
-    pub fn find(&self, key: &[Datum]) -> Result<Option<Oid>> {
+    pub fn has_user_hash(&self) -> bool {
+        self.parts.iter().any(|part| part.hash.is_some())
+    }
+
+    /// The partition that takes a key; it may have partitions itself. Only a user-defined hash needs `eval`.
+    pub fn find(&self, eval: Option<&EvalContext<'_>>, key: &[Datum]) -> Result<Option<Oid>> {
         let found = match &self.bounds {
             Bounds::List { null, .. } if key[0].is_null() => *null,
             Bounds::List { values, .. } => {
@@ -81,7 +91,8 @@ impl Partitions {
                 range.map(|range| range.partition)
             }
             Bounds::Hash { moduli, partitions } => {
-                let hash = partition_hash(self.parts.iter().map(|part| part.ty.oid).zip(key))?;
+                let present = self.parts.iter().zip(key).filter(|(_, value)| !value.is_null());
+                let hash = combine_hashes(present.map(|(part, value)| part.hash(eval, value)))?;
                 let takes = |modulus: &u32| partitions.get(&(*modulus, (hash % u64::from(*modulus)) as u32));
                 moduli.iter().find_map(takes).copied()
             }
@@ -118,7 +129,29 @@ impl KeyPart {
             IndexSource::Column(_) => StoredCalls::default(),
             IndexSource::Expression(expr) => StoredCalls::of(&expr.bound, catalog),
         };
-        Ok(KeyPart { source, ty: catalog.base_type(ty), calls })
+        let ty = catalog.base_type(ty);
+        let hash = catalog.partition_hash_function(column.class).map(|function| {
+            let builtin = Registry::get().proc(function).map(|row| row.name.to_owned());
+            let name = builtin.unwrap_or_else(|| function_oid_name(function));
+            IndexExpr::new(&format!("{name}(value, {PARTITION_SEED})"), None, &domain_row(ty), catalog)
+        });
+        let has_own_equality = catalog.has_own_operators(column.class);
+        Ok(KeyPart { source, ty, calls, hash: hash.transpose()?, has_own_equality })
+    }
+
+    /// A user-defined class knows only its own type and its own equality.
+    pub fn can_prune_by(&self, compared: Oid) -> bool {
+        let is_same = compared == self.ty.oid || (compared, self.ty.oid) == (Oid::TEXT, Oid::VARCHAR);
+        self.hash.is_none() || is_same && !self.has_own_equality
+    }
+
+    fn hash(&self, eval: Option<&EvalContext<'_>>, value: &Datum) -> Result<u64> {
+        let Some(hash) = &self.hash else { return typed_hash(self.ty.oid, value, PARTITION_SEED) };
+        let eval = eval.ok_or_else(|| SqlError::internal("a user-defined hash without a context"))?;
+        match hash.compiled.eval(eval, std::slice::from_ref(value))? {
+            Datum::Int8(hash) => Ok(hash.cast_unsigned()),
+            _ => Err(SqlError::internal("the hash function of a partition key returned NULL")),
+        }
     }
 
     /// A value of a bound, from its neutral text.

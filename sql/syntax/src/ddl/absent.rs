@@ -15,14 +15,12 @@ pub struct AbsentKind {
     pub catalog: Option<&'static str>,
 }
 
-const KINDS: [AbsentKind; 14] = [
+const KINDS: [AbsentKind; 12] = [
     kind(&["access", "method"], "access method", Some("pg_am")),
     kind(&["conversion"], "conversion", Some("pg_conversion")),
     kind(&["foreign", "data", "wrapper"], "foreign-data wrapper", None),
     kind(&["foreign", "table"], "foreign table", None),
     kind(&["language"], "language", Some("pg_language")),
-    kind(&["operator", "class"], "operator class", Some("pg_opclass")),
-    kind(&["operator", "family"], "operator family", Some("pg_opfamily")),
     kind(&["publication"], "publication", None),
     kind(&["server"], "server", None),
     kind(&["subscription"], "subscription", None),
@@ -53,8 +51,6 @@ pub struct DropAbsent {
     pub kind: &'static AbsentKind,
     pub if_exists: bool,
     pub names: Vec<ObjectName>,
-    /// The access method of an operator class or family.
-    pub method: Option<Ident>,
 }
 
 fn take_kind(c: &mut Cursor<'_>) -> Option<&'static AbsentKind> {
@@ -82,12 +78,8 @@ pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         _ => {}
     }
     let names = c.list(Cursor::object_name)?;
-    let method = match kind.words {
-        ["operator", _] => Some(c.expect(&["using"]).and_then(|()| c.ident())?),
-        _ => None,
-    };
     c.cascade();
-    Ok(Some(DdlStatement::DropAbsent(DropAbsent { kind, if_exists, names, method })))
+    Ok(Some(DdlStatement::DropAbsent(DropAbsent { kind, if_exists, names })))
 }
 
 /// 0A000 if one of these kinds follows the command's first word.

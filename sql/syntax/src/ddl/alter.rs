@@ -33,6 +33,9 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         return Ok(Some(DdlStatement::LargeObject { number, change }));
     }
     super::absent::reject(c, "ALTER")?;
+    if let Some(kind) = super::operator_family::kind(c) {
+        return super::operator_family::alter(c, kind).map(Some);
+    }
     if c.take(&["operator"]) {
         return super::operator::alter(c).map(Some);
     }

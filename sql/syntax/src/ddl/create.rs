@@ -90,6 +90,8 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         Some(parameters::collation(c)?)
     } else if let Some(definition) = super::absent::create_language(c, or_replace)? {
         Some(definition)
+    } else if let Some(kind) = super::operator_family::kind(c) {
+        Some(super::operator_family::create(c, kind)?)
     } else {
         super::absent::reject(c, "CREATE")?;
         if c.take(&["operator"]) {

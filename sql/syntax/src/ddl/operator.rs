@@ -35,7 +35,7 @@ pub enum OperatorStatement {
 }
 
 /// `+` or `schema.+`.
-fn name(c: &mut Cursor<'_>) -> Result<OperatorName> {
+pub(super) fn name(c: &mut Cursor<'_>) -> Result<OperatorName> {
     let schema = matches!(c.peek(), Some(Token::Word(_))).then(|| c.ident()).transpose()?;
     if schema.is_some() {
         c.expect_token(&Token::Period)?;

@@ -2,7 +2,7 @@
 
 use super::Names;
 use crate::Oid;
-use crate::catalog::OperatorDescriptor;
+use crate::catalog::{OperatorDescriptor, OperatorFamilyDescriptor};
 use crate::quote::quote_identifier;
 use crate::registry::Registry;
 
@@ -30,6 +30,21 @@ impl Names<'_> {
 
     pub(crate) fn operator_is_visible(&self, operator: &OperatorDescriptor) -> bool {
         self.operators_in(&self.path(), &operator.name).iter().any(|(found, _)| *found == operator.oid)
+    }
+
+    pub(crate) fn family_is_visible(&self, it: &OperatorFamilyDescriptor) -> bool {
+        let found = self.catalog.operator_family_in(&self.path(), it.kind(), it.method, &it.name);
+        found.is_some_and(|found| found.oid == it.oid)
+    }
+
+    pub(crate) fn family_qualified(&self, it: &OperatorFamilyDescriptor) -> String {
+        let schema = self.schema(it.schema).filter(|_| !self.family_is_visible(it));
+        schema.into_iter().chain([&*it.name]).map(quote_identifier).collect::<Vec<_>>().join(".")
+    }
+
+    /// An operator family or class as messages name it.
+    pub fn family_described(&self, it: &OperatorFamilyDescriptor) -> String {
+        format!("{} {} for access method {}", it.kind().word(), self.family_qualified(it), it.method.name())
     }
 
     pub(crate) fn operator_qualified(&self, operator: &OperatorDescriptor) -> String {

@@ -57,6 +57,7 @@ pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
                     names.reg_output(Oid::REGDICTIONARY, oid).unwrap_or_default()
                 )
             }
+            Some(Descriptor::OperatorFamily(it)) => names.family_described(it),
             Some(Descriptor::Saga(saga)) => format!("saga {}", names.saga_qualified(saga)),
             Some(Descriptor::Collation(_)) => {
                 format!("collation {}", names.collation_shown(oid).unwrap_or_default())
@@ -137,6 +138,7 @@ pub(in crate::ddl) fn kind_word(descriptor: &Descriptor) -> &'static str {
         Descriptor::TextSearchDictionary(_) => "text search dictionary",
         Descriptor::EventTrigger(_) => "event trigger",
         Descriptor::Operator(_) => "operator",
+        Descriptor::OperatorFamily(it) => it.kind().word(),
         Descriptor::Rule(_) => "rule",
         Descriptor::Collation(_) => "collation",
         Descriptor::Extension(_) => "extension",

@@ -3,14 +3,14 @@
 use crate::Oid;
 use crate::catalog::Descriptor;
 use crate::ddl::names::{self, fold};
-use crate::ddl::{cast, drop, operator, role, routine, rule, statistics};
+use crate::ddl::{cast, drop, operator, operator_family, role, routine, rule, statistics};
 use crate::exec::access::ExecContext;
 use crate::info::event::ObjectAddress;
 use crate::pgcatalog::address::{Part, PartKind, parts};
 use crate::syntax::access::AccessStatement;
 use crate::syntax::ddl::{
-    AlterAction, CommentOn, ObjectKind, OperatorSignature, OperatorStatement, RoutineKind, RoutineName,
-    RuleName,
+    AlterAction, CommentOn, FamilyName, ObjectKind, OperatorSignature, OperatorStatement, RoutineKind,
+    RoutineName, RuleName,
 };
 use crate::syntax::{Body, DdlStatement};
 use sqlparser::ast::{DataType, Ident, ObjectName};
@@ -68,6 +68,7 @@ impl Subjects<'_, '_> {
                     _ => self.whole(of),
                 })
             }
+            S::OperatorFamily(name, _) => self.operator_family(name),
             S::Comment { on, .. } => self.commented(on),
             S::AlterRoutine { kind, name, .. } => self.routine(*kind, name),
             S::CreateTrigger(create) => self.on_relation(PartKind::Trigger, &create.name, &create.table),
@@ -103,6 +104,7 @@ impl Subjects<'_, '_> {
             CommentOn::Rule(rule) => self.rule(rule),
             CommentOn::Cast { source, target } => self.cast(source, target),
             CommentOn::Statistics(name) => self.statistics(name),
+            CommentOn::OperatorFamily(name) => self.operator_family(name),
             CommentOn::Operator(signature) => self.operator(signature),
         }
     }
@@ -168,6 +170,10 @@ impl Subjects<'_, '_> {
 
     fn operator(&self, signature: &OperatorSignature) -> Option<ObjectAddress> {
         self.whole(operator::existing(signature, self.0).ok()?.oid)
+    }
+
+    fn operator_family(&self, name: &FamilyName) -> Option<ObjectAddress> {
+        self.whole(operator_family::existing(name, self.0).ok()?.oid)
     }
 
     fn statistics(&self, name: &ObjectName) -> Option<ObjectAddress> {

@@ -108,6 +108,7 @@ fn of_definition(definition: &DdlStatement, text: &str) -> Option<String> {
             OperatorStatement::Alter(..) | OperatorStatement::Set(..) => "ALTER OPERATOR",
             OperatorStatement::Drop { .. } => "DROP OPERATOR",
         },
+        S::OperatorFamily(name, action) => action.tag(name.kind),
         S::CreateExtension(_) => "CREATE EXTENSION",
         S::CreateFunction(create) if create.is_procedure => "CREATE PROCEDURE",
         S::CreateFunction(_) => "CREATE FUNCTION",

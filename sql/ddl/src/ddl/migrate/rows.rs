@@ -21,7 +21,7 @@ pub(in crate::ddl) fn partition_of(
     eval: &EvalContext<'_>,
     row: &[Datum],
 ) -> Result<Oid> {
-    let found = partitions.find(&partitions.key_of(eval, row)?)?;
+    let found = partitions.find(None, &partitions.key_of(eval, row)?)?;
     found.ok_or_else(|| SqlError::internal("a row has lost its partition"))
 }
 
@@ -43,7 +43,7 @@ pub(super) async fn has_strays(
         cx.cancel.check()?;
         for (key, row) in block.iter() {
             codec.decode(key, row, &wanted, &mut values)?;
-            if partitions.find(&partitions.key_of(&eval, &values)?)?.is_none() {
+            if partitions.find(None, &partitions.key_of(&eval, &values)?)?.is_none() {
                 return Ok(true);
             }
         }

@@ -186,7 +186,9 @@ fn first_taken(
             Some(text) => partitions.parts[0].value(text, cx.txn.catalog().snapshot())?,
             None => Datum::Null,
         };
-        if let Some(other) = partitions.find(&[value])?.filter(|other| Some(*other) != partitions.default) {
+        if let Some(other) =
+            partitions.find(None, &[value])?.filter(|other| Some(*other) != partitions.default)
+        {
             return Ok(Some((other, at)));
         }
     }

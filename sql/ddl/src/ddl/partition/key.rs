@@ -2,12 +2,14 @@
 
 use super::invalid;
 use crate::bind::{Names, bind_stored_expr, output_type, system_column_number};
-use crate::catalog::builtin::all_rows;
 use crate::catalog::{
-    AccessMethod, CatalogSnapshot, IndexColumn, PartitionKey, PartitionStrategy, TableDescriptor,
+    AccessMethod, CatalogSnapshot, IndexColumn, OperatorFamilyDescriptor, PartitionKey, PartitionStrategy,
+    TableDescriptor,
 };
 use crate::ddl::binding::{self, ExprSite, check_place};
+use crate::ddl::index::not_accepted;
 use crate::ddl::names::{fold, parts};
+use crate::ddl::operator_family;
 use crate::ddl::partition_tree::rejected;
 use crate::ddl::stored::{StoredText, granted_text};
 use crate::ddl::volatility::stored_may_change;
@@ -15,9 +17,11 @@ use crate::exec::access::ExecContext;
 use crate::functions::is_hashable;
 use crate::pgcatalog::expression::columns_read;
 use crate::pgcatalog::{class_for, class_of};
+use crate::registry::Registry;
 use crate::syntax::ddl::{KeyElement, PartitionBy};
 use crate::table::storable;
-use crate::types::{Datum, TypeRef, format_type};
+use crate::types::{TypeRef, format_type};
+use crate::words::FamilyKind;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, Value, ValueWithSpan};
 
@@ -87,7 +91,7 @@ fn key_part(
             Err(SqlError::not_built("ranges of texts that are sorted by a linguistic collation")
                 .with_hint("Write COLLATE \"C\" behind the column of the key."))
         }
-        PartitionStrategy::Hash if !is_hashable(base.oid) => {
+        PartitionStrategy::Hash if !is_hashable(base.oid) && part.class < Oid::FIRST_USER => {
             let ty =
                 Names { catalog: cx.txn.catalog().snapshot(), session: cx.info }.format_type(base.oid, -1);
             Err(SqlError::not_built(format!("PARTITION BY HASH of type {ty}"))
@@ -171,6 +175,11 @@ fn operator_class(
     let default = class_for(catalog, method, ty, None).or_else(|| class_of(catalog, method, part, table));
     let (shown, method_name) = (Names { catalog, session: cx.info }.format_type(declared, -1), method.name());
     let undefined = |message: String| SqlError::new(SqlState::UNDEFINED_OBJECT, message);
+    if let Some(name) = &element.class
+        && let Some(class) = operator_family::find(FamilyKind::Class, method, name, cx)?
+    {
+        return user_class(cx, &class, ty);
+    }
     let Some(name) = element.class.as_ref().map(parts).transpose()?.and_then(|mut name| name.pop()) else {
         return default.map(|_| Oid::NONE).ok_or_else(|| {
             undefined(format!("data type {shown} has no default operator class for access method \"{method_name}\""))
@@ -182,9 +191,6 @@ fn operator_class(
     match class_for(catalog, method, ty, Some(&name)) {
         found if found.is_some() && found == default => Ok(Oid::NONE),
         Some(found) if name.ends_with("_pattern_ops") || name == "varchar_ops" => Ok(found),
-        None if !has_class(method, &name) => Err(undefined(format!(
-            "operator class \"{name}\" does not exist for access method \"{method_name}\""
-        ))),
         _ => {
             Err(SqlError::not_built(format!("operator class \"{name}\" for type {shown} in a partition key"))
                 .with_hint("Leave the operator class out."))
@@ -192,11 +198,22 @@ fn operator_class(
     }
 }
 
-fn has_class(method: AccessMethod, name: &str) -> bool {
-    all_rows("pg_opclass").iter().any(|row| {
-        matches!(row[1], Datum::Oid(own) if own == method.oid())
-            && matches!(&row[2], Datum::Text(own) if own == name)
-    })
+/// A hash class brings its own function. A B-tree class must sort as the default one does.
+fn user_class(cx: &ExecContext<'_>, class: &OperatorFamilyDescriptor, ty: Oid) -> Result<Oid> {
+    let (catalog, name) = (cx.txn.catalog().snapshot(), &class.name);
+    let input = class.class.map_or(Oid::NONE, |class| class.input);
+    if input != catalog.class_type(ty) && !Registry::get().binary_coercible(ty, input) {
+        return Err(not_accepted(cx, name, ty));
+    }
+    match class.method {
+        AccessMethod::Hash if catalog.partition_hash_function(class.oid).is_none() => Err(invalid(format!(
+            "operator class \"{name}\" of access method hash is missing support function 2"
+        ))),
+        AccessMethod::Btree if input != ty || catalog.has_own_operators(class.oid) => {
+            Err(SqlError::not_built(format!("the order of operator class \"{name}\" in a partition key")))
+        }
+        _ => Ok(class.oid),
+    }
 }
 
 /// Whether a table's partition key reads a column.

@@ -64,6 +64,12 @@ impl Counterparts<'_> {
             Descriptor::TextSearchDictionary(_) => {
                 schema.and_then(|schema| here.text_search_in(TextSearchKind::Dictionary, schema, name))
             }
+            Descriptor::OperatorFamily(old) => {
+                let hash =
+                    then.partition_hash_function(oid).map(|function| self.find(function)).transpose()?;
+                let found = here.operator_family_in(schema.as_slice(), old.kind(), old.method, name);
+                found.map(|it| it.oid).filter(|class| here.partition_hash_function(*class) == hash)
+            }
             Descriptor::Operator(old) => {
                 let wanted = (schema, self.find(old.left)?, self.find(old.right)?, self.find(old.function)?);
                 let is_same =
@@ -180,6 +186,7 @@ impl Counterparts<'_> {
             Descriptor::Function(_) => "function",
             Descriptor::Collation(_) => "collation",
             Descriptor::Operator(_) => "operator",
+            Descriptor::OperatorFamily(it) => it.kind().word(),
             Descriptor::TextSearchConfiguration(_) => "text search configuration",
             Descriptor::TextSearchDictionary(_) => "text search dictionary",
             Descriptor::Sequence(_) => "sequence",

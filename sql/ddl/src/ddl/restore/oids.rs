@@ -78,6 +78,11 @@ impl Visitor<'_> {
                 self.all([&mut it.oid, &mut it.schema, &mut it.left, &mut it.right, &mut it.result]);
                 self.all([&mut it.function, &mut it.commutator, &mut it.negator]);
             }
+            Descriptor::OperatorFamily(it) => {
+                self.all([&mut it.oid, &mut it.schema]);
+                self.all(it.class.iter_mut().flat_map(|it| [&mut it.family, &mut it.input, &mut it.storage]));
+                self.all(it.members.iter_mut().flat_map(|it| it.types.iter_mut().chain([&mut it.object])));
+            }
             Descriptor::Rule(it) => {
                 self.all([&mut it.oid, &mut it.relation]);
                 it.queries.iter_mut().for_each(|query| self.query(query));

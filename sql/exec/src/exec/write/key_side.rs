@@ -72,6 +72,9 @@ fn candidates(
     key: &[&Datum],
 ) -> Result<Candidates> {
     let partitions = Partitions::of(catalog, table.oid)?;
+    if partitions.has_user_hash() {
+        return Ok(Candidates::All);
+    }
     let columns = table.partitioned.iter().flat_map(|key| &key.columns);
     let mut values: SmallVec<[Datum; 2]> = SmallVec::new();
     for (column, part) in columns.zip(&partitions.parts) {
@@ -81,7 +84,7 @@ fn candidates(
         let Some(value) = as_key(key[at], part.ty.oid) else { return Ok(Candidates::Only(None)) };
         values.push(value);
     }
-    partitions.find(&values).map(Candidates::Only)
+    partitions.find(None, &values).map(Candidates::Only)
 }
 
 /// The leaf that has the referenced row, if any has. A unique key has the columns of all partition keys.

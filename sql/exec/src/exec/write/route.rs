@@ -191,7 +191,7 @@ fn step(
     row: &[Datum],
 ) -> Result<Oid> {
     let key = partitions.key_of(eval, row)?;
-    partitions.find(&key)?.ok_or_else(|| no_partition(table, partitions, eval, &key))
+    partitions.find(Some(eval), &key)?.ok_or_else(|| no_partition(table, partitions, eval, &key))
 }
 
 fn no_partition(

@@ -116,18 +116,23 @@ impl Level {
             }
             Test::Null { operand, is_null } => match (self.parts[*operand], is_null) {
                 (None, _) => Ok(self.slots.all()),
-                (Some(part), true) => self.equal(part, Datum::Null, known),
+                (Some(part), true) => self.equal(part, Datum::Null, known, eval),
                 (Some(part), false) => Ok(self.present(part, known)),
             },
             Test::Compare { operand, op, value, ty } => {
                 let Some(part) = self.parts[*operand] else { return Ok(self.slots.all()) };
-                match (scaled(value, *ty, self.key()[part].ty.oid, eval), op) {
-                    (Some(Scaled::Exact(value)), Op::Eq) => self.equal(part, value, known),
+                match (self.scaled(part, value, *ty, eval), op) {
+                    (Some(Scaled::Exact(value)), Op::Eq) => self.equal(part, value, known, eval),
                     (Some(value), _) => Ok(self.compared(part, *op, value, known)),
                     (None, _) => Ok(self.present(part, known)),
                 }
             }
         }
+    }
+
+    fn scaled(&self, part: usize, value: &Datum, ty: Oid, eval: &EvalContext<'_>) -> Option<Scaled> {
+        let part = &self.key()[part];
+        scaled(value, ty, part.ty.oid, eval).filter(|_| part.can_prune_by(ty))
     }
 
     /// Notes what a test says of single parts.
@@ -137,8 +142,7 @@ impl Level {
             Test::Any(_) => return,
             Test::Null { operand, is_null: true } => (operand, Known::Is(Datum::Null)),
             Test::Compare { operand, op: Op::Eq, value, ty } => {
-                match self.parts[*operand].and_then(|part| scaled(value, *ty, self.key()[part].ty.oid, eval))
-                {
+                match self.parts[*operand].and_then(|part| self.scaled(part, value, *ty, eval)) {
                     Some(Scaled::Exact(value)) => (operand, Known::Is(value)),
                     _ => (operand, Known::Present),
                 }
@@ -157,7 +161,7 @@ impl Level {
     }
 
     /// Where a part has a value, or is null.
-    fn equal(&self, part: usize, value: Datum, known: &[Known]) -> Result<SlotSet> {
+    fn equal(&self, part: usize, value: Datum, known: &[Known], eval: &EvalContext<'_>) -> Result<SlotSet> {
         let of = |(at, known): (usize, &Known)| match known {
             _ if at == part => Some(value.clone()),
             Known::Is(value) => Some(value.clone()),
@@ -165,7 +169,7 @@ impl Level {
         };
         let key: KeyValues = known.iter().enumerate().map_while(of).collect();
         Ok(match self.is_hashed() {
-            true if key.len() == known.len() => self.slots.hashed(&key)?,
+            true if key.len() == known.len() => self.slots.hashed(eval, &key)?,
             true => self.slots.all(),
             false if value.is_null() || key.iter().any(Datum::is_null) => self.slots.null(),
             false => self.or_null(self.slots.between((&key, Side::Before), (&key, Side::After)), part, known),

@@ -4,6 +4,7 @@
 //! `2n + 1` has the keys with a null. Under HASH each partition is a slot.
 
 use crate::catalog::{CatalogSnapshot, RangeEdge};
+use crate::expr::EvalContext;
 use crate::table::{Bounds, KeyRange, Partitions};
 use crate::types::{self, Datum};
 use crate::{Oid, Result};
@@ -88,8 +89,8 @@ impl Slots {
     }
 
     /// Under HASH: the slot of a whole key.
-    pub(super) fn hashed(&self, key: &[Datum]) -> Result<SlotSet> {
-        let place = self.partitions.find(key)?.and_then(|partition| self.places.get(&partition));
+    pub(super) fn hashed(&self, eval: &EvalContext<'_>, key: &[Datum]) -> Result<SlotSet> {
+        let place = self.partitions.find(Some(eval), key)?.and_then(|partition| self.places.get(&partition));
         Ok(place.map_or_else(SlotSet::default, |place| SlotSet::of(*place..place + 1)))
     }
 

@@ -46,7 +46,7 @@ impl PartitionConstraint {
                 true => partitions.key_of(eval, row)?,
                 false => partitions.key_of(eval, &columns.up(row))?,
             };
-            if partitions.find(&key)? != Some(*own) {
+            if partitions.find(Some(eval), &key)? != Some(*own) {
                 return Ok(false);
             }
         }
