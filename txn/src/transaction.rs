@@ -165,7 +165,8 @@ impl Transaction {
 
     /// From now on the transaction is read only or not; writes that are buffered already stay.
     pub fn set_access(&mut self, access: Access) {
-        self.options.access = access;
+        // Earlier writes still have to commit, with their reads validated.
+        self.options.access = if self.has_writes() { Access::ReadWrite } else { access };
     }
 
     /// The isolation level, as long as no statement has begun: afterwards nothing changes.

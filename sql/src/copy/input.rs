@@ -59,7 +59,7 @@ impl CopyIn {
         if self.begun {
             return Ok(());
         }
-        cx.txn.write(cx.node, "COPY FROM")?;
+        cx.txn.write_table(cx.node, &modify_of(&self.plan)?.codec.table, "COPY FROM")?;
         constraint::pin_schema(&self.plan.plan, modify_of(&self.plan)?, cx).await?;
         self.begun = true;
         Ok(())

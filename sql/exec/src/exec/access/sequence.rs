@@ -67,7 +67,7 @@ pub(crate) async fn fetch_for_row(
         if sequences[..at].contains(sequence) {
             continue;
         }
-        check_access(cx, "nextval")?;
+        check_access(cx, *sequence, "nextval")?;
         let wanted = sequences.iter().filter(|call| *call == sequence).count();
         let missing = wanted.saturating_sub(cx.info.sequences.fetched(*sequence));
         // Boxed: most rows call no sequence, and every caller's future would be as large.
@@ -144,7 +144,7 @@ pub(crate) async fn fetch(
 /// Stores what the statement's calls of `setval` set.
 pub async fn store_set(cx: &ExecContext<'_>) -> Result<()> {
     for (sequence, state) in cx.info.sequences.take_unstored() {
-        check_access(cx, "setval")?;
+        check_access(cx, sequence, "setval")?;
         let catalog = cx.txn.catalog().snapshot();
         let descriptor = Box::pin(lock(cx.node, cx.info, catalog, sequence_of(catalog, sequence)?)).await?;
         cx.txn.sequence_batches.forget(&descriptor);
@@ -153,11 +153,15 @@ pub async fn store_set(cx: &ExecContext<'_>) -> Result<()> {
     Ok(())
 }
 
-fn check_access(cx: &ExecContext<'_>, function: &str) -> Result<()> {
-    if cx.txn.options().access == Access::ReadOnly {
+fn check_access(cx: &ExecContext<'_>, sequence: Oid, function: &str) -> Result<()> {
+    if cx.txn.options().access == Access::ReadOnly && !is_temporary(cx.txn.catalog().snapshot(), sequence) {
         return Err(read_only(function));
     }
     Ok(())
+}
+
+pub(crate) fn is_temporary(catalog: &CatalogSnapshot, sequence: Oid) -> bool {
+    catalog.sequence(sequence).is_some_and(|it| it.temporary)
 }
 
 /// Reports 25006 for a function that changes a sequence.

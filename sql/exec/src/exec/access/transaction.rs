@@ -8,7 +8,7 @@ use super::large_object::{OpenObjects, Since};
 use super::newest::Restart;
 use super::sequence_batches::SequenceBatches;
 use crate::catalog::store::{descriptor_key, name_key};
-use crate::catalog::{CatalogSnapshot, TxnCatalog};
+use crate::catalog::{CatalogSnapshot, Persistence, TableDescriptor, TxnCatalog};
 use crate::info::locks::SessionLocks;
 use crate::log::audit::{Audit, Outcome};
 use crate::node::SqlNode;
@@ -282,6 +282,18 @@ impl TxnHandle {
     /// The transaction for a write; rejects in a read-only one.
     pub fn write(&mut self, node: &SqlNode, command: &str) -> Result<&mut Transaction> {
         self.check_writable(format_args!("{command}"))?;
+        self.open_tagged(node)
+    }
+
+    /// As `write`, for the rows of a table. A read-only transaction may write a temporary one, unless it reads the past.
+    pub fn write_table(&mut self, node: &SqlNode, table: &TableDescriptor, command: &str) -> Result<()> {
+        if table.persistence != Persistence::Temporary || self.catalog().snapshot().as_of.is_some() {
+            return self.write(node, command).map(drop);
+        }
+        self.open_tagged(node).map(|txn| txn.set_access(Access::ReadWrite))
+    }
+
+    fn open_tagged(&mut self, node: &SqlNode) -> Result<&mut Transaction> {
         let xid = self.locks.identity.assign(&node.xids)?;
         let txn = self.open(node);
         txn.set_tag(xid);

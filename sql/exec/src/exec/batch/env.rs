@@ -107,7 +107,7 @@ impl QueryEnv {
     /// Fetches the value for one call of `nextval`. The more `earlier_calls` the sequence has had, the more values are reserved
     /// at once: each reservation is a commit.
     pub(super) async fn fetch_sequence(&self, oid: Oid, earlier_calls: i64) -> Result<()> {
-        if !self.session.writable {
+        if !self.session.writable && !sequence::is_temporary(&self.catalog, oid) {
             return Err(sequence::read_only("nextval"));
         }
         if self.info.sequences.fetched(oid) > 0 {

@@ -153,7 +153,7 @@ async fn prepare(
     params: &[Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<Option<Vec<Datum>>> {
-    cx.txn.write(cx.node, modify.command())?;
+    cx.txn.write_table(cx.node, &modify.codec.table, modify.command())?;
     constraint::pin_schema(plan, modify, cx).await?;
     let Some(first) = &modify.first else { return Ok(None) };
     Box::pin(first::evaluate(first, plan, params, cx)).await.map(Some)
