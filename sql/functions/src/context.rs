@@ -26,6 +26,9 @@ pub trait Caller: TypeLookup {
     /// Changes a setting for the session, when the statement ends.
     fn set(&self, name: &str, value: String);
 
+    /// Sends a NOTICE to the client, if there is one.
+    fn notice(&self, _message: String) {}
+
     /// The session's generator.
     fn random(&self) -> &Random;
 

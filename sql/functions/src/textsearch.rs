@@ -138,7 +138,23 @@ fn joined(config: &Config, value: &str, prefix: bool, weights: u8, phrase: bool)
 fn to_query(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (config, value) = configured(cx, args)?;
     let mut reading = |word: &str, prefix, weights| joined(&config, word, prefix, weights, true);
-    Ok(datum(&parse(value, &mut reading)?))
+    Ok(finished(cx, value, parse(value, &mut reading)?))
+}
+
+fn of_words(cx: &KernelContext<'_>, args: &[Datum], is_phrase: bool) -> Result<Datum> {
+    let (config, value) = configured(cx, args)?;
+    Ok(finished(cx, value, joined(&config, value, false, 0, is_phrase)?))
+}
+
+/// An empty query comes with a notice.
+fn finished(cx: &KernelContext<'_>, text: &str, query: Option<Query>) -> Datum {
+    if query.is_none() {
+        cx.caller.notice(match text {
+            "" => "text-search query doesn't contain lexemes: \"\"".to_owned(),
+            _ => "text-search query contains only stop words or doesn't contain lexemes, ignored".to_owned(),
+        });
+    }
+    datum(&query)
 }
 
 /// A search engine's notation: quotes for phrases, `or`, and `-` for not. Only too long a text is an error.
@@ -162,7 +178,7 @@ fn websearch(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
             }
         };
         if part.is_empty() && after.is_empty() {
-            return Ok(datum(&or(all, group)));
+            return Ok(finished(cx, value, or(all, group)));
         }
         let plain = !rest.starts_with('"');
         rest = after;
@@ -407,22 +423,10 @@ pub(crate) const TABLE: Table = &[
     ("jsonb_to_tsvector_byid", |cx, args| json::to_vector(cx, args, true)),
     ("to_tsquery", to_query),
     ("to_tsquery_byid", to_query),
-    ("plainto_tsquery", |cx, args| {
-        let (config, value) = configured(cx, args)?;
-        Ok(datum(&joined(&config, value, false, 0, false)?))
-    }),
-    ("plainto_tsquery_byid", |cx, args| {
-        let (config, value) = configured(cx, args)?;
-        Ok(datum(&joined(&config, value, false, 0, false)?))
-    }),
-    ("phraseto_tsquery", |cx, args| {
-        let (config, value) = configured(cx, args)?;
-        Ok(datum(&joined(&config, value, false, 0, true)?))
-    }),
-    ("phraseto_tsquery_byid", |cx, args| {
-        let (config, value) = configured(cx, args)?;
-        Ok(datum(&joined(&config, value, false, 0, true)?))
-    }),
+    ("plainto_tsquery", |cx, args| of_words(cx, args, false)),
+    ("plainto_tsquery_byid", |cx, args| of_words(cx, args, false)),
+    ("phraseto_tsquery", |cx, args| of_words(cx, args, true)),
+    ("phraseto_tsquery_byid", |cx, args| of_words(cx, args, true)),
     ("websearch_to_tsquery", websearch),
     ("websearch_to_tsquery_byid", websearch),
     ("get_current_ts_config", |cx, _| current_config(cx)),

@@ -117,6 +117,13 @@ impl Effects {
         self.has_notices.store(true, Ordering::Release);
     }
 
+    /// For a built-in function, which may run for every row where PostgreSQL folds it to a constant.
+    pub fn add_notice_once(&self, notice: Notice) {
+        if self.notices.lock().last().is_none_or(|last| last.error.message() != notice.error.message()) {
+            self.add_notice(notice);
+        }
+    }
+
     pub fn take_notices(&self, into: &mut Vec<Notice>) {
         if self.has_notices.load(Ordering::Acquire) {
             let mut notices = self.notices.lock();

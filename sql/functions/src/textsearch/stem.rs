@@ -2,7 +2,7 @@
 //!
 //! The stemmers are those of the Snowball project (snowballstem.org, BSD-3-Clause), through `rust-stemmers`. The stop
 //! words are NLTK's stopwords corpus, which NLTK took from PostgreSQL, through `stop-words` (MIT OR Apache-2.0).
-//! Results are stored in tsvectors and indexes, so they must never change.
+//! Results are stored in tsvectors and indexes, so a change needs a version in `table::stale_index`.
 
 use rust_stemmers::{Algorithm, Stemmer};
 use rustc_hash::FxHashSet;
@@ -84,11 +84,7 @@ impl Language {
     }
 
     pub(super) fn stem_of(&self, word: &str) -> String {
-        let is_stemmed = match self.algorithm {
-            // This differs from PostgreSQL, but stored English lexemes depend on it.
-            Algorithm::English => word.is_ascii(),
-            _ => word.len() <= MAX_STEMMED_BYTES,
-        };
+        let is_stemmed = word.len() <= MAX_STEMMED_BYTES;
         // PostgreSQL's newer Snowball treats the two Russian spellings as one.
         let folded = (is_stemmed && self.algorithm == Algorithm::Russian).then(|| word.replace('ё', "е"));
         let word = folded.as_deref().unwrap_or(word);
@@ -119,7 +115,7 @@ mod tests {
 
     #[test]
     fn english_lexemes_match_those_in_stored_indexes() {
-        assert_eq!(english("cafés").as_deref(), Some("cafés"));
+        assert_eq!(english("cafés").as_deref(), Some("café"));
         assert_eq!(Language::named("english").unwrap().load_stop_words().len(), 127);
     }
 

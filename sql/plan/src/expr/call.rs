@@ -5,6 +5,7 @@ use super::routine::{BoundSql, Calls, Rows};
 use crate::bind::Names;
 use crate::cancel::CancelToken;
 use crate::catalog::CatalogSnapshot;
+use crate::error::Notice;
 use crate::expr::EvalContext;
 use crate::functions::Caller;
 use crate::functions::KernelContext;
@@ -16,7 +17,7 @@ use crate::syntax::Fragment;
 use crate::types::format::OutputFormat;
 use crate::types::locale::{Collation, Ctype};
 use crate::types::{Datum, EnumLabels, Io, RowShape, TypeLookup, TypeRef};
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// What a call may know beside its arguments.
@@ -136,6 +137,11 @@ impl Caller for CallContext<'_> {
 
     fn setting(&self, name: &str) -> Option<&str> {
         self.session.settings.get(name).map(String::as_str)
+    }
+
+    fn notice(&self, message: String) {
+        let error = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
+        self.session.effects.add_notice_once(Notice { severity: "NOTICE", error });
     }
 
     fn set(&self, name: &str, value: String) {

@@ -34,8 +34,7 @@ pub fn depends_on_version(
         }
         // The binder passes a collation to a function as a cast.
         ExprKind::Cast { .. } => has_own_locale(e.ty.collation),
-        // No release with another text search parser has written GIN entries.
-        ExprKind::Call { function, .. } if !index.inverted => {
+        ExprKind::Call { function, .. } => {
             Registry::get().proc(*function).is_some_and(|row| row.name.ends_with("to_tsvector"))
         }
         _ => false,
