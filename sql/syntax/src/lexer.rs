@@ -203,6 +203,9 @@ impl<'a> Lexer<'a> {
             let Some(&byte) = self.bytes.get(self.at) else {
                 return Err(self.unterminated("unterminated quoted string", start));
             };
+            if surrogate.is_some() && !matches!((byte, self.peek(1)), (b'\\', b'u' | b'U')) {
+                return Err(unpaired(self.at));
+            }
             match byte {
                 b'\'' if self.peek(1) == b'\'' => {
                     value.push(b'\'');
@@ -353,9 +356,12 @@ impl<'a> Lexer<'a> {
             let quote_at = self.at;
             self.at += 1;
             let given = self.quoted(quote_at, false)?;
-            escape = given.chars().next().filter(|_| given.chars().count() == 1).ok_or_else(|| {
-                SqlError::new(SqlState::SYNTAX_ERROR, "invalid Unicode escape character").at(quote_at)
-            })?;
+            let can_escape =
+                |c: &char| !c.is_ascii_hexdigit() && !c.is_ascii_whitespace() && !"+'\"".contains(*c);
+            escape =
+                given.chars().next().filter(|_| given.chars().count() == 1).filter(can_escape).ok_or_else(
+                    || SqlError::new(SqlState::SYNTAX_ERROR, "invalid Unicode escape character").at(quote_at),
+                )?;
         } else {
             self.at = body_end;
         }
@@ -528,13 +534,15 @@ fn operator_token(text: &str) -> Token {
     }
 }
 
+fn unpaired(at: usize) -> SqlError {
+    SqlError::new(SqlState::SYNTAX_ERROR, "invalid Unicode surrogate pair").at(at)
+}
+
 fn push_code_point(value: &mut Vec<u8>, surrogate: &mut Option<u32>, code: u32, at: usize) -> Result<()> {
     let invalid = || SqlError::new(SqlState::SYNTAX_ERROR, "invalid Unicode escape value").at(at);
     let code = match (surrogate.take(), code) {
         (Some(high), 0xDC00..=0xDFFF) => 0x10000 + ((high & 0x3ff) << 10) + (code & 0x3ff),
-        (Some(_), _) => {
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, "invalid Unicode surrogate pair").at(at));
-        }
+        (Some(_), _) => return Err(unpaired(at)),
         (None, 0xD800..=0xDBFF) => {
             *surrogate = Some(code);
             return Ok(());
@@ -557,6 +565,9 @@ fn resolve_unicode(raw: &str, escape: char, at: usize) -> Result<String> {
     };
     while let Some(c) = rest.chars().next() {
         rest = &rest[c.len_utf8()..];
+        if surrogate.is_some() && (c != escape || rest.starts_with(escape)) {
+            return Err(unpaired(at));
+        }
         if c != escape {
             value.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes());
         } else if let Some(after) = rest.strip_prefix(escape) {
@@ -572,6 +583,9 @@ fn resolve_unicode(raw: &str, escape: char, at: usize) -> Result<String> {
             push_code_point(&mut value, &mut surrogate, code, at)?;
             rest = &rest[len..];
         }
+    }
+    if surrogate.is_some() {
+        return Err(unpaired(at));
     }
     String::from_utf8(value).map_err(|_| invalid())
 }

@@ -190,12 +190,26 @@ impl Lexer<'_> {
             |from: usize| -> Option<u32> { u32::from_str_radix(self.text.get(from..from + count)?, 16).ok() };
         let mut code = unit(self.at).ok_or_else(invalid)?;
         self.at += count;
+        let unpaired = || {
+            SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, "invalid input syntax for type jsonpath")
+                .with_detail("Unicode low surrogate must follow a high surrogate.")
+        };
         if (0xd800..0xdc00).contains(&code) && self.text[self.at..].starts_with("\\u") {
             let low = unit(self.at + 2).ok_or_else(invalid)?;
-            code = 0x10000 + ((code - 0xd800) << 10) + low.wrapping_sub(0xdc00);
+            if !(0xdc00..0xe000).contains(&low) {
+                return Err(unpaired());
+            }
+            code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
             self.at += 2 + count;
         }
-        char::from_u32(code).ok_or_else(invalid)
+        if code == 0 {
+            return Err(SqlError::new(
+                SqlState::UNTRANSLATABLE_CHARACTER,
+                "unsupported Unicode escape sequence",
+            )
+            .with_detail("\\u0000 cannot be converted to text."));
+        }
+        char::from_u32(code).ok_or_else(unpaired)
     }
 }
 
