@@ -93,6 +93,8 @@ pub enum Targets {
     },
     AllInSchemas {
         kind: ObjectKind,
+        /// Which ones `ObjectKind::Function` means.
+        routines: RoutineKind,
         schemas: Vec<String>,
     },
     /// The kind alone, in ALTER DEFAULT PRIVILEGES.
@@ -321,9 +323,14 @@ fn kinds(c: &mut Cursor<'_>) -> Result<ObjectKind> {
 
 fn targets(c: &mut Cursor<'_>) -> Result<Targets> {
     if c.take(&["all"]) {
+        let routines = match c.word() {
+            Some("functions") => RoutineKind::Function,
+            Some("procedures") => RoutineKind::Procedure,
+            _ => RoutineKind::Any,
+        };
         let kind = kinds(c)?;
         c.expect(&["in", "schema"])?;
-        return Ok(Targets::AllInSchemas { kind, schemas: c.names()? });
+        return Ok(Targets::AllInSchemas { kind, routines, schemas: c.names()? });
     }
     let kind = match (c.word(), c.word_at(1)) {
         (Some("large"), Some("object")) => {

@@ -20,7 +20,10 @@ pub(super) fn all(targets: &Targets, cx: &ExecContext<'_>) -> Result<Vec<Descrip
         Targets::Routines { kind, routines } => {
             routines.iter().filter_map(|name| function(*kind, name, cx).transpose()).collect()
         }
-        Targets::AllInSchemas { kind, schemas } => {
+        Targets::AllInSchemas { kind, routines, schemas } => {
+            let covers = |is_procedure| {
+                *routines == RoutineKind::Any || is_procedure == (*routines == RoutineKind::Procedure)
+            };
             let mut found = vec![];
             for schema in schemas {
                 let oid = catalog.schema(schema).ok_or_else(|| names::no_schema(schema))?;
@@ -28,12 +31,14 @@ pub(super) fn all(targets: &Targets, cx: &ExecContext<'_>) -> Result<Vec<Descrip
                     Descriptor::Table(_) | Descriptor::View(_) => *kind == ObjectKind::Table,
                     Descriptor::Sequence(_) => *kind == ObjectKind::Sequence,
                     Descriptor::Saga(_) => *kind == ObjectKind::Saga,
-                    Descriptor::Function(_) => *kind == ObjectKind::Function,
+                    Descriptor::Function(it) => *kind == ObjectKind::Function && covers(it.is_procedure),
                     _ => false,
                 };
                 let inside = catalog.objects().map(|d| &**d).filter(|d| d.schema() == Some(oid));
                 found.extend(inside.filter(wanted).cloned());
-                found.extend(builtin::all_in(*kind, oid, catalog).into_iter().map(Descriptor::Builtin));
+                if covers(false) {
+                    found.extend(builtin::all_in(*kind, oid, catalog).into_iter().map(Descriptor::Builtin));
+                }
             }
             Ok(found)
         }
