@@ -5,6 +5,7 @@
 //! - `fold`: one value is kept (min, bool_and, bit_or). `list`: every row is (array_agg, string_agg, json_agg).
 //! - `vector`: sum, avg of vectors.
 //! - `ordered`: percentile_cont, percentile_disc, mode.
+//! - `transition`: their steps as ordinary functions.
 
 mod float;
 mod fold;
@@ -13,6 +14,7 @@ mod ordered;
 mod regression;
 mod spread;
 mod sum;
+pub(crate) mod transition;
 mod vector;
 
 use super::KernelContext;

@@ -13,7 +13,7 @@ use sql_types::registry::{ProcRow, Registry};
 use std::sync::LazyLock;
 
 const FUNCTION_GROUPS: &[&[Table]] = &[
-    &[compare::TABLE, distance::TABLE, cast::TABLE, hash::TABLE],
+    &[compare::TABLE, distance::TABLE, cast::TABLE, hash::TABLE, crate::aggregate::transition::TABLE],
     &[integer::TABLE, float::TABLE, trigonometry::TABLE, numeric::TABLE, money::TABLE, size::TABLE],
     text::TABLES,
     &[collation::TABLE, pattern::TABLE, regexp::TABLE, format::TABLE, textsearch::TABLE],

@@ -1,6 +1,6 @@
 //! Aggregates over pairs (y, x): corr, covar, regr_…. One state, by Youngs and Cramer's recurrence, serves all.
 
-use super::{AggregateKernel, AggregateState};
+use super::{AggregateKernel, AggregateState, FloatWork, Moments};
 use crate::KernelContext;
 use crate::args::float8;
 use sql_types::types::Datum;
@@ -8,13 +8,13 @@ use sql_types::{Result, SqlError, SqlState};
 
 /// Sums over the pairs without nulls; `xx`, `yy`, `xy` are over the distances from the means.
 #[derive(Clone, Copy, Default)]
-struct Sums {
-    count: f64,
-    x: f64,
-    y: f64,
-    xx: f64,
-    yy: f64,
-    xy: f64,
+pub(super) struct Sums {
+    pub count: f64,
+    pub x: f64,
+    pub y: f64,
+    pub xx: f64,
+    pub yy: f64,
+    pub xy: f64,
 }
 
 /// What one of the aggregates returns; `None` is NULL.
@@ -67,18 +67,10 @@ fn overflow() -> SqlError {
     SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "value out of range: overflow")
 }
 
-impl AggregateState for Regression {
-    fn accumulate(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
-        if args.iter().any(Datum::is_null) {
-            return Ok(());
-        }
-        let (y, x) = (float8(&args[0])?, float8(&args[1])?);
-        let before = self.sums;
-        let s = &mut self.sums;
+impl Sums {
+    pub(super) fn add(&mut self, y: f64, x: f64) -> Result<()> {
+        let (before, s) = (*self, self);
         s.count += 1.0;
-        if self.result.is_none() {
-            return Ok(());
-        }
         s.x += x;
         s.y += y;
         if before.count > 0.0 {
@@ -104,6 +96,33 @@ impl AggregateState for Regression {
             if !y.is_finite() {
                 (s.yy, s.xy) = (f64::NAN, f64::NAN);
             }
+        }
+        Ok(())
+    }
+
+    pub(super) fn merge(&mut self, other: &Sums) -> Result<()> {
+        let moments = |s: &Sums| {
+            [(s.x, s.xx), (s.y, s.yy)].map(|(sum, spread)| Moments { count: s.count, sum, spread })
+        };
+        let ([mut x, mut y], [other_x, other_y]) = (moments(self), moments(other));
+        FloatWork::Average.merge(&mut x, &other_x)?;
+        FloatWork::Average.merge(&mut y, &other_y)?;
+        let mut xy = self.xy + other.xy;
+        if self.count > 0.0 && other.count > 0.0 {
+            let apart = |own: f64, others: f64| own / self.count - others / other.count;
+            xy += self.count * other.count * apart(self.x, other.x) * apart(self.y, other.y) / x.count;
+        }
+        *self = Sums { count: x.count, x: x.sum, y: y.sum, xx: x.spread, yy: y.spread, xy };
+        Ok(())
+    }
+}
+
+impl AggregateState for Regression {
+    fn accumulate(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
+        match self.result {
+            _ if args.iter().any(Datum::is_null) => {}
+            None => self.sums.count += 1.0,
+            Some(_) => self.sums.add(float8(&args[0])?, float8(&args[1])?)?,
         }
         Ok(())
     }

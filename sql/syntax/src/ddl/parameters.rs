@@ -139,7 +139,8 @@ fn value(c: &mut Cursor<'_>, name: &str) -> Result<Value> {
             return Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
         }
         false if is_type => Value::Type(c.part(|p| p.parse_data_type())?),
-        false if is_object => Value::Object(c.object_name()?),
+        // PostgreSQL ignores a function's argument types here.
+        false if is_object => Value::Object(super::routine_name(c)?.name),
         false if name == "sortop" => Value::Text(sort_operator(c)?),
         _ => Value::Text(option_value(c)?),
     })
