@@ -55,5 +55,4 @@ pub use shadow_table::ShadowTable;
 pub use stats::Through;
 pub use system::system_value;
 pub use value::{push_key, storable};
-pub use violation::duplicate_key;
-pub use violation::{check_violated, contains_nulls, could_not_create};
+pub use violation::{check_violated, contains_nulls, could_not_create, duplicate_key, with_texts_of_row};

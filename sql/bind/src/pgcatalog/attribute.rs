@@ -137,7 +137,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
 fn own(names: &Names<'_>, descriptor: &Descriptor, rows: &mut Vec<Row>) {
     match descriptor {
         Descriptor::Table(t) => {
-            system(names, t.oid, rows);
+            system(names, t.oid, &t.system_columns, rows);
             rows.extend(t.columns.iter().map(|c| {
                 let mut row = column(names, t.oid, c);
                 let parents = names.catalog.parents_with_column(t, &c.name).count();
@@ -150,7 +150,7 @@ fn own(names: &Names<'_>, descriptor: &Descriptor, rows: &mut Vec<Row>) {
         Descriptor::Composite(t) => rows.extend(t.columns.iter().map(|c| column(names, t.oid, c))),
         Descriptor::Index(i) => index(names, i, rows),
         Descriptor::Sequence(s) => {
-            system(names, s.oid, rows);
+            system(names, s.oid, &[], rows);
             let columns = [("last_value", Oid::INT8), ("log_cnt", Oid::INT8), ("is_called", Oid::BOOL)];
             for (at, (name, ty)) in (1..).zip(columns) {
                 rows.push(plain(s.oid, name, TypeRef::of(ty), at, true).row(names));
@@ -176,9 +176,11 @@ fn plain(relation: Oid, name: &str, ty: TypeRef, number: i16, not_null: bool) ->
     }
 }
 
-fn system(names: &Names<'_>, relation: Oid, rows: &mut Vec<Row>) {
+fn system(names: &Names<'_>, relation: Oid, granted: &[Column], rows: &mut Vec<Row>) {
     for (name, ty, number) in SYSTEM {
-        rows.push(plain(relation, name, TypeRef::of(ty), number, true).row(names));
+        let mut attribute = plain(relation, name, TypeRef::of(ty), number, true);
+        attribute.acl = granted.iter().find(|it| it.number == number).and_then(|it| it.acl.as_ref());
+        rows.push(attribute.row(names));
     }
 }
 

@@ -3,6 +3,7 @@
 
 use super::definitions::find_relation;
 use super::{SystemContext, Table, text, wrong};
+use crate::bind::system_column_name;
 use crate::catalog::{BuiltinClass, BuiltinDescriptor, Column, Descriptor, virtual_table_by_oid};
 use crate::pgcatalog::privilege::{Wanted, allowed, parse};
 use crate::privilege::member::{has_privileges_of, is_admin, is_member, is_superuser};
@@ -133,7 +134,11 @@ fn object_of<'a>(cx: &SystemContext<'a>, relation: Oid) -> Option<Object<'a>> {
             Descriptor::Index(i) => {
                 Some(Object::new(ObjectKind::Table, cx.catalog.table(i.table)?.owner, None))
             }
-            other => Object::of(other),
+            Descriptor::Table(_)
+            | Descriptor::View(_)
+            | Descriptor::Sequence(_)
+            | Descriptor::Composite(_) => Object::of(descriptor),
+            _ => None,
         };
     }
     let table = virtual_table_by_oid(relation)?;
@@ -167,26 +172,39 @@ fn any_column(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(Datum::Bool(held))
 }
 
+/// `None`: it has been dropped, or no column has the number.
+fn column_number(cx: &SystemContext<'_>, relation: Oid, column: Option<&Datum>) -> Result<Option<i16>> {
+    let own = columns_of(cx, relation).iter().map(|c| (&*c.name, (!c.dropped).then_some(c.number)));
+    let builtin = virtual_table_by_oid(relation).into_iter().flat_map(|table| (1..).zip(&table.columns));
+    let mut all = own.chain(builtin.map(|(number, c)| (c.name, Some(number)))).peekable();
+    // The columns of an index or a sequence have no privileges of their own.
+    if all.peek().is_none() {
+        return Ok(Some(0));
+    }
+    let mut all = all.chain((1..).map_while(|n: i16| Some((system_column_name(-n)?, Some(-n)))));
+    match column {
+        Some(Datum::Int2(wanted)) => Ok(all.find_map(|(_, number)| number.filter(|number| number == wanted))),
+        Some(Datum::Text(name)) => {
+            all.find(|(own, _)| own == name).map(|(_, number)| number).ok_or_else(|| {
+                let table = cx.names().relation(relation).map_or("", |(_, name)| name).to_owned();
+                SqlError::new(
+                    SqlState::UNDEFINED_COLUMN,
+                    format!("column \"{name}\" of relation \"{table}\" does not exist"),
+                )
+            })
+        }
+        _ => Err(wrong("column")),
+    }
+}
+
 /// The table's privileges are those of every column.
 fn column(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (role, rest) = split(cx, args, 3)?;
     let relation = relation(cx, &rest[0])?;
     let wanted = wanted(ObjectKind::Column, rest.get(2))?;
     let Some(object) = object_of(cx, relation) else { return Ok(Datum::Null) };
-    let columns = columns_of(cx, relation);
-    let column = match rest.get(1) {
-        Some(Datum::Text(name)) => columns.iter().find(|c| !c.dropped && c.name == **name),
-        Some(Datum::Int2(number)) => columns.iter().find(|c| !c.dropped && c.number == *number),
-        _ => return Err(wrong("column")),
-    };
-    if let (Some(Datum::Text(name)), None, false) = (rest.get(1), column, columns.is_empty()) {
-        let table = cx.catalog.get(relation).map_or("", |d| d.name());
-        let message = format!("column \"{name}\" of relation \"{table}\" does not exist");
-        return Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message));
-    }
-    if column.is_none() && !columns.is_empty() {
-        return Ok(Datum::Null);
-    }
+    let Some(number) = column_number(cx, relation, rest.get(1))? else { return Ok(Datum::Null) };
+    let column = cx.catalog.get(relation).and_then(|it| it.grantable_columns().find(|c| c.number == number));
     let on_column = |c: &Column| allowed(cx.catalog, role, &Object::column(object.owner, c), &wanted);
     Ok(Datum::Bool(allowed(cx.catalog, role, &object, &wanted) || column.is_some_and(on_column)))
 }

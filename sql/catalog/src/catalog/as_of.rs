@@ -62,6 +62,7 @@ fn with_privileges(then: &Descriptor, now: Option<&Descriptor>) -> Descriptor {
     match (&mut then, now) {
         (Descriptor::Table(then), Some(Descriptor::Table(now))) => {
             take_lists(&mut then.columns, now.columns);
+            then.system_columns = now.system_columns;
             then.row_security = now.row_security;
         }
         (Descriptor::View(then), Some(Descriptor::View(now))) => take_lists(&mut then.columns, now.columns),

@@ -92,6 +92,16 @@ pub enum Descriptor {
 }
 
 impl Descriptor {
+    /// The columns that can have a privilege list.
+    pub fn grantable_columns(&self) -> impl Iterator<Item = &Column> + Clone {
+        let (own, system): (&[Column], &[Column]) = match self {
+            Descriptor::Table(table) => (&table.columns, &table.system_columns),
+            Descriptor::View(view) => (&view.columns, &[]),
+            _ => (&[], &[]),
+        };
+        own.iter().chain(system).filter(|column| !column.dropped)
+    }
+
     pub fn oid(&self) -> Oid {
         match self {
             Descriptor::Database(d) => d.oid,

@@ -243,9 +243,7 @@ impl<'q> Needs<'q> {
         self.exprs(query.order_by.iter().map(|key| &key.expr));
         self.exprs(query.group_by.iter().chain(&query.filter).chain(&query.having));
         self.exprs(query.limit.iter().chain(&query.offset));
-        self.exprs(
-            query.samples.iter().flat_map(|sample| std::iter::once(&sample.percent).chain(&sample.seed)),
-        );
+        self.exprs(query.samples.iter().flat_map(|sample| std::iter::once(&sample.size).chain(&sample.seed)));
     }
 
     fn from_item(&mut self, item: &'q FromItem) {
@@ -449,12 +447,6 @@ impl Need {
         if missing.is_empty() {
             return Ok(());
         }
-        let no_columns = vec![];
-        let columns = match &**descriptor {
-            Descriptor::Table(table) => &table.columns,
-            Descriptor::View(view) => &view.columns,
-            _ => &no_columns,
-        };
         let kinds = [
             (Privileges::SELECT, &self.read),
             (Privileges::INSERT, &self.inserted),
@@ -462,7 +454,8 @@ impl Need {
         ];
         let by_columns = kinds.iter().fold(Privileges::NONE, |all, (one, _)| all.with(*one));
         let held = |one: Privileges, used: &BTreeSet<i16>| {
-            !missing.contains(one) || may_use(catalog, role, &object, columns, one, used)
+            !missing.contains(one)
+                || may_use(catalog, role, &object, descriptor.grantable_columns(), one, used)
         };
         if by_columns.contains(missing) && kinds.iter().all(|(one, used)| held(*one, used)) {
             return Ok(());
@@ -480,11 +473,11 @@ impl Need {
 
 /// Whether the columns' own lists give a privilege: on each column that is used, on any where the
 /// statement names none. A whole row uses all of them.
-pub fn may_use(
+pub fn may_use<'c>(
     catalog: &CatalogSnapshot,
     role: Oid,
     relation: &Object<'_>,
-    columns: &[Column],
+    columns: impl Iterator<Item = &'c Column> + Clone,
     privilege: Privileges,
     used: &BTreeSet<i16>,
 ) -> bool {
@@ -494,14 +487,14 @@ pub fn may_use(
     let given = |column: &Column| {
         Object::column(relation.owner, column).effective_privileges(catalog, role).held.contains(privilege)
     };
-    let mut live = columns.iter().filter(|c| !c.dropped);
+    let live = || columns.clone().filter(|c| !c.dropped && c.number > 0);
     if used.is_empty() {
-        return live.any(given);
+        return live().any(given);
     }
-    if used.contains(&WHOLE_ROW) {
-        return live.all(given);
-    }
-    used.iter().all(|n| columns.iter().any(|c| c.number == *n && given(c)))
+    used.iter().all(|number| match *number {
+        WHOLE_ROW => live().all(given),
+        number => columns.clone().any(|c| c.number == number && given(c)),
+    })
 }
 
 /// 42501 unless the role has one of the privileges on the sequence.

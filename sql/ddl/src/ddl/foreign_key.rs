@@ -11,7 +11,8 @@ use super::names::{display, fold, made_up, table};
 use super::{change, rewrite};
 use crate::bind::Names;
 use crate::catalog::{
-    CatalogSnapshot, Descriptor, ForeignKey, IndexDescriptor, Persistence, ReferentialAction, TableDescriptor,
+    CatalogSnapshot, Descriptor, ForeignKey, IndexColumn, IndexDescriptor, Persistence, ReferentialAction,
+    TableDescriptor,
 };
 use crate::exec::access::ExecContext;
 use crate::exec::write::{Hold, check_all_references};
@@ -19,6 +20,7 @@ use crate::plan::ForeignKeyPlan;
 use crate::privilege::Object;
 use crate::privilege::need::may_use;
 use crate::syntax::keys::unmarked;
+use crate::types::TypeRef;
 use crate::words::{Deferral, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
@@ -53,19 +55,7 @@ pub(super) async fn add(
     let columns = numbers(&table, &key.columns)?;
     let set_columns = set_columns(&table, &set, &columns)?;
     let referenced_columns = match &key.referred_columns[..] {
-        [] if cx.txn.catalog().snapshot().indexes_of(parent.oid).any(|i| i.primary && !i.holds_rows()) => {
-            let catalog = cx.txn.catalog().snapshot();
-            let columns = catalog.indexes_of(parent.oid).filter(|i| i.primary).flat_map(|i| &i.columns);
-            for ty in columns.filter_map(|column| column.type_in(&parent)) {
-                catalog.reject_inexact("a foreign key", catalog.base_type(ty))?;
-            }
-            return Err(deferrable_key("primary key", &parent));
-        }
-        [] if parent.primary_key == Oid::NONE => {
-            let message = format!("there is no primary key for referenced table \"{}\"", parent.name);
-            return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
-        }
-        [] => parent.key_columns.clone(),
+        [] => primary_key_columns(cx, &parent)?,
         given => numbers(&parent, given)?,
     };
     if (1..referenced_columns.len()).any(|at| referenced_columns[..at].contains(&referenced_columns[at])) {
@@ -198,13 +188,24 @@ fn require_on_columns(
 ) -> Result<()> {
     let (catalog, role) = (cx.txn.catalog().snapshot(), cx.info.role);
     let columns = columns.iter().copied().collect();
-    if may_use(catalog, role, &Object::table(table), &table.columns, wanted, &columns) {
+    if may_use(catalog, role, &Object::table(table), table.columns.iter(), wanted, &columns) {
         return Ok(());
     }
     Object::table(table).require(catalog, role, wanted, &table.name)
 }
 
 /// 55000: a key that allows temporary duplicates cannot be referenced.
+fn primary_key_columns(cx: &ExecContext<'_>, parent: &TableDescriptor) -> Result<Vec<i16>> {
+    match cx.txn.catalog().snapshot().indexes_of(parent.oid).find(|index| index.primary) {
+        Some(key) if key.deferral.is_deferrable() => Err(deferrable_key("primary key", parent)),
+        Some(key) => Ok(key.columns.iter().map(|part| part.column).collect()),
+        None => {
+            let message = format!("there is no primary key for referenced table \"{}\"", parent.name);
+            Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message))
+        }
+    }
+}
+
 fn deferrable_key(what: &str, parent: &TableDescriptor) -> SqlError {
     let message = format!("cannot use a deferrable {what} for referenced table \"{}\"", parent.name);
     SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
@@ -259,8 +260,14 @@ pub(super) fn unique_index(
     parent: &TableDescriptor,
     columns: &[i16],
 ) -> Result<Option<Oid>> {
-    let is_exact =
-        |collation| cx.txn.catalog().snapshot().collation(collation).is_none_or(|it| it.deterministic);
+    let catalog = cx.txn.catalog().snapshot();
+    let compares_as_column = |part: &IndexColumn| {
+        part.collation == Oid::NONE
+            || part.type_in(parent).map(|ty| catalog.base_type(ty)).is_some_and(|ty| {
+                catalog.inexact_collation(ty)
+                    == catalog.inexact_collation(TypeRef { collation: part.collation, ..ty })
+            })
+    };
     let same = |index: &&IndexDescriptor| {
         index.unique
             && index.is_valid()
@@ -269,7 +276,7 @@ pub(super) fn unique_index(
             && index
                 .columns
                 .iter()
-                .all(|c| c.expr.is_none() && is_exact(c.collation) && columns.contains(&c.column))
+                .all(|c| c.expr.is_none() && compares_as_column(c) && columns.contains(&c.column))
     };
     let fitting: Vec<&IndexDescriptor> =
         cx.txn.catalog().snapshot().indexes_of(parent.oid).filter(same).collect();
@@ -289,11 +296,16 @@ pub(super) fn reject_other_types(
     let catalog = cx.txn.catalog().snapshot();
     let column = |table: &TableDescriptor, number: i16| {
         let column = table.column(number).ok_or_else(|| SqlError::internal("key without column"))?;
-        catalog.reject_inexact("a foreign key", catalog.base_type(column.ty))?;
         Ok::<_, SqlError>((column.name.clone(), column.ty, catalog.base_type(column.ty).oid))
     };
     for (a, b) in columns.iter().zip(referenced) {
         let ((a, a_type, a_base), (b, b_type, b_base)) = (column(child, *a)?, column(parent, *b)?);
+        let types = [a_type, b_type].map(|ty| catalog.base_type(ty));
+        if catalog.inexact_collation(types[0]) != catalog.inexact_collation(types[1]) {
+            types
+                .into_iter()
+                .try_for_each(|ty| catalog.reject_inexact("only one side of a foreign key", ty))?;
+        }
         let both = |of: &[Oid]| of.contains(&a_base) && of.contains(&b_base);
         // Each may refer to those after it, as it is cast to them implicitly.
         const NUMBERS: [&[Oid]; 3] =

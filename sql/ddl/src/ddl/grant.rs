@@ -5,6 +5,7 @@
 mod targets;
 
 use super::{builtin, change, names, role};
+use crate::bind::{system_column_number, system_column_type};
 use crate::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor};
 use crate::exec::access::ExecContext;
 use crate::exec::access::large_object::store;
@@ -226,7 +227,8 @@ impl<'a> GrantRequest<'a> {
         if matches!(descriptor, Descriptor::Builtin(_)) {
             return Err(SqlError::not_built("GRANT on a column of a system catalog"));
         }
-        let Some((owner, table_acl, columns)) = columns_of(descriptor) else {
+        add_system_columns(descriptor, names);
+        let Some((owner, table_acl, mut columns)) = columns_of(descriptor) else {
             let message = "column privileges are only valid for relations";
             return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, message));
         };
@@ -268,7 +270,7 @@ impl<'a> GrantRequest<'a> {
         let Some((owner, _, columns)) = columns_of(descriptor) else { return Ok(false) };
         let catalog = cx.txn.catalog().snapshot();
         let mut done = false;
-        for column in columns.iter_mut().filter(|c| c.acl.is_some()) {
+        for column in columns.into_iter().filter(|c| c.acl.is_some()) {
             let object = Object::column(owner, column);
             let (grantor, can) = best_grantor(catalog, &object, cx.info.role, lost);
             let acl = self.list(catalog, &object, grantor, can)?;
@@ -288,13 +290,27 @@ fn invalid_privilege(name: &str, kind: ObjectKind) -> SqlError {
     SqlError::new(SqlState::INVALID_GRANT_OPERATION, format!("invalid privilege type {name} for {on}"))
 }
 
-type Columns<'a> = (Oid, Option<Vec<AclItem>>, &'a mut Vec<Column>);
+fn add_system_columns(descriptor: &mut Descriptor, names: &[String]) {
+    let Descriptor::Table(table) = descriptor else { return };
+    for name in names {
+        if let Some(number) = system_column_number(name)
+            && let Some(ty) = system_column_type(number)
+            && table.system_columns.iter().all(|known| known.number != number)
+        {
+            table.system_columns.push(Column::new(number, name.clone(), ty));
+        }
+    }
+}
+
+type Columns<'a> = (Oid, Option<Vec<AclItem>>, Vec<&'a mut Column>);
 
 /// Owner, list and columns of a table or view.
-fn columns_of(descriptor: &mut Descriptor) -> Option<Columns<'_>> {
+pub(super) fn columns_of(descriptor: &mut Descriptor) -> Option<Columns<'_>> {
     match descriptor {
-        Descriptor::Table(t) => Some((t.owner, t.acl.clone(), &mut t.columns)),
-        Descriptor::View(v) => Some((v.owner, v.acl.clone(), &mut v.columns)),
+        Descriptor::Table(t) => {
+            Some((t.owner, t.acl.clone(), t.columns.iter_mut().chain(&mut t.system_columns).collect()))
+        }
+        Descriptor::View(v) => Some((v.owner, v.acl.clone(), v.columns.iter_mut().collect())),
         _ => None,
     }
 }

@@ -59,12 +59,8 @@ fn replace_owner(object: &mut Descriptor, new: Oid) {
     if let Some(Some(items)) = object.acl_mut() {
         rename_in(items, old, new);
     }
-    let columns = match object {
-        Descriptor::Table(t) => &mut t.columns,
-        Descriptor::View(v) => &mut v.columns,
-        _ => return,
-    };
-    columns.iter_mut().filter_map(|c| c.acl.as_mut()).for_each(|items| rename_in(items, old, new));
+    let Some((.., columns)) = super::grant::columns_of(object) else { return };
+    columns.into_iter().filter_map(|c| c.acl.as_mut()).for_each(|items| rename_in(items, old, new));
 }
 
 /// Privileges that the old owner held or granted pass to the new owner; equal ACL items are merged.
@@ -192,7 +188,7 @@ fn forget(object: &mut Descriptor, roles: &[Oid]) -> bool {
     object.acl_mut().into_iter().for_each(&mut clean);
     match object {
         Descriptor::Table(t) => {
-            t.columns.iter_mut().for_each(|c| clean(&mut c.acl));
+            t.columns.iter_mut().chain(&mut t.system_columns).for_each(|c| clean(&mut c.acl));
             found |= forget_policies(&mut t.row_security.policies, roles);
             found |= t.statistics.extract_if(.., |it| roles.contains(&it.owner)).count() > 0;
         }
@@ -313,14 +309,13 @@ fn ties(object: &Descriptor, role: Oid, catalog: &CatalogSnapshot, session: &Ses
         let policies = t.row_security.policies.iter().filter(|policy| policy.roles.contains(&role));
         lines.extend(policies.map(|policy| format!("target of policy {} on {shown}", policy.name)));
     }
-    let (columns, defaults) = match object {
-        Descriptor::Table(t) => (&t.columns[..], &[][..]),
-        Descriptor::View(v) => (&v.columns[..], &[][..]),
-        Descriptor::Schema(s) => (&[][..], &s.default_acls[..]),
-        Descriptor::Database(d) => (&[][..], &d.default_acls[..]),
-        _ => return lines,
+    let defaults = match object {
+        Descriptor::Schema(s) => &s.default_acls[..],
+        Descriptor::Database(d) => &d.default_acls,
+        _ => &[],
     };
-    let granted = columns.iter().filter(|c| found.owner != role && c.acl.as_deref().is_some_and(is_named));
+    let granted =
+        object.grantable_columns().filter(|c| found.owner != role && c.acl.as_deref().is_some_and(is_named));
     lines.extend(granted.map(|c| format!("privileges for column {} of {shown}", c.name)));
     for list in defaults {
         let owner = names.role(list.role).unwrap_or_default();

@@ -455,7 +455,7 @@ impl Chooser<'_> {
                 IndexSource::Column(at) => (PartSource::Column(*at), never_null(*at)),
                 IndexSource::Expression(expr) => (PartSource::Expression(&expr.bound), false),
             };
-            Part { source, ty: of.ty.oid, order: of.order, never_null, is_inexact: of.is_inexact }
+            Part { source, ty: of.ty.oid, order: of.order, never_null, is_inexact: of.inexact.is_some() }
         });
         parts.collect()
     }

@@ -240,7 +240,7 @@ impl TableCodec {
                 let (part, value) = found?;
                 match &value {
                     KeyDatum::Bytes(key) if codec.paths.is_some() => texts.push(path_index::shown(key)),
-                    KeyDatum::Bytes(key) if part.is_inexact => texts.push(super::collated::shown(key)),
+                    KeyDatum::Bytes(key) if part.inexact.is_some() => texts.push(super::collated::shown(key)),
                     _ => texts.push(show(part.ty.oid, value)?),
                 }
             }
@@ -447,7 +447,7 @@ pub fn layout_columns(table: &TableDescriptor) -> Vec<i16> {
         .collect()
 }
 
-fn text_of(ty: Oid, value: &Datum) -> String {
+pub(super) fn text_of(ty: Oid, value: &Datum) -> String {
     let mut text = vec![];
     match value {
         Datum::Null => return "null".into(),

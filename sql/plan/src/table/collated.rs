@@ -17,8 +17,10 @@ use super::index::{IndexCodec, IndexExpr, IndexPart, IndexSource, source_of};
 use crate::bind::{is_text, output_type};
 use crate::catalog::keys::second_prefix;
 use crate::catalog::{AccessMethod, CatalogSnapshot, IndexColumn, IndexDescriptor, TableDescriptor};
+use crate::expr::{CallContext, EvalContext};
+use crate::info::SessionInfo;
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex};
-use crate::types::TypeRef;
+use crate::types::{Datum, TypeRef};
 use crate::words::Deferral;
 use crate::{Oid, Result};
 use storage::key::KeyKind;
@@ -95,6 +97,29 @@ impl IndexCodec {
 }
 
 impl IndexPart {
+    /// The position of the column whose values, or whose inexact values' keys, it holds.
+    pub fn column(&self) -> Option<usize> {
+        let expr = match &self.source {
+            IndexSource::Column(at) => return Some(*at),
+            IndexSource::Expression(expr) => &expr.bound,
+        };
+        let ExprKind::Call { args, .. } = &expr.kind else { return None };
+        match args.first()?.kind {
+            ExprKind::Column(own) if self.inexact.is_some() => usize::try_from(own.column - 1).ok(),
+            _ => None,
+        }
+    }
+
+    /// What it holds for a value of its `column`.
+    pub fn key_of(&self, value: &Datum, catalog: &CatalogSnapshot) -> Result<Datum> {
+        let (IndexSource::Expression(key), Some(at)) = (&self.source, self.column()) else {
+            return Ok(value.clone());
+        };
+        let (session, mut row) = (SessionInfo::neutral(), vec![Datum::Null; at]);
+        row.push(value.clone());
+        key.compiled.eval(&EvalContext { call: CallContext::new(&session, catalog), params: &[] }, &row)
+    }
+
     pub(super) fn keyed(&self, collation: Oid, table: &TableDescriptor) -> Result<IndexPart> {
         let text = match &self.source {
             IndexSource::Expression(expr) => expr.bound.clone(),
@@ -110,7 +135,7 @@ impl IndexPart {
             ty,
             kind: KeyKind::Bytes,
             order: self.order,
-            is_inexact: false,
+            inexact: None,
         })
     }
 }

@@ -47,8 +47,8 @@ pub struct IndexPart {
     pub ty: TypeRef,
     pub kind: KeyKind,
     pub order: ColumnOrder,
-    /// It holds collation keys that different texts can share.
-    pub is_inexact: bool,
+    /// It holds keys of this collation, which different texts can share.
+    pub inexact: Option<Oid>,
 }
 
 /// An index compiled for writing and reading entries.
@@ -304,9 +304,9 @@ fn part(column: &IndexColumn, table: &TableDescriptor, catalog: &CatalogSnapshot
     let sort = if column.descending { SortOrder::Descending } else { SortOrder::Ascending };
     let nulls = if column.nulls_first { Nulls::First } else { Nulls::Last };
     let inexact = catalog.inexact_collation(collated_type(column, &source, ty));
-    let part = IndexPart { source, ty, kind, order: ColumnOrder { sort, nulls }, is_inexact: false };
+    let part = IndexPart { source, ty, kind, order: ColumnOrder { sort, nulls }, inexact: None };
     match inexact {
-        Some(collation) => Ok(IndexPart { is_inexact: true, ..part.keyed(collation, table)? }),
+        Some(collation) => Ok(IndexPart { inexact, ..part.keyed(collation, table)? }),
         None => Ok(part),
     }
 }

@@ -1,10 +1,12 @@
 //! Errors for rows that break a constraint of their table.
 
-use super::TableCodec;
+use super::codec::text_of;
+use super::{IndexCodec, TableCodec};
 use crate::catalog::{CatalogSnapshot, CheckConstraint, TableDescriptor, schema_name};
 use crate::info::SessionInfo;
 use crate::pgcatalog::index_columns;
 use crate::privilege::disclosure::may_know;
+use crate::types::Datum;
 use crate::{Oid, SqlError, SqlState};
 
 /// Reports 23502 for a column that has nulls already.
@@ -53,6 +55,24 @@ pub fn duplicate_key(catalog: &CatalogSnapshot, role: Oid, index: Oid, key: &[u8
     }
     let values = duplicate_key_of(catalog, index, key)?;
     Some(error.with_detail(format!("Key {values} already exists.")))
+}
+
+/// Puts the row's own texts in the detail of its `duplicate_key` error, where the index has folded them.
+pub fn with_texts_of_row(
+    error: SqlError,
+    catalog: &CatalogSnapshot,
+    (table, index): (&TableCodec, &IndexCodec),
+    row: &[Datum],
+) -> SqlError {
+    let is_folded = index.parts.iter().any(|part| part.inexact.is_some() || part.ty.oid == Oid::CITEXT);
+    if !is_folded || error.code() != SqlState::UNIQUE_VIOLATION || error.fields().detail.is_none() {
+        return error;
+    }
+    let texts =
+        index.parts.iter().map(|part| part.column().map(|at| text_of(table.column_type(at).oid, &row[at])));
+    let Some(texts) = texts.collect::<Option<Vec<_>>>() else { return error };
+    let columns = index_columns(catalog, &SessionInfo::neutral(), index.oid);
+    error.with_detail(format!("Key ({columns})=({}) already exists.", texts.join(", ")))
 }
 
 /// `(a, b)=(1, x)`: the columns and values of an index key, for error details.

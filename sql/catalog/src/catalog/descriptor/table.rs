@@ -67,6 +67,9 @@ pub struct TableDescriptor {
     /// `None`: that of its database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tablespace: Option<Oid>,
+    /// Those that GRANT has named, for their privilege lists.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub system_columns: Vec<Column>,
 }
 
 impl TableDescriptor {

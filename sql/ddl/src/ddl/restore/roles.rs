@@ -112,6 +112,7 @@ impl<'s> Roles<'s> {
 
     fn table(&mut self, table: &mut TableDescriptor) -> Result<()> {
         self.columns(&mut table.columns, table.owner);
+        self.columns(&mut table.system_columns, table.owner);
         for statistics in &mut table.statistics {
             statistics.owner = self.owner(statistics.owner)?;
         }

@@ -96,7 +96,7 @@ impl BulkRows {
         if codec.indexes.iter().any(|index| index.exclusion.is_some()) {
             self.watched.push((self.last, Key::copy_from_slice(key), mark));
         }
-        references.note(foreign_keys, values, mark)
+        references.note(foreign_keys, values, mark, eval.call.catalog)
     }
 
     /// Writes what has been gathered, if it is enough.

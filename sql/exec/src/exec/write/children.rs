@@ -15,7 +15,7 @@ use crate::expr::EvalContext;
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, LockWait};
 use crate::plan::{self, ForeignKeyPlan, TableRead};
 use crate::registry::Registry;
-use crate::table::{IndexCodec, IndexSource, push_key};
+use crate::table::{IndexCodec, IndexPart, push_key};
 use crate::types::{Datum, TypeRef};
 use crate::words::LockStrength;
 use crate::{Oid, Result, SqlError};
@@ -83,7 +83,7 @@ pub(super) async fn keep_out_new(
     key: &[Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<ReadView> {
-    let span = child_span(side, &key.iter().collect::<Vec<_>>())?;
+    let span = child_span(side, &key.iter().collect::<Vec<_>>(), cx.txn.catalog().snapshot())?;
     let Some(span) = span else { return cx.txn.fresh_view(cx.node).await };
     let view = cx.txn.fresh_view_of(cx.node, &span).await?;
     cx.txn.open(cx.node).require_no_new(span, view.ts());
@@ -91,31 +91,36 @@ pub(super) async fn keep_out_new(
 }
 
 /// The span of an index (or the primary key) of the child that begins with the foreign key's columns.
-fn child_span(side: Side<'_>, key: &[&Datum]) -> Result<Option<Span>> {
+fn child_span(side: Side<'_>, key: &[&Datum], catalog: &CatalogSnapshot) -> Result<Option<Span>> {
     let Side { codec: child, columns: wanted } = side;
-    let fill = |mut out: KeyWriter, parts: Vec<(usize, ColumnOrder)>| -> Result<Option<Span>> {
+    // A column of the primary key has no part.
+    let fill = |mut out: KeyWriter, parts: Vec<(usize, Option<&IndexPart>)>| -> Result<Option<Span>> {
         if parts.len() < wanted.len() || !parts[..wanted.len()].iter().all(|(c, _)| wanted.contains(c)) {
             return Ok(None);
         }
-        for (column, order) in &parts[..wanted.len()] {
+        for (column, part) in &parts[..wanted.len()] {
             let at = wanted.iter().position(|c| c == column).expect("checked above");
             let ty = child.column_type(*column).oid;
             let value =
                 as_key(key[at], ty).ok_or_else(|| SqlError::internal("a key that its column cannot hold"))?;
-            push_key(&mut out, &value, ty, *order)?;
+            match part {
+                Some(part) => push_key(&mut out, &part.key_of(&value, catalog)?, part.ty.oid, part.order)?,
+                None => push_key(&mut out, &value, ty, ColumnOrder::KEY)?,
+            }
         }
         let lo = out.finish();
         Ok(Some(Span { hi: prefix_end(&lo), lo }))
     };
-    let primary = child.key_columns().map(|c| (c, ColumnOrder::KEY)).collect();
+    let primary = child.key_columns().map(|c| (c, None)).collect();
     if let Some(span) = fill(child.search_key(), primary)? {
         return Ok(Some(span));
     }
     let is_whole = |index: &&IndexCodec| index.state == IndexState::Public && index.predicate.is_none();
     for index in child.indexes.iter().filter(is_whole) {
-        let parts = index.parts.iter().map_while(|p| match p.source {
-            IndexSource::Column(c) => Some((c, p.order)),
-            IndexSource::Expression(_) => None,
+        let parts = index.parts.iter().map_while(|part| {
+            let column = part.column()?;
+            (part.inexact == catalog.inexact_collation(child.column_type(column)))
+                .then_some((column, Some(part)))
         });
         if let Some(span) = fill(index.search_key(), parts.collect())? {
             return Ok(Some(span));
@@ -144,10 +149,13 @@ pub(super) fn referring(
 
 /// `column = value`, by the operator of the type's default order.
 fn equals(column: usize, ty: TypeRef, value: Datum, catalog: &CatalogSnapshot) -> Result<Expr> {
-    let class = Registry::get().default_btree_opclass(catalog.class_type(ty.oid));
-    let class = class.ok_or_else(|| SqlError::internal("foreign key over a type without order"))?;
     let column = ColumnRef { levels_up: 0, range: FromIndex(0), column: column as i16 + 1 };
-    let args = vec![Expr::new(ExprKind::Column(column), ty), Expr::constant(value, ty)];
+    let mut args = vec![Expr::new(ExprKind::Column(column), ty), Expr::constant(value, ty)];
+    if let Some(collation) = catalog.inexact_collation(ty) {
+        args = args.into_iter().map(|text| text.collation_key(collation)).collect();
+    }
+    let class = Registry::get().default_btree_opclass(catalog.class_type(args[0].ty.oid));
+    let class = class.ok_or_else(|| SqlError::internal("foreign key over a type without order"))?;
     let kind = ExprKind::Call { function: class.eq_function, operator: class.eq, args };
     Ok(Expr::new(kind, TypeRef::of(Oid::BOOL)))
 }

@@ -17,7 +17,7 @@ use crate::exec::row::select::row_text;
 use crate::expr::EvalContext;
 use crate::plan::ForeignKeyPlan;
 use crate::privilege::disclosure::may_know;
-use crate::table::{IndexSource, TableCodec, push_key};
+use crate::table::{TableCodec, push_key};
 use crate::types::{self, Datum};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use rustc_hash::FxHashSet;
@@ -116,7 +116,7 @@ pub(super) async fn is_in_partition(
 ) -> Result<bool> {
     let Some(leaf) = referenced_leaf(catalog, reference, key)? else { return Ok(false) };
     let index = index_in(&leaf, reference, catalog)?;
-    let Some(found_by) = lookup_key(leaf.side(), index, key)? else { return Ok(false) };
+    let Some(found_by) = lookup_key(leaf.side(), index, key, catalog)? else { return Ok(false) };
     Ok(lookup(view, &found_by.into()).await?.is_some())
 }
 
@@ -128,7 +128,9 @@ async fn lock_referenced(
     key: &[&Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<bool> {
-    let Some(found_by) = lookup_key(side, index, key)?.map(Key::from) else { return Ok(false) };
+    let Some(found_by) = lookup_key(side, index, key, cx.txn.catalog().snapshot())?.map(Key::from) else {
+        return Ok(false);
+    };
     let (parent, wait) = (side.codec, WaitPolicy::Wait { timeout: cx.info.lock_timeout() });
     let is_entry = index != parent.table.primary_key;
     // A row that is not committed yet is no parent, and is not waited for.
@@ -162,7 +164,12 @@ async fn lock_referenced(
 
 /// The key that determines whether the referenced row is there: its own, or that of its entry in the unique index, whose value
 /// leads to the row. `None`: no row can be there, the referenced column's type does not hold the value.
-pub(super) fn lookup_key(side: Side<'_>, index: Oid, key: &[&Datum]) -> Result<Option<Vec<u8>>> {
+pub(super) fn lookup_key(
+    side: Side<'_>,
+    index: Oid,
+    key: &[&Datum],
+    catalog: &CatalogSnapshot,
+) -> Result<Option<Vec<u8>>> {
     let parent = side.codec;
     let typed = side.columns.iter().zip(key);
     let typed: Option<Vec<Datum>> =
@@ -183,10 +190,10 @@ pub(super) fn lookup_key(side: Side<'_>, index: Oid, key: &[&Datum]) -> Result<O
     let index = index.ok_or_else(|| SqlError::internal("foreign key without its unique index"))?;
     let mut out = index.search_key();
     for part in &index.parts {
-        let IndexSource::Column(column) = part.source else {
+        let Some(column) = part.column() else {
             return Err(SqlError::internal("foreign key at an index on expressions"));
         };
-        push_key(&mut out, value_of(column)?, part.ty.oid, part.order)?;
+        push_key(&mut out, &part.key_of(value_of(column)?, catalog)?, part.ty.oid, part.order)?;
     }
     Ok(Some(out.finish()))
 }
@@ -367,7 +374,7 @@ pub async fn check_all_references(
         while let Some((key, row)) = rows.next_in_block() {
             child.decode(key, row, &reference.child_columns, &mut values)?;
             count += 1;
-            references.note(only, &values, count)?;
+            references.note(only, &values, count, cx.txn.catalog().snapshot())?;
         }
         references.check_if_many(only, cx).await?;
     }

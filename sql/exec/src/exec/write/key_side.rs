@@ -8,6 +8,8 @@ use crate::catalog::store::{descriptor_key, name_key};
 use crate::catalog::{CatalogSnapshot, TableDescriptor};
 use crate::exec::access::newest::catch_up;
 use crate::exec::access::{ExecContext, lock_relation};
+use crate::expr::{CallContext, EvalContext};
+use crate::info::SessionInfo;
 use crate::plan::ForeignKeyPlan;
 use crate::table::{Partitions, TableCodec};
 use crate::types::Datum;
@@ -72,9 +74,6 @@ fn candidates(
     key: &[&Datum],
 ) -> Result<Candidates> {
     let partitions = Partitions::of(catalog, table.oid)?;
-    if partitions.has_user_hash() {
-        return Ok(Candidates::All);
-    }
     let columns = table.partitioned.iter().flat_map(|key| &key.columns);
     let mut values: SmallVec<[Datum; 2]> = SmallVec::new();
     for (column, part) in columns.zip(&partitions.parts) {
@@ -84,7 +83,10 @@ fn candidates(
         let Some(value) = as_key(key[at], part.ty.oid) else { return Ok(Candidates::Only(None)) };
         values.push(value);
     }
-    partitions.find(None, &values).map(Candidates::Only)
+    let session = partitions.has_user_hash().then(SessionInfo::neutral);
+    let eval =
+        session.as_ref().map(|session| EvalContext { call: CallContext::new(session, catalog), params: &[] });
+    partitions.find(eval.as_ref(), &values).map(Candidates::Only)
 }
 
 /// The leaf that has the referenced row, if any has. A unique key has the columns of all partition keys.

@@ -2,6 +2,7 @@
 
 use super::foreign_key::lookup_key;
 use super::key_side::Side;
+use crate::catalog::CatalogSnapshot;
 use crate::exec::access::ExecContext;
 use crate::exec::access::deferred::keys::Missing;
 use crate::types::Datum;
@@ -13,14 +14,16 @@ pub(super) fn window(cx: &mut ExecContext<'_>, check: &Missing) -> Result<Option
     if !cx.node.db.needs_refresh() {
         return Ok(None);
     }
-    Ok(found_by(check)?.and_then(|key| cx.txn.open(cx.node).prefetch_window(&key)))
+    Ok(found_by(check, cx.txn.catalog().snapshot())?
+        .and_then(|key| cx.txn.open(cx.node).prefetch_window(&key)))
 }
 
 /// An entry of a unique index is locked too, only to learn its version. The caller ends the prefetch.
 pub(super) async fn prefetch(cx: &mut ExecContext<'_>, checks: &[&Missing]) -> Result<()> {
+    let catalog = cx.txn.catalog().shared().clone();
     let (txn, mut keys) = (cx.txn.open(cx.node), vec![]);
     for check in checks {
-        let Some(key) = found_by(check)? else { continue };
+        let Some(key) = found_by(check, &catalog)? else { continue };
         let parent = &check.reference.parent;
         let suffix = match check.reference.key.referenced_index == parent.table.primary_key {
             true => None,
@@ -33,10 +36,11 @@ pub(super) async fn prefetch(cx: &mut ExecContext<'_>, checks: &[&Missing]) -> R
 }
 
 /// `None` also for a key whose partition has to be found first.
-fn found_by(Missing { reference, key, .. }: &Missing) -> Result<Option<Key>> {
+fn found_by(Missing { reference, key, .. }: &Missing, catalog: &CatalogSnapshot) -> Result<Option<Key>> {
     if reference.is_routed() {
         return Ok(None);
     }
     let values: Vec<&Datum> = key.iter().collect();
-    Ok(lookup_key(Side::referenced(reference), reference.key.referenced_index, &values)?.map(Key::from))
+    Ok(lookup_key(Side::referenced(reference), reference.key.referenced_index, &values, catalog)?
+        .map(Key::from))
 }

@@ -6,6 +6,7 @@
 
 use super::foreign_key::{is_in_partition, lookup_key, missing_parent, parent_exists};
 use super::key_side::Side;
+use crate::catalog::CatalogSnapshot;
 use crate::exec::access::deferred::packed::{push_values, read_values};
 use crate::exec::access::{AscendingSearch, ExecContext, Timing};
 use crate::expr::EvalContext;
@@ -83,6 +84,7 @@ impl References {
         references: &[Arc<ForeignKeyPlan>],
         values: &[Datum],
         line: u64,
+        catalog: &CatalogSnapshot,
     ) -> Result<()> {
         for (at, (reference, own)) in references.iter().zip(&mut self.of).enumerate() {
             let key: SmallVec<[&Datum; 4]> = reference.child_columns.iter().map(|c| &values[*c]).collect();
@@ -107,7 +109,9 @@ impl References {
             }
             let found_by = match reference.is_routed() {
                 true => Some(self.scratch.clone()),
-                false => lookup_key(Side::referenced(reference), reference.key.referenced_index, &key)?,
+                false => {
+                    lookup_key(Side::referenced(reference), reference.key.referenced_index, &key, catalog)?
+                }
             };
             let (kind, found_by) = match found_by {
                 Some(found_by) => (FINDABLE, found_by),

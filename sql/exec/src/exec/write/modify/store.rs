@@ -3,7 +3,7 @@
 use super::ModifyExecutor;
 use crate::exec::access::lock::{Known, lock_target};
 use crate::exec::write::shared_key;
-use crate::table::{Entries, Entry, duplicate_key};
+use crate::table::{Entries, Entry, duplicate_key, with_texts_of_row};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
 use bytes::Bytes;
@@ -28,7 +28,7 @@ impl ModifyExecutor<'_, '_> {
         }
         for at in 0..self.codec().indexes.len() {
             for entry in self.entries(at, values, key)? {
-                self.write_entry(at, entry).await?;
+                self.write_entry(at, entry).await.map_err(|error| self.of_row(error, at, values))?;
                 self.admit(at, key, values).await?;
             }
             self.spill_terms(at).await?;
@@ -112,6 +112,15 @@ impl ModifyExecutor<'_, '_> {
         }
     }
 
+    /// While locks are batched, the duplicate may be an earlier row's.
+    #[cold]
+    fn of_row(&mut self, error: SqlError, index: usize, values: &[Datum]) -> SqlError {
+        if self.batches_locks() {
+            return error;
+        }
+        with_texts_of_row(error, self.eval.call.catalog, (self.codec(), &self.codec().indexes[index]), values)
+    }
+
     fn duplicate(&self, index: Oid, key: &Key) -> SqlError {
         let error = duplicate_key(self.eval.call.catalog, self.cx.info.role, index, key);
         error.unwrap_or_else(|| SqlError::internal("duplicate key of an unknown index"))
@@ -183,7 +192,7 @@ impl ModifyExecutor<'_, '_> {
                 self.free_entry(at, entry).await?;
             }
             for entry in new {
-                self.write_entry(at, entry).await?;
+                self.write_entry(at, entry).await.map_err(|error| self.of_row(error, at, values))?;
             }
             if is_indexed && (!stays || self.changes_excluded(at, old, values)?) {
                 self.admit(at, key, values).await?;
