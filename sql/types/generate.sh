@@ -108,6 +108,8 @@ query pg_attribute "select attrelid, attname, atttypid, attlen, attnum, attndims
     where relkind in ('r', 'v') and relname !~ '^pg_toast' order by attrelid, attnum"
 query pg_settings "select name, unit, category, short_desc, extra_desc, context, vartype, min_val, max_val,
     enumvals, boot_val from pg_settings order by name"
+query setting_flags "select name, array_to_string(pg_settings_get_flags(name), ' ') as flags from pg_settings
+    where pg_settings_get_flags(name) <> '{}' order by name"
 query pg_authid "select oid, rolname, rolsuper, rolinherit, rolcreaterole, rolcreatedb, rolcanlogin,
     rolreplication, rolbypassrls, rolconnlimit from pg_authid order by oid"
 catalog pg_index indexrelid "indrelid in (select oid from pg_class where relname !~ '^pg_toast')"
@@ -121,6 +123,7 @@ extension bloom 15630
 # Without the rows of its `btree` class. Those of `earthdistance`, which follow, are not generated: `earth` is no domain here.
 extension cube 15726 '^$|\b15776\b'
 extension unaccent 15800 '^$'
+extension tsm_system_rows 15806 '^$'
 extension fuzzystrmatch 15810 '^$'
 extension pg_trgm 15825 '^$'
 extension btree_gin 15870 '^$'

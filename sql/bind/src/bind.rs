@@ -49,6 +49,7 @@ mod row;
 mod row_key;
 mod row_security;
 mod rule;
+mod sample;
 mod scope;
 mod security;
 mod select;

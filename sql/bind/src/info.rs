@@ -188,6 +188,9 @@ impl SessionInfo {
     /// Where an unqualified relation or type is looked for: the session's own come first, unless the path says where.
     pub fn searched(&self, path: &[Oid], catalog: &CatalogSnapshot) -> Vec<Oid> {
         let mut schemas = self.schemas(path, catalog);
+        if !schemas.contains(&Oid::PG_CATALOG) {
+            schemas.insert(0, Oid::PG_CATALOG);
+        }
         let own = self.temporary_schema(catalog).filter(|own| !schemas.contains(own));
         schemas.splice(0..0, own);
         schemas

@@ -424,11 +424,40 @@ pub enum ReadAs {
     Checked,
 }
 
+/// All of them choose single rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SampleMethod {
+    Bernoulli,
+    System,
+    SystemRows,
+}
+
+impl SampleMethod {
+    pub fn name(self) -> &'static str {
+        match self {
+            SampleMethod::Bernoulli => "bernoulli",
+            SampleMethod::System => "system",
+            SampleMethod::SystemRows => "system_rows",
+        }
+    }
+
+    /// Its row in `pg_proc`.
+    pub fn handler(self) -> Oid {
+        match self {
+            SampleMethod::Bernoulli => Oid(3313),
+            SampleMethod::System => Oid(3314),
+            SampleMethod::SystemRows => Oid(15_806),
+        }
+    }
+}
+
 /// TABLESAMPLE: a random sample of a table's rows.
 #[derive(Clone, Debug)]
 pub struct Sample {
     pub range: FromIndex,
-    pub percent: Expr,
+    pub method: SampleMethod,
+    /// A percentage, or the number of rows.
+    pub size: Expr,
     /// REPEATABLE: the same seed chooses the same rows.
     pub seed: Option<Expr>,
 }
@@ -466,6 +495,7 @@ pub struct Cte {
     /// Some(false): NOT MATERIALIZED.
     pub materialized: Option<bool>,
     pub columns: Vec<(String, TypeRef)>,
+    pub has_column_list: bool,
     /// SEARCH and CYCLE. Only in trees that are bound to be shown: in others the body computes their columns.
     pub traversal: Traversal,
 }

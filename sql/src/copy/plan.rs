@@ -410,6 +410,8 @@ fn filter_of(
         let error = SqlError::new(SqlState::DATATYPE_MISMATCH, message);
         return Err(expr.at.map_or(error.clone(), |at| error.at(at)));
     }
+    let mut expr = expr;
+    crate::ir::expand::expand_own_row(&mut expr, table, &cx.catalog)?;
     let mut generated = None;
     expr.walk(&mut |e| {
         if let ExprKind::Column(c) = &e.kind {

@@ -20,7 +20,7 @@ pub(super) async fn run(
     let result = call_function(call.procedure, &call.types, args, cx).await?.next().transpose()?;
     match (call.results.len(), result) {
         (0, _) => {}
-        (1, Some(value)) if !matches!(value, Datum::Record(_)) => sink.row(&[value])?,
+        (1, Some(value)) => sink.row(&[value])?,
         (_, Some(Datum::Record(row))) => {
             sink.row(&row.iter().map(|(_, value)| value.clone()).collect::<Vec<_>>())?;
         }

@@ -22,7 +22,7 @@ use crate::error::Notice;
 use crate::ir::OutputColumn;
 use crate::privilege::member::{CHECKPOINT, has_privileges_of};
 use crate::syntax::backup::BackupStatement;
-use crate::syntax::{Body, Discard, SessionStatement, Statement};
+use crate::syntax::{Body, Discard, SessionStatement, Statement, VacuumTarget};
 use crate::types::{Datum, TypeRef};
 use crate::words::Ending;
 use crate::{Oid, Result, SqlError, SqlState, settings};
@@ -134,6 +134,7 @@ impl Session {
                 SessionStatement::Backup(backup) => Box::pin(self.backup(whole, backup)).await,
                 // The raft log is durable at every commit: there is nothing to wait for.
                 SessionStatement::Checkpoint => self.checkpoint(),
+                SessionStatement::Load => done("LOAD"),
                 SessionStatement::Vacuum { vacuum, analyze, tables } => {
                     Box::pin(self.vacuum(*vacuum, *analyze, tables)).await
                 }
@@ -152,7 +153,7 @@ impl Session {
         done("SET CONSTRAINTS")
     }
 
-    async fn vacuum(&mut self, vacuum: bool, analyze: bool, tables: &[Vec<String>]) -> Result<Outcome> {
+    async fn vacuum(&mut self, vacuum: bool, analyze: bool, tables: &[VacuumTarget]) -> Result<Outcome> {
         if vacuum {
             self.txn.prevent_block("VACUUM")?;
         }

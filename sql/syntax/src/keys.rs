@@ -3,6 +3,7 @@
 //! | written | read as |
 //! |---|---|
 //! | `create index on only t` | `create index on ⟨only⟩.t` |
+//! | `create index on t (a gist_trgm_ops (siglen = 64))` | `create index on t (a ⟨siglen=64⟩.gist_trgm_ops)` |
 //! | `references t on delete set null (a, b)` | `references ⟨a⟩.⟨b⟩.t on delete set null` |
 //! | `a int constraint c unique nulls not distinct` | `a int constraint ⟨c⟩ unique` |
 //! | `unique (a) include (b) with (fillfactor = 70)` | `unique (a) include (b, ⟨fillfactor=70⟩)` |
@@ -47,6 +48,12 @@ pub(super) fn take(text: &str, tokens: &mut Vec<TokenWithSpan>, end: usize) -> R
             ("on", "only", ..) if makes_index => {
                 tokens.remove(at + 1);
                 put_before(tokens, at + 1, &["only".to_owned()]);
+            }
+            (class, ..) if makes_index && class.ends_with("_ops") && has_class_options(tokens, at) => {
+                let (options, after) =
+                    options(tokens, at + 1).map_err(|fault| syntax(text, tokens.get(fault), end))?;
+                tokens.drain(at + 1..after);
+                put_before(tokens, start_of_name(tokens, at), &options);
             }
             ("on", "update", "set", action @ ("null" | "default")) if is_paren(tokens, at + 4) => {
                 let action = action.to_uppercase();
@@ -128,12 +135,24 @@ fn before_options(tokens: &[TokenWithSpan], with: usize) -> &str {
     }
 }
 
-/// The error is the position of a token that does not belong in a list of options.
-fn move_options(tokens: &mut Vec<TokenWithSpan>, with: usize) -> Result<(), usize> {
-    let span = tokens[with].span;
-    let plain = |token| TokenWithSpan::new(token, span);
+fn start_of_name(tokens: &[TokenWithSpan], last: usize) -> usize {
+    if last > 2 && tokens[last - 1].token == Token::Period { last - 2 } else { last }
+}
+
+/// A class follows its column or expression, which a call does not.
+fn has_class_options(tokens: &[TokenWithSpan], class: usize) -> bool {
+    let before = start_of_name(tokens, class) - 1;
+    matches!(tokens[before].token, Token::Word(_) | Token::RParen)
+        && !matches!(word_at(tokens, before), "where" | "and" | "or" | "not")
+        && is_paren(tokens, class + 1)
+        && tokens.get(class + 3).is_some_and(|third| third.token == Token::Eq)
+}
+
+/// The `name=value` of each option in the parentheses at `open`, and the position after them. The error is the position of
+/// a token that does not belong there.
+fn options(tokens: &[TokenWithSpan], open: usize) -> Result<(Vec<String>, usize), usize> {
     let token = |at: usize| tokens.get(at).map(|found| &found.token);
-    let (mut marks, mut at) = (vec![], with + 2);
+    let (mut options, mut at) = (vec![], open + 1);
     loop {
         let Some(Token::Word(name)) = token(at) else { return Err(at) };
         let (value, next) = match (token(at + 1), token(at + 2)) {
@@ -144,14 +163,22 @@ fn move_options(tokens: &mut Vec<TokenWithSpan>, with: usize) -> Result<(), usiz
             (Some(Token::Eq), _) => return Err(at + 2),
             _ => ("true", at + 1),
         };
-        marks.extend([plain(Token::Comma), mark(&format!("{}={value}", name.value), span)]);
+        options.push(format!("{}={value}", name.value));
         at = next + 1;
         match token(next) {
             Some(Token::Comma) => {}
-            Some(Token::RParen) => break,
+            Some(Token::RParen) => return Ok((options, at)),
             _ => return Err(next),
         }
     }
+}
+
+fn move_options(tokens: &mut Vec<TokenWithSpan>, with: usize) -> Result<(), usize> {
+    let span = tokens[with].span;
+    let plain = |token| TokenWithSpan::new(token, span);
+    let (options, at) = options(tokens, with + 1)?;
+    let mut marks: Vec<_> =
+        options.iter().flat_map(|option| [plain(Token::Comma), mark(option, span)]).collect();
     if before_options(tokens, with) != "include" {
         marks.splice(
             ..1,

@@ -41,6 +41,7 @@ pub mod normal;
 pub mod only;
 pub mod plpgsql;
 pub mod rewrite;
+pub mod sample;
 pub mod secrets;
 mod session;
 mod shape;
@@ -233,8 +234,16 @@ pub enum SessionStatement {
     Vacuum {
         vacuum: bool,
         analyze: bool,
-        tables: Vec<Vec<String>>,
+        tables: Vec<VacuumTarget>,
     },
+    /// Of a library whose code is always there.
+    Load,
+}
+
+#[derive(Clone, Debug)]
+pub struct VacuumTarget {
+    pub name: Vec<String>,
+    pub columns: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -172,10 +172,11 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
             ("insert", "into", _) if is_query => element::rewrite_columns(text, &mut tokens, i + 2),
             ("on", "conflict", _) if is_paren(&tokens, i + 2) => conflict::rewrite(text, &mut tokens, i + 2),
             ("for", "no" | "key" | "update" | "share", _) => locking::rewrite(&mut tokens, i),
-            ("tablesample", "bernoulli", _) => {
-                if let Token::Word(method) = &mut tokens[i + 1].token {
-                    method.keyword = Keyword::BERNOULLI;
-                }
+            // After AS or a period it is the name of a column.
+            ("tablesample", _, _)
+                if i > 0 && word_at(&tokens, i - 1) != "as" && tokens[i - 1].token != Token::Period =>
+            {
+                super::sample::rewrite(&mut tokens, i + 1)
             }
             ("fetch", "first" | "next", _) if is_query => move_count(&mut tokens, i),
             ("using", _, _) if is_paren(&tokens, i + 1) => name_join(&mut tokens, i + 1),

@@ -3,7 +3,7 @@
 use super::cursor::Cursor;
 use super::{
     AlterSystem, Body, Discard, FetchDirection, Isolation, LockTable, SessionStatement, SetScope, Statement,
-    TransactionModes, statement, with_parser,
+    TransactionModes, VacuumTarget, statement, with_parser,
 };
 use sql_types::types::format::OutputFormat;
 use sql_types::types::{Io, TypeRef, interval_typmod};
@@ -13,7 +13,7 @@ use txn::TableMode;
 
 /// Statements that are recognized but fail with 0A000, by their first words.
 const NOT_BUILT: &[(&[&str], &str)] =
-    &[(&["load"], "LOAD"), (&["security"], "SECURITY LABEL"), (&["import"], "IMPORT FOREIGN SCHEMA")];
+    &[(&["security"], "SECURITY LABEL"), (&["import"], "IMPORT FOREIGN SCHEMA")];
 
 /// Parses a session statement; `None` for any other.
 pub(super) fn session(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
@@ -69,6 +69,13 @@ pub(super) fn session(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
             SessionStatement::Notify { channel, payload }
         }
         "lock" => SessionStatement::LockTable(lock_table(c)?),
+        "load" => {
+            c.at += 1;
+            match c.string()?.trim_start_matches("$libdir/") {
+                "plpgsql" => SessionStatement::Load,
+                _ => SessionStatement::NotBuilt("LOAD"),
+            }
+        }
         "checkpoint" => {
             c.at += 1;
             SessionStatement::Checkpoint
@@ -568,11 +575,12 @@ fn vacuum(c: &mut Cursor<'_>) -> Result<SessionStatement> {
         if !tables.is_empty() {
             c.expect_token(&Token::Comma)?;
         }
-        tables.push(c.qualified()?);
+        let mut table = VacuumTarget { name: c.qualified()?, columns: vec![] };
         if c.take_token(&Token::LParen) {
-            c.names()?;
+            table.columns = c.names()?;
             c.expect_token(&Token::RParen)?;
         }
+        tables.push(table);
     }
     Ok(SessionStatement::Vacuum { vacuum, analyze, tables })
 }

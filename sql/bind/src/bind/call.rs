@@ -323,6 +323,28 @@ impl Binder<'_> {
         Ok(())
     }
 
+    /// `row.function`, where no field has that name.
+    pub(super) fn attribute_call(&mut self, name: &ast::Ident, row: &Expr) -> Option<Result<Expr>> {
+        let at = offset_of(name.span);
+        // A stored expression names a function by replacing the word before its parentheses.
+        if self.clause == Clause::Default
+            || row.ty.oid != Oid::RECORD && !self.catalog.is_row_type(row.ty.oid)
+        {
+            return None;
+        }
+        let function = self.stored_function(at).or_else(|| {
+            match self.find_routine(&name.value, &[row.ty.oid], false) {
+                Found::Function(Candidate { row: Routine::User(function), variadic: 0, .. })
+                    if function.kind() == 'f' =>
+                {
+                    Some(function)
+                }
+                _ => None,
+            }
+        })?;
+        Some(self.user_call(function, [Some(row.clone())], at))
+    }
+
     /// `type(value)` and `field(row)`, where no function has that name.
     fn type_call(&mut self, name: &str, values: &mut Vec<Expr>) -> Result<Option<Expr>> {
         if let [row] = &values[..]
@@ -332,7 +354,7 @@ impl Binder<'_> {
             return Ok(Some(field.with_at(row.at)));
         }
         let Some(row) = Registry::get().type_by_name(name) else { return Ok(None) };
-        if values.len() != 1 {
+        if values.len() != 1 || self.is_row(&values[0]) && !self.is_stored() {
             return Ok(None);
         }
         let from = values[0].ty.oid;
@@ -471,6 +493,10 @@ impl Binder<'_> {
         {
             return Ok(type_of(values.remove(0), domain).with_at(at));
         }
+        // These make a new value of their argument's domain.
+        let populates =
+            row.name.contains("populate_record") && !self.as_written && self.clause != Clause::From;
+        let domain = values.first().filter(|_| populates).and_then(|value| self.domain_of(value));
         let (args, result) = self.coerce_args(values, &declared, row.ret, at)?;
         // A function that accepts any type does not determine a parameter's type.
         let stays = |arg: &Expr, declared: Oid| {
@@ -500,7 +526,8 @@ impl Binder<'_> {
         } else {
             ExprKind::Call { function, operator: Oid::NONE, args }
         };
-        Ok(Expr::new(kind, ty).with_at(at))
+        let call = Expr::new(kind, ty).with_at(at);
+        Ok(domain.into_iter().fold(call, |call, domain| self.in_domain(call, TypeRef::of(domain))))
     }
 
     /// 42501 for a built-in function that the database has revoked from the role. `privilege::need` does not see the calls

@@ -24,6 +24,10 @@ impl Binder<'_> {
         let counts = matches!(subscripts.first(), Some(Subscript::Index(index)) if index.ty.oid == Oid::INT4);
         let part = self.subscript(base.clone(), subscripts)?;
         let element = match ty.oid {
+            Oid::BOX | Oid::LSEG => {
+                return Err(SqlError::not_built("assigning to a point of a box or a segment"));
+            }
+            Oid::POINT => Oid::FLOAT8,
             Oid::HSTORE => Oid::TEXT,
             container => self.element_of(container).unwrap_or(container),
         };

@@ -2,7 +2,6 @@
 
 use super::Binder;
 use super::coerce::place;
-use super::row_security::add_sample;
 use super::scope::{Clause, Item, ItemColumn};
 use super::select::output_columns;
 use super::stored::Naming;
@@ -11,7 +10,7 @@ use crate::ir::{
     ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Offset,
     TableFunction,
 };
-use crate::registry::{CastContext, Registry};
+use crate::registry::Registry;
 use crate::syntax::lexer::offset_of;
 use crate::syntax::only::follows_only;
 use crate::syntax::rewrite::join_alias;
@@ -67,44 +66,15 @@ impl Binder<'_> {
                 self.function_range(&name, &args, alias.as_ref(), *with_ordinality)
             }
             TableFactor::NestedJoin { table_with_joins, alias } => {
+                let Some(alias) = alias else { return self.from_tree(table_with_joins) };
                 let start = self.level().items.len();
+                let outer = std::mem::replace(&mut self.level().namespace_start, start);
                 let inner = self.from_tree(table_with_joins)?;
-                match alias {
-                    Some(alias) => self.aliased_join(inner, start, alias),
-                    None => Ok(inner),
-                }
+                self.level().namespace_start = outer;
+                self.aliased_join(inner, start, alias)
             }
             _ => Err(SqlError::not_built("this kind of FROM item")),
         }
-    }
-
-    fn sample(&mut self, item: &FromItem, sample: &ast::TableSample, at: Offset) -> Result<()> {
-        let is_table = |level: &super::scope::Level, range: FromIndex| {
-            level
-                .items
-                .iter()
-                .any(|item| item.range == range && item.table.is_some() && item.has_system_columns)
-        };
-        let range = match item {
-            FromItem::Range(range) if is_table(self.level(), *range) => *range,
-            _ => {
-                let message = "TABLESAMPLE clause can only be applied to tables and materialized views";
-                return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
-            }
-        };
-        let Some(quantity) = sample.quantity.as_ref().filter(|q| q.parenthesized && q.unit.is_none()) else {
-            return Err(place(SqlError::not_built("this form of TABLESAMPLE"), at));
-        };
-        let percent = self.expr_in(Clause::From, &quantity.value)?;
-        let percent = self.coerce(percent, Oid::FLOAT4, CastContext::Assignment)?;
-        let seed = match &sample.seed {
-            Some(seed) => {
-                let seed = self.expr_in(Clause::From, &ast::Expr::Value(seed.value.clone()))?;
-                Some(self.coerce(seed, Oid::FLOAT8, CastContext::Assignment)?)
-            }
-            None => None,
-        };
-        add_sample(&mut self.level().query, crate::ir::Sample { range, percent, seed })
     }
 
     /// A trigger's transition table.
@@ -251,7 +221,10 @@ impl Binder<'_> {
 
     /// 42712 for a name that an item of FROM has already.
     fn reject_second(&mut self, alias: &str) -> Result<()> {
-        if !alias.is_empty() && self.level().items.iter().any(|i| i.named && i.alias == alias) {
+        let level = self.level();
+        if !alias.is_empty()
+            && level.items.iter().skip(level.namespace_start).any(|i| i.named && i.alias == alias)
+        {
             let message = format!("table name \"{alias}\" specified more than once");
             return Err(SqlError::new(SqlState::DUPLICATE_ALIAS, message));
         }

@@ -166,7 +166,15 @@ fn is_expression(query: &Query) -> bool {
         && !query.aggregated
         && !query.targets.iter().any(|target| target.expr.returns_set())
         && matches!(query.distinct, Distinct::No)
-        && [&query.filter, &query.having, &query.limit, &query.offset].iter().all(|part| part.is_none())
+        && [&query.filter, &query.having, &query.offset].iter().all(|part| part.is_none())
+        && query.limit.as_ref().is_none_or(is_positive)
+}
+
+fn is_positive(count: &Expr) -> bool {
+    match &count.kind {
+        ExprKind::Cast { arg, explicit: false, .. } => is_positive(arg),
+        other => matches!(other, ExprKind::Const(Datum::Int4(1..) | Datum::Int8(1..))),
+    }
 }
 
 fn needs_session(value: &Expr) -> bool {

@@ -8,6 +8,7 @@ use super::Binder;
 use super::coerce::{place, vector_element};
 use super::collation::output_type;
 use super::row_key::record_of;
+use super::stored::Naming;
 use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Offset, Subscript};
 use crate::registry::CastContext;
 use crate::syntax::lexer::offset_of;
@@ -28,10 +29,13 @@ impl Binder<'_> {
             ));
         }
         let bound: Vec<Expr> = items.iter().map(|i| self.expr(i)).collect::<Result<_>>()?;
+        // A value of a domain over an array is one element. Definitions keep the type that they were stored with.
+        let has_arrays = matches!(self.names, Naming::Current) && self.element_of(bound[0].ty.oid).is_some();
+        let domain = has_arrays.then(|| self.common_domain(&bound)).flatten();
         let (bound, ty) = self.unify(bound, "ARRAY")?;
         // A vector is one element, and no further dimension.
-        let inner = self.element_of(ty.oid).filter(|_| vector_element(ty.oid).is_none());
-        let (nested, element) = (inner.is_some(), inner.unwrap_or(ty.oid));
+        let inner = self.element_of(ty.oid).filter(|_| vector_element(ty.oid).is_none() && domain.is_none());
+        let (nested, element) = (inner.is_some(), inner.or(domain).unwrap_or(ty.oid));
         let Some(array) = self.array_of(element) else {
             let message = format!("could not find array type for data type {}", self.type_label(element));
             return Err(place(SqlError::new(SqlState::UNDEFINED_OBJECT, message), at));
@@ -150,7 +154,6 @@ impl Binder<'_> {
             }
         }
         match bound.ty.oid {
-            Oid::POINT if !subscripts.is_empty() => self.coordinate(bound, subscripts),
             Oid::JSONB | Oid::HSTORE | Oid::NAME if self.as_written && !subscripts.is_empty() => {
                 let call = self.subscript(bound.clone(), subscripts.clone())?;
                 let typed = subscripts.into_iter().map(|subscript| match subscript {
@@ -162,21 +165,6 @@ impl Binder<'_> {
             }
             _ => self.subscript(bound, subscripts),
         }
-    }
-
-    /// `point[0]` and `point[1]`.
-    fn coordinate(&mut self, point: Expr, subscripts: Vec<Subscript>) -> Result<Expr> {
-        if subscripts.iter().any(|s| matches!(s, Subscript::Slice { .. })) {
-            let message = "slices of fixed-length arrays not implemented";
-            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
-        }
-        // The subscripts are checked as those of an array are.
-        let mut read = self.subscript(Expr::constant(Datum::Null, self.ty(Oid::FLOAT8_ARRAY)), subscripts)?;
-        read.at = point.at;
-        if let ExprKind::Subscript { arg, .. } = &mut read.kind {
-            **arg = point;
-        }
-        Ok(read)
     }
 
     pub(super) fn one_subscript(&mut self, subscript: &ast::Subscript) -> Result<Subscript> {
@@ -192,7 +180,13 @@ impl Binder<'_> {
     /// `(row).name`.
     fn field(&mut self, row: Expr, name: &ast::Ident) -> Result<Expr> {
         let at = offset_of(name.span);
-        let Some(fields) = self.fields_of(&row) else {
+        let fields = self.fields_of(&row);
+        if !fields.iter().flatten().any(|(known, _)| *known == name.value)
+            && let Some(call) = self.attribute_call(name, &row)
+        {
+            return call;
+        }
+        let Some(fields) = fields else {
             let message = format!(
                 "column notation .{} applied to type {}, which is not a composite type",
                 name.value,
@@ -290,6 +284,12 @@ impl Binder<'_> {
             Oid::JSONB => return self.json_subscript(arg, subscripts),
             Oid::HSTORE => return self.hstore_subscript(arg, subscripts),
             Oid::NAME => return self.letter_of_name(arg, subscripts),
+            Oid::POINT | Oid::BOX | Oid::LSEG if is_slice => {
+                let message = "slices of fixed-length arrays not implemented";
+                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+            }
+            Oid::POINT => Oid::FLOAT8,
+            Oid::BOX | Oid::LSEG => Oid::POINT,
             Oid::OIDVECTOR => Oid::OID,
             Oid::INT2VECTOR => Oid::INT2,
             _ => self.element_of(container).ok_or_else(|| {

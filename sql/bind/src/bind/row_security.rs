@@ -79,7 +79,7 @@ impl Binder<'_> {
 pub(super) fn add_sample(query: &mut Query, mut sample: Sample) -> Result<()> {
     match &mut query.ranges[sample.range.0 as usize].kind {
         FromKind::Subquery { query: secured, .. } => {
-            std::iter::once(&mut sample.percent)
+            std::iter::once(&mut sample.size)
                 .chain(&mut sample.seed)
                 .try_for_each(|e| rewrite::sink(e, 1))?;
             secured.samples.push(Sample { range: FromIndex(0), ..sample });

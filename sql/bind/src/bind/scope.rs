@@ -97,6 +97,8 @@ impl Clause {
 pub(super) struct Level {
     pub(super) query: Query,
     pub(super) items: Vec<Item>,
+    /// The first item of the join with an alias that is being bound: its names do not clash with earlier ones.
+    pub(super) namespace_start: usize,
     pub(super) ctes: Vec<CteName>,
     /// WINDOW names and their index in `query.windows`.
     pub(super) windows: Vec<(String, u32)>,
@@ -377,7 +379,9 @@ impl Binder<'_> {
             let message = format!("improper qualified name (too many dotted names): {}", dotted.join("."));
             return Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), at));
         }
-        let Some((up, index)) = self.find_item(&table.value) else {
+        let schema = parts.len().checked_sub(3).map(|at| &*parts[at].value);
+        let in_schema = schema.and_then(|schema| self.item_in_schema(schema, &table.value));
+        let Some((up, index)) = in_schema.or_else(|| self.find_item(&table.value)) else {
             let labelled = qualified(&parts[0].value, &parts[1].value);
             let variable = match parts.len() {
                 2 => self.variable(&labelled, at).map(Ok),
@@ -396,9 +400,31 @@ impl Binder<'_> {
             (Some(_), Some(_)) => Err(ambiguous(&name.value, at)),
             (None, _) => match system_column(item, &name.value) {
                 Some(expr) => Ok(self.handed_out(shift(&expr, up as u16).with_at(at))),
-                None => Err(self.missing_column(Some(&table.value), &name.value, at)),
+                None => {
+                    let row = self.handed_out(self.whole_row(up, index, at));
+                    self.attribute_call(name, &row)
+                        .unwrap_or_else(|| Err(self.missing_column(Some(&table.value), &name.value, at)))
+                }
             },
         }
+    }
+
+    /// Among items of one name, the nearest that is a relation of the schema.
+    fn item_in_schema(&self, schema: &str, name: &str) -> Option<(usize, usize)> {
+        let stored = self.stored_relation_oid(&format!("{schema}.{name}"));
+        let wanted =
+            stored.or_else(|| Some(self.catalog.relation(self.schema_named(schema)?, name)?.oid()))?;
+        let is_it = |i: &Item| {
+            i.named
+                && !i.lateral_only
+                && i.alias == name
+                && i.table.as_ref().is_some_and(|it| it.oid() == wanted)
+        };
+        self.levels
+            .iter()
+            .rev()
+            .enumerate()
+            .find_map(|(up, level)| Some((up, level.items.iter().position(is_it)?)))
     }
 
     fn schema_matches(&self, up: usize, item: usize, schema: &str) -> bool {

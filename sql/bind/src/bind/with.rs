@@ -85,7 +85,16 @@ impl Binder<'_> {
         let level = self.level();
         let index = level.query.ctes.len() as u32;
         level.ctes.push(CteName { added, ..CteName::new(&name, columns.clone(), index, meaning) });
-        level.query.ctes.push(Cte { name, body, recursive, materialized, columns, traversal });
+        let has_column_list = !with_item.cte.alias.columns.is_empty();
+        level.query.ctes.push(Cte {
+            name,
+            body,
+            recursive,
+            materialized,
+            columns,
+            has_column_list,
+            traversal,
+        });
         Ok(())
     }
 

@@ -48,10 +48,9 @@ impl SessionSequences {
         self.0.lock().by_sequence.get(&sequence).copied()
     }
 
-    /// `lastval`.
-    pub fn last(&self) -> Option<i64> {
-        let values = self.0.lock();
-        values.last.and_then(|sequence| values.by_sequence.get(&sequence).copied())
+    /// The sequence of `lastval`.
+    pub fn last(&self) -> Option<Oid> {
+        self.0.lock().last
     }
 
     /// `nextval` inside an expression: a value that was fetched for it. `None`: there is none left.

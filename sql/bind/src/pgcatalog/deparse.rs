@@ -1,12 +1,13 @@
 //! Definitions of constraints and indexes as SQL text, as PostgreSQL prints them.
 
+use super::class_of;
 use super::expression::{self, StoredExprKind, Style};
 use super::index::class_name;
 use crate::Oid;
 use crate::bind::Names;
 use crate::catalog::{
-    CatalogSnapshot, CheckConstraint, Descriptor, Domain, ForeignKey, IndexColumn, IndexDescriptor,
-    ReferentialAction, TableDescriptor, TypeDefinition,
+    AccessMethod, CatalogSnapshot, CheckConstraint, Descriptor, Domain, ForeignKey, IndexColumn,
+    IndexDescriptor, ReferentialAction, TableDescriptor, TypeDefinition,
 };
 use crate::info::SessionInfo;
 use crate::quote::{quote_identifier, quote_standard};
@@ -133,7 +134,7 @@ fn excluded(names: &Names<'_>, table: &TableDescriptor, index: &IndexDescriptor,
     let element = |(column, operator): (&IndexColumn, &Oid)| {
         let operator = Registry::get().operator(*operator);
         let operator = operator.map_or_else(String::new, |row| names.operator_shown(row));
-        format!("{} WITH {operator}", index_column(names, table, column, style))
+        format!("{} WITH {operator}", index_column(names, table, index.method, column, style))
     };
     let elements: Vec<String> = index.columns.iter().zip(&index.exclusion).map(element).collect();
     let mut text = format!("EXCLUDE USING {} ({})", index.method.name(), elements.join(", "));
@@ -178,7 +179,8 @@ pub fn index(names: &Names<'_>, index: &IndexDescriptor, table: &TableDescriptor
         Style::Plain => names.relation_qualified(table.oid),
         Style::Pretty => names.relation_shown(table.oid),
     };
-    let keys: Vec<_> = index.columns.iter().map(|c| index_column(names, table, c, style)).collect();
+    let keys: Vec<_> =
+        index.columns.iter().map(|c| index_column(names, table, index.method, c, style)).collect();
     let mut text = format!(
         "CREATE {}INDEX {} ON {}{} USING {} ({})",
         if index.unique { "UNIQUE " } else { "" },
@@ -215,15 +217,30 @@ fn options(index: &IndexDescriptor) -> String {
     }
 }
 
-fn index_column(names: &Names<'_>, table: &TableDescriptor, column: &IndexColumn, style: Style) -> String {
+fn index_column(
+    names: &Names<'_>,
+    table: &TableDescriptor,
+    method: AccessMethod,
+    column: &IndexColumn,
+    style: Style,
+) -> String {
     let order = match (column.descending, column.nulls_first) {
         (false, false) => "",
         (false, true) => " NULLS FIRST",
         (true, true) => " DESC",
         (true, false) => " DESC NULLS LAST",
     };
-    let class = class_name(column.class).map(|class| names.shown(column.class, &class));
-    let class = class.map_or_else(String::new, |class| format!(" {class}"));
+    let options: Vec<String> =
+        column.class_options.iter().map(|option| option.replacen('=', "='", 1) + "'").collect();
+    let (class, options) = match &options[..] {
+        [] => (column.class, String::new()),
+        given => (
+            class_of(names.catalog, method, column, table).unwrap_or_default(),
+            format!(" ({})", given.join(", ")),
+        ),
+    };
+    let class =
+        class_name(class).map_or_else(String::new, |name| format!(" {}{options}", names.shown(class, &name)));
     index_key(names, table, column, style) + &collate(names, table, column) + &class + order
 }
 

@@ -11,6 +11,7 @@ use crate::{Oid, Result};
 use std::collections::BTreeMap;
 use txn::{LockEntry, LockObject, LockedThing, TableMode};
 
+const VIRTUALTRANSACTION: usize = 10;
 const WAITSTART: usize = 15;
 
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
@@ -25,6 +26,9 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let starts: BTreeMap<u64, i64> = starts.collect();
     let with_start = |entry: &LockEntry| {
         let mut row = row(entry);
+        if entry.session.is_some_and(|pid| i32::try_from(pid) == Ok(cx.session.pid)) {
+            row[VIRTUALTRANSACTION] = own_name(cx);
+        }
         if let Some(start) = entry.session.filter(|_| !entry.granted).and_then(|pid| starts.get(&pid)) {
             row[WAITSTART] = Datum::Timestamp(*start);
         }
@@ -35,10 +39,14 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     Ok(rows)
 }
 
+fn own_name(cx: &CatalogCx<'_>) -> Datum {
+    Datum::text(format!("{}/{}", cx.session.pid, cx.session.locks.identity.number()))
+}
+
 /// The locks that a running transaction holds on itself.
 fn own(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let pid = cx.session.pid;
-    let name = Datum::text(format!("{pid}/{}", cx.session.locks.identity.number()));
+    let name = own_name(cx);
     let held = |thing: LockTag, virtual_xid: Datum| {
         let mut row = thing.row(name.clone(), Some(pid), TableMode::Exclusive, true);
         row[5] = virtual_xid;

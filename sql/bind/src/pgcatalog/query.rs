@@ -196,7 +196,7 @@ impl<'a> Printer<'a> {
             let CteBody::Query(body) = &cte.body else { continue };
             let own = visible(body).map(|target| &target.name);
             let written = &cte.columns[..cte.columns.len() - cte.traversal.width()];
-            if !own.eq(written.iter().map(|(name, _)| name)) {
+            if cte.has_column_list || !own.eq(written.iter().map(|(name, _)| name)) {
                 let columns: Vec<String> = written.iter().map(|(name, _)| quote_identifier(name)).collect();
                 self.text(&format!("({})", columns.join(", ")));
             }

@@ -54,9 +54,9 @@ pub(super) fn all<'a>(cx: &CatalogCx<'a>) -> Vec<&'a FunctionDescriptor> {
 
 pub(super) fn language(function: &FunctionDescriptor) -> &'static str {
     match function.language {
-        FunctionLanguage::Sql => "sql",
+        FunctionLanguage::Sql if function.symbol.is_none() => "sql",
         FunctionLanguage::PlPgSql => "plpgsql",
-        FunctionLanguage::Internal => "internal",
+        FunctionLanguage::Sql | FunctionLanguage::Internal => "internal",
     }
 }
 
@@ -107,7 +107,7 @@ fn row(names: &Names<'_>, function: &FunctionDescriptor) -> Row {
             ("proargmodes", with_modes(letters(all.iter().map(|(mode, ..)| *mode)))),
             ("proargnames", arg_names),
             ("proargdefaults", if defaults.is_empty() { Datum::Null } else { name(defaults.join(", ")) }),
-            ("prosrc", name(&function.body)),
+            ("prosrc", name(function.written_body())),
             ("prosqlbody", function.unquoted.as_ref().map_or(Datum::Null, |_| name(function.source()))),
             ("proconfig", if function.settings.is_empty() { Datum::Null } else { texts(settings) }),
             ("proacl", privilege::acl(names, function.acl.as_ref())),
@@ -213,7 +213,7 @@ pub fn definition(names: &Names<'_>, function: &FunctionDescriptor) -> crate::Re
         word(function.leakproof, " LEAKPROOF"),
     ]
     .concat();
-    if function.cost() != FunctionDescriptor::USUAL_COST {
+    if function.cost() != if function.symbol.is_some() { 1.0 } else { FunctionDescriptor::USUAL_COST } {
         options += &format!(" COST {}", function.cost());
     }
     if function.returns_set && function.rows() != FunctionDescriptor::USUAL_ROWS {
@@ -227,7 +227,7 @@ pub fn definition(names: &Names<'_>, function: &FunctionDescriptor) -> crate::Re
         options,
         settings: function.settings.iter().map(setting).collect(),
         body: unquoted_body(names, function)?
-            .unwrap_or_else(|| quoted_body(&function.body, function.is_procedure)),
+            .unwrap_or_else(|| quoted_body(function.written_body(), function.is_procedure)),
     };
     Ok(definition.text())
 }

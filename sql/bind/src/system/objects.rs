@@ -41,6 +41,12 @@ pub(super) const TABLE: Table = &[
         let mut relations = std::iter::once(wanted).chain(cx.catalog.objects().map(|object| object.oid()));
         Ok(relations
             .find(|relation| file(cx.catalog, *relation) == Some(wanted))
+            .filter(|relation| {
+                !cx.catalog
+                    .get(*relation)
+                    .and_then(|it| it.schema())
+                    .is_some_and(|schema| cx.catalog.is_temporary(schema))
+            })
             .map_or(Datum::Null, Datum::Oid))
     }),
     ("pg_sequence_parameters", |cx, args| {

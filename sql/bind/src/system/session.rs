@@ -1,6 +1,7 @@
 //! Session and catalog information that needs no more than the statement's snapshot.
 
 use super::{SystemContext, SystemFn, Table};
+use crate::catalog::builtin::value::texts;
 use crate::catalog::sequence_of;
 use crate::functions::args::{self, text};
 use crate::functions::datetime::add_interval;
@@ -8,7 +9,7 @@ use crate::info::effects::{Effect, SettingChange};
 use crate::info::role::check_identity;
 use crate::privilege::disclosure::require_examine;
 use crate::privilege::need::require_sequence;
-use crate::registry::Registry;
+use crate::registry::{Registry, table};
 use crate::settings::{SettingSource, Settings};
 use crate::shared::activity::Activity;
 use crate::shared::{SequenceState, check_bounds, check_notification};
@@ -170,13 +171,24 @@ fn currval(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     })
 }
 
+fn setting_flags(_: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let Some(setting) = crate::settings::find(&text(&args[0])?.to_lowercase()) else {
+        return Ok(Datum::Null);
+    };
+    let of_setting = |row: &table::Row| row.get(0).as_deref() == Some(setting.definition().name);
+    let flags = table::catalog("setting_flags").and_then(|all| all.rows().find(of_setting)?.get(1));
+    Ok(texts(flags.unwrap_or_default().split_whitespace()))
+}
+
 fn lastval(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
-    cx.session.sequences.last().map(Datum::Int8).ok_or_else(|| {
-        SqlError::new(
-            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
-            "lastval is not yet defined in this session",
-        )
-    })
+    let last = cx.session.sequences.last().filter(|last| cx.catalog.sequence(*last).is_some());
+    let message = "lastval is not yet defined in this session";
+    currval(
+        cx,
+        &[Datum::Oid(
+            last.ok_or_else(|| SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message))?,
+        )],
+    )
 }
 
 /// The executor stores the value when the statement pauses or ends.
@@ -231,6 +243,7 @@ pub(crate) const TABLE: Table = &[
     ("inet_server_port", |cx, _| port(activity(cx).and_then(|a| a.server))),
     ("nextval_oid", nextval),
     ("currval_oid", currval),
+    ("pg_settings_get_flags", setting_flags),
     ("lastval", lastval),
     ("setval_oid", setval),
     ("setval3_oid", setval),

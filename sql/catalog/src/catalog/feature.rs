@@ -107,6 +107,7 @@ pub const FEATURES: &[Feature] = &[
     extension!("pg_trgm", "extension-pg_trgm"),
     extension!("documents", "extension-documents"),
     extension!("tablefunc", "extension-tablefunc"),
+    extension!("tsm_system_rows", "extension-tsm_system_rows"),
     extension!("unaccent", "extension-unaccent"),
     extension!("vector", "extension-vector"),
     Feature {

@@ -69,7 +69,7 @@ pub fn query(q: &mut Query, depth: u16, change: Change<'_>) -> Result<()> {
         }
     }
     for sample in &mut q.samples {
-        all(std::iter::once(&mut sample.percent).chain(&mut sample.seed), depth, change)?;
+        all(std::iter::once(&mut sample.size).chain(&mut sample.seed), depth, change)?;
     }
     if let Distinct::On(keys) = &mut q.distinct {
         all(keys.iter_mut(), depth, change)?;

@@ -111,7 +111,7 @@ impl Query {
                 std::iter::once(&range.key).chain(&range.start).chain(&range.end).for_each(&mut *visit);
             }
         }
-        self.samples.iter().for_each(|s| std::iter::once(&s.percent).chain(&s.seed).for_each(&mut *visit));
+        self.samples.iter().for_each(|s| std::iter::once(&s.size).chain(&s.seed).for_each(&mut *visit));
         if let Distinct::On(keys) = &self.distinct {
             keys.iter().for_each(&mut *visit);
         }

@@ -31,7 +31,7 @@ const DEFAULTS: [(&str, &str); 17] = [
 
 /// PostgreSQL's settings that change what a session does here, in the order of the alphabet. Each has a reader: `Live`, or code
 /// that looks it up by name. The others are accepted, so that clients can set them, and do nothing.
-const ACTING: [&str; 54] = [
+const ACTING: [&str; 55] = [
     "admission_timeout",
     "application_name",
     "autovacuum",
@@ -57,6 +57,7 @@ const ACTING: [&str; 54] = [
     "idle_in_transaction_session_timeout",
     "idle_session_timeout",
     "IntervalStyle",
+    "lo_compat_privileges",
     "lock_timeout",
     "log_connections",
     "log_disconnections",

@@ -39,6 +39,7 @@ pub(super) async fn create(create: &CreateTableAs, cx: &mut ExecContext<'_>) -> 
     }
     check_options(&create.options)?;
     let columns = view::columns(cx, &query, &create.columns, "too many column names were specified")?;
+    columns.iter().try_for_each(|column| super::binding::require_usage(cx, column.ty.oid))?;
     let is_temporary = cx.info.temporary_schema(cx.txn.catalog().snapshot()) == Some(schema);
     if !is_temporary && create.on_commit != crate::words::OnCommit::PreserveRows {
         let message = "ON COMMIT can only be used on temporary tables";

@@ -1,5 +1,6 @@
 //! CREATE FUNCTION and PROCEDURE, DO. `unquoted`: bodies of the SQL standard.
 
+mod alias;
 mod unquoted;
 
 use super::binding::{bind_text, resolve_type, usable_type, with_binder};
@@ -136,6 +137,9 @@ pub(super) fn described(
         ..internal((schema, name), args, returns, body, cx)
     };
     routine::take_over(&create.options, &mut function, cx)?;
+    if function.language == FunctionLanguage::Internal {
+        alias::resolve(&mut function)?;
+    }
     check_polymorphic(&function, cx)?;
     function.unquoted = unquoted::bound(&create.body, &function, cx)?;
     if cx.info.settings.get("check_function_bodies").is_none_or(|value| value == "on") {
@@ -225,6 +229,7 @@ pub(super) fn internal(
         language: FunctionLanguage::Internal,
         body: body.to_owned(),
         unquoted: None,
+        symbol: None,
         strict: false,
         volatility: 'i',
         for_owner: false,

@@ -279,12 +279,16 @@ pub(super) fn index_column(
         let message = "column does not have dimensions";
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
     }
-    if let Some(class) = &column.operator_class
+    let (options, class) = column.operator_class.as_ref().map(unmarked).unzip();
+    if let Some((options, class)) = options.zip(class.as_ref()) {
+        resolved.class_options = class_options(method, class, options)?;
+    }
+    if let Some(class) = &class
         && super::operator_family::find(FamilyKind::Class, method, class, cx)?.is_some()
     {
         return Err(SqlError::not_built("an index with a user-defined operator class"));
     }
-    resolved.class = match &column.operator_class {
+    resolved.class = match &class {
         Some(class) if method == AccessMethod::Btree => operator_class(cx, class, base)?,
         class if method != AccessMethod::Btree => other_class(cx, method, class.as_ref(), base)?,
         _ => Oid::NONE,
@@ -330,6 +334,27 @@ pub(super) fn predicate_text(cx: &ExecContext<'_>, table: &TableDescriptor, expr
     let bound = bind_stored_predicate(cx.txn.catalog().snapshot(), &text, table, PredicateKind::Predicate)?;
     reject_changing(cx, table, &text, &bound, "predicate")?;
     Ok(text)
+}
+
+/// The parameters of an operator class size signatures and summaries, which no index has here.
+fn class_options(method: AccessMethod, class: &ObjectName, options: Vec<&str>) -> Result<Vec<String>> {
+    let known: &[&str] = match method {
+        AccessMethod::Gist => &["siglen", "numranges"],
+        AccessMethod::Brin => &["n_distinct_per_range", "false_positive_rate", "values_per_range"],
+        _ => &[],
+    };
+    for (name, value) in options.iter().filter_map(|option| option.split_once('=')) {
+        let message = match known.contains(&name) {
+            true if value.parse::<f64>().is_ok() => continue,
+            true => format!("invalid value for option \"{name}\": {value}"),
+            false if known.is_empty() => {
+                format!("operator class {} has no options", super::names::display(class))
+            }
+            false => format!("unrecognized parameter \"{name}\""),
+        };
+        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+    }
+    Ok(options.into_iter().map(str::to_owned).collect())
 }
 
 /// The operator class for an access method other than btree; `Oid::NONE`: the type's default one.

@@ -24,6 +24,9 @@ pub(super) fn trusted(name: &str, cx: &ExecContext<'_>) -> Result<BuiltinDescrip
 
 /// Fails unless the database has the language and the role may write code in it.
 pub fn require_usage(language: FunctionLanguage, cx: &ExecContext<'_>) -> Result<()> {
+    if language == FunctionLanguage::Internal {
+        return super::role::reject_superuser(cx, "permission denied for language internal");
+    }
     let name = if language == FunctionLanguage::PlPgSql { PLPGSQL.name } else { "sql" };
     require_builtin(cx.txn.catalog().snapshot(), cx.info.role, &named(name, cx)?, Privileges::USAGE)
 }

@@ -122,7 +122,7 @@ fn reject_tables(create: &CreateTrigger) -> Result<()> {
         return wrong("transition table name can only be specified for an AFTER trigger");
     }
     if has(TriggerEvent::Truncate) {
-        return wrong("TRUNCATE triggers cannot specify transition tables");
+        return unbuilt("TRUNCATE triggers with transition tables are not supported");
     }
     if create.events.len() > 1 {
         return unbuilt("transition tables cannot be specified for triggers with more than one event");

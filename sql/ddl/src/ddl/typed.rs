@@ -1,9 +1,11 @@
 //! Typed tables: their columns are the attributes of a composite type, and stay so.
 
+use super::binding::require_usage;
 use super::names::display;
 use super::{alter, change, column, partition_tree, types};
 use crate::catalog::{Column, CompositeDescriptor, Descriptor, TableDescriptor};
 use crate::exec::access::{ExecContext, Steps};
+use crate::oid::derived::row_type;
 use crate::syntax::ddl::AlterAction;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
@@ -26,7 +28,7 @@ pub(super) fn add_columns(
 fn type_named(name: &ObjectName, cx: &ExecContext<'_>) -> Result<CompositeDescriptor> {
     let shown = display(name);
     match types::find(name, cx)?.as_deref() {
-        Some(Descriptor::Composite(found)) => Ok(found.clone()),
+        Some(Descriptor::Composite(found)) => require_usage(cx, row_type(found.oid)).map(|()| found.clone()),
         Some(_) => Err(rejected(format!("type {shown} is not a composite type"))),
         None => {
             let message = format!("type \"{shown}\" does not exist");

@@ -4,8 +4,9 @@ use super::wrong_subscripts;
 use crate::KernelContext;
 use crate::args::{int4, text};
 use sql_types::types::array::{MAX_ITEMS, check_bounds, check_made, too_large};
+use sql_types::types::geometric::Shape;
 use sql_types::types::{ArrayDim, ArrayValue, Datum};
-use sql_types::{Result, SqlError, SqlState};
+use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 fn rejected(message: &str) -> SqlError {
@@ -20,6 +21,9 @@ pub(super) fn store(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let [container, value, Datum::Oid(element), shape, places @ ..] = args else {
         return Err(SqlError::internal("arguments of an assignment to an element"));
     };
+    if cx.arg_type(0) == Oid::POINT {
+        return with_coordinate(container, places, value);
+    }
     let mut array = match container {
         Datum::Array(array) => (**array).clone(),
         _ => ArrayValue {
@@ -157,4 +161,18 @@ fn grow(dim: &mut ArrayDim, items: &mut Vec<Datum>, lower: i64, upper: i64) -> R
     items.resize(len as usize, Datum::Null);
     *dim = grown;
     Ok(())
+}
+
+/// A null on either side changes nothing.
+fn with_coordinate(old: &Datum, places: &[Datum], value: &Datum) -> Result<Datum> {
+    let (Some(Shape::Point(mut point)), Datum::Float8(value)) = (Shape::of(Oid::POINT, old), value) else {
+        return Ok(old.clone());
+    };
+    match places {
+        [Datum::Int4(0)] => point.x = *value,
+        [Datum::Int4(1)] => point.y = *value,
+        [_] => return Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, "array subscript out of range")),
+        _ => return Err(wrong_subscripts()),
+    }
+    Ok(Shape::Point(point).datum())
 }

@@ -100,7 +100,8 @@ fn justify_days(value: Interval) -> Result<Interval> {
 /// Both at once: 30 days are a month and 24 hours a day, and all parts get one sign.
 fn justify_interval(value: Interval) -> Result<Interval> {
     // The days are brought near the months first, so that the sum of both steps cannot overflow between them.
-    let value = justify_hours(value)?;
+    let grows = i64::from(value.days.signum()) * value.micros.signum() > 0;
+    let value = justify_hours(if grows { justify_days(value)? } else { value })?;
     let mut value = justify_days(value)?;
     if value.months > 0 && (value.days < 0 || (value.days == 0 && value.micros < 0)) {
         value.days += 30;

@@ -1,8 +1,12 @@
-//! Spatial relations of circles, boxes and polygons.
+//! Spatial relations of circles, boxes, polygons and paths.
 
-use super::{Point, Shape, centre, circle, corners, distance, inside, less, on_segment, polygon_of, same};
-use crate::Table;
+use super::{
+    Point, Shape, centre, circle, corners, distance, inside, less, on_segment, polygon_of, same, shape,
+};
+use crate::{KernelContext, Table};
+use sql_types::Result;
 use sql_types::types::Datum;
+use std::cmp::Ordering;
 
 /// Its centre and its radius.
 type Circle = (Point, f64);
@@ -41,7 +45,43 @@ fn polygons_overlap(a: &[Point], b: &[Point]) -> bool {
     begins_in(a, b) || begins_in(b, a) || sides(a).any(|one| sides(b).any(|other| segments_meet(one, other)))
 }
 
+/// Paths are ordered by their number of points.
+fn compare_paths(cx: &KernelContext<'_>, args: &[Datum], test: fn(Ordering) -> bool) -> Result<Datum> {
+    Ok(Datum::Bool(test(polygon_of(cx, args, 0)?.len().cmp(&polygon_of(cx, args, 1)?.len()))))
+}
+
+fn segments(cx: &KernelContext<'_>, args: &[Datum], at: usize) -> Result<Vec<(Point, Point)>> {
+    Ok(match shape(cx, args, at)? {
+        Shape::Segment(a, b) => vec![(a, b)],
+        Shape::Path { closed, points } => {
+            sides(&points).take(points.len().saturating_sub(usize::from(!closed))).collect()
+        }
+        _ => vec![],
+    })
+}
+
+/// Parallel segments do not intersect, even where they overlap.
+fn intersect(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let slope =
+        |(a, b): (Point, Point)| if same(a.x, b.x) { f64::INFINITY } else { (a.y - b.y) / (a.x - b.x) };
+    let cross = |(a, b), (c, d)| {
+        !same(slope((a, b)), slope((c, d)))
+            && (segments_meet((a, b), (c, d)) || segments_meet((b, a), (d, c)))
+    };
+    let others = segments(cx, args, 1)?;
+    Ok(Datum::Bool(
+        segments(cx, args, 0)?.into_iter().any(|one| others.iter().any(|other| cross(one, *other))),
+    ))
+}
+
 pub(crate) const TABLE: Table = &[
+    ("path_n_eq", |cx, args| compare_paths(cx, args, Ordering::is_eq)),
+    ("path_n_lt", |cx, args| compare_paths(cx, args, Ordering::is_lt)),
+    ("path_n_le", |cx, args| compare_paths(cx, args, Ordering::is_le)),
+    ("path_n_gt", |cx, args| compare_paths(cx, args, Ordering::is_gt)),
+    ("path_n_ge", |cx, args| compare_paths(cx, args, Ordering::is_ge)),
+    ("path_inter", intersect),
+    ("lseg_intersect", intersect),
     circles!("circle_overlap", |(a, r), (b, s)| at_most(distance(a, b), r + s)),
     circles!("circle_contain", contains),
     circles!("circle_contained", |a, b| contains(b, a)),

@@ -129,6 +129,16 @@ impl SetFunction {
                 Ok(Box::new(std::iter::repeat_n(Datum::Null, rows).map(Ok)))
             }
             SetFunctionKind::Set { ref run, .. } => eval.call.with_current(|call| {
+                // `json_populate_record` and its like return rows of their first argument's type.
+                if let (Oid::RECORD, Some(Datum::Record(base)), [_, ..]) =
+                    (self.result, args.first(), &self.columns[..])
+                    && self.types[0] == Oid::RECORD
+                {
+                    let given: Vec<Oid> = base.iter().map(|(ty, _)| *ty).collect();
+                    let wanted: Vec<Oid> =
+                        self.columns.iter().map(|(_, ty)| call.catalog.base_type(*ty).oid).collect();
+                    check_defined(&eval.call, &given, &wanted)?;
+                }
                 let kernel = KernelContext {
                     columns: &self.columns,
                     collation: self.collation,

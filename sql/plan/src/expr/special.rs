@@ -117,7 +117,10 @@ pub(super) fn map_array(
 /// One element; null when a subscript is null or outside, or their number is wrong.
 pub(super) fn subscript(array: &Datum, indexes: &[Datum]) -> Result<Datum> {
     let Datum::Array(array) = array else {
-        return Ok(match (Shape::of(Oid::POINT, array), indexes) {
+        // A box has the layout of a segment.
+        return Ok(match (Shape::of(Oid::LSEG, array).or_else(|| Shape::of(Oid::POINT, array)), indexes) {
+            (Some(Shape::Segment(point, _)), [Datum::Int4(0)])
+            | (Some(Shape::Segment(_, point)), [Datum::Int4(1)]) => Shape::Point(point).datum(),
             (Some(Shape::Point(point)), [Datum::Int4(0)]) => Datum::Float8(point.x),
             (Some(Shape::Point(point)), [Datum::Int4(1)]) => Datum::Float8(point.y),
             _ => Datum::Null,

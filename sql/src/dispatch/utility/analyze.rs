@@ -9,6 +9,7 @@ use crate::node::SqlNode;
 use crate::privilege::Object;
 use crate::privilege::member::has_privileges_of;
 use crate::shared::stats::RelationKind;
+use crate::syntax::VacuumTarget;
 use crate::{Oid, Result, SqlError, SqlState, analyze};
 use rustc_hash::FxHashSet;
 
@@ -16,17 +17,20 @@ use rustc_hash::FxHashSet;
 pub(crate) async fn vacuum(
     vacuum: bool,
     analyze: bool,
-    tables: &[Vec<String>],
+    tables: &[VacuumTarget],
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
-    let info = cx.info;
+    let (info, what) = (cx.info, if vacuum { "vacuum" } else { "analyze" });
     // With the tables that the transaction has just made.
     let catalog = cx.txn.catalog().shared().clone();
     let found = match tables {
         [] => all_tables(&catalog),
         named => {
-            let find = |name: &Vec<String>| table_of(&*relation(&catalog, info, name)?);
-            named.iter().filter(|name| !is_catalog(name)).map(find).collect::<Result<_>>()?
+            let mut found = vec![];
+            for target in named.iter().filter(|target| !is_catalog(&target.name)) {
+                found.extend(table_of(&*relation(&catalog, info, &target.name)?, &target.columns, what, cx)?);
+            }
+            found
         }
     };
     let mut found = with_partitions(&catalog, found);
@@ -34,7 +38,6 @@ pub(crate) async fn vacuum(
         let is_own = owns(&catalog, info, *table);
         if !is_own {
             let name = catalog.get(*table).map_or("", |table| table.name());
-            let what = if vacuum { "vacuum" } else { "analyze" };
             let message = format!("skipping \"{name}\" --- only table or database owner can {what} it");
             cx.warning(SqlError::new(SqlState::WARNING, message));
         }
@@ -102,10 +105,25 @@ fn with_partitions(catalog: &CatalogSnapshot, tables: Vec<Oid>) -> Vec<Oid> {
     all
 }
 
-fn table_of(relation: &Descriptor) -> Result<Oid> {
-    match relation {
-        Descriptor::Table(table) => Ok(table.oid),
-        other => Err(SqlError::not_built(format!("VACUUM or ANALYZE of \"{}\"", other.name()))),
+/// Another relation is skipped with a warning.
+fn table_of(
+    relation: &Descriptor,
+    columns: &[String],
+    what: &str,
+    cx: &mut ExecContext<'_>,
+) -> Result<Option<Oid>> {
+    let name = relation.name();
+    let Descriptor::Table(table) = relation else {
+        let message = format!("skipping \"{name}\" --- cannot {what} non-tables or special system tables");
+        cx.warning(SqlError::new(SqlState::WARNING, message));
+        return Ok(None);
+    };
+    match columns.iter().find(|column| table.column_named(column).is_none()) {
+        Some(column) => Err(SqlError::new(
+            SqlState::UNDEFINED_COLUMN,
+            format!("column \"{column}\" of relation \"{name}\" does not exist"),
+        )),
+        None => Ok(Some(table.oid)),
     }
 }
 

@@ -165,7 +165,8 @@ fn language(c: &mut Cursor<'_>) -> Result<FunctionLanguage> {
     match &name[..] {
         "plpgsql" => Ok(FunctionLanguage::PlPgSql),
         "sql" => Ok(FunctionLanguage::Sql),
-        "c" | "internal" => Err(SqlError::not_built(format!("functions in language {name}"))),
+        "internal" => Ok(FunctionLanguage::Internal),
+        "c" => Err(SqlError::not_built(format!("functions in language {name}"))),
         _ => Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("language \"{name}\" does not exist"))),
     }
 }

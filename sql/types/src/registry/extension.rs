@@ -177,6 +177,14 @@ pub const ALL: &[Known] = &[
         missing: &[],
     },
     Known {
+        name: "tsm_system_rows",
+        version: "1.0",
+        comment: "TABLESAMPLE method which accepts number of rows as a limit",
+        script: "",
+        rows: include_str!("extension/tsm_system_rows.tsv"),
+        missing: &[],
+    },
+    Known {
         name: "unaccent",
         version: "1.1",
         comment: "text search dictionary that removes accents",

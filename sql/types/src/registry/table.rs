@@ -75,6 +75,7 @@ catalogs!(
     "pg_ts_parser",
     "pg_ts_template",
     "pg_type",
+    "setting_flags",
 );
 
 impl Table {

@@ -129,6 +129,10 @@ impl<'a> Binder<'a> {
         DomainTrace { catalog: self.catalog, queries, params }.of(value)
     }
 
+    pub(in crate::bind) fn common_domain(&self, values: &[Expr]) -> Option<Oid> {
+        common(values.iter().map(|value| self.domain_of(value)))
+    }
+
     /// Whether the domains of its arguments may decide the result of a call.
     pub(in crate::bind) fn depends_on_domains(&self, schema: Option<&str>, name: &str) -> bool {
         let named = schema.and_then(|schema| self.schema_named(schema));

@@ -136,7 +136,7 @@ fn of_user<'a>(cx: &CatalogCx<'_>, function: &'a FunctionDescriptor) -> Routine<
         },
         returns: if function.is_procedure { Oid::NONE } else { function.returns.oid },
         language: routine::language(function).to_uppercase(),
-        body: if super::owns(cx, function.owner) { name(&function.body) } else { Datum::Null },
+        body: if super::owns(cx, function.owner) { name(function.written_body()) } else { Datum::Null },
         external_name: Datum::Null,
         is_immutable: function.volatility == 'i',
         is_strict: function.strict,

@@ -230,11 +230,13 @@ impl<'a> Printer<'a> {
             .then(|| format!("({})", names().map(quote_identifier).collect::<Vec<_>>().join(", ")))
     }
 
-    /// Every method samples rows, as BERNOULLI does.
     fn sample(&mut self, query: &'a Query, range: FromIndex) {
         let Some(sample) = query.samples.iter().find(|sample| sample.range == range) else { return };
-        self.text(" TABLESAMPLE bernoulli (");
-        self.expr(&sample.percent, false);
+        self.text(&format!(
+            " TABLESAMPLE {} (",
+            self.names.shown(sample.method.handler(), sample.method.name())
+        ));
+        self.expr(&sample.size, false);
         if let Some(seed) = &sample.seed {
             self.text(") REPEATABLE (");
             self.expr(seed, false);

@@ -30,12 +30,19 @@ pub fn is_secret(table: &VirtualTable) -> bool {
 
 /// The list that a system catalog begins with: everybody may read most of them.
 pub fn initial_acl(table: &VirtualTable) -> &'static [AclItem] {
-    static ITEMS: OnceLock<[AclItem; 2]> = OnceLock::new();
-    let items = ITEMS.get_or_init(|| {
+    static ITEMS: OnceLock<[[AclItem; 2]; 2]> = OnceLock::new();
+    const READ_ALL_STATS: Oid = Oid(3375);
+    let [public, monitors] = ITEMS.get_or_init(|| {
         let grantor = Oid::BOOTSTRAP_ROLE;
         let own =
             AclItem { grantee: grantor, grantor, privileges: ObjectKind::Table.all(), ..AclItem::default() };
-        [own, AclItem { grantor, privileges: Privileges::SELECT, ..AclItem::default() }]
+        [Oid::NONE, READ_ALL_STATS].map(|grantee| {
+            [own.clone(), AclItem { grantee, grantor, privileges: Privileges::SELECT, ..AclItem::default() }]
+        })
     });
-    if is_secret(table) { &items[..1] } else { items }
+    match table.name {
+        "pg_backend_memory_contexts" | "pg_shmem_allocations" => monitors,
+        _ if is_secret(table) => &public[..1],
+        _ => public,
+    }
 }

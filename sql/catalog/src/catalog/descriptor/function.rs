@@ -35,6 +35,9 @@ pub struct FunctionDescriptor {
     pub language: FunctionLanguage,
     /// Empty beside `unquoted`.
     pub body: String,
+    /// Of `LANGUAGE internal`: the built-in function that the body calls, which is shown in its place.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub symbol: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unquoted: Option<UnquotedBody>,
     #[serde(default)]
@@ -85,6 +88,11 @@ impl FunctionDescriptor {
     /// Those of an unquoted body.
     pub fn stored_queries(&self) -> &[StoredQuery] {
         self.unquoted.as_ref().map_or(&[], |body| &body.queries)
+    }
+
+    /// `pg_proc.prosrc`.
+    pub fn written_body(&self) -> &str {
+        self.symbol.as_ref().unwrap_or(&self.body)
     }
 
     /// The text of the body, of either kind.

@@ -152,6 +152,20 @@ pub struct IndexColumn {
     /// The collation that was requested, `Oid::NONE`: the column's.
     #[serde(default)]
     pub collation: Oid,
+    /// The parameters of the operator class, as `name=value`. They are only shown.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub class_options: Vec<String>,
+}
+
+/// The function or column of an expression, under any casts.
+fn name_of(expr: sqlparser::ast::Expr) -> Option<String> {
+    use sqlparser::ast::Expr;
+    match expr {
+        Expr::Function(call) => Some(call.name.0.last()?.as_ident()?.value.clone()),
+        Expr::Identifier(column) => Some(column.value),
+        Expr::Cast { expr, .. } | Expr::Nested(expr) => name_of(*expr),
+        _ => None,
+    }
 }
 
 impl IndexColumn {
@@ -164,13 +178,9 @@ impl IndexColumn {
     pub fn plain_name(&self, table: &TableDescriptor) -> String {
         match &self.expr {
             None => table.column(self.column).map_or_else(String::new, |c| c.name.clone()),
-            Some(text) => match crate::syntax::expression(text) {
-                Ok(sqlparser::ast::Expr::Function(call)) => {
-                    let last = call.name.0.last().and_then(|part| part.as_ident());
-                    last.map(|ident| ident.value.clone()).unwrap_or_default()
-                }
-                _ => "expr".to_owned(),
-            },
+            Some(text) => {
+                crate::syntax::expression(text).ok().and_then(name_of).unwrap_or_else(|| "expr".to_owned())
+            }
         }
     }
 }

@@ -133,7 +133,15 @@ async fn writable(object: Oid, command: &str, cx: &mut ExecContext<'_>) -> Resul
     require(&found, object, Privileges::SELECT.with(Privileges::UPDATE), cx)
 }
 
+/// Only a superuser can turn the checks off.
+fn checks_privileges(cx: &ExecContext<'_>) -> bool {
+    cx.info.settings.get("lo_compat_privileges").is_none_or(|value| value != "on")
+}
+
 fn require(found: &LargeObject, object: Oid, wanted: Privileges, cx: &ExecContext<'_>) -> Result<()> {
+    if !checks_privileges(cx) {
+        return Ok(());
+    }
     let catalog = cx.txn.catalog().snapshot();
     found.as_object().require(catalog, cx.info.role, wanted, &object.to_string())
 }
@@ -224,7 +232,9 @@ async fn truncate(descriptor: i32, length: i64, cx: &mut ExecContext<'_>) -> Res
 async fn unlink(object: Oid, cx: &mut ExecContext<'_>) -> Result<Datum> {
     cx.txn.check_writable(format_args!("lo_unlink()"))?;
     let found = store::lock(cx, object, LockMode::Update).await?.ok_or_else(|| missing(object))?;
-    store::require_owner(&found, object, cx)?;
+    if checks_privileges(cx) {
+        store::require_owner(&found, object, cx)?;
+    }
     store::remove(cx, object, "lo_unlink()").await?;
     cx.txn.large_objects.close_all_of(object);
     Ok(Datum::Int4(1))

@@ -18,8 +18,8 @@ use crate::exec::batch::leaf::{
 use crate::exec::batch::rounds::PartitionRounds;
 use crate::expr::{compile, table_function};
 use crate::ir::{
-    Expr, ExprKind, FromIndex, FromItem, FromKind, GivenSlot, JoinKind, Query, ROW_KEY, Rewrite, TABLE_OID,
-    rewrite,
+    Expr, ExprKind, FromIndex, FromItem, FromKind, GivenSlot, JoinKind, Query, ROW_KEY, Rewrite,
+    SampleMethod, TABLE_OID, rewrite,
 };
 use crate::plan::{
     Access, Contents, Indexes, Reached, ReaderKind, conjuncts_of, predicate_cost, reach, reach_cheapest,
@@ -307,6 +307,10 @@ impl Lowerer {
                 let wanted = cx.wanted.entry(range).or_default();
                 if !wanted.contains(&ROW_KEY) {
                     wanted.push(ROW_KEY);
+                }
+                if sample.method == SampleMethod::SystemRows {
+                    let rel = self.table(range, descriptor, false, query, cx)?;
+                    return self.sampled_rows(rel, &sample.size);
                 }
                 let rel = self.table(range, descriptor, filterable, query, cx)?;
                 self.sampled(rel, range, sample)
