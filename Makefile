@@ -251,7 +251,8 @@ ifneq ($(wildcard $(PG_BIN)/postgres),)
 	$(SCHEMA_DUMP) --expressions 300 sqllogic/suites/ddl/bindings.slt sqllogic/suites/ddl/printed_definitions.slt \
 	  sqllogic/suites/dml/default_calls.slt sqllogic/suites/ddl/operators.slt sqllogic/suites/ddl/text_search.slt \
 	  sqllogic/suites/ddl/event_triggers.slt sqllogic/suites/functions/unquoted.slt sqllogic/suites/types/libc_collations.slt \
-	  sqllogic/suites/dml/rules.slt sqllogic/suites/ddl/rules.slt
+	  sqllogic/suites/dml/rules.slt sqllogic/suites/ddl/rules.slt sqllogic/suites/ddl/operator_classes.slt \
+	  sqllogic/suites/functions/builtin_parts.slt sqllogic/suites/dml/stored_subfields.slt
 else ifneq ($(wildcard $(PG_BIN)/pg_dump),)
 	$(PARTITION_DUMP)
 else

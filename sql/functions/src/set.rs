@@ -64,15 +64,14 @@ fn numerics(_: &KernelContext<'_>, args: &[Datum]) -> Result<Rows> {
         return Err(no_step());
     }
     let (start, stop, sign) = (numeric(&args[0])?.clone(), numeric(&args[1])?.clone(), step.signum());
-    let values = std::iter::successors(Some(Ok(start)), move |last: &Result<Numeric>| {
-        last.as_ref().ok().map(|last| last.add(&step))
+    let values = std::iter::successors(Some(start), move |last: &Numeric| {
+        // A sum that overflows is beyond the stop value.
+        last.add(&step).ok()
     });
-    let inside = move |value: &Result<Numeric>| match value {
-        Ok(value) if sign > 0 => value.compare(&stop).is_le(),
-        Ok(value) => value.compare(&stop).is_ge(),
-        Err(_) => true,
+    let inside = move |value: &Numeric| {
+        if sign > 0 { value.compare(&stop).is_le() } else { value.compare(&stop).is_ge() }
     };
-    Ok(Box::new(values.take_while(inside).map(|value| value.map(Datum::Numeric))))
+    Ok(Box::new(values.take_while(inside).map(|value| Ok(Datum::Numeric(value)))))
 }
 
 /// timestamp and timestamptz, where days and months count on the session's calendar.

@@ -7,6 +7,7 @@ use super::lifecycle::Session;
 use super::run;
 use super::statements::Prepared;
 use crate::Result;
+use crate::catalog::Persistence;
 use crate::exec::access::TxnHandle;
 use crate::exec::access::freshness::Upcoming;
 use crate::exec::access::lock::wait_for_tables;
@@ -18,6 +19,7 @@ use crate::types::Datum;
 use futures::future::BoxFuture;
 use std::pin::pin;
 use std::sync::Arc;
+use txn::TableMode;
 
 impl Session {
     /// Locks the tables of a statement that was just analysed. `false`: that takes `lock_analysed`.
@@ -192,7 +194,15 @@ impl Session {
         }
         self.ensure_handle()?;
         let handle = self.txn.handle.as_mut().expect("ensured above");
-        if let Some(strength) = plan.locks.rows {
+        let is_temporary =
+            |table| plan.catalog.table(table).is_some_and(|it| it.persistence == Persistence::Temporary);
+        if let Some(strength) = plan.locks.rows
+            && !plan
+                .locks
+                .tables
+                .iter()
+                .all(|used| used.mode == TableMode::AccessShare || is_temporary(used.table))
+        {
             handle.check_writable(format_args!("SELECT {}", strength.clause()))?;
         }
         Ok(handle.try_lock_tables(&self.node, &plan.locks.tables))

@@ -88,6 +88,16 @@ impl Binder<'_> {
         self.row_columns(ty)
     }
 
+    /// Records that a definition assigns to a field, which no expression of it may read.
+    pub(super) fn note_field(&self, ty: Oid, number: i16) {
+        self.record(|_, row_types| {
+            row_types
+                .iter_mut()
+                .filter(|row| row.oid == ty && !row.used.contains(&number))
+                .for_each(|row| row.used.push(number));
+        });
+    }
+
     /// A whole-row reference in a stored definition has the relation's current columns and names. New columns are added to its
     /// range unnamed, so that the text cannot refer to them.
     pub(super) fn with_current_fields(&mut self, row: Expr, column: ColumnRef) -> Expr {
@@ -194,7 +204,11 @@ pub(super) fn columns_used(
     });
     for row in row_types {
         let Some(shape) = catalog.row_shape(row.oid) else { continue };
-        let used = shape.fields.iter().enumerate().filter(|(at, _)| fields.contains(&(row.oid, *at)));
+        let used = shape
+            .fields
+            .iter()
+            .enumerate()
+            .filter(|(at, field)| fields.contains(&(row.oid, *at)) || row.used.contains(&field.number));
         row.used = used.map(|(_, field)| field.number).collect();
     }
     columns

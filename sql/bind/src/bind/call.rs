@@ -326,12 +326,6 @@ impl Binder<'_> {
     /// `row.function`, where no field has that name.
     pub(super) fn attribute_call(&mut self, name: &ast::Ident, row: &Expr) -> Option<Result<Expr>> {
         let at = offset_of(name.span);
-        // A stored expression names a function by replacing the word before its parentheses.
-        if self.clause == Clause::Default
-            || row.ty.oid != Oid::RECORD && !self.catalog.is_row_type(row.ty.oid)
-        {
-            return None;
-        }
         let function = self.stored_function(at).or_else(|| {
             match self.find_routine(&name.value, &[row.ty.oid], false) {
                 Found::Function(Candidate { row: Routine::User(function), variadic: 0, .. })
@@ -342,6 +336,10 @@ impl Binder<'_> {
                 _ => None,
             }
         })?;
+        // A stored expression names a function by replacing the word before its parentheses.
+        if matches!(self.clause, Clause::Default | Clause::TriggerWhen) {
+            return Some(Err(SqlError::not_built("row.function in a stored expression")));
+        }
         Some(self.user_call(function, [Some(row.clone())], at))
     }
 

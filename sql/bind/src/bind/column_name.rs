@@ -17,6 +17,7 @@ impl Binder<'_> {
         match tree {
             ast::Expr::Identifier(name) => strong(&name.value),
             ast::Expr::CompoundIdentifier(parts) => parts.last().and_then(|p| strong(&p.value)),
+            ast::Expr::QualifiedWildcard(name, _) => last_part(name).and_then(|name| strong(&name)),
             ast::Expr::Nested(inner) | ast::Expr::Collate { expr: inner, .. } => self.suggested(inner),
             ast::Expr::Function(call) => match &call.args {
                 FunctionArguments::Subquery(_) => strong("array"),

@@ -45,6 +45,7 @@ impl Binder<'_> {
             Statement::Merge(merge) => self.merge(merge),
             _ => Err(SqlError::not_built("this statement")),
         });
+        let parts = std::mem::take(&mut self.level().assigned_parts);
         let query = self.pop_level();
         self.clause = around;
         let Parts { table, kind, returning, current_of, inference } = outcome?;
@@ -54,7 +55,7 @@ impl Binder<'_> {
         if self.stored_query().is_some() {
             self.renew_target(&mut modify);
         }
-        Ok(Change { modify, inference, view: None, cascades: false })
+        Ok(Change { modify, inference, parts, view: None, cascades: false })
     }
 
     /// The table to change, or a view in the shape of one. A stored statement gets it as it was then.
@@ -155,7 +156,7 @@ impl Binder<'_> {
         Ok(columns)
     }
 
-    fn insert_source(
+    pub(super) fn insert_source(
         &mut self,
         given: Vec<&Column>,
         places: &[Offset],

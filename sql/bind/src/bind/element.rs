@@ -84,7 +84,7 @@ impl Binder<'_> {
         Ok(self.in_domain(self.apply_typmod(coerced, base, false), target))
     }
 
-    fn subscripts(&mut self, chain: &[AccessExpr]) -> Result<Vec<Subscript>> {
+    pub(super) fn subscripts(&mut self, chain: &[AccessExpr]) -> Result<Vec<Subscript>> {
         let subscript = |step: &AccessExpr| match step {
             AccessExpr::Subscript(subscript) => self.one_subscript(subscript),
             AccessExpr::Dot(field) => {

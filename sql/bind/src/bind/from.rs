@@ -4,6 +4,7 @@ use super::Binder;
 use super::coerce::place;
 use super::scope::{Clause, Item, ItemColumn};
 use super::select::output_columns;
+use super::special::session_word;
 use super::stored::Naming;
 use crate::catalog::{Descriptor, TableDescriptor, VirtualTable, sagas, virtual_named};
 use crate::ir::{
@@ -39,6 +40,13 @@ impl Binder<'_> {
             }
             TableFactor::Table { name, alias, sample, .. } => {
                 let parts: Vec<&ast::Ident> = name.0.iter().filter_map(|p| p.as_ident()).collect();
+                if let [word] = parts[..]
+                    && word.quote_style.is_none()
+                    && session_word(&word.value).is_some()
+                    && self.relation(name).is_err()
+                {
+                    return self.value_range(word, alias.as_ref());
+                }
                 let at = parts.first().and_then(|p| offset_of(p.span));
                 let parts: Vec<&str> = parts.iter().map(|p| p.value.as_str()).collect();
                 let item = self.from_relation(&parts, alias.as_ref(), at)?;

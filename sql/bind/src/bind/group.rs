@@ -336,7 +336,8 @@ fn ungrouped(expr: &Expr, query: &Query, rely: &mut dyn FnMut(Oid)) -> Option<(C
         return None;
     }
     match &expr.kind {
-        ExprKind::Aggregate(_) | ExprKind::Grouping(_) => None,
+        ExprKind::Aggregate(call) => call.direct.iter().find_map(|arg| ungrouped(arg, query, rely)),
+        ExprKind::Grouping(_) => None,
         ExprKind::Column(c) if c.levels_up == 0 => {
             let Some(key) = grouped_key(*c, query) else { return Some((*c, expr.at)) };
             rely(key);

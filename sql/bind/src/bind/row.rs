@@ -9,7 +9,7 @@ use super::coerce::{place, vector_element};
 use super::collation::output_type;
 use super::row_key::record_of;
 use super::stored::Naming;
-use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Offset, Subscript};
+use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Offset, Query, Subscript};
 use crate::registry::CastContext;
 use crate::syntax::lexer::offset_of;
 use crate::types::{Datum, TypeRef};
@@ -177,8 +177,37 @@ impl Binder<'_> {
         })
     }
 
+    /// The fields of a record, traced through subqueries to where it is made. `queries` enclose it, the innermost last.
+    fn record_fields(&self, row: &Expr, mut queries: Vec<&Query>) -> Option<Vec<(String, TypeRef)>> {
+        let column = match &row.kind {
+            ExprKind::Column(column) => column,
+            ExprKind::Row(items) => return Some(made_up(items)),
+            _ => return Some(self.out_columns(row)).filter(|fields| !fields.is_empty()),
+        };
+        queries.truncate(queries.len().checked_sub(column.levels_up.into())?);
+        let entry = queries.last().copied()?.ranges.get(column.range.0 as usize)?;
+        let query = match &entry.kind {
+            _ if column.column == 0 => {
+                return Some(entry.columns.iter().map(|it| (it.name.clone(), it.ty)).collect());
+            }
+            FromKind::Subquery { query, .. } => query,
+            FromKind::Cte { levels_up, index } => {
+                queries.truncate(queries.len().checked_sub((*levels_up).into())?);
+                let CteBody::Query(query) = &queries.last().copied()?.ctes.get(*index as usize)?.body else {
+                    return None;
+                };
+                query
+            }
+            _ => return None,
+        };
+        let made =
+            query.targets.iter().filter(|it| !it.junk).nth(usize::try_from(column.column - 1).ok()?)?;
+        queries.push(query);
+        self.record_fields(&made.expr, queries)
+    }
+
     /// `(row).name`.
-    fn field(&mut self, row: Expr, name: &ast::Ident) -> Result<Expr> {
+    pub(super) fn field(&mut self, row: Expr, name: &ast::Ident) -> Result<Expr> {
         let at = offset_of(name.span);
         let fields = self.fields_of(&row);
         if !fields.iter().flatten().any(|(known, _)| *known == name.value)
@@ -244,27 +273,9 @@ impl Binder<'_> {
             ExprKind::Param(n) if row.ty.oid == Oid::RECORD => {
                 Some(self.param_fields(*n)).filter(|fields| !fields.is_empty())
             }
-            ExprKind::Column(c) if row.ty.oid == Oid::RECORD => {
-                // The row that a subquery makes.
-                let level = self.levels.len().checked_sub(1 + usize::from(c.levels_up))?;
-                let entry = self.levels[level].query.ranges.get(c.range.0 as usize)?;
-                let query = match &entry.kind {
-                    FromKind::Subquery { query, .. } => query,
-                    FromKind::Cte { levels_up, index } => {
-                        let around = &self.levels[level.checked_sub(usize::from(*levels_up))?].query;
-                        let CteBody::Query(query) = &around.ctes.get(*index as usize)?.body else {
-                            return None;
-                        };
-                        query
-                    }
-                    _ => return None,
-                };
-                let column = usize::try_from(c.column - 1).ok()?;
-                let made = &query.targets.iter().filter(|t| !t.junk).nth(column)?.expr;
-                match &made.kind {
-                    ExprKind::Row(items) => Some(numbered(made_up(items))),
-                    _ => Some(numbered(self.out_columns(made))).filter(|fields| !fields.is_empty()),
-                }
+            ExprKind::Column(_) if row.ty.oid == Oid::RECORD => {
+                let queries = self.levels.iter().map(|level| &level.query).collect();
+                self.record_fields(row, queries).map(numbered)
             }
             _ => match self.bound_fields(row.ty.oid) {
                 Some(columns) => Some(numbered(columns)),

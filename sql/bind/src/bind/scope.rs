@@ -4,6 +4,7 @@ use super::Binder;
 use super::NameConflict;
 use super::coerce::place;
 use super::row_key::record_of;
+use super::subfield::AssignedParts;
 use crate::catalog::{Descriptor, SCHEMA_KEY, virtual_named, virtual_table_by_oid};
 use crate::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromKind, Offset, Query};
 use crate::oid::derived::row_type;
@@ -102,6 +103,7 @@ pub(super) struct Level {
     pub(super) ctes: Vec<CteName>,
     /// WINDOW names and their index in `query.windows`.
     pub(super) windows: Vec<(String, u32)>,
+    pub(super) assigned_parts: AssignedParts,
     pub(super) has_aggregates: bool,
     /// One of its aggregates is written inside a subquery.
     pub(super) has_aggregates_in_subqueries: bool,
@@ -366,7 +368,15 @@ impl Binder<'_> {
         let column = ColumnRef { levels_up: up as u16, range: item.range, column: 0 };
         let record = || record_of(self.catalog, item.columns.iter().map(|c| c.expr.ty));
         let ty = item.table.as_ref().map_or_else(record, |table| TypeRef::of(row_type(table.oid())));
-        let shape = record::shape(item.columns.iter().map(|c| c.name.as_str()));
+        // Column aliases do not rename the fields of a table's row type.
+        let shape = match self
+            .catalog
+            .row_shape(ty.oid)
+            .filter(|own| !self.is_stored() && own.names.len() == item.columns.len())
+        {
+            Some(own) => own.modifier(),
+            None => record::shape(item.columns.iter().map(|c| c.name.as_str())),
+        };
         Expr::new(ExprKind::Column(column), ty.with_typmod(shape)).with_at(at)
     }
 

@@ -7,7 +7,6 @@ use super::coerce::place;
 use super::dml::{check_width, only_values};
 use super::scope::Clause;
 use super::select::output_columns;
-use super::stored::Naming;
 use crate::catalog::{Column, TableDescriptor};
 use crate::ir::{
     ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Offset, Query, Target,
@@ -22,6 +21,13 @@ use sqlparser::ast::{self, AccessExpr, ObjectName};
 /// Nodes of the expression that a column's earlier assignments have made. A part inside an element reads that expression again,
 /// so it may double with each.
 const MAX_NODES: usize = 100_000;
+
+/// The targets of a statement that is bound to be shown, in their order, each with its column's number.
+#[derive(Clone, Default)]
+pub(crate) struct AssignedParts {
+    pub(crate) inserted: Vec<(i16, Expr)>,
+    pub(crate) set: Vec<(i16, Expr)>,
+}
 
 /// One step from a value to a part of it.
 pub(super) enum Step {
@@ -77,10 +83,15 @@ impl Binder<'_> {
         set: &mut Vec<(i16, Expr)>,
         in_parts: &mut Vec<&'t Column>,
     ) -> Result<()> {
-        self.reject_in_definition()?;
         let place = place_of(table, name)?;
         let column = place.column;
         reject_update(column)?;
+        if self.as_written {
+            let (part, value) = (self.written_part(&place)?, self.expr_in(Clause::Update, value)?);
+            set.push((column.number, self.assign(value, part.ty, None)?));
+            self.level().assigned_parts.set.push((column.number, part));
+            return Ok(());
+        }
         let old = match set.iter().position(|(number, _)| *number == column.number) {
             Some(at) if in_parts.iter().any(|known| known.number == column.number) => set.remove(at).1,
             Some(_) => {
@@ -98,14 +109,32 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// A dump could not show such an assignment.
-    fn reject_in_definition(&self) -> Result<()> {
-        match self.names {
-            Naming::Noted(_) => {
-                Err(SqlError::not_built("assigning to a field or an element in a stored statement"))
+    /// The expression that would read a target, over a null of the column's type.
+    fn written_part(&mut self, target: &AssignmentTarget<'_>) -> Result<Expr> {
+        let whole = Expr::constant(Datum::Null, self.base_type(target.column.ty));
+        target.path.iter().try_fold(whole, |value, step| match step {
+            Step::Field(name) => self.field(value, &ast::Ident::new(name)),
+            Step::Subscripts(chain) => {
+                let subscripts = self.subscripts(chain)?;
+                let ty = self.subscript(value.clone(), subscripts.clone())?.ty;
+                Ok(Expr::new(ExprKind::Subscript { arg: Box::new(value), subscripts }, ty))
             }
-            _ => Ok(()),
+        })
+    }
+
+    /// An INSERT to be shown: each target is a column of its part's type.
+    fn written_insert(
+        &mut self,
+        targets: &[AssignmentTarget<'_>],
+        query: &ast::Query,
+    ) -> Result<(Vec<i16>, InsertSource)> {
+        let mut columns = vec![];
+        for target in targets {
+            let part = self.written_part(target)?;
+            columns.push(Column { ty: part.ty, ..target.column.clone() });
+            self.level().assigned_parts.inserted.push((target.column.number, part));
         }
+        self.insert_source(columns.iter().collect(), &vec![None; columns.len()], query)
     }
 
     /// The value for an assignment target, not yet coerced.
@@ -151,10 +180,12 @@ impl Binder<'_> {
         let Some(shape) = self.catalog.row_shape(old.ty.oid) else {
             return reject(SqlState::DATATYPE_MISMATCH, format!("its type {ty} is not a composite type"));
         };
-        let Some(index) = shape.names.iter().position(|known| known == name) else {
+        let Some(index) = self.bound_fields(old.ty.oid).iter().flatten().position(|(known, _)| known == name)
+        else {
             let because = format!("there is no such column in data type {ty}");
             return reject(SqlState::UNDEFINED_COLUMN, because);
         };
+        self.note_field(old.ty.oid, shape.fields[index].number);
         let mut fields: Vec<Expr> = match old.kind {
             ExprKind::Row(fields) => fields,
             _ => {
@@ -194,8 +225,10 @@ impl Binder<'_> {
         names: &[ObjectName],
         query: &ast::Query,
     ) -> Result<(Vec<i16>, InsertSource)> {
-        self.reject_in_definition()?;
         let places = names.iter().map(|name| place_of(table, name)).collect::<Result<Vec<_>>>()?;
+        if self.as_written {
+            return self.written_insert(&places, query);
+        }
         let columns = columns_of(&places)?;
         let numbers = columns.iter().map(|column| column.number).collect();
         let Some(values) = only_values(query) else {

@@ -3,14 +3,16 @@
 use super::Binder;
 use super::coerce::{place, vector_element};
 use super::collation::output_type;
+use super::group::split::over_subquery;
 use super::row::{row_compare_op, row_fields};
 use super::select::output_columns;
+use super::stored::Naming;
 use crate::ir::{
-    ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Offset, Query, RowCompareOp,
-    Subquery, SubqueryId, SubqueryKind, Target,
+    ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Offset, Query, Rewrite,
+    RowCompareOp, Subquery, SubqueryId, SubqueryKind, Target, rewrite,
 };
 use crate::syntax::lexer::{end_of, offset_of};
-use crate::types::TypeRef;
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Spanned};
 
@@ -30,6 +32,37 @@ impl Binder<'_> {
         let query = self.not_working_in("a subquery", bind);
         self.level().subquery_clause = None;
         query
+    }
+
+    /// Moves a user-defined operator into the subquery: `a op ANY (SELECT b)` is `true = ANY (SELECT a op b)`.
+    fn compared_inside(&mut self, name: &str, left: &[Expr], query: &mut Query, at: Offset) -> Result<bool> {
+        let ([left], Some(output), Naming::Current) = (left, query.targets.first(), &self.names) else {
+            return Ok(false);
+        };
+        let ty = output.expr.ty;
+        let Some(operator) = self.user_operator(name, &[left, &Expr::constant(Datum::Null, ty)], at)? else {
+            return Ok(false);
+        };
+        let belongs_here = |e: &Expr| {
+            matches!(
+                e.kind,
+                ExprKind::Aggregate(_)
+                    | ExprKind::Window(_)
+                    | ExprKind::Grouping(_)
+                    | ExprKind::SetCall { .. }
+            )
+        };
+        if rewrite::any(left, &belongs_here) || !left.properties(Some(self.catalog)).allows(Rewrite::Move) {
+            return Ok(false);
+        }
+        let (mut left, inner) = (left.clone(), std::mem::take(query));
+        rewrite::sink(&mut left, 1)?;
+        self.push_level();
+        over_subquery(&mut self.level().query, inner, "*SELECT*")?;
+        let test = self.user_operator_call(name, operator, vec![left, Expr::column(FromIndex(0), 1, ty)], at);
+        *query = self.pop_level();
+        query.targets = vec![Target::of(test?)];
+        Ok(true)
     }
 
     /// `left op ANY/ALL (query)`, IN and NOT IN.
@@ -57,6 +90,10 @@ impl Binder<'_> {
             return Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), at));
         }
         self.finish_unknown_targets(&mut query);
+        let (left, outputs, name) = match self.compared_inside(name, &left, &mut query, at)? {
+            true => (vec![Expr::constant(Datum::Bool(true), TypeRef::of(Oid::BOOL))], vec![0], "="),
+            false => (left, outputs, name),
+        };
         let (mut operands, mut functions) = (Vec::new(), Vec::new());
         for (left, output) in left.into_iter().zip(outputs) {
             let target = query.targets[output].expr.clone();

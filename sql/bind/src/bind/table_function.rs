@@ -63,6 +63,16 @@ impl Binder<'_> {
         self.named_range(entry, None, named)
     }
 
+    /// `FROM current_date` and its like.
+    pub(super) fn value_range(&mut self, word: &ast::Ident, alias: Option<&TableAlias>) -> Result<FromItem> {
+        let shown = alias.map_or(word, |alias| &alias.name).value.clone();
+        let value = self.expr_in(Clause::From, &ast::Expr::Identifier(word.clone()))?;
+        let function = self.table_function(value, &shown, vec![])?;
+        let columns = numbered(&function.columns);
+        let kind = FromKind::Functions { calls: vec![function], ordinality: false };
+        self.named_range(FromEntry { kind, alias: shown, columns }, None, alias)
+    }
+
     /// The columns that a function gives: its OUT arguments, a row type's, those of a definition, or
     /// its value.
     fn table_function(

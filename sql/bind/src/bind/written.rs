@@ -3,6 +3,7 @@
 
 use super::Binder;
 use super::conflict::Inference;
+use super::subfield::AssignedParts;
 use super::updatable::TARGET;
 use crate::Result;
 use crate::catalog::Descriptor;
@@ -24,6 +25,7 @@ pub(crate) struct Change {
     pub(crate) modify: Modify,
     /// The target of ON CONFLICT, whose index is one of that table.
     pub(crate) inference: Option<Inference>,
+    pub(crate) parts: AssignedParts,
     /// The last view that it has gone through.
     pub(super) view: Option<Arc<Descriptor>>,
     /// One of those views has a cascaded check option.

@@ -612,6 +612,25 @@ impl<'a> Printer<'a> {
         if paren {
             self.text(")");
         }
+        self.brackets(subscripts);
+    }
+
+    /// The fields and subscripts that follow a column's name in an assignment.
+    pub(super) fn assigned_part(&mut self, part: &'a Expr) {
+        match &part.kind {
+            ExprKind::Field { arg, field } => {
+                self.assigned_part(arg);
+                self.text(&format!(".{}", self.field_name(arg, *field)));
+            }
+            ExprKind::Subscript { arg, subscripts } => {
+                self.assigned_part(arg);
+                self.brackets(subscripts);
+            }
+            _ => {}
+        }
+    }
+
+    fn brackets(&mut self, subscripts: &'a [Subscript]) {
         for subscript in subscripts {
             self.text("[");
             match subscript {

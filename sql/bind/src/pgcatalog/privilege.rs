@@ -18,7 +18,9 @@ pub struct Wanted {
 /// Reads the privilege argument: a comma-separated list, any one of which suffices. 22023 for one that
 /// the kind does not have.
 pub fn parse(kind: ObjectKind, text: &str) -> Result<Vec<Wanted>> {
+    // RULE is obsolete: nobody has it.
     text.split(',')
+        .filter(|word| kind != ObjectKind::Table || !word.trim().eq_ignore_ascii_case("rule"))
         .map(|word| {
             let upper = word.trim().to_uppercase();
             let (name, grant_option) = match upper.strip_suffix(" WITH GRANT OPTION") {

@@ -206,6 +206,7 @@ const INFORMATION_SCHEMA: &[(&str, VirtualSource)] = &[
     ("check_constraints", VirtualSource::Computed(information_schema::check_constraints)),
     ("collation_character_set_applicability", VirtualSource::Shared(privileges::collations)),
     ("collations", VirtualSource::Shared(privileges::collations)),
+    ("column_column_usage", VirtualSource::Shared(usage::of_generated)),
     ("column_domain_usage", VirtualSource::Shared(standard::column_usage)),
     ("column_options", VirtualSource::Empty),
     ("column_privileges", VirtualSource::Shared(privileges::of_columns)),

@@ -253,6 +253,7 @@ fn file(catalog: &CatalogSnapshot, relation: Oid) -> Option<Oid> {
         Some(found) => {
             Some(crate::pgcatalog::relation::file_of(catalog, found)).filter(|file| *file != Oid::NONE)
         }
+        None if !builtin::rows_of("pg_index", 0, relation).is_empty() => Some(relation),
         None => virtual_table_by_oid(relation).filter(|table| table.kind == 'r').map(|table| table.oid),
     }
 }

@@ -117,7 +117,9 @@ fn check_function(
     cx: &ExecContext<'_>,
 ) -> Result<()> {
     let is_same = |one: Oid, other: Oid| {
-        one == other || matches!((one, other), (Oid::VARCHAR, Oid::TEXT) | (Oid::TEXT, Oid::VARCHAR))
+        cx.txn.catalog().snapshot().domain(one).is_some_and(|domain| domain.base.oid == other)
+            || one == other
+            || matches!((one, other), (Oid::VARCHAR, Oid::TEXT) | (Oid::TEXT, Oid::VARCHAR))
     };
     let types = function.arg_types();
     let message = match &types[..] {

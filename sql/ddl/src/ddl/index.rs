@@ -345,7 +345,7 @@ fn class_options(method: AccessMethod, class: &ObjectName, options: Vec<&str>) -
     };
     for (name, value) in options.iter().filter_map(|option| option.split_once('=')) {
         let message = match known.contains(&name) {
-            true if value.parse::<f64>().is_ok() => continue,
+            true if value.parse::<f64>().is_ok_and(|number| number != 0.0) => continue,
             true => format!("invalid value for option \"{name}\": {value}"),
             false if known.is_empty() => {
                 format!("operator class {} has no options", super::names::display(class))

@@ -91,6 +91,9 @@ fn stored_predicate(
 ) -> Result<(String, Vec<StoredRelation>)> {
     let text = expr.to_string();
     let names = with_binder(cx, |bind_cx| names_in_policy(bind_cx, table, &text))?;
+    if names.functions.iter().any(|(place, _)| text[..*place].ends_with('.')) {
+        return Err(SqlError::not_built("row.function in a policy"));
+    }
     let text = named_by_oid(text, names.functions);
     Ok((with_fixed_meaning(cx, text, TextKind::Policy(table, &names.relations)), names.relations))
 }

@@ -265,6 +265,10 @@ async fn add_member(
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     let (role, mut joined) = (by_oid(role, cx)?, by_oid(member, cx)?);
+    if joined.oid == DATABASE_OWNER {
+        let message = format!("role \"{}\" cannot be a member of any role", joined.name);
+        return Err(SqlError::new(SqlState::INTERNAL_ERROR, message));
+    }
     if role.oid == DATABASE_OWNER {
         let message = format!("role \"{}\" cannot have explicit members", role.name);
         return Err(SqlError::new(SqlState::INTERNAL_ERROR, message));

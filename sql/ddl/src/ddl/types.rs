@@ -248,6 +248,11 @@ async fn alter_labels(
     Ok(true)
 }
 
+/// What five halvings leave between two labels.
+const NARROW_GAP: f32 = 1.0 / 32.0;
+/// In units of the last place.
+const ORDER_STEP: f32 = 64.0;
+
 /// A place between two labels. Stored keys hold the others' places, so they cannot move.
 fn order_at(values: &[EnumValue], at: usize) -> Result<f32> {
     let before = at.checked_sub(1).map(|before| values[before].order);
@@ -256,7 +261,14 @@ fn order_at(values: &[EnumValue], at: usize) -> Result<f32> {
         (Some(before), None) => Ok(before + 1.0),
         (None, Some(after)) => Ok(after - 1.0),
         (Some(before), Some(after)) => {
-            let middle = before / 2.0 + after / 2.0;
+            // Halving, as PostgreSQL does, exhausts a gap after some 20 labels. Labels tend to follow the newer neighbour,
+            // so a narrow gap is used up from that side, in small steps.
+            let step = (before.next_up() - before).max(after - after.next_down()) * ORDER_STEP;
+            let middle = match after - before {
+                gap if gap > NARROW_GAP || gap < 2.0 * step => before / 2.0 + after / 2.0,
+                _ if values[at - 1].oid > values[at].oid => before + step,
+                _ => after - step,
+            };
             if middle <= before || middle >= after {
                 return Err(SqlError::not_built("more enum labels between two neighbours"));
             }

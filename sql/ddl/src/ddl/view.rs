@@ -193,6 +193,16 @@ fn reject_other_columns(cx: &ExecContext<'_>, old: &[Column], new: &[Column]) ->
                 .with_hint("Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead."));
         }
         // A view that an earlier build created has the base types of domains.
+        let collations = [old.ty, new.ty].map(|ty| names.catalog.base_type(ty).collation);
+        let is_named = |it: &Oid| ![Oid::NONE, Oid::DEFAULT_COLLATION].contains(it);
+        if old.ty.oid == new.ty.oid && collations[0] != collations[1] && collations.iter().all(is_named) {
+            let [from, to] =
+                collations.map(|it| names.catalog.collation_name(it).map_or("", |(_, name)| name));
+            return Err(rejected(format!(
+                "cannot change collation of view column \"{}\" from \"{from}\" to \"{to}\"",
+                old.name
+            )));
+        }
         let accepted = [new.ty, names.catalog.base_type(new.ty)];
         if !accepted.iter().any(|ty| (ty.oid, ty.typmod) == (old.ty.oid, old.ty.typmod)) {
             let name = |ty: TypeRef| names.format_type(ty.oid, ty.typmod);

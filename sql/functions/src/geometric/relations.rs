@@ -60,17 +60,27 @@ fn segments(cx: &KernelContext<'_>, args: &[Datum], at: usize) -> Result<Vec<(Po
     })
 }
 
-/// Parallel segments do not intersect, even where they overlap.
-fn intersect(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let slope =
-        |(a, b): (Point, Point)| if same(a.x, b.x) { f64::INFINITY } else { (a.y - b.y) / (a.x - b.x) };
-    let cross = |(a, b), (c, d)| {
-        !same(slope((a, b)), slope((c, d)))
-            && (segments_meet((a, b), (c, d)) || segments_meet((b, a), (d, c)))
+/// Whether the lines of two segments cross in a point of both. Parallel segments do not, even where they overlap.
+fn segments_cross(one: (Point, Point), other: (Point, Point)) -> bool {
+    // Slope and intercept; a vertical line has none.
+    let line = |(a, b): (Point, Point)| {
+        let slope = if same(a.y, b.y) { 0.0 } else { (a.y - b.y) / (a.x - b.x) };
+        (!same(a.x, b.x)).then_some((slope, a.y - slope * a.x))
     };
+    let (x, (slope, intercept)) = match (line(one), line(other)) {
+        (Some(a), Some(b)) if !same(a.0, b.0) => ((b.1 - a.1) / (a.0 - b.0), a),
+        (Some(a), None) => (other.0.x, a),
+        (None, Some(b)) => (one.0.x, b),
+        _ => return false,
+    };
+    let crossing = Point { x, y: slope * x + intercept };
+    on_segment(crossing, one.0, one.1) && on_segment(crossing, other.0, other.1)
+}
+
+fn intersect(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let others = segments(cx, args, 1)?;
     Ok(Datum::Bool(
-        segments(cx, args, 0)?.into_iter().any(|one| others.iter().any(|other| cross(one, *other))),
+        segments(cx, args, 0)?.into_iter().any(|one| others.iter().any(|other| segments_cross(one, *other))),
     ))
 }
 

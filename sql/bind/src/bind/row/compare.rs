@@ -4,6 +4,7 @@ use super::row_fields;
 use crate::bind::Binder;
 use crate::bind::coerce::place;
 use crate::bind::membership::join;
+use crate::bind::stored::Naming;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{Expr, ExprKind, Offset, RowCompareOp};
 use crate::types::{Datum, TypeRef};
@@ -21,8 +22,10 @@ impl Binder<'_> {
         [left, right]: [Expr; 2],
         at: Offset,
     ) -> Result<Expr> {
+        // A definition would be shown with the plain operator.
+        let is_run = matches!(self.names, Naming::Current);
         if let Some([left, right]) = constructor_fields(trees, [&left, &right])
-            && let Some(op) = row_compare_op(name)
+            && let Some(op) = row_compare_op(name).or_else(|| pattern_compare_op(name).filter(|_| is_run))
         {
             return self.compare_rows(left.to_vec(), op, name, right.to_vec(), at);
         }
@@ -101,4 +104,9 @@ pub(in crate::bind) fn row_compare_op(name: &str) -> Option<RowCompareOp> {
         ">=" => RowCompareOp::Ge,
         _ => return None,
     })
+}
+
+/// `~<~` and its like compare texts by their bytes.
+fn pattern_compare_op(name: &str) -> Option<RowCompareOp> {
+    row_compare_op(name.strip_prefix('~')?.strip_suffix('~')?)
 }

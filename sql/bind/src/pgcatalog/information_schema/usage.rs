@@ -1,13 +1,14 @@
 //! The `view_…_usage` and `routine_…_usage` views: what views and unquoted function bodies depend on. A row shows where the
 //! role owns the object that is used.
 
-use super::{database, own_views, owns};
+use super::{all_tables, database, own_views, owns};
 use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{name, optional};
+use crate::catalog::builtin::value::{name, named, optional};
 use crate::catalog::{Column, Descriptor, VirtualTable};
 use crate::pgcatalog::CatalogCx;
 use crate::pgcatalog::comment::PG_PROC;
 use crate::pgcatalog::depend::{self, PG_REWRITE, rule_of};
+use crate::pgcatalog::expression::{StoredExprKind, bound, columns_read};
 use crate::pgcatalog::relation::PG_CLASS;
 use crate::types::Datum;
 use crate::{Oid, Result};
@@ -73,6 +74,30 @@ pub(in crate::pgcatalog) fn rows(view: &VirtualTable, cx: &CatalogCx<'_>) -> Res
             && seen.insert((of, on, if used_kind == "column" { number } else { 0 }))
         {
             rows.push([user, used].concat());
+        }
+    }
+    Ok(rows)
+}
+
+/// `column_column_usage`: the columns that generated columns read.
+pub(in crate::pgcatalog) fn of_generated(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let (names, mut rows) = (cx.names(), vec![]);
+    for table in all_tables(cx).into_iter().filter(|table| owns(cx, table.owner)) {
+        for column in table.live_columns() {
+            let Some(text) = &column.generated else { continue };
+            let read = bound(&names, table, StoredExprKind::Expression, text)
+                .map(|expr| columns_read(&expr))
+                .unwrap_or_default();
+            rows.extend(table.live_columns().filter(|source| read.contains(&source.number)).map(|source| {
+                let known = [
+                    ("table_catalog", database(cx)),
+                    ("table_schema", optional(names.schema(table.schema))),
+                    ("table_name", name(&table.name)),
+                    ("column_name", name(&source.name)),
+                    ("dependent_column", name(&column.name)),
+                ];
+                named(view, &known)
+            }));
         }
     }
     Ok(rows)

@@ -29,12 +29,12 @@ impl<'a> Printer<'a> {
         match &modify.kind {
             ModifyKind::Insert { columns, source, on_conflict, overriding } => {
                 self.target(" INSERT INTO ", modify, " AS ");
-                self.inserted(modify, columns, source, *overriding);
+                self.inserted(change, columns, source, *overriding);
                 on_conflict.iter().for_each(|clause| self.on_conflict(change, clause));
             }
             ModifyKind::Update { set } => {
                 self.target(" UPDATE ", modify, " ");
-                self.assignments(modify, set);
+                self.assignments(change, set);
                 self.items(" FROM ", &modify.query, &modify.query.from[1..]);
             }
             // No stored statement is a MERGE.
@@ -66,15 +66,20 @@ impl<'a> Printer<'a> {
 
     fn inserted(
         &mut self,
-        modify: &Modify,
+        change: &'a Change,
         columns: &[i16],
         source: &'a InsertSource,
         overriding: Option<Overriding>,
     ) {
         self.text(" ");
-        if !columns.is_empty() {
-            self.text(&format!("({}) ", column_list(modify, columns.iter().copied())));
+        for (at, column) in columns.iter().enumerate() {
+            self.text(if at > 0 { ", " } else { "(" });
+            self.text(&column_list(&change.modify, [*column].into_iter()));
+            if let Some((_, part)) = change.parts.inserted.get(at) {
+                self.assigned_part(part);
+            }
         }
+        self.text(if columns.is_empty() { "" } else { ") " });
         self.text(match overriding {
             None => "",
             Some(Overriding::System) => "OVERRIDING SYSTEM VALUE ",
@@ -125,13 +130,14 @@ impl<'a> Printer<'a> {
             ConflictAction::Nothing => self.text(" DO NOTHING"),
             ConflictAction::Update { set, filter } => {
                 self.text(" DO UPDATE");
-                self.assignments(&change.modify, set);
+                self.assignments(change, set);
                 self.filter(filter.as_ref());
             }
         }
     }
 
-    fn assignments(&mut self, modify: &Modify, set: &'a [(i16, Expr)]) {
+    fn assignments(&mut self, change: &'a Change, set: &'a [(i16, Expr)]) {
+        let (modify, mut parts) = (&change.modify, Vec::from_iter(&change.parts.set));
         let together =
             set.chunk_by(|(_, a), (_, b)| source_row(a).is_some() && source_row(a) == source_row(b));
         for (at, group) in together.enumerate() {
@@ -145,7 +151,11 @@ impl<'a> Printer<'a> {
                     self.text(")");
                 }
                 None => {
-                    self.text(&format!("{columns} = "));
+                    self.text(&columns);
+                    if let Some(at) = parts.iter().position(|(column, _)| *column == group[0].0) {
+                        self.assigned_part(&parts.remove(at).1);
+                    }
+                    self.text(" = ");
                     self.expr(value, false);
                 }
             }

@@ -165,6 +165,9 @@ fn granted_kind(access: &AccessStatement) -> Option<String> {
         return None;
     };
     let kind = match &grant.targets {
+        Targets::AllInSchemas { kind: crate::words::ObjectKind::Function, routines, .. } => {
+            routines.word().to_owned()
+        }
         Targets::Named { kind, .. } | Targets::AllInSchemas { kind, .. } => kind.word().to_owned(),
         Targets::Routines { kind, .. } => kind.word().to_owned(),
         Targets::Future(kind) => format!("{}s", kind.word()),

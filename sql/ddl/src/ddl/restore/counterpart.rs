@@ -65,10 +65,7 @@ impl Counterparts<'_> {
                 schema.and_then(|schema| here.text_search_in(TextSearchKind::Dictionary, schema, name))
             }
             Descriptor::OperatorFamily(old) => {
-                let hash =
-                    then.partition_hash_function(oid).map(|function| self.find(function)).transpose()?;
-                let found = here.operator_family_in(schema.as_slice(), old.kind(), old.method, name);
-                found.map(|it| it.oid).filter(|class| here.partition_hash_function(*class) == hash)
+                here.operator_family_in(schema.as_slice(), old.kind(), old.method, name).map(|it| it.oid)
             }
             Descriptor::Operator(old) => {
                 let wanted = (schema, self.find(old.left)?, self.find(old.right)?, self.find(old.function)?);
@@ -83,6 +80,9 @@ impl Counterparts<'_> {
             (Descriptor::Type(old), Some(Descriptor::Type(new))) => {
                 self.difference((oid, &old.definition), (found, &new.definition))?
             }
+            // The rows go back to the partitions that they were in.
+            (Descriptor::OperatorFamily(_), _) => (hash_source(then, oid) != hash_source(here, found))
+                .then(|| "It has another hash function.".to_owned()),
             (Descriptor::Function(old), Some(Descriptor::Function(new))) => {
                 let returns = (self.find(old.returns.oid)?, old.returns_set, old.kind());
                 (returns != (new.returns.oid, new.returns_set, new.kind()))
@@ -206,4 +206,10 @@ pub(super) const WHOLE_DATABASE: &str = "RESTORE DATABASE … AS brings the tabl
 fn no_extension(name: &str) -> SqlError {
     let message = format!("the table needs extension \"{name}\", which does not exist");
     SqlError::new(SqlState::UNDEFINED_OBJECT, message).with_hint(format!("Create it first. {WHOLE_DATABASE}"))
+}
+
+/// The body of an operator class's hash function, or the OID of a built-in one.
+fn hash_source(catalog: &CatalogSnapshot, class: Oid) -> Option<String> {
+    let function = catalog.partition_hash_function(class)?;
+    Some(catalog.function(function).map_or_else(|| function.to_string(), |own| own.source().into_owned()))
 }

@@ -42,6 +42,8 @@ pub enum Steps {
 /// One transaction of a session, as executors see it. A transaction handle of the store is opened
 /// by the first statement that needs one: an autocommit read never does.
 pub struct TxnHandle {
+    /// Its snapshot is historical or imported.
+    reads_past: bool,
     open: Option<Box<Transaction>>,
     options: TxnOptions,
     catalog: TxnCatalog,
@@ -106,6 +108,7 @@ pub struct OuterStatement {
 impl TxnHandle {
     pub fn new(options: TxnOptions, catalog: Arc<CatalogSnapshot>, locks: Arc<SessionLocks>) -> TxnHandle {
         TxnHandle {
+            reads_past: false,
             open: None,
             options,
             catalog: TxnCatalog::new(catalog),
@@ -224,6 +227,7 @@ impl TxnHandle {
 
     /// The transaction reads at a snapshot from elsewhere. Must be called before anything else.
     pub fn read_at(&mut self, node: &SqlNode, ts: Ts) -> Result<()> {
+        self.reads_past = true;
         self.begin(node).read_at(ts).map_err(crate::txn_error)?;
         self.locks.identity.reads_at(ts, None);
         Ok(())
@@ -287,7 +291,7 @@ impl TxnHandle {
 
     /// As `write`, for the rows of a table. A read-only transaction may write a temporary one, unless it reads the past.
     pub fn write_table(&mut self, node: &SqlNode, table: &TableDescriptor, command: &str) -> Result<()> {
-        if table.persistence != Persistence::Temporary || self.catalog().snapshot().as_of.is_some() {
+        if table.persistence != Persistence::Temporary || self.reads_past {
             return self.write(node, command).map(drop);
         }
         self.open_tagged(node).map(|txn| txn.set_access(Access::ReadWrite))

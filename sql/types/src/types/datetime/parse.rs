@@ -36,7 +36,10 @@ fn timestamp_range(text: &str) -> SqlError {
 fn local(reading: &Reading, text: &str) -> Result<i64> {
     let days = reading.civil.days();
     let micros = days.checked_mul(MICROS_PER_DAY).and_then(|d| d.checked_add(reading.civil.time_micros()));
-    micros.filter(|_| calendar::date_is_valid(days)).ok_or_else(|| timestamp_range(text))
+    // The day before the first one can be in range in UTC.
+    micros
+        .filter(|_| calendar::date_is_valid(days) || calendar::date_is_valid(days + 1))
+        .ok_or_else(|| timestamp_range(text))
 }
 
 pub(crate) fn timestamp_in(io: &Io<'_>, text: &str) -> Result<i64> {
