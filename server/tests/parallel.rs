@@ -74,3 +74,25 @@ async fn joins_that_do_not_fit_go_on_with_files() {
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn queries_that_fit_only_one_at_a_time_wait_for_each_other() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = Options { memory: Some("1GiB".to_owned()), ..support::options(dir.path()) };
+    let server = support::start(options).await;
+    let client = support::connect(&server).await;
+    for statement in ["create table big as select generate_series(1, 200000) as id", "analyze"] {
+        query_rows(&client, statement).await.unwrap();
+    }
+    // A window's partition cannot spill.
+    let window = "select max(length(pad)), max(n) from (select lag(repeat(md5(id::text), 64)) over () as pad,
+        count(*) over () as n from big where id % 5 = 0) w";
+    let mut sessions = tokio::task::JoinSet::new();
+    for _ in 0..5 {
+        let client = support::connect(&server).await;
+        sessions.spawn(async move { one(&client, window).await });
+    }
+    assert_eq!(sessions.join_all().await, ["2048|40000"; 5]);
+    drop(client);
+    server.shutdown().await.unwrap();
+}

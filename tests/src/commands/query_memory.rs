@@ -1,5 +1,5 @@
 //! `system-tests query-memory`: many sessions sort, join and group more than fits into the node's memory, all at once. Every
-//! query gives the rows that it gives alone, or 53200; the server stays within its limit and goes on.
+//! query gives the rows that it gives alone; the server stays within its limit and goes on.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -95,6 +95,9 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     );
     if let Some(failed) = failed {
         return Err(failed);
+    }
+    if completed < outcomes.len() {
+        return Err("a query failed with 53200 instead of waiting for memory".into());
     }
     let limit = options.memory_mib + options.beyond_mib;
     if resident > limit {

@@ -64,6 +64,7 @@ pub struct Engine {
     parallel: SessionState,
     /// Those that may run at once: more would only take memory and CPUs from each other.
     slots: Arc<Semaphore>,
+    slot_count: u32,
     calls: Semaphore,
     /// The maximum length of a join's array.
     array_places: usize,
@@ -81,6 +82,8 @@ pub enum Threads {
     /// One, for few rows.
     Short,
     One,
+    /// One, and no other query over large tables meanwhile: the most memory that a query can get.
+    Alone,
     All,
 }
 
@@ -111,12 +114,13 @@ impl Engine {
         let mut short = single.clone();
         short.config_mut().options_mut().optimizer.join_reordering = false;
         let parallel = state(&runtime, cores, Some(single.clone()), planner);
-        let slots = Arc::new(Semaphore::new((memory / 2 / MEMORY_OF_ONE).max(cores)));
+        let slots = (memory / 2 / MEMORY_OF_ONE).max(cores);
         Ok(Engine {
             short,
             single,
             parallel,
-            slots,
+            slots: Arc::new(Semaphore::new(slots)),
+            slot_count: u32::try_from(slots).unwrap_or(u32::MAX),
             calls: Semaphore::new(MAX_CALLS),
             array_places: memory / ARRAY_PART / size_of::<u32>(),
             normal: ThreadSet::new(Priority::Normal, cores, MAX_CALLS)?,
@@ -128,7 +132,7 @@ impl Engine {
     pub fn session(&self, threads: Threads) -> &SessionState {
         match threads {
             Threads::Short => &self.short,
-            Threads::One => &self.single,
+            Threads::One | Threads::Alone => &self.single,
             Threads::All => &self.parallel,
         }
     }
@@ -169,12 +173,20 @@ impl Engine {
     ) -> Result<Batches> {
         let (sender, rows) = mpsc::channel(BATCHES_AHEAD);
         let context = self.context(threads, max_rows);
-        let slots = (threads == Threads::All).then(|| self.slots.clone());
+        let slots = match threads {
+            Threads::Short | Threads::One => None,
+            Threads::All => Some(1),
+            Threads::Alone => Some(self.slot_count),
+        };
+        let slots = slots.map(|count| self.slots.clone().acquire_many_owned(count));
         let run = async move {
             let mut slot = match slots {
-                Some(slots) => tokio::time::timeout(TIMEOUT, slots.acquire_owned()).await.ok(),
+                Some(slots) => tokio::time::timeout(TIMEOUT, slots).await.ok(),
                 None => None,
             };
+            if threads == Threads::Alone {
+                await_free_memory(context.memory_pool()).await;
+            }
             let mut stream = match execute_stream(plan, context) {
                 Ok(stream) => stream,
                 Err(error) => return drop(sender.send(Err(error)).await),
@@ -233,6 +245,17 @@ impl Engine {
         work: impl Future<Output = T> + Send + 'static,
     ) -> Result<JoinHandle<T>> {
         self.low.spawn(work)
+    }
+}
+
+/// Gives queries without a slot, and failed ones whose tasks are still ending, some seconds to release their memory.
+async fn await_free_memory(pool: &Arc<dyn MemoryPool>) {
+    const POLLS: usize = 500;
+    for _ in 0..POLLS {
+        if pool.downcast_ref::<QueryMemory>().is_none_or(QueryMemory::is_mostly_free) {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 

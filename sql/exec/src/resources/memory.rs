@@ -62,6 +62,10 @@ impl QueryMemory {
         }
     }
 
+    pub(super) fn is_mostly_free(&self) -> bool {
+        self.state.lock().operators <= self.operators / 16
+    }
+
     pub(crate) fn give_up(&self, bytes: usize) {
         self.state.lock().columns -= bytes;
     }

@@ -42,7 +42,7 @@ impl Planned {
     pub(super) async fn new(engine: &Engine, logical: &LogicalPlan, threads: Threads) -> Result<Planned> {
         let plan = engine.session(threads).create_physical_plan(logical).await.and_then(without_large_heaps);
         let plan = match threads {
-            Threads::Short | Threads::One => plan.and_then(in_written_order),
+            Threads::Short | Threads::One | Threads::Alone => plan.and_then(in_written_order),
             Threads::All => plan,
         };
         Ok(Planned { plan: plan.inspect(push_top_k).map_err(from_df)?, threads })

@@ -14,9 +14,9 @@ use super::requests::{Request, SessionRequests, serving};
 use crate::Result;
 use crate::cancel::QueryGuard;
 use crate::exec::access::{ExecContext, Progress, RowSink, child_tables};
-use crate::ir::Query;
+use crate::ir::{Query, Rewrite};
 use crate::plan::Plan;
-use crate::resources::engine::Batches;
+use crate::resources::engine::{Batches, Threads};
 use crate::types::Datum;
 use datafusion::arrow::array::RecordBatch;
 use std::sync::atomic::Ordering;
@@ -91,7 +91,7 @@ pub async fn run(
     }
 }
 
-/// Up to the first batch. A distributed query that fails by then starts again, at the same snapshot.
+/// Up to the first batch. A query that loses a node or lacks memory by then starts again, at the same snapshot.
 async fn begin(
     state: &BatchState,
     query: (&Plan, &Query),
@@ -108,12 +108,12 @@ async fn begin(
             running.fetch(max_rows, noted.as_ref().and_then(OnceLock::get), cx).await.map(|()| running)
         };
         let first = first.await;
-        match first
-            .as_ref()
-            .err()
-            .filter(|_| cx.cancel.check().is_ok())
-            .and_then(|error| attempt.after(error))
-        {
+        // A restart would repeat side effects, and the query around a function may hold a slot.
+        let can_queue =
+            || cx.depth == 0 && query.1.properties(Some(&query.0.catalog)).allows(Rewrite::Prefetch);
+        match first.as_ref().err().filter(|_| cx.cancel.check().is_ok()).and_then(|error| {
+            attempt.after(error).or_else(|| attempt.alone_after(error).filter(|_| can_queue()))
+        }) {
             Some(next) => attempt = Arc::new(next),
             None => {
                 if let Some((wanted, run)) = state.noted.as_ref().zip(noted.and_then(OnceLock::into_inner)) {
@@ -146,7 +146,11 @@ async fn open(
     child_tables::enter(cx, &plan.catalog, &read).await?;
     // The query around a function may have the last slot that there is.
     let cost_class = lowerer.cost_class();
-    let threads = if cx.depth == 0 { cost_class.threads() } else { cost_class.single_thread() };
+    let threads = match cx.depth {
+        0 if attempt.is_alone => Threads::Alone,
+        0 => cost_class.threads(),
+        _ => cost_class.single_thread(),
+    };
     let demand = Arc::new(Demand::default());
     let planned = Planned::new(engine, &lowered.plan, threads).await?;
     cx.note_outline(|| outline(&planned.plan, &plan.catalog));

@@ -33,6 +33,7 @@ pub(in crate::exec::batch) struct Attempt {
     failures: u8,
     /// A broadcast may have been larger than estimated.
     lacked_memory: bool,
+    pub(in crate::exec::batch) is_alone: bool,
     /// Where tasks have been started.
     service: std::sync::OnceLock<Arc<TaskService>>,
 }
@@ -50,8 +51,14 @@ impl Attempt {
         Some(Attempt {
             failures: if is_futile { MAX_ATTEMPTS } else { self.failures + 1 },
             lacked_memory: self.lacked_memory || lacks_memory,
-            service: Default::default(),
+            ..Attempt::default()
         })
+    }
+
+    /// The last one, on this node only, if other queries or the query's own threads may have taken the memory that it lacked.
+    pub(in crate::exec::batch) fn alone_after(&self, error: &SqlError) -> Option<Attempt> {
+        let alone = Attempt { failures: MAX_ATTEMPTS, is_alone: true, ..Attempt::default() };
+        (error.code() == SqlState::OUT_OF_MEMORY && !self.is_alone).then_some(alone)
     }
 }
 
