@@ -115,7 +115,8 @@ fn measure(options: &Options, name: &str, target: &Target, file: &Path) -> Resul
     let scans = scans.collect::<Result<Vec<_>, _>>()?;
     let index = format!("CREATE INDEX ON documents USING gin (body {})", options.class);
     let (_, indexing) = timed(|| rows(wire, &index))?;
-    rows(wire, "VACUUM ANALYZE documents")?;
+    rows(wire, "VACUUM documents")?;
+    rows(wire, "ANALYZE documents")?;
     let (copying, indexing) = (copying.as_secs_f64(), indexing.as_secs_f64());
     say(&format!("{name}: COPY of {} documents {copying:.1} s, CREATE INDEX {indexing:.1} s", options.rows));
 

@@ -141,7 +141,8 @@ fn functions(wire: &mut Wire, calls: u32, measurements: &mut Measurements) -> Ou
         "CREATE TABLE numbers (n int PRIMARY KEY); INSERT INTO numbers SELECT generate_series(1, {calls});
          CREATE TABLE rates (id int PRIMARY KEY, rate int); INSERT INTO rates SELECT g, g % 19 FROM generate_series(0, 999) g"
     ))?;
-    wire.simple("VACUUM ANALYZE numbers, rates")?;
+    wire.simple("VACUUM numbers, rates")?;
+    wire.simple("ANALYZE numbers, rates")?;
     for (at, (name, definition)) in FUNCTIONS.iter().enumerate() {
         wire.simple(&format!("CREATE FUNCTION f{at}(n int) RETURNS {definition} LANGUAGE plpgsql"))?;
         let query = format!("SELECT sum(f{at}(n)) FROM numbers");

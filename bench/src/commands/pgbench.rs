@@ -85,7 +85,8 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     for server in [&subject, &peer] {
         pgbench::initialize(&program, &server.target, options.scale, "dtgpf")?;
     }
-    statement(&peer.target, "VACUUM ANALYZE")?;
+    statement(&peer.target, "VACUUM")?;
+    statement(&peer.target, "ANALYZE")?;
     let reading = Cell { script: Script::SelectOnly, protocol: Protocol::Prepared, clients: 8 };
     for server in [&subject, &peer] {
         pgbench::run(&program, &server.target, reading, options.warm_up)?;

@@ -124,7 +124,8 @@ fn tpcb(options: &Options, dir: &Path) -> Result<(), Box<dyn Error>> {
     let pooler = pgbouncer::start(&options.pgbouncer, dir, &peer.target, pool)?;
     for server in [&subject, &peer] {
         pgbench::initialize(&program, &server.target, options.scale, "dtgp")?;
-        statement(&server.target, "VACUUM ANALYZE")?;
+        statement(&server.target, "VACUUM")?;
+        statement(&server.target, "ANALYZE")?;
     }
     let sides =
         [Side::of(&subject), Side { target: pooler.target.clone(), pids: vec![pooler.pid(), peer.pid()] }];

@@ -40,7 +40,8 @@ pub fn replicated(
     let servers = postgres::start_replicated(&sizes.programs, dir, shared_buffers)?;
     let peer = Side { target: servers[0].target.clone(), pids: servers.iter().map(Server::pid).collect() };
     sizes.load(&peer.target)?;
-    statement(&peer.target, "VACUUM ANALYZE")?;
+    statement(&peer.target, "VACUUM")?;
+    statement(&peer.target, "ANALYZE")?;
     let standbys =
         statement(&peer.target, "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'")?;
     if standbys != "2" {

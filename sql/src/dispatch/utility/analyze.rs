@@ -59,7 +59,11 @@ pub(crate) async fn vacuum(
     for table in found {
         let (view, cancel) = (cx.txn.fresh_view(cx.node).await?, cx.cancel.clone());
         for (table, rows) in analyze::analyze(cx.node, &catalog, table, &is_wanted, view, cancel).await? {
-            complete_copy(&catalog, table, rows, cx).await?;
+            match vacuum {
+                // Loaders and maintenance jobs run this form, and need not wait.
+                true => columnar::schedule(cx.node, info.database, table, rows as f64)?,
+                false => complete_copy(&catalog, table, rows, cx).await?,
+            }
             let Some(stats) = stats(table) else { continue };
             // The transaction's own rows are added when it commits. A partitioned table has none that live in it.
             let own = cx.txn.counters.growth(&stats);

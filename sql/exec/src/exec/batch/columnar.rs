@@ -1,8 +1,9 @@
 //! Builds and drops the columnar copies of tables. `scan` reads them.
 //!
 //! Scans request missing segments (`wish`), and tables with the parameter `columnar` are checked periodically (`start`). One
-//! task of the lowest priority serves both; ANALYZE builds the copy itself (`complete`). `due` finds the key ranges that need
-//! new segments, `build` writes them, `shred` adds paths of jsonb columns, and `stored` defines the value formats.
+//! task of the lowest priority serves both; ANALYZE builds the copy itself (`complete`), but not with VACUUM (`schedule`).
+//! `due` finds the key ranges that need new segments, `build` writes them, `shred` adds paths of jsonb columns, and
+//! `stored` defines the value formats.
 
 mod build;
 mod due;
@@ -103,6 +104,21 @@ async fn tend(node: &Arc<SqlNode>, wished: &Arc<TableCodec>) -> Result<usize> {
     let key_ranges = due::key_ranges(&node.db, &codec, RebuildScope::Enough)?;
     let work = node.engine.spawn_low(work(node.clone(), codec, key_ranges, CancelToken::default()))?;
     finish(node, work.await.map_err(ended_early)??)
+}
+
+/// Has the copy of a table of so many rows built in the background, once a load of it has been resolved.
+pub fn schedule(node: &Arc<SqlNode>, database: Oid, table: Oid, rows: f64) -> Result<()> {
+    let wanted = codec_now(node, database, table)?.filter(|codec| codec.columnar_format().is_wanted(rows));
+    let (Some(codec), weak) = (wanted, Arc::downgrade(node)) else { return Ok(()) };
+    let request = async move {
+        while weak.upgrade().is_some_and(|node| node.db.is_resolving(&codec.span())) {
+            tokio::time::sleep(REST).await;
+        }
+        if let Some(node) = weak.upgrade() {
+            wish(&node, &codec);
+        }
+    };
+    node.engine.spawn_low(request).map(drop)
 }
 
 /// Builds all that a table of so many rows lacks of its copy, on all CPUs.
