@@ -344,6 +344,10 @@ failover: build
 partitions: build
 	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 $(PARTITION_ARGS)
 
+bench-guard: server
+	@scripts/setup.sh guard
+	python3 -B bench/guard.py $(PHANTOMDB) $(GUARD_ARGS)
+
 bench-placement: server
 	python3 -B bench/placement.py $(PHANTOMDB) $(PLACEMENT_ARGS)
 

@@ -42,6 +42,7 @@ class Cluster:
         self.ports: dict[int, int] = {}
         self.http_ports: dict[int, int] = {}
         self.memory = "1GiB"
+        self.wrapper: list[str] = []
         self.join: list[str] = []
         self.options: dict[int, list[str]] = {}
 
@@ -55,7 +56,7 @@ class Cluster:
         self.start(node)
 
     def start(self, node: int) -> None:
-        command = [self.binary, "start", "--insecure", f"--memory={self.memory}", *self.options[node]]
+        command = [*self.wrapper, self.binary, "start", "--insecure", f"--memory={self.memory}", *self.options[node]]
         (self.directory / "tmp").mkdir(exist_ok=True)
         env = dict(os.environ, TMPDIR=str(self.directory / "tmp"))
         with open(self.directory / f"{node}.log", "ab") as log:
