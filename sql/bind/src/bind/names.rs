@@ -409,8 +409,7 @@ pub fn split(text: &str) -> Result<Vec<String>> {
         let (part, tail) = match rest.strip_prefix('"') {
             Some(quoted) => quoted_part(quoted).ok_or_else(invalid)?,
             None => {
-                let end =
-                    rest.find(|c: char| c == '.' || c == '"' || c.is_whitespace()).unwrap_or(rest.len());
+                let end = rest.find(|c: char| c == '.' || c.is_whitespace()).unwrap_or(rest.len());
                 (rest[..end].to_lowercase(), &rest[end..])
             }
         };

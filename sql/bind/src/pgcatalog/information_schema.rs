@@ -24,7 +24,7 @@ use crate::catalog::builtin::acl::is_secret;
 use crate::catalog::builtin::value::{name, optional, yes};
 use crate::catalog::{AclItem, CheckOption, Column, Descriptor, Membership, TableDescriptor, ViewDescriptor};
 use crate::privilege::Object;
-use crate::privilege::member::{has_privileges_of, is_member};
+use crate::privilege::member::{DATABASE_OWNER, has_privileges_of, is_member};
 use crate::types::{Datum, format_type};
 use crate::words::{ObjectKind, TriggerEvent};
 use crate::{Oid, Result};
@@ -221,6 +221,10 @@ pub(super) fn applicable_roles(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             let granted =
                 |m: &Membership| vec![name(&member.name), optional(names.role(m.role)), yes(m.admin)];
             rows.extend(member.memberships.iter().map(granted));
+            if matches!(cx.catalog.get(cx.session.database).map(|it| &**it), Some(Descriptor::Database(it)) if it.owner == member.oid)
+            {
+                rows.push(granted(&Membership { role: DATABASE_OWNER, grantor: member.oid, admin: false }));
+            }
         }
     }
     Ok(rows)

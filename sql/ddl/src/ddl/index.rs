@@ -263,6 +263,12 @@ pub(super) fn index_column(
             let bound = bind_stored_expr(cx.txn.catalog().snapshot(), &text, Some(table), None)?;
             reject_changing(cx, table, &text, &bound, "expression")?;
             let ty = output_type(&bound);
+            if ty.oid == Oid::RECORD {
+                return Err(SqlError::new(
+                    SqlState::INVALID_TABLE_DEFINITION,
+                    "column \"row\" has pseudo-type record",
+                ));
+            }
             IndexColumn { expr: Some(text), expr_type: Some(ty), ..Default::default() }
         }
     };

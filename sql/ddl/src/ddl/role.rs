@@ -145,11 +145,19 @@ fn timestamp(text: &str, cx: &ExecContext<'_>) -> Result<i64> {
     }
 }
 
+/// A text that only begins like a verifier is a password.
+fn is_verifier(text: &str) -> bool {
+    // 32 bytes in Base64.
+    let is_key = |key: &str| key.len() == 44 && key.find('=') == Some(43);
+    let parts: Vec<&str> = text.strip_prefix(VERIFIER_PREFIX).unwrap_or_default().split([':', '$']).collect();
+    matches!(parts[..], [iterations, _, stored, server] if iterations.parse::<u32>().is_ok() && is_key(stored) && is_key(server))
+}
+
 /// The verifier of a password; `None` for the empty one, which PostgreSQL treats as no password.
 fn verifier(password: Option<&str>, role: &str) -> Option<String> {
     match password? {
         text if text.is_empty() || text == postgres_protocol::password::md5(b"", role) => None,
-        text if text.starts_with(VERIFIER_PREFIX) || is_md5_hash(text) => Some(text.to_owned()),
+        text if is_verifier(text) || is_md5_hash(text) => Some(text.to_owned()),
         text => Some(postgres_protocol::password::scram_sha_256(text.as_bytes())),
     }
 }
@@ -228,7 +236,11 @@ pub(super) fn require_member(of: Oid, cx: &ExecContext<'_>) -> Result<()> {
 
 /// GRANT role TO member, REVOKE role FROM member.
 pub(super) async fn membership(change: &MembershipChange, cx: &mut ExecContext<'_>) -> Result<&'static str> {
-    let grantor = change.granted_by.as_ref().map_or(Ok(cx.info.role), |by| resolve(by, cx))?;
+    let grantor = change
+        .granted_by
+        .as_ref()
+        .filter(|_| !change.revoke)
+        .map_or(Ok(cx.info.role), |by| resolve(by, cx))?;
     if grantor != cx.info.role {
         reject_superuser(cx, "must be superuser to set grantor")?;
     }

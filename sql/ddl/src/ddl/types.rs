@@ -150,6 +150,13 @@ pub(super) async fn alter(
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     let found = find(name, cx)?.ok_or_else(|| {
+        if let [
+            AlterAction::AddColumn { .. } | AlterAction::DropColumn { .. } | AlterAction::SetType { .. },
+            ..,
+        ] = actions
+        {
+            return super::names::no_relation(name, cx);
+        }
         let message = format!("type \"{}\" does not exist", display(name));
         SqlError::new(SqlState::UNDEFINED_OBJECT, message)
     })?;
