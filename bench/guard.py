@@ -6,6 +6,7 @@ Needs Linux, psql, pgbench and Valgrind. Usage: guard.py BINARY [WORKLOAD ...] [
 import argparse
 import json
 import re
+import time
 from pathlib import Path
 from typing import NamedTuple
 
@@ -55,16 +56,25 @@ WORKLOADS = {
 }
 
 
-def instructions(cluster: Cluster, workload: Workload) -> int:
+def measure(cluster: Cluster, *command: str, text: str = "") -> tuple[int, float]:
+    """The server's instructions while a command runs, and the seconds that they were counted."""
     vgdb = ["vgdb", f"--vgdb-prefix={cluster.directory}/tmp/vgdb-pipe"]
-    script = "\\set id random(1, 2000)\n" + workload.script
     cluster.run(1, *vgdb, "zero")
-    cluster.run(1, "pgbench", "-n", "-f-", "--random-seed=1", f"-M{workload.protocol}", f"-t{workload.operations}", text=script)
+    began = time.monotonic()
+    cluster.run(1, *command, text=text)
     cluster.run(1, *vgdb, "dump")
+    seconds = time.monotonic() - began
     (dump,) = cluster.directory.glob("callgrind.*")
     (total,) = re.findall(r"^totals: (\d+)", dump.read_text(), re.MULTILINE)
     dump.unlink()
-    return int(total) // workload.operations
+    return int(total), seconds
+
+
+def instructions(cluster: Cluster, workload: Workload, idle_rate: float) -> int:
+    script = "\\set id random(1, 2000)\n" + workload.script
+    pgbench = ["pgbench", "-n", "-f-", "--random-seed=1", f"-M{workload.protocol}", f"-t{workload.operations}"]
+    total, seconds = measure(cluster, *pgbench, text=script)
+    return round((total - idle_rate * seconds) / workload.operations)
 
 
 def main() -> None:
@@ -82,8 +92,9 @@ def main() -> None:
         cluster.wrapper = ["valgrind", "--tool=callgrind", "--fair-sched=yes", "--dump-line=no", output]
         cluster.add()
         cluster.sql(SCHEMA)
+        idle_rate = min(total / seconds for total, seconds in (measure(cluster, "sleep", "2") for _ in range(RUNS)))
         for name in args.workloads:
-            counts[name] = min(instructions(cluster, WORKLOADS[name]) for _ in range(RUNS))
+            counts[name] = min(instructions(cluster, WORKLOADS[name], idle_rate) for _ in range(RUNS))
             change = f"{counts[name] / baseline[name] - 1:+.1%}" if name in baseline else "new"
             print(f"{name:20}{counts[name]:12,}{change:>9}", flush=True)
     if args.record:

@@ -4,9 +4,11 @@ mod catalog_speed;
 mod cliffs;
 mod cluster_speed;
 mod ddl_speed;
+mod loads;
 mod partition_speed;
 mod pgbench;
 mod pooling;
+mod sysbench;
 mod tpcc;
 mod tpch;
 
@@ -19,6 +21,8 @@ pub(crate) enum Command {
     Pgbench(pgbench::Options),
     Tpch(tpch::Options),
     Tpcc(tpcc::Options),
+    Sysbench(sysbench::Options),
+    Loads(loads::Options),
     Cliffs(cliffs::Options),
     CatalogSpeed(catalog_speed::Options),
     ClusterSpeed(cluster_speed::Options),
@@ -39,6 +43,8 @@ impl Command {
             Command::Pgbench(options) => pgbench::run(&options)?,
             Command::Tpch(options) => tpch::run(&options)?,
             Command::Tpcc(options) => tpcc::run(&options)?,
+            Command::Sysbench(options) => sysbench::run(&options)?,
+            Command::Loads(options) => loads::run(&options)?,
             Command::Cliffs(options) => cliffs::run(&options)?,
             Command::CatalogSpeed(options) => catalog_speed::run(&options)?,
             Command::ClusterSpeed(options) => cluster_speed::run(&options)?,

@@ -27,6 +27,19 @@ pub fn of_tree(root: u32) -> Duration {
     Duration::from_secs_f64(ticks as f64 / ticks_per_second())
 }
 
+/// As `of_tree`, once the processes use less than a tenth of a core.
+pub fn once_idle(root: u32) -> Duration {
+    const INTERVAL: Duration = Duration::from_millis(400);
+    loop {
+        let before = of_tree(root);
+        std::thread::sleep(INTERVAL);
+        let now = of_tree(root);
+        if now.saturating_sub(before) < INTERVAL / 10 {
+            return now;
+        }
+    }
+}
+
 fn ticks_per_second() -> f64 {
     // SAFETY: sysconf takes a constant and returns a number.
     let ticks = unsafe { libc::sysconf(libc::_SC_CLK_TCK) };

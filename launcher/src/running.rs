@@ -47,6 +47,10 @@ impl Running {
         Ok(())
     }
 
+    pub fn pid(&self) -> u32 {
+        self.server.pid()
+    }
+
     pub fn target(&self) -> &Target {
         &self.server.target
     }
