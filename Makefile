@@ -10,7 +10,7 @@ export CARGO_TERM_COLOR ?= never
 # RocksDB, compiled by scripts/rocksdb.sh in 3 minutes; its crate's own build, that other systems than Linux take,
 # needs half an hour.
 ifeq ($(shell uname -s),Linux)
-export ROCKSDB_LIB_DIR ?= $(CARGO_TARGET_DIR)/rocksdb-$(shell grep -A1 '"librocksdb-sys"' Cargo.lock | sed -n 's/^version = "\(.*\)"/\1/p')
+export ROCKSDB_LIB_DIR ?= $(CARGO_TARGET_DIR)/rocksdb-$(shell grep -A1 '"librocksdb-sys"' Cargo.lock | sed -n 's/^version = "\(.*\)"/\1/p')-$(firstword $(shell cksum scripts/rocksdb.sh))
 export ROCKSDB_STATIC  ?= 1
 endif
 
@@ -57,6 +57,8 @@ CASES      ?= 100000
 BENCH_ARGS ?=
 TPCH_ARGS  ?=
 TPCC_ARGS  ?=
+LOAD_ARGS  ?=
+SYSBENCH_ARGS ?=
 EVENT_ARGS ?=
 POOLING_ARGS ?=
 MIXED_ARGS ?=
@@ -325,6 +327,13 @@ dump-diff: build
 
 nested-diff: build
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested $(NESTED_ARGS)
+
+bench-loads: build
+	$(BIN)/bench loads --binary $(PHANTOMDB) $(LOAD_ARGS)
+
+bench-sysbench: build
+	@scripts/setup.sh sysbench
+	$(BIN)/bench sysbench --binary $(PHANTOMDB) $(SYSBENCH_ARGS)
 
 bench-cliffs: build
 	$(BIN)/bench cliffs --binary $(PHANTOMDB) $(CLIFF_ARGS)

@@ -20,17 +20,18 @@ lz4=$(crate lz4-sys)/liblz4/lib
 zstd=$(crate zstd-sys)/zstd/lib
 cd "$(crate librocksdb-sys)"
 
-# What the crate's build.rs gives on Linux, with RocksDB's own -O2.
+# What the crate's build.rs gives on Linux, with RocksDB's own -O2. As part of a program, its functions can be inlined; -fPIC
+# forbids that. We read none of its per-thread counters. The block cache is charged what the allocator really hands out.
 case $(uname -m) in
     x86_64) machine="-msse2" ;;
     aarch64) machine="-march=armv8-a+crc+aes+crypto" ;;
     *) machine="" ;;
 esac
-flags="-std=c++20 -O2 -fPIC -ffunction-sections -fdata-sections $machine -w -include cstdint
+flags="-std=c++20 -O2 -fPIE -fno-semantic-interposition -fvisibility-inlines-hidden -ffunction-sections -fdata-sections $machine -w -include cstdint
     -I. -Irocksdb -Irocksdb/include -I$lz4 -I$zstd -DLZ4=1 -DZSTD=1 -DNDEBUG=1
     -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX
     -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT
-    -DROCKSDB_RANGESYNC_PRESENT"
+    -DROCKSDB_RANGESYNC_PRESENT -DROCKSDB_MALLOC_USABLE_SIZE -DNPERF_CONTEXT -DNIOSTATS_CONTEXT"
 
 work=$ROCKSDB_LIB_DIR/work
 rm -rf "$work"
@@ -45,6 +46,13 @@ mkdir -p "$work"
         esac
         echo "#include \"$source\"" >>"$work/$part.cc"
     done
+
+# SstFileWriter evicts what it writes from the page cache, and the C API cannot turn that off. We read these files at once.
+# The compiler looks beside the including file first, and so takes this copy.
+mkdir "$work/table"
+sed 's/invalidate_page_cache(_invalidate_page_cache)/invalidate_page_cache(false)/' rocksdb/table/sst_file_writer.cc \
+    >"$work/table/sst_file_writer.cc"
+grep -q 'invalidate_page_cache(false)' "$work/table/sst_file_writer.cc" || { echo "rocksdb: the patch no longer applies" >&2; exit 1; }
 
 echo "rocksdb: compiling, about 3 minutes on 2 cores"
 # The longest first, two at a time: each takes up to 3 GiB.
