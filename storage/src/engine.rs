@@ -58,7 +58,7 @@ impl ApplyState {
 pub enum ReadMode {
     /// Wait for the disk.
     Block,
-    /// Return `Error::WouldBlock` instead of waiting.
+    /// Return `Error::WouldBlock` instead of waiting. A point read of the LSM predicts this, and rarely does wait.
     CacheOnly,
 }
 
@@ -80,6 +80,7 @@ pub struct Span {
 }
 
 impl Span {
+    #[inline]
     pub fn contains(&self, key: &[u8]) -> bool {
         key >= &self.lo[..] && (self.hi.is_empty() || key < &self.hi[..])
     }

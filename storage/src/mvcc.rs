@@ -32,11 +32,13 @@ pub struct Version<'a> {
 }
 
 /// Appends the version suffix to a user key.
+#[inline]
 pub fn push_suffix(key: &mut Vec<u8>, ts: Ts) {
     key.extend_from_slice(&(!ts.0).to_be_bytes());
 }
 
 /// Splits an engine key of the data space into user key and timestamp.
+#[inline]
 pub fn split(key: &[u8]) -> Result<(&[u8], Ts)> {
     let at = key.len().checked_sub(SUFFIX).ok_or(Error::Malformed { what: "versioned key" })?;
     let (user, suffix) = key.split_at(at);
@@ -53,6 +55,7 @@ pub fn this_and_older(key: &[u8]) -> Result<Span> {
 }
 
 /// Appends the value of a version.
+#[inline]
 pub fn push_version(out: &mut Vec<u8>, version: Version<'_>) {
     out.push(if version.row.is_some() { PUT } else { DELETE });
     out.extend_from_slice(&version.tag.0.to_le_bytes());
@@ -93,6 +96,7 @@ fn split_moved(value: &[u8]) -> Result<(&[u8], &[u8])> {
 }
 
 /// Reads the value of a version.
+#[inline]
 pub fn read_version(value: &[u8]) -> Result<Version<'_>> {
     let malformed = Error::Malformed { what: "version" };
     if value.len() < HEADER {

@@ -191,6 +191,7 @@ impl Iter for AnyIter {
         each!(self, iter => iter.seek_lt(key), Btree, Dyn)
     }
 
+    #[inline]
     fn next(&mut self) -> Result<bool> {
         each!(self, iter => iter.next(), Btree, Dyn)
     }
@@ -199,10 +200,12 @@ impl Iter for AnyIter {
         each!(self, iter => iter.prev(), Btree, Dyn)
     }
 
+    #[inline]
     fn key(&self) -> &[u8] {
         each!(self, iter => iter.key(), Btree, Dyn)
     }
 
+    #[inline]
     fn value(&self) -> &[u8] {
         each!(self, iter => iter.value(), Btree, Dyn)
     }

@@ -7,7 +7,8 @@
 //!   `meta` bypassing the memtables.
 //! - `read` has snapshots and cursors. Every apply publishes a `View`, so that taking a snapshot is
 //!   a pointer copy; point reads and short scans reuse pooled cursors.
-//! - `pinned` holds cursors and snapshots that keep the database open: unsafe code, as is `malloc`'s one call.
+//! - `pinned` holds cursors and snapshots that keep the database open, with unsafe code.
+//! - `page_cache` decides whether a point read that must not wait may read a file.
 //! - `gc` drops covered versions while RocksDB compacts, `purge` finds those that are left of a deleted key; `reclaim` gives the
 //!   space of removed spans back.
 //! - `staged` writes table files beside the database, for batches that load them; `warm` then reads them
@@ -21,8 +22,8 @@
 
 mod copies;
 mod gc;
-mod malloc;
 mod options;
+mod page_cache;
 mod pinned;
 mod purge;
 mod read;
@@ -78,7 +79,6 @@ pub struct LsmEngine {
 impl LsmEngine {
     /// Opens or creates the database in `dir`. Rejects a directory that a newer version wrote.
     pub fn open(dir: &Path, options: &LsmOptions) -> Result<LsmEngine> {
-        malloc::limit_pools();
         let garbage = Arc::new(Garbage::default());
         let store = Arc::new(Store::open(dir, options, &garbage)?);
         let shared = Arc::new(Shared::new(store.clone()));

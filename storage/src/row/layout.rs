@@ -77,6 +77,7 @@ impl Layout {
         self.slots.get(i).map(|slot| slot.kind)
     }
 
+    #[inline]
     pub(super) fn slot(&self, i: usize) -> Slot {
         self.slots[i]
     }

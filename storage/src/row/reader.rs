@@ -6,6 +6,7 @@ use crate::{Error, Result};
 const MALFORMED: Error = Error::Malformed { what: "row" };
 
 /// The layout a row was written with: look it up, then make a `RowReader`.
+#[inline]
 pub fn layout_id(row: &[u8]) -> Result<u16> {
     row.first_chunk().map(|b| u16::from_le_bytes(*b)).ok_or(MALFORMED)
 }
@@ -38,6 +39,7 @@ enum Ends<'a> {
 }
 
 impl Ends<'_> {
+    #[inline]
     fn get(&self, i: usize) -> usize {
         match self {
             Ends::Narrow(ends) => usize::from(u16::from_le_bytes(ends[i])),
@@ -48,10 +50,12 @@ impl Ends<'_> {
 
 impl<'a> RowReader<'a> {
     /// Fails unless `row` is a whole row of `layout`.
+    #[inline]
     pub fn new(layout: &'a Layout, row: &'a [u8]) -> Result<RowReader<'a>> {
         RowReader::parse(layout, row).ok_or(MALFORMED)
     }
 
+    #[inline]
     fn parse(layout: &'a Layout, row: &'a [u8]) -> Option<RowReader<'a>> {
         let (header, rest) = row.split_first_chunk::<HEADER>()?;
         let flags = header[2];
@@ -83,6 +87,7 @@ impl<'a> RowReader<'a> {
         self.layout
     }
 
+    #[inline]
     pub fn presence(&self, i: usize) -> Presence {
         if i >= self.layout.len() {
             Presence::Missing
@@ -94,6 +99,7 @@ impl<'a> RowReader<'a> {
     }
 
     /// Whether column `i` of the layout is null.
+    #[inline]
     pub fn is_null(&self, i: usize) -> bool {
         self.nulls.get(i / 8).is_some_and(|b| b >> (i % 8) & 1 == 1)
     }
@@ -106,10 +112,12 @@ impl<'a> RowReader<'a> {
         i16::from_le_bytes(self.fixed(i, PhysKind::I16))
     }
 
+    #[inline]
     pub fn i32(&self, i: usize) -> i32 {
         i32::from_le_bytes(self.fixed(i, PhysKind::I32))
     }
 
+    #[inline]
     pub fn i64(&self, i: usize) -> i64 {
         i64::from_le_bytes(self.fixed(i, PhysKind::I64))
     }
@@ -142,17 +150,25 @@ impl<'a> RowReader<'a> {
         (word(0), word(4), micros)
     }
 
+    #[inline]
     pub fn bytes(&self, i: usize) -> &'a [u8] {
         let at = self.slot(i, PhysKind::Bytes);
         let start = if at == 0 { 0 } else { self.ends.get(at - 1) };
         &self.variable[start..self.ends.get(at)]
     }
 
+    /// `None`: the kind has no fixed size.
+    pub(super) fn fixed_bytes(&self, i: usize, kind: PhysKind) -> Option<&'a [u8]> {
+        kind.size().map(|size| &self.fixed[self.slot(i, kind)..][..size])
+    }
+
+    #[inline]
     fn fixed<const N: usize>(&self, i: usize, kind: PhysKind) -> [u8; N] {
         let at = self.slot(i, kind);
         self.fixed[at..at + N].try_into().expect("a slice of N bytes")
     }
 
+    #[inline]
     fn slot(&self, i: usize, kind: PhysKind) -> usize {
         let slot = self.layout.slot(i);
         assert!(slot.kind == kind, "column {i} of a row is {:?}, not {kind:?}", slot.kind);

@@ -1,5 +1,6 @@
 //! Columns to row bytes.
 
+use super::reader::RowReader;
 use super::{HAS_NULL, Layout, MAX_ROW, PhysKind, WIDE};
 use crate::{Error, Result};
 
@@ -46,10 +47,12 @@ impl<'l> RowWriter<'l> {
         self.set(i, PhysKind::I16, v.to_le_bytes());
     }
 
+    #[inline]
     pub fn set_i32(&mut self, i: usize, v: i32) {
         self.set(i, PhysKind::I32, v.to_le_bytes());
     }
 
+    #[inline]
     pub fn set_i64(&mut self, i: usize, v: i64) {
         self.set(i, PhysKind::I64, v.to_le_bytes());
     }
@@ -82,6 +85,7 @@ impl<'l> RowWriter<'l> {
         self.set(i, PhysKind::Fixed16, bytes);
     }
 
+    #[inline]
     pub fn set_bytes(&mut self, i: usize, v: &[u8]) {
         self.set_bytes_with(i, |out| out.extend_from_slice(v));
     }
@@ -94,6 +98,14 @@ impl<'l> RowWriter<'l> {
         self.variable[at] = (start, self.arena.len());
     }
 
+    /// Sets a column to column `at` of another row, which has the same kind and is not null.
+    pub fn copy(&mut self, i: usize, from: &RowReader<'_>, at: usize) {
+        let kind = self.layout.slot(i).kind;
+        let Some(bytes) = from.fixed_bytes(at, kind) else { return self.set_bytes(i, from.bytes(at)) };
+        let start = self.not_null(i, kind);
+        self.fixed[start..start + bytes.len()].copy_from_slice(bytes);
+    }
+
     /// Appends the row to `out` and starts the next one, all null. Fails, appending nothing, on a
     /// row longer than `MAX_ROW`.
     pub fn finish(&mut self, out: &mut Vec<u8>) -> Result<()> {
@@ -104,6 +116,7 @@ impl<'l> RowWriter<'l> {
         }
         let has_null = self.nulls.iter().any(|&b| b != 0);
         let wide = bytes > usize::from(u16::MAX);
+        out.reserve(super::HEADER + self.nulls.len() + self.fixed.len() + 2 * self.variable.len() + bytes);
         out.extend_from_slice(&self.layout.id().to_le_bytes());
         out.push(if has_null { HAS_NULL } else { 0 } | if wide { WIDE } else { 0 });
         if has_null {
@@ -130,18 +143,22 @@ impl<'l> RowWriter<'l> {
     }
 
     fn clear(&mut self) {
-        self.nulls.fill(0);
-        (0..self.layout.len()).for_each(|i| self.nulls[i / 8] |= 1 << (i % 8));
+        if let Some((last, whole)) = self.nulls.split_last_mut() {
+            whole.fill(u8::MAX);
+            *last = u8::MAX >> (7 - (self.layout.len() - 1) % 8);
+        }
         self.fixed.fill(0);
         self.variable.fill((0, 0));
         self.arena.clear();
     }
 
+    #[inline]
     fn set<const N: usize>(&mut self, i: usize, kind: PhysKind, bytes: [u8; N]) {
         let at = self.not_null(i, kind);
         self.fixed[at..at + N].copy_from_slice(&bytes);
     }
 
+    #[inline]
     fn not_null(&mut self, i: usize, kind: PhysKind) -> usize {
         let slot = self.layout.slot(i);
         assert!(slot.kind == kind, "column {i} of a row is {:?}, not {kind:?}", slot.kind);

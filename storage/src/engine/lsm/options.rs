@@ -50,6 +50,7 @@ impl LsmOptions {
             db: self.database(),
             data: self.data(&cache, garbage),
             intent: self.intent(&cache),
+            staged_intent: staged_intent(&cache),
             meta: meta(&cache),
             delta: meta(&cache),
             cache: BlockCache { cache, capacity: self.cache_bytes },
@@ -82,7 +83,8 @@ impl LsmOptions {
 
     fn data(&self, cache: &Cache, garbage: &Arc<Garbage>) -> Options {
         let memtable = (self.write_buffer_bytes / 4).clamp(64 * KIB, 128 * MIB);
-        let mut blocks = blocks(cache, 16 * KIB);
+        // A point read that misses the cache decompresses a whole block.
+        let mut blocks = blocks(cache, 8 * KIB);
         blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
         blocks.set_partition_filters(true);
         // A ribbon filter would be a third smaller and take several times the CPU in each load and compaction.
@@ -135,6 +137,7 @@ pub(super) struct ColumnFamilyOptions {
     pub(super) db: Options,
     pub(super) data: Options,
     pub(super) intent: Options,
+    pub(super) staged_intent: Options,
     pub(super) meta: Options,
     pub(super) delta: Options,
     pub(super) cache: BlockCache,
@@ -150,6 +153,14 @@ pub(super) const LASTING_FILES: (&str, &str) = ("bottommost_file_compaction_dela
 /// replaced.
 pub(super) const WARM_WRITES: (&str, &str) =
     ("block_based_table_factory", "{prepopulate_block_cache=kFlushAndCompaction;}");
+
+/// These files hold spill areas. They are short-lived and read by cursors, so neither compression nor a filter would pay.
+fn staged_intent(cache: &Cache) -> Options {
+    let mut options = Options::default();
+    options.set_block_based_table_factory(&blocks(cache, 16 * KIB));
+    options.set_compression_type(DBCompressionType::None);
+    options
+}
 
 /// For column families of small entries. After a full disk RocksDB goes on writing when there is room for the largest memtable
 /// of any column family, so theirs are small.

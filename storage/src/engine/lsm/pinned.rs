@@ -1,5 +1,5 @@
 //! RocksDB's snapshots and iterators borrow the database; these keep it alive instead, so that they
-//! can be kept, sent and pooled. The only unsafe code of the engine.
+//! can be kept, sent and pooled.
 
 use std::ptr::NonNull;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ impl PinnedSnapshot {
                 iter,
             )
         };
-        PinnedIter { iter, bounds: None, store: self.store.clone() }
+        PinnedIter { iter, item: None, bounds: None, store: self.store.clone() }
     }
 
     /// As `iter`, with bounds that `PinnedIter::set_bounds` can move.
@@ -77,9 +77,21 @@ unsafe impl Send for BoundBuffers {}
 // SAFETY: a shared borrow gives no access to them.
 unsafe impl Sync for BoundBuffers {}
 
+/// An iterator's current entry. Asking RocksDB for it takes several virtual calls each time.
+struct Item {
+    key: NonNull<[u8]>,
+    value: NonNull<[u8]>,
+}
+
+// SAFETY: the bytes go with their iterator, and change only under an exclusive borrow of it.
+unsafe impl Send for Item {}
+// SAFETY: a shared borrow only reads them.
+unsafe impl Sync for Item {}
+
 /// An iterator that holds its database open. Fields drop in order: the iterator before the store.
 pub(super) struct PinnedIter {
     iter: DBRawIteratorWithThreadMode<'static, DB>,
+    item: Option<Item>,
     bounds: Option<BoundBuffers>,
     store: Arc<Store>,
 }
@@ -104,24 +116,40 @@ impl PinnedIter {
         }
     }
 
+    /// The current key and value.
+    #[inline]
+    pub(super) fn item(&self) -> Option<(&[u8], &[u8])> {
+        // SAFETY: RocksDB keeps them in place until the iterator moves, and each method that moves it replaces `item`.
+        self.item.as_ref().map(|item| unsafe { (item.key.as_ref(), item.value.as_ref()) })
+    }
+
+    fn moved(&mut self) {
+        self.item = self.iter.item().map(|(key, value)| Item { key: key.into(), value: value.into() });
+    }
+
     pub(super) fn seek(&mut self, key: &[u8]) {
         self.iter.seek(key);
+        self.moved();
     }
 
     pub(super) fn seek_for_prev(&mut self, key: &[u8]) {
         self.iter.seek_for_prev(key);
+        self.moved();
     }
 
     pub(super) fn next(&mut self) {
         self.iter.next();
+        self.moved();
     }
 
     pub(super) fn prev(&mut self) {
         self.iter.prev();
+        self.moved();
     }
 
     /// Moves the iterator to the newest state of the database; it needs a seek afterwards.
     pub(super) fn refresh(&mut self) -> Result<(), rocksdb::Error> {
+        self.item = None;
         self.iter.refresh()
     }
 }

@@ -12,6 +12,7 @@
 
 mod scan;
 
+use super::page_cache::PageCache;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
@@ -38,13 +39,20 @@ pub(super) struct Shared {
     started: AtomicU64,
     /// How often the pool has been emptied.
     emptied: AtomicU64,
+    page_cache: PageCache,
     store: Arc<Store>,
 }
 
 impl Shared {
     pub(super) fn new(store: Arc<Store>) -> Shared {
         let pool = (0..SLOTS).map(|_| Mutex::default()).collect();
-        Shared { pool, started: AtomicU64::new(1), emptied: AtomicU64::new(0), store }
+        Shared {
+            pool,
+            started: AtomicU64::new(1),
+            emptied: AtomicU64::new(0),
+            page_cache: PageCache::default(),
+            store,
+        }
     }
 
     /// The version that the last change has made, or makes; never 0.
@@ -93,7 +101,7 @@ impl View {
         let mut iter = self.snapshot.iter(ColumnFamilyId::Meta, ReadOptions::default());
         let mut states = vec![];
         iter.seek(&[]);
-        while let Some((key, value)) = iter.get().item() {
+        while let Some((key, value)) = iter.item() {
             states.push(store::decode_entry(iter.store(), key, value)?);
             iter.next();
         }
@@ -134,9 +142,14 @@ impl Snapshot for LsmSnapshot {
     }
 
     fn get_le_ts(&self, user_key: &[u8], ts: Ts, mode: ReadMode) -> Result<Option<(Ts, Value)>> {
-        match self.view.shared.slot() {
+        let read = |mode| match self.view.shared.slot() {
             Some(mut slot) => slot.get_le_ts(&self.view, user_key, ts, mode),
             None => Slot::default().get_le_ts(&self.view, user_key, ts, mode),
+        };
+        let page_cache = &self.view.shared.page_cache;
+        match mode == ReadMode::Block || page_cache.is_warm() {
+            true => page_cache.observe(|| read(ReadMode::Block)),
+            false => read(mode),
         }
     }
 
@@ -230,7 +243,7 @@ impl Cursor {
     fn first_at(&mut self, key: &[u8]) -> Result<Option<(Ts, Value)>> {
         self.iter.seek(key);
         let user_key = &key[..key.len() - SUFFIX];
-        match self.iter.get().item() {
+        match self.iter.item() {
             Some((found, value)) if found.len() == key.len() && found.starts_with(user_key) => {
                 let (_, ts) = mvcc::split(found)?;
                 Ok(Some((ts, Value::copy_from_slice(value))))

@@ -77,7 +77,7 @@ impl Store {
     pub(super) fn open(dir: &Path, options: &LsmOptions, garbage: &Arc<Garbage>) -> Result<Store> {
         check_format(dir)?;
         let families = options.build(garbage);
-        let (data, intent) = (families.data.clone(), families.intent.clone());
+        let (data, intent) = (families.data.clone(), families.staged_intent);
         let descriptors = [
             ColumnFamilyDescriptor::new(ColumnFamilyId::Delta.name(), families.delta),
             ColumnFamilyDescriptor::new(ColumnFamilyId::Data.name(), families.data),

@@ -59,7 +59,7 @@ impl LsmIter {
     fn step(&mut self, go: impl FnOnce(&mut Cursor, &Span)) -> Result<bool> {
         let cursor = self.cursor.as_mut().expect("it is there until the drop");
         go(cursor, &self.span);
-        if let Some(key) = cursor.iter.get().key() {
+        if let Some((key, _)) = cursor.iter.item() {
             return Ok(self.lease.is_none() || self.span.contains(key));
         }
         let status = cursor.iter.get().status().map_err(|e| cursor.iter.store().error("read", e));
@@ -99,12 +99,14 @@ impl Iter for LsmIter {
         self.step(|cursor, _| cursor.iter.prev())
     }
 
+    #[inline]
     fn key(&self) -> &[u8] {
-        self.cursor.as_ref().and_then(|cursor| cursor.iter.get().key()).unwrap_or_default()
+        self.cursor.as_ref().and_then(|cursor| cursor.iter.item()).map_or(&[], |(key, _)| key)
     }
 
+    #[inline]
     fn value(&self) -> &[u8] {
-        self.cursor.as_ref().and_then(|cursor| cursor.iter.get().value()).unwrap_or_default()
+        self.cursor.as_ref().and_then(|cursor| cursor.iter.item()).map_or(&[], |(_, value)| value)
     }
 }
 
