@@ -22,6 +22,7 @@
 
 mod access;
 pub mod admin;
+mod allocator;
 pub mod backups;
 mod bundle;
 pub mod cli;

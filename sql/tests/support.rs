@@ -41,6 +41,7 @@ pub(crate) fn options(cluster: Arc<dyn Cluster>) -> SqlOptions {
     SqlOptions {
         memory_bytes: 1 << 30,
         limit_bytes: 2 << 30,
+        release_memory: || (),
         requirements: Arc::new(()),
         cluster,
         backups: None,

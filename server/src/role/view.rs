@@ -50,6 +50,7 @@ pub(super) fn sql_options(role: &super::Role, source: Source) -> SqlOptions {
     SqlOptions {
         memory_bytes: node.budget.shared,
         limit_bytes: node.budget.all,
+        release_memory: crate::allocator::release_free_pages,
         requirements: view.clone(),
         cluster: view,
         backups: None,

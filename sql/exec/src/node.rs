@@ -58,6 +58,8 @@ pub struct SqlOptions {
     pub memory_bytes: usize,
     /// Bytes that the process should not go beyond.
     pub limit_bytes: usize,
+    /// Makes the allocator return its free pages to the system.
+    pub release_memory: fn(),
     /// Where the storage says what its readers must know.
     pub requirements: Arc<dyn Requirements>,
     pub cluster: Arc<dyn Cluster>,

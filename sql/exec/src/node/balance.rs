@@ -19,7 +19,12 @@ pub(super) fn start(node: &Arc<SqlNode>) {
         loop {
             tokio::time::sleep(PAUSE).await;
             let Some(node) = node.upgrade() else { return };
-            let beyond = resident().saturating_sub(node.options.limit_bytes);
+            let excess = || resident().saturating_sub(node.options.limit_bytes);
+            let mut beyond = excess();
+            if beyond > 0 {
+                (node.options.release_memory)();
+                beyond = excess();
+            }
             let taken = (WEIGHT * beyond).min(node.options.memory_bytes / 2);
             // An estimate must not leave the queries nothing.
             let sessions =

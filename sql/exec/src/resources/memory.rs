@@ -2,13 +2,18 @@
 //! store holds for open transactions and for rows that were read last.
 //!
 //! An operator gets what it requests while there is plenty. When three quarters of the operators' part are taken, one that can
-//! spill is held to a fair share. Cached columns use the remaining memory, and are evicted before any request fails.
+//! spill is held to a fair share of those, since spilling and merging need memory too.
+//! Cached columns use the remaining memory, and are evicted before any request fails.
 
 use super::columns::ColumnStore;
 use datafusion::common::{DataFusionError, Result as DfResult};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation};
 use parking_lot::Mutex;
 use std::fmt;
+
+/// An operator with up to this part of the operators' memory may overdraw it, and all of them together by the second part.
+const SMALL_PART: usize = 16;
+const OVERDRAFT_PART: usize = 8;
 
 #[derive(Debug)]
 pub(crate) struct QueryMemory {
@@ -85,14 +90,17 @@ impl QueryMemory {
         let mut state = self.state.lock();
         let max = self.operators.min(self.size.saturating_sub(state.others) / 3 * 2);
         let wanted = state.operators + more;
-        let plenty = wanted <= max / 4 * 3;
-        let share = max / state.spillers.max(1);
-        let fair = !reservation.consumer().can_spill() || reservation.size() + more <= share;
-        if !plenty && (!fair || wanted > max) {
+        let own = reservation.size() + more;
+        // It has nothing worth spilling, and its query would fail for the sake of a batch or two.
+        let is_small =
+            own <= self.operators / SMALL_PART && wanted <= self.operators + self.operators / OVERDRAFT_PART;
+        let limit = if reservation.consumer().can_spill() { max / 4 * 3 } else { max };
+        let is_fair = own <= limit / state.spillers.max(1) && wanted <= max;
+        if wanted > limit && !is_fair && !is_small {
             return Err(Rejected::Full(max.saturating_sub(state.operators)));
         }
         state.operators = wanted;
-        if state.sum() > self.size {
+        if state.sum() > self.size && !(is_small && state.columns == 0) {
             state.operators -= more;
             return Err(Rejected::Columns);
         }
@@ -188,5 +196,17 @@ mod tests {
         memory.give_up(600);
         memory.others_hold(600);
         assert!(one.try_grow(333).is_ok() && one.try_grow(1).is_err());
+    }
+
+    #[test]
+    fn a_sort_can_merge_after_the_pool_has_shrunk() {
+        let memory = Arc::new(QueryMemory::new(1600, 800));
+        let pool: Arc<dyn MemoryPool> = memory.clone();
+        let sort = MemoryConsumer::new("sort").with_can_spill(true).register(&pool);
+        assert!(sort.try_grow(600).is_ok() && sort.try_grow(1).is_err());
+        memory.others_hold(800);
+        let merges = Vec::from_iter((0..10).map(|_| MemoryConsumer::new("merge").register(&pool)));
+        assert!(merges[0].try_grow(51).is_err());
+        assert_eq!(merges.iter().filter(|merge| merge.try_grow(50).is_ok()).count(), 6);
     }
 }
