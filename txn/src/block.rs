@@ -27,12 +27,14 @@ impl KvBlock {
     }
 
     /// Key of pair `at`. Panics beyond `len`.
+    #[inline]
     pub fn key(&self, at: usize) -> &[u8] {
         let (start, key, _) = self.pairs[at];
         &self.arena[start..key]
     }
 
     /// Row of pair `at`. Panics beyond `len`.
+    #[inline]
     pub fn row(&self, at: usize) -> &[u8] {
         let (_, key, end) = self.pairs[at];
         &self.arena[key..end]
@@ -48,6 +50,7 @@ impl KvBlock {
     }
 
     /// Appends a pair.
+    #[inline]
     pub fn push(&mut self, key: &[u8], row: &[u8]) {
         let start = self.arena.len();
         self.arena.extend_from_slice(key);

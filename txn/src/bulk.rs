@@ -8,6 +8,8 @@
 //! A transaction that is aborted while a run is being written: the run checks under `Large::loading` whether its spill area
 //! still counts, and proposes its files before it lets go. The removal of the spill area is proposed after that.
 
+mod sort;
+
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -123,8 +125,7 @@ impl Run {
         let arena = &self.arena;
         let key = |entry: &Entry| &arena[entry.at as usize..][..entry.key as usize];
         for entries in &mut self.entries {
-            // Input in key order is common, and found out by one pass.
-            entries.sort_by(|a, b| key(a).cmp(key(b)));
+            sort::by_bytes(entries, &key);
         }
     }
 

@@ -359,6 +359,9 @@ pub(crate) async fn check_span(
     upto: Ts,
     is_own: &(dyn Fn(&Key) -> Result<bool> + Sync),
 ) -> Result<()> {
+    if db.stamp(&db.participant.changes, &required.span, required.since).is_some() {
+        return Ok(());
+    }
     let mut rest = required.clone();
     loop {
         let (at, looked_at) = (db.clone(), rest.clone());

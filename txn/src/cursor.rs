@@ -61,6 +61,7 @@ impl Cursor {
     }
 
     /// Key, commit timestamp and row (`None`: deleted) of the current position.
+    #[inline]
     pub(crate) fn current(&self) -> Result<Option<(&[u8], Ts, Option<&[u8]>)>> {
         if !self.here {
             return Ok(None);
@@ -85,6 +86,19 @@ impl Cursor {
     pub(crate) fn advance(&mut self) -> Result<()> {
         if self.here && self.direction == Direction::Forward {
             self.skip_older()?;
+        }
+        self.settle()
+    }
+
+    /// Moves on to the first key beyond a bound that lies ahead.
+    pub(crate) fn skip_to(&mut self, bound: &[u8]) -> Result<()> {
+        match self.direction {
+            Direction::Forward => bound.clone_into(&mut self.span.lo),
+            Direction::Reverse => bound.clone_into(&mut self.span.hi),
+        }
+        (self.valid, self.newer) = (false, false);
+        if self.span.contains(&self.span.lo) {
+            self.start(None)?;
         }
         self.settle()
     }
@@ -237,6 +251,7 @@ impl Cursor {
     }
 }
 
+#[inline]
 fn split(key: &[u8]) -> Result<(&[u8], Ts), Error> {
     mvcc::split(key)
 }

@@ -50,6 +50,8 @@ pub struct TxnDb {
     pub(crate) participant: Arc<Participant>,
     pub(crate) limits: Limits,
     pub(crate) pins: Pins,
+    /// Each lies below the timestamp of an unfinished `Ingest`.
+    pub(crate) ingests: Pins,
     pub(crate) gc: Mutex<History>,
     pub(crate) btree_gc: BtreeGc,
     next_txn: AtomicU64,
@@ -111,6 +113,7 @@ impl TxnDb {
             participant,
             limits,
             pins: Pins::default(),
+            ingests: Pins::default(),
             gc: Mutex::default(),
             btree_gc: BtreeGc::default(),
             resolver: Resolver::default(),

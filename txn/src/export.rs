@@ -35,11 +35,13 @@ pub struct Export {
 }
 
 impl TxnDb {
-    /// Waits for the commits in progress up to `ts`, a snapshot or a sealed timestamp, and until large ones are resolved.
+    /// Waits for the commits in progress up to `ts`, a snapshot or a sealed timestamp, and for the versions that arrive late.
     pub async fn export(self: &Arc<Self>, ts: Ts) -> Result<Export> {
         let pin = self.pins.pin(ts);
         self.close_span(&lasting(), ts, None).await?;
-        while !self.participant.large.unresolved(ts).is_empty() {
+        while !self.participant.large.unresolved(ts).is_empty()
+            || self.ingests.oldest().is_some_and(|begun| begun < ts)
+        {
             self.check_age(ts)?;
             self.backend.pause(RESOLVE_POLL).await;
         }

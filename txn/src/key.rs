@@ -22,6 +22,7 @@ pub struct Key(SmallVec<[u8; INLINE]>);
 const INLINE: usize = 24;
 
 impl Key {
+    #[inline]
     pub fn copy_from_slice(bytes: &[u8]) -> Key {
         Key(SmallVec::from_slice(bytes))
     }
@@ -42,6 +43,7 @@ impl Clone for Key {
 impl Deref for Key {
     type Target = [u8];
 
+    #[inline]
     fn deref(&self) -> &[u8] {
         &self.0
     }
@@ -68,6 +70,7 @@ impl fmt::Debug for Key {
 /// The first key byte of range-local state; users' keys lie above.
 pub(crate) const LOCAL_BYTE: u8 = 0x02;
 
+#[inline]
 pub(crate) fn hash(key: &[u8]) -> u64 {
     let mut hasher = FxHasher::default();
     hasher.write(key);

@@ -22,7 +22,7 @@
 //! its session and survive a restart (`prepared`); what it has read stays `reserved`. A node that does not lead reads as a
 //! `replica`. AS OF reads need timestamps that follow the wall clock (`clock`). Backups take versions out and put them in as
 //! they are stored (`export`), and follow the commits by a `feed`. The layer above decides where ranges `split`, and `samples` of commits
-//! show it the load.
+//! show it the load. A new index is backfilled without transactions (`ingest`).
 //!
 //! Rules that hold everywhere: locks are hints, validation is authoritative; timestamps come from the oracle and nowhere else;
 //! a reader raises the high-water mark, then looks at the commits in progress, then reads; a writer publishes its keys, then
@@ -44,6 +44,7 @@ mod export;
 mod feed;
 mod follow_row;
 mod gc;
+mod ingest;
 mod injected;
 mod key;
 mod key_changes;
@@ -84,6 +85,7 @@ pub use distributed::{Dial, Gathered};
 pub use error::{DeadlockEdge, Error, Result};
 pub use export::{Export, lasting};
 pub use feed::{Feed, Window};
+pub use ingest::Ingest;
 pub use key::Key;
 pub use lock::object::LockObject;
 pub use lock::observed::{LockWait, LockWaits};

@@ -126,7 +126,7 @@ impl Live {
             {
                 run.end(&self.place);
                 run.from = bound;
-                self.cursor = self.place.cursor_from(&self.db.backend.snapshot(), &run.from)?;
+                self.cursor.skip_to(&run.from)?;
                 continue;
             }
             if run.keys == WORTH && run.watch.is_none() && self.announce(run)? {
@@ -152,6 +152,7 @@ impl Live {
     }
 
     /// Key, commit timestamp and row of the current position; a row is missing only where deleted keys are shown.
+    #[inline]
     pub(crate) fn current(&self) -> Result<Option<(&[u8], Ts, Option<&[u8]>)>> {
         Ok(self.cursor.current()?)
     }

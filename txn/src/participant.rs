@@ -229,6 +229,16 @@ impl Participant {
         self.cache.forget(spans);
     }
 
+    /// A file has brought rows at `ts` into a span of one index.
+    pub(crate) fn on_ingested(&self, span: &Span, ts: Ts) {
+        let spans = std::slice::from_ref(span);
+        self.taps.bypassed(spans, ts);
+        self.changes.note(key::hash(key::index_prefix(&span.lo)), ts);
+        self.tombstones.cut(spans);
+        self.cache.forget(spans);
+        self.observe(ts);
+    }
+
     /// These spans may have versions that nobody has told of, at any timestamp that has been issued.
     pub(crate) fn on_gap(&self, spans: &[Span]) {
         [&self.changes, &self.breaks].into_iter().for_each(Changes::open_gap);

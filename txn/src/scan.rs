@@ -277,47 +277,42 @@ impl Core {
             self.reopen()?;
         }
         self.base.as_mut().expect("opened before the first step").settle()?;
-        let Some(key) = self.next_key() else { return Ok(false) };
+        if !self.find_next_key() {
+            return Ok(false);
+        }
+        let key = self.last.as_deref().expect("just found");
         let base = self.base.as_mut().expect("opened before the first step");
-        let mut newest = Ts::ZERO;
-        let mut row: Option<Bytes> = None;
-        if let Some((at, ts, version)) = base.current()?
-            && at == &key[..]
-        {
-            (newest, row) = (ts, version.map(Bytes::copy_from_slice));
+        let stored = base.current()?.filter(|(at, ..)| *at == key);
+        let (mut newest, mut row) = stored.map_or((Ts::ZERO, None), |(_, ts, row)| (ts, row));
+        for SpillArea { cursor, large, source } in &self.spill_areas {
+            let Some((_, writes)) = cursor.current().filter(|(at, _)| *at == key) else { continue };
+            let (ts, limit) = match *source {
+                VersionSource::Own(limit) => (Ts::MAX, limit),
+                VersionSource::Committed(ts) => (ts, Position(u64::MAX)),
+            };
+            if ts > newest
+                && let Some(spilled) = writes.iter().find(|s| s.write.at < limit && large.keeps(s.write.at))
+            {
+                (newest, row) = (ts, spilled.write.row.as_deref());
+            }
+        }
+        let buffered = self.own.as_mut().and_then(|own| own.take(key));
+        if let Some(row) = buffered.as_ref().map_or(row, Option::as_deref) {
+            out.push(key, row);
+        }
+        if stored.is_some() {
             base.pass();
         }
-        let mut own_spill_area: Option<Option<Bytes>> = None;
-        for spill_area in &mut self.spill_areas {
-            let Some((at, writes)) = spill_area.cursor.current() else { continue };
-            if at != &key[..] {
-                continue;
+        for SpillArea { cursor, .. } in &mut self.spill_areas {
+            if cursor.current().is_some_and(|(at, _)| at == key) {
+                cursor.advance()?;
             }
-            let seen = |limit: Position| {
-                writes.iter().find(|s| s.write.at < limit && spill_area.large.keeps(s.write.at))
-            };
-            match spill_area.source {
-                VersionSource::Own(limit) => {
-                    own_spill_area = seen(limit).map(|spilled| spilled.write.row.clone())
-                }
-                VersionSource::Committed(ts) => {
-                    if let Some(spilled) = seen(Position(u64::MAX)).filter(|_| ts > newest) {
-                        (newest, row) = (ts, spilled.write.row.clone());
-                    }
-                }
-            }
-            spill_area.cursor.advance()?;
         }
-        let page = self.own.as_mut().and_then(|own| own.take(&key));
-        if let Some(row) = page.or(own_spill_area).unwrap_or(row) {
-            out.push(&key, &row);
-        }
-        self.last = Some(key);
         Ok(true)
     }
 
-    /// The next key of all sources.
-    fn next_key(&mut self) -> Option<Vec<u8>> {
+    /// Makes the next key of all sources the `last`; `false` if there is none.
+    fn find_next_key(&mut self) -> bool {
         let direction = self.direction;
         let mut next: Option<&[u8]> = self.base.as_ref().and_then(Live::key);
         let spill_areas =
@@ -332,7 +327,7 @@ impl Core {
                 next = Some(key);
             }
         }
-        next.map(<[u8]>::to_vec)
+        next.map(|key| remember(&mut self.last, key)).is_some()
     }
 }
 

@@ -122,6 +122,13 @@ impl ReadView {
         Ok(self.db.read_cached(key, self.ts, Bytes::clone))
     }
 
+    /// A hint that a read of this key would take no more than a lookup in the row cache.
+    pub fn is_cached(&self, key: &[u8]) -> bool {
+        let is_visible =
+            || self.db.participant.cache.look(crate::key::hash(key), key, |newest| newest.ts <= self.ts);
+        self.reads.is_none() && !self.db.peers.is_spread() && is_visible() == Some(true)
+    }
+
     /// The row of a key. Waits for commits in progress and for the disk.
     pub async fn get(&self, key: &[u8]) -> Result<Option<Bytes>> {
         if let Some(overlay) = &self.overlay {

@@ -91,3 +91,34 @@ async fn a_replica_compacts_garbage_that_it_did_not_count_if_the_live_rows_fit()
     assert_eq!(node.engine().collected().versions, 11 * u64::from(ROWS));
     node.shutdown().unwrap();
 }
+
+#[tokio::test]
+async fn collection_and_the_feed_wait_for_entries_that_are_ingested_below_a_tombstone() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, db) = start(dir.path(), 16 << 20, &Limits { gc_ttl: Duration::ZERO, ..Limits::default() });
+    let mut feed = db.feed(vec![txn::lasting()], None).await.unwrap();
+    let ingest = db.begin_ingest().await.unwrap().unwrap();
+    let mut txn = db.begin(TxnOptions::default());
+    txn.delete_own(key(1));
+    let deleted = txn.commit().await.unwrap().ts.unwrap();
+    assert_eq!(db.view(deleted).get(&key(2)).await.unwrap(), None);
+    assert!(db.advance_gc(Duration::from_secs(1)).await.unwrap() < deleted);
+    assert!(tokio::time::timeout(Duration::from_millis(100), feed.cut()).await.is_err());
+
+    let mut run = txn::Run::new(1);
+    (0..1000).for_each(|n| {
+        run.push(0, txn::RunWrite { key: &key(n), row: &[7; ROW_BYTES], unique: None, mark: 0 })
+    });
+    assert!(ingest.stage(run).await.unwrap().load().await.unwrap());
+    for (n, is_there) in [(0, true), (1, false), (2, true), (999, true)] {
+        assert_eq!(db.view(db.snapshot_ts()).get(&key(n)).await.unwrap().is_some(), is_there, "{n}");
+    }
+    let (window, mut versions) = (feed.cut().await.unwrap(), 0);
+    let count = |_: &[u8], _: &[u8]| {
+        versions += 1;
+        Ok::<(), txn::Error>(())
+    };
+    feed.versions(&window, count).unwrap();
+    assert_eq!(versions, 1001);
+    node.shutdown().unwrap();
+}

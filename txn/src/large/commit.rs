@@ -12,6 +12,7 @@
 //! Waits: small commits wait for a fence only without latches, so step 2 ends; step 4 waits only for
 //! commits with smaller timestamps.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use storage::Ts;
@@ -172,9 +173,12 @@ fn check_spilled_reads(db: &TxnDb, large: &Large, under: u8, span: &Span, ts: Ts
 
 /// What several spilled writes of a key come to: the newest row, the expectation that the first one
 /// brought, and all required reads together. A second spill did not see what the first one held.
-pub(crate) fn net_write(large: &Large, writes: &[Spilled]) -> Option<(Write, Option<Require>)> {
+pub(crate) fn net_write<'w>(
+    large: &Large,
+    writes: &'w [Spilled],
+) -> Option<(Cow<'w, Write>, Option<Require>)> {
     if let [only] = writes {
-        return large.keeps(only.write.at).then(|| (only.write.clone(), only.require));
+        return large.keeps(only.write.at).then_some((Cow::Borrowed(&only.write), only.require));
     }
     let retained = || writes.iter().filter(|spilled| large.keeps(spilled.write.at));
     let newest = retained().next()?;
@@ -195,7 +199,7 @@ pub(crate) fn net_write(large: &Large, writes: &[Spilled]) -> Option<(Write, Opt
     }
     write.key_changes = key_changes::of(oldest_first.iter().map(|spilled| &spilled.write));
     let require = retained().filter_map(|spilled| spilled.require).reduce(Require::and);
-    Some((write, require))
+    Some((Cow::Owned(write), require))
 }
 
 fn stamp(db: &TxnDb, large: &Large) -> Result<Ts> {

@@ -40,6 +40,10 @@ impl Files {
         Files { db: db.clone(), space, names: vec![], chunks: VecDeque::new() }
     }
 
+    pub(crate) fn has_files(&self) -> bool {
+        !self.names.is_empty()
+    }
+
     /// Writes one file; waits for the disk.
     pub(crate) fn write(&mut self, fill: Fill<'_>) -> Result<()> {
         if !self.db.backend.loads_files() {
