@@ -59,3 +59,19 @@ async fn rows_find_their_partitions_and_errors_their_lines() {
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn included_columns_get_their_values() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    client
+        .batch_execute("create table t (a int, b bool, c text); create index on t (a) include (b, c)")
+        .await
+        .unwrap();
+    copy_in(&client, "1\tf\tx\n").await.unwrap();
+    let row = client.query_one("select b, c from t where a = 1", &[]).await.unwrap();
+    assert_eq!((row.get(0), row.get(1)), (false, "x"));
+    drop(client);
+    server.shutdown().await.unwrap();
+}

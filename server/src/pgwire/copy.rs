@@ -69,6 +69,7 @@ async fn copy_in(
         };
         match frame.kind {
             b'd' => {
+                input.join_copy_data(&mut frame);
                 if let Err(error) = session.copy_push(&mut copy, input.body(&frame)).await {
                     return Ok(Err(error));
                 }

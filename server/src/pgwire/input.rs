@@ -103,6 +103,19 @@ impl Input {
         Ok(Some(Frame { kind, body, converted: None }))
     }
 
+    /// Extends the last frame, a CopyData, by the whole ones that follow it in the buffer. Many clients send one for each row.
+    pub(super) fn join_copy_data(&mut self, frame: &mut Frame) {
+        while let [b'd', a, b, c, d, ..] = self.bytes[self.start..] {
+            let body = self.start + 5..self.start + 1 + u32::from_be_bytes([a, b, c, d]) as usize;
+            if body.end < body.start || body.end > self.bytes.len() {
+                return;
+            }
+            self.bytes.copy_within(body.clone(), frame.body.end);
+            frame.body.end += body.len();
+            self.start = body.end;
+        }
+    }
+
     /// The next packet without a type byte: startup, SSLRequest, CancelRequest.
     pub(super) fn startup(&mut self) -> Result<Option<Range<usize>>, SqlError> {
         let rest = &self.bytes[self.start..];
@@ -184,6 +197,17 @@ impl Input {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_whole_and_valid_copy_data_is_joined() {
+        for rest in [&b""[..], b"c\0\0\0\x04", b"d\0\0\0\x06x", b"d\0\0\0\x03"] {
+            let mut input = Input::of(&[b"d\0\0\0\x05ad\0\0\0\x04d\0\0\0\x06bc", rest].concat());
+            let mut frame = input.frame().unwrap().unwrap();
+            input.join_copy_data(&mut frame);
+            assert_eq!(input.body(&frame), b"abc");
+            assert_eq!(input.take_unread(), rest);
+        }
+    }
 
     #[test]
     fn messages_come_out_whole_and_in_order() {

@@ -103,6 +103,13 @@ impl Fields {
         self.arena.extend_from_slice(&line[start..at]);
         let mut in_quote = false;
         while at < line.len() && (in_quote || line[at] != format.delimiter) {
+            let plain =
+                end_of_plain(line, at, if in_quote { csv.escape } else { format.delimiter }, csv.quote);
+            if plain > at {
+                self.arena.extend_from_slice(&line[at..plain]);
+                at = plain;
+                continue;
+            }
             let byte = line[at];
             let next = line.get(at + 1).copied();
             if in_quote && byte == csv.escape && next.is_some_and(|n| n == csv.quote || n == csv.escape) {

@@ -7,7 +7,7 @@
 use super::plan::CopyPlan;
 use super::value::{self, digits, iso_date};
 use crate::plan::{ColumnSource, ModifyAction, ModifyPlan};
-use crate::table::{IndexSource, RowEncoder};
+use crate::table::RowEncoder;
 use crate::types::numeric::DIGIT_WIDTH;
 use crate::types::typmod::numeric_parts;
 use crate::types::{Io, TypeRef};
@@ -38,7 +38,8 @@ pub(super) fn stored_columns(plan: &CopyPlan, modify: &ModifyPlan) -> Vec<Option
     {
         return stored;
     }
-    let Some(keys) = key_columns(modify) else { return stored };
+    let mut keys = modify.codec.key_inputs();
+    keys.extend(modify.references.iter().flat_map(|reference| &reference.child_columns));
     for (column, source) in columns {
         if let ColumnSource::Input(i) = source
             && plan.columns[*i].domain.is_none()
@@ -48,26 +49,6 @@ pub(super) fn stored_columns(plan: &CopyPlan, modify: &ModifyPlan) -> Vec<Option
         }
     }
     stored
-}
-
-/// The columns that the row's key, index entries and foreign keys are made of; `None`: an index has an expression, which may
-/// read any, or the table has a shadow table, which has all.
-fn key_columns(modify: &ModifyPlan) -> Option<Vec<usize>> {
-    let mut keys: Vec<usize> = modify.codec.key_columns().collect();
-    for index in &modify.codec.indexes {
-        if index.predicate.is_some() || index.shadow_table().is_some() {
-            return None;
-        }
-        keys.extend(index.inverted.iter().flat_map(|inverted| &inverted.reads));
-        for part in &index.parts {
-            match part.source {
-                IndexSource::Column(column) => keys.push(column),
-                IndexSource::Expression(_) => return None,
-            }
-        }
-    }
-    keys.extend(modify.references.iter().flat_map(|reference| &reference.child_columns));
-    Some(keys)
 }
 
 impl Stored {

@@ -59,6 +59,19 @@ impl<'c> RowEncoder<'c> {
         values.iter().enumerate().for_each(|(column, value)| self.set(column, value));
     }
 
+    /// Sets columns from a stored row of another version of the table, in which they have the same types.
+    pub fn copy(&mut self, from: &TableCodec, (key, row): (&[u8], &[u8]), columns: &[usize]) -> Result<()> {
+        let (row, places) = from.open_row(row)?;
+        for &column in columns {
+            match (places[column], self.places[column]) {
+                (Some(old), Some(new)) if !row.is_null(old) => self.row.copy(new, &row, old),
+                (Some(_), _) => {}
+                (None, _) => self.set(column, &from.absent(key, column)?),
+            }
+        }
+        Ok(())
+    }
+
     /// The stored row, and a column's place in it; `None`: the key holds the column.
     pub fn column(&mut self, column: usize) -> Option<(&mut RowWriter<'c>, usize)> {
         self.places[column].map(|place| (&mut self.row, place))
@@ -180,6 +193,21 @@ impl TableCodec {
     /// Positions of the key columns, in key order; empty for a hidden row id.
     pub fn key_columns(&self) -> impl ExactSizeIterator<Item = usize> {
         self.key.iter().map(|k| k.column)
+    }
+
+    /// The columns whose values the entries of some indexes need, ascending.
+    pub fn inputs_of<'i>(&self, indexes: impl IntoIterator<Item = &'i IndexCodec>) -> Vec<usize> {
+        let inputs: Option<Vec<Vec<usize>>> = indexes.into_iter().map(IndexCodec::inputs).collect();
+        let is_input =
+            |column: &usize| inputs.as_ref().is_none_or(|all| all.iter().any(|one| one.contains(column)));
+        self.live.iter().copied().filter(is_input).collect()
+    }
+
+    /// The columns whose values a new row's key and all its index entries need.
+    pub fn key_inputs(&self) -> Vec<usize> {
+        let mut inputs = self.inputs_of(&self.indexes);
+        inputs.extend(self.key_columns());
+        inputs
     }
 
     /// The position and the encoding of the first key column.

@@ -24,7 +24,7 @@ pub fn can_store_included(index: &IndexDescriptor) -> bool {
 #[derive(Debug)]
 pub(super) struct Included {
     /// Positions among the table's columns.
-    columns: Vec<usize>,
+    pub(super) columns: Vec<usize>,
     types: Vec<TypeRef>,
     user_types: UserTypes,
     layout: Layout,

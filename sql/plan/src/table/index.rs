@@ -169,7 +169,25 @@ impl IndexCodec {
 
     /// A key writer positioned after the index prefix, for building search keys.
     pub fn search_key(&self) -> KeyWriter {
-        KeyWriter::after(self.prefix.clone())
+        /// For columns and a row key of usual lengths.
+        const ROOM: usize = 40;
+        let mut key = Vec::with_capacity(self.prefix.len() + ROOM);
+        key.extend_from_slice(&self.prefix);
+        KeyWriter::after(key)
+    }
+
+    /// The columns that `entries` reads; `None`: it may read any.
+    pub(super) fn inputs(&self) -> Option<Vec<usize>> {
+        if self.predicate.is_some() || self.next.is_some() {
+            return None;
+        }
+        let sorted = self.parts.iter().map(|part| match part.source {
+            IndexSource::Column(column) => Some(column),
+            IndexSource::Expression(_) => None,
+        });
+        let inverted = self.inverted.iter().flat_map(|inverted| &inverted.reads);
+        let included = self.included.iter().flat_map(|included| &included.columns);
+        sorted.chain(inverted.chain(included).copied().map(Some)).collect()
     }
 
     /// The entries of a row: from its values, and the columns' part of its row key.
