@@ -39,6 +39,7 @@ mod lifecycle;
 mod logged;
 mod plan_cache;
 pub mod portals;
+mod quick_runs;
 pub mod retry;
 mod role;
 pub mod run;

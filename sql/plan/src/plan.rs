@@ -288,8 +288,25 @@ impl Plan {
             && offset.iter().all(is_small)
     }
 
-    /// Whether it touches a few rows only and computes little.
-    pub fn is_short(&self, params: &[Datum]) -> bool {
+    /// Whether its time goes into reading stored rows, between which it yields its thread.
+    fn only_scans(&self) -> bool {
+        match &self.kind {
+            PlanKind::Select(_) => true,
+            PlanKind::Query(query) => query.only_scans(),
+            PlanKind::Modify(modify) => match &modify.action {
+                ModifyAction::Update { rows, .. } | ModifyAction::Delete { rows } => match rows {
+                    TargetRows::Table(_) => true,
+                    TargetRows::Query(found) => found.rows.only_scans(),
+                    _ => false,
+                },
+                _ => false,
+            },
+            _ => false,
+        }
+    }
+
+    /// Whether it touches a few rows only and computes little. `was_quick`: its last executions were.
+    pub fn is_short(&self, params: &[Datum], was_quick: bool) -> bool {
         let has_few_effects = |modify: &ModifyPlan| {
             let inserts_few = match &modify.action {
                 ModifyAction::Insert { rows: InsertRows::Values { rows, computed }, .. } => {
@@ -302,7 +319,10 @@ impl Plan {
             modify.referenced_by.is_empty() && !modify.takes_rows_singly() && inserts_few && !spreads
         };
         self.cost_class == CostClass::Little
-            && (self.finds_its_rows() || self.is_small_page(params) || self.is_cheap())
+            && (self.finds_its_rows()
+                || self.is_small_page(params)
+                || was_quick && self.only_scans()
+                || self.is_cheap())
             && !matches!(&self.kind, PlanKind::Modify(modify) if !has_few_effects(modify))
     }
 

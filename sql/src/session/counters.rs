@@ -116,6 +116,7 @@ impl Session {
             Ok(Step::Done(tag)) => rows_of(tag).map_or(0, |rows| rows.max(spent.sent)),
             Err(error) => {
                 let (micros, outline) = (self.stop_clock(), self.take_outline());
+                prepared.quick_runs.note(micros);
                 if let Some(suspended) = &mut spent.suspended {
                     suspended.stats = None;
                     suspended.plan.iter().for_each(|plan| plan.failed());
@@ -128,6 +129,7 @@ impl Session {
             }
         };
         let (micros, outline) = (self.stop_clock(), self.take_outline());
+        prepared.quick_runs.note(micros);
         let is_done = matches!(step, Ok(Step::Done(_)));
         match &mut spent.suspended {
             None if is_done => self.count_call(prepared, outline, micros, rows),

@@ -112,9 +112,10 @@ impl Portal {
     /// Whether it is over quickly, apart from waits: it may run on a thread that other sessions need.
     pub fn is_short(&self) -> bool {
         match &self.state {
-            PortalState::Ready { prepared, params } => {
-                prepared.plan.as_ref().is_some_and(|plan| plan.is_short(params))
-            }
+            PortalState::Ready { prepared, params } => prepared
+                .plan
+                .as_ref()
+                .is_some_and(|plan| plan.is_short(params, prepared.quick_runs.are_enough())),
             PortalState::Session(_) => {
                 match self.prepared.statement.as_ref().map(|statement| &statement.body) {
                     Some(Body::Session(statement)) => !matches!(

@@ -1,6 +1,7 @@
 //! Prepared statements: one name space for the protocol's Parse and SQL's PREPARE.
 
 use super::counters::Counted;
+use super::quick_runs::QuickRuns;
 use crate::catalog::CatalogSnapshot;
 use crate::info::SessionInfo;
 use crate::info::objects::{SessionObjects, StatementEntry};
@@ -29,6 +30,7 @@ pub struct Prepared {
     /// How often it was bound.
     pub uses: Arc<AtomicU64>,
     pub(super) counted: Mutex<Counted>,
+    pub(super) quick_runs: QuickRuns,
 }
 
 impl std::ops::Deref for Prepared {
@@ -189,7 +191,7 @@ impl Prepared {
 
     pub(super) fn of(analysis: impl Into<Arc<Analysis>>) -> Prepared {
         let (analysis, uses, counted) = (analysis.into(), Arc::default(), Mutex::default());
-        Prepared { analysis, copy: None, from_sql: false, uses, counted }
+        Prepared { analysis, copy: None, from_sql: false, uses, counted, quick_runs: QuickRuns::default() }
     }
 
     /// A statement over an empty query string.

@@ -2,11 +2,12 @@
 
 use super::operand::{Bound, End};
 use super::{PathScan, TermSearch};
-use crate::Result;
 use crate::expr::{Compiled, EvalContext};
 use crate::ir::{Expr, FromIndex, SortKey};
 use crate::table::{TableCodec, Through};
 use crate::types::Datum;
+use crate::{Oid, Result};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use storage::engine::Direction;
 use storage::key::ColumnOrder;
@@ -107,6 +108,27 @@ pub struct RangeBound {
 }
 
 impl RangeBound {
+    /// Of a range of the primary key whose last column is an integer between close ends: these ends, whether inclusive or not.
+    pub fn few_integers(&self, codec: &TableCodec, params: &[Datum]) -> Option<RangeInclusive<i64>> {
+        const FEW: u64 = 500;
+        let integer = |edge: &Option<Edge>| {
+            let bound = edge
+                .as_ref()?
+                .values
+                .first()
+                .filter(|bound| matches!(bound.ty, Oid::INT2 | Oid::INT4 | Oid::INT8))?;
+            match bound.value.as_given(params)? {
+                Datum::Int2(value) => Some(i64::from(*value)),
+                Datum::Int4(value) => Some(i64::from(*value)),
+                Datum::Int8(value) => Some(*value),
+                _ => None,
+            }
+        };
+        let (lower, upper) = (integer(&self.lower)?, integer(&self.upper)?);
+        (self.equal.len() + 1 == codec.key_columns().len() && lower.abs_diff(upper) <= FEW)
+            .then_some(lower..=upper)
+    }
+
     pub fn edges(&self, end: End) -> impl Iterator<Item = &Edge> {
         let first = if end == End::Lower { &self.lower } else { &self.upper };
         first.iter().chain(self.further.iter().filter(move |(own, _)| *own == end).map(|(_, edge)| edge))

@@ -8,10 +8,11 @@
 use super::access::{Access, TableRead};
 use super::cost::{BATCH_START, FETCH, ReaderKind};
 use super::custom::{fold, fold_once, is_open_document_filter};
-use super::nested::{NestedPlan, NestedQuery, Rewritten, Sizes, plan_nested, rewritten};
+use super::nested::{NestedPlan, NestedQuery, NestedSource, Rewritten, Sizes, plan_nested, rewritten};
 use super::size::{Contents, rows_of};
 use crate::expr::EvalContext;
 use crate::ir::{Query, rewrite};
+use crate::types::Datum;
 use crate::{Oid, Result};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
@@ -93,6 +94,10 @@ impl QueryPlan {
         if super::choose::executor(eval.call.session) == "batch" {
             return Ok(None);
         }
+        if let Some(shape) = self.shape.as_ref().filter(|shape| reads_narrow_range(&shape.query, eval.params))
+        {
+            return Ok(Some(RowRun { plan: shape.clone(), budget: ALLOWANCE, probed: vec![] }));
+        }
         let Some(plan) = self.row_plan(sizes, eval)? else { return Ok(None) };
         let (cost, of_batches) = (plan.query.cost.total(), BATCH_START + plan.query.batch_cost);
         if cost <= of_batches {
@@ -110,6 +115,11 @@ impl QueryPlan {
         // A system catalog may have to be built first.
         plan.is_some_and(|plan| plan.query.cost.total() < PLANNING && plan.query.finds_its_rows(&|_| true))
             && !self.needs_values.load(Ordering::Relaxed)
+    }
+
+    /// Whether the row executor can run it, and reads nothing but stored rows for it.
+    pub(super) fn only_scans(&self) -> bool {
+        self.shape().is_some_and(|shape| shape.finds_its_rows(&|_| true))
     }
 
     /// The row executor has used up its budget.
@@ -178,6 +188,19 @@ fn reads_by_keys(query: &NestedQuery) -> bool {
     let mut has_few_rows = true;
     query.for_each_query(&mut |query| has_few_rows &= query.steps.iter().all(|step| step.rows <= 1.0));
     has_few_rows && query.finds_its_rows(&is_key)
+}
+
+/// Whether it reads one table, and parameters limit it to so few rows that planning would take longer than reading.
+fn reads_narrow_range(query: &NestedQuery, params: &[Datum]) -> bool {
+    let ([step], [], [], [_, ..]) = (&query.steps[..], &query.subplans[..], &query.inner[..], params) else {
+        return false;
+    };
+    let NestedSource::Stored(TableRead { access: Access::Rows(range), codec, filter: None, .. }) =
+        &step.planned().source
+    else {
+        return false;
+    };
+    range.few_integers(codec, params).is_some()
 }
 
 /// Whether its tables still have about the rows that it was planned for.

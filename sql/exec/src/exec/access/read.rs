@@ -1,6 +1,7 @@
 //! Rows of one table, in blocks: by key, by a list of keys, by spans of the rows or of an index, by terms, by several of
 //! these. `span` computes the keys and spans that an access path names; `skip`: those of a skip scan.
 
+mod read_ahead;
 mod skip;
 mod span;
 
@@ -17,6 +18,7 @@ use crate::table::{IndexCodec, TableCodec, Through};
 use crate::types::Datum;
 use crate::{Result, SqlError, txn_error};
 use futures::future::BoxFuture;
+use read_ahead::ReadAhead;
 use span::listed;
 use storage::engine::{Direction, Span};
 use storage::key::{KeyWriter, prefix_end};
@@ -25,6 +27,8 @@ use txn::{Key, KvBlock, Lookup, ReadView, Scan};
 /// Rows and bytes that one block of a scan holds at most.
 const BLOCK_ROWS: usize = 1024;
 const BLOCK_BYTES: usize = 256 << 10;
+/// A read of fewer rows does not yield its thread.
+const YIELD_ROWS: usize = 256;
 /// Rows of the first block of a scan that is wanted for few rows: some may not pass its filter.
 const MIN_ROWS: usize = 32;
 /// Each block of such a scan has so many times the rows of the one before.
@@ -42,6 +46,10 @@ pub struct Cursor {
     more: bool,
     /// Rows of the next block.
     ahead: usize,
+    /// All rows will be wanted.
+    reads_all: bool,
+    /// Rows since the last yield. A block counts for at least `MIN_ROWS`, and wide rows for several.
+    unyielded: usize,
     direction: Direction,
     /// Spans that come after the current one.
     later: std::vec::IntoIter<Span>,
@@ -58,6 +66,7 @@ enum ReadSource {
     Nothing,
     Keys(std::vec::IntoIter<Key>),
     Rows(Scan),
+    ReadAhead(ReadAhead),
     /// Entries first, then the rows they point at.
     Index {
         scan: Scan,
@@ -95,6 +104,8 @@ impl Cursor {
             at: 0,
             more: false,
             ahead: BLOCK_ROWS,
+            reads_all: false,
+            unyielded: 0,
             direction,
             later: vec![].into_iter(),
             counted: None,
@@ -140,7 +151,12 @@ impl Cursor {
             }
             Access::Rows(range) => {
                 let span = span_of(codec.search_key(), range, eval)?;
-                cursor.start_spans(None, span.into_iter().collect());
+                let keys =
+                    span.as_ref().map(|span| span::cached_keys(codec, (range, span), &cursor.view, eval));
+                match keys.transpose()?.flatten() {
+                    Some(keys) => cursor.start_keys(keys),
+                    None => cursor.start_spans(None, span.into_iter().collect()),
+                }
             }
             Access::Index { index, range, is_covering } => {
                 cursor.is_covering = *is_covering;
@@ -178,6 +194,10 @@ impl Cursor {
     /// The next block has so many rows.
     pub(crate) fn read_ahead(&mut self, rows: usize) {
         self.ahead = rows.clamp(1, BLOCK_ROWS);
+    }
+
+    pub(crate) fn with_read_ahead(self) -> Cursor {
+        Cursor { reads_all: true, ..self }
     }
 
     /// `keys` are ascending.
@@ -259,8 +279,17 @@ impl Cursor {
 
     /// Fetches the next block; `false` when there are no more rows.
     pub async fn refill(&mut self, codec: &TableCodec) -> Result<bool> {
-        if !self.block.is_empty() {
+        self.unyielded += self.block.len().max(MIN_ROWS).max(self.block.bytes() / (BLOCK_BYTES / BLOCK_ROWS));
+        if self.unyielded >= YIELD_ROWS {
+            self.unyielded = 0;
             yield_on_network_thread().await;
+        }
+        // A small table needs no other thread.
+        if self.reads_all && self.unyielded == 0 && !self.block.is_empty() {
+            self.source = match std::mem::replace(&mut self.source, ReadSource::Nothing) {
+                ReadSource::Rows(scan) => ReadSource::ReadAhead(ReadAhead::start(scan, KvBlock::default())),
+                other => other,
+            };
         }
         while self.more {
             self.block.clear();
@@ -269,6 +298,7 @@ impl Cursor {
             self.ahead = (rows * GROWTH).min(BLOCK_ROWS);
             self.more = match &mut self.source {
                 ReadSource::Nothing => false,
+                ReadSource::ReadAhead(rows) => rows.next_block(&mut self.block).await?,
                 ReadSource::Keys(keys) => fill_by_keys(&self.view, keys, rows, &mut self.block).await?,
                 ReadSource::Rows(scan) => {
                     scan.next_block(rows, BLOCK_BYTES, &mut self.block).await.map_err(txn_error)?
@@ -349,11 +379,12 @@ async fn fill_by_keys(
     rows: usize,
     out: &mut KvBlock,
 ) -> Result<bool> {
-    let batch: Vec<Key> = keys.by_ref().take(rows).collect();
-    let rows = view.get_many(&batch).await.map_err(txn_error)?;
-    for (key, row) in batch.iter().zip(rows) {
-        if let Some(row) = row {
-            out.push(key, &row);
+    for key in keys.by_ref().take(rows) {
+        if let Some(row) = view.get(&key).await.map_err(txn_error)? {
+            out.push(&key, &row);
+        }
+        if out.bytes() >= BLOCK_BYTES {
+            break;
         }
     }
     Ok(keys.len() > 0)
@@ -398,6 +429,8 @@ pub(crate) fn table_cursor(view: ReadView, span: Span) -> Cursor {
         at: 0,
         more: true,
         ahead: BLOCK_ROWS,
+        reads_all: false,
+        unyielded: 0,
         direction: Direction::Forward,
         later: vec![].into_iter(),
         counted: None,
@@ -425,6 +458,16 @@ impl TableReader {
     /// Fetches the next block; `false` at the end.
     pub async fn refill(&mut self, codec: &TableCodec) -> Result<bool> {
         self.cursor.refill(codec).await
+    }
+
+    /// For a pass over all rows.
+    pub fn with_read_ahead(self) -> TableReader {
+        TableReader { cursor: self.cursor.with_read_ahead() }
+    }
+
+    /// The keys and stored rows of the block.
+    pub fn block(&self) -> &KvBlock {
+        self.cursor.block()
     }
 
     /// The next row of the block.

@@ -367,7 +367,7 @@ pub async fn check_all_references(
     if hold == Hold::EnforcedByWriters {
         references.look_in(view.clone());
     }
-    let mut rows = table_cursor(view, child.span());
+    let mut rows = table_cursor(view, child.span()).with_read_ahead();
     let (mut values, mut count) = (vec![Datum::Null; child.width()], 0);
     while rows.refill(child).await? {
         cx.cancel.check()?;

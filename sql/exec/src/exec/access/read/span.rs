@@ -7,7 +7,7 @@ use crate::types::Datum;
 use crate::{Oid, Result};
 use storage::engine::Span;
 use storage::key::{ColumnOrder, KeyWriter, Nulls, prefix_end};
-use txn::Key;
+use txn::{Key, ReadView};
 
 /// The key that equality on every key column names; `None`: no row can have it.
 pub(crate) fn whole_key(codec: &TableCodec, bounds: &[Bound], eval: &EvalContext<'_>) -> Result<Option<Key>> {
@@ -84,6 +84,38 @@ pub(in crate::exec::access) fn span_of(
         }
     }
     Ok(Some(span))
+}
+
+/// Every possible key in the `span` of a narrow range of the primary key, if the row cache has a sample of them. Such rows are
+/// hot, and a scan would step over their old versions.
+pub(super) fn cached_keys(
+    codec: &TableCodec,
+    (range, span): (&RangeBound, &Span),
+    view: &ReadView,
+    eval: &EvalContext<'_>,
+) -> Result<Option<Vec<Key>>> {
+    const SAMPLE: usize = 8;
+    let (Some(integers), Some(lower)) = (range.few_integers(codec, eval.params), &range.lower) else {
+        return Ok(None);
+    };
+    let (Bound { ty, order, .. }, mut base) = (&lower.values[0], codec.search_key());
+    push_equal(&mut base, &range.equal, eval)?;
+    let mut bytes = base.finish();
+    let base = bytes.len();
+    let mut key_of = |integer| -> Result<Option<Key>> {
+        let Fit::Value(value) = fit(Datum::Int8(integer), *ty) else { return Ok(None) };
+        bytes.truncate(base);
+        let mut key = KeyWriter::after(std::mem::take(&mut bytes));
+        push_key(&mut key, &value, *ty, *order)?;
+        bytes = key.finish();
+        Ok(span.contains(&bytes).then(|| Key::copy_from_slice(&bytes)))
+    };
+    for integer in integers.clone().step_by(integers.clone().count() / SAMPLE + 1) {
+        if key_of(integer)?.is_some_and(|key| !view.is_cached(&key)) {
+            return Ok(None);
+        }
+    }
+    integers.filter_map(|integer| key_of(integer).transpose()).collect::<Result<_>>().map(Some)
 }
 
 /// Where a range ends.

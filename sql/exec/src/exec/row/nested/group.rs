@@ -7,6 +7,7 @@ use crate::plan::{GroupCall, GroupPlan, compare_keys, row_key};
 use crate::types::Datum;
 use crate::{Result, SqlError};
 use rustc_hash::{FxHashMap, FxHashSet};
+use smallvec::SmallVec;
 
 pub(super) struct Groups<'p> {
     plan: &'p GroupPlan,
@@ -35,23 +36,29 @@ impl<'p> Groups<'p> {
     }
 
     pub(super) fn add(&mut self, row: &[Datum], call: CallContext<'_>) -> Result<()> {
-        let GroupPlan { keys, calls, .. } = self.plan;
         let eval = EvalContext { call, params: row };
-        let values = keys.iter().map(|(key, ty)| Ok((*ty, key.eval(&eval, &[])?)));
+        let at =
+            if self.plan.keys.is_empty() && !self.groups.is_empty() { 0 } else { self.group_of(row, &eval)? };
+        self.plan
+            .calls
+            .iter()
+            .zip(&mut self.groups[at].calls)
+            .try_for_each(|(call, state)| state.add(call, &eval))
+    }
+
+    /// The place of a row's group, which may be new.
+    fn group_of(&mut self, row: &[Datum], eval: &EvalContext<'_>) -> Result<usize> {
+        let GroupPlan { keys, calls, .. } = self.plan;
+        let values = keys.iter().map(|(key, ty)| Ok((*ty, key.eval(eval, &[])?)));
         let values = values.collect::<Result<Vec<_>>>()?;
         let values: Vec<_> = values.iter().map(|(ty, value)| (*ty, value)).collect();
         let mut key = vec![];
         row_key(&values, &mut key)?;
-        let at = match self.known.get(&key) {
-            Some(at) => *at,
-            None => {
-                self.known.insert(key, self.groups.len());
-                self.groups.push(Group::new(calls, row.to_vec())?);
-                self.groups.len() - 1
-            }
-        };
-        let group = &mut self.groups[at];
-        calls.iter().zip(&mut group.calls).try_for_each(|(call, state)| state.add(call, &eval))
+        let at = *self.known.entry(key).or_insert(self.groups.len());
+        if at == self.groups.len() {
+            self.groups.push(Group::new(calls, row.to_vec())?);
+        }
+        Ok(at)
     }
 
     /// A row a group: its first one, with the aggregates behind it. `none` represents the first one of no rows.
@@ -92,7 +99,10 @@ impl GroupState {
         if !call.filter.as_ref().map_or(Ok(true), |filter| filter.passes(eval, &[]))? {
             return Ok(());
         }
-        let args = call.args.iter().map(|arg| arg.eval(eval, &[])).collect::<Result<Vec<_>>>()?;
+        let mut args = SmallVec::<[Datum; 2]>::new();
+        for arg in &call.args {
+            args.push(arg.eval(eval, &[])?);
+        }
         if call.distinct {
             let typed: Vec<_> = call.types.iter().copied().zip(&args).collect();
             let mut key = vec![];
@@ -103,7 +113,7 @@ impl GroupState {
         }
         if !call.order.is_empty() {
             let keys = call.order.iter().map(|(key, _)| key.eval(eval, &[])).collect::<Result<_>>()?;
-            self.sorted.push((keys, args));
+            self.sorted.push((keys, args.into_vec()));
             return Ok(());
         }
         self.state.accumulate(&eval.call.kernel(&call.types, call.returns), &args)
