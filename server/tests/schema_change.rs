@@ -247,3 +247,72 @@ async fn a_job_that_goes_on_after_a_restart_knows_how_many_rows_there_are() {
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deleting_a_row_ahead_of_the_backfill_leaves_its_unique_key_to_another_row() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    client
+        .batch_execute("create table t (id int primary key, v int); insert into t values (9, 7)")
+        .await
+        .unwrap();
+    let change = Change::begin(&server, "create unique index on t (v)").await;
+    client.batch_execute("insert into t values (1, 7)").await.unwrap();
+    client.batch_execute("delete from t where id = 9").await.unwrap();
+    let taken = client.batch_execute("insert into t values (2, 7)").await.unwrap_err();
+    assert_eq!(taken.code().unwrap().code(), "23505");
+    assert_eq!(change.end().await, None);
+    drop(client);
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_index_from_sorted_runs_agrees_with_a_table_that_changes_meanwhile() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let (client, writer) = (connect(&server).await, connect(&server).await);
+    let table = "create table t (id int primary key, v int); insert into t select n, n * 7919 % 60013 from generate_series(1, 60000) n";
+    client.batch_execute(table).await.unwrap();
+    let mut n = 0;
+    for create in ["create index i on t (v)", "create unique index i on t (v)"] {
+        let done = AtomicBool::new(false);
+        let write = async {
+            while !done.load(Ordering::Relaxed) {
+                n += 1;
+                let id = n * 4099 % 60000;
+                writer
+                    .batch_execute(&format!(
+                        "update t set v = -{n} where id = {id}; delete from t where id = {id} + 1"
+                    ))
+                    .await
+                    .unwrap();
+            }
+        };
+        tokio::join!(write, async {
+            client.batch_execute(create).await.unwrap();
+            done.store(true, Ordering::Relaxed);
+        });
+        // A cursor takes the index that has its order.
+        let read = async |order| {
+            client
+                .batch_execute(&format!("begin; declare c cursor for select id, v from t order by {order}"))
+                .await
+                .unwrap();
+            let rows = client.query("fetch all c", &[]).await.unwrap();
+            client.batch_execute("commit").await.unwrap();
+            Vec::<(i32, i32)>::from_iter(rows.iter().map(|row| (row.get(0), row.get(1))))
+        };
+        assert!(read("v").await == read("v + 0").await, "{create}");
+        assert_eq!(
+            one(&client, "select idx_scan > 0 from pg_stat_user_indexes where indexrelname = 'i'").await,
+            "t"
+        );
+        client.batch_execute("drop index i").await.unwrap();
+    }
+    client.batch_execute("insert into t values (0, 99999), (70000, 99999)").await.unwrap();
+    let error = client.batch_execute("create unique index on t (v)").await.unwrap_err();
+    assert_eq!(error.as_db_error().unwrap().detail(), Some("Key (v)=(99999) is duplicated."));
+    drop((client, writer));
+    server.shutdown().await.unwrap();
+}

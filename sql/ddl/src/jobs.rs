@@ -5,9 +5,7 @@
 //!    job's row with it (`record`). The session commits that and drives the job (`session::job`).
 //! 2. `build` waits for the current writers, which do not know the index; nobody waits for it. From then on
 //!    every writer keeps the entries of the rows that it changes.
-//! 3. `backfill` adds the entries of the other rows, a block a transaction. Such a transaction requires that its rows
-//!    have not changed, as any other does, so index and table agree at every timestamp. How far it came commits
-//!    with the block.
+//! 3. `backfill` adds the entries of the other rows, in sorted runs or a block a transaction, and records how far it came.
 //! 4. One change of the catalog lets readers in, and removes the job's row (`publish`).
 //!
 //! ALTER COLUMN TYPE works likewise: what is built is the shadow table, each row as it will be with an entry for each index,

@@ -62,13 +62,17 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         fill(&server.target, options)?;
         return beside_writers(&server.target, options);
     };
-    let node = Phantomdb::new(binary, &dir.path().join("data"));
+    let mut node = Phantomdb::new(binary, &dir.path().join("data"));
     let mut server = ready(node.start())?;
     fill(&server.target, options)?;
     beside_writers(&server.target, options)?;
     run_query(&server.target, "DROP INDEX item_k")?;
-    let (index, column) = ("CREATE INDEX item_k ON item (k)", "ALTER TABLE item ALTER v TYPE bigint");
-    for work in [index, column] {
+    // Little memory and wide entries make the index take several runs, so that its build has a middle.
+    server.kill();
+    node.arguments.push("--memory=256MiB".into());
+    server = ready(node.start())?;
+    let index = format!("CREATE INDEX item_k ON item (k, rpad(id::text, {}))", 80_000_000 / options.rows);
+    for work in [&index, "ALTER TABLE item ALTER v TYPE bigint"] {
         let before = kill_in_the_middle(&mut server, options, work)?;
         server = ready(node.start())?;
         goes_on(&server.target, options, before)?;

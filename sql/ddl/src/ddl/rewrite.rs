@@ -28,14 +28,16 @@ pub(super) async fn fill_index(cx: &mut ExecContext<'_>, table: &TableDescriptor
         return Err(SqlError::internal("new index missing from its table"));
     }
     let mut filler = Filler::new(cx, vec![index; filled.len()]);
-    let mut rows = TableReader::all(&codec, cx).await?;
+    let mut rows = TableReader::all(&codec, cx).await?.with_read_ahead();
+    let (inputs, mut values) = (codec.inputs_of(filled.iter().copied()), vec![Datum::Null; codec.width()]);
     let catalog = cx.txn.catalog().shared().clone();
     let owner = cx.info.of_owner(&catalog, table.owner);
     let eval = EvalContext { call: CallContext::new(&owner, &catalog), params: &[] };
     while rows.refill(&codec).await? {
-        while let Some((key, values)) = rows.next_row(&codec)? {
+        for (key, row) in rows.block().iter() {
+            codec.decode(key, row, &inputs, &mut values)?;
             for (at, index) in filled.iter().enumerate() {
-                for entry in index.entries(&values, codec.key_suffix(&key), &eval)? {
+                for entry in index.entries(&values, codec.key_suffix(key), &eval)? {
                     filler.push(at, &entry.key, &entry.value, entry.exclusive);
                 }
             }
@@ -64,23 +66,41 @@ pub(super) async fn rewrite_rows(
     let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
     let owner = info.of_owner(&catalog, new.owner);
     let of_owner = EvalContext { call: CallContext::new(&owner, &catalog), params: &[] };
-    let mut rows = TableReader::all(old, cx).await?;
+    // Columns that no key and no expression needs are copied as they are stored.
+    let inputs = codec.key_inputs();
+    let is_copied = |column: &usize| {
+        set.is_empty()
+            && !inputs.contains(column)
+            && *column < old.width()
+            && old.column_type(*column) == codec.column_type(*column)
+    };
+    let (copied, encoded): (Vec<usize>, Vec<usize>) =
+        codec.live_columns().iter().partition(|column| is_copied(column));
+    let decoded =
+        Vec::from_iter(old.live_columns().iter().copied().filter(|column| !copied.contains(column)));
+    let (mut values, mut encoder) = (vec![Datum::Null; codec.width()], codec.encoder()?);
+    let (mut rows, mut new_row) = (TableReader::all(old, cx).await?.with_read_ahead(), vec![]);
     while rows.refill(old).await? {
-        while let Some((key, mut values)) = rows.next_row(old)? {
-            values.resize(codec.width(), Datum::Null);
-            let changed = match &mut computed {
-                Some(computed) => computed.remove(&key[..]).ok_or_else(|| written_meanwhile(&new))?,
-                None => values_of(cx, &eval, set, &values).await?,
-            };
-            for ((column, _), value) in set.iter().zip(changed) {
-                values[*column] = value;
+        for (key, row) in rows.block().iter() {
+            old.decode(key, row, &decoded, &mut values)?;
+            if !set.is_empty() {
+                values[old.width()..].fill(Datum::Null);
+                let changed = match &mut computed {
+                    Some(computed) => computed.remove(key).ok_or_else(|| written_meanwhile(&new))?,
+                    None => values_of(cx, &eval, set, &values).await?,
+                };
+                set.iter().zip(changed).for_each(|((column, _), value)| values[*column] = value);
             }
-            if let Some(column) =
-                new.live_columns().find(|c| c.not_null && values[c.number as usize - 1].is_null())
-            {
-                return Err(contains_nulls(&new, column.number as usize - 1));
+            for &column in &encoded {
+                if new.columns[column].not_null && values[column].is_null() {
+                    return Err(contains_nulls(&new, column));
+                }
+                encoder.set(column, &values[column]);
             }
-            write_row(cx, &mut filler, &codec, &values, &of_owner).await?;
+            encoder.copy(old, (key, row), &copied)?;
+            new_row.clear();
+            encoder.finish(&mut new_row)?;
+            write_row(cx, &mut filler, &codec, (&values, &new_row), &of_owner).await?;
         }
         filler.write_if_full(cx).await?;
     }
@@ -129,19 +149,17 @@ fn written_meanwhile(table: &TableDescriptor) -> SqlError {
     SqlError::not_built(format!("a function that adds rows to \"{}\" while it is rewritten", table.name))
 }
 
-/// `eval`: for the expressions of indexes.
+/// `values` has the `key_inputs` of the encoded `row`. `eval`: for the expressions of indexes.
 pub(super) async fn write_row(
     cx: &ExecContext<'_>,
     filler: &mut Filler,
     codec: &TableCodec,
-    values: &[Datum],
+    (values, row): (&[Datum], &[u8]),
     eval: &EvalContext<'_>,
 ) -> Result<()> {
     let row_id = if codec.has_row_id() { cx.node.next_row_id().await? } else { 0 };
     let key = codec.row_key(values, row_id)?;
-    let mut row = vec![];
-    codec.encode_row(values, &mut row)?;
-    filler.push(0, &key, &row, !codec.has_row_id());
+    filler.push(0, &key, row, !codec.has_row_id());
     for (at, index) in codec.indexes.iter().enumerate() {
         for entry in index.entries(values, codec.key_suffix(&key), eval)? {
             filler.push(1 + at, &entry.key, &entry.value, entry.exclusive);

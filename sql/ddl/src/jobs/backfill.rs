@@ -6,9 +6,16 @@
 //!
 //! Rows and unique keys are locked as writers lock them, but never waited for while others are held: a row that is not
 //! free, or whose key is not, is settled alone.
+//!
+//! An index takes the much faster `bulk` path where it can.
+
+mod bulk;
+
+pub(super) use bulk::Bulk;
 
 use super::build::{begin, dropped};
 use super::{shadow_table, unless_conflict};
+use crate::cancel::CancelToken;
 use crate::catalog::CatalogSnapshot;
 use crate::exec::access::TableReader;
 use crate::expr::CallContext;
@@ -38,7 +45,13 @@ pub(super) enum Step {
 }
 
 /// Does the next block of a job's rows.
-pub(super) async fn step(node: &Arc<SqlNode>, job: &Arc<Job>, locks: &LockSession) -> Result<Step> {
+pub(super) async fn step(
+    node: &Arc<SqlNode>,
+    job: &Arc<Job>,
+    locks: &LockSession,
+    bulk: &mut Bulk,
+    cancel: &CancelToken,
+) -> Result<Step> {
     let record = job.record();
     let catalog = node.catalog.snapshot(record.database).ok_or_else(|| dropped(job))?;
     let Some(table) = catalog.table(record.table) else { return Err(dropped(job)) };
@@ -60,6 +73,12 @@ pub(super) async fn step(node: &Arc<SqlNode>, job: &Arc<Job>, locks: &LockSessio
     }
     let filler = Filler { catalog: &catalog, codec: &codec, built, info: &info, locks };
     node.refresh().await?;
+    if record.kind == JobKind::Index
+        && let Some((record, step)) = Box::pin(bulk.step(&filler, &node.db, &record, cancel)).await?
+    {
+        *job.record.lock() = record;
+        return Ok(step);
+    }
     let Some(record) = filler.block(record).await? else { return Ok(Step::Last) };
     if record.kind == JobKind::ShadowTable {
         shadow_table::reject_unfit(node, &record, &node.db.view(node.db.snapshot_ts())).await?;
@@ -98,10 +117,7 @@ impl Filler<'_> {
     /// Indexes the rows behind those that are done; the job's new state, `None`: there are none.
     async fn block(&self, mut record: JobRecord) -> Result<Option<JobRecord>> {
         let mut txn = begin(self.locks);
-        let mut rest = self.codec.span();
-        if !record.done.is_empty() {
-            rest.lo = behind(&self.codec.key_from_suffix(&record.done));
-        }
+        let rest = self.rest(&record);
         let each: usize =
             self.built.iter().map(|index| if index.inverted.is_some() { TERMS } else { 1 }).sum();
         let mut rows = TableReader::over(txn.view(), rest.clone(), (BLOCK / each).max(1));
@@ -136,10 +152,22 @@ impl Filler<'_> {
             self.settle(&key).await?;
         }
         // What is done counts only now that all of it is.
+        self.save(&record).await?;
+        Ok(Some(record))
+    }
+
+    /// The rows behind those that are done.
+    fn rest(&self, record: &JobRecord) -> Span {
+        match record.done.is_empty() {
+            true => self.codec.span(),
+            false => Span { lo: behind(&self.codec.key_from_suffix(&record.done)), ..self.codec.span() },
+        }
+    }
+
+    async fn save(&self, record: &JobRecord) -> Result<()> {
         let mut txn = begin(self.locks);
         record.put(&mut txn)?;
-        txn.commit().await.map_err(txn_error)?;
-        Ok(Some(record))
+        txn.commit().await.map(drop).map_err(txn_error)
     }
 
     /// Indexes rows as they are now, while their writers wait; returns those that somebody holds, or whose unique key is not

@@ -1,6 +1,6 @@
 //! Runs a job: waits for the table's writers, backfills block by block, and ends with `publish`.
 
-use super::backfill::{self, Step};
+use super::backfill::{self, Bulk, Step};
 use super::publish::{give_up, publish};
 use super::{ended_by, is_stop};
 use crate::cancel::CancelToken;
@@ -67,9 +67,10 @@ async fn steps(
         }
         job.progress.lock().phase = Phase::Filling;
         let table = table_of(&job.record.lock());
+        let mut bulk = Bulk::default();
         while job.order() == JobRequest::Resume {
             let began = Instant::now();
-            if backfill::step(node, job, locks).await? == Step::Last {
+            if backfill::step(node, job, locks, &mut bulk, cancel).await? == Step::Last {
                 return publish(node, job, locks, cancel).await;
             }
             if locks.is_held(table, TableMode::Share) {

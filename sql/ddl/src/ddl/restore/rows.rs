@@ -92,7 +92,9 @@ impl Translation<'_> {
                 }
                 domains.iter().try_for_each(|(column, rules)| rules.check(&eval, &values[*column]))?;
                 filler.count_from(*first);
-                write_row(cx, &mut filler, new, &values, &eval).await?;
+                let mut row = vec![];
+                new.encode_row(&values, &mut row)?;
+                write_row(cx, &mut filler, new, (&values, &row), &eval).await?;
             }
             filler.write_if_full(cx).await?;
         }

@@ -1,6 +1,7 @@
 //! Rows and index entries of the current table in the transaction's buffer, and their locks.
 
 use super::ModifyExecutor;
+use crate::catalog::IndexState;
 use crate::exec::access::lock::{Known, lock_target};
 use crate::exec::write::shared_key;
 use crate::table::{Entries, Entry, duplicate_key, with_texts_of_row};
@@ -71,10 +72,23 @@ impl ModifyExecutor<'_, '_> {
         let key = Key::from(entry.key);
         if entry.exclusive {
             self.lock_unique(&key, None).await?;
+            let index = &self.codec().indexes[index];
+            let is_incomplete = index.state == IndexState::WriteOnly || index.shadow_table().is_some();
+            if is_incomplete && Box::pin(self.is_of_another_row(&key, &entry.value)).await? {
+                return Ok(());
+            }
         }
         // An index that is being built may get the entry meanwhile: the row is what others could have changed.
         self.cx.txn.open(self.cx.node).delete_own(key);
         Ok(())
+    }
+
+    /// Until the backfill reaches a row, another one can take its unique key.
+    async fn is_of_another_row(&mut self, key: &Key, own: &[u8]) -> Result<bool> {
+        let (timeout, txn) = (self.cx.info.lock_timeout(), self.cx.txn.open(self.cx.node));
+        let committed = txn.lock_unique(key, timeout).await.map_err(txn_error)?;
+        let written = txn.written(key).await.map_err(txn_error)?;
+        Ok(written.map_or(committed, |written| written.row).is_some_and(|value| value != own))
     }
 
     /// Buffers a key that must be new. It is locked first, so that a concurrent inserter of the same

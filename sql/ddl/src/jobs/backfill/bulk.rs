@@ -1,0 +1,160 @@
+//! Backfills an index in sorted runs (`txn::Ingest`). One run is sorted and written while the next is read.
+//!
+//! Writers would not see a run's unique keys before it is stored. So a run with such keys is stored only if the table has not
+//! changed since its snapshot, and under a lock that keeps it so. Otherwise transactions take over for some blocks.
+
+use super::super::build::{begin, table_of};
+use super::{BLOCK, Filler, Step};
+use crate::cancel::CancelToken;
+use crate::exec::access::TableReader;
+use crate::exec::write::first_taken;
+use crate::expr::{CallContext, EvalContext};
+use crate::shared::JobRecord;
+use crate::table::could_not_create;
+use crate::types::Datum;
+use crate::{Result, SqlError, txn_error};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use txn::{Ingest, Run, RunWrite, TableMode, TxnDb, Uncancellable, WaitPolicy};
+
+/// After a run that could not be stored, they start small and grow by this factor.
+const GROWTH: u64 = 8;
+/// Backups and a pause of the job wait for a run.
+const MAX_READING: Duration = Duration::from_secs(1);
+/// Rows between two checks of a run's limits.
+const CHECK_EVERY: u64 = 32;
+/// Blocks that are left to transactions after a run that could not be stored.
+const BACKOFF_BLOCKS: u32 = 32;
+
+/// What a job keeps from one step to the next.
+#[derive(Default)]
+pub(in crate::jobs) struct Bulk {
+    ahead: Option<Batch>,
+    backoff: u32,
+    has_failed: bool,
+}
+
+/// The entries of consecutive rows.
+struct Batch {
+    ingest: Ingest,
+    run: Run,
+    rows: u64,
+    /// The job's state after it.
+    record: JobRecord,
+    step: Step,
+}
+
+impl Bulk {
+    /// The job's new state. `None`: a transaction has to take this step.
+    pub(super) async fn step(
+        &mut self,
+        filler: &Filler<'_>,
+        db: &Arc<TxnDb>,
+        record: &JobRecord,
+        cancel: &CancelToken,
+    ) -> Result<Option<(JobRecord, Step)>> {
+        if self.backoff > 0 {
+            self.backoff -= 1;
+            return Ok(None);
+        }
+        if self.ahead.is_none() {
+            let max_rows = if self.has_failed { BLOCK as u64 } else { u64::MAX };
+            self.ahead = filler.read(db, record.clone(), max_rows).await?;
+        }
+        let Some(Batch { ingest, run, rows, record, step }) = self.ahead.take() else { return Ok(None) };
+        let next = async {
+            match step {
+                Step::More => filler.read(db, record.clone(), rows * GROWTH).await,
+                Step::Last => Ok(None),
+            }
+        };
+        let (is_stored, next) = tokio::join!(filler.store(ingest, run, &record, cancel), next);
+        if !is_stored? {
+            (self.backoff, self.has_failed) = (BACKOFF_BLOCKS, true);
+            return Ok(None);
+        }
+        self.ahead = next?;
+        filler.save(&record).await?;
+        Ok(Some((record, step)))
+    }
+}
+
+impl Filler<'_> {
+    /// About `max_rows` of the rows that are not done. `None`: this node cannot ingest.
+    async fn read(&self, db: &Arc<TxnDb>, mut record: JobRecord, max_rows: u64) -> Result<Option<Batch>> {
+        let Some(mut ingest) = db.begin_ingest().await.map_err(txn_error)? else { return Ok(None) };
+        let (codec, began) = (self.codec, Instant::now());
+        let eval = EvalContext { call: CallContext::new(self.info, self.catalog), params: &[] };
+        let (inputs, mut values) =
+            (codec.inputs_of(self.built.iter().copied()), vec![Datum::Null; codec.width()]);
+        let mut reader =
+            TableReader::over(ingest.view().clone(), self.rest(&record), BLOCK).with_read_ahead();
+        let (mut run, mut rows) = (Run::new(self.built.len()), 0);
+        let step = 'rows: loop {
+            // Rows that are added after the snapshot get their entries from their writers.
+            if !reader.refill(codec).await? {
+                break Step::Last;
+            }
+            for (key, row) in reader.block().iter() {
+                codec.decode(key, row, &inputs, &mut values)?;
+                for (at, index) in self.built.iter().enumerate() {
+                    for entry in index.entries(&values, codec.key_suffix(key), &eval)? {
+                        let unique = entry.exclusive.then_some(index.oid.0);
+                        run.push(at, RunWrite { key: &entry.key, row: &entry.value, unique, mark: 0 });
+                    }
+                }
+                codec.key_suffix(key).clone_into(&mut record.done);
+                rows += 1;
+                if rows % CHECK_EVERY == 0
+                    && (rows >= max_rows || ingest.is_full(&run) || began.elapsed() > MAX_READING)
+                {
+                    break 'rows Step::More;
+                }
+            }
+        };
+        record.rows += rows;
+        Ok(Some(Batch { ingest, run, rows, record, step }))
+    }
+
+    /// Whether all entries of the run are stored.
+    async fn store(
+        &self,
+        ingest: Ingest,
+        mut run: Run,
+        record: &JobRecord,
+        cancel: &CancelToken,
+    ) -> Result<bool> {
+        let sorted = tokio::task::spawn_blocking(move || {
+            run.sort();
+            run
+        });
+        let run = sorted.await.map_err(|error| SqlError::internal(format!("a sort ended early: {error}")))?;
+        let is_unique = self.built.iter().any(|index| index.unique);
+        if is_unique && let Some(taken) = first_taken(ingest.view(), &run, self.built.len(), u64::MAX).await?
+        {
+            // A writer, or an interrupted run, may have stored the row's own entry.
+            let stored = ingest.view().get(taken.key).await.map_err(txn_error)?;
+            return match stored.is_some_and(|stored| stored == taken.row) {
+                true => Ok(false),
+                false => Err(could_not_create(self.catalog, record.id, taken.key)),
+            };
+        }
+        let ingest = ingest.stage(run).await.map_err(txn_error)?;
+        let mut lock = begin(self.locks);
+        if is_unique {
+            match lock.lock_table(table_of(record), TableMode::Share, WaitPolicy::NoWait).await {
+                Err(txn::Error::LockNotAvailable { .. }) => return Ok(false),
+                locked => locked.map_err(txn_error)?,
+            }
+            if !ingest.is_unchanged(&self.codec.span()).await.map_err(txn_error)? {
+                return Ok(false);
+            }
+        }
+        let _held_off = cancel.hold_off();
+        let load = async move {
+            let is_stored = ingest.load().await?;
+            lock.commit().await.map(|_| is_stored)
+        };
+        Uncancellable::new(load).await.map_err(txn_error)
+    }
+}
