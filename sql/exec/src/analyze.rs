@@ -1,7 +1,8 @@
 //! ANALYZE: a random `sample` of a table's rows, then from it the statistics of each `column`, of each indexed `expression` and of each `group` of columns
 //! that CREATE STATISTICS names. A table with others below it gets those of all their rows, from the same pass.
 //!
-//! Of a large table only some key ranges are read (`key_ranges`). For auto-analyze (`automatic`), a table is large much sooner.
+//! Of a large table only some key ranges are read (`key_ranges`). For auto-analyze (`automatic`) and VACUUM ANALYZE,
+//! a table is large much sooner.
 
 pub mod automatic;
 mod column;
@@ -34,7 +35,7 @@ const BELIEVED: f64 = 0.1;
 
 /// How much of a table is read.
 #[derive(Clone, Copy)]
-enum Extent {
+pub enum Extent {
     Requested,
     /// `counted`: its rows by the counters, which miss changes before the node became the leader.
     Bounded {
@@ -49,11 +50,11 @@ pub async fn analyze(
     catalog: &Arc<CatalogSnapshot>,
     table: Oid,
     wanted: &(dyn Fn(Oid) -> bool + Sync),
+    extent: Extent,
     view: ReadView,
     cancel: CancelToken,
 ) -> Result<Vec<(Oid, i64)>> {
-    let mut pass =
-        Pass { node, catalog, wanted, extent: Extent::Requested, view: view.pinned(), cancel, done: vec![] };
+    let mut pass = Pass { node, catalog, wanted, extent, view: view.pinned(), cancel, done: vec![] };
     pass.gather(&TableCodec::of(catalog, table)?.table).await?;
     Ok(pass.done)
 }
@@ -131,7 +132,8 @@ impl Pass<'_> {
         {
             return Ok(sample);
         }
-        let mut sample = key_ranges::sample(&codec, view, random(), cancel).await?;
+        let is_resolving = self.node.db.is_resolving(&codec.span());
+        let mut sample = key_ranges::sample(&codec, view, is_resolving, random(), cancel).await?;
         if counted.abs_diff(sample.rows) as f64 <= BELIEVED * sample.rows as f64 {
             sample.rows = counted;
         }

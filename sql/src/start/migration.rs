@@ -3,7 +3,7 @@
 //! A table that cannot be migrated then does not keep the node from starting. It stays closed (`catalog::unmigrated`) while the
 //! rest of the database serves, so that whatever blocks it can be ended.
 
-use crate::analyze::analyze;
+use crate::analyze::{Extent, analyze};
 use crate::cancel::CancelToken;
 use crate::catalog::feature::PARTITION_TREES;
 use crate::catalog::{CatalogSnapshot, TableDescriptor, schema_name};
@@ -161,6 +161,6 @@ async fn gather_statistics(
         return Ok(());
     }
     let view = node.db.view(node.db.snapshot_ts());
-    analyze(node, catalog, whole.oid, &|_| true, view, CancelToken::default()).await?;
+    analyze(node, catalog, whole.oid, &|_| true, Extent::Requested, view, CancelToken::default()).await?;
     Ok(())
 }

@@ -58,16 +58,19 @@ struct Walk<'w> {
     cancel: &'w CancelToken,
     /// The maximum that one probe has read.
     widest: usize,
+    /// Part of a load is not yet where the engine would count its bytes.
+    is_resolving: bool,
 }
 
 /// The sample; its `rows` are an estimate.
 pub(super) async fn sample(
     codec: &TableCodec,
     view: &ReadView,
+    is_resolving: bool,
     mut random: StdRng,
     cancel: &CancelToken,
 ) -> Result<Sample> {
-    let mut walk = Walk { view, cancel, widest: 1 };
+    let mut walk = Walk { view, cancel, widest: 1, is_resolving };
     let (mut sample, mut weights, mut rows) = (Sample::default(), vec![], 0.0_f64);
     for mut cell in walk.cells(codec.span()).await? {
         let share = cell.share;
@@ -181,7 +184,7 @@ impl Walk<'_> {
     }
 
     async fn bytes(&self, span: &Span) -> Result<u64> {
-        bytes_of(self.view, span.clone()).await
+        if self.is_resolving { Ok(0) } else { bytes_of(self.view, span.clone()).await }
     }
 }
 

@@ -13,6 +13,9 @@ use crate::syntax::VacuumTarget;
 use crate::{Oid, Result, SqlError, SqlState, analyze};
 use rustc_hash::FxHashSet;
 
+/// Of a table with more rows, VACUUM ANALYZE reads only a sample.
+const VACUUM_READS_ROWS: i64 = 1_000_000;
+
 /// Garbage collection removes old versions automatically, so VACUUM only runs its ANALYZE.
 pub(crate) async fn vacuum(
     vacuum: bool,
@@ -58,7 +61,21 @@ pub(crate) async fn vacuum(
     });
     for table in found {
         let (view, cancel) = (cx.txn.fresh_view(cx.node).await?, cx.cancel.clone());
-        for (table, rows) in analyze::analyze(cx.node, &catalog, table, &is_wanted, view, cancel).await? {
+        let known = catalog
+            .table(table)
+            .and_then(|table| cx.node.statistics.of(table))
+            .map_or(0, |known| known.rows as i64);
+        let is_partitioned = catalog.table(table).is_some_and(|table| table.partitioned.is_some());
+        let extent =
+            match stats(table).filter(|_| vacuum && !is_partitioned).map(|stats| stats.live_rows(known)) {
+                Some(rows) if rows > VACUUM_READS_ROWS => {
+                    analyze::Extent::Bounded { counted: rows.cast_unsigned() }
+                }
+                _ => analyze::Extent::Requested,
+            };
+        for (table, rows) in
+            analyze::analyze(cx.node, &catalog, table, &is_wanted, extent, view, cancel).await?
+        {
             match vacuum {
                 // Loaders and maintenance jobs run this form, and need not wait.
                 true => columnar::schedule(cx.node, info.database, table, rows as f64)?,

@@ -170,6 +170,9 @@ async fn work(
         while build::next_segment(&node, &codec, &mut key_range)? {
             built += 1;
             cancel.check()?;
+            if committed(&node, &codec)?.is_none() {
+                return Ok(built);
+            }
             // Here the node's end can stop it.
             tokio::task::yield_now().await;
         }
