@@ -1,8 +1,8 @@
-//! Throttles a backup: while the process has other work, it takes a tenth of the machine's cores.
+//! Throttles a backup: while the process has other work, it takes a twentieth of the machine's cores.
 
 use std::time::{Duration, Instant};
 
-const SHARE: f64 = 0.1;
+const SHARE: f64 = 0.05;
 /// CPU time between two pauses: short, so that no client waits long behind it.
 const SLICE: Duration = Duration::from_millis(3);
 /// Other threads count as busy from this part of a core on.
