@@ -124,24 +124,26 @@ impl Filler<'_> {
         record: &JobRecord,
         cancel: &CancelToken,
     ) -> Result<bool> {
-        let sorted = tokio::task::spawn_blocking(move || {
+        let (view, runtime) = (ingest.view().clone(), tokio::runtime::Handle::current());
+        let checked = tokio::task::spawn_blocking(move || {
             run.sort();
-            run
+            let taken = runtime.block_on(first_taken(&view, &run, run.indexes().end, u64::MAX));
+            let taken = taken.map(|taken| taken.map(|write| (write.key.to_vec(), write.row.to_vec())));
+            (run, taken)
         });
-        let run = sorted.await.map_err(|error| SqlError::internal(format!("a sort ended early: {error}")))?;
-        let is_unique = self.built.iter().any(|index| index.unique);
-        if is_unique && let Some(taken) = first_taken(ingest.view(), &run, self.built.len(), u64::MAX).await?
-        {
+        let (run, taken) =
+            checked.await.map_err(|error| SqlError::internal(format!("a sort ended early: {error}")))?;
+        if let Some((key, own)) = taken? {
             // A writer, or an interrupted run, may have stored the row's own entry.
-            let stored = ingest.view().get(taken.key).await.map_err(txn_error)?;
-            return match stored.is_some_and(|stored| stored == taken.row) {
+            let stored = ingest.view().get(&key).await.map_err(txn_error)?;
+            return match stored.is_some_and(|stored| stored == own) {
                 true => Ok(false),
-                false => Err(could_not_create(self.catalog, record.id, taken.key)),
+                false => Err(could_not_create(self.catalog, record.id, &key)),
             };
         }
         let ingest = ingest.stage(run).await.map_err(txn_error)?;
         let mut lock = begin(self.locks);
-        if is_unique {
+        if self.built.iter().any(|index| index.unique) {
             match lock.lock_table(table_of(record), TableMode::Share, WaitPolicy::NoWait).await {
                 Err(txn::Error::LockNotAvailable { .. }) => return Ok(false),
                 locked => locked.map_err(txn_error)?,

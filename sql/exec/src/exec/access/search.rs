@@ -6,10 +6,14 @@ use std::cmp::Ordering;
 use storage::engine::{Direction, Span};
 use txn::{KvBlock, ReadView, Scan};
 
-/// Keys that are looked up singly before a scan is tried, again.
+/// Keys that are looked up singly before a scan is tried, and before it is tried again.
 const SINGLES: usize = 16;
-/// Rows read at once. A scan that passes so many without meeting a key costs more than single lookups.
+const LATER_SINGLES: usize = 256;
+/// A single lookup costs as much as scanning so many rows.
+const ROWS_PER_LOOKUP: usize = 24;
+/// Rows of a scan's first block. Each one after it has twice as many.
 const BLOCK: usize = 512;
+const MAX_BLOCK: usize = 4096;
 const BLOCK_BYTES: usize = 1 << 20;
 
 /// Looks up keys in ascending order.
@@ -23,12 +27,14 @@ pub(crate) struct AscendingSearch {
     ended: bool,
     block: KvBlock,
     at: usize,
+    /// Keys that were requested since the block was read.
+    requests: usize,
 }
 
 impl AscendingSearch {
     pub(crate) fn new(view: ReadView, hi: Vec<u8>) -> AscendingSearch {
         let (block, singles) = (KvBlock::default(), SINGLES);
-        AscendingSearch { view, hi, singles, scan: None, ended: false, block, at: 0 }
+        AscendingSearch { view, hi, singles, scan: None, ended: false, block, at: 0, requests: 0 }
     }
 
     /// The row of a key, which must not lie below the one requested before.
@@ -37,7 +43,7 @@ impl AscendingSearch {
             self.singles -= 1;
             return self.view.get(key).await.map_err(txn_error);
         }
-        let mut passed = 0;
+        self.requests += 1;
         loop {
             while self.at < self.block.len() {
                 match self.block.key(self.at).cmp(key) {
@@ -45,13 +51,13 @@ impl AscendingSearch {
                     Ordering::Equal => return Ok(Some(Bytes::copy_from_slice(self.block.row(self.at)))),
                     Ordering::Greater => return Ok(None),
                 }
-                passed += 1;
             }
             if self.ended {
                 return Ok(None);
             }
-            if passed >= BLOCK {
-                (self.scan, self.singles) = (None, SINGLES);
+            if self.requests * ROWS_PER_LOOKUP < self.block.len() {
+                (self.scan, self.singles) = (None, LATER_SINGLES);
+                self.block.clear();
                 return self.view.get(key).await.map_err(txn_error);
             }
             self.refill(key).await?;
@@ -62,8 +68,9 @@ impl AscendingSearch {
         let scan = self.scan.get_or_insert_with(|| {
             self.view.scan(Span { lo: key.to_vec(), hi: self.hi.clone() }, Direction::Forward)
         });
-        self.at = 0;
-        let more = scan.next_block(BLOCK, BLOCK_BYTES, &mut self.block).await;
+        (self.at, self.requests) = (0, 0);
+        let rows = (2 * self.block.len()).clamp(BLOCK, MAX_BLOCK);
+        let more = scan.next_block(rows, BLOCK_BYTES, &mut self.block).await;
         self.ended = !more.map_err(txn_error)?;
         Ok(())
     }
