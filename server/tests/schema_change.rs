@@ -293,19 +293,21 @@ async fn an_index_from_sorted_runs_agrees_with_a_table_that_changes_meanwhile() 
             client.batch_execute(create).await.unwrap();
             done.store(true, Ordering::Relaxed);
         });
-        // A cursor takes the index that has its order.
-        let read = async |order| {
-            client
-                .batch_execute(&format!("begin; declare c cursor for select id, v from t order by {order}"))
-                .await
-                .unwrap();
-            let rows = client.query("fetch all c", &[]).await.unwrap();
-            client.batch_execute("commit").await.unwrap();
+        let read = async |sql: &str| {
+            let rows = client.query(sql, &[]).await.unwrap();
             Vec::<(i32, i32)>::from_iter(rows.iter().map(|row| (row.get(0), row.get(1))))
         };
-        assert!(read("v").await == read("v + 0").await, "{create}");
+        let mut after = -n - 1;
+        for page in read("select id, v from t order by v + 0").await.chunks(200).chain([&[][..]]) {
+            assert_eq!(
+                read(&format!("select id, v from t where v > {after} order by v limit 200")).await,
+                page,
+                "{create}"
+            );
+            after = page.last().map_or(after, |(_, v)| *v);
+        }
         assert_eq!(
-            one(&client, "select idx_scan > 0 from pg_stat_user_indexes where indexrelname = 'i'").await,
+            one(&client, "select idx_scan > 100 from pg_stat_user_indexes where indexrelname = 'i'").await,
             "t"
         );
         client.batch_execute("drop index i").await.unwrap();

@@ -20,7 +20,22 @@ pub(crate) fn options(dir: &Path) -> Options {
 }
 
 pub(crate) async fn start(options: Options) -> Server {
-    Server::start(&options.load().unwrap()).await.unwrap()
+    let server = Server::start(&options.load().unwrap()).await.unwrap();
+    exit_without_destructors();
+    server
+}
+
+/// A test may leave its server running, and RocksDB's static destructors would abort under its threads. Exit handlers run in
+/// reverse order, so this must follow RocksDB's start.
+fn exit_without_destructors() {
+    use std::ffi::{c_int, c_void};
+    unsafe extern "C" {
+        safe fn on_exit(handler: extern "C" fn(c_int, *mut c_void), argument: *mut c_void) -> c_int;
+    }
+    extern "C" fn exit(status: c_int, _: *mut c_void) {
+        server::machine::exit(status)
+    }
+    assert_eq!(on_exit(exit, std::ptr::null_mut()), 0);
 }
 
 /// As `postgres`.
