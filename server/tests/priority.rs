@@ -13,7 +13,7 @@ fn thread(dir: &Path) -> Option<(String, i32)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_the_threads_of_large_queries_are_nicer() {
+async fn large_queries_and_background_work_are_nicer() {
     let dir = tempfile::tempdir().unwrap();
     let server = support::start(support::options(dir.path())).await;
     let client = support::connect(&server).await;
@@ -24,6 +24,7 @@ async fn only_the_threads_of_large_queries_are_nicer() {
     let tasks = std::fs::read_dir("/proc/self/task").unwrap();
     let threads: Vec<_> = tasks.filter_map(|task| thread(&task.unwrap().path())).collect();
     assert!(threads.contains(&("analytics".to_owned(), (own + 10).min(19))), "{threads:?}");
+    assert!(threads.contains(&("cache-warmer".to_owned(), (own + 10).min(19))), "{threads:?}");
     assert!(threads.contains(&("query".to_owned(), own)), "{threads:?}");
     assert_eq!(thread(Path::new("/proc/self")).unwrap().1, own);
     drop(client);

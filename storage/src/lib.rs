@@ -11,8 +11,9 @@
 //! 6. `segment` is the file of a columnar copy; the engine notes which of its rows the write has changed.
 //!
 //! Every file access but RocksDB's own goes through `vfs`, which has a simulated twin that loses
-//! power, tears writes and runs out of space.
+//! power, tears writes and runs out of space. `cpu` has the priorities of background threads.
 
+pub mod cpu;
 pub mod engine;
 pub mod error;
 pub mod key;

@@ -2,6 +2,7 @@
 //! is not. Each step waits for room on the disk: garbage collection and backups cannot pass a transaction that is not resolved.
 
 use std::sync::Arc;
+use storage::cpu::Background;
 
 use storage::Ts;
 use storage::engine::{
@@ -35,7 +36,8 @@ pub(crate) fn finish_later(db: &Arc<TxnDb>, large: &Arc<Large>) {
 async fn finish(db: &Arc<TxnDb>, large: &Arc<Large>) -> Result<()> {
     // A barrier: proposals are applied in order, so behind this one the record is there, or never.
     let mut barrier = WriteBatch::new();
-    barrier.delete(Space::Intent, &spill_area::span(RANGE, large.id).lo);
+    // No transaction has this id. A tombstone among the spill areas would draw them into a compaction.
+    barrier.delete(Space::Data, &record::engine_key(RANGE, 0));
     send(db, &barrier).await?;
     match large.committed() {
         Some(ts) => resolve(db, large, ts).await,
@@ -85,7 +87,11 @@ async fn move_some(db: &Arc<TxnDb>, large: &Large, span: Span, ts: Ts) -> Result
     let (route, part) = db.backend.first_part(&span)?;
     let mut file = Files::new(db, Space::Data);
     let next = match fill(&mut file, db, large, &part, ts)? {
-        Some(next) => next,
+        Some(next) => {
+            // More than a file is left to do, and the job has its thread to itself.
+            Background::Steady.enter();
+            next
+        }
         None => part.hi,
     };
     if !file.load(route, None).await? {

@@ -5,6 +5,7 @@ use super::engine::STACK;
 use crate::{Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use std::time::Duration;
+use storage::cpu::Background;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
 
@@ -29,7 +30,7 @@ impl ThreadSet {
         builder.worker_threads(cores).max_blocking_threads(waiting + cores).thread_stack_size(STACK);
         match priority {
             Priority::Normal => builder.thread_name("query"),
-            Priority::Low => builder.thread_name("analytics").on_thread_start(lower_priority()),
+            Priority::Low => builder.thread_name("analytics").on_thread_start(|| Background::Spare.enter()),
         };
         let threads = builder.enable_time().build();
         let threads =
@@ -64,28 +65,4 @@ impl Drop for ThreadSet {
             threads.shutdown_background();
         }
     }
-}
-
-/// What a new thread calls to run below the one that calls this. Linux keeps a nice value for each thread.
-#[cfg(target_os = "linux")]
-fn lower_priority() -> impl Fn() + Send + Sync {
-    /// Leaves a thread a tenth of a CPU that a normal one wants too. With less, one that is interrupted inside the store's
-    /// short locks would keep commits waiting for long.
-    const NICER: libc::c_int = 10;
-    // SAFETY: takes and returns plain numbers, and cannot fail for the calling thread.
-    let low = unsafe { libc::getpriority(libc::PRIO_PROCESS, 0) } + NICER;
-    move || {
-        // SAFETY: takes plain numbers. One beyond the lowest priority means the lowest.
-        if unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, low) } != 0 {
-            let error = std::io::Error::last_os_error();
-            static WARNED: std::sync::Once = std::sync::Once::new();
-            WARNED.call_once(|| tracing::warn!(%error, "large queries run at the priority of transactions"));
-        }
-    }
-}
-
-/// Elsewhere a nice value is the whole process's.
-#[cfg(not(target_os = "linux"))]
-fn lower_priority() -> impl Fn() + Send + Sync {
-    || ()
 }

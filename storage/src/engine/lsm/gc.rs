@@ -7,6 +7,7 @@
 //! RocksDB calls the filter across a C boundary, so it must not panic: bytes it does not understand
 //! are kept.
 
+use crate::cpu::Background;
 use std::ffi::CStr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -51,6 +52,8 @@ impl CompactionFilterFactory for VersionFilterFactory {
     type Filter = VersionFilter;
 
     fn create(&mut self, _context: CompactionFilterContext) -> VersionFilter {
+        // This runs on the compaction's thread. RocksDB's own setting for that is nice 19, which starves it.
+        Background::Steady.enter();
         let safe_point = Ts(self.garbage.safe_point.load(Ordering::Relaxed));
         VersionFilter { safe_point, covered: None, gone: Collected::default(), garbage: self.garbage.clone() }
     }

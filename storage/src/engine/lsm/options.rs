@@ -44,16 +44,19 @@ impl LsmOptions {
 
     /// Options of the database and of its column families.
     pub(super) fn build(&self, garbage: &Arc<Garbage>) -> ColumnFamilyOptions {
+        // Spill areas are large and read once or twice. In the same cache they would push the rows out.
+        let capacity = self.cache_bytes - (self.cache_bytes / 16).min(32 * MIB);
         // An estimated charge of 0 lets the cache find out the size of its entries by itself.
-        let cache = Cache::new_hyper_clock_cache(self.cache_bytes, 0);
+        let cache = Cache::new_hyper_clock_cache(capacity, 0);
+        let of_intents = Cache::new_hyper_clock_cache(self.cache_bytes - capacity, 0);
         ColumnFamilyOptions {
             db: self.database(),
             data: self.data(&cache, garbage),
-            intent: self.intent(&cache),
-            staged_intent: staged_intent(&cache),
+            intent: self.intent(&of_intents),
+            staged_intent: staged_intent(&of_intents),
             meta: meta(&cache),
             delta: meta(&cache),
-            cache: BlockCache { cache, capacity: self.cache_bytes },
+            cache: BlockCache { cache, capacity },
         }
     }
 
@@ -85,8 +88,6 @@ impl LsmOptions {
         let memtable = (self.write_buffer_bytes / 4).clamp(64 * KIB, 128 * MIB);
         // A point read that misses the cache decompresses a whole block.
         let mut blocks = blocks(cache, 8 * KIB);
-        blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
-        blocks.set_partition_filters(true);
         // A ribbon filter would be a third smaller and take several times the CPU in each load and compaction.
         blocks.set_bloom_filter(FILTER_BITS, false);
         // One entry a user key instead of one a version.
@@ -154,6 +155,9 @@ pub(super) const LASTING_FILES: (&str, &str) = ("bottommost_file_compaction_dela
 pub(super) const WARM_WRITES: (&str, &str) =
     ("block_based_table_factory", "{prepopulate_block_cache=kFlushAndCompaction;}");
 
+/// The blocks of a deleted file leave the cache at once. The value is the one that RocksDB recommends.
+pub(super) const UNCACHE: (&str, &str) = ("uncache_aggressiveness", "300");
+
 /// These files hold spill areas. They are short-lived and read by cursors, so neither compression nor a filter would pay.
 fn staged_intent(cache: &Cache) -> Options {
     let mut options = Options::default();
@@ -176,6 +180,8 @@ fn blocks(cache: &Cache, block_size: usize) -> BlockBasedOptions {
     let mut blocks = BlockBasedOptions::default();
     blocks.set_block_cache(cache);
     blocks.set_block_size(block_size);
+    blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
+    blocks.set_partition_filters(true);
     blocks.set_cache_index_and_filter_blocks(true);
     blocks.set_pin_l0_filter_and_index_blocks_in_cache(true);
     blocks.set_pin_top_level_index_and_filter(true);

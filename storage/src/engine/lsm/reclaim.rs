@@ -55,7 +55,12 @@ impl Reclaimer {
             }
             return Ok(());
         }
-        self.drop_files(&removal)?;
+        if self.drop_files(&removal)? && space == Space::Intent {
+            // A file with the range tombstones of two spill areas would be compacted with all the live ones between them.
+            if let Err(error) = self.store.flush() {
+                tracing::debug!(%error, "a range tombstone waits for the next checkpoint");
+            }
+        }
         for span in self.due(space, span)? {
             self.store.compact(space, &span);
         }
@@ -89,11 +94,13 @@ impl Reclaimer {
         Ok(false)
     }
 
-    /// A span that has been written again since its removal is left to compactions.
-    fn drop_files(&self, Removal { space, span, .. }: &Removal) -> Result<()> {
+    /// A span that has been written again since its removal is left to compactions. Returns whether there were files to drop.
+    fn drop_files(&self, Removal { space, span, .. }: &Removal) -> Result<bool> {
         match self.store.inner_files(*space, span)? {
-            Some(keys) if !self.store.has_key_in(*space, &keys)? => self.store.drop_files(*space, &keys),
-            _ => Ok(()),
+            Some(keys) if !self.store.has_key_in(*space, &keys)? => {
+                self.store.drop_files(*space, &keys).map(|()| true)
+            }
+            _ => Ok(false),
         }
     }
 

@@ -14,7 +14,7 @@ use rocksdb::{
 
 use super::super::{ApplyState, RangeId, ReadMode, Space, Span};
 use super::gc::Garbage;
-use super::options::{LASTING_FILES, LsmOptions, WARM_WRITES};
+use super::options::{LASTING_FILES, LsmOptions, UNCACHE, WARM_WRITES};
 use super::warm::BlockCache;
 use crate::vfs::{self, RealVfs, Vfs};
 use crate::{Error, Result};
@@ -87,7 +87,7 @@ impl Store {
         let db = DB::open_cf_descriptors(&families.db, dir, descriptors);
         let db = db.map_err(|e| super::error(dir, "open", e))?;
         let store = Store { db, dir: dir.to_owned(), data, intent, cache: families.cache };
-        store.set(ColumnFamilyId::Data, &[LASTING_FILES, WARM_WRITES])?;
+        store.set(ColumnFamilyId::Data, &[LASTING_FILES, WARM_WRITES, UNCACHE])?;
         store.set(ColumnFamilyId::Intent, &[LASTING_FILES])?;
         Ok(store)
     }

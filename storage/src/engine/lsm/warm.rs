@@ -2,6 +2,7 @@
 //! then find them in memory. Files that RocksDB writes by itself need none of this, it caches their blocks
 //! while it writes them (see `options`).
 
+use crate::cpu::Background;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, channel};
@@ -41,6 +42,7 @@ impl Warmer {
         let stopped = Arc::new(AtomicBool::new(false));
         let seen = stopped.clone();
         let work = move || {
+            Background::Spare.enter();
             while let Ok(Some(span)) = spans.recv() {
                 warm(&store, &span, &seen);
             }
