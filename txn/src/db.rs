@@ -200,7 +200,7 @@ impl TxnDb {
 
     /// Reads the row of a key that a snapshot at `ts` sees, where it lies in memory: in the row cache (then
     /// `read` runs under a short lock), or in the engine. Never waits.
-    pub fn read_cached<R>(&self, key: &[u8], ts: Ts, mut read: impl FnMut(&Bytes) -> R) -> Lookup<R> {
+    pub fn read_cached<R>(&self, key: &[u8], ts: Ts, mut read: impl FnMut(&[u8]) -> R) -> Lookup<R> {
         let hash = key::hash(key);
         if self.participant.close_ts_for_key(hash, key, ts).is_some()
             || !self.is_closed(key, ts)
@@ -208,16 +208,15 @@ impl TxnDb {
         {
             return Lookup::Wait;
         }
-        let cached = self.participant.cache.look(hash, key, |newest| match &newest.row {
-            _ if newest.ts > ts || self.btree_gc.has_lost(key, ts) => None,
-            row => Some(row.as_ref().map(&mut read)),
+        let cached = self.participant.cache.look(hash, key, |written, version| {
+            (written <= ts && !self.btree_gc.has_lost(key, ts)).then(|| version.row.map(&mut read))
         });
         let found = match cached.flatten() {
             Some(row) => row,
             None => {
                 self.participant.metrics.cache_misses.add(1);
                 match self.read_engine(hash, key, ts, ReadMode::CacheOnly) {
-                    Ok(newest) => newest.row.as_ref().map(read),
+                    Ok(newest) => newest.row.as_deref().map(read),
                     // It would wait for the disk, or fails: `read` meets the same again.
                     Err(_) => return Lookup::Wait,
                 }
@@ -391,7 +390,7 @@ impl TxnDb {
         let snapshot = self.backend.snapshot();
         let read = |at| {
             let newest = match snapshot.get_le_ts(key, at, mode)? {
-                Some((ts, value)) => decode(ts, &value)?,
+                Some((ts, value)) => decode(ts, value)?,
                 None => Newest::NEVER,
             };
             large::newest(&unresolved, &snapshot, key, at, newest)

@@ -63,7 +63,7 @@ impl OrderedReads {
 
     fn here(&self) -> Result<Newest> {
         let (_, ts) = mvcc::split(self.iter.key())?;
-        decode(ts, &Value::copy_from_slice(self.iter.value()))
+        decode(ts, Value::copy_from_slice(self.iter.value()))
     }
 }
 
@@ -94,7 +94,7 @@ mod tests {
             let mut reads = OrderedReads::open(&snapshot, &span, Ts(ts)).unwrap();
             for n in (0..2100).step_by(step) {
                 let single = snapshot.get_le_ts(&key(n), Ts(ts), storage::engine::ReadMode::Block).unwrap();
-                let expected = single.map_or(Newest::NEVER, |(ts, value)| decode(ts, &value).unwrap());
+                let expected = single.map_or(Newest::NEVER, |(ts, value)| decode(ts, value).unwrap());
                 assert_eq!(reads.newest(&key(n)).unwrap(), expected, "key {n} at {ts}");
             }
         }

@@ -215,7 +215,7 @@ impl Undone {
             return Ok(Undone { key, before: Newest::NEVER });
         }
         let found = snapshot.get_le_ts(&key, ts.prev(), ReadMode::Block)?;
-        let found = found.map_or(Ok(Newest::NEVER), |(ts, value)| decode(ts, &value))?;
+        let found = found.map_or(Ok(Newest::NEVER), |(ts, value)| decode(ts, value))?;
         let before = large::newest(&unresolved, &snapshot, &key, ts.prev(), found)?;
         Ok(Undone { key, before })
     }

@@ -18,6 +18,7 @@ pub(crate) mod highwater;
 pub(crate) mod inflight;
 pub(crate) mod tombstones;
 
+use bytes::Buf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst, fence};
 
@@ -165,9 +166,10 @@ impl Participant {
                     if !mvcc::continues(value) {
                         broken.add(&self.breaks, key, ts);
                     }
-                    let publish = || match self.injected.has(Bug::StaleRows) {
-                        true => {}
-                        false => self.cache.publish(key, || version(ts, value), small),
+                    let publish = || match mvcc::read_version(value) {
+                        _ if self.injected.has(Bug::StaleRows) => {}
+                        Ok(version) => self.cache.publish(key, (ts, version), small),
+                        Err(_) => self.cache.invalidate(key),
                     };
                     match self.inflight.finish(key, ts, publish) {
                         Some(slot) if ended.iter().any(|known| Arc::ptr_eq(known, &slot)) => {}
@@ -215,7 +217,7 @@ impl Participant {
     ) {
         slot.unite();
         for (key, newest) in versions {
-            self.inflight.finish(key, ts, || self.cache.publish(key, || newest, true));
+            self.inflight.finish(key, ts, || self.cache.publish(key, newest.version(), true));
         }
     }
 
@@ -291,15 +293,14 @@ impl Noted {
     }
 }
 
-fn version(ts: Ts, value: &[u8]) -> Newest {
-    decode(ts, &storage::engine::Value::copy_from_slice(value)).unwrap_or(Newest::NEVER)
-}
-
-/// Reads the stored value of a version; the row shares its bytes.
-pub(crate) fn decode(ts: Ts, value: &storage::engine::Value) -> Result<Newest> {
-    let read = mvcc::read_version(value)?;
-    let row = read.row.map(|row| value.slice_ref(row));
-    Ok(Newest { ts, tag: read.tag, row })
+/// Reads the stored value of a version; the row takes over its bytes.
+pub(crate) fn decode(ts: Ts, mut value: storage::engine::Value) -> Result<Newest> {
+    let mvcc::Version { tag, row } = mvcc::read_version(&value)?;
+    let row = row.map(<[u8]>::len).map(|len| {
+        value.advance(value.len() - len);
+        value
+    });
+    Ok(Newest { ts, tag, row })
 }
 
 /// What the check of a read needs to know of a key.

@@ -230,7 +230,7 @@ impl Transaction {
     }
 
     /// As `TxnDb::read_cached`, with what the running statement sees of the transaction's own writes.
-    pub fn read_cached<R>(&self, key: &[u8], mut read: impl FnMut(&Bytes) -> R) -> Lookup<R> {
+    pub fn read_cached<R>(&self, key: &[u8], mut read: impl FnMut(&[u8]) -> R) -> Lookup<R> {
         let limit = self.statement.as_ref().map_or(Position(0), |statement| statement.limit);
         if limit > Position(0) {
             if let Some(write) = self.buffer.read().get(key, limit) {

@@ -112,20 +112,24 @@ impl ReadView {
 
     /// Never waits, costs a fraction of a microsecond: reads from own writes and the row cache.
     pub fn get_cached(&self, key: &[u8]) -> Result<Lookup> {
+        Ok(self.read_cached(key, Bytes::copy_from_slice))
+    }
+
+    /// As `get_cached`, without a copy: `read` may run under a short lock.
+    pub fn read_cached<R>(&self, key: &[u8], mut read: impl FnMut(&[u8]) -> R) -> Lookup<R> {
         if let Some(own) = self.overlay.as_ref().and_then(|overlay| overlay.get(key)) {
-            return Ok(own.map_or(Lookup::Absent, Lookup::Found));
+            return own.map_or(Lookup::Absent, |row| Lookup::Found(read(&row)));
         }
         if self.overlay.as_ref().is_some_and(|overlay| overlay.spilled(key)) {
-            return Ok(Lookup::Wait);
+            return Lookup::Wait;
         }
         self.record(key);
-        Ok(self.db.read_cached(key, self.ts, Bytes::clone))
+        self.db.read_cached(key, self.ts, read)
     }
 
     /// A hint that a read of this key would take no more than a lookup in the row cache.
     pub fn is_cached(&self, key: &[u8]) -> bool {
-        let is_visible =
-            || self.db.participant.cache.look(crate::key::hash(key), key, |newest| newest.ts <= self.ts);
+        let is_visible = || self.db.participant.cache.look(crate::key::hash(key), key, |ts, _| ts <= self.ts);
         self.reads.is_none() && !self.db.peers.is_spread() && is_visible() == Some(true)
     }
 

@@ -14,29 +14,27 @@
 //!    invalidates every entry of its spans, before it leaves its fence. Such an entry goes when it is next looked up
 //!    (`invalidations`).
 //!
-//! The budget is held by two generations of entries a shard: hits in the old one move to the young one,
-//! and when the young one has half of the shard's bytes the old one is dropped as a whole.
+//! Each `shard` keeps its own part of the budget.
 //!
 //! Locks: one short mutex a shard, and under it that of `invalidations`. Generation counters are atomics.
 
 mod invalidations;
+mod shard;
 
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 
 use parking_lot::Mutex;
-use rustc_hash::FxHashMap;
 use storage::Ts;
 use storage::engine::Span;
 use storage::engine::Value;
-use storage::mvcc::TxnTag;
+use storage::mvcc::{TxnTag, Version};
 
-use crate::key::{self, Key, Padded};
-use invalidations::{Epoch, Invalidations};
+use crate::key::{self, Padded};
+use invalidations::Invalidations;
+use shard::Shard;
 
 const SHARDS: usize = 256;
 const GENERATIONS: usize = 4096;
-/// Bytes that an entry costs beside its key and row: map slot, two handles, allocation headers.
-const ENTRY_OVERHEAD: usize = 168;
 
 /// The newest committed version of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,31 +48,22 @@ pub(crate) struct Newest {
 
 impl Newest {
     pub(crate) const NEVER: Newest = Newest { ts: Ts::ZERO, tag: TxnTag(0), row: None };
+
+    pub(crate) fn version(&self) -> (Ts, Version<'_>) {
+        (self.ts, Version { tag: self.tag, row: self.row.as_deref() })
+    }
 }
 
 /// Proves, when it is handed back with a fill, that the key did not change in between.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ticket(u64);
 
-struct Entry {
-    newest: Newest,
-    /// When it was last known to be valid.
-    epoch: Epoch,
-}
-
-#[derive(Default)]
-struct Shard {
-    young: FxHashMap<Key, Entry>,
-    old: FxHashMap<Key, Entry>,
-    young_bytes: usize,
-}
-
 pub(crate) struct RowCache {
     shards: Box<[Padded<Mutex<Shard>>]>,
     generations: Box<[AtomicU64]>,
     invalidations: Invalidations,
-    /// Bytes of one generation of one shard; 0 turns the cache off.
-    budget: AtomicUsize,
+    /// Bytes of one shard; 0 turns the cache off.
+    budget: usize,
 }
 
 impl RowCache {
@@ -83,39 +72,41 @@ impl RowCache {
             shards: key::shards(SHARDS),
             generations: (0..GENERATIONS).map(|_| AtomicU64::new(0)).collect(),
             invalidations: Invalidations::default(),
-            budget: AtomicUsize::new(bytes / SHARDS / 2),
+            budget: bytes / SHARDS,
         }
     }
 
     pub(crate) fn get(&self, hash: u64, key: &[u8]) -> Option<Newest> {
-        self.look(hash, key, Newest::clone)
+        self.look(hash, key, |ts, Version { tag, row }| Newest {
+            ts,
+            tag,
+            row: row.map(Value::copy_from_slice),
+        })
     }
 
     /// Looks at a key's entry in place, under the lock of its shard: keep it short.
-    pub(crate) fn look<R>(&self, hash: u64, key: &[u8], look: impl FnOnce(&Newest) -> R) -> Option<R> {
+    pub(crate) fn look<R>(
+        &self,
+        hash: u64,
+        key: &[u8],
+        look: impl FnOnce(Ts, Version<'_>) -> R,
+    ) -> Option<R> {
         let mut shard = self.shard(hash).lock();
-        let epoch = self.invalidations.epoch();
-        let (key, found) = match shard.young.get(key) {
-            Some(found) if found.epoch == epoch => return Some(look(&found.newest)),
-            Some(_) => shard.remove(key)?,
-            None => shard.old.remove_entry(key)?,
-        };
-        if self.invalidations.has_hit(&key, found.epoch) {
-            return None;
+        let (epoch, entry) = (self.invalidations.epoch(), shard.touch(hash, key)?);
+        if entry.epoch != epoch {
+            if self.invalidations.has_hit(key, entry.epoch) {
+                shard.remove(hash, key);
+                return None;
+            }
+            entry.epoch = epoch;
         }
-        let result = look(&found.newest);
-        self.insert(&mut shard, key, Entry { epoch, ..found });
-        Some(result)
+        let (ts, version) = entry.version();
+        Some(look(ts, version))
     }
 
-    /// About what all entries take: an old generation counts as if nothing had left it.
+    /// About what all entries take.
     pub(crate) fn bytes(&self) -> usize {
-        let budget = self.budget.load(SeqCst);
-        let of = |Padded(shard): &Padded<Mutex<Shard>>| {
-            let shard = shard.lock();
-            shard.young_bytes + if shard.old.is_empty() { 0 } else { budget }
-        };
-        self.shards.iter().map(of).sum()
+        self.shards.iter().map(|Padded(shard)| shard.lock().bytes()).sum()
     }
 
     pub(crate) fn ticket(&self, hash: u64) -> Ticket {
@@ -128,32 +119,34 @@ impl RowCache {
         // Before the generation, which `forget` advances first.
         let epoch = self.invalidations.epoch();
         // Under the shard's lock: a publication advances the generation before it takes this lock.
-        if self.generation(hash).load(SeqCst) == ticket.0 && !shard.holds(key) {
-            self.insert(&mut shard, Key::copy_from_slice(key), Entry { newest: newest.clone(), epoch });
+        if self.generation(hash).load(SeqCst) == ticket.0 && shard.touch(hash, key).is_none() {
+            shard.insert(hash, key, newest.version(), epoch, self.budget);
         }
     }
 
     /// The newest version of a key has been applied by a commit of the in-flight map.
-    pub(crate) fn publish(&self, key: &[u8], newest: impl FnOnce() -> Newest, add: bool) {
+    pub(crate) fn publish(&self, key: &[u8], newest: (Ts, Version<'_>), add: bool) {
         let hash = key::hash(key);
         self.generation(hash).fetch_add(1, SeqCst);
         let mut shard = self.shard(hash).lock();
-        let known = shard.remove(key);
-        if add || known.is_some() {
-            let entry = Entry { newest: newest(), epoch: self.invalidations.epoch() };
-            debug_assert!(known.as_ref().is_none_or(|(_, was)| {
-                was.newest.ts <= entry.newest.ts || self.invalidations.has_hit(key, was.epoch)
-            }));
-            let key = known.map_or_else(|| Key::copy_from_slice(key), |(key, _)| key);
-            self.insert(&mut shard, key, entry);
+        let epoch = self.invalidations.epoch();
+        if let Some(known) = shard.touch(hash, key) {
+            debug_assert!(known.version().0 <= newest.0 || self.invalidations.has_hit(key, known.epoch));
+            if known.overwrite(newest, epoch) {
+                return;
+            }
+            shard.remove(hash, key);
+        } else if !add {
+            return;
         }
+        shard.insert(hash, key, newest, epoch, self.budget);
     }
 
     /// A version of the key has been applied that need not be the newest one: forget the key.
     pub(crate) fn invalidate(&self, key: &[u8]) {
         let hash = key::hash(key);
         self.generation(hash).fetch_add(1, SeqCst);
-        self.shard(hash).lock().remove(key);
+        self.shard(hash).lock().remove(hash, key);
     }
 
     /// Forgets every key of the spans. Its cost does not depend on the size of the cache.
@@ -162,19 +155,6 @@ impl RowCache {
             generation.fetch_add(1, SeqCst);
         }
         self.invalidations.add(spans);
-    }
-
-    fn insert(&self, shard: &mut Shard, key: Key, entry: Entry) {
-        let budget = self.budget.load(SeqCst);
-        if budget == 0 {
-            return;
-        }
-        shard.young_bytes += cost(&key, &entry);
-        shard.young.insert(key, entry);
-        if shard.young_bytes > budget {
-            shard.old = std::mem::take(&mut shard.young);
-            shard.young_bytes = 0;
-        }
     }
 
     fn shard(&self, hash: u64) -> &Mutex<Shard> {
@@ -186,27 +166,10 @@ impl RowCache {
     }
 }
 
-impl Shard {
-    fn holds(&self, key: &[u8]) -> bool {
-        self.young.contains_key(key) || self.old.contains_key(key)
-    }
-
-    fn remove(&mut self, key: &[u8]) -> Option<(Key, Entry)> {
-        if let Some((key, entry)) = self.young.remove_entry(key) {
-            self.young_bytes -= cost(&key, &entry);
-            return Some((key, entry));
-        }
-        self.old.remove_entry(key)
-    }
-}
-
-fn cost(key: &Key, entry: &Entry) -> usize {
-    ENTRY_OVERHEAD + key.len() + entry.newest.row.as_ref().map_or(0, |row| row.len())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Key;
 
     fn version(ts: u64) -> Newest {
         Newest { ts: Ts(ts), tag: TxnTag(ts), row: Some(Value::from(ts.to_string())) }
@@ -221,7 +184,7 @@ mod tests {
         let cache = RowCache::new(1 << 20);
         let (k, h) = (key(1), key::hash(&key(1)));
         let ticket = cache.ticket(h);
-        cache.publish(&k, || version(7), true);
+        cache.publish(&k, version(7).version(), true);
         cache.invalidate(&k);
         cache.fill(h, &k, ticket, &version(5));
         assert_eq!(cache.get(h, &k), None, "the fill's snapshot is older than the publication");
@@ -237,9 +200,9 @@ mod tests {
     fn forgetting_a_span_spares_other_keys_and_later_versions() {
         let cache = RowCache::new(1 << 20);
         let found = |n| cache.get(key::hash(&key(n)), &key(n)).map(|newest| newest.ts.0);
-        (0..5).for_each(|n| cache.publish(&key(n), || version(1), true));
+        (0..5).for_each(|n| cache.publish(&key(n), version(1).version(), true));
         cache.forget(&[Span { lo: key(1).to_vec(), hi: key(4).to_vec() }]);
-        cache.publish(&key(2), || version(2), true);
+        cache.publish(&key(2), version(2).version(), true);
         cache.forget(&[Span { lo: key(9).to_vec(), hi: vec![] }]);
         for _ in 0..2 {
             assert_eq!([0, 1, 2, 3, 4].map(found), [Some(1), None, Some(2), None, Some(1)]);
@@ -250,10 +213,10 @@ mod tests {
     fn a_publication_replaces_and_a_large_one_only_refreshes() {
         let cache = RowCache::new(1 << 20);
         let (k, h) = (key(1), key::hash(&key(1)));
-        cache.publish(&k, || version(3), false);
+        cache.publish(&k, version(3).version(), false);
         assert_eq!(cache.get(h, &k), None);
-        cache.publish(&k, || version(4), true);
-        cache.publish(&k, || version(5), false);
+        cache.publish(&k, version(4).version(), true);
+        cache.publish(&k, version(5).version(), false);
         assert_eq!(cache.get(h, &k), Some(version(5)));
     }
 
@@ -261,26 +224,18 @@ mod tests {
     fn bytes_stay_within_the_budget_and_hot_keys_stay() {
         let cache = RowCache::new(1 << 20);
         let (hot, h) = (key(u32::MAX), key::hash(&key(u32::MAX)));
-        cache.publish(&hot, || version(1), true);
+        cache.publish(&hot, version(1).version(), true);
         for n in 0..50_000 {
-            cache.publish(&key(n), || version(2), true);
+            cache.publish(&key(n), version(2).version(), true);
             assert!(cache.get(h, &hot).is_some());
         }
-        let bytes: usize = cache
-            .shards
-            .iter()
-            .map(|shard| {
-                let shard = shard.0.lock();
-                shard.young.iter().chain(&shard.old).map(|(key, entry)| cost(key, entry)).sum::<usize>()
-            })
-            .sum();
-        assert!(bytes <= (1 << 20) + SHARDS * 512, "{bytes}");
+        assert!((900 << 10..=1 << 20).contains(&cache.bytes()), "{}", cache.bytes());
     }
 
     #[test]
     fn without_a_budget_nothing_is_cached() {
         let cache = RowCache::new(0);
-        cache.publish(&key(1), || version(1), true);
+        cache.publish(&key(1), version(1).version(), true);
         assert_eq!(cache.get(key::hash(&key(1)), &key(1)), None);
     }
 }

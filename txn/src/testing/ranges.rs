@@ -105,7 +105,7 @@ fn parts_are_seen_together_and_readers_wait_for_the_last_one() {
     let before = db.snapshot_ts();
     node.apply_next();
     let now = db.snapshot_ts();
-    assert_eq!(db.read_cached(b"a", now, |row| row.clone()), Lookup::Wait);
+    assert_eq!(db.read_cached(b"a", now, <[u8]>::to_vec), Lookup::Wait);
     assert_eq!(block_on(db.view(before).get(b"a")).unwrap(), Some("old".into()));
     assert!((&mut commit).now_or_never().is_none());
     node.hold(false);

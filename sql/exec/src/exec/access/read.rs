@@ -380,7 +380,9 @@ async fn fill_by_keys(
     out: &mut KvBlock,
 ) -> Result<bool> {
     for key in keys.by_ref().take(rows) {
-        if let Some(row) = view.get(&key).await.map_err(txn_error)? {
+        if view.read_cached(&key, |row| out.push(&key, row)) == Lookup::Wait
+            && let Some(row) = view.get(&key).await.map_err(txn_error)?
+        {
             out.push(&key, &row);
         }
         if out.bytes() >= BLOCK_BYTES {

@@ -17,7 +17,6 @@ use crate::shared::peers::SessionJobs;
 use crate::shared::pending_rows::Published;
 use crate::shared::{JobRecord, RunningXid, XidStatus};
 use crate::{Oid, Result, SqlError, SqlState};
-use bytes::Bytes;
 use cluster::proto::follower::Snapshot;
 use smallvec::SmallVec;
 use std::sync::Arc;
@@ -260,7 +259,7 @@ impl TxnHandle {
     }
 
     /// Reads a row by its key, as `view` shows it, in memory: never waits, and makes no view.
-    pub fn read_cached<R>(&mut self, node: &SqlNode, key: &[u8], read: impl FnMut(&Bytes) -> R) -> Lookup<R> {
+    pub fn read_cached<R>(&mut self, node: &SqlNode, key: &[u8], read: impl FnMut(&[u8]) -> R) -> Lookup<R> {
         if self.options.isolation.keeps_snapshot() {
             self.open(node);
         }

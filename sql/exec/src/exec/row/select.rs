@@ -109,7 +109,7 @@ pub fn run_now(
         Err(error) => return Some(Err(error)),
     };
     let mut values = vec![Datum::Null; read.codec.width()];
-    let decode = |row: &Bytes| read.codec.decode(&key, row, &read.wanted, &mut values);
+    let decode = |row: &[u8]| read.codec.decode(&key, row, &read.wanted, &mut values);
     let found = cx.txn.read_cached(cx.node, &key, decode);
     if !matches!(found, Lookup::Wait) {
         read.codec.count_lookup(cx.info, matches!(found, Lookup::Found(_)));

@@ -115,7 +115,11 @@ pub(super) fn cached_keys(
             return Ok(None);
         }
     }
-    integers.filter_map(|integer| key_of(integer).transpose()).collect::<Result<_>>().map(Some)
+    let mut keys = Vec::with_capacity(integers.clone().count());
+    for integer in integers {
+        keys.extend(key_of(integer)?);
+    }
+    Ok(Some(keys))
 }
 
 /// Where a range ends.
