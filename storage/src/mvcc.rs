@@ -40,10 +40,10 @@ pub fn push_suffix(key: &mut Vec<u8>, ts: Ts) {
 /// Splits an engine key of the data space into user key and timestamp.
 #[inline]
 pub fn split(key: &[u8]) -> Result<(&[u8], Ts)> {
-    let at = key.len().checked_sub(SUFFIX).ok_or(Error::Malformed { what: "versioned key" })?;
-    let (user, suffix) = key.split_at(at);
-    let suffix: [u8; SUFFIX] = suffix.try_into().expect("split at the suffix length");
-    Ok((user, Ts(!u64::from_be_bytes(suffix))))
+    match key.split_last_chunk::<SUFFIX>() {
+        Some((user, suffix)) => Ok((user, Ts(!u64::from_be_bytes(*suffix)))),
+        None => Err(Error::Malformed { what: "versioned key" }),
+    }
 }
 
 /// The engine keys of a version and of all older ones of its user key.
@@ -98,9 +98,9 @@ fn split_moved(value: &[u8]) -> Result<(&[u8], &[u8])> {
 /// Reads the value of a version.
 #[inline]
 pub fn read_version(value: &[u8]) -> Result<Version<'_>> {
-    let malformed = Error::Malformed { what: "version" };
+    const MALFORMED: Error = Error::Malformed { what: "version" };
     if value.len() < HEADER {
-        return Err(malformed);
+        return Err(MALFORMED);
     }
     let tag = TxnTag(u64::from_le_bytes(value[1..HEADER].try_into().expect("eight bytes")));
     match value[0] {
@@ -108,7 +108,7 @@ pub fn read_version(value: &[u8]) -> Result<Version<'_>> {
         DELETE if value.len() == HEADER => Ok(Version { tag, row: None }),
         MOVED_PUT => Ok(Version { tag, row: Some(split_moved(value)?.1) }),
         MOVED_DELETE if split_moved(value)?.1.is_empty() => Ok(Version { tag, row: None }),
-        _ => Err(malformed),
+        _ => Err(MALFORMED),
     }
 }
 

@@ -23,6 +23,8 @@ pub(crate) struct Cursor {
     here: bool,
     /// Versions above the timestamp have been passed.
     newer: bool,
+    /// Forward only: it has reached the span's lower bound.
+    has_entered: bool,
     key: Vec<u8>,
     key_ts: Ts,
     /// Backward only: forward the value is read in place.
@@ -50,6 +52,7 @@ impl Cursor {
             valid: false,
             here: false,
             newer: false,
+            has_entered: false,
             key: Vec::new(),
             key_ts: Ts::ZERO,
             value: Vec::new(),
@@ -96,7 +99,7 @@ impl Cursor {
             Direction::Forward => bound.clone_into(&mut self.span.lo),
             Direction::Reverse => bound.clone_into(&mut self.span.hi),
         }
-        (self.valid, self.newer) = (false, false);
+        (self.valid, self.newer, self.has_entered) = (false, false, false);
         if self.span.contains(&self.span.lo) {
             self.start(None)?;
         }
@@ -138,10 +141,12 @@ impl Cursor {
         let mut steps = 0;
         while self.valid {
             let (user, ts) = split(self.iter.key())?;
-            if !self.span.hi.is_empty() && user >= &self.span.hi[..] {
+            // Any other end is exact in the engine: see `engine_span`.
+            if self.span.hi.last() == Some(&0) && user >= &self.span.hi[..] {
                 return Ok(false);
             }
-            if user < &self.span.lo[..] {
+            self.has_entered = self.has_entered || user >= &self.span.lo[..];
+            if !self.has_entered {
                 // The span begins just behind this key.
                 self.key.clear();
                 self.key.extend_from_slice(user);

@@ -65,6 +65,8 @@ struct OwnWrites {
     page: VecDeque<(Key, Option<Bytes>)>,
     last: Option<Key>,
     done: bool,
+    /// All that is left of them lies in the open spill areas.
+    is_drained: bool,
     /// Generation of the buffer when the spill areas were opened.
     generation: u64,
 }
@@ -90,6 +92,7 @@ impl Scan {
             page: VecDeque::new(),
             last: None,
             done: false,
+            is_drained: false,
             generation: 0,
         });
         let core = Core {
@@ -206,7 +209,14 @@ impl Core {
         }
         self.open(mode)?;
         while !self.at_end && out.len() < rows && out.bytes() < max_bytes {
-            self.at_end = !self.step(out)?;
+            if self.spill_areas.is_empty() && self.own.as_ref().is_none_or(|own| own.is_drained) {
+                let (merged, read) = (out.len(), self.read_base(rows, max_bytes, out));
+                if let Some(last) = out.len().checked_sub(1).filter(|last| *last >= merged) {
+                    remember(&mut self.last, out.key(last));
+                }
+                return read;
+            }
+            self.at_end = !self.merge_step(out)?;
         }
         Ok(())
     }
@@ -254,27 +264,29 @@ impl Core {
         Ok(())
     }
 
-    /// Delivers or skips one key; `false` at the end.
-    fn step(&mut self, out: &mut KvBlock) -> Result<bool> {
-        if self.own.is_some() || !self.spill_areas.is_empty() {
-            return self.merge_step(out);
-        }
+    /// Fills the block when only the engine's data space has rows left.
+    fn read_base(&mut self, rows: usize, max_bytes: usize, out: &mut KvBlock) -> Result<()> {
         let base = self.base.as_mut().expect("opened before the first step");
-        base.settle()?;
-        let Some((key, _, row)) = base.current()? else { return Ok(false) };
-        if let Some(row) = row {
-            out.push(key, row);
+        while !self.at_end && out.len() < rows && out.bytes() < max_bytes {
+            base.settle()?;
+            match base.current()? {
+                Some((key, _, Some(row))) => out.push(key, row),
+                Some(_) => {}
+                None => self.at_end = true,
+            }
+            base.pass();
         }
-        remember(&mut self.last, key);
-        base.pass();
-        Ok(true)
+        Ok(())
     }
 
     /// One key of several sources. What wins: the buffer, the transaction's spill area, then the newest of the committed
     /// versions.
     fn merge_step(&mut self, out: &mut KvBlock) -> Result<bool> {
-        if self.own.as_ref().is_some_and(|own| own.page.is_empty() && own.moved()) {
-            self.reopen()?;
+        if let Some(own) = self.own.as_mut().filter(|own| own.page.is_empty() && !own.is_drained) {
+            match own.moved() {
+                true => self.reopen()?,
+                false => own.is_drained = own.done,
+            }
         }
         self.base.as_mut().expect("opened before the first step").settle()?;
         if !self.find_next_key() {

@@ -222,7 +222,7 @@ impl<'a> KeyReader<'a> {
     }
 
     fn array<const N: usize>(&mut self) -> Result<[u8; N]> {
-        let (bytes, rest) = self.rest.split_first_chunk::<N>().ok_or(MALFORMED)?;
+        let Some((bytes, rest)) = self.rest.split_first_chunk::<N>() else { return Err(MALFORMED) };
         self.rest = rest;
         Ok(*bytes)
     }

@@ -3,12 +3,16 @@
 use super::{HAS_NULL, HEADER, Layout, PhysKind, WIDE};
 use crate::{Error, Result};
 
-const MALFORMED: Error = Error::Malformed { what: "row" };
+/// A function, because dropping an unused error costs a call.
+#[cold]
+fn malformed() -> Error {
+    Error::Malformed { what: "row" }
+}
 
 /// The layout a row was written with: look it up, then make a `RowReader`.
 #[inline]
 pub fn layout_id(row: &[u8]) -> Result<u16> {
-    row.first_chunk().map(|b| u16::from_le_bytes(*b)).ok_or(MALFORMED)
+    row.first_chunk().map(|b| u16::from_le_bytes(*b)).ok_or_else(malformed)
 }
 
 /// What a row holds for a column.
@@ -52,14 +56,14 @@ impl<'a> RowReader<'a> {
     /// Fails unless `row` is a whole row of `layout`.
     #[inline]
     pub fn new(layout: &'a Layout, row: &'a [u8]) -> Result<RowReader<'a>> {
-        RowReader::parse(layout, row).ok_or(MALFORMED)
+        RowReader::parse(layout, row).ok_or_else(malformed)
     }
 
     #[inline]
     fn parse(layout: &'a Layout, row: &'a [u8]) -> Option<RowReader<'a>> {
         let (header, rest) = row.split_first_chunk::<HEADER>()?;
         let flags = header[2];
-        if layout_id(header).ok()? != layout.id() || flags & !(HAS_NULL | WIDE) != 0 {
+        if header[..2] != layout.id().to_le_bytes() || flags & !(HAS_NULL | WIDE) != 0 {
             return None;
         }
         let bitmap = if flags & HAS_NULL == 0 { 0 } else { layout.bitmap_bytes() };

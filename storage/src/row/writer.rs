@@ -129,13 +129,17 @@ impl<'l> RowWriter<'l> {
     }
 
     fn push_variable(&self, wide: bool, out: &mut Vec<u8>) {
-        let mut total = 0;
+        let (mut total, mut is_in_order) = (0, true);
         for (start, end) in &self.variable {
+            is_in_order &= *start == total || start == end;
             total += end - start;
             match wide {
                 true => out.extend_from_slice(&(total as u32).to_le_bytes()),
                 false => out.extend_from_slice(&(total as u16).to_le_bytes()),
             }
+        }
+        if is_in_order {
+            return out.extend_from_slice(&self.arena[..total]);
         }
         for &(start, end) in &self.variable {
             out.extend_from_slice(&self.arena[start..end]);

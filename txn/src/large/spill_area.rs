@@ -278,8 +278,9 @@ impl Search {
 }
 
 fn split(key: &[u8], skip: usize) -> Result<(&[u8], Position)> {
-    let malformed = Error::Malformed { what: "key of a spilled write" };
-    let end = key.len().checked_sub(POSITION).filter(|end| *end >= skip).ok_or(malformed)?;
+    let Some(end) = key.len().checked_sub(POSITION).filter(|end| *end >= skip) else {
+        return Err(Error::Malformed { what: "key of a spilled write" });
+    };
     let at = u64::from_be_bytes(key[end..].try_into().expect("eight bytes"));
     Ok((&key[skip..end], Position(!at)))
 }

@@ -55,12 +55,16 @@ impl LsmIter {
         LsmIter { cursor: Some(cursor), span: span.clone(), lease: Some(lease) }
     }
 
-    /// Moves the cursor; whether it lands on a key of the span.
-    fn step(&mut self, go: impl FnOnce(&mut Cursor, &Span)) -> Result<bool> {
+    /// Moves the cursor; whether it lands on a key of the span. It can only leave by the end that `is_inside` checks.
+    fn step(
+        &mut self,
+        is_inside: impl FnOnce(&Span, &[u8]) -> bool,
+        go: impl FnOnce(&mut Cursor, &Span),
+    ) -> Result<bool> {
         let cursor = self.cursor.as_mut().expect("it is there until the drop");
         go(cursor, &self.span);
         if let Some((key, _)) = cursor.iter.item() {
-            return Ok(self.lease.is_none() || self.span.contains(key));
+            return Ok(self.lease.is_none() || is_inside(&self.span, key));
         }
         let status = cursor.iter.get().status().map_err(|e| cursor.iter.store().error("read", e));
         if status.is_err() {
@@ -75,14 +79,14 @@ impl Iter for LsmIter {
         if is_empty(&self.span) {
             return Ok(false);
         }
-        self.step(|cursor, span| cursor.iter.seek(key.max(&span.lo[..])))
+        self.step(Span::contains, |cursor, span| cursor.iter.seek(key.max(&span.lo[..])))
     }
 
     fn seek_lt(&mut self, key: &[u8]) -> Result<bool> {
         if is_empty(&self.span) {
             return Ok(false);
         }
-        self.step(|cursor, span| {
+        self.step(Span::contains, |cursor, span| {
             let key = if span.hi.is_empty() { key } else { key.min(&span.hi[..]) };
             cursor.iter.seek_for_prev(key);
             if cursor.iter.get().key() == Some(key) {
@@ -92,11 +96,11 @@ impl Iter for LsmIter {
     }
 
     fn next(&mut self) -> Result<bool> {
-        self.step(|cursor, _| cursor.iter.next())
+        self.step(|span, key| key < &span.hi[..], |cursor, _| cursor.iter.next())
     }
 
     fn prev(&mut self) -> Result<bool> {
-        self.step(|cursor, _| cursor.iter.prev())
+        self.step(|span, key| key >= &span.lo[..], |cursor, _| cursor.iter.prev())
     }
 
     #[inline]
