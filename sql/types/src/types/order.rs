@@ -130,7 +130,9 @@ fn compare_text(ty: Oid, a: &str, b: &str) -> Ordering {
 
 /// A bpchar without its padding.
 pub fn trim_blanks(text: &str) -> &str {
-    text.trim_end_matches(' ')
+    let padding =
+        text.as_bytes().as_rchunks::<8>().1.iter().rev().take_while(|word| **word == [b' '; 8]).count();
+    text[..text.len() - 8 * padding].trim_end_matches(' ')
 }
 
 /// Elements first, then their number, dimensions and bounds.

@@ -106,8 +106,11 @@ impl Search<'_, '_> {
     }
 
     fn targets(&self, query: &NestedQuery, row: &Row) -> Result<Row> {
-        let eval = self.over(row);
-        query.targets.iter().map(|(target, _)| target.eval(&eval, &[])).collect()
+        let (eval, mut targets) = (self.over(row), Vec::with_capacity(query.targets.len()));
+        for (target, _) in &query.targets {
+            targets.push(target.eval(&eval, &[])?);
+        }
+        Ok(targets)
     }
 
     /// The next joined rows that need not be compared with later ones.
@@ -199,13 +202,15 @@ impl Search<'_, '_> {
 
     /// Of rows with the same values of `keys` the first.
     fn each_once(&self, keys: &[(Compiled, Oid)], rows: Vec<Row>) -> Result<Vec<Row>> {
-        let (mut seen, mut selected) = (FxHashSet::default(), Vec::with_capacity(rows.len()));
+        let mut seen = FxHashSet::with_capacity_and_hasher(rows.len(), Default::default());
+        let (mut selected, mut key) = (Vec::with_capacity(rows.len()), vec![]);
         for row in rows {
-            let (eval, mut key) = (self.over(&row), vec![]);
+            let eval = self.over(&row);
+            key.clear();
             for (value, ty) in keys {
                 row_key(&[(*ty, &value.eval(&eval, &[])?)], &mut key)?;
             }
-            if seen.insert(key) {
+            if seen.insert(key.clone()) {
                 selected.push(row);
             }
         }
@@ -213,8 +218,14 @@ impl Search<'_, '_> {
     }
 
     fn sorted(&self, keys: &[(Compiled, CallOrder)], rows: Vec<Row>) -> Result<Vec<Row>> {
-        let keyed = rows.into_iter().map(|row| Ok((self.keys(keys, &row)?, row)));
-        let (mut keyed, order) = (keyed.collect::<Result<Vec<_>>>()?, orders(keys));
+        let mut values = Vec::with_capacity(rows.len() * keys.len());
+        for row in &rows {
+            for (key, _) in keys {
+                values.push(key.eval(&self.over(row), &[])?);
+            }
+        }
+        let of_row = |(at, row): (usize, Row)| (&values[at * keys.len()..][..keys.len()], row);
+        let (mut keyed, order) = (Vec::from_iter(rows.into_iter().enumerate().map(of_row)), orders(keys));
         keyed.sort_by(|(a, _), (b, _)| compare_keys(&order, a, b));
         Ok(keyed.into_iter().map(|(_, row)| row).collect())
     }

@@ -29,7 +29,7 @@ struct Level<'p> {
     probe: Option<Probe<'p>>,
 }
 
-/// One row that is being joined. The item's places in it are those of the last candidate.
+/// One row that is being joined. Each candidate overwrites the item's places in it.
 struct Probe<'p> {
     row: Row,
     scan: Scan<'p>,
@@ -131,7 +131,7 @@ impl Search<'_, '_> {
             probe.has_matched = true;
             let row = match step.first_match || probe.scan.is_at_end() {
                 true => level.probe.take().map_or_else(Vec::new, |probe| probe.row),
-                false => probe.row.clone(),
+                false => take_item(&step.table, &mut probe.row),
             };
             self.emit(step, row, out)?;
         }
@@ -191,6 +191,15 @@ impl Search<'_, '_> {
         }
         Ok(passed)
     }
+}
+
+/// A copy of a row. The item's own columns are moved, since its next row replaces them.
+fn take_item(table: &NestedTable, row: &mut Row) -> Row {
+    let own = table.at..table.at + table.width();
+    let value = |(at, value): (usize, &mut Datum)| {
+        if own.contains(&at) { std::mem::replace(value, Datum::Null) } else { value.clone() }
+    };
+    row.iter_mut().enumerate().map(value).collect()
 }
 
 /// Gives a row the columns of an item.
