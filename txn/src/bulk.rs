@@ -13,6 +13,7 @@ mod sort;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
+use storage::cpu;
 
 use storage::engine::Space;
 use tokio::task::JoinHandle;
@@ -44,6 +45,8 @@ const FEW_INDEXES: usize = 32;
 /// Writes that are worth a file. Indexes with fewer share one: a run may be of a thousand partitions.
 const FILE_WRITES: usize = 16_384;
 
+/// In writes. Those of a sorted run lie all over its arena.
+const PREFETCH_DISTANCE: usize = 12;
 /// Represents "any key may be written".
 const NOT_UNIQUE: u32 = u32::MAX;
 
@@ -131,7 +134,12 @@ impl Run {
 
     /// The writes of one index.
     pub fn index(&self, index: usize) -> impl DoubleEndedIterator<Item = RunWrite<'_>> + Clone {
-        self.entries[index].iter().map(|entry| {
+        let entries = &self.entries[index];
+        entries.iter().enumerate().map(move |(at, entry)| {
+            if let Some(soon) = entries.get(at + PREFETCH_DISTANCE) {
+                cpu::prefetch(&self.arena[soon.at as usize..]);
+                cpu::prefetch(&self.arena[soon.at as usize + soon.key as usize..]);
+            }
             let (key, rest) = self.arena[entry.at as usize..].split_at(entry.key as usize);
             RunWrite {
                 key,

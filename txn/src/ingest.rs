@@ -8,6 +8,7 @@
 //! could remove that tombstone, and exports, which would miss them.
 
 use std::sync::Arc;
+use storage::Ts;
 
 use cluster::Route;
 use storage::engine::{Engine as _, Sorted, Space, Span};
@@ -59,11 +60,11 @@ impl Ingest {
             || !self.view.db().backend.loads_files() && run.bytes() > LOGGED_BYTES
     }
 
-    /// Whether the index that `span` is of has had no commit since the snapshot. `false` says nothing.
-    pub async fn is_unchanged(&self, span: &Span) -> Result<bool> {
+    /// Whether the index that `span` is of has had no commit after a timestamp. `false` says nothing.
+    pub async fn is_unchanged(&self, span: &Span, since: Ts) -> Result<bool> {
         let db = self.view.db();
         db.close_span(span, db.backend.next_ts()?, None).await?;
-        Ok(db.stamp(&db.participant.changes, span, self.view.ts()).is_some())
+        Ok(db.stamp(&db.participant.changes, span, since).is_some())
     }
 
     /// Writes the files of a run, which is sorted and holds no key twice.

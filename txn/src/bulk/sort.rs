@@ -5,12 +5,14 @@
 const FEW: usize = 24;
 /// After so many rounds, the remaining ties are too.
 const MAX_ROUNDS: usize = 8;
+/// Items that are worth a thread.
+const THREAD_ITEMS: usize = 50_000;
 
-pub(super) fn by_bytes<'k, T: Copy>(items: &mut [T], key: &impl Fn(&T) -> &'k [u8]) {
+pub(super) fn by_bytes<'k, T: Copy + Send>(items: &mut [T], key: &impl Fn(&T) -> &'k [u8]) {
     refine(items, key, MAX_ROUNDS);
 }
 
-fn refine<'k, T: Copy>(items: &mut [T], key: &impl Fn(&T) -> &'k [u8], rounds: usize) {
+fn refine<'k, T: Copy + Send>(items: &mut [T], key: &impl Fn(&T) -> &'k [u8], rounds: usize) {
     if items.len() < FEW || rounds == 0 {
         return items.sort_by_key(key);
     }
@@ -20,7 +22,7 @@ fn refine<'k, T: Copy>(items: &mut [T], key: &impl Fn(&T) -> &'k [u8], rounds: u
     }
     let common = items.iter().map(key).reduce(common_prefix).map_or(0, <[u8]>::len);
     let mut abbreviated = Vec::from_iter(items.iter().map(|item| (first_word(&key(item)[common..]), *item)));
-    abbreviated.sort_by_key(|(word, _)| *word);
+    by_word(&mut abbreviated);
     items.iter_mut().zip(&abbreviated).for_each(|(item, (_, sorted))| *item = *sorted);
     let ties = Vec::from_iter(abbreviated.chunk_by(|a, b| a.0 == b.0).map(<[_]>::len));
     drop(abbreviated);
@@ -29,6 +31,23 @@ fn refine<'k, T: Copy>(items: &mut [T], key: &impl Fn(&T) -> &'k [u8], rounds: u
         refine(&mut items[start..start + count], key, rounds - 1);
         start += count;
     }
+}
+
+fn by_word<T: Send>(items: &mut [(u64, T)]) {
+    let sort = |items: &mut [(u64, T)]| items.sort_by_key(|(word, _)| *word);
+    let threads = storage::cpu::load_threads().min(items.len() / THREAD_ITEMS);
+    if threads > 1 {
+        let parts = items.chunks_mut(items.len().div_ceil(threads));
+        std::thread::scope(|scope| {
+            for part in parts {
+                // A part that gets no thread is sorted below.
+                let _ =
+                    std::thread::Builder::new().name("sort".into()).spawn_scoped(scope, move || sort(part));
+            }
+        });
+    }
+    // The standard library's sort finds the sorted parts, and only merges them.
+    sort(items);
 }
 
 fn common_prefix<'k>(a: &'k [u8], b: &'k [u8]) -> &'k [u8] {
@@ -55,7 +74,7 @@ mod tests {
                     (0..random.random_range(0..4 * seed + 2)).map(|_| u8::from(random.random_bool(0.03))),
                 )
             };
-            let keys = Vec::from_iter((0..2000).map(key));
+            let keys = Vec::from_iter((0..if seed == 5 { 3 * super::THREAD_ITEMS } else { 2000 }).map(key));
             let mut sorted = Vec::from_iter(0..keys.len());
             let mut expected = sorted.clone();
             super::by_bytes(&mut sorted, &|at| &keys[*at][..]);

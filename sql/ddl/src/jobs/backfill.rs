@@ -10,6 +10,7 @@
 //! An index takes the much faster `bulk` path where it can.
 
 mod bulk;
+mod key_filter;
 
 pub(super) use bulk::Bulk;
 

@@ -1,9 +1,10 @@
-//! Backfills an index in sorted runs (`txn::Ingest`). One run is sorted and written while the next is read.
+//! Backfills an index in sorted runs (`txn::Ingest`). One run is written while the next is read and sorted.
 //!
 //! Writers would not see a run's unique keys before it is stored. So a run with such keys is stored only if the table has not
 //! changed since its snapshot, and under a lock that keeps it so. Otherwise transactions take over for some blocks.
 
 use super::super::build::{begin, table_of};
+use super::key_filter::KeyFilter;
 use super::{BLOCK, Filler, Step};
 use crate::cancel::CancelToken;
 use crate::exec::access::TableReader;
@@ -15,6 +16,7 @@ use crate::types::Datum;
 use crate::{Result, SqlError, txn_error};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use storage::Ts;
 use txn::{Ingest, Run, RunWrite, TableMode, TxnDb, Uncancellable, WaitPolicy};
 
 /// After a run that could not be stored, they start small and grow by this factor.
@@ -32,6 +34,13 @@ pub(in crate::jobs) struct Bulk {
     ahead: Option<Batch>,
     backoff: u32,
     has_failed: bool,
+    known: Option<KnownKeys>,
+}
+
+/// All keys of a unique index that was empty at `since`. It holds while only runs add to it: while its table does not change.
+struct KnownKeys {
+    filter: KeyFilter,
+    since: Ts,
 }
 
 /// The entries of consecutive rows.
@@ -61,16 +70,23 @@ impl Bulk {
             let max_rows = if self.has_failed { BLOCK as u64 } else { u64::MAX };
             self.ahead = filler.read(db, record.clone(), max_rows).await?;
         }
-        let Some(Batch { ingest, run, rows, record, step }) = self.ahead.take() else { return Ok(None) };
+        let Some(Batch { ingest, run, rows, record, step }) = self.ahead.take() else {
+            self.known = None;
+            return Ok(None);
+        };
+        if step == Step::More && record.rows == rows {
+            self.known = filler.no_keys(db, &ingest).await?;
+        }
         let next = async {
             match step {
                 Step::More => filler.read(db, record.clone(), rows * GROWTH).await,
                 Step::Last => Ok(None),
             }
         };
-        let (is_stored, next) = tokio::join!(filler.store(ingest, run, &record, cancel), next);
+        let (is_stored, next) =
+            tokio::join!(filler.store(ingest, run, &record, &mut self.known, cancel), next);
         if !is_stored? {
-            (self.backoff, self.has_failed) = (BACKOFF_BLOCKS, true);
+            (self.backoff, self.has_failed, self.known) = (BACKOFF_BLOCKS, true, None);
             return Ok(None);
         }
         self.ahead = next?;
@@ -113,26 +129,55 @@ impl Filler<'_> {
             }
         };
         record.rows += rows;
+        drop(reader);
+        let run = off_thread(move || {
+            run.sort();
+            run
+        })
+        .await?;
         Ok(Some(Batch { ingest, run, rows, record, step }))
+    }
+
+    fn is_unique(&self) -> bool {
+        self.built.iter().any(|index| index.unique)
+    }
+
+    /// `None`: the index is not unique, or not empty.
+    async fn no_keys(&self, db: &TxnDb, ingest: &Ingest) -> Result<Option<KnownKeys>> {
+        for index in &self.built {
+            if !self.is_unique()
+                || TableReader::over(ingest.view().clone(), index.span(), 1).refill(self.codec).await?
+            {
+                return Ok(None);
+            }
+        }
+        Ok(Some(KnownKeys { filter: KeyFilter::new(db.run_bytes() / 2), since: ingest.view().ts() }))
     }
 
     /// Whether all entries of the run are stored.
     async fn store(
         &self,
         ingest: Ingest,
-        mut run: Run,
+        run: Run,
         record: &JobRecord,
+        known: &mut Option<KnownKeys>,
         cancel: &CancelToken,
     ) -> Result<bool> {
-        let (view, runtime) = (ingest.view().clone(), tokio::runtime::Handle::current());
-        let checked = tokio::task::spawn_blocking(move || {
-            run.sort();
-            let taken = runtime.block_on(first_taken(&view, &run, run.indexes().end, u64::MAX));
+        if let Some(KnownKeys { since, .. }) = known
+            && !ingest.is_unchanged(&self.codec.span(), *since).await.map_err(txn_error)?
+        {
+            *known = None;
+        }
+        let (view, runtime, mut keys) =
+            (ingest.view().clone(), tokio::runtime::Handle::current(), known.take());
+        let checked = off_thread(move || {
+            let may_exist = |key: &[u8]| keys.as_mut().is_none_or(|keys| keys.filter.test_and_add(key));
+            let taken = runtime.block_on(first_taken(&view, &run, u64::MAX, may_exist));
             let taken = taken.map(|taken| taken.map(|write| (write.key.to_vec(), write.row.to_vec())));
-            (run, taken)
+            (run, taken, keys)
         });
-        let (run, taken) =
-            checked.await.map_err(|error| SqlError::internal(format!("a sort ended early: {error}")))?;
+        let (run, taken, keys) = checked.await?;
+        *known = keys;
         if let Some((key, own)) = taken? {
             // A writer, or an interrupted run, may have stored the row's own entry.
             let stored = ingest.view().get(&key).await.map_err(txn_error)?;
@@ -143,12 +188,12 @@ impl Filler<'_> {
         }
         let ingest = ingest.stage(run).await.map_err(txn_error)?;
         let mut lock = begin(self.locks);
-        if self.built.iter().any(|index| index.unique) {
+        if self.is_unique() {
             match lock.lock_table(table_of(record), TableMode::Share, WaitPolicy::NoWait).await {
                 Err(txn::Error::LockNotAvailable { .. }) => return Ok(false),
                 locked => locked.map_err(txn_error)?,
             }
-            if !ingest.is_unchanged(&self.codec.span()).await.map_err(txn_error)? {
+            if !ingest.is_unchanged(&self.codec.span(), ingest.view().ts()).await.map_err(txn_error)? {
                 return Ok(false);
             }
         }
@@ -159,4 +204,9 @@ impl Filler<'_> {
         };
         Uncancellable::new(load).await.map_err(txn_error)
     }
+}
+
+async fn off_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|error| SqlError::internal(format!("a step of an index build ended early: {error}")))
 }

@@ -69,8 +69,7 @@ impl BulkRows {
         }
     }
 
-    /// Takes a complete row, its stored columns being set, and encodes its keys. Of `values` only those count that keys are
-    /// made of. Row numbers ascend; the lowest one is named in errors.
+    /// As `gather_encoded`, for a row whose stored columns are set.
     pub fn gather(
         &mut self,
         eval: &EvalContext<'_>,
@@ -79,13 +78,29 @@ impl BulkRows {
         row_id: i64,
         mark: u64,
     ) -> Result<()> {
+        let mut encoded = std::mem::take(&mut self.row);
+        encoded.clear();
+        row.finish(&mut encoded)?;
+        self.gather_encoded(eval, values, &encoded, row_id, mark)?;
+        self.row = encoded;
+        Ok(())
+    }
+
+    /// Takes a complete row and encodes its keys. Of `values` only those count that keys are made of. Row numbers ascend; the
+    /// lowest one is named in errors.
+    pub fn gather_encoded(
+        &mut self,
+        eval: &EvalContext<'_>,
+        values: &[Datum],
+        row: &[u8],
+        row_id: i64,
+        mark: u64,
+    ) -> Result<()> {
         let Loaded { codec, number, foreign_keys, references, key } = &mut self.tables[self.last];
         *key = codec.row_key_in(std::mem::take(key), values, row_id)?;
         let key = &*key;
-        self.row.clear();
-        row.finish(&mut self.row)?;
         let unique = (!codec.has_row_id()).then_some(codec.table.primary_key.0);
-        self.load.push(*number, RunWrite { key, row: &self.row, unique, mark });
+        self.load.push(*number, RunWrite { key, row, unique, mark });
         for (at, index) in codec.indexes.iter().enumerate() {
             for entry in index.entries(values, codec.key_suffix(key), eval)? {
                 let unique = entry.exclusive.then_some(index.oid.0);
@@ -148,7 +163,7 @@ impl BulkRows {
         self.load.sort().await.map_err(txn_error)?;
         self.load.bulk_lock(cx.txn.open(cx.node), last, cx.info.lock_timeout()).await.map_err(txn_error)?;
         let view = cx.txn.fresh_view(cx.node).await?;
-        let taken = first_taken(&view, self.load.run(), self.load.run().indexes().end, upto).await?;
+        let taken = first_taken(&view, self.load.run(), upto, |_| true).await?;
         Ok(taken.map(|write| {
             let index = Oid(write.unique.unwrap_or_default());
             let is_deferred = |of: &IndexCodec| {
@@ -213,14 +228,15 @@ impl BulkRows {
 }
 
 /// Of a sorted run the write with the lowest row number, up to `upto`, whose key came before, or is in the view.
+/// `may_exist` sees each key, and can save its lookup.
 pub async fn first_taken<'r>(
     view: &ReadView,
     run: &'r Run,
-    indexes: usize,
     upto: u64,
+    mut may_exist: impl FnMut(&[u8]) -> bool,
 ) -> Result<Option<RunWrite<'r>>> {
     let mut first: Option<RunWrite<'_>> = None;
-    for index in 0..indexes {
+    for index in run.indexes() {
         let writes = run.index(index).filter(|write| write.unique.is_some() && write.mark <= upto);
         let Some(last) = writes.clone().next_back() else { continue };
         // Just behind the last key.
@@ -228,8 +244,8 @@ pub async fn first_taken<'r>(
         let mut before: Option<&[u8]> = None;
         for write in writes {
             // The sort is stable: of two equal keys the second one came later.
-            let taken =
-                before.replace(write.key) == Some(write.key) || existing.find(write.key).await?.is_some();
+            let taken = before.replace(write.key) == Some(write.key)
+                || may_exist(write.key) && existing.find(write.key).await?.is_some();
             if taken && first.is_none_or(|first| write.mark < first.mark) {
                 first = Some(write);
             }
