@@ -75,3 +75,55 @@ async fn included_columns_get_their_values() {
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+/// Lines 1 to 60,000 of `t (id, note, price)`, with some replaced.
+async fn copy_many(client: &Client, replaced: &[(u32, &str)]) -> Result<u64, Error> {
+    let line = |n: u32| match replaced.iter().find(|(at, _)| *at == n) {
+        Some((_, line)) => format!("{line}\n"),
+        None if n.is_multiple_of(7) => format!("{n}\ta\\t{n}\t\\N\n"),
+        None => format!("{n}\ta\\t{n}\t{n}.5\n"),
+    };
+    let mut sink = pin!(client.copy_in("copy t (id, note, price) from stdin").await?);
+    for chunk in String::from_iter((1..=60_000).map(line)).as_bytes().chunks(70_001) {
+        sink.send(std::io::Cursor::new(chunk.to_vec())).await?;
+    }
+    sink.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_that_is_parsed_in_parallel_keeps_its_order_and_reports_its_first_error() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    // The parsers encode all of a row, a part of it, or nothing.
+    let tables = [
+        "(n serial primary key, id int unique, note text not null, price numeric)",
+        "(price numeric, id int primary key, note text not null, n serial)",
+        "(id int primary key, note text not null, price numeric, n int generated always as (id) stored)",
+    ];
+    let faults: [(&[(u32, &str)], &str, &str); 5] = [
+        (&[(30_000, "x\ta\t1"), (30_001, "0\ta"), (38_000, "y\ta\t1")], "22P02", "line 30000, column id"),
+        (&[(30_000, "0\t\\N\t1"), (30_001, "x\ta\t1")], "23502", "line 30000:"),
+        (&[(30_000, "0\ta\tx"), (30_001, "0\ta\r\t1")], "22P02", "line 30000, column price"),
+        (&[(30_000, "5\ta\t1"), (32_000, "x\ta\t1")], "23505", "line 30000"),
+        (&[(60_000, "0\ta")], "22P04", "line 60000:"),
+    ];
+    for table in tables {
+        client.batch_execute(&format!("drop table if exists t; create table t {table}")).await.unwrap();
+        assert_eq!(copy_many(&client, &[(59_001, "\\.")]).await.unwrap(), 59_000);
+        let right = "select count(*) from t where n = id and note = E'a\\t' || id
+            and price is not distinct from case when id % 7 > 0 then id + 0.5 end";
+        assert_eq!(client.query_one(right, &[]).await.unwrap().get::<_, i64>(0), 59_000, "{table}");
+        client.batch_execute("truncate t").await.unwrap();
+        for (lines, code, place) in faults {
+            let error = copy_many(&client, lines).await.unwrap_err();
+            let error = error.as_db_error().unwrap();
+            assert!(
+                error.code().code() == code && error.where_().unwrap().contains(place),
+                "{table}: {error:?}"
+            );
+        }
+    }
+    drop(client);
+    server.shutdown().await.unwrap();
+}

@@ -6,9 +6,9 @@
 //!    and their one format code.
 //! 2. In: `CopyIn::new(plan)`, `begin` before CopyInResponse goes out, `push` for every CopyData,
 //!    `finish` at CopyDone. CopyFail: fail the statement with `CopyIn::failed` and drop it.
-//!    - `charset` converts the stream to UTF-8, `lines` cuts it into lines, `fields` a line into fields, `value` reads a
-//!      field, or `stored` writes it straight into the stored row;
-//!      `binary` does all three for the binary format;
+//!    - `text` has `charset` convert the stream to UTF-8, `lines` cut it into lines and `fields` a line into fields; `value` reads a
+//!      field, or `stored` writes it straight into the stored row. A long input is parsed in `parallel`;
+//!    - `binary` does the same for the binary format;
 //!    - `insert` passes rows through the table's checks and puts them into the transaction in bulk.
 //! 3. Out: `CopyOut::new(plan)`, then `next` until `CopyStep::Done`. Every call appends whole
 //!    messages to a `CopyRows`: PostgreSQL sends one CopyData a row. `encode` and `binary` write them.
@@ -28,8 +28,10 @@ mod insert;
 mod lines;
 mod options;
 mod output;
+mod parallel;
 mod plan;
 mod stored;
+mod text;
 mod value;
 
 pub use input::CopyIn;

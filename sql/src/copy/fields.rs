@@ -130,9 +130,21 @@ impl Fields {
     }
 }
 
-/// The position of the first delimiter or special byte, else the line's end. Fields are short: a plain loop beats a search that
-/// has to be set up.
-fn end_of_plain(line: &[u8], start: usize, delimiter: u8, special: u8) -> usize {
+/// The position of the first delimiter or special byte, else the line's end. Fields are short: comparing eight bytes at a time
+/// beats a search that has to be set up.
+fn end_of_plain(line: &[u8], mut start: usize, delimiter: u8, special: u8) -> usize {
+    const ONES: u64 = u64::MAX / 0xFF;
+    while let Some(word) = line[start..].first_chunk().copied().map(u64::from_le_bytes) {
+        // The lowest bit that is set lies in the first byte that matches.
+        let matches = |byte: u8| {
+            let difference = word ^ (ONES * u64::from(byte));
+            difference.wrapping_sub(ONES) & !difference & (ONES << 7)
+        };
+        match matches(delimiter) | matches(special) {
+            0 => start += size_of::<u64>(),
+            found => return start + found.trailing_zeros() as usize / 8,
+        }
+    }
     let plain = line[start..].iter().position(|b| *b == delimiter || *b == special);
     plain.map_or(line.len(), |bytes| start + bytes)
 }

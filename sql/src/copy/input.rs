@@ -1,36 +1,63 @@
 //! COPY FROM: chunks of input become rows of the table.
 
 use super::binary::Tuples;
-use super::charset::Converter;
-use super::context::{at_column, at_line, at_text, at_value};
-use super::fields::{Fields, text_of};
+use super::context::{at_column, at_line};
+use super::fields::Fields;
 use super::insert::{BulkInsert, Read, modify_of};
-use super::lines::{Lines, bad};
-use super::options::{Format, TextFormat};
-use super::plan::{CopyColumn, CopyDirection, CopyPlan};
-use super::stored::Stored;
-use super::value;
+use super::options::Format;
+use super::parallel::Parsers;
+use super::plan::{CopyDirection, CopyPlan};
+use super::text::{Line, Target, TextReader};
 use crate::exec::access::ExecContext;
 use crate::exec::write::constraint;
-use crate::expr::CallContext;
-use crate::expr::EvalContext;
-use crate::syntax::CopyHeader;
+use crate::expr::{CallContext, EvalContext};
 use crate::table::RowEncoder;
 use crate::types::{Datum, Io};
 use crate::{Result, SqlError, SqlState};
-use std::ops::Range;
 use std::sync::Arc;
+
+/// A shorter COPY is parsed on its own thread, line by line.
+const PARALLEL_FROM_LINE: u64 = 10_000;
 
 /// A running COPY FROM. It holds no borrow of the session; dropped, it leaves what it wrote to its
 /// transaction, which has to be rolled back.
 pub struct CopyIn {
     plan: Arc<CopyPlan>,
     reader: FormatReader,
+    parsers: Option<Parsers>,
+    rows: Rows,
+    begun: bool,
+}
+
+enum FormatReader {
+    Text(TextReader),
+    Binary(Tuples),
+}
+
+/// The receiving end of the rows.
+struct Rows {
     /// Values of the current row, one slot per copied column.
     input: Vec<Datum>,
+    fields: Fields,
     insert: BulkInsert,
-    begun: bool,
-    rows: u64,
+    count: u64,
+}
+
+/// The work on one chunk of input.
+struct Pass<'p> {
+    plan: &'p CopyPlan,
+    io: Io<'p>,
+    eval: EvalContext<'p>,
+    row: RowEncoder<'p>,
+    rows: &'p mut Rows,
+}
+
+/// What follows the input so far.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Input {
+    Open,
+    Invalid,
+    Ended,
 }
 
 impl CopyIn {
@@ -40,17 +67,11 @@ impl CopyIn {
         }
         let reader = match &plan.format {
             Format::Binary => FormatReader::Binary(Tuples::default()),
-            Format::Text(format) => FormatReader::Text(TextReader {
-                converter: Converter::of(plan.encoding),
-                lines: Lines::new(format.csv),
-                fields: Fields::default(),
-                header: format.header != CopyHeader::No,
-                line: 0..0,
-            }),
+            Format::Text(format) => FormatReader::Text(TextReader::new(&plan, format)),
         };
-        let input = vec![Datum::Null; plan.columns.len()];
-        let insert = BulkInsert::new(plan.clone())?;
-        Ok(CopyIn { reader, input, insert, begun: false, rows: 0, plan })
+        let (input, insert) = (vec![Datum::Null; plan.columns.len()], BulkInsert::new(plan.clone())?);
+        let rows = Rows { input, fields: Fields::default(), insert, count: 0 };
+        Ok(CopyIn { reader, parsers: None, rows, begun: false, plan })
     }
 
     /// Rejects a read-only transaction and holds the table's schema. To be called before data is requested from the client;
@@ -74,7 +95,7 @@ impl CopyIn {
             FormatReader::Binary(tuples) => tuples.feed(data),
         }
         // The lines before an invalid character come first.
-        self.run(cx, Input::Open).await?;
+        self.run(cx, if converted.is_ok() { Input::Open } else { Input::Invalid }).await?;
         self.check_conversion(converted)
     }
 
@@ -91,15 +112,19 @@ impl CopyIn {
     /// The client has sent everything: the number of rows that are in the table now.
     pub async fn finish(mut self, cx: &mut ExecContext<'_>) -> Result<u64> {
         self.begin(cx).await?;
-        if let FormatReader::Text(TextReader { converter: Some(converter), .. }) = &self.reader {
-            self.check_conversion(converter.finish())?;
+        if let FormatReader::Text(TextReader { converter: Some(converter), .. }) = &self.reader
+            && let Err(error) = converter.finish()
+        {
+            self.run(cx, Input::Invalid).await?;
+            self.check_conversion(Err(error))?;
         }
         match &mut self.reader {
             FormatReader::Text(text) => text.lines.complete(),
             FormatReader::Binary(tuples) => tuples.complete(),
         }
         self.run(cx, Input::Ended).await?;
-        Ok(self.rows)
+        self.rows.insert.finish(cx).await?;
+        Ok(self.rows.count)
     }
 
     /// The error of a client that gave up (CopyFail).
@@ -111,250 +136,108 @@ impl CopyIn {
         at_line(copy_failed(message), &self.plan.table, line)
     }
 
-    /// Takes the next row; `false`: more data is needed, or there is no more.
-    async fn next(
-        &mut self,
-        cx: &mut ExecContext<'_>,
-        plan: &CopyPlan,
-        io: &Io<'_>,
-        eval: &EvalContext<'_>,
-        row: &mut RowEncoder<'_>,
-    ) -> Result<bool> {
-        let mut target = Target { input: &mut self.input, stored: &self.insert.stored, row };
-        let Some(read) = self.reader.next_row(plan, io, &mut target)? else { return Ok(false) };
-        let (line, bytes) = (self.reader.line(), self.reader.row_bytes());
-        let mut added = self.insert.add(cx, eval, (read, &mut self.input, row), line, bytes).await;
-        let lacks = |e: &SqlError| e.code() == SqlState::NOT_NULL_VIOLATION;
-        if read != Read::Values && added.as_ref().is_err_and(lacks) {
-            // The error shows all values of the row.
-            self.reader.read_values(plan, io, &mut Target { input: &mut self.input, stored: &[], row })?;
-            added = self.insert.add(cx, eval, (Read::Values, &mut self.input, row), line, bytes).await;
-        }
-        self.rows += u64::from(added.map_err(|e| self.reader.at_row(e, &plan.table))?);
-        Ok(true)
-    }
-
     async fn run(&mut self, cx: &mut ExecContext<'_>, state: Input) -> Result<()> {
-        let plan = self.plan.clone();
-        let info = cx.info;
+        let (plan, info, modify) = (&self.plan, cx.info, modify_of(&self.plan)?);
         let call = CallContext::new(info, &plan.plan.catalog);
-        let io = call.io();
-        let eval = EvalContext { call, params: &[] };
-        let mut row = modify_of(&plan)?.codec.encoder()?;
-        loop {
-            match self.next(cx, &plan, &io, &eval, &mut row).await {
-                Ok(true) => {}
-                Ok(false) => break,
-                Err(error) => return Err(self.insert.or_duplicate(cx, error).await),
+        let (eval, row) = (EvalContext { call, params: &[] }, modify.codec.encoder()?);
+        let mut pass = Pass { plan, io: call.io(), eval, row, rows: &mut self.rows };
+        let text = match &mut self.reader {
+            FormatReader::Text(text) => text,
+            FormatReader::Binary(tuples) => return pass.binary(cx, tuples).await,
+        };
+        // Triggers take far longer than parsing, and may change its settings.
+        let is_parallel = storage::cpu::load_threads() > 1 && !modify.takes_rows_singly();
+        let cut = loop {
+            match text.next_line(plan) {
+                Ok(Some(line)) if is_parallel && line.number >= PARALLEL_FROM_LINE => {
+                    let parsers = self
+                        .parsers
+                        .get_or_insert_with(|| Parsers::new(plan, info, &pass.rows.insert.stored));
+                    parsers.push(line);
+                    while parsers.are_busy() {
+                        pass.next_batch(cx, parsers).await?;
+                    }
+                }
+                Ok(Some(line)) => pass.line(cx, line).await?,
+                end => break end.map(drop),
             }
-            self.insert.write_if_full(cx).await?;
+        };
+        if let Some(parsers) = self.parsers.as_mut().filter(|_| cut.is_err() || state != Input::Open) {
+            while pass.next_batch(cx, parsers).await? {}
         }
-        match state {
-            Input::Open => Ok(()),
-            Input::Ended => self.insert.finish(cx).await,
-        }
+        pass.check(cx, cut).await
     }
 }
 
-/// Whether more input may come.
-#[derive(Clone, Copy)]
-enum Input {
-    Open,
-    Ended,
+impl Pass<'_> {
+    async fn binary(&mut self, cx: &mut ExecContext<'_>, tuples: &mut Tuples) -> Result<()> {
+        loop {
+            let more = binary_row(tuples, self.plan, &self.io, &mut self.rows.input);
+            if !self.check(cx, more).await? {
+                return Ok(());
+            }
+            let Rows { input, insert, .. } = &mut *self.rows;
+            // PostgreSQL does not count the bytes of binary rows.
+            let added =
+                insert.add(cx, &self.eval, (Read::Values, input, &mut self.row), tuples.line(), 0).await;
+            self.count(cx, added.map_err(|e| at_line(e, &self.plan.table, tuples.line()))).await?;
+        }
+    }
+
+    async fn line(&mut self, cx: &mut ExecContext<'_>, line: Line<'_>) -> Result<()> {
+        let Rows { input, fields, insert, .. } = &mut *self.rows;
+        let read = line.read(
+            fields,
+            self.plan,
+            &self.io,
+            &mut Target { input, stored: &insert.stored, row: &mut self.row },
+        );
+        let read = self.check(cx, read).await?;
+        self.add(cx, line, read).await
+    }
+
+    /// Adds the rows of the oldest batch; `false`: there is none.
+    async fn next_batch(&mut self, cx: &mut ExecContext<'_>, parsers: &mut Parsers) -> Result<bool> {
+        let Some((lines, mut parsed)) = parsers.next().await? else { return Ok(false) };
+        for line in lines.iter() {
+            match parsed.take_row(&mut self.rows.input, &mut self.row)? {
+                Some(read) => self.add(cx, line, read).await?,
+                None => Box::pin(self.line(cx, line)).await?,
+            }
+        }
+        Ok(true)
+    }
+
+    async fn add(&mut self, cx: &mut ExecContext<'_>, line: Line<'_>, read: Read<'_>) -> Result<()> {
+        let (Rows { input, fields, insert, .. }, row) = (&mut *self.rows, &mut self.row);
+        let mut added = insert.add(cx, &self.eval, (read, input, row), line.number, line.bytes.len()).await;
+        if added.as_ref().is_err_and(|e| e.code() == SqlState::NOT_NULL_VIOLATION) && read != Read::Values {
+            // The error shows all values of the row.
+            line.read(fields, self.plan, &self.io, &mut Target { input, stored: &[], row })?;
+            added =
+                insert.add(cx, &self.eval, (Read::Values, input, row), line.number, line.bytes.len()).await;
+        }
+        self.count(cx, added.map_err(|e| line.blame(e, self.plan))).await
+    }
+
+    async fn count(&mut self, cx: &mut ExecContext<'_>, added: Result<bool>) -> Result<()> {
+        let added = self.check(cx, added).await?;
+        self.rows.count += u64::from(added);
+        self.rows.insert.write_if_full(cx).await
+    }
+
+    /// An error of the input gives way to a duplicate before it.
+    async fn check<T>(&mut self, cx: &mut ExecContext<'_>, outcome: Result<T>) -> Result<T> {
+        match outcome {
+            Ok(value) => Ok(value),
+            Err(error) => Err(Box::pin(self.rows.insert.or_duplicate(cx, error)).await),
+        }
+    }
 }
 
 /// 57014 for CopyFail with the client's message.
 fn copy_failed(message: &str) -> SqlError {
     SqlError::new(SqlState::QUERY_CANCELED, format!("COPY from stdin failed: {message}"))
-}
-
-/// Where the fields of a row go.
-struct Target<'t, 'c> {
-    /// Values, one slot per copied column.
-    input: &'t mut [Datum],
-    /// Columns that go into `row` instead.
-    stored: &'t [Option<Stored>],
-    row: &'t mut RowEncoder<'c>,
-}
-
-enum FormatReader {
-    Text(TextReader),
-    Binary(Tuples),
-}
-
-struct TextReader {
-    converter: Option<Converter>,
-    lines: Lines,
-    fields: Fields,
-    /// The header line is still to come.
-    header: bool,
-    /// The line of the current row.
-    line: Range<usize>,
-}
-
-impl FormatReader {
-    /// Reads the next row; `None`: more data is needed, or there is no more.
-    fn next_row(
-        &mut self,
-        plan: &CopyPlan,
-        io: &Io<'_>,
-        target: &mut Target<'_, '_>,
-    ) -> Result<Option<Read>> {
-        match (self, &plan.format) {
-            (FormatReader::Text(text), Format::Text(format)) => text.next_row(plan, format, io, target),
-            (FormatReader::Binary(tuples), _) => {
-                Ok(binary_row(tuples, plan, io, target.input)?.then_some(Read::Values))
-            }
-            (FormatReader::Text(_), Format::Binary) => {
-                Err(SqlError::internal("COPY reader of another format"))
-            }
-        }
-    }
-
-    /// Reads the current row once more.
-    fn read_values(&self, plan: &CopyPlan, io: &Io<'_>, target: &mut Target<'_, '_>) -> Result<()> {
-        let (FormatReader::Text(text), Format::Text(format)) = (self, &plan.format) else { return Ok(()) };
-        let (line, number) = (text_of(text.lines.bytes(text.line.clone()))?, text.lines.line());
-        Cut { fields: &text.fields, line, number, format }.read(plan, io, target).map(drop)
-    }
-
-    fn line(&self) -> u64 {
-        match self {
-            FormatReader::Text(text) => text.lines.line(),
-            FormatReader::Binary(tuples) => tuples.line(),
-        }
-    }
-
-    /// Length of the row's input; PostgreSQL does not count binary rows.
-    fn row_bytes(&self) -> usize {
-        match self {
-            FormatReader::Text(text) => text.line.len(),
-            FormatReader::Binary(_) => 0,
-        }
-    }
-
-    /// An error of the row as a whole.
-    fn at_row(&self, error: SqlError, table: &str) -> SqlError {
-        match self {
-            FormatReader::Text(text) => {
-                at_text(error, table, text.lines.line(), text.lines.bytes(text.line.clone()))
-            }
-            FormatReader::Binary(tuples) => at_line(error, table, tuples.line()),
-        }
-    }
-}
-
-impl TextReader {
-    /// Takes a chunk up to the first character that cannot be converted.
-    fn feed(&mut self, data: &[u8]) -> Result<()> {
-        let Some(converter) = &mut self.converter else {
-            self.lines.feed(data);
-            return Ok(());
-        };
-        let (text, outcome) = converter.convert(data);
-        self.lines.feed(text.as_bytes());
-        outcome
-    }
-
-    fn next_row(
-        &mut self,
-        plan: &CopyPlan,
-        format: &TextFormat,
-        io: &Io<'_>,
-        target: &mut Target<'_, '_>,
-    ) -> Result<Option<Read>> {
-        let table = &plan.table;
-        loop {
-            let range = self.lines.next_line().map_err(|e| at_line(e, table, self.lines.line()))?;
-            let Some(range) = range else { return Ok(None) };
-            let number = self.lines.line();
-            let bytes = self.lines.bytes(range.clone());
-            let line = text_of(bytes).map_err(|e| at_line(e, table, number))?;
-            let of_line = |e: SqlError| at_text(e, table, number, bytes);
-            if std::mem::take(&mut self.header) {
-                if format.header == CopyHeader::Match {
-                    self.fields.cut(line, format).map_err(of_line)?;
-                    match_header(&self.fields, line, plan, format).map_err(of_line)?;
-                }
-                continue;
-            }
-            if plan.columns.is_empty() {
-                let extra = || of_line(bad("extra data after last expected column"));
-                return if line.is_empty() { Ok(Some(Read::Values)) } else { Err(extra()) };
-            }
-            self.fields.cut(line, format).map_err(of_line)?;
-            let cut = Cut { fields: &self.fields, line, number, format };
-            let read = cut.read(plan, io, target)?;
-            self.line = range;
-            return Ok(Some(read));
-        }
-    }
-}
-
-/// A line that has been cut.
-struct Cut<'l> {
-    fields: &'l Fields,
-    line: &'l str,
-    number: u64,
-    format: &'l TextFormat,
-}
-
-impl Cut<'_> {
-    fn read(&self, plan: &CopyPlan, io: &Io<'_>, target: &mut Target<'_, '_>) -> Result<Read> {
-        let table = &plan.table;
-        let of_line = |message: String| at_text(bad(message), table, self.number, self.line.as_bytes());
-        if self.fields.len() > plan.columns.len() {
-            return Err(of_line("extra data after last expected column".into()));
-        }
-        let mut read = Read::Stored;
-        for (i, column) in plan.columns.iter().enumerate() {
-            if i >= self.fields.len() {
-                return Err(of_line(format!("missing data for column \"{}\"", column.name)));
-            }
-            let at_value = |e, text: &str| at_value(e, table, self.number, &column.name, text.as_bytes());
-            match (self.text(i, column), target.stored.get(i).copied().flatten()) {
-                (None, Some(stored)) if stored.not_null => read = Read::Lacking,
-                (None, Some(_)) => {}
-                (None, None) => target.input[i] = Datum::Null,
-                (Some(text), Some(stored)) => {
-                    stored.write(target.row, io, column.ty, text).map_err(|e| at_value(e, text))?;
-                }
-                (Some(text), None) => {
-                    target.input[i] = value::read(io, column.ty, text).map_err(|e| at_value(e, text))?;
-                }
-            }
-        }
-        Ok(read)
-    }
-
-    /// A field under the column's options; `None` is null.
-    fn text(&self, i: usize, column: &CopyColumn) -> Option<&str> {
-        match self.fields.get(self.line, i) {
-            None if column.force_not_null => Some(std::str::from_utf8(&self.format.null).unwrap_or_default()),
-            Some(text) if column.force_null && text.as_bytes() == &self.format.null[..] => None,
-            text => text,
-        }
-    }
-}
-
-/// HEADER MATCH: the names must be the copied columns', in order.
-fn match_header(fields: &Fields, line: &str, plan: &CopyPlan, format: &TextFormat) -> Result<()> {
-    let (got, expected) = (fields.len(), plan.columns.len());
-    if got != expected {
-        return Err(bad(format!("wrong number of fields in header line: got {got}, expected {expected}")));
-    }
-    for (i, column) in plan.columns.iter().enumerate() {
-        let (field, name) = (i + 1, &column.name);
-        let found = match fields.get(line, i) {
-            Some(text) if text == name => continue,
-            Some(text) => format!("got \"{text}\""),
-            None => format!("got null value (\"{}\")", String::from_utf8_lossy(&format.null)),
-        };
-        let message =
-            format!("column name mismatch in header line field {field}: {found}, expected \"{name}\"");
-        return Err(bad(message));
-    }
-    Ok(())
 }
 
 fn binary_row(tuples: &mut Tuples, plan: &CopyPlan, io: &Io<'_>, input: &mut [Datum]) -> Result<bool> {

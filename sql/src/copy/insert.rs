@@ -40,13 +40,15 @@ pub(super) struct BulkInsert {
 
 /// How far a row has been read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Read {
+pub(super) enum Read<'r> {
     /// The input has all values.
     Values,
     /// Those of `BulkInsert::stored` are in the stored row instead.
     Stored,
     /// As the previous variant, but one of those columns violates NOT NULL.
     Lacking,
+    /// As `Stored`, and this is the finished row.
+    Encoded(&'r [u8]),
 }
 
 /// Which rows PostgreSQL would have written when an error ends the COPY.
@@ -93,7 +95,7 @@ impl BulkInsert {
         &mut self,
         cx: &mut ExecContext<'_>,
         eval: &EvalContext<'_>,
-        (read, input, row): (Read, &mut [Datum], &mut RowEncoder<'_>),
+        (read, input, row): (Read<'_>, &mut [Datum], &mut RowEncoder<'_>),
         line: u64,
         bytes: usize,
     ) -> Result<bool> {
@@ -136,13 +138,17 @@ impl BulkInsert {
         let row_id = cx.node.row_id_for(&modify.codec, &self.values, eval.call.catalog).await?;
         match read {
             Read::Values => row.set_all(&self.values),
+            Read::Encoded(_) => {}
             Read::Stored | Read::Lacking => {
                 self.by_value.iter().for_each(|column| row.set(*column, &self.values[*column]))
             }
         }
         let rows = self.rows.get_or_insert_with(|| BulkRows::new(&cx.node.db));
         rows.switch_to(&cx.node.db, modify);
-        rows.gather(eval, &self.values, row, row_id, line)?;
+        match read {
+            Read::Encoded(row) => rows.gather_encoded(eval, &self.values, row, row_id, line)?,
+            _ => rows.gather(eval, &self.values, row, row_id, line)?,
+        }
         cx.txn.counters.add(&modify.codec, cx.info, RowChange::Insert);
         self.written.add(line, bytes);
         Ok(true)
