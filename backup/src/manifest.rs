@@ -31,6 +31,8 @@ pub struct Manifest {
     pub(crate) epoch: Option<u64>,
     /// Of the program that wrote it.
     pub version: String,
+    /// Rows and index entries that were read for it; older builds did not record that.
+    pub entries_read: Option<u64>,
     /// Keys ascending.
     pub(crate) parts: Vec<Part>,
 }

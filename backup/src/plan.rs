@@ -169,6 +169,12 @@ impl Contents {
         Ok(Plan { ts, backups: self.chain(backup)?, changes })
     }
 
+    /// The files with all commits from a backup up to `ts`, in the history of an epoch. `None`: it has a gap there.
+    pub(crate) fn changes_since(&self, backup: &Manifest, epoch: Ts, ts: Ts) -> Option<Vec<Changes>> {
+        let history = self.histories().into_iter().find(|history| history.last().epoch.start == epoch)?;
+        (history.has(backup) && history.reach(backup) >= ts).then(|| history.changes(backup.ts, ts))
+    }
+
     /// Whether a backup was taken under an archive that is gone, or that only begins later.
     pub(crate) fn lacks_archive(&self, backup: &Manifest) -> bool {
         let continues = |history: &History<'_>| {

@@ -1,8 +1,9 @@
 //! Taking a backup: the rows of one timestamp, as versions, in `parts` that are made of `chunk`s. The backup is throttled
 //! (`pace`).
 //!
-//! An incremental backup reads all rows too, and writes those that are newer than its parent. Rows that are gone have left
-//! no trace, once garbage collection has passed. So each chunk of the parent is compared by the sum of its keys:
+//! An incremental backup skips the chunks that the archive shows to be `unchanged`. It reads the others, and writes the rows that
+//! are newer than its parent. Rows that are gone have left no trace, once garbage collection has passed. So each of these chunks is
+//! compared with the parent's by the sum of its keys:
 //! - the rows that are not newer have all its keys: rows were only added;
 //! - all rows together have its keys: rows were only changed;
 //! - otherwise some may be gone, and the chunk is written whole.
@@ -12,6 +13,7 @@
 pub(crate) mod chunk;
 mod pace;
 pub(crate) mod parts;
+pub(crate) mod unchanged;
 
 use std::collections::{HashSet, VecDeque};
 
@@ -50,6 +52,8 @@ pub(crate) struct BackupSource<'b> {
     /// Ascending, apart from each other.
     pub(crate) spans: &'b [Span],
     pub(crate) parent: Option<&'b Manifest>,
+    /// As `unchanged::find` gives them.
+    pub(crate) unchanged: &'b SpanSet,
 }
 
 /// Some keys of a backup, which one node writes. A chunk of the parent that reaches into it from the share before is not compared.
@@ -71,7 +75,7 @@ pub(crate) fn write_share(
         Comparison::new(Parent::new(work, repository, source.parent), parts, &share.keys.lo)?;
     let (mut pace, mut entries_read) = (Pace::new(), 0);
     let spans = SpanSet::from_iter(source.spans.iter().cloned()).intersection(&share.keys.clone().into());
-    for span in spans.iter() {
+    for span in spans.difference(comparison.skip(work, source, &spans)?).iter() {
         source.export.rows(span, |key, value| {
             entries_read += 1;
             if entries_read % LOOK_UP_EVERY == 0 {
@@ -151,6 +155,8 @@ struct Comparison<'b> {
     rows: KvBlock,
     all_keys: KeySum,
     old_keys: KeySum,
+    /// Chunks whose rows are not added.
+    skipped: SpanSet,
 }
 
 impl<'b> Comparison<'b> {
@@ -163,8 +169,22 @@ impl<'b> Comparison<'b> {
         if undecided.is_none() {
             parts.switch_chunk(first, true)?;
         }
-        let (all_keys, old_keys) = Default::default();
-        Ok(Comparison { parent, since, parts, undecided, rows: KvBlock::new(), all_keys, old_keys })
+        let (all_keys, old_keys, skipped) = Default::default();
+        Ok(Comparison { parent, since, parts, undecided, rows: KvBlock::new(), all_keys, old_keys, skipped })
+    }
+
+    /// Decides what need not be read of `spans`.
+    fn skip(&mut self, work: &Work, source: &BackupSource<'_>, spans: &SpanSet) -> Result<&SpanSet> {
+        // The keys before the first chunk that begins in this share are written whole.
+        let first = self.undecided.as_ref().or(self.parent.chunks.front());
+        let compared = SpanSet::from_iter(first.map(|chunk| Span { lo: chunk.first.clone(), hi: vec![] }));
+        let mut skipped = vec![];
+        for span in source.unchanged.intersection(&compared).intersection(spans).iter() {
+            work.check()?;
+            skipped.extend(source.export.has_rows(span)?.then(|| span.clone()));
+        }
+        self.skipped = skipped.into_iter().collect();
+        Ok(&self.skipped)
     }
 
     fn add(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
@@ -196,6 +216,9 @@ impl<'b> Comparison<'b> {
     }
 
     fn end_chunk(&mut self) -> Result<()> {
+        if let Some(chunk) = self.undecided.take_if(|chunk| self.skipped.contains(&chunk.first)) {
+            return self.parts.keep(&chunk);
+        }
         let today = [self.all_keys, self.old_keys];
         self.decide(|chunk| !today.contains(&chunk.keys))
     }

@@ -89,6 +89,14 @@ impl Export {
         })
     }
 
+    /// Blocks.
+    pub fn has_rows(&self, span: &Span) -> Result<bool> {
+        match self.rows(span, |_, _| Err::<(), Option<Error>>(None)) {
+            Ok(()) => Ok(false),
+            Err(stopped) => stopped.map_or(Ok(true), Err),
+        }
+    }
+
     /// Shows every version above `after`, tombstones too.
     pub(crate) fn changes<E: From<Error>>(
         &self,

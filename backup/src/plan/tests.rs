@@ -19,6 +19,7 @@ pub(crate) fn contents(backups: &[[u64; 3]], epochs: &[([u64; 4], &[u64])]) -> C
         database: None,
         epoch: given(*epoch).map(|epoch| at(epoch).0),
         version: String::new(),
+        entries_read: None,
         parts: vec![],
     };
     let mut archive = vec![];

@@ -1,5 +1,6 @@
 //! Runs one backup, from the request to its record in the cluster's state.
 
+use cluster::SpanSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
@@ -13,7 +14,7 @@ use super::shares::{Channels, SharedBackup, close_timestamp};
 use crate::manifest::Part;
 use crate::state::{Last, Target, everything_else};
 use crate::store::Location;
-use crate::take::{BackupSource, Progress, Share, check_files, complete, write_share};
+use crate::take::{BackupSource, Progress, Share, check_files, complete, unchanged, write_share};
 use crate::{
     BackupId, ClusterId, Error, Manifest, OwnershipPolicy, Repository, RepositoryConfig, Result, Work,
     contents, time,
@@ -93,6 +94,9 @@ impl Service {
         tracing::info!(location, snapshot, "a backup begins; garbage collection waits at its snapshot");
 
         let parent = last.as_ref().map(|last| last.id.clone());
+        if let Some(run) = self.archiving_to(&target).filter(|_| parent.is_some()) {
+            run.catch_up(ts).await;
+        }
         let (mut followers, db) = (self.followers.lock().clone(), self.db.clone());
         followers.retain(|_, channel| db.ranges().has_placed() && !channel.is_closed());
         let write =
@@ -108,7 +112,14 @@ impl Service {
             })
             .await?;
         let (id, incremental) = (&backup.id.0, backup.parent.is_some());
-        tracing::info!(location, id, incremental, bytes = backup.bytes(), "a backup is complete");
+        tracing::info!(
+            location,
+            id,
+            incremental,
+            bytes = backup.bytes(),
+            entries_read = backup.entries_read,
+            "a backup is complete"
+        );
         Ok(backup)
     }
 
@@ -189,17 +200,27 @@ impl Watched {
             database: self.request.database.as_ref().map(|only| only.name.clone()),
             epoch: epoch.map(|start| start.0),
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            entries_read: None,
             parts: vec![],
         };
-        let parts = self.write_parts(work, repository, &id, parent, cluster);
-        parts.and_then(|parts| complete(work, repository, Manifest { parts, ..manifest })).inspect_err(
-            |error| {
+        let find = |(parent, epoch)| unchanged::find(work, repository, parent, epoch, self.export.ts());
+        let unchanged = match parent.as_ref().zip(epoch).map(find).transpose() {
+            Err(error) if error.lost_file().is_some() => {
+                tracing::warn!(%error, "the archive cannot tell what has changed, so this backup reads all rows");
+                SpanSet::default()
+            }
+            found => found?.unwrap_or_default(),
+        };
+        let parts = self.write_parts(work, repository, &id, (parent, unchanged), cluster);
+        let entries_read = Some(self.progress.lock().entries_read);
+        parts
+            .and_then(|parts| complete(work, repository, Manifest { parts, entries_read, ..manifest }))
+            .inspect_err(|error| {
                 // A full store needs the room. The manifest may have arrived although its response has not, so it goes first.
                 if !matches!(error, Error::Cancelled | Error::Store { .. }) {
                     let _ = remove(work, repository, &id);
                 }
-            },
-        )
+            })
     }
 
     fn write_parts(
@@ -207,19 +228,33 @@ impl Watched {
         work: &Work,
         repository: &Arc<Repository>,
         id: &BackupId,
-        parent: Option<Manifest>,
+        (parent, unchanged): (Option<Manifest>, SpanSet),
         (db, followers): (&TxnDb, &Channels),
     ) -> Result<Vec<Part>> {
         if !followers.is_empty() {
             if let Some(closed) = work.wait(close_timestamp(db, self.export.ts()))? {
                 let (watched, repository, parent) = (self.clone(), repository.clone(), parent.map(Arc::new));
                 return work.wait(
-                    SharedBackup { watched, repository, id: id.clone(), parent, closed }.write(db, followers),
+                    SharedBackup {
+                        watched,
+                        repository,
+                        id: id.clone(),
+                        parent,
+                        unchanged: Arc::new(unchanged),
+                        closed,
+                    }
+                    .write(db, followers),
                 );
             }
             tracing::warn!("some range has no leader, so this node writes the whole backup");
         }
-        let source = BackupSource { id, export: &self.export, spans: &self.spans, parent: parent.as_ref() };
+        let source = BackupSource {
+            id,
+            export: &self.export,
+            spans: &self.spans,
+            parent: parent.as_ref(),
+            unchanged: &unchanged,
+        };
         write_share(
             work,
             repository,

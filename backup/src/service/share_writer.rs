@@ -83,6 +83,7 @@ impl Writer {
                 export: &export,
                 spans: &spans,
                 parent: opened.parent.as_ref(),
+                unchanged: &request.unchanged.iter().map(span).collect(),
             };
             let progress = Mutex::<Progress>::default();
             let parts = write_share(work, &opened.repository, &source, &share, &progress)?;

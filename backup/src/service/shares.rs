@@ -48,6 +48,7 @@ pub(super) struct SharedBackup {
     pub(super) repository: Arc<Repository>,
     pub(super) id: BackupId,
     pub(super) parent: Option<Arc<Manifest>>,
+    pub(super) unchanged: Arc<cluster::SpanSet>,
     pub(super) closed: ClosedTimestamp,
 }
 
@@ -95,12 +96,14 @@ impl SharedBackup {
             (self.watched.clone(), self.repository.clone(), self.id.clone(), self.parent.clone());
         let (share, progress) =
             (Share { number: 2 * number, keys: keys.clone() }, Mutex::<Progress>::default());
+        let unchanged = self.unchanged.clone();
         Work::run(move |work| {
             let source = BackupSource {
                 id: &id,
                 export: &watched.export,
                 spans: &watched.spans,
                 parent: parent.as_deref(),
+                unchanged: &unchanged,
             };
             Ok((write_share(work, &repository, &source, &share, &progress)?, progress.lock().entries_read))
         })
@@ -127,6 +130,7 @@ impl SharedBackup {
             number: share.number as u64,
             keys: Some(span(&share.keys)),
             spans: self.watched.spans.iter().filter(|it| it.meets(&share.keys)).map(span).collect(),
+            unchanged: self.unchanged.iter().filter(|it| it.meets(&share.keys)).map(span).collect(),
             ts: self.closed.ts.0,
             horizon: self.closed.horizon.0,
             applied: self.closed.applied_indexes.iter().map(applied).collect(),

@@ -79,6 +79,14 @@ impl<'b> Parts<'b> {
         }
     }
 
+    /// A chunk of the parent, all of whose rows are as they were.
+    pub(super) fn keep(&mut self, chunk: &Chunk) -> Result<()> {
+        self.begin_chunk(&chunk.first, false)?;
+        self.chunk().keys = chunk.keys;
+        self.chunk_bytes = CHUNK_BYTES;
+        Ok(())
+    }
+
     /// A row that there is now; `user` is its key without the timestamp.
     pub(super) fn add(&mut self, user: &[u8], (key, value): (&[u8], &[u8]), is_new: bool) -> Result<()> {
         let is_whole = self.chunk().is_whole;

@@ -1,6 +1,7 @@
 //! Backups of a running node, compared with what it has held at each commit. Garbage is collected as soon as it may be.
 
 mod maintenance;
+mod unchanged;
 mod world;
 
 use std::fs;
