@@ -239,6 +239,8 @@ fn compare(target: &Target, snapshots: u32) -> Result<u64, String> {
         };
         run("BEGIN ISOLATION LEVEL REPEATABLE READ")?;
         let (by_index, by_scan) = (read("k"), read("(k + 0)"));
+        // A columnar copy may be cheaper than the index.
+        run("SET LOCAL enable_seqscan = off")?;
         for (sql, uses_index) in [(&by_index, true), (&by_scan, false)] {
             let plan = run(&format!("EXPLAIN {sql}"))?;
             if plan.contains("item_k") != uses_index {
