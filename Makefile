@@ -99,6 +99,7 @@ help:
 	@echo "make demo       start a temporary server with sample data (make cluster: three nodes)"
 	@echo "make test       everything that CI runs (make test-full: on the release build, with the slow variants)"
 	@echo "make server     the optimized server (make build: with the test and benchmark programs)"
+	@echo "make pgo        the server with profile-guided optimization, as in the packages"
 	@echo "make package    a .deb, a tar.gz and the client libraries in $(DIST)"
 	@echo "make bench      pgbench and TPC-H on PhantomDB and its peers"
 	@echo "While you edit (CONTRIBUTING.md):"
@@ -120,9 +121,15 @@ build: setup
 server: setup
 	$(call RUN_CARGO,build) --bin phantomdb
 
+# Twice the build time of `server`, for less CPU per statement.
+pgo: setup
+	@scripts/setup.sh pgo
+	scripts/pgo/build.sh instrument train optimize
+
 # Line tables lengthen the build, so only the packages get them.
 package: export CARGO_PROFILE_RELEASE_DEBUG = line-tables-only
-package: server
+package test-package: PHANTOMDB = $(call target_dir,pgo)/release/phantomdb
+package: pgo
 	@scripts/setup.sh package clients
 	packaging/build.sh $(PHANTOMDB) $(DIST)
 	sdk/test/run.sh package $(DIST)

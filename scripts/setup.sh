@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
-# Each argument adds the tools of one job: nextest, lint, clients, sdk, console, deploy, package, test-package, backups, guard, sysbench.
+# Each argument adds the tools of one job: nextest, lint, clients, sdk, console, deploy, package, test-package, backups, guard, sysbench, pgo.
 set -eu
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
@@ -37,6 +37,13 @@ if wants sysbench; then
 fi
 if wants guard; then
     command -v vgdb >/dev/null 2>&1 || missing="$missing valgrind"
+fi
+if wants pgo && [ -z "${LLVM_PROFDATA:-}" ]; then
+    # The format of a raw profile changes with LLVM's version.
+    llvm=$(rustc -vV | sed -n 's/^LLVM version: \([0-9]*\).*/\1/p')
+    command -v "llvm-profdata-$llvm" >/dev/null 2>&1 || missing="$missing llvm-$llvm"
+fi
+if wants guard || wants pgo; then
     pgbench --version >/dev/null 2>&1 || missing="$missing postgresql"
 fi
 if wants clients || wants deploy; then

@@ -1,0 +1,33 @@
+#!/bin/sh
+# Builds the server with profile-guided optimization, into $CARGO_TARGET_DIR/pgo/release. Only our own crates are compiled twice.
+# The arguments name the stages to run: instrument, train, optimize.
+set -eu
+here=$(cd "$(dirname "$0")" && pwd)
+export CARGO_BUILD_BUILD_DIR="${CARGO_TARGET_DIR:?the Makefile sets it}"
+work=$CARGO_TARGET_DIR/pgo
+
+# build DIRECTORY FLAGS. Cargo keeps the results of each wrapper apart.
+build() {
+    mkdir -p "$1"
+    printf '#!/bin/sh\nexec "%s" "%s" "$@"\n' "$here/rustc.sh" "$2" >"$1/rustc.sh"
+    chmod +x "$1/rustc.sh"
+    RUSTC_WORKSPACE_WRAPPER=$1/rustc.sh CARGO_TARGET_DIR=$1 cargo build --release --workspace --bin phantomdb
+}
+
+train() {
+    rm -rf "$work/raw"
+    "$here/train.sh" "$work/instrumented/release/phantomdb"
+    # Functions that never ran are left out, and so are optimized as usual.
+    "${LLVM_PROFDATA:-llvm-profdata-$(rustc -vV | sed -n 's/^LLVM version: \([0-9]*\).*/\1/p')}" \
+        merge --sparse -o "$work/server.profdata" "$work/raw"
+}
+
+for stage; do
+    case $stage in
+        instrument) build "$work/instrumented" "-Cprofile-generate=$work/raw" ;;
+        train) train ;;
+        # What ran rarely may be hot for somebody else: it is not optimized for size.
+        optimize) build "$work" "-Cprofile-use=$work/server.profdata -Cllvm-args=-pgso=false" ;;
+        *) echo "pgo: there is no stage $stage" >&2; exit 2 ;;
+    esac
+done
