@@ -12,7 +12,7 @@ use crate::{Contents, Error, Repository, Result, Work};
 #[derive(Clone, Debug)]
 pub(crate) struct Changes {
     pub(crate) file: SegmentFile,
-    pub(crate) bytes: u64,
+    bytes: u64,
     pub(crate) from: Ts,
     pub(crate) to: Ts,
 }

@@ -3,6 +3,8 @@
 //! The archive does not show that a dropped table or index has been erased. So each span lies within one index, and counts only
 //! while it still has a row. A half erased index still has its record (`DroppedSpans`), which excludes it from a restore.
 
+use std::collections::HashMap;
+
 use cluster::SpanSet;
 use storage::engine::Span;
 use storage::key::split_table_prefix;
@@ -29,7 +31,11 @@ pub(crate) fn find(
 ) -> Result<SpanSet> {
     let contents = Contents::read(work, repository)?;
     let worth = SMALL_ARCHIVE_BYTES.max(contents.chain(parent)?.iter().map(Manifest::bytes).sum());
-    let is_worth = |files: &Vec<Changes>| files.iter().map(|file| file.bytes).sum::<u64>() <= worth;
+    let sizes: HashMap<&str, u64> =
+        contents.archive.iter().map(|file| (&file.name[..], file.bytes)).collect();
+    let is_worth = |files: &Vec<Changes>| {
+        files.iter().filter_map(|changes| sizes.get(&changes.file.name()[..])).sum::<u64>() <= worth
+    };
     let Some(files) = contents.changes_since(parent, epoch, ts).filter(is_worth) else {
         return Ok(SpanSet::default());
     };
