@@ -23,6 +23,8 @@ const TIMEOUT: Duration = Duration::from_secs(1800);
 const KEYS: u64 = 100_000;
 /// Values that a comparison of index and table reads.
 const COMPARED_KEYS: u64 = 500;
+/// Keys of one query by index. For many more, a columnar copy is cheaper.
+const SLICE_KEYS: u64 = 25;
 /// Rows that a writer has inserted and not deleted yet, at most.
 const OWN_ROWS: usize = 100;
 /// The first row id of the writers' own rows; each has its own range.
@@ -231,17 +233,17 @@ fn compare(target: &Target, snapshots: u32) -> Result<u64, String> {
     let mut compared = 0;
     for _ in 0..snapshots {
         let from = rand::rng().random_range(0..KEYS - COMPARED_KEYS);
-        let read = |column: &str| {
-            let upto = from + COMPARED_KEYS;
+        let read = |column: &str, from: u64, keys: u64| {
+            let upto = from + keys;
             format!(
-                "SELECT count(*), sum(id), sum(v) FROM item WHERE {column} >= {from} AND {column} < {upto}"
+                "SELECT k, id, v FROM item WHERE {column} >= {from} AND {column} < {upto} ORDER BY k + 0, id"
             )
         };
         run("BEGIN ISOLATION LEVEL REPEATABLE READ")?;
-        let (by_index, by_scan) = (read("k"), read("(k + 0)"));
-        // A columnar copy may be cheaper than the index.
-        run("SET LOCAL enable_seqscan = off")?;
-        for (sql, uses_index) in [(&by_index, true), (&by_scan, false)] {
+        let by_index =
+            (0..COMPARED_KEYS / SLICE_KEYS).map(|n| (read("k", from + n * SLICE_KEYS, SLICE_KEYS), true));
+        let (mut index, mut table) = (vec![], vec![]);
+        for (sql, uses_index) in by_index.chain([(read("(k + 0)", from, COMPARED_KEYS), false)]) {
             let plan = run(&format!("EXPLAIN {sql}"))?;
             if plan.contains("item_k") != uses_index {
                 return Err(format!(
@@ -249,13 +251,14 @@ fn compare(target: &Target, snapshots: u32) -> Result<u64, String> {
                     if uses_index { "index" } else { "table" }
                 ));
             }
+            let rows = if uses_index { &mut index } else { &mut table };
+            rows.extend(run(&sql)?.lines().map(str::to_owned));
         }
-        let (index, table) = (run(&by_index)?, run(&by_scan)?);
         run("COMMIT")?;
         if index != table {
-            return Err(format!("keys from {from}: the index has {index}, the table {table}"));
+            return Err(format!("keys from {from}: the index has {index:?}, the table {table:?}"));
         }
-        compared += index.split(' ').next().and_then(|count| count.parse::<u64>().ok()).unwrap_or(0);
+        compared += index.len() as u64;
     }
     if compared == 0 {
         return Err("no row was compared".to_owned());
