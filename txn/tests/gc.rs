@@ -25,7 +25,11 @@ fn start(dir: &Path, memory: usize, limits: &Limits) -> (Arc<Node>, Arc<TxnDb>) 
 }
 
 fn key(n: u32) -> Key {
-    let mut key = storage::key::table_prefix(3, 0);
+    key_in(3, n)
+}
+
+fn key_in(table: u64, n: u32) -> Key {
+    let mut key = storage::key::table_prefix(table, 0);
     key.extend_from_slice(&n.to_be_bytes());
     Key::from(key)
 }
@@ -34,12 +38,12 @@ fn disk_bytes(dir: &Path) -> u64 {
     std::fs::read_dir(dir).unwrap().filter_map(|entry| Some(entry.ok()?.metadata().ok()?.len())).sum()
 }
 
-async fn write_all_rows(db: &Arc<TxnDb>) {
+async fn write_all_rows(db: &Arc<TxnDb>, table: u64) {
     let mut txn = db.begin(TxnOptions::default());
     for n in 0..ROWS {
         // Nothing that compresses.
         let row: Vec<u8> = (0..ROW_BYTES).map(|_| rand::random()).collect();
-        txn.put(key(n), row.into());
+        txn.put(key_in(table, n), row.into());
     }
     txn.commit().await.unwrap();
 }
@@ -50,7 +54,7 @@ async fn changed_repeatedly(collect: bool) -> u64 {
     let limits = Limits { gc_ttl: Duration::ZERO, gc_bytes: 1 << 20, ..Limits::default() };
     let (node, db) = start(dir.path(), 16 << 20, &limits);
     for round in 0..ROUNDS {
-        write_all_rows(&db).await;
+        write_all_rows(&db, 3).await;
         if collect {
             db.advance_gc(Duration::from_secs(round)).await.unwrap();
             db.collect_garbage().await.unwrap();
@@ -73,13 +77,42 @@ async fn the_disk_holds_what_is_there_and_not_what_was() {
     assert!(collected < 30 * live, "{collected} bytes for {live}");
 }
 
+/// Writes all rows of each of the tables, then collects once. Returns how many such writes that removed, and how many it read.
+async fn collected_after(memory: usize, tables: impl IntoIterator<Item = u64>) -> (u64, u64) {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, db) =
+        start(dir.path(), memory, &Limits { gc_ttl: Duration::ZERO, gc_bytes: 1, ..Limits::default() });
+    for table in tables {
+        write_all_rows(&db, table).await;
+    }
+    node.engine().compact(&txn::lasting()).unwrap();
+    let before = node.engine().collected().compacted;
+    db.advance_gc(Duration::ZERO).await.unwrap();
+    db.collect_garbage().await.unwrap();
+    let after = node.engine().collected();
+    node.shutdown().unwrap();
+    (after.versions / u64::from(ROWS), (after.compacted - before) / (u64::from(ROWS) * ROW_BYTES as u64))
+}
+
+#[tokio::test]
+async fn tables_in_one_file_are_compacted_together() {
+    assert_eq!(collected_after(256 << 20, [3, 4, 5].repeat(4)).await, (9, 12));
+}
+
+#[tokio::test]
+async fn unchanged_tables_between_two_with_garbage_are_not_rewritten() {
+    let (removed, read) = collected_after(16 << 20, (4..44).chain([3, 44].repeat(4))).await;
+    assert_eq!(removed, 6);
+    assert!(read < 24, "{read} of 48");
+}
+
 #[tokio::test]
 async fn a_replica_compacts_garbage_that_it_did_not_count_if_the_live_rows_fit() {
     let dir = tempfile::tempdir().unwrap();
     // One memtable holds everything, so RocksDB starts no compaction of its own.
     let (node, db) = start(dir.path(), 256 << 20, &Limits::default());
     for _ in 0..12 {
-        write_all_rows(&db).await;
+        write_all_rows(&db, 3).await;
     }
     node.engine().checkpoint().unwrap();
     db.forget_before(db.snapshot_ts()).await.unwrap();

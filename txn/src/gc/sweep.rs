@@ -7,9 +7,10 @@
 
 use std::sync::Arc;
 
-use storage::engine::{Engine as _, Iter, ReadMode, Snapshot, Space, Span, WriteBatch};
+use storage::engine::{Engine as _, Iter, ReadMode, Snapshot, Space, Span, WriteBatch, btree_span};
 use storage::mvcc;
 
+use super::Covered;
 use crate::db::off_thread;
 use crate::key::{self, prefix_end};
 use crate::{Result, TxnDb};
@@ -23,18 +24,36 @@ const MAX_PURGES: usize = 256;
 /// Versions that are looked at under one snapshot of the engine.
 const LOOK_AT: usize = 100_000;
 
+/// A span to rewrite, and the bytes that this frees.
+struct Compaction {
+    span: Span,
+    garbage: u64,
+}
+
 impl TxnDb {
     /// Rewrites the indexes in which much lies below the safe point that nobody can see. Takes as long as reading and writing
     /// them; to be called periodically, beside `advance_gc`, by one caller.
     pub async fn collect_garbage(self: &Arc<Self>) -> Result<()> {
-        while let Some((span, deletes)) = self.next_due()? {
-            if deletes {
+        // Indexes share files, above all the newest ones. Compacted one by one, each would rewrite the others too.
+        let mut pending: Option<Compaction> = None;
+        for span in self.candidates() {
+            let Some(covered) = self.take_if_due(&span)? else { continue };
+            if covered.deletes > 0 {
                 self.remove_deleted(&span).await?;
             }
-            let db = self.clone();
-            off_thread(move || Ok(db.backend.engine().compact(&span)?)).await?;
+            let mut next = Compaction { span, garbage: covered.bytes };
+            if let Some(earlier) = pending.take() {
+                match self.merged(&earlier, &next)? {
+                    Some(both) => next = both,
+                    None => self.compact(earlier).await?,
+                }
+            }
+            pending = Some(next);
         }
-        Ok(())
+        match pending {
+            Some(last) => self.compact(last).await,
+            None => Ok(()),
+        }
     }
 
     /// Removes everything in these spans of keys, which nothing refers to at or above the safe point, and gives their disk
@@ -65,27 +84,37 @@ impl TxnDb {
         off_thread(reclaim).await
     }
 
-    /// An index that is worth it, and whether keys of it were deleted.
-    fn next_due(&self) -> Result<Option<(Span, bool)>> {
-        let min = self.limits.gc_bytes as u64;
-        let found: Vec<Vec<u8>> = {
-            let history = self.gc.lock();
-            history.due.iter().filter(|(_, due)| due.bytes >= min).map(|(index, _)| index.clone()).collect()
+    /// The indexes with enough garbage to be looked at, in key order.
+    fn candidates(&self) -> Vec<Span> {
+        let history = self.gc.lock();
+        let large = history.due.iter().filter(|(_, due)| due.bytes >= self.limits.gc_bytes as u64);
+        large.map(|(index, _)| Span { lo: index.clone(), hi: prefix_end(index) }).collect()
+    }
+
+    /// The garbage of an index, if it is worth a compaction.
+    fn take_if_due(&self, index: &Span) -> Result<Option<Covered>> {
+        // Others' rows lie in the same files.
+        let bytes = match self.ranges().is_span_local(index) {
+            true => self.backend.engine().compacted_with(index)?,
+            false => self.backend.approx_bytes(index)?,
         };
-        for index in found {
-            let span = Span { hi: prefix_end(&index), lo: index };
-            // Others' rows lie in the same files.
-            let bytes = match self.ranges().is_span_local(&span) {
-                true => self.backend.engine().compacted_with(&span)?,
-                false => self.backend.approx_bytes(&span)?,
-            };
-            let mut history = self.gc.lock();
-            if history.due.get(&span.lo).is_some_and(|due| due.bytes >= bytes / WORTH_PART) {
-                let due = history.due.remove(&span.lo);
-                return Ok(due.map(|due| (span, due.deletes > 0)));
-            }
-        }
-        Ok(None)
+        let mut history = self.gc.lock();
+        let is_due = history.due.get(&index.lo).is_some_and(|due| due.bytes >= bytes / WORTH_PART);
+        Ok(if is_due { history.due.remove(&index.lo) } else { None })
+    }
+
+    /// One compaction for both, if their garbage also pays for the files between them.
+    fn merged(&self, first: &Compaction, second: &Compaction) -> Result<Option<Compaction>> {
+        let span = Span { lo: first.span.lo.clone(), hi: second.span.hi.clone() };
+        let garbage = first.garbage + second.garbage;
+        let is_worth = !span.contains(&btree_span().lo)
+            && garbage >= self.backend.engine().compacted_with(&span)? / WORTH_PART;
+        Ok(is_worth.then_some(Compaction { span, garbage }))
+    }
+
+    async fn compact(self: &Arc<Self>, Compaction { span, .. }: Compaction) -> Result<()> {
+        let db = self.clone();
+        off_thread(move || Ok(db.backend.engine().compact(&span)?)).await
     }
 
     async fn remove_deleted(self: &Arc<Self>, span: &Span) -> Result<()> {

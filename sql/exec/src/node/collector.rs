@@ -8,6 +8,7 @@
 use super::SqlNode;
 use crate::catalog::store;
 use crate::{Result, txn_error};
+use parking_lot::Mutex;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -20,6 +21,9 @@ const BTREE_ROUNDS: u32 = 10;
 /// Bounds of the pause between two rounds.
 const SHORTEST: Duration = Duration::from_millis(50);
 const MAX_INTERVAL: Duration = Duration::from_secs(10);
+/// After its compactions the collector waits for so many times as long as they took, but at most for the time that history is
+/// retained. A compaction takes along the newest files of all tables, so under steady writes it costs far more than it seems to.
+const REST: u32 = 10;
 
 /// Collects until the node stops.
 pub(super) fn start(node: &Arc<SqlNode>) {
@@ -32,12 +36,13 @@ pub(super) fn start(node: &Arc<SqlNode>) {
             node.db.advance_gc(began.elapsed()).await.map(drop).map_err(txn_error)
         }),
     );
+    let not_before = Mutex::new(began);
     spawn(
         node,
-        every(pause, Arc::downgrade(node), async |node: Arc<SqlNode>| {
+        every(pause, Arc::downgrade(node), async move |node: Arc<SqlNode>| {
             abandon_unfinished(&node).await?;
             erase_abandoned(&node).await?;
-            node.db.collect_garbage().await.map_err(txn_error)
+            compact(&node, &not_before).await
         }),
     );
     let pause = (node.db.btree_gc_ttl() / BTREE_ROUNDS).clamp(SHORTEST, MAX_INTERVAL);
@@ -70,6 +75,15 @@ async fn every(pause: Duration, node: Weak<SqlNode>, round: impl AsyncFn(Arc<Sql
             tracing::warn!(%error, "garbage collection");
         }
     }
+}
+
+async fn compact(node: &SqlNode, not_before: &Mutex<Instant>) -> Result<()> {
+    let began = Instant::now();
+    if began >= *not_before.lock() {
+        node.db.collect_garbage().await.map_err(txn_error)?;
+        *not_before.lock() = Instant::now() + (began.elapsed() * REST).min(node.db.gc_ttl());
+    }
+    Ok(())
 }
 
 /// A restore holds the safe point below its records. So one that is there and has stayed is of a restore that has failed.
