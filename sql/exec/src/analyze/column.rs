@@ -34,6 +34,23 @@ impl Seen {
     }
 }
 
+/// A value with its place in the sample.
+struct Sorted {
+    at: usize,
+    prefix: u64,
+    value: Datum,
+}
+
+/// An abbreviated key: values with different ones are in their order.
+fn prefix(ty: Oid, value: &Datum) -> u64 {
+    let text = match (ty, value) {
+        (Oid::TEXT | Oid::VARCHAR, Datum::Text(text)) => text.as_str(),
+        (Oid::BPCHAR, Datum::Text(text)) => text.trim_end_matches(' '),
+        _ => return 0,
+    };
+    u64::from_be_bytes(std::array::from_fn(|at| text.as_bytes().get(at).copied().unwrap_or(0)))
+}
+
 /// Of the column at a position, in a table of `rows`.
 pub(super) fn column_statistics(
     ty: TypeRef,
@@ -61,13 +78,19 @@ pub(super) fn column_statistics(
     if values.is_empty() || !(of_labels || key_kind(ty.oid).is_some()) {
         return statistics;
     }
-    values.sort_by(|(_, a), (_, b)| compare(ty.oid, a, b));
+    // Copies lie side by side. Through the sample's rows, each comparison would miss the processor's cache.
+    let copy =
+        |(at, value): (usize, &Datum)| Sorted { at, prefix: prefix(ty.oid, value), value: value.clone() };
+    let mut values: Vec<Sorted> = values.into_iter().map(copy).collect();
+    let order =
+        |a: &Sorted, b: &Sorted| a.prefix.cmp(&b.prefix).then_with(|| compare(ty.oid, &a.value, &b.value));
+    values.sort_by(order);
     statistics.correlation = correlation(&values);
     let (mut different, mut seen) = (vec![], vec![]);
-    for same in values.chunk_by(|(_, a), (_, b)| compare(ty.oid, a, b).is_eq()) {
+    for same in values.chunk_by(|a, b| order(a, b).is_eq()) {
         let mut own = Seen::default();
-        same.iter().for_each(|(at, _)| own.add(sample[*at].key_range, sample[*at].repeats(column)));
-        different.push(same[0].1);
+        same.iter().for_each(|Sorted { at, .. }| own.add(sample[*at].key_range, sample[*at].repeats(column)));
+        different.push(&same[0].value);
         seen.push(own);
     }
     let all = rows as f64;
@@ -177,12 +200,12 @@ fn bounds<'a>(others: &[(&'a Datum, usize)]) -> Vec<&'a Datum> {
 }
 
 /// Pearson's correlation between the place of a row and the rank of its value.
-fn correlation(sorted: &[(usize, &Datum)]) -> Option<f64> {
+fn correlation(sorted: &[Sorted]) -> Option<f64> {
     let n = sorted.len() as f64;
-    let mut places: Vec<usize> = sorted.iter().map(|(at, _)| *at).collect();
+    let mut places: Vec<usize> = sorted.iter().map(|value| value.at).collect();
     places.sort_unstable();
     let place = |at: usize| places.partition_point(|p| *p < at) as f64;
-    let product: f64 = sorted.iter().enumerate().map(|(rank, (at, _))| rank as f64 * place(*at)).sum();
+    let product: f64 = sorted.iter().enumerate().map(|(rank, value)| rank as f64 * place(value.at)).sum();
     let (sum, squares) = (n * (n - 1.0) / 2.0, n * (n - 1.0) * (2.0 * n - 1.0) / 6.0);
     let spread = n * squares - sum * sum;
     (spread > 0.0).then(|| (n * product - sum * sum) / spread)
@@ -212,6 +235,18 @@ mod tests {
         assert_eq!((found.distinct, found.common.len(), found.bounds.len()), (-1.0, 0, 101));
         assert_eq!((found.bounds[0].as_str(), found.bounds[100].as_str()), ("0", "999"));
         assert!(found.correlation.unwrap() > 0.999);
+    }
+
+    #[test]
+    fn abbreviated_keys_never_contradict_the_order() {
+        let texts = ["", " ", "a", "a ", "a\t", "a b", "B", "é", "abcdefgh", "abcdefghi", "abcdefgé"]
+            .map(Datum::text);
+        for ty in [Oid::TEXT, Oid::VARCHAR, Oid::BPCHAR, Oid::CITEXT] {
+            for (a, b) in texts.iter().flat_map(|a| texts.iter().map(move |b| (a, b))) {
+                let order = compare(ty, a, b);
+                assert_eq!(prefix(ty, a).cmp(&prefix(ty, b)).then(order), order, "{ty:?} {a:?} {b:?}");
+            }
+        }
     }
 
     #[test]
