@@ -33,9 +33,12 @@ pub fn check_violated(
 /// 23505 as PostgreSQL words it while an index is built.
 pub fn could_not_create(catalog: &CatalogSnapshot, index: Oid, key: &[u8]) -> SqlError {
     let name = catalog.index(index).map_or_else(String::new, |i| i.name.clone());
-    let error =
+    let mut error =
         SqlError::new(SqlState::UNIQUE_VIOLATION, format!("could not create unique index \"{name}\""))
             .with_constraint(name);
+    if let Some(table) = catalog.index(index).and_then(|index| catalog.table(index.table)) {
+        error = error.with_table(schema_name(catalog, table.schema), table.name.clone());
+    }
     match duplicate_key_of(catalog, index, key) {
         Some(values) => error.with_detail(format!("Key {values} is duplicated.")),
         None => error,
