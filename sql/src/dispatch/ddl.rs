@@ -28,6 +28,9 @@ pub(super) async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Resu
 }
 
 async fn define(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<String> {
+    if let Some(tag) = ddl::event_trigger::tag_of(statement) {
+        cx.txn.check_writable(format_args!("{tag}"))?;
+    }
     if names_saga(&statement.body) {
         saga::upgrade::complete(cx).await?;
     }

@@ -16,6 +16,7 @@ pub(super) async fn tables(truncate: &Truncate, cx: &mut ExecContext<'_>) -> Res
     if truncate.partitions.is_some() || truncate.if_exists || truncate.on_cluster.is_some() {
         return Err(SqlError::not_built("this form of TRUNCATE"));
     }
+    cx.txn.check_writable(format_args!("TRUNCATE TABLE"))?;
     let mut all = Emptied::default();
     for target in &truncate.table_names {
         let table = names::table(&target.name, cx)?;
