@@ -81,6 +81,8 @@ POSTGRES   ?= postgres://postgres@127.0.0.1:5432/postgres
 INPUTS     ?= 1000
 RESTORE_CASES ?= 500
 SAGAS      ?= 10000
+# What `make bench-results` runs; all if empty.
+PARTS      ?=
 # The applications that `make apps` runs; all if empty.
 APPS       ?=
 # Where `make package` puts its files, and the .deb or binary that `make test-package` upgrades from.
@@ -292,6 +294,13 @@ test-package: package
 	packaging/test/run.sh $(PHANTOMDB) $(DIST) $(OLDER)
 
 bench: bench-pgbench bench-tpch
+
+bench-results: PHANTOMDB = $(call target_dir,pgo)/release/phantomdb
+bench-results: setup
+	@test -x $(PHANTOMDB) || { echo "bench-results: run make pgo first" >&2; exit 1; }
+	@scripts/setup.sh sysbench pgbouncer sdk
+	$(call RUN_CARGO,build) --bin bench --bin system-tests --bin with-server
+	bench/results.sh $(BIN) $(PHANTOMDB) $(CARGO_TARGET_DIR)/results $(PARTS)
 
 bench-pgbench: build
 	$(BIN)/bench pgbench --binary $(PHANTOMDB) $(BENCH_ARGS)

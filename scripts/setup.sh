@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
-# Each argument adds the tools of one job: nextest, lint, clients, sdk, console, deploy, package, test-package, backups, guard, sysbench, pgo.
+# Each argument adds the tools of one job: nextest, lint, clients, sdk, console, deploy, package, test-package, backups, guard, sysbench, pgbouncer, pgo.
 set -eu
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
@@ -34,6 +34,9 @@ if wants lint || wants clients || wants deploy || wants backups; then
 fi
 if wants sysbench; then
     command -v sysbench >/dev/null 2>&1 || missing="$missing sysbench"
+fi
+if wants pgbouncer; then
+    [ -x /usr/sbin/pgbouncer ] || missing="$missing pgbouncer"
 fi
 if wants guard; then
     command -v vgdb >/dev/null 2>&1 || missing="$missing valgrind"

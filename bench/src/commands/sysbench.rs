@@ -5,7 +5,7 @@ use std::process::Command;
 use bench::analytics::stage::{Stage, start_postgres, statement};
 use bench::report::{median, say};
 use bench::tpch::data::run as run_program;
-use clap::Args;
+use clap::{Args, ValueEnum};
 use launcher::wire::Target;
 
 /// sysbench's mix of reads and writes on two servers: throughput and p99 latency.
@@ -25,17 +25,27 @@ pub(crate) struct Options {
     /// Runs on each server; the median counts.
     #[arg(long, default_value_t = 5)]
     runs: usize,
+    /// Measures one server alone, so that it has no rest between its runs.
+    #[arg(long)]
+    only: Option<Side>,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Side {
+    Phantomdb,
+    Postgres,
 }
 
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     let dir = launcher::temp_dir("sysbench", &options.stage.work_dir)?;
     let (ours, theirs) = (options.stage.phantomdb(dir.path())?, start_postgres(dir.path())?);
     let (sides, mut runs) = ([ours.target(), &theirs.target], [vec![], vec![]]);
-    for target in sides {
-        sysbench(options, target, "prepare")?;
-        statement(target, "VACUUM ANALYZE")?;
+    let is_measured = |side: &usize| options.only.is_none_or(|only| only as usize == *side);
+    for side in (0..2).filter(is_measured) {
+        sysbench(options, sides[side], "prepare")?;
+        statement(sides[side], "VACUUM ANALYZE")?;
     }
-    for side in (0..options.runs).flat_map(|run| [run % 2, 1 - run % 2]) {
+    for side in (0..options.runs).flat_map(|run| [run % 2, 1 - run % 2]).filter(is_measured) {
         let report = sysbench(options, sides[side], "run")?;
         let (tps, p99) = (
             figure(&report, "transactions:")? / figure(&report, "total time:")?,
@@ -43,6 +53,9 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         );
         say(&format!("{:<10} {tps:.0} tps, p99 {p99} ms", ["phantomdb", "postgres"][side]));
         runs[side].push([tps, p99]);
+    }
+    if options.only.is_some() {
+        return Ok(());
     }
     for (at, name) in ["tps", "p99 ms"].into_iter().enumerate() {
         let [ours, theirs] = runs.each_ref().map(|runs| median(runs, |run| run[at]));
