@@ -1,5 +1,5 @@
 #!/bin/bash
-# The commands behind docs/benchmarks.md. Each part writes OUTPUT/PART.txt; a part that fails does not stop the others.
+# Runs the workloads of docs/benchmarks.md. Each part writes OUTPUT/PART.txt; a part that fails does not stop the others.
 #
 #   results.sh PROGRAMS PHANTOMDB OUTPUT [PART…]
 set -u
