@@ -1,6 +1,7 @@
 """A cluster of local processes, for the benchmarks that are scripts. Needs Linux and psql."""
 
 import os
+import signal
 import socket
 import subprocess
 import tempfile
@@ -75,6 +76,11 @@ class Cluster:
     def sql(self, text: str, node: int = 1) -> str:
         return self.run(node, "psql", "-XqAt", "-v", "ON_ERROR_STOP=1", text=text)
 
+    def log_tails(self) -> Iterator[str]:
+        for node in self.ports:
+            lines = (self.directory / f"{node}.log").read_text(errors="replace").splitlines()
+            yield from (f"node {node}: {line}" for line in lines[-10:])
+
     def shares(self) -> list[list[int]]:
         return [[int(cell or 0) for cell in row.split("|")] for row in self.sql(SHARES).splitlines()]
 
@@ -94,13 +100,16 @@ class Cluster:
 
 @contextmanager
 def temporary_cluster(binary: str) -> Iterator[Cluster]:
-    """Without nodes at first. A failed command ends the program with its message."""
+    """Without nodes at first. A failed command ends the program with its message and the ends of the nodes' logs."""
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    # Writeback of an earlier cluster's files, or of their removal, can stall a leader's fsync until it is replaced.
+    os.sync()
     with tempfile.TemporaryDirectory(dir="/var/tmp") as directory:
         cluster = Cluster(binary, Path(directory))
         try:
             yield cluster
         except subprocess.CalledProcessError as error:
-            raise SystemExit(error.stderr) from error
+            raise SystemExit("\n".join([error.stderr, *cluster.log_tails()])) from error
         finally:
             for node in list(cluster.processes):
                 cluster.kill(node)
