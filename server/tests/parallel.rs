@@ -2,6 +2,7 @@
 
 use crate::support::{self, one, query_rows};
 use server::config::Options;
+use server::start::Server;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shortcuts_of_large_queries_change_no_result() {
@@ -87,12 +88,45 @@ async fn queries_that_fit_only_one_at_a_time_wait_for_each_other() {
     // A window's partition cannot spill.
     let window = "select max(length(pad)), max(n) from (select lag(repeat(md5(id::text), 64)) over () as pad,
         count(*) over () as n from big where id % 5 = 0) w";
-    let mut sessions = tokio::task::JoinSet::new();
-    for _ in 0..5 {
-        let client = support::connect(&server).await;
-        sessions.spawn(async move { one(&client, window).await });
-    }
-    assert_eq!(sessions.join_all().await, ["2048|40000"; 5]);
+    assert_eq!(in_sessions(&server, 5, window).await, ["2048|40000"; 5]);
+    let init_plan = format!("select id from big where id = (select a + b from ({window}) s (a, b))");
+    assert_eq!(in_sessions(&server, 5, &init_plan).await, ["42048"; 5]);
     drop(client);
     server.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_function_does_not_queue_behind_the_query_that_calls_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = Options { memory: Some("256MiB".to_owned()), ..support::options(dir.path()) };
+    let server = support::start(options).await;
+    let client = support::connect(&server).await;
+    for statement in [
+        "create table big as select generate_series(1, 60000) as id",
+        "analyze",
+        "create function highest(n bigint) returns bigint stable language plpgsql as $$ begin
+           perform pg_sleep(0.2);
+           return n + (select sum(id) from big where id = (select max(id) from big));
+         end $$",
+        // Shorter than the queue's own timeout, which would end the deadlock.
+        "alter role current_user set statement_timeout = '2min'",
+    ] {
+        query_rows(&client, statement).await.unwrap();
+    }
+    let slots = std::thread::available_parallelism().unwrap().get();
+    assert_eq!(
+        in_sessions(&server, slots, "select highest(count(id)) from big").await,
+        vec!["120000"; slots]
+    );
+    drop(client);
+    server.shutdown().await.unwrap();
+}
+
+async fn in_sessions(server: &Server, count: usize, sql: &str) -> Vec<String> {
+    let mut sessions = tokio::task::JoinSet::new();
+    for _ in 0..count {
+        let (client, sql) = (support::connect(server).await, sql.to_owned());
+        sessions.spawn(async move { one(&client, &sql).await });
+    }
+    sessions.join_all().await
 }

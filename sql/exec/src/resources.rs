@@ -1,6 +1,7 @@
 //! Memory and threads that all statements of a node share.
 //!
 //! - `engine`: DataFusion's runtime, on `threads`; `error` carries SQLSTATEs through it; `push_down` fixes one of its rules.
+//! - `slots`: the queue of large queries.
 //! - `memory`: the one pool; `columns`: what scans keep in it, with a `patch` for each changed segment; `held`: rows
 //!   that statements keep for later; `spool`: those that go to a file when they are many.
 //! - `blocking_task`: where work runs that may compute for long.
@@ -14,6 +15,7 @@ mod held;
 pub(crate) mod memory;
 pub(crate) mod patch;
 mod push_down;
+mod slots;
 mod spool;
 pub(crate) mod threads;
 

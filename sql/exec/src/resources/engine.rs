@@ -4,6 +4,7 @@
 use super::error::from_df;
 use super::memory::QueryMemory;
 use super::push_down::PushDown;
+use super::slots::Slots;
 use super::threads::{Priority, ThreadSet};
 use crate::{Result, SqlError, SqlState};
 use datafusion::arrow::array::RecordBatch;
@@ -31,11 +32,9 @@ const SORT_RESERVE: usize = 1 << 20;
 
 /// Memory that a query over large tables should find; so many of them run at once.
 const MEMORY_OF_ONE: usize = 64 << 20;
-/// A query that has waited this long for a slot runs anyway: its session may hold locks that others wait for. No query holds a
-/// slot while it waits for a lock: queries that lock rows need none, and one whose rows are not fetched meanwhile releases its
-/// slot (`UNREAD`).
-const TIMEOUT: Duration = Duration::from_secs(300);
-/// A query whose rows nobody has fetched for so long gives its slot away.
+/// How long the head of their queue waits for a slot.
+const SLOT_TIMEOUT: Duration = Duration::from_secs(300);
+/// A query whose rows nobody has fetched for so long gives its slot away: its session may be waiting for a lock.
 const UNREAD: Duration = Duration::from_secs(1);
 
 /// Calls of user-defined functions that queries may wait for at once: each holds a thread.
@@ -62,9 +61,7 @@ pub struct Engine {
     single: SessionState,
     /// For queries over large tables.
     parallel: SessionState,
-    /// Those that may run at once: more would only take memory and CPUs from each other.
-    slots: Arc<Semaphore>,
-    slot_count: u32,
+    slots: Arc<Slots>,
     calls: Semaphore,
     /// The maximum length of a join's array.
     array_places: usize,
@@ -119,8 +116,7 @@ impl Engine {
             short,
             single,
             parallel,
-            slots: Arc::new(Semaphore::new(slots)),
-            slot_count: u32::try_from(slots).unwrap_or(u32::MAX),
+            slots: Arc::new(Slots::new(slots, SLOT_TIMEOUT)),
             calls: Semaphore::new(MAX_CALLS),
             array_places: memory / ARRAY_PART / size_of::<u32>(),
             normal: ThreadSet::new(Priority::Normal, cores, MAX_CALLS)?,
@@ -173,17 +169,14 @@ impl Engine {
     ) -> Result<Batches> {
         let (sender, rows) = mpsc::channel(BATCHES_AHEAD);
         let context = self.context(threads, max_rows);
-        let slots = match threads {
-            Threads::Short | Threads::One => None,
-            Threads::All => Some(1),
-            Threads::Alone => Some(self.slot_count),
+        let slots = self.slots.clone();
+        let wanted = match threads {
+            Threads::Short | Threads::One => 0,
+            Threads::All => 1,
+            Threads::Alone => slots.total,
         };
-        let slots = slots.map(|count| self.slots.clone().acquire_many_owned(count));
         let run = async move {
-            let mut slot = match slots {
-                Some(slots) => tokio::time::timeout(TIMEOUT, slots).await.ok(),
-                None => None,
-            };
+            let mut held = slots.acquire(wanted, priority).await;
             if threads == Threads::Alone {
                 await_free_memory(context.memory_pool()).await;
             }
@@ -195,14 +188,13 @@ impl Engine {
                 let place = match tokio::time::timeout(UNREAD, sender.reserve()).await {
                     Ok(place) => place,
                     Err(_) => {
-                        slot = None;
+                        held.clear();
                         sender.reserve().await
                     }
                 };
                 let Ok(place) = place else { return };
                 place.send(batch);
             }
-            drop(slot);
         };
         Ok(Batches { rows, task: self.spawn_at(priority, run)? })
     }

@@ -11,7 +11,7 @@ mod partition_tree;
 use super::apply::ApplyExec;
 use super::distribute::{Coordinator, with_stages};
 use super::env::{GivenRows, QueryEnv};
-use super::lower::Lowerer;
+use super::lower::{Lowerer, ThreadMode};
 use super::measure::Totals;
 use super::physical::Planned;
 use super::recursive::RecursiveExec;
@@ -116,7 +116,9 @@ pub async fn explain(
     let lowered = lowerer.query(query)?;
     let read = std::mem::take(&mut *env.session.child_tables.lock());
     child_tables::enter(cx, &plan.catalog, &read).await?;
-    let planned = Planned::new(&cx.node.engine, &lowered.plan, lowerer.cost_class().threads()).await?;
+    let planned =
+        Planned::new(&cx.node.engine, &lowered.plan, lowerer.cost_class().threads(ThreadMode::Parallel))
+            .await?;
     let plan = with_stages(planned, &env, false).await?.plan;
     Ok(BatchRun {
         env,

@@ -6,7 +6,7 @@
 use super::column::ColumnReader;
 use super::distribute::with_stages;
 use super::env::QueryEnv;
-use super::lower::{Lowerer, reads_outer_cte};
+use super::lower::{Lowerer, ThreadMode, reads_outer_cte};
 use super::physical::Planned;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{
@@ -15,7 +15,6 @@ use crate::ir::{
 };
 use crate::plan::key_subquery::{comparison, fits, readers};
 use crate::plan::{conjuncts_of, in_list};
-use crate::resources::Engine;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -24,17 +23,17 @@ use std::sync::Arc;
 const MAX_SCALARS: usize = 16;
 
 /// Runs such subqueries of a query and puts their results in their places.
-pub(super) async fn run_init_plans(query: &mut Query, env: &Arc<QueryEnv>, engine: &Engine) -> Result<()> {
-    run_scalars(query, env, engine).await?;
-    run_keys(query, env, engine).await
+pub(super) async fn run_init_plans(query: &mut Query, env: &Arc<QueryEnv>, mode: ThreadMode) -> Result<()> {
+    run_scalars(query, env, mode).await?;
+    run_keys(query, env, mode).await
 }
 
 /// A subquery that fails or has several rows stays in its place: its error is due only when a row requests it.
-async fn run_scalars(query: &mut Query, env: &Arc<QueryEnv>, engine: &Engine) -> Result<()> {
+async fn run_scalars(query: &mut Query, env: &Arc<QueryEnv>, mode: ThreadMode) -> Result<()> {
     let mut tried = vec![];
     while let Some(Subquery { id, query: inner, .. }) = next_scalar(query, &tried, &env.catalog).cloned() {
         tried.push(id);
-        let value = match first_column(&inner, 2, env, engine).await {
+        let value = match first_column(&inner, 2, env, mode).await {
             Ok(values) if values.len() < 2 => values.into_iter().next().unwrap_or(Datum::Null),
             Err(error) if !error.is_of_data() => return Err(error),
             Ok(_) | Err(_) => continue,
@@ -101,7 +100,7 @@ fn uncast(e: &Expr) -> &Expr {
     if let ExprKind::Cast { arg, .. } = &e.kind { uncast(arg) } else { e }
 }
 
-async fn run_keys(query: &mut Query, env: &Arc<QueryEnv>, engine: &Engine) -> Result<()> {
+async fn run_keys(query: &mut Query, env: &Arc<QueryEnv>, mode: ThreadMode) -> Result<()> {
     let mut around = vec![];
     let mut query = query;
     loop {
@@ -109,7 +108,7 @@ async fn run_keys(query: &mut Query, env: &Arc<QueryEnv>, engine: &Engine) -> Re
         if !places.is_empty() {
             let mut conjuncts: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
             for place in places {
-                let rewritten = evaluate(&conjuncts[place], query, &around, env, engine).await?;
+                let rewritten = evaluate(&conjuncts[place], query, &around, env, mode).await?;
                 conjuncts[place] = rewritten;
             }
             query.filter = Some(Expr::new(ExprKind::And(conjuncts), TypeRef::of(Oid::BOOL)));
@@ -158,7 +157,7 @@ async fn evaluate(
     query: &Query,
     around: &[Vec<Cte>],
     env: &Arc<QueryEnv>,
-    engine: &Engine,
+    mode: ThreadMode,
 ) -> Result<Expr> {
     let (column, subquery, list) =
         comparison(conjunct).ok_or_else(|| SqlError::internal("a comparison that is none any more"))?;
@@ -169,7 +168,7 @@ async fn evaluate(
     let ty = subquery.query.targets.iter().find(|t| !t.junk).map(|t| t.expr.ty);
     let ty = ty.ok_or_else(|| SqlError::internal("a subquery without a column"))?;
     let max = if list { usize::MAX } else { 2 };
-    let values = first_column(&alone, max, env, engine).await?;
+    let values = first_column(&alone, max, env, mode).await?;
     if let (true, SubqueryKind::Quantified { functions, .. }) = (list, &subquery.kind) {
         let array = Datum::array(ty.oid, values);
         return in_list(column, ty, functions, |ty| Expr::constant(array, TypeRef::of(ty)));
@@ -186,11 +185,17 @@ async fn evaluate(
     Ok(rewritten)
 }
 
-async fn first_column(query: &Query, max: usize, env: &Arc<QueryEnv>, engine: &Engine) -> Result<Vec<Datum>> {
+async fn first_column(
+    query: &Query,
+    max: usize,
+    env: &Arc<QueryEnv>,
+    mode: ThreadMode,
+) -> Result<Vec<Datum>> {
     let mut lowerer = Lowerer::new(env.clone());
     let lowered = lowerer.query(query)?;
     let ty = lowered.columns.first().map_or(Oid::UNKNOWN, |c| c.ty.oid);
-    let planned = Planned::new(engine, &lowered.plan, lowerer.cost_class().threads()).await?;
+    let planned =
+        Planned::new(&env.session.node.engine, &lowered.plan, lowerer.cost_class().threads(mode)).await?;
     let mut batches = with_stages(planned, env, false).await?.start(env)?;
     let mut values = vec![];
     while let Some(batch) = batches.next().await? {

@@ -38,7 +38,7 @@ mod unnest;
 mod virtual_table;
 mod window;
 
-pub(super) use cost_class::CostClass;
+pub(super) use cost_class::{CostClass, ThreadMode};
 pub(super) use cte::reads_outer_cte;
 
 use super::env::QueryEnv;

@@ -8,7 +8,7 @@ use super::env::{GivenRows, QueryEnv};
 use super::explain::{BatchRun, hides_rows, outline};
 use super::init_plan::run_init_plans;
 use super::leaf::PlanColumn;
-use super::lower::Lowerer;
+use super::lower::{Lowerer, ThreadMode};
 use super::physical::Planned;
 use super::requests::{Request, SessionRequests, serving};
 use crate::Result;
@@ -16,7 +16,7 @@ use crate::cancel::QueryGuard;
 use crate::exec::access::{ExecContext, Progress, RowSink, child_tables};
 use crate::ir::{Query, Rewrite};
 use crate::plan::Plan;
-use crate::resources::engine::{Batches, Threads};
+use crate::resources::engine::Batches;
 use crate::types::Datum;
 use datafusion::arrow::array::RecordBatch;
 use std::sync::atomic::Ordering;
@@ -139,18 +139,17 @@ async fn open(
     let node = cx.node;
     let engine = &node.engine;
     let (hides_rows, mut query) = (noted.is_some() && hides_rows(query), query.clone());
-    serving(run_init_plans(&mut query, &env, engine), &mut requests, cx).await?;
+    let mode = match cx.depth {
+        0 if attempt.is_alone => ThreadMode::Alone,
+        0 => ThreadMode::Parallel,
+        _ => ThreadMode::Nested,
+    };
+    serving(run_init_plans(&mut query, &env, mode), &mut requests, cx).await?;
     let (begun, mut lowerer) = (Instant::now(), Lowerer::new(env.clone()));
     let lowered = lowerer.query(&query)?;
     let read = std::mem::take(&mut *env.session.child_tables.lock());
     child_tables::enter(cx, &plan.catalog, &read).await?;
-    // The query around a function may have the last slot that there is.
-    let cost_class = lowerer.cost_class();
-    let threads = match cx.depth {
-        0 if attempt.is_alone => Threads::Alone,
-        0 => cost_class.threads(),
-        _ => cost_class.single_thread(),
-    };
+    let threads = lowerer.cost_class().threads(mode);
     let demand = Arc::new(Demand::default());
     let planned = Planned::new(engine, &lowered.plan, threads).await?;
     cx.note_outline(|| outline(&planned.plan, &plan.catalog));

@@ -15,14 +15,24 @@ pub(crate) struct CostClass {
     single: AtomicBool,
 }
 
-impl CostClass {
-    pub(in crate::exec::batch) fn threads(&self) -> Threads {
-        if self.worth_threads() { Threads::All } else { self.single_thread() }
-    }
+/// How a statement and its init plans may run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ThreadMode {
+    Parallel,
+    /// Inside a function: without a slot, since the calling query may have the last one.
+    Nested,
+    /// After it ran out of memory.
+    Alone,
+}
 
-    /// As `threads`, without more than one.
-    pub(in crate::exec::batch) fn single_thread(&self) -> Threads {
-        if self.is_short() { Threads::Short } else { Threads::One }
+impl CostClass {
+    pub(in crate::exec::batch) fn threads(&self, mode: ThreadMode) -> Threads {
+        match mode {
+            ThreadMode::Alone => Threads::Alone,
+            ThreadMode::Parallel if self.worth_threads() => Threads::All,
+            _ if self.is_short() => Threads::Short,
+            _ => Threads::One,
+        }
     }
 
     pub(in crate::exec::batch) fn scans(&self, rows: u64) {
