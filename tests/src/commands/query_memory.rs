@@ -49,11 +49,7 @@ pub(crate) struct Options {
     cache_dir: PathBuf,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Outcome {
-    Rows(Vec<Vec<Option<String>>>),
-    OutOfMemory,
-}
+type Rows = Vec<Vec<Option<String>>>;
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 pub(crate) fn run(options: &Options) -> Result<(), String> {
@@ -81,87 +77,53 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     let mut alone = vec![];
     for sql in QUERIES {
         let began = Instant::now();
-        let outcome = run_query(&server.target, sql)?;
-        println!("alone: {:.1} s, {}", began.elapsed().as_secs_f64(), shown(&outcome));
-        alone.push(outcome);
+        let rows = run_query(&server.target, sql)?;
+        println!("alone: {:.1} s, {:?}", began.elapsed().as_secs_f64(), rows.first());
+        alone.push(rows);
     }
-    let (outcomes, failed) = together(&server.target, options.sessions, &alone);
+    let waits = together(&server.target, options.sessions, &alone)?;
     let resident = peak_mib(server.pid());
-    let completed = outcomes.iter().filter(|outcome| **outcome != Outcome::OutOfMemory).count();
     println!(
-        "{} sessions: {completed} results, {} times out of memory, resident {resident} MiB at most",
+        "{} sessions: {} results, the slowest after {} s, resident {resident} MiB at most",
         options.sessions,
-        outcomes.len() - completed
+        waits.len(),
+        waits.iter().max().map_or(0, Duration::as_secs)
     );
-    if let Some(failed) = failed {
-        return Err(failed);
-    }
-    if completed < outcomes.len() {
-        return Err("a query failed with 53200 instead of waiting for memory".into());
-    }
     let limit = options.memory_mib + options.beyond_mib;
     if resident > limit {
         return Err(format!("{resident} MiB resident, the limit is {limit}"));
     }
-    match run_query(&server.target, "select count(*) from nation")? {
-        Outcome::Rows(_) => Ok(()),
-        Outcome::OutOfMemory => Err("the server has not given memory back".into()),
-    }
+    run_query(&server.target, "select count(*) from nation").map(drop)
 }
 
-/// Runs all queries on all sessions at once; the first thing that must not happen ends it.
-fn together(target: &Target, sessions: usize, alone: &[Outcome]) -> (Vec<Outcome>, Option<String>) {
+/// Runs all queries on all sessions at once, up to the first failure. Returns how long each took.
+fn together(target: &Target, sessions: usize, alone: &[Rows]) -> Result<Vec<Duration>, String> {
     let stop = AtomicBool::new(false);
-    let session = |first: usize| -> (Vec<Outcome>, Option<String>) {
-        let mut outcomes = vec![];
-        for at in 0..QUERIES.len() {
-            let query = (first + at) % QUERIES.len();
-            if stop.load(Ordering::Relaxed) {
-                break;
-            }
-            let wrong = match run_query(target, QUERIES[query]) {
-                Ok(outcome) => {
-                    let differs =
-                        matches!((&outcome, &alone[query]), (Outcome::Rows(a), Outcome::Rows(b)) if a != b);
-                    outcomes.push(outcome);
-                    differs.then(|| format!("other rows than alone: {}", QUERIES[query]))
-                }
-                Err(error) => Some(error),
-            };
-            if wrong.is_some() {
-                stop.store(true, Ordering::Relaxed);
-                return (outcomes, wrong);
-            }
+    let check = |query: usize| {
+        let began = Instant::now();
+        match run_query(target, QUERIES[query])? == alone[query] {
+            true => Ok(began.elapsed()),
+            false => Err(format!("other rows than alone: {}", QUERIES[query])),
         }
-        (outcomes, None)
+    };
+    let session = |first: usize| -> Vec<_> {
+        (first..first + QUERIES.len())
+            .take_while(|_| !stop.load(Ordering::Relaxed))
+            .map(|at| check(at % QUERIES.len()).inspect_err(|_| stop.store(true, Ordering::Relaxed)))
+            .collect()
     };
     std::thread::scope(|scope| {
         let running: Vec<_> = (0..sessions).map(|first| scope.spawn(move || session(first))).collect();
-        let mut all = vec![];
-        let mut failed = None;
-        for thread in running {
-            let (outcomes, wrong) = thread.join().expect("a session's thread does not panic");
-            all.extend(outcomes);
-            failed = failed.or(wrong);
-        }
-        (all, failed)
+        running
+            .into_iter()
+            .flat_map(|thread| thread.join().expect("a session's thread does not panic"))
+            .collect()
     })
 }
 
-fn run_query(target: &Target, sql: &str) -> Result<Outcome, String> {
+fn run_query(target: &Target, sql: &str) -> Result<Rows, String> {
     let run = || -> Result<_, WireError> { Wire::connect(target, TIMEOUT)?.simple(sql) };
-    match run() {
-        Ok(mut results) => Ok(Outcome::Rows(results.pop().unwrap_or_default().rows)),
-        Err(error) if error.sqlstate() == Some("53200") => Ok(Outcome::OutOfMemory),
-        Err(error) => Err(format!("{sql}: {error}")),
-    }
-}
-
-fn shown(outcome: &Outcome) -> String {
-    match outcome {
-        Outcome::OutOfMemory => "out of memory".into(),
-        Outcome::Rows(rows) => format!("{:?}", rows.first()),
-    }
+    Ok(run().map_err(|error| format!("{sql}: {error}"))?.pop().unwrap_or_default().rows)
 }
 
 /// The highest resident size of a process, from `VmHWM`.
