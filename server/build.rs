@@ -1,10 +1,11 @@
-//! Link arguments that make the binary smaller or faster. Each is used only if a program that is linked with it here runs here: a distribution's
-//! Rust may link with GNU ld, which folds nothing, and an older C library does not load packed relocations.
+//! Compiles the allocator, and chooses link arguments.
 
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+/// They make the binary smaller or faster. Each is used only if a program that is linked with it here runs here: a distribution's
+/// Rust may link with GNU ld, which folds nothing, and an older C library does not load packed relocations.
 const ARGUMENTS: [&str; 3] = [
     // Functions with the same code become one; data is not folded. Rust promises functions no addresses of their own, and so the
     // level `safe`, for want of tables that rustc does not write, folds none of them. A backtrace may name a function's twin.
@@ -17,7 +18,7 @@ const ARGUMENTS: [&str; 3] = [
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
-    let variable = |name| env::var(name).expect("cargo sets it");
+    compile_mimalloc();
     if variable("TARGET") != variable("HOST") || !variable("TARGET").ends_with("-linux-gnu") {
         return;
     }
@@ -25,6 +26,24 @@ fn main() {
     for argument in ARGUMENTS.into_iter().filter(|argument| works(argument, &directory)) {
         println!("cargo::rustc-link-arg-bins={argument}");
     }
+}
+
+fn variable(name: &str) -> String {
+    env::var(name).expect("cargo sets it")
+}
+
+/// Without large pages, for which `libmimalloc-sys` has no feature. With them each thread keeps 4 MiB for every size class from
+/// 84 to 512 KiB, which no other thread can release: hundreds of megabytes after a few large queries.
+fn compile_mimalloc() {
+    let include = PathBuf::from(variable("DEP_MIMALLOC_INCLUDE_DIR"));
+    let mut build = cc::Build::new();
+    build.file(include.with_file_name("src").join("static.c")).include(include).opt_level(3).warnings(false);
+    build.flags(["-DMI_ENABLE_LARGE_PAGES=0", "-DMI_MALLOC_OVERRIDE", "-DMI_DEBUG=0", "-DNDEBUG"]);
+    build.flags(["-fno-builtin-malloc", "-ftls-model=initial-exec"]);
+    if variable("CARGO_CFG_TARGET_VENDOR") == "apple" {
+        build.flags(["-DMI_OSX_ZONE=1", "-DMI_OSX_INTERPOSE=1"]);
+    }
+    build.compile("allocator");
 }
 
 /// Links as cargo will link the binary.

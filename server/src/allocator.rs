@@ -1,6 +1,5 @@
 //! mimalloc replaces the C library's `malloc`, so Rust and RocksDB share one heap and reuse each other's free memory.
-
-use mimalloc as _;
+//! `build.rs` compiles it.
 
 unsafe extern "C" {
     safe fn mi_collect(force: bool);
