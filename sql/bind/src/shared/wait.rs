@@ -13,11 +13,13 @@ pub enum WaitEvent {
     TableLock,
     AdvisoryLock,
     RowLock,
+    /// In the queue of large queries.
+    QueryMemory,
 }
 
 impl WaitEvent {
     /// Other nodes know an event by its position.
-    pub const ALL: [WaitEvent; 8] = [
+    pub const ALL: [WaitEvent; 9] = [
         WaitEvent::Admission,
         WaitEvent::Commit,
         WaitEvent::ClientRead,
@@ -26,6 +28,7 @@ impl WaitEvent {
         WaitEvent::TableLock,
         WaitEvent::AdvisoryLock,
         WaitEvent::RowLock,
+        WaitEvent::QueryMemory,
     ];
 
     pub fn of_lock(wait: &LockWait) -> WaitEvent {
@@ -47,6 +50,7 @@ impl WaitEvent {
             WaitEvent::TableLock => ("Lock", "relation"),
             WaitEvent::AdvisoryLock => ("Lock", "advisory"),
             WaitEvent::RowLock => ("Lock", "transactionid"),
+            WaitEvent::QueryMemory => ("IPC", "QueryMemory"),
         }
     }
 }

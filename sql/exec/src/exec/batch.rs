@@ -11,11 +11,11 @@
 //!    `requests`: what a query requires of its transaction: row locks, calls of user-defined functions; `functions`: what these get.
 //!    `row_program`: volatile expressions; `demand`: side effects happen only for rows that are requested.
 //!    `init_plan`: uncorrelated subqueries, evaluated before planning.
-//!    `up_to_error`: the rows that go out before an error. `spill`, `once`: hash joins and nested loops that lack memory.
+//!    `up_to_error`: the rows that go out before an error. `sort`, `spill`, `once`: sorts, hash joins and nested loops that lack memory.
 //!    `lookup`: hash joins whose keys choose the rows that a scan reads.
 //!    `barrier`: ordering barriers for DataFusion's optimizer. `wrap`: the operator that these share.
 //!    `distribute` moves large scans, and what can follow them, to all nodes.
-//! 4. Batches flow (`column`: values in Arrow; `opaque`: those without an Arrow type), and `run`
+//! 4. Batches flow (`column`: values in Arrow; `opaque`: those without an Arrow type; `size`: their bytes), and `run`
 //!    sends them to the sink as rows.
 //!
 //! `scan` reads tables, from their rows or from the copies that `columnar` builds; `path_column` takes columns out of jsonb.
@@ -57,6 +57,7 @@ mod run;
 mod scalar;
 mod scan;
 mod shared;
+mod size;
 mod sort;
 mod spill;
 mod subplan;

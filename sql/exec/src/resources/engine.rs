@@ -6,6 +6,8 @@ use super::memory::QueryMemory;
 use super::push_down::PushDown;
 use super::slots::Slots;
 use super::threads::{Priority, ThreadSet};
+use crate::info::SessionInfo;
+use crate::shared::WaitEvent;
 use crate::{Result, SqlError, SqlState};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::Result as DfResult;
@@ -27,8 +29,8 @@ use tokio::task::JoinHandle;
 
 /// The minimum memory that queries together get: below it no sort can even spill.
 const MIN_MEMORY: usize = 64 << 20;
-/// Memory that a sort keeps back for merging its spilled runs.
-const SORT_RESERVE: usize = 1 << 20;
+/// Rows of a batch under `LowMemory`. An aggregate that has spilled reads several batches at once, however long their values.
+const SMALL_BATCH_ROWS: usize = 256;
 
 /// Memory that a query over large tables should find; so many of them run at once.
 const MEMORY_OF_ONE: usize = 64 << 20;
@@ -59,6 +61,7 @@ pub struct Engine {
     short: SessionState,
     /// For what runs more than once inside a query, and for queries of which one thread is enough.
     single: SessionState,
+    alone: SessionState,
     /// For queries over large tables.
     parallel: SessionState,
     slots: Arc<Slots>,
@@ -83,6 +86,9 @@ pub enum Threads {
     Alone,
     All,
 }
+
+/// Marks the configuration of a query that has run out of memory before, and now gives up speed to need less.
+pub(crate) struct LowMemory;
 
 /// The batches of a running query; dropping it ends the query.
 pub struct Batches {
@@ -110,11 +116,15 @@ impl Engine {
         let single = state(&runtime, 1, None, planner);
         let mut short = single.clone();
         short.config_mut().options_mut().optimizer.join_reordering = false;
+        let mut alone = single.clone();
+        *alone.config_mut() =
+            single.config().clone().with_batch_size(SMALL_BATCH_ROWS).with_extension(Arc::new(LowMemory));
         let parallel = state(&runtime, cores, Some(single.clone()), planner);
         let slots = (memory / 2 / MEMORY_OF_ONE).max(cores);
         Ok(Engine {
             short,
             single,
+            alone,
             parallel,
             slots: Arc::new(Slots::new(slots, SLOT_TIMEOUT)),
             calls: Semaphore::new(MAX_CALLS),
@@ -128,7 +138,8 @@ impl Engine {
     pub fn session(&self, threads: Threads) -> &SessionState {
         match threads {
             Threads::Short => &self.short,
-            Threads::One | Threads::Alone => &self.single,
+            Threads::One => &self.single,
+            Threads::Alone => &self.alone,
             Threads::All => &self.parallel,
         }
     }
@@ -166,6 +177,7 @@ impl Engine {
         threads: Threads,
         priority: Priority,
         max_rows: f64,
+        info: &SessionInfo,
     ) -> Result<Batches> {
         let (sender, rows) = mpsc::channel(BATCHES_AHEAD);
         let context = self.context(threads, max_rows);
@@ -175,11 +187,14 @@ impl Engine {
             Threads::All => 1,
             Threads::Alone => slots.total,
         };
+        let session = (wanted > 0).then(|| info.sessions.find(info.pid)).flatten();
         let run = async move {
+            let shown = session.as_ref().map(|session| session.show_wait(WaitEvent::QueryMemory));
             let mut held = slots.acquire(wanted, priority).await;
             if threads == Threads::Alone {
                 await_free_memory(context.memory_pool()).await;
             }
+            drop(shown);
             let mut stream = match execute_stream(plan, context) {
                 Ok(stream) => stream,
                 Err(error) => return drop(sender.send(Err(error)).await),
@@ -282,7 +297,6 @@ fn state(
 ) -> SessionState {
     let mut config = SessionConfig::new().with_target_partitions(partitions);
     let options = config.options_mut();
-    options.execution.sort_spill_reservation_bytes = SORT_RESERVE;
     // Names and types are ours; the nullability of a kernel's result is not tracked.
     options.execution.skip_physical_aggregate_schema_check = true;
     // Filters that a join or a sort makes while it runs must not outlive the run.

@@ -16,6 +16,7 @@ use super::measure::Totals;
 use super::physical::Planned;
 use super::recursive::RecursiveExec;
 use super::scan::{COUNTS, ScanExec};
+use super::sort::ExternalSort;
 use super::spill::Spill;
 use super::unary::UnaryExec;
 use super::wrap::{self, WrapExec};
@@ -112,13 +113,11 @@ pub async fn explain(
             .for_each(|index| given.set(GivenSlot::With(index), vec![]));
     }
     let (env, _requests, _guard) = super::run::environment((plan, query), params, given, &Arc::default(), cx);
-    let mut lowerer = Lowerer::new(env.clone());
+    let mut lowerer = Lowerer::new(env.clone(), ThreadMode::Parallel);
     let lowered = lowerer.query(query)?;
     let read = std::mem::take(&mut *env.session.child_tables.lock());
     child_tables::enter(cx, &plan.catalog, &read).await?;
-    let planned =
-        Planned::new(&cx.node.engine, &lowered.plan, lowerer.cost_class().threads(ThreadMode::Parallel))
-            .await?;
+    let planned = Planned::new(&cx.node.engine, &lowered.plan, lowerer.cost_class().threads()).await?;
     let plan = with_stages(planned, &env, false).await?.plan;
     Ok(BatchRun {
         env,
@@ -149,7 +148,11 @@ impl Printer<'_> {
         {
             let mut node = self.node(&spill.input)?;
             node.actual = node.actual.map(|actual| Actual { rows: rows as u64, ..actual });
-            return Ok(node.detail("Disk Usage", format!("{}kB", bytes.div_ceil(1024))));
+            return Ok(with_disk_usage(node, bytes));
+        } else if let Some(external) = plan.downcast_ref::<WrapExec<ExternalSort>>()
+            && let Some(sort) = external.input.downcast_ref::<SortExec>()
+        {
+            with_disk_usage(self.sort(sort)?, external.wrapping.spilled_bytes())
         } else if let Some(input) = passed_over(plan) {
             return self.node(input);
         } else if let Some(filter) = plan.downcast_ref::<FilterExec>() {
@@ -375,6 +378,10 @@ fn actual(plan: &Arc<dyn ExecutionPlan>, totals: Totals, inputs: &[Node], blocks
 fn of_copy(scan: Node) -> Node {
     let Node { kind, title, .. } = Node::new("Columnar Scan");
     Node { kind, title, index: None, ..scan }
+}
+
+fn with_disk_usage(node: Node, bytes: usize) -> Node {
+    if bytes == 0 { node } else { node.detail("Disk Usage", format!("{}kB", bytes.div_ceil(1024))) }
 }
 
 fn sorted(input: Estimate) -> Estimate {

@@ -191,11 +191,11 @@ async fn first_column(
     env: &Arc<QueryEnv>,
     mode: ThreadMode,
 ) -> Result<Vec<Datum>> {
-    let mut lowerer = Lowerer::new(env.clone());
+    let mut lowerer = Lowerer::new(env.clone(), mode);
     let lowered = lowerer.query(query)?;
     let ty = lowered.columns.first().map_or(Oid::UNKNOWN, |c| c.ty.oid);
     let planned =
-        Planned::new(&env.session.node.engine, &lowered.plan, lowerer.cost_class().threads(mode)).await?;
+        Planned::new(&env.session.node.engine, &lowered.plan, lowerer.cost_class().threads()).await?;
     let mut batches = with_stages(planned, env, false).await?.start(env)?;
     let mut values = vec![];
     while let Some(batch) = batches.next().await? {

@@ -150,7 +150,7 @@ pub(super) struct Lowerer {
 const MAX_DEPTH: u32 = 100;
 
 impl Lowerer {
-    pub(super) fn new(env: Arc<QueryEnv>) -> Lowerer {
+    pub(super) fn new(env: Arc<QueryEnv>, mode: ThreadMode) -> Lowerer {
         let client = env.params();
         Lowerer {
             params: client.len(),
@@ -158,7 +158,7 @@ impl Lowerer {
             env,
             frames: vec![],
             next: Arc::default(),
-            cost_class: Arc::default(),
+            cost_class: Arc::new(CostClass::new(mode)),
             depth: Cell::new(0),
             pins: Pins::default(),
             order_is_seen: true,

@@ -9,7 +9,7 @@ use super::in_order::{in_written_order, without_reordering};
 use super::once::without_second_tries;
 use super::recursive::RecursiveNode;
 use super::scan::{max_rows, push_top_k};
-use super::sort::without_large_heaps;
+use super::sort::{with_external_sorts, without_large_heaps};
 use super::spill::with_spilling_joins;
 use super::unary::UnaryNode;
 use super::up_to_error::up_to_errors;
@@ -40,7 +40,7 @@ pub(crate) struct Planned {
 impl Planned {
     /// Optimises a plan and makes it runnable.
     pub(super) async fn new(engine: &Engine, logical: &LogicalPlan, threads: Threads) -> Result<Planned> {
-        let plan = engine.session(threads).create_physical_plan(logical).await.and_then(without_large_heaps);
+        let plan = engine.session(threads).create_physical_plan(logical).await;
         let plan = match threads {
             Threads::Short | Threads::One | Threads::Alone => plan.and_then(in_written_order),
             Threads::All => plan,
@@ -59,6 +59,7 @@ impl Planned {
             self.threads,
             self.priority(env),
             max_rows(&self.plan),
+            &env.info,
         )
     }
 
@@ -114,8 +115,13 @@ impl Planner {
         if self.inner.is_some() {
             plan = without_reordering(plan)?;
         }
-        without_prefetch(plan).and_then(without_second_tries).and_then(with_spilling_joins)
+        without_large_heaps(without_prefetch(plan)?, state.config()).and_then(with_memory_wrappers)
     }
+}
+
+/// Wraps the operators that may lack memory.
+pub(super) fn with_memory_wrappers(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
+    without_second_tries(plan).and_then(with_spilling_joins).and_then(with_external_sorts)
 }
 
 struct Extensions {

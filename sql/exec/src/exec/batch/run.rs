@@ -145,11 +145,11 @@ async fn open(
         _ => ThreadMode::Nested,
     };
     serving(run_init_plans(&mut query, &env, mode), &mut requests, cx).await?;
-    let (begun, mut lowerer) = (Instant::now(), Lowerer::new(env.clone()));
+    let (begun, mut lowerer) = (Instant::now(), Lowerer::new(env.clone(), mode));
     let lowered = lowerer.query(&query)?;
     let read = std::mem::take(&mut *env.session.child_tables.lock());
     child_tables::enter(cx, &plan.catalog, &read).await?;
-    let threads = lowerer.cost_class().threads(mode);
+    let threads = lowerer.cost_class().threads();
     let demand = Arc::new(Demand::default());
     let planned = Planned::new(engine, &lowered.plan, threads).await?;
     cx.note_outline(|| outline(&planned.plan, &plan.catalog));

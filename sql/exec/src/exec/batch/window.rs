@@ -2,22 +2,25 @@
 //! its frame is found, then the call is computed over the frame's rows.
 
 mod frame;
+mod ranking;
 
 pub(super) use frame::{Bound, FrameSpec, RangeLimits};
 
 use super::column::ColumnReader;
 use super::env::QueryEnv;
+use super::size::{bytes_of_rows, compacted};
 use crate::functions::AggregateKernel;
 use crate::ir::{FrameExclude, FrameMode};
 use crate::plan::{CallOrder, compare_keys};
 use crate::resources::error::from_df;
 use crate::types::{self, Datum};
 use crate::{Oid, Result, SqlError, SqlState};
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
+use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::compute::concat_batches;
-use datafusion::arrow::datatypes::{DataType, SchemaRef};
+use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use ranking::Ranking;
 use std::iter::Chain;
 use std::ops::Range;
 use std::sync::Arc;
@@ -96,12 +99,13 @@ pub(super) struct WindowRun {
     held: Vec<RecordBatch>,
     rows: Vec<Vec<Datum>>,
     memory: MemoryReservation,
+    ranking: Ranking,
 }
 
 impl WindowRun {
     pub(super) fn new(schema: SchemaRef, context: &Arc<TaskContext>) -> WindowRun {
         let memory = MemoryConsumer::new("WindowAgg").register(context.memory_pool());
-        WindowRun { schema, held: vec![], rows: vec![], memory }
+        WindowRun { schema, held: vec![], rows: vec![], memory, ranking: Ranking::default() }
     }
 
     /// Takes a batch; returns the rows of the partitions that it completes.
@@ -112,23 +116,27 @@ impl WindowRun {
         env: &QueryEnv,
         batch: RecordBatch,
     ) -> Result<Done> {
-        self.memory.try_grow(2 * bytes_of_rows(&batch)).map_err(from_df)?;
         let readers = reads
             .iter()
             .map(|(at, ty)| ColumnReader::new(batch.column(*at), *ty))
             .collect::<Result<Vec<_>>>()?;
-        let fresh = self.rows.len();
-        for row in 0..batch.num_rows() {
-            self.rows.push(readers.iter().map(|r| r.get(row)).collect::<Result<_>>()?);
+        let rows = (0..batch.num_rows()).map(|row| readers.iter().map(|r| r.get(row)).collect::<Result<_>>());
+        if Ranking::suffices(work) {
+            let values = rows.map(|row| Ok(self.ranking.values(work, row?))).collect::<Result<_>>()?;
+            return Ok(Some((batch, values)));
         }
+        let unseen = self.rows.len().saturating_sub(1);
+        for row in rows {
+            self.rows.push(row?);
+        }
+        let bytes = bytes_of_rows(&batch);
         self.held.push(batch);
         // The last partition may go on in the next batch; everything before it is complete.
         let Some(last) = self.rows.last() else { return Ok(None) };
-        let open = self.rows.iter().rposition(|row| !same(&work.partition, row, last)).map_or(0, |at| at + 1);
-        if open == 0 || open < fresh.min(1) {
-            return Ok(None);
+        match self.rows[unseen..].iter().rposition(|row| !same(&work.partition, row, last)) {
+            Some(at) => self.complete(work, env, unseen + at + 1).map(Some),
+            None => self.memory.try_grow(2 * bytes).map(|()| None).map_err(from_df),
         }
-        self.complete(work, env, open).map(Some)
     }
 
     /// The rows of the last partition.
@@ -156,23 +164,10 @@ impl WindowRun {
             partition_values(work, env, &rows[start..start + same], &mut values)?;
             start += same;
         }
-        self.held = vec![all.slice(count, all.num_rows() - count)];
+        self.held = vec![compacted(&all.slice(count, all.num_rows() - count)).map_err(from_df)?];
         self.memory.try_resize(2 * bytes_of_rows(&self.held[0])).map_err(from_df)?;
         Ok((all.slice(0, count), values))
     }
-}
-
-/// Without the parts of its buffers that belong to other batches: those of a sort all share the same.
-fn bytes_of_rows(batch: &RecordBatch) -> usize {
-    let of_column = |column: &ArrayRef| {
-        let viewed = match column.data_type() {
-            DataType::Utf8View => column.as_string_view().total_buffer_bytes_used(),
-            DataType::BinaryView => column.as_binary_view().total_buffer_bytes_used(),
-            _ => return column.to_data().get_slice_memory_size().unwrap_or(column.get_array_memory_size()),
-        };
-        viewed + column.len() * size_of::<u128>()
-    };
-    batch.columns().iter().map(of_column).sum()
 }
 
 fn same(types: &[Oid], a: &[Datum], b: &[Datum]) -> bool {

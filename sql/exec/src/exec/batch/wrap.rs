@@ -8,6 +8,7 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::{OrderingRequirements, PhysicalExpr};
 use datafusion::physical_plan::execution_plan::CardinalityEffect;
 use datafusion::physical_plan::filter_pushdown::{FilterDescription, FilterPushdownPhase};
+use datafusion::physical_plan::metrics::MetricsSet;
 use datafusion::physical_plan::{
     ChildStats, DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, StatisticsArgs,
 };
@@ -38,6 +39,10 @@ pub(super) trait Wrapping: Sized + Send + Sync + 'static {
         context: Arc<TaskContext>,
     ) -> DfResult<SendableRecordBatchStream> {
         input.execute(partition, context)
+    }
+
+    fn metrics(&self) -> Option<MetricsSet> {
+        None
     }
 
     fn over(self, input: Plan) -> Plan {
@@ -99,6 +104,10 @@ impl<W: Wrapping> ExecutionPlan for WrapExec<W> {
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         self.wrapping.execute(&self.input, partition, context)
+    }
+
+    fn metrics(&self) -> Option<MetricsSet> {
+        self.wrapping.metrics()
     }
 
     fn statistics_from_inputs(

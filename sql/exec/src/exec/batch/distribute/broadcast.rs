@@ -38,7 +38,7 @@ impl Wrapping for BroadcastGuard {
         let (max, mut bytes) = (max_bytes(&**context.memory_pool()), 0);
         let guarded = AssertUnwindSafe(input.execute(partition, context)?).catch_unwind().map(move |batch| {
             let batch = batch.map_err(|_| to_df(super::service::panicked()))??;
-            let batch = super::exchange::compacted(&batch)?;
+            let batch = crate::exec::batch::size::compacted(&batch)?;
             bytes += batch.get_array_memory_size();
             if bytes > max {
                 let error = SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory");

@@ -14,6 +14,7 @@ use crate::exec::batch::env::QueryEnv;
 use crate::exec::batch::in_order::InOrder;
 use crate::exec::batch::once::Once;
 use crate::exec::batch::scan::{ScanExec, push_top_k};
+use crate::exec::batch::sort::{ExternalSort, Merge};
 use crate::exec::batch::spill::{Spill, Table};
 use crate::exec::batch::wrap::{self, Plan, WrapExec, Wrapping};
 use crate::resources::error::to_df;
@@ -40,7 +41,9 @@ use std::sync::Arc;
 type Expr = Arc<dyn PhysicalExpr>;
 
 /// Each wrapper that may be in a task: its name, whether an operator is one, and how to make one.
-const WRAPPERS: [(&str, fn(&Plan) -> bool, fn(Plan) -> Plan); 7] = [
+const WRAPPERS: [(&str, fn(&Plan) -> bool, fn(Plan) -> Plan); 9] = [
+    ("sort", |it| it.is::<WrapExec<ExternalSort>>(), |input| ExternalSort::default().over(input)),
+    ("merge", |it| it.is::<WrapExec<Merge>>(), |input| Merge.over(input)),
     ("spill", |it| it.is::<WrapExec<Spill>>(), |input| Spill::default().over(input)),
     ("table", |it| it.is::<WrapExec<Table>>(), |input| Table::default().over(input)),
     ("once", |it| it.is::<WrapExec<Once>>(), |input| Once::default().over(input)),

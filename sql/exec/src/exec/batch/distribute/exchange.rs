@@ -8,6 +8,7 @@ use super::deferred::DeferredStages;
 use super::service::{TaskService, ended, panicked};
 use super::shares::Shares;
 use crate::exec::batch::env::QueryEnv;
+use crate::exec::batch::size::compacted;
 use crate::exec::batch::wrap::Plan;
 use crate::info::effects::Effect;
 use crate::remote::{Workers, broken, decode_report};
@@ -19,9 +20,8 @@ use cluster::proto::tasks::{
     Execute, Partition, Request, Response, SetPlan, Task, execute::Head, request, response,
 };
 use cluster::rpc::{Channel, Service};
-use datafusion::arrow::array::{ArrayRef, AsArray, RecordBatch, RecordBatchOptions};
+use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::buffer::Buffer;
-use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::ipc::reader::StreamDecoder;
 use datafusion::arrow::ipc::writer::StreamWriter;
 use datafusion::common::{Result as DfResult, internal_datafusion_err, internal_err};
@@ -258,25 +258,6 @@ impl Drop for RemotePartition {
     }
 }
 
-/// Without the bytes of long values that the batch shares with others.
-pub(super) fn compacted(batch: &RecordBatch) -> DfResult<RecordBatch> {
-    let compact = |column: &ArrayRef| match column.data_type() {
-        DataType::Utf8View if !column.as_string_view().data_buffers().is_empty() => {
-            Arc::new(column.as_string_view().gc()) as ArrayRef
-        }
-        DataType::BinaryView if !column.as_binary_view().data_buffers().is_empty() => {
-            Arc::new(column.as_binary_view().gc())
-        }
-        _ => column.clone(),
-    };
-    let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
-    Ok(RecordBatch::try_new_with_options(
-        batch.schema(),
-        batch.columns().iter().map(compact).collect(),
-        &options,
-    )?)
-}
-
 pub(super) fn encode_batch(batch: &RecordBatch) -> DfResult<Bytes> {
     let batch = compacted(batch)?;
     let mut writer = StreamWriter::try_new(vec![], batch.schema_ref())?;
@@ -297,7 +278,7 @@ fn decode_batch(bytes: Bytes) -> DfResult<RecordBatch> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use datafusion::arrow::array::StringViewArray;
+    use datafusion::arrow::array::{ArrayRef, StringViewArray};
 
     #[test]
     fn a_batch_arrives_without_the_values_that_it_does_not_show() {

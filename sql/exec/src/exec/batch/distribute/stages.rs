@@ -8,10 +8,11 @@ use super::shares::{Shares, TableScan};
 use crate::Result;
 use crate::exec::batch::env::QueryEnv;
 use crate::exec::batch::lookup::likely_lookups;
-use crate::exec::batch::once::{Once, without_second_tries};
-use crate::exec::batch::physical::Planned;
+use crate::exec::batch::once::Once;
+use crate::exec::batch::physical::{Planned, with_memory_wrappers};
 use crate::exec::batch::scan::{ScanExec, max_rows};
-use crate::exec::batch::spill::{Spill, Table, with_spilling_joins};
+use crate::exec::batch::sort::{ExternalSort, Merge};
+use crate::exec::batch::spill::{Spill, Table};
 use crate::exec::batch::unary::UnaryExec;
 use crate::exec::batch::wrap::{Plan, WrapExec, Wrapping};
 use crate::remote::{Peer, context_of, transaction_of};
@@ -108,7 +109,7 @@ fn nodes_for(scans: &[TableScan], own: u64, peers: &[Peer]) -> Vec<u64> {
 /// `None`: no operator is worth moving.
 fn cut(plan: &Plan, placer: Placer<'_>) -> DfResult<Option<Plan>> {
     let mut stages = 0;
-    let numbered = placer.place_all(&without_join_wrappers(plan.clone())?)?.transform_up(|node| {
+    let numbered = placer.place_all(&without_memory_wrappers(plan.clone())?)?.transform_up(|node| {
         let Some(boundary) = node.as_network_boundary() else { return Ok(Transformed::no(node)) };
         let Stage::Local(mut stage) = boundary.input_stage().clone() else {
             return Ok(Transformed::no(node));
@@ -117,14 +118,17 @@ fn cut(plan: &Plan, placer: Placer<'_>) -> DfResult<Option<Plan>> {
         stage.num = stages;
         Ok(Transformed::yes(boundary.with_input_stage(Stage::Local(stage))? as Plan))
     })?;
-    (stages > 0).then(|| without_second_tries(numbered.data).and_then(with_spilling_joins)).transpose()
+    (stages > 0).then(|| with_memory_wrappers(numbered.data)).transpose()
 }
 
-/// They have to stay next to their joins, so they are put back after the cut.
-fn without_join_wrappers(plan: Plan) -> DfResult<Plan> {
+/// They have to stay next to their operators, so they are put back after the cut.
+fn without_memory_wrappers(plan: Plan) -> DfResult<Plan> {
     let bare = plan.transform_up(|node| {
-        let is_wrapper =
-            node.is::<WrapExec<Spill>>() || node.is::<WrapExec<Table>>() || node.is::<WrapExec<Once>>();
+        let is_wrapper = node.is::<WrapExec<Spill>>()
+            || node.is::<WrapExec<Table>>()
+            || node.is::<WrapExec<Once>>()
+            || node.is::<WrapExec<ExternalSort>>()
+            || node.is::<WrapExec<Merge>>();
         Ok(if is_wrapper { Transformed::yes(node.children()[0].clone()) } else { Transformed::no(node) })
     });
     Ok(bare?.data)

@@ -7,8 +7,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 const WORTH_THREADS: u64 = 50_000;
 
 /// Gathered while a statement is planned, its subqueries included.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct CostClass {
+    mode: ThreadMode,
     /// Rows that the largest scan is expected to read.
     rows: AtomicU64,
     /// Something in the plan works in one partition only.
@@ -16,7 +17,7 @@ pub(crate) struct CostClass {
 }
 
 /// How a statement and its init plans may run.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ThreadMode {
     Parallel,
     /// Inside a function: without a slot, since the calling query may have the last one.
@@ -26,8 +27,12 @@ pub(crate) enum ThreadMode {
 }
 
 impl CostClass {
-    pub(in crate::exec::batch) fn threads(&self, mode: ThreadMode) -> Threads {
-        match mode {
+    pub(super) fn new(mode: ThreadMode) -> CostClass {
+        CostClass { mode, rows: AtomicU64::default(), single: AtomicBool::default() }
+    }
+
+    pub(in crate::exec::batch) fn threads(&self) -> Threads {
+        match self.mode {
             ThreadMode::Alone => Threads::Alone,
             ThreadMode::Parallel if self.worth_threads() => Threads::All,
             _ if self.is_short() => Threads::Short,
@@ -43,9 +48,9 @@ impl CostClass {
         self.single.store(true, Ordering::Relaxed);
     }
 
-    /// Whether every scan is short.
+    /// Whether every scan is short. A lack of memory has shown otherwise, whatever the estimates say.
     pub(in crate::exec::batch) fn is_short(&self) -> bool {
-        self.rows.load(Ordering::Relaxed) < WORTH_THREADS
+        self.rows.load(Ordering::Relaxed) < WORTH_THREADS && self.mode != ThreadMode::Alone
     }
 
     pub(in crate::exec::batch) fn worth_threads(&self) -> bool {

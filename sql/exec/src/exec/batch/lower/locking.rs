@@ -1,7 +1,7 @@
 //! Row locks of a query: what its rows have to carry so that they can be locked and, when one of them has changed, rechecked.
 
 use super::from::wanted_columns;
-use super::{Cte, Lowered, Lowerer};
+use super::{CostClass, Cte, Lowered, Lowerer, ThreadMode};
 use crate::bind::system_column_type;
 use crate::exec::batch::env::QueryEnv;
 use crate::ir::{
@@ -119,7 +119,7 @@ impl Requery {
             params: self.params,
             frames: self.frames.clone(),
             next: self.next.clone(),
-            cost_class: Arc::default(),
+            cost_class: Arc::new(CostClass::new(ThreadMode::Nested)),
             order_is_seen: false,
             statement: Properties::default(),
             root: 1,
