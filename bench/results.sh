@@ -44,12 +44,13 @@ part_tpcc() {
     bench mixed --warehouses 2 --seconds 5
 }
 
-tpcc_minutes() { small_tpcc --levels read-committed --warm-up 0 --seconds 60 --runs "$@"; }
-tpcc_ours() { tpcc_minutes 30 --binary "$phantomdb" --alone; }
+tpcc_minutes() { small_tpcc --levels read-committed --warm-up 0 --seconds 60 --runs 30 "$@"; }
+tpcc_ours() { tpcc_minutes --binary "$phantomdb" --alone; }
+# PostgreSQL runs during the same minutes, so that a machine that slows down is not taken for a server that does.
 part_endurance() {
-    local sysbench="bench sysbench --memory 4GiB --seconds 60"
-    together "on_core 0 $sysbench --only phantomdb --runs 30" "on_core 1 tpcc_ours"
-    together "on_core 0 $sysbench --only postgres --runs 1" "on_core 1 tpcc_minutes 1"
+    local sysbench="bench sysbench --memory 4GiB --seconds 60 --runs 30"
+    together "on_core 0 tpcc_ours" "on_core 1 tpcc_minutes"
+    together "on_core 0 $sysbench --only phantomdb" "on_core 1 $sysbench --only postgres"
 }
 
 part_loads() {
