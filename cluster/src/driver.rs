@@ -4,7 +4,7 @@
 //! all groups and notifies them. It then applies the committed entries to the engine as one batch (`apply`) and replies to the
 //! waiters. `split` splits a range, and `move_spans` gives keys to another one, in the order of their
 //! `prerequisites`. `cut` truncates the log, earlier when the `disk` fills up. `open` restarts a node: it
-//! compares engine, log and groups, and replays the log.
+//! compares engine, log and groups, and `replay` applies what the engine has lost.
 //!
 //! In a cluster, `elect` wins the meta group and then all others, and `lease_state` begins and ends the lease. The leader
 //! tracks its followers (`follow_up`, `catch_up`), changes membership (`replicas`), and steps down when replication stalls
@@ -37,6 +37,7 @@ mod placed;
 mod prerequisites;
 mod quiesce;
 mod recover;
+mod replay;
 mod replicas;
 mod split;
 mod stall_check;

@@ -344,6 +344,11 @@ impl<W> Group<W> {
         self.applied_index() < self.raw.raft.raft_log.committed
     }
 
+    /// The indexes of the entries that are committed and not applied.
+    pub(crate) fn unapplied_commits(&self) -> std::ops::Range<u64> {
+        self.applied_index() + 1..self.raw.raft.raft_log.committed + 1
+    }
+
     pub(crate) fn applied_index(&self) -> u64 {
         self.raw.raft.raft_log.applied
     }

@@ -27,7 +27,13 @@ impl<W> Committed<W> {
     /// The next entry has to find a change of the range in the engine. And an iteration that a full disk stops is repeated,
     /// while the next checkpoint removes the files of a load that has succeeded.
     fn ends_iteration(&self) -> bool {
-        self.change.is_some() || self.batch.is_load()
+        self.change.is_some() || self.batch.is_load() || self.writes_first_descriptor()
+    }
+
+    /// The first descriptor of a range is an ordinary write, in a batch of its own.
+    fn writes_first_descriptor(&self) -> bool {
+        matches!(self.batch.iter().next(), Some(Op::Put { key, .. })
+            if keys::owner(key).is_some() && key.starts_with(&keys::descriptor(self.range)))
     }
 }
 
@@ -66,39 +72,6 @@ impl<W> Driver<W> {
         self.unblock()?;
         self.advance_span_move();
         self.open_when_gathered()
-    }
-
-    /// Applies entries of the log to the engine alone, while they are ready: the group is not open yet. Returns how many.
-    pub(super) fn replay_entries(
-        &mut self,
-        range: RangeId,
-        entries: impl Iterator<Item = Entry>,
-    ) -> Result<usize> {
-        let (mut iteration, mut count) = (vec![], 0);
-        for entry in entries {
-            let command = Command::of_entry(range, &entry)?;
-            // The first descriptor of a range is written like any other key.
-            if !matches!(command, Command::Write(_)) {
-                self.replay_iteration(std::mem::take(&mut iteration))?;
-            }
-            if !self.is_ready(range, &entry)? {
-                break;
-            }
-            iteration.push(self.effects(range, &entry, command)?);
-            count += 1;
-        }
-        self.replay_iteration(iteration).map(|()| count)
-    }
-
-    fn replay_iteration(&mut self, entries: Vec<Committed<W>>) -> Result<()> {
-        self.write(&entries)?;
-        for committed in entries {
-            // The source may be open already.
-            if let Some(Change::Move(moved)) = committed.change {
-                self.has_moved(moved);
-            }
-        }
-        Ok(())
     }
 
     fn write(&self, entries: &[Committed<W>]) -> Result<()> {

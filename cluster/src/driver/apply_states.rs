@@ -37,7 +37,7 @@ impl ApplyStates {
         Some(Applied { range: META, index })
     }
 
-    /// A group is opened: the handler is not notified of what it has replayed.
+    /// A group is opened: the handler is not notified of what the engine holds already.
     pub(super) fn opened(&self, range: RangeId, state: ApplyState) {
         self.0.write().applied.insert(range, state);
     }

@@ -1,7 +1,7 @@
-//! Node startup: engine and log are compared, what the engine has lost is replayed from the log, and only then is a group
-//! opened, so that raft sees an engine behind its commit index only where an entry lacks its `prerequisites`.
+//! Node startup: engine and log are compared, and each group is opened at the index that the engine has applied. What the
+//! engine has lost then comes from the log, by `replay`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -12,9 +12,8 @@ use storage::log::{GroupState, HardState, LogBatch};
 
 use super::disk::DiskState;
 use super::{Driver, InjectedBug, LeaseState, Parts, Shared, Work};
-use crate::group::{Group, GroupLog, to_raft};
+use crate::group::{Group, GroupLog};
 use crate::keys::{FIRST_DATA, META};
-use crate::limits::REPLAY_CHUNK_BYTES;
 use crate::{Descriptor, Error, Liveness, NodeId, Result};
 
 impl<W> Driver<W> {
@@ -71,7 +70,7 @@ impl<W> Driver<W> {
             driver.bootstrap()?;
         }
         driver.check_engine()?;
-        driver.open_all()?;
+        driver.replay()?;
         driver.remove_orphans()?;
         Ok(driver)
     }
@@ -85,42 +84,19 @@ impl<W> Driver<W> {
         network.inbox.clear()
     }
 
-    /// Opens every group. The replay of one may have to wait for that of a later one.
+    /// Opens the group of every range in the engine. A range whose birth is only in the log is opened when that is applied.
     pub(super) fn open_all(&mut self) -> Result<()> {
         self.quiesce.wake();
-        loop {
-            let before = self.applied();
-            self.open_each()?;
-            if !self.groups.values().any(Group::has_unapplied_commits) || self.applied() == before {
-                break;
-            }
-        }
+        let mut ranges = BTreeSet::from_iter(self.engine.ranges()?.into_iter().map(|(range, _)| range));
+        ranges.extend([META, FIRST_DATA].into_iter().filter(|range| self.log.lock().state(*range).is_some()));
+        ranges.retain(|range| self.fetching().is_none_or(|fetching| fetching.range != *range));
+        ranges.into_iter().try_for_each(|range| self.reopen(range))?;
         self.load_ranges()?;
         self.shared.liveness.opened(self.groups.get(&META).map(Group::term));
         self.load_members()
     }
 
-    /// In the order of their ids: a range is born by an entry of one with a smaller id. One whose birth is in the log but not
-    /// known as committed is opened when that is applied.
-    fn open_each(&mut self) -> Result<()> {
-        let (mut next, stored) =
-            (RangeId(0), Vec::from_iter(self.engine.ranges()?.into_iter().map(|(range, _)| range)));
-        loop {
-            // A range that was being fetched may have no log yet.
-            let groups = self.log.lock().groups();
-            let Some(range) = groups.iter().chain(&stored).copied().filter(|range| *range >= next).min()
-            else {
-                return Ok(());
-            };
-            next = RangeId(range.0 + 1);
-            let is_fetching = self.fetching().is_some_and(|fetching| fetching.range == range);
-            if range <= FIRST_DATA || self.engine.snapshot().state(range)?.is_some() && !is_fetching {
-                self.reopen(range)?;
-            }
-        }
-    }
-
-    /// Replays what the engine lacks of a range, and opens its group.
+    /// Opens the group of a range that has just reached the engine. The loop applies what its log has beyond that.
     pub(super) fn open_range(&mut self, range: RangeId) -> Result<()> {
         self.reopen(range)?;
         self.put_opened(range, self.stored_descriptor(range)?);
@@ -136,12 +112,13 @@ impl<W> Driver<W> {
                 return Ok(());
             }
         }
-        let applied = self.replay(range)?;
-        self.shared.apply_states.opened(range, self.engine.snapshot().state(range)?.unwrap_or_default());
-        let group = self.open_group(range, applied)?;
-        let is_blocked = group.has_unapplied_commits();
+        let state = self.engine.snapshot().state(range)?.unwrap_or_default();
+        self.check_log(range, state.applied)?;
+        self.shared.apply_states.opened(range, state);
+        let group = self.open_group(range, state.applied)?;
+        let is_behind = group.has_unapplied_commits();
         self.groups.insert(range, group);
-        if is_blocked {
+        if is_behind {
             self.touch(range);
         }
         Ok(())
@@ -200,10 +177,9 @@ impl<W> Driver<W> {
         Ok(())
     }
 
-    /// Applies what was committed and did not survive in the engine; returns the applied index.
-    fn replay(&mut self, range: RangeId) -> Result<u64> {
+    /// The log must continue from the entry that the engine holds.
+    fn check_log(&self, range: RangeId, held: u64) -> Result<()> {
         let state = self.group_state(range)?;
-        let held = self.engine.snapshot().state(range)?.unwrap_or_default().applied;
         if held > state.last {
             let what = format!("the engine holds entry {held}, the raft log ends at {}", state.last);
             return Err(Error::Mismatch { range, what });
@@ -213,23 +189,7 @@ impl<W> Driver<W> {
                 format!("the engine holds entry {held}, the raft log begins after {}", state.truncated.0);
             return Err(Error::Mismatch { range, what });
         }
-        let mut applied = held;
-        while applied < state.hard_state.commit {
-            let (low, high) = (applied + 1, state.hard_state.commit + 1);
-            let entries = self.log.lock().entries(range, low, high, REPLAY_CHUNK_BYTES)?;
-            if entries.first().is_none_or(|e| e.index != low) {
-                let what = format!("entry {low} is missing from the raft log");
-                return Err(Error::Mismatch { range, what });
-            }
-            let (count, replayed) =
-                (entries.len(), self.replay_entries(range, entries.into_iter().map(to_raft))?);
-            applied += replayed as u64;
-            if replayed < count {
-                break;
-            }
-        }
-        tracing::info!(range = range.0, from = held, to = applied, "replayed");
-        Ok(applied)
+        Ok(())
     }
 
     fn group_state(&self, range: RangeId) -> Result<GroupState> {

@@ -78,7 +78,7 @@ impl<W> Driver<W> {
     /// For a driver that was just opened. If it is interrupted it can be done again.
     pub fn recover_alone(mut self) -> Result<()> {
         self.commit_everything()?;
-        self.open_all()?;
+        self.replay()?;
         self.drop_blocked_entries()?;
         let mut iteration: Vec<(RangeId, WriteBatch, ApplyState)> = vec![];
         for (range, mut descriptor) in self.recovered_ranges() {

@@ -11,7 +11,7 @@
 //! A new group's log begins behind an entry that nobody has: a replica without the keys needs a snapshot, the
 //! log alone would not bring them.
 
-use storage::engine::{ApplyState, Engine as _, RangeId, WriteBatch};
+use storage::engine::{ApplyState, RangeId, WriteBatch};
 use storage::log::{HardState, LogBatch};
 
 use super::{Driver, Fence, LeaseState};
@@ -76,14 +76,7 @@ impl<W> Driver<W> {
             group.ping();
         });
         self.put_replicas([parent, child]);
-        // After a crash the group may know more than its birth, also of further splits.
-        let mut unopened = Some(range);
-        while let Some(range) = unopened {
-            self.open_range(range)?;
-            let mut ranges = self.engine.ranges()?.into_iter().map(|(range, _)| range);
-            let fetching = self.fetching().map(|fetching| fetching.range);
-            unopened = ranges.find(|range| !self.groups.contains_key(range) && Some(*range) != fetching);
-        }
+        self.open_range(range)?;
         if !matches!(self.lease_state, LeaseState::Following) {
             // Splits in a row may leave some range without a leader all the time.
             self.timers.gathers_since = None;
