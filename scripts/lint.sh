@@ -13,6 +13,6 @@ venv=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/lint
 # A crate that a profile omits would be fully optimized after every edit.
 for package in $(cargo tree --quiet --workspace --edges normal --depth 0 | cut -d' ' -f1); do
     for profile in scripts/ci.toml scripts/quick.toml; do
-        grep -q "^$package\.opt-level" "$profile" || { echo "$profile: add an opt-level for $package" >&2; exit 1; }
+        grep -q "^$package = { opt-level" "$profile" || { echo "$profile: add an opt-level for $package" >&2; exit 1; }
     done
 done

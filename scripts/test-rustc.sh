@@ -6,6 +6,6 @@ case ${CARGO_PKG_NAME:-} in
     storage | cluster | txn | schedules | backup | sql-saga) exec "$@" ;;
 esac
 case " $* " in
-    *" --test "*) exec "$@" -C opt-level=0 -C debug-assertions=off -C debuginfo=0 ;;
+    *" --test "*) exec "$@" -C opt-level=0 -C debuginfo=0 ;;
 esac
 exec "$@"
