@@ -51,6 +51,7 @@ mod statements;
 mod threads;
 
 pub(crate) use cancel::Cancels;
+pub(crate) use extended::PREVIEW_PORTAL;
 pub(crate) use listener::{Listener, LoginConfig, Shared};
 pub(crate) use local::SocketFile;
 pub(crate) use mock::MockVerifiers;

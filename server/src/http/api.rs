@@ -4,12 +4,14 @@
 //! state. Access rules, password pauses, limits, logging and the relay to the leader therefore apply as they do to psql.
 //!
 //! - `login`: a browser's login and its cookie. `session`: the SQL sessions of a login, read in batches.
+//! - `dry_run`: transactions that cannot commit.
 //! - `script`: `POST sql`, which needs no login and streams its result, also as `csv`.
 //! - `event`: the server's messages as JSON. `error`: failed requests.
 //! - `status`: the node's state and metric history, which need neither a login nor a leader.
 
 mod connection;
 mod csv;
+mod dry_run;
 mod error;
 mod event;
 mod login;

@@ -14,6 +14,9 @@ use sql::{Oid, SqlError, SqlState};
 use std::io;
 use std::sync::Arc;
 
+/// The HTTP API never resumes this portal. Its row limit therefore suspends only a query that has no effects to lose.
+pub(crate) const PREVIEW_PORTAL: &str = "phantomdb preview";
+
 /// The outcome of a message on the fast path. `None`: it may take long, and nothing has happened yet.
 type Now = Option<Result<(), Failed>>;
 
@@ -97,6 +100,7 @@ impl Connection {
             Ok(portal) => portal,
             Err(error) => return Some(Err(bare(error))),
         };
+        let max_rows = max_rows.filter(|_| may_suspend(name, &portal));
         let step = run_now(&mut self.session, &mut self.out, &mut portal, max_rows);
         let failed = matches!(step, Some(Err(_)));
         let statement = portal.prepared.statement.as_ref().filter(|_| failed);
@@ -121,6 +125,7 @@ impl Connection {
             Ok(portal) => portal,
             Err(error) => return Ok(Err(bare(error))),
         };
+        let max_rows = max_rows.filter(|_| may_suspend(&name, &portal));
         let mut pending = None;
         let outcome = retry::run_until_sync(self, &mut portal, max_rows, &mut pending).await?;
         self.pending_commit = pending;
@@ -145,6 +150,10 @@ impl Connection {
         encode::close_complete(&mut self.out);
         Ok(())
     }
+}
+
+fn may_suspend(name: &str, portal: &Portal) -> bool {
+    name != PREVIEW_PORTAL || portal.prepared.plan.as_ref().is_some_and(|plan| plan.only_reads)
 }
 
 fn bind_values(

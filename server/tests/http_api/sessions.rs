@@ -40,11 +40,83 @@ async fn results_come_in_batches_and_a_limit_does_not_cut_changes() {
 
     node.execute("CREATE TABLE t (id int)").await;
     let insert = json!({ "sql": "INSERT INTO t SELECT generate_series(1, 5000) RETURNING id", "limit": 2 });
-    assert_eq!(outline(&login.run(&session, &insert).await), "columns row row truncated idle");
+    assert_eq!(outline(&login.run(&session, &insert).await), "columns row row truncated complete idle");
     assert_eq!(
         login.run(&session, &json!({ "sql": "SELECT count(*) FROM t" })).await[1]["values"][0],
         "5000"
     );
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_limit_stops_only_queries_without_effects() {
+    let node = Node::insecure().await;
+    node.execute(
+        "CREATE TABLE t AS SELECT generate_series(1, 50) AS id; CREATE SEQUENCE s;
+         CREATE VIEW numbered AS SELECT nextval('s') FROM t;
+         CREATE FUNCTION take(int) RETURNS int LANGUAGE sql AS 'DELETE FROM t WHERE id = $1 RETURNING id'",
+    )
+    .await;
+    let login = node.log_in("postgres", "").await;
+    let session = login.session().await;
+    for (sql, expected) in [
+        ("SELECT id, random() FROM t", "columns row truncated idle"),
+        ("TABLE numbered", "columns row truncated complete idle"),
+        ("BEGIN", "complete open"),
+        ("TABLE t", "columns row truncated open"),
+        ("SELECT id FROM t FOR UPDATE", "columns row truncated complete open"),
+        ("SELECT nothing", "42703 failed"),
+        ("ROLLBACK", "complete idle"),
+        ("SELECT take(id) FROM t", "columns row truncated complete idle"),
+    ] {
+        assert_eq!(
+            outline(&login.run(&session, &json!({ "sql": sql, "limit": 1 })).await),
+            expected,
+            "{sql}"
+        );
+    }
+    let effects = login.run(&session, &json!({ "sql": "SELECT currval('s'), count(*) FROM t" })).await;
+    assert_eq!(effects[1]["values"], json!(["50", "0"]));
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dry_run_cannot_commit() {
+    let node = Node::insecure().await;
+    node.execute("CREATE TABLE t AS SELECT 1 AS id").await;
+    let login = node.log_in("postgres", "").await;
+    let session = login.session().await;
+    let (run, delete) = (format!("{session}/run"), json!({ "sql": "DELETE FROM t", "dry_run": true }));
+    assert_eq!(outcome(login.api(Method::POST, &run, &delete)).await, "400 25P01");
+    login.run(&session, &json!({ "sql": "SET standard_conforming_strings = off" })).await;
+    for (last, expected) in [
+        ("DO $$BEGIN COMMIT; END$$", "2D000 failed"),
+        ("CREATE INDEX CONCURRENTLY ON t (id)", "25001 failed"),
+        // The session reads three statements here, and the check one.
+        (r"SELECT '\''; COMMIT; SELECT 1 --'", "42601 failed"),
+    ] {
+        login.run(&session, &json!({ "sql": "BEGIN" })).await;
+        assert_eq!(outline(&login.run(&session, &delete).await), "complete open");
+        for (sql, refusal) in [
+            ("COMMIT", "400 2D000"),
+            ("; /* a */ end and chain", "400 2D000"),
+            ("PREPARE TRANSACTION 'a'", "400 2D000"),
+            (r"PREPARE TRANSACTION 'a\'b'", "400 42601"),
+            ("PREPARE p AS COMMIT", "400 42601"),
+            ("ROLLBACK; DELETE FROM t", "400 42601"),
+        ] {
+            assert_eq!(
+                outcome(login.api(Method::POST, &run, &json!({ "sql": sql }))).await,
+                refusal,
+                "{sql}"
+            );
+        }
+        let events = outline(&login.run(&session, &json!({ "sql": last })).await);
+        assert!(events.ends_with(expected), "{last}: {events}");
+        login.run(&session, &json!({ "sql": "ROLLBACK" })).await;
+    }
+    let events = login.run(&session, &json!({ "sql": "BEGIN; TABLE t; COMMIT" })).await;
+    assert_eq!(outline(&events), "complete columns row complete complete idle");
     node.stop().await;
 }
 

@@ -147,6 +147,8 @@ pub struct Plan {
     pub follower_safe: Option<FollowerSafe>,
     /// A function describes or exports its snapshot.
     pub shows_snapshot: bool,
+    /// It is known to be a query without side effects or row locks, so nothing is lost if it stops early.
+    pub only_reads: bool,
 }
 
 #[derive(Debug)]

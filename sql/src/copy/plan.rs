@@ -385,6 +385,7 @@ fn plan_of(cx: &PlanContext, kind: PlanKind, locks: plan::Locks) -> Plan {
         cost_class: plan::CostClass::Any,
         follower_safe: None,
         shows_snapshot: false,
+        only_reads: false,
     }
 }
 

@@ -4,7 +4,7 @@ use super::ApiError;
 use super::event::{Diagnostic, Event, Transaction};
 use super::scram::{self, Exchange, Secret};
 use crate::pgwire::pipe::Pipe;
-use crate::pgwire::{Listener, md5};
+use crate::pgwire::{Listener, PREVIEW_PORTAL, md5};
 use crate::proxy::tunnel::Origin;
 use bytes::BytesMut;
 use postgres_protocol::IsNull;
@@ -13,6 +13,7 @@ use postgres_protocol::message::frontend;
 use serde::Deserialize;
 use sql::SqlState;
 use sql::types::Encoding;
+use std::cmp::Ordering;
 use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -27,7 +28,7 @@ pub(super) struct Credentials {
     pub(super) secret: Secret,
 }
 
-/// SQL to run. With `params` or `limit` it is one statement in the extended protocol, otherwise a simple query.
+/// SQL to run. With `params`, `limit` or `dry_run` it is one statement in the extended protocol, otherwise a simple query.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Query {
@@ -35,6 +36,15 @@ pub(super) struct Query {
     pub(super) params: Option<Vec<Option<String>>>,
     /// The maximum number of rows; 0 is no limit.
     pub(super) limit: Option<u32>,
+    /// The statement runs only in a transaction block, which cannot commit afterwards.
+    #[serde(default)]
+    pub(super) dry_run: bool,
+}
+
+/// Counts the rows of a query that runs in [`PREVIEW_PORTAL`].
+struct Preview {
+    limit: u64,
+    rows: u64,
 }
 
 /// The contents of BackendKeyData.
@@ -61,6 +71,10 @@ pub(super) struct Connection {
     input: BytesMut,
     output: BytesMut,
     state: State,
+    /// This is set from the start of a query with a row limit until its portal is gone.
+    preview: Option<Preview>,
+    /// The open transaction has run a statement of a dry run.
+    pub(super) is_dry_run: bool,
     pub(super) key: BackendKey,
 }
 
@@ -82,8 +96,15 @@ impl Connection {
         ];
         frontend::startup_message(parameters, &mut output).map_err(ApiError::bad_request)?;
         let (pipe, state) = (listener.connect(origin), State::Ready(Transaction::Idle));
-        let mut connection =
-            Connection { pipe, input: BytesMut::new(), output, state, key: BackendKey::default() };
+        let mut connection = Connection {
+            pipe,
+            input: BytesMut::new(),
+            output,
+            state,
+            preview: None,
+            is_dry_run: false,
+            key: BackendKey::default(),
+        };
         let secret = connection.authenticate(credentials).await?;
         Ok((connection, secret))
     }
@@ -152,7 +173,15 @@ impl Connection {
     /// Queues a query, which [`Connection::next`] sends. No query may be running.
     pub(super) fn start(&mut self, query: &Query) -> Result<(), ApiError> {
         let mut messages = BytesMut::new();
-        let protocol = encode(query, &mut messages).map_err(ApiError::bad_request)?;
+        if self.preview.is_some() {
+            frontend::close(b'P', PREVIEW_PORTAL, &mut messages)?;
+        }
+        let preview =
+            query.limit.filter(|limit| *limit > 0).map(|limit| Preview { limit: limit.into(), rows: 0 });
+        let portal = if preview.is_some() { PREVIEW_PORTAL } else { "" };
+        let protocol = encode(query, portal, &mut messages).map_err(ApiError::bad_request)?;
+        self.preview = preview;
+        self.is_dry_run |= query.dry_run;
         self.output.unsplit(messages);
         self.state = State::Running(protocol);
         Ok(())
@@ -170,12 +199,24 @@ impl Connection {
             Event::Error(error) if error.is_fatal() => self.state = State::Ready(Transaction::Closed),
             _ => {}
         }
+        if self.state == State::Ready(Transaction::Idle) {
+            (self.preview, self.is_dry_run) = (None, false);
+        }
         event
     }
 
     async fn read_event(&mut self, protocol: Protocol) -> io::Result<Event> {
         loop {
-            match self.receive().await? {
+            let message = self.receive().await?;
+            if let (Message::DataRow(_), Some(preview)) = (&message, &mut self.preview) {
+                preview.rows += 1;
+                match preview.rows.cmp(&(preview.limit + 1)) {
+                    Ordering::Less => {}
+                    Ordering::Equal => return Ok(Event::Truncated),
+                    Ordering::Greater => continue,
+                }
+            }
+            match message {
                 Message::CopyInResponse(_) => {
                     frontend::copy_fail("the HTTP API does not support COPY FROM STDIN", &mut self.output)?;
                     // The server has ignored the first Sync, which arrived during COPY.
@@ -226,8 +267,8 @@ impl BackendKey {
     }
 }
 
-fn encode(query: &Query, out: &mut BytesMut) -> io::Result<Protocol> {
-    if query.params.is_none() && query.limit.is_none() {
+fn encode(query: &Query, portal: &str, out: &mut BytesMut) -> io::Result<Protocol> {
+    if query.params.is_none() && query.limit.is_none() && !query.dry_run {
         return frontend::query(&query.sql, out).map(|()| Protocol::Simple);
     }
     let write = |value: &Option<String>, out: &mut BytesMut| {
@@ -236,12 +277,12 @@ fn encode(query: &Query, out: &mut BytesMut) -> io::Result<Protocol> {
         Ok(IsNull::No)
     };
     frontend::parse("", &query.sql, [], out)?;
-    frontend::bind("", "", [], query.params.iter().flatten(), write, [], out)
+    frontend::bind(portal, "", [], query.params.iter().flatten(), write, [], out)
         .map_err(|_| io::Error::other("too many parameters"))?;
-    frontend::describe(b'P', "", out)?;
+    frontend::describe(b'P', portal, out)?;
     let limit =
         i32::try_from(query.limit.unwrap_or(0)).map_err(|_| io::Error::other("limit is too large"))?;
-    frontend::execute("", limit, out)?;
+    frontend::execute(portal, limit, out)?;
     frontend::sync(out);
     Ok(Protocol::Extended)
 }

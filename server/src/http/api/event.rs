@@ -41,7 +41,7 @@ pub(super) enum Event {
     Complete {
         tag: String,
     },
-    /// The statement has reached the request's row limit.
+    /// The statement has reached the request's row limit. One with effects runs on, and ends with `Complete` or `Error`.
     Truncated,
     Notice(Diagnostic),
     Notification {

@@ -54,7 +54,7 @@ pub(super) async fn run(
         (api.listener()?, Credentials::with_password(user, password, request.database));
     let (mut connection, _) = Connection::open(&listener, client.origin(), &credentials, APPLICATION).await?;
     client.mark_authenticated();
-    connection.start(&Query { sql: request.sql, params: request.params, limit: None })?;
+    connection.start(&Query { sql: request.sql, params: request.params, limit: None, dry_run: false })?;
 
     let (format, runtime) = (request.format, listener.elsewhere.clone());
     let output = Output { connection, format, csv: CsvWriter::default(), runtime };

@@ -3,7 +3,7 @@
 use super::connection::{BackendKey, Connection, Query};
 use super::event::{Event, Transaction};
 use super::login::Authenticated;
-use super::{ApiError, JsonBody, random_token};
+use super::{ApiError, JsonBody, dry_run, random_token};
 use axum::Json;
 use axum::extract::Path;
 use axum::http::StatusCode;
@@ -106,10 +106,16 @@ pub(super) async fn delete(request: Authenticated, Path(id): Path<String>) -> Re
 pub(super) async fn run(
     request: Authenticated,
     Path(id): Path<String>,
-    JsonBody(query): JsonBody<Query>,
+    JsonBody(mut query): JsonBody<Query>,
 ) -> Result<Response, ApiError> {
     let mut connection = request.login.sessions.lock(&id)?;
-    connection.transaction().ok_or_else(busy)?;
+    let transaction = connection.transaction().ok_or_else(busy)?;
+    query.dry_run |= connection.is_dry_run;
+    if query.dry_run {
+        let check = move || dry_run::check(&query.sql, transaction).map(|()| query);
+        let checked = request.api.listener()?.elsewhere.spawn_blocking(check);
+        query = checked.await.map_err(ApiError::internal)??;
+    }
     connection.start(&query)?;
     respond(request, id, connection).await
 }

@@ -193,6 +193,7 @@ pub(super) async fn run(cx: &mut ExecContext<'_>, plan: ModifyPlan) -> Result<u6
         cost_class: CostClass::Any,
         follower_safe: None,
         shows_snapshot: false,
+        only_reads: false,
     };
     let done = cx.runner.run_plan(&Arc::new(plan), vec![], cx, &mut Nothing).await;
     let tag = done.map_err(|error| cx.txn.restart.passed_on(error))?;

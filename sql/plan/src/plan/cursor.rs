@@ -45,6 +45,7 @@ pub fn prepare_cursor(
         cost_class: CostClass::Any,
         follower_safe: None,
         shows_snapshot: false,
+        only_reads: false,
     };
     Ok(Some((Arc::new(plan), tables.into_iter().map(|(_, table)| table).collect())))
 }

@@ -51,7 +51,7 @@ pub(crate) fn prepare_with(
         return super::explain::prepare(cx, explain, types);
     }
     let (mut locks, mut cost_class, mut follower_safe) = (Locks::default(), CostClass::default(), None);
-    let mut shows_snapshot = false;
+    let (mut shows_snapshot, mut only_reads) = (false, false);
     let (kind, columns) = match &statement.body {
         Body::Bindable(tree) if matches!(**tree, Tree::Call(_)) => {
             let Tree::Call(call) = &**tree else { return Err(SqlError::internal("not a CALL")) };
@@ -62,6 +62,10 @@ pub(crate) fn prepare_with(
             locks = locks_of(&bound);
             cost_class = CostClass::of(&bound);
             shows_snapshot = super::footprint::shows_snapshot(&bound);
+            if let Bound::Query(query) = &bound {
+                let properties = query.properties(Some(&*cx.catalog));
+                only_reads = !properties.has_side_effects && !properties.locks_rows;
+            }
             match need::check(&cx.catalog, cx.info.role, &bound) {
                 // A statement that cannot be planned may also lack privileges: the role gets that error.
                 Err(denied) => (PlanKind::Denied(denied), columns_of(&bound)),
@@ -91,6 +95,7 @@ pub(crate) fn prepare_with(
         cost_class,
         follower_safe,
         shows_snapshot,
+        only_reads,
     }))
 }
 

@@ -37,6 +37,7 @@ impl RewrittenPlan {
                 cost_class,
                 follower_safe: None,
                 shows_snapshot: false,
+                only_reads: false,
             }))
         };
         Ok(RewrittenPlan {

@@ -36,6 +36,7 @@ pub(in crate::plan) fn prepare(cx: &PlanContext, explain: &Explain, types: Param
         cost_class: if does_more { CostClass::Any } else { plan.cost_class },
         follower_safe: None,
         shows_snapshot: plan.shows_snapshot,
+        only_reads: false,
     }))
 }
 
