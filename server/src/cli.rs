@@ -93,12 +93,15 @@ pub enum ClusterCommand {
 }
 
 #[derive(clap::Args)]
+#[command(group(clap::ArgGroup::new("address").args(["host", "url"])))]
 pub struct Show {
     /// Print JSON
     #[arg(long)]
     pub json: bool,
     #[command(flatten)]
     pub target: Target,
+    #[command(flatten)]
+    pub server: SqlServer,
 }
 
 #[derive(clap::Args)]
@@ -194,9 +197,9 @@ pub struct CreateBackup {
 
 #[derive(clap::Args)]
 pub struct SqlServer {
-    /// Any node, and a superuser; the password may be in PGPASSWORD
-    #[arg(long, value_name = "URL", default_value = "postgres://postgres@127.0.0.1:5432/postgres")]
-    pub url: String,
+    /// The SQL port of any node, as a URL or connection string of libpq; PG… variables and ~/.pgpass supply the rest
+    #[arg(long, value_name = "URL")]
+    pub url: Option<String>,
     /// Use TLS, and trust this certificate: certs/server.crt of the data directory, or an authority's
     #[arg(long, value_name = "FILE")]
     pub server_cert: Option<PathBuf>,

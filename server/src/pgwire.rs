@@ -53,6 +53,6 @@ mod threads;
 pub(crate) use cancel::Cancels;
 pub(crate) use extended::PREVIEW_PORTAL;
 pub(crate) use listener::{Listener, LoginConfig, Shared};
-pub(crate) use local::SocketFile;
+pub(crate) use local::{SocketFile, user_name};
 pub(crate) use mock::MockVerifiers;
 pub use threads::NetworkThreads;

@@ -1,7 +1,7 @@
 //! TLS of the SQL and HTTP ports: the user's certificate, or one made at the first start, and the check of clients' certificates.
 //! `binding`: channel binding.
 
-mod binding;
+pub(crate) mod binding;
 
 use crate::config::Config;
 use std::fs::{self, OpenOptions};

@@ -80,7 +80,7 @@ fn is_another_process(pid: i32) -> bool {
 }
 
 /// The name that the system has for a user. It may ask a directory service, and block.
-pub(super) fn user_name(uid: u32) -> Option<String> {
+pub(crate) fn user_name(uid: u32) -> Option<String> {
     let (mut entry, mut found) = (MaybeUninit::<libc::passwd>::uninit(), std::ptr::null_mut());
     let mut texts = vec![0; ENTRY_BYTES];
     // SAFETY: `found` is null or points to `entry`, whose strings end in a zero and lie in `texts`.

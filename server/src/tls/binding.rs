@@ -30,7 +30,7 @@ const HASHES: [(&[u8], &Algorithm); 13] = [
 
 /// The hash of a certificate (DER). `None`: its signature has no hash function of its own, as Ed25519, and there is
 /// nothing that a login could be bound to.
-pub(super) fn certificate_hash(certificate: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn certificate_hash(certificate: &[u8]) -> Option<Vec<u8>> {
     let algorithm = hash_function(certificate)?;
     Some(digest(algorithm, certificate).as_ref().to_vec())
 }

@@ -1,6 +1,7 @@
 //! Access rules (`docs/access.md`), as psql sees them.
 
 mod certificates;
+mod commands;
 mod pause;
 mod rules;
 mod socket;

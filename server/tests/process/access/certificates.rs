@@ -6,21 +6,21 @@ use std::os::unix::fs::PermissionsExt;
 
 type Authority = CertifiedIssuer<'static, KeyPair>;
 
-fn named(name: &str) -> CertificateParams {
+pub(super) fn named(name: &str) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, name);
     params
 }
 
 /// All have the same name: only their keys tell them apart.
-fn authority() -> Authority {
+pub(super) fn authority() -> Authority {
     let mut params = named("authority");
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
 }
 
 /// The connection options with which psql presents the certificate.
-fn issue(site: &Site, file: &str, params: &CertificateParams, by: &Authority) -> String {
+pub(super) fn issue(site: &Site, file: &str, params: &CertificateParams, by: &Authority) -> String {
     let key = KeyPair::generate().unwrap();
     site.write(file, params.signed_by(&key, by).unwrap().pem() + &key.serialize_pem());
     let path = site.path(file);

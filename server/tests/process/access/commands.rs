@@ -1,0 +1,82 @@
+//! The commands that connect to the SQL port take what libpq takes.
+
+use super::certificates::{authority, issue, named};
+use super::{PASSWORD, Site, psql};
+use crate::process::harness::binary;
+use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
+
+const STATUS: &str = "leader   node 1\nnodes    1\nvoters   1: 1 live\n";
+
+/// Returns all that a command prints, with the site as its home and no `PG…` variables but these.
+fn run(site: &Site, words: &[&str], variables: &[(&str, &str)]) -> String {
+    let mut command = Command::new(binary());
+    for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("PG")) {
+        command.env_remove(name);
+    }
+    command.args(words).current_dir(site.path("")).env("HOME", site.path(""));
+    let output = command.envs(variables.iter().copied()).output().unwrap();
+    String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+}
+
+#[test]
+fn commands_take_the_printed_url_variables_and_the_password_file() {
+    let site = Site::with_rules("hostssl all all all scram-sha-256");
+    let server = site.start(&[]);
+    let url = server.status_block.split_whitespace().find(|word| word.starts_with("postgresql:")).unwrap();
+    let backups = site.path("backups");
+    for (words, expected) in [
+        (vec!["backup", "create", backups.as_str()], ": full, "),
+        (vec!["debug", "bundle"], "wrote phantomdb-debug.tar"),
+        (vec!["cluster", "status"], STATUS),
+        (vec!["node", "status"], "active  leader  yes"),
+        (vec!["node", "status", "--json"], r#""role": "leader""#),
+    ] {
+        let variables = [("PGPASSWORD", PASSWORD), ("PGCHANNELBINDING", "require")];
+        let printed = run(&site, &[words, vec!["--url", url]].concat(), &variables);
+        assert!(printed.contains(expected), "{printed}");
+    }
+
+    let port = server.sql.port().to_string();
+    site.write(".pgpass", format!("*:*:*:ann:wrong\nlocalhost:{port}:*:postgres:{PASSWORD}\n"));
+    for (mode, expected) in [(0o644, "password missing"), (0o600, STATUS)] {
+        std::fs::set_permissions(site.path(".pgpass"), PermissionsExt::from_mode(mode)).unwrap();
+        let printed = run(&site, &["cluster", "status"], &[("PGPORT", port.as_str())]);
+        assert!(printed.contains(expected), "{printed}");
+    }
+}
+
+#[test]
+fn commands_check_what_sslmode_asks_for() {
+    let site = Site::with_rules(
+        "hostssl all postgres all trust
+         hostnossl all plain all trust
+         hostssl all ann all cert
+         local all all trust",
+    );
+    let (clients, dir) = (authority(), site.path(""));
+    site.write("ca", clients.pem());
+    let server = site.start(&["--tls-client-ca", &site.path("ca"), "--socket-dir", &dir]);
+    psql(&server, "sslmode=require", "CREATE USER plain; CREATE USER ann");
+    let ann = issue(&site, "ann", &named("ann"), &clients) + " user=ann";
+    let sockets = format!("host={dir}missing,{dir} sslmode=require");
+    for (words, expected) in [
+        ("sslmode=disable", "no pg_hba.conf entry"),
+        ("sslmode=allow", STATUS),
+        ("sslmode=prefer user=plain", STATUS),
+        ("sslmode=require user=plain", "no pg_hba.conf entry"),
+        ("sslmode=require sslrootcert=ca", "invalid peer certificate"),
+        ("sslmode=verify-ca", "needs sslrootcert or --server-cert"),
+        ("sslmode=verify-ca sslrootcert=data/certs/server.crt host=other hostaddr=127.0.0.1", STATUS),
+        ("sslmode=verify-full sslrootcert=data/certs/server.crt host=other hostaddr=127.0.0.1", "for name"),
+        ("sslmode=verify-full sslrootcert=data/certs/server.crt", STATUS),
+        ("sslmode=strict", "unknown sslmode"),
+        ("sslcrl=revoked", "unknown option `sslcrl`"),
+        (ann.as_str(), STATUS),
+        (sockets.as_str(), STATUS),
+    ] {
+        let url = format!("port={} user=postgres dbname=postgres {words}", server.sql.port());
+        let printed = run(&site, &["cluster", "status", "--url", &url], &[]);
+        assert!(printed.contains(expected), "{words}: {printed}");
+    }
+}
