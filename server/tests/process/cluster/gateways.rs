@@ -119,3 +119,25 @@ async fn a_cursor_keeps_its_rows_while_their_ranges_split_and_move() {
         value(&admin, "UPDATE t SET v = v + 1 WHERE k % 100 = 0").await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stable_functions_see_what_another_node_has_committed() {
+    let nodes = Nodes::three(ALWAYS).await;
+    let [_, a, b] = nodes.parts().await;
+    let (writer, reader) = (local_client(&nodes, a).await, local_client(&nodes, b).await);
+    let objects = "CREATE TABLE t (k int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0); CREATE TABLE guesses (v int);
+        CREATE FUNCTION latest() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT v FROM t); END';
+        CREATE FUNCTION verify() RETURNS trigger STABLE LANGUAGE plpgsql AS 'BEGIN ASSERT new.v = latest(); RETURN NULL; END';
+        CREATE CONSTRAINT TRIGGER verify AFTER INSERT ON guesses INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION verify()";
+    value(&writer, objects).await;
+    let range = value(&writer, "SELECT pg_split_range('t', 1)").await;
+    move_leader(&writer, &range, a).await;
+    value(&reader, "PREPARE echo (int) AS SELECT $1").await;
+    for v in 1..=10 {
+        value(&writer, &format!("UPDATE t SET v = {v} WHERE k = 1")).await;
+        assert_eq!(value(&reader, "EXECUTE echo (latest())").await, v.to_string());
+        value(&reader, &format!("BEGIN; INSERT INTO guesses VALUES (-{v})")).await;
+        value(&writer, "UPDATE t SET v = -v WHERE k = 1").await;
+        value(&reader, "COMMIT").await;
+    }
+}

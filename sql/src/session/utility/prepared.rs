@@ -9,6 +9,7 @@ use crate::plan::prepare::resolve_type;
 use crate::quote::quote_literal;
 use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
+use crate::session::statements::Prepared;
 use crate::session::{run, statements};
 use crate::syntax::lexer::{end_of, offset_of, tokens};
 use crate::syntax::{self, Body, DdlStatement, Explain, SessionStatement, Statement};
@@ -48,24 +49,28 @@ impl Session {
             return Err(SqlError::not_built("EXECUTE of this kind of statement"));
         }
         check_count(name, args.len(), prepared.params.len())?;
-        let params = if args.is_empty() { Vec::new() } else { self.evaluate(args, &prepared.params).await? };
+        let params = if args.is_empty() { Vec::new() } else { self.evaluate(args, &prepared).await? };
         prepared.uses.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         Ok(Outcome::Next(PortalState::Ready { prepared, params }))
     }
 
     /// The values of EXECUTE's arguments: they are planned as a query of their own.
-    pub(super) async fn evaluate(
-        &mut self,
-        args: &[sqlparser::ast::Expr],
-        types: &[Oid],
-    ) -> Result<Vec<Datum>> {
+    async fn evaluate(&mut self, args: &[sqlparser::ast::Expr], target: &Prepared) -> Result<Vec<Datum>> {
         let info = self.info()?;
-        let list: Vec<String> = args.iter().zip(types).map(|(arg, ty)| value_text(arg, *ty, &info)).collect();
+        let list: Vec<String> =
+            args.iter().zip(&target.params).map(|(arg, ty)| value_text(arg, *ty, &info)).collect();
         let text = format!("SELECT {}", list.join(", "));
         let statement = syntax::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?;
-        let prepared = self.analyse(Some(statement), Vec::new())?;
-        let plan = prepared.plan.clone().ok_or_else(|| SqlError::internal("a SELECT without a plan"))?;
-        let mut execution = dispatch::start(&plan, Vec::new());
+        let mut query = Arc::new(self.analyse(Some(statement), Vec::new())?);
+        // Arguments that read nothing leave the transaction's first snapshot to the statement, which locks its tables before.
+        let may_read = query.runs()?.footprint().is_none_or(|footprint| !footprint.reads.is_empty());
+        if may_read && target.statement.as_ref().is_some_and(|statement| statement.as_of.is_some()) {
+            // AS OF SYSTEM TIME must be the first query of its transaction.
+            self.node.refresh().await?;
+        } else if may_read {
+            query = self.begin_plan(query, &[]).await?;
+        }
+        let mut execution = dispatch::start(query.runs()?, Vec::new());
         let mut row = OneRow(Vec::new());
         match self.execute(&mut execution, None, &mut row).await? {
             Progress::Done(_) => Ok(row.0),

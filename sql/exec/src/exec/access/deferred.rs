@@ -143,6 +143,10 @@ impl ConstraintState {
         self.waiting.len() + self.shared.len() + self.triggers.len()
     }
 
+    pub(crate) fn has_waiting_triggers(&self) -> bool {
+        self.triggers.len() > 0
+    }
+
     pub fn has_waiting(&self) -> bool {
         self.waiting_count() > 0 || !self.excluded.is_empty()
     }

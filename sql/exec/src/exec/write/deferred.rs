@@ -10,7 +10,19 @@ use crate::expr::EvalContext;
 /// Checks the pending constraints that are no longer deferred; with `all`, everything: the transaction ends.
 pub async fn check_waiting(cx: &mut ExecContext<'_>, all: bool) -> Result<()> {
     check_keys(cx, all).await?;
-    // What triggers change is checked too, and may run others.
+    if !cx.txn.constraints.has_waiting_triggers() {
+        return Ok(());
+    }
+    // A trigger function that is not volatile takes no snapshot of its own. As in PostgreSQL, all of them share a new one.
+    let outer = cx.txn.outer_statement();
+    cx.txn.start_fresh_statement(cx.node).await?;
+    let fired = fire_triggers(cx, all).await;
+    cx.txn.resume(outer);
+    fired
+}
+
+/// What triggers change is checked too, and may fire others.
+async fn fire_triggers(cx: &mut ExecContext<'_>, all: bool) -> Result<()> {
     while trigger::run_waiting(cx, all).await? {
         check_keys(cx, all).await?;
     }
