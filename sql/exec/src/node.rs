@@ -26,7 +26,9 @@ pub use sagas::{SagaMetrics, Sagas};
 pub use session_memory::{SessionMemory, SessionReservation};
 pub use split::{LoadSplit, NoSplit};
 
-use crate::catalog::{CatalogSnapshot, CatalogStore, Change, ROW_COUNTER_BITS, Requirements};
+use crate::catalog::{
+    CatalogSnapshot, CatalogStore, Change, ROW_COUNTER_BITS, Requirements, SequenceDescriptor,
+};
 use crate::pgcatalog::CatalogCache;
 use crate::plan::Bodies;
 use crate::resources::Engine;
@@ -35,8 +37,8 @@ use crate::shared::counter::{self, Counter};
 use crate::shared::peers::{MetaLeader, SessionJobs};
 use crate::shared::pending_rows::PendingRows;
 use crate::shared::{
-    Cluster, ExportedSnapshots, Jobs, NodeView, Peers, PreparedTransactions, Sequences, StatsCounters,
-    SystemSettings, Xids,
+    Cluster, ExportedSnapshots, Jobs, NodeView, Peers, PreparedTransactions, SequenceState, Sequences,
+    StatsCounters, SystemSettings, Xids,
 };
 use crate::statistics::{StatisticsStore, TableId, TableStatistics};
 use crate::table::duplicate_key;
@@ -222,6 +224,24 @@ impl SqlNode {
             backups: self.options.backups.clone(),
             peers: self.peers.clone(),
         }
+    }
+
+    /// `setval`: no node hands out a cached value of the sequence afterwards.
+    pub async fn set_sequence(
+        self: &Arc<Self>,
+        sequence: &SequenceDescriptor,
+        state: SequenceState,
+    ) -> Result<()> {
+        let (node, sequence) = (self.clone(), sequence.clone());
+        let set = async move {
+            node.sequences.set(&node.db, &sequence, state).await?;
+            let is_lent = sequence.cache > 1 && !sequence.temporary && node.peers.meta_leader().is_none();
+            match node.peers.all() {
+                Some(all) if is_lent => all.discard_sequence(&sequence).await,
+                _ => Ok(()),
+            }
+        };
+        txn::Uncancellable::new(set).await
     }
 
     /// Snapshots from now on see every commit that has been acknowledged, on any node.

@@ -248,6 +248,13 @@ impl AllNodes for ClusterClient {
         self.ask(Kind::CountBeyond(proto::CountBeyond { key, row }))
     }
 
+    fn discard_sequence(&self, sequence: &SequenceDescriptor) -> Pending<()> {
+        match self.local() {
+            Ok(local) => numbers::discard_sequence(&local.node, sequence),
+            Err(error) => ready(Err(error)).boxed(),
+        }
+    }
+
     fn alter_system(&self, alteration: Alteration) -> Pending<()> {
         self.call(Kind::AlterSystem(settings::put_alteration(alteration)), txn::Error::OutcomeUnknown)
     }

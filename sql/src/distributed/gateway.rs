@@ -10,7 +10,7 @@ use crate::exec::batch;
 use crate::node::{SqlNode, SqlOptions};
 use crate::resources::Engine;
 use crate::shared::Sessions;
-use crate::{Result, SqlError};
+use crate::{Oid, Result, SqlError};
 use bytes::Bytes;
 use cluster::rpc::{Channel, Handler, Service};
 use futures::future::BoxFuture;
@@ -76,8 +76,7 @@ struct GatewayService {
 
 impl Handler for GatewayService {
     fn handle(&self, from: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
-        let served = wire::decode(body)
-            .and_then(|request: proto::GatewayRequest| self.serve(request.kind.ok_or_else(wire::malformed)?));
+        let served = wire::decode(body).and_then(|request| self.serve(request));
         wire::respond(served.unwrap_or_else(|error| {
             tracing::error!(%error, "a gateway cannot follow the meta leader, and ends its epoch");
             from.close();
@@ -88,12 +87,15 @@ impl Handler for GatewayService {
 
 impl GatewayService {
     /// After an error this node's copies are wrong.
-    fn serve(&self, kind: Kind) -> Result<Reply> {
+    fn serve(&self, request: proto::GatewayRequest) -> Result<Reply> {
         let Local { node, sessions } = &self.local;
-        match kind {
+        match request.kind.ok_or_else(wire::malformed)? {
             Kind::BeginCatalogCommit(_) => node.catalog.begin_remote_commit(),
             Kind::PublishCatalog(publish) => catalog::follow(node, &publish)?,
-            Kind::DiscardRowIds(_) => node.discard_row_ids(),
+            Kind::DiscardRowIds(_) => match request.sequence {
+                Some(state) => node.sequences.discard_borrowed(Oid(state)),
+                None => node.discard_row_ids(),
+            },
             Kind::XidStatus(xid) => return Ok(replied(node.xids.status(xid).map(numbers::put_status))),
             Kind::ListXids(proto::ListXids { ts, next }) => {
                 let running = node.xids.unseen_at(Ts(ts), next);

@@ -4,10 +4,13 @@ use super::proto::gateway_request::Kind as ToGateway;
 use super::{proto, wire};
 use crate::catalog::{Descriptor, SequenceDescriptor};
 use crate::node::SqlNode;
+use crate::shared::peers::Pending;
 use crate::shared::{ExportedSnapshot, SequenceState, XidStatus};
 use crate::syntax::Isolation;
 use crate::{Oid, Result, SqlError, SqlState};
 use bytes::Bytes;
+use cluster::rpc::Service;
+use futures::FutureExt;
 use std::sync::Arc;
 use storage::Ts;
 
@@ -59,7 +62,15 @@ pub(super) fn take_back(node: &SqlNode, unused: &proto::ReturnSequence) -> Resul
 
 pub(super) async fn set_sequence(node: Arc<SqlNode>, set: proto::SetSequence) -> Result<()> {
     let proto::SequenceState { last, called } = set.state.ok_or_else(wire::malformed)?;
-    node.sequences.set(&node.db, &sequence(&set.descriptor)?, SequenceState { last, called }).await
+    node.set_sequence(&sequence(&set.descriptor)?, SequenceState { last, called }).await
+}
+
+pub(super) fn discard_sequence(node: &SqlNode, sequence: &SequenceDescriptor) -> Pending<()> {
+    let request = proto::GatewayRequest {
+        kind: Some(ToGateway::DiscardRowIds(proto::Empty {})),
+        sequence: Some(sequence.state().0),
+    };
+    node.db.call_gateways(Service::Sql, &request).map(|_| Ok(())).boxed()
 }
 
 pub(super) async fn sequence_state(node: Arc<SqlNode>, descriptor: Bytes) -> Result<proto::SequenceState> {

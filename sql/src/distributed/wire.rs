@@ -68,7 +68,7 @@ pub(super) fn notify_leader(channel: &Channel, kind: ToLeader) {
 
 /// Sends a question to all gateways at once. One whose channel closes is left out: its sessions end.
 pub(super) fn ask_gateways<M: Message + Default + 'static>(db: &TxnDb, kind: ToGateway) -> Pending<Vec<M>> {
-    let request = proto::GatewayRequest { kind: Some(kind) };
+    let request = proto::GatewayRequest { kind: Some(kind), sequence: None };
     let calls: Vec<_> =
         db.gateways().iter().map(|(_, channel)| channel.call(Service::Sql, &request)).collect();
     join_all(calls).map(|bodies| bodies.into_iter().flatten().map(response).collect()).boxed()
@@ -76,7 +76,9 @@ pub(super) fn ask_gateways<M: Message + Default + 'static>(db: &TxnDb, kind: ToG
 
 /// Sends news to all gateways at once. The future ends when none of them can answer a client without it.
 pub(super) fn tell_gateways(db: &TxnDb, kind: ToGateway) -> BoxFuture<'static, ()> {
-    db.call_gateways(Service::Sql, &proto::GatewayRequest { kind: Some(kind) }).map(drop).boxed()
+    db.call_gateways(Service::Sql, &proto::GatewayRequest { kind: Some(kind), sequence: None })
+        .map(drop)
+        .boxed()
 }
 
 pub(super) fn put_error(error: &SqlError) -> proto::Error {

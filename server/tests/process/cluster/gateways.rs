@@ -70,6 +70,15 @@ async fn numbers_taken_in_turn_on_three_nodes_ascend() {
         xids.push(value(client, "SELECT txid_current()").await.parse().unwrap());
     }
     assert!(xids.is_sorted_by(|earlier, later| earlier < later), "{xids:?}");
+
+    value(&clients[0], "CREATE SEQUENCE cached CACHE 20").await;
+    for (floor, setter) in (1000_u64..).step_by(1000).zip(clients.iter().chain(&clients)) {
+        value(setter, &format!("SELECT setval('cached', {floor})")).await;
+        for client in &clients {
+            let next: u64 = value(client, "SELECT nextval('cached')").await.parse().unwrap();
+            assert!(next > floor, "{next} after setval({floor})");
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

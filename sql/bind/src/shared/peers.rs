@@ -44,6 +44,8 @@ pub trait AllNodes: Send + Sync {
     fn exported_snapshot(&self, id: &str) -> Result<Option<ExportedSnapshot>>;
     /// See `SqlNode::count_beyond`.
     fn count_beyond(&self, key: &[u8], row: &[u8]) -> Pending<()>;
+    /// The meta leader calls this after `setval`. It ends when no gateway hands out a value that it cached before.
+    fn discard_sequence(&self, sequence: &SequenceDescriptor) -> Pending<()>;
 
     fn alter_system(&self, alteration: Alteration) -> Pending<()>;
     fn reload_settings(&self) -> Result<()>;

@@ -66,7 +66,7 @@ pub struct Sequences {
     /// Of a gateway.
     meta_leader: Option<Arc<dyn MetaLeader>>,
     /// What a gateway has of sequences with a cache.
-    borrowed: Mutex<HashMap<Oid, VecDeque<i64>>>,
+    borrowed: Mutex<HashMap<Oid, Arc<Mutex<VecDeque<i64>>>>>,
 }
 
 impl Sequences {
@@ -88,8 +88,13 @@ impl Sequences {
         let cache = usize::try_from(sequence.cache).unwrap_or(1).min(MAX_BORROWED);
         let mut values = vec![];
         loop {
-            if let Some(borrowed) = self.borrowed.lock().get_mut(&sequence.state()) {
-                values.extend(borrowed.drain(..borrowed.len().min(count - values.len())));
+            // Values that arrive after `discard_borrowed` go into the discarded queue.
+            let queue =
+                (cache > 1).then(|| self.borrowed.lock().entry(sequence.state()).or_default().clone());
+            if let Some(queue) = &queue {
+                let mut queue = queue.lock();
+                let available = queue.len().min(count - values.len());
+                values.extend(queue.drain(..available));
             }
             let missing = count - values.len();
             if missing == 0 {
@@ -97,10 +102,15 @@ impl Sequences {
             }
             let mut more = from.take_sequence(sequence, missing.max(cache)).await?.into_iter();
             values.extend(more.by_ref().take(missing));
-            if more.len() > 0 {
-                self.borrowed.lock().entry(sequence.state()).or_default().extend(more);
+            if let Some(queue) = queue {
+                queue.lock().extend(more);
             }
         }
+    }
+
+    /// Discards a gateway's cached values of the sequence with this `SequenceDescriptor::state`.
+    pub fn discard_borrowed(&self, state: Oid) {
+        self.borrowed.lock().remove(&state);
     }
 
     /// For a gateway: `count` values, or those that are left of a sequence that ends.
@@ -191,7 +201,7 @@ impl Sequences {
         Ok(())
     }
 
-    /// `setval`: the cached rest is dropped.
+    /// Stores a position and drops this node's cached values. `SqlNode::set_sequence` also drops those of the other nodes.
     pub async fn set(
         &self,
         db: &Arc<TxnDb>,
@@ -200,7 +210,7 @@ impl Sequences {
     ) -> Result<()> {
         check_bounds(sequence, state.last)?;
         if let Some(meta_leader) = self.counted_by(sequence) {
-            self.borrowed.lock().remove(&sequence.state());
+            self.discard_borrowed(sequence.state());
             return meta_leader.set_sequence(sequence, state).await;
         }
         let cached = self.cached.lock().entry(sequence.state()).or_default().clone();
@@ -233,7 +243,7 @@ impl Sequences {
     pub fn forget(&self, sequence: &SequenceDescriptor) {
         self.cached.lock().remove(&sequence.state());
         if let Some(meta_leader) = self.counted_by(sequence) {
-            self.borrowed.lock().remove(&sequence.state());
+            self.discard_borrowed(sequence.state());
             meta_leader.forget_sequence(sequence);
         }
     }

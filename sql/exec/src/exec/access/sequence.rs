@@ -148,7 +148,7 @@ pub async fn store_set(cx: &ExecContext<'_>) -> Result<()> {
         let catalog = cx.txn.catalog().snapshot();
         let descriptor = Box::pin(lock(cx.node, cx.info, catalog, sequence_of(catalog, sequence)?)).await?;
         cx.txn.sequence_batches.forget(&descriptor);
-        Box::pin(cx.node.sequences.set(&cx.node.db, &descriptor, state)).await?;
+        Box::pin(cx.node.set_sequence(&descriptor, state)).await?;
     }
     Ok(())
 }
