@@ -8,6 +8,7 @@ mod follower;
 mod full_disk;
 mod latencies;
 mod layers;
+mod lost_notifications;
 mod reference;
 mod session_migration;
 mod support;

@@ -314,9 +314,7 @@ impl Connection {
 
     fn fatal_in(&mut self, error: &SqlError, statement: Option<&str>) {
         // Statements and jobs report every termination as 57P01; the client receives the specific reason.
-        let timed_out =
-            SqlError::new(SqlState::TRANSACTION_TIMEOUT, "terminating connection due to transaction timeout");
-        let error = if self.session.handle().has_timed_out() { &timed_out } else { error };
+        let error = self.session.handle().termination_error().unwrap_or(error);
         let trace = connection_log::failed(&self.session, ErrorLevel::Fatal, error, statement);
         encode::error(&mut self.out, client_encoding(&self.session), ErrorLevel::Fatal, error, None, trace);
         self.ending = true;

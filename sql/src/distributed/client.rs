@@ -229,6 +229,19 @@ impl AllNodes for ClusterClient {
         self.ask(Kind::Notify(sessions::put_notify(database, &notifications)))
     }
 
+    fn intend_notify(&self, database: u32, channels: &[String]) -> Pending<()> {
+        self.ask(Kind::Notify(proto::Notify {
+            database,
+            committing: channels.to_vec(),
+            ..Default::default()
+        }))
+    }
+
+    fn end_listeners(&self, database: u32, channels: &[String]) {
+        let lost = proto::Notify { database, lost: channels.to_vec(), ..Default::default() };
+        tokio::spawn(self.ask::<()>(Kind::Notify(lost)));
+    }
+
     fn xid_status(&self, xid: u64) -> Result<Option<XidStatus>> {
         block_on(self.ask(Kind::XidStatus(xid))).map(numbers::status)
     }

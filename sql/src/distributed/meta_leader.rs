@@ -12,7 +12,7 @@ use crate::shared::Sessions;
 use bytes::Bytes;
 use cluster::rpc::{Channel, Handler, Service};
 use futures::future::BoxFuture;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// At the meta leader: serves the SQL layer of the gateway at the other end of a channel, until that closes.
 pub fn serve_gateway(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, channel: &Arc<Channel>) {
@@ -25,6 +25,7 @@ pub fn serve_gateway(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, channel: &Ar
 /// What the meta leader keeps for one gateway.
 #[derive(Default)]
 pub(super) struct GatewayState {
+    epoch: OnceLock<u32>,
     pub(super) temporary: catalog::TemporarySchemas,
     pub(super) jobs: jobs::AwaitedJobs,
     pub(super) restores: restore::OpenBackups,
@@ -63,6 +64,7 @@ impl LeaderService {
         let node = local.node.clone();
         match kind {
             Kind::Join(join) => {
+                gateway.epoch.get_or_init(|| join.epoch);
                 from.spawn(catalog::drop_temporary_at_end(local, gateway.temporary.clone(), join.epoch));
                 replied(Ok(settings::copy(&node)))
             }
@@ -100,6 +102,12 @@ impl LeaderService {
             Kind::Prepare(prepare) => reply(prepared::prepare(node, prepare)),
             Kind::FinishPrepared(finish) => reply(prepared::finish(node, finish)),
             Kind::ListPrepared(_) => replied(prepared::list(&node)),
+            Kind::Notify(notify) if !notify.committing.is_empty() => match gateway.epoch.get() {
+                Some(&epoch) => {
+                    reply(sessions::GatewayIntent { local, from: from.clone(), epoch, notify }.hold())
+                }
+                None => replied::<()>(Err(wire::malformed())),
+            },
             Kind::WakeSagas(_) => {
                 node.sagas.ring();
                 replied(Ok(()))

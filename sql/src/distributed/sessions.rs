@@ -6,7 +6,9 @@ use crate::shared::activity::{Activity, BackendState};
 use crate::shared::admission::PoolStats;
 use crate::shared::{Notification, Peer, Sessions, Signal, WaitEvent};
 use crate::{Oid, Result};
+use cluster::rpc::Channel;
 use futures::TryFutureExt;
+use std::sync::Arc;
 
 pub(super) async fn list_all(local: Local) -> Result<proto::Sessions> {
     let others: Vec<proto::Sessions> =
@@ -137,7 +139,7 @@ pub(super) fn put_notify(database: u32, notifications: &[Notification]) -> proto
         channel: notification.channel.to_string(),
         payload: notification.payload.to_string(),
     };
-    proto::Notify { database, notifications: notifications.iter().map(put).collect() }
+    proto::Notify { database, notifications: notifications.iter().map(put).collect(), ..Default::default() }
 }
 
 /// They are on their way to all nodes when this returns, the sender's included.
@@ -155,5 +157,37 @@ pub(super) fn deliver(sessions: &Sessions, notify: &proto::Notify) {
         let notification =
             Notification { pid: *pid, channel: channel.as_str().into(), payload: payload.as_str().into() };
         sessions.deliver(notify.database, &notification);
+    }
+    sessions.end_listeners(notify.database, &notify.lost);
+}
+
+/// The meta leader's end of a gateway's `NotifyIntent`.
+pub(super) struct GatewayIntent {
+    pub(super) local: Local,
+    pub(super) from: Arc<Channel>,
+    pub(super) epoch: u32,
+    pub(super) notify: proto::Notify,
+}
+
+impl GatewayIntent {
+    /// Never returns: the future is dropped when the gateway cancels its call, or the channel closes.
+    pub(super) async fn hold(self) -> Result<()> {
+        std::future::pending().await
+    }
+}
+
+impl Drop for GatewayIntent {
+    fn drop(&mut self) {
+        if !self.from.is_closed() {
+            return;
+        }
+        let proto::Notify { database, committing: lost, .. } = std::mem::take(&mut self.notify);
+        let (local, epoch) = (self.local.clone(), self.epoch);
+        self.from.spawn(async move {
+            // A listener that connects again must find the commit decided.
+            local.node.db.epoch_ended(epoch).await;
+            // A gateway that fails this request ends all its sessions.
+            let _ = notify_all(&local, proto::Notify { database, lost, ..Default::default() }).await;
+        });
     }
 }

@@ -9,6 +9,7 @@ use crate::shared::Notification;
 use crate::words::Ending;
 use crate::{Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
+use std::collections::BTreeSet;
 
 /// COMMIT or ROLLBACK in a body: the transaction ends, and the next one begins.
 pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) -> Result<()> {
@@ -31,12 +32,13 @@ pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) ->
     }
     cx.info.objects.close_since(0);
     let effects = cx.info.effects.end_transaction(ending);
-    let ended = cx.txn.begin_next(cx.node, cx.info.database)?;
+    let mut ended = cx.txn.begin_next(cx.node, cx.info.database)?;
     cx.cancel.begin_next_transaction();
     match ending {
         Ending::Commit => {
             let _held_off = cx.cancel.hold_off();
             let (info, sagas) = (cx.info.clone(), cx.node.sagas.clone());
+            ended.notify_intent = info.sessions.intend_notify(info.database.0, notified_channels(&effects));
             ended.commit_then(cx.node, move || announce(effects, &info, &sagas)).await?;
             if cx.node.peers.all().is_some()
                 && let Some(session) = cx.info.sessions.find(cx.info.pid)
@@ -54,6 +56,14 @@ pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) ->
             Ok(())
         }
     }
+}
+
+fn notified_channels(effects: &[Effect]) -> BTreeSet<&str> {
+    let channels = effects.iter().filter_map(|effect| match effect {
+        Effect::Notify { channel, .. } => Some(&**channel),
+        _ => None,
+    });
+    channels.collect()
 }
 
 /// Sends the notifications of a committed transaction, without duplicates.

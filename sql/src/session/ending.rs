@@ -8,6 +8,7 @@ use crate::exec::access::Cursor;
 use crate::exec::write::check_waiting;
 use crate::node::Sagas;
 use crate::shared::WaitEvent;
+use crate::shared::session_registry::NotifyIntent;
 use crate::shared::stats::DatabaseCount;
 use crate::shared::{Notification, Phase, SessionHandle, Sessions};
 use futures::future::BoxFuture;
@@ -23,6 +24,14 @@ struct Announcements {
 }
 
 impl Announcements {
+    fn notify_intent(&self) -> Option<Box<NotifyIntent>> {
+        let channels = self.deferred.iter().filter_map(|deferred| match deferred {
+            Deferred::Notify { channel, .. } => Some(&**channel),
+            _ => None,
+        });
+        self.sessions.intend_notify(self.database, channels.collect())
+    }
+
     fn send(self) {
         let Announcements { deferred, database, sessions, session, sagas } = self;
         let mut notifications = vec![];
@@ -129,6 +138,9 @@ impl Session {
             self.run_on_commit_actions().await?;
         }
         let announcements = self.announcements();
+        if let (Some(handle), Some(announcements)) = (&mut self.txn.handle, &announcements) {
+            handle.notify_intent = announcements.notify_intent();
+        }
         let then = || {
             announcements.into_iter().for_each(Announcements::send);
             then()

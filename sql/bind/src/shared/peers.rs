@@ -37,6 +37,11 @@ pub trait AllNodes: Send + Sync {
     fn cancel(&self, pid: i32, secret: &[u8]);
     /// All listeners get the notifications of two commits in the same order.
     fn notify(&self, database: u32, notifications: Vec<Notification>) -> Pending<()>;
+    /// A gateway calls this before a commit that notifies. If its epoch ends before the result is dropped, the meta leader
+    /// ends the listeners of the channels.
+    fn intend_notify(&self, database: u32, channels: &[String]) -> Pending<()>;
+    /// Calls `Sessions::end_listeners` on all nodes. Nobody waits for it.
+    fn end_listeners(&self, database: u32, channels: &[String]);
 
     fn xid_status(&self, xid: u64) -> Result<Option<XidStatus>>;
     /// What the snapshot at `ts` sees.

@@ -1,13 +1,15 @@
 //! The sessions of this node: cancelling, terminating and notifying one from another. `across` does that for all nodes.
-//! `logins` counts them by role and database. `waits`: what each waits for.
+//! `logins` counts them by role and database. `waits`: what each waits for. `notify_intent` ends listeners that may miss a notification.
 //!
 //! Lock order: `Sessions::table` before a handle's `inbox`; neither is held across an await.
 
 mod across;
 mod logins;
+mod notify_intent;
 mod waits;
 
 pub use logins::Limited;
+pub use notify_intent::NotifyIntent;
 
 use super::activity::{Activity, Peer};
 use super::admission::{Admission, Place, PoolStats};
@@ -48,8 +50,8 @@ pub struct SessionHandle {
     idle: AtomicWaker,
     push: AtomicBool,
     terminated: AtomicBool,
-    /// It is `transaction_timeout` that has terminated it.
-    timed_out: AtomicBool,
+    /// The client gets this error instead of the general 57P01.
+    termination_error: OnceLock<SqlError>,
     has_mail: AtomicBool,
     /// Changed under the lock of `Sessions::table`.
     is_listening: AtomicBool,
@@ -73,7 +75,7 @@ impl SessionHandle {
             idle: AtomicWaker::new(),
             push: AtomicBool::new(false),
             terminated: AtomicBool::new(false),
-            timed_out: AtomicBool::new(false),
+            termination_error: OnceLock::new(),
             has_mail: AtomicBool::new(false),
             is_listening: AtomicBool::new(false),
             inbox: Mutex::default(),
@@ -114,12 +116,20 @@ impl SessionHandle {
 
     /// As `terminate`, because its transaction has taken too long.
     pub fn time_out(&self) {
-        self.timed_out.store(true, Ordering::Release);
+        self.terminate_with(SqlError::new(
+            SqlState::TRANSACTION_TIMEOUT,
+            "terminating connection due to transaction timeout",
+        ));
+    }
+
+    fn terminate_with(&self, error: SqlError) {
+        self.termination_error.get_or_init(|| error);
         self.terminate();
     }
 
-    pub fn has_timed_out(&self) -> bool {
-        self.timed_out.load(Ordering::Acquire)
+    /// Returns why the session was terminated, unless an administrator or a shutdown did it.
+    pub fn termination_error(&self) -> Option<&SqlError> {
+        self.termination_error.get()
     }
 
     /// How long it has been on this node.
@@ -174,9 +184,10 @@ impl SessionHandle {
 
     fn deliver(&self, notification: Notification) {
         let mut inbox = self.inbox.lock();
-        if inbox.len() < MAX_PENDING_NOTIFICATIONS {
-            inbox.push_back(notification);
+        if inbox.len() == MAX_PENDING_NOTIFICATIONS {
+            return self.miss_notification(&notification.channel);
         }
+        inbox.push_back(notification);
         self.has_mail.store(true, Ordering::Release);
         drop(inbox);
         self.push();
@@ -465,9 +476,12 @@ impl Sessions {
 
     /// Delivers a committed NOTIFY to the listeners of this node.
     pub fn deliver(&self, database: u32, notification: &Notification) {
-        let key = (database, notification.channel.clone());
-        let listeners = self.table.read().listeners.get(&key).cloned().unwrap_or_default();
+        let listeners = self.listeners(database, notification.channel.clone());
         listeners.iter().for_each(|handle| handle.deliver(notification.clone()));
+    }
+
+    fn listeners(&self, database: u32, channel: Arc<str>) -> Vec<Arc<SessionHandle>> {
+        self.table.read().listeners.get(&(database, channel)).cloned().unwrap_or_default()
     }
 
     pub fn listen(&self, database: u32, channel: &Arc<str>, handle: &Arc<SessionHandle>) {

@@ -15,6 +15,7 @@ use crate::node::SqlNode;
 use crate::plan::TableUse;
 use crate::shared::peers::SessionJobs;
 use crate::shared::pending_rows::Published;
+use crate::shared::session_registry::NotifyIntent;
 use crate::shared::{JobRecord, RunningXid, XidStatus};
 use crate::{Oid, Result, SqlError, SqlState};
 use cluster::proto::follower::Snapshot;
@@ -63,6 +64,8 @@ pub struct TxnHandle {
     pub steps: Steps,
     /// On a gateway: the jobs that the meta leader begins with the commit.
     pub remote_jobs: Option<Box<SessionJobs>>,
+    /// The session sets this right before a commit that notifies.
+    pub notify_intent: Option<Box<NotifyIntent>>,
     pub(crate) large_objects: OpenObjects,
     pub(super) sequence_batches: SequenceBatches,
     pub audit: Audit,
@@ -121,6 +124,7 @@ impl TxnHandle {
             locks,
             steps: Steps::One,
             remote_jobs: None,
+            notify_intent: None,
             large_objects: OpenObjects::default(),
             sequence_batches: SequenceBatches::default(),
             audit: Audit::default(),
@@ -511,6 +515,8 @@ impl TxnHandle {
         self.sequence_batches.clear();
         let node = node.clone();
         let commit = async move {
+            // The intent lasts until `then` has sent the notifications.
+            let intent = self.notify_intent.take();
             let committed = match self.catalog.changes() {
                 [] => txn.commit().await.map(drop),
                 changes => {
@@ -520,6 +526,9 @@ impl TxnHandle {
                         .inspect_err(|_| self.audit.presume(Outcome::RolledBack))?
                 }
             };
+            if let (Some(intent), Err(txn::Error::OutcomeUnknown)) = (&intent, &committed) {
+                intent.lose();
+            }
             if let Some(xid) = self.locks.identity.take_xid() {
                 xid.ends(match &committed {
                     Ok(()) => XidStatus::Committed,
