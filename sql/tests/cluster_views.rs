@@ -54,6 +54,10 @@ impl Cluster for Four {
         Box::pin(async { None })
     }
 
+    fn log_position(&self) -> u64 {
+        17
+    }
+
     fn has_follower(&self) -> bool {
         false
     }

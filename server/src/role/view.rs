@@ -131,6 +131,16 @@ impl Cluster for View {
         !self.readers().is_empty()
     }
 
+    fn log_position(&self) -> u64 {
+        let position = match &self.source {
+            Source::MetaLeader(balancer) => Some(balancer.log_position()),
+            Source::Gateway(client) => client.status().log_position,
+            Source::Replica => None,
+        };
+        // An older meta leader keeps no position, and shows this sum itself.
+        position.unwrap_or_else(|| self.ranges().iter().map(|range| range.applied_index).sum())
+    }
+
     fn node_id(&self) -> Option<u64> {
         Some(self.cluster.id().0)
     }

@@ -1,6 +1,7 @@
 //! Carries out the `planner`'s decisions, at the meta leader and for one lease. It alone moves leaders, starts splits by size
 //! or load, and keeps table groups together.
 
+use super::log_position::LogPosition;
 use super::planner::{Action, Candidates, Decision, NodeLoad, Picture, Planner};
 use super::{CpuMeter, Directory};
 use crate::role::{Role, node_rows, until};
@@ -60,6 +61,7 @@ pub(crate) struct Balancer {
     directory: Arc<Directory>,
     cpu: Arc<CpuMeter>,
     began: Instant,
+    log_position: Mutex<LogPosition>,
     followers: Mutex<BTreeMap<NodeId, (Arc<Channel>, Report)>>,
     /// Held until the moves of a plan are done, so that they cannot undo an operator's.
     planner: tokio::sync::Mutex<Planner>,
@@ -88,6 +90,7 @@ impl Balancer {
             directory: role.directory.clone(),
             cpu: role.cpu.clone(),
             began: Instant::now(),
+            log_position: Mutex::default(),
             followers: Mutex::default(),
             planner: Default::default(),
             sql: Mutex::default(),
@@ -151,11 +154,19 @@ impl Balancer {
     /// What the views show.
     pub(crate) fn status(&self) -> Status {
         Status {
+            log_position: Some(self.log_position()),
             nodes: self.nodes().into_iter().map(super::service::encode_node).collect(),
             placed: self.placed().into_iter().map(|(range, placed)| (range.0, placed)).collect(),
             leaders: self.raft_leaders().into_iter().map(|(range, node)| (range.0, node.0)).collect(),
             loads: self.db.range_loads().into_iter().map(|(range, load)| (range.0, load)).collect(),
         }
+    }
+
+    /// `pg_current_wal_lsn()`.
+    pub(crate) fn log_position(&self) -> u64 {
+        let ranges = self.leader.ranges().all().into_keys();
+        let applied = ranges.filter_map(|range| Some((range, self.leader.known_state(range)?.applied)));
+        self.log_position.lock().advance(self.leader.lease().term(), applied)
     }
 
     /// Of the ranges that are delegated or placed.

@@ -142,10 +142,12 @@ async fn the_ranges_of_truncated_and_dropped_tables_merge_away() {
         value(&client, "TRUNCATE t; INSERT INTO t VALUES (1)").await;
         becomes(&client, VOTERS, "1 true").await;
     }
+    let before = value(&client, "SELECT pg_current_wal_lsn()").await;
     value(&client, "DROP TABLE t").await;
     let placed =
         "SELECT string_agg(cardinality(voters)::text, ',') FROM pg_ranges WHERE placement <> 'global'";
     becomes(&client, placed, 3).await;
+    assert_eq!(value(&client, &format!("SELECT pg_current_wal_lsn() > '{before}'")).await, "t");
 }
 
 #[tokio::test]

@@ -24,6 +24,11 @@ pub trait Cluster: Send + Sync {
     /// Whether `follower` can succeed. Called for every statement that could run on a follower.
     fn has_follower(&self) -> bool;
 
+    /// Returns the equivalent of PostgreSQL's WAL position, which never decreases. A store without nodes has none, and returns 0.
+    fn log_position(&self) -> u64 {
+        0
+    }
+
     /// This node's. `None`: the store has no nodes.
     fn node_id(&self) -> Option<u64> {
         None
@@ -57,13 +62,6 @@ pub trait Cluster: Send + Sync {
     /// The same for `TxnDb::move_spans`.
     fn move_spans(&self, _source: Route, _target: Route, _spans: SpanSet) -> BoxFuture<'_, Result<()>> {
         Box::pin(async { Err(SqlError::internal("only a gateway asks for a move of spans")) })
-    }
-}
-
-impl dyn Cluster {
-    /// The equivalent of PostgreSQL's WAL position: the entries that this node has applied, of all ranges together.
-    pub(crate) fn log_position(&self) -> u64 {
-        self.ranges().iter().map(|range| range.applied_index).sum()
     }
 }
 
