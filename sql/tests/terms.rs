@@ -6,6 +6,7 @@ use sql::node::SqlNode;
 use sql::saga::call::{CallError, HttpClient, Request, Response};
 use sql::shared::{Sessions, SingleNode};
 use std::sync::Arc;
+use std::time::Duration;
 use storage::engine::AnyEngine;
 use storage::engine::mem::MemEngine;
 use storage::vfs::SimVfs;
@@ -93,4 +94,27 @@ async fn nothing_outlives_a_term_in_which_every_proposal_fails() {
     assert!(Client::new(&node, &sessions, "postgres").query("CREATE TABLE late (a int)").await.is_err());
     sql::saga_runner::start(&node, &sessions, Arc::new(Silent));
     end(node, sessions, clients).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn work_that_computes_while_its_term_ends_may_still_use_a_timer() {
+    let node = crate::support::start(SimVfs::new(1)).await;
+    let (running, has_begun) = tokio::sync::oneshot::channel();
+    let (alive, stopping) = std::sync::mpsc::channel::<()>();
+    let idle = node.engine.spawn(async move {
+        let _alive = alive;
+        std::future::pending::<()>().await;
+    });
+    let busy = node.engine.spawn(async move {
+        running.send(()).unwrap();
+        // This poll lasts until the idle task is dropped, and then gives a premature shutdown time to stop the timers.
+        stopping.recv().unwrap_err();
+        std::thread::sleep(Duration::from_millis(100));
+        tokio::time::sleep(Duration::from_secs(3600)).await;
+    });
+    has_begun.await.unwrap();
+    node.stop().await;
+    for task in [idle, busy] {
+        assert!(task.unwrap().await.unwrap_err().is_cancelled());
+    }
 }

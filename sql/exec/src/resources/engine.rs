@@ -5,7 +5,7 @@ use super::error::from_df;
 use super::memory::QueryMemory;
 use super::push_down::PushDown;
 use super::slots::Slots;
-use super::threads::{Priority, ThreadSet};
+use super::threads::{Priority, ThreadSet, stopped};
 use crate::info::SessionInfo;
 use crate::shared::WaitEvent;
 use crate::{Result, SqlError, SqlState};
@@ -275,7 +275,8 @@ impl Batches {
                 Err(failed) if failed.is_panic() => {
                     Err(SqlError::internal("the query ended in a fault of the server"))
                 }
-                _ => Ok(None),
+                Err(_) => Err(stopped()),
+                Ok(()) => Ok(None),
             },
         }
     }

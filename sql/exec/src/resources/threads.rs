@@ -8,6 +8,8 @@ use std::time::Duration;
 use storage::cpu::Background;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 
 /// How long a cancelled query may keep running.
 const END: Duration = Duration::from_secs(10);
@@ -20,8 +22,31 @@ pub enum Priority {
     Low,
 }
 
+/// Returns the error for work that the stopped threads will not finish.
+pub(super) fn stopped() -> SqlError {
+    SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
+}
+
 /// One set of threads. `None` once it has stopped.
-pub(super) struct ThreadSet(Mutex<Option<Runtime>>);
+pub(super) struct ThreadSet(Mutex<Option<RunningThreads>>);
+
+struct RunningThreads {
+    runtime: Runtime,
+    tasks: TaskTracker,
+    stopping: CancellationToken,
+}
+
+impl RunningThreads {
+    /// Drops all work at its next wait, and returns when that is done. A shutdown alone stops the timers without
+    /// waiting for the poll of a `BlockingTask`, which then panics if it uses one.
+    async fn drain(&self) {
+        self.stopping.cancel();
+        self.tasks.close();
+        if tokio::time::timeout(END, self.tasks.wait()).await.is_err() {
+            tracing::warn!(tasks = self.tasks.len(), "cancelled queries are still running");
+        }
+    }
+}
 
 impl ThreadSet {
     /// `cores` threads that compute, and up to `waiting` more in place of those that wait.
@@ -35,7 +60,11 @@ impl ThreadSet {
         let threads = builder.enable_time().build();
         let threads =
             threads.map_err(|e| SqlError::internal(format!("could not start threads for queries: {e}")))?;
-        Ok(ThreadSet(Mutex::new(Some(threads))))
+        Ok(ThreadSet(Mutex::new(Some(RunningThreads {
+            runtime: threads,
+            tasks: TaskTracker::new(),
+            stopping: CancellationToken::new(),
+        }))))
     }
 
     pub(super) fn spawn<T: Send + 'static>(
@@ -43,18 +72,28 @@ impl ThreadSet {
         work: impl Future<Output = T> + Send + 'static,
     ) -> Result<JoinHandle<T>> {
         let threads = self.0.lock();
-        let threads = threads.as_ref().ok_or_else(|| {
-            SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
-        })?;
-        Ok(threads.spawn(BlockingTask::new(work)))
+        let threads = threads.as_ref().ok_or_else(stopped)?;
+        let work = threads.stopping.clone().run_until_cancelled_owned(BlockingTask::new(work));
+        let work = threads.tasks.track_future(work);
+        Ok(threads.runtime.spawn(async move {
+            let output = work.await;
+            match output {
+                Some(output) => output,
+                // The shutdown that follows reports the task as cancelled.
+                None => std::future::pending().await,
+            }
+        }))
     }
 
     /// Ends all work, and comes back when the threads have left it.
     pub(super) async fn stop(&self) {
         let Some(threads) = self.0.lock().take() else { return };
-        let stopped = tokio::task::spawn_blocking(move || threads.shutdown_timeout(END));
+        let shutdown = tokio::task::spawn_blocking(move || {
+            threads.runtime.block_on(threads.drain());
+            threads.runtime.shutdown_timeout(END);
+        });
         // It has nothing to return.
-        let _ = stopped.await;
+        let _ = shutdown.await;
     }
 }
 
@@ -62,7 +101,11 @@ impl Drop for ThreadSet {
     /// A runtime may not be dropped on another runtime's thread, but it may be shut down.
     fn drop(&mut self) {
         if let Some(threads) = self.0.get_mut().take() {
-            threads.shutdown_background();
+            let handle = threads.runtime.handle().clone();
+            handle.spawn(async move {
+                threads.drain().await;
+                threads.runtime.shutdown_background();
+            });
         }
     }
 }
