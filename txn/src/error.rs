@@ -62,7 +62,7 @@ pub enum Error {
     #[error("this node does not lead the range")]
     NotLeader,
     #[error("cannot move the leader: {reason}")]
-    CannotMove { reason: &'static str },
+    CannotMove { reason: MoveRefusal },
     /// The serialized state of a detached transaction cannot be read.
     #[error("damaged state of a prepared transaction")]
     DamagedSerializedState,
@@ -104,6 +104,43 @@ impl From<storage::Error> for Error {
         match source {
             storage::Error::DiskFull { .. } => Error::DiskFull,
             other => Error::Storage(other),
+        }
+    }
+}
+
+/// The reason why a range did not get the requested leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum MoveRefusal {
+    #[error("this node does not lead a cluster")]
+    NotMetaLeader,
+    #[error("there is no such range")]
+    NoSuchRange,
+    #[error("the meta leader always leads this range")]
+    SystemRange,
+    #[error("a large or prepared transaction keeps all ranges at the meta leader")]
+    Gathered,
+    #[error("the node runs no sessions")]
+    NotGateway,
+    #[error("the node is not a healthy voter")]
+    UnhealthyNode,
+    #[error("replication needs all ranges at the meta leader for now")]
+    Replicating,
+    #[error("the range is unavailable")]
+    Unavailable,
+    #[error("the node did not take the range")]
+    NotTaken,
+}
+
+impl MoveRefusal {
+    /// Whether a healthy cluster refuses like this for a moment, as after its start, a split or an election.
+    pub fn is_transient(self) -> bool {
+        match self {
+            Self::NotMetaLeader | Self::NoSuchRange | Self::SystemRange | Self::Gathered => false,
+            Self::NotGateway
+            | Self::UnhealthyNode
+            | Self::Replicating
+            | Self::Unavailable
+            | Self::NotTaken => true,
         }
     }
 }

@@ -82,7 +82,7 @@ pub use commit::Commit;
 pub use db::{Gauges, Lookup, TxnDb};
 pub use detach::Uncancellable;
 pub use distributed::{Dial, Gathered};
-pub use error::{DeadlockEdge, Error, Result};
+pub use error::{DeadlockEdge, Error, MoveRefusal, Result};
 pub use export::{Export, lasting};
 pub use feed::{Feed, Window};
 pub use ingest::Ingest;

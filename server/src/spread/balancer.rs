@@ -46,8 +46,9 @@ const ALIGN_INTERVAL: Duration = Duration::from_millis(500);
 /// Without `--range-size`. A split pays only if it can move work, so this holds only while the cluster is spread, or has
 /// more nodes than a range has replicas.
 const SPREAD_RANGE_BYTES: u64 = 512 << 20;
-/// How long `pg_move_leader` waits for a node to become a gateway that can lead.
-const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long `pg_move_leader` waits for the node to become a gateway, and for transient refusals to pass.
+const MOVE_TIMEOUT: Duration = Duration::from_secs(10);
+const MOVE_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// Each move pauses the commits of its range.
 const MAX_CONCURRENT_MOVES: usize = 8;
 
@@ -206,18 +207,19 @@ impl Balancer {
             self.check_move(range, node).await?;
         }
         let mut planner = self.planner.lock().await;
+        let deadline = Instant::now() + MOVE_TIMEOUT;
         if node != self.leader.id() {
             self.set_wants_gateways(true);
             let is_open = || self.gateways().iter().any(|gateway| gateway.node == node.0 && gateway.is_open);
-            until(JOIN_TIMEOUT, || {
-                self.stopped.is_cancelled() || is_open() && self.leader.can_lead_range(node, &known)
-            })
-            .await;
+            until(MOVE_TIMEOUT, || self.stopped.is_cancelled() || is_open()).await;
         }
-        self.db.move_leader(range, node).await.map_err(|error| match error {
-            txn::Error::CannotMove { reason } => cannot_move(range, node, reason),
-            other => sql::txn_error(other),
-        })?;
+        while let Err(error) = self.db.move_leader(range, node).await {
+            let txn::Error::CannotMove { reason } = error else { return Err(sql::txn_error(error)) };
+            if !reason.is_transient() || self.stopped.is_cancelled() || Instant::now() >= deadline {
+                return Err(cannot_move(range, node, &reason.to_string()));
+            }
+            sleep(MOVE_RETRY_INTERVAL).await;
+        }
         self.record(planner.pin(range, node, self.began.elapsed()));
         Ok(())
     }

@@ -10,10 +10,6 @@ use super::times::longest_gap;
 
 /// The ranges that may leave the meta leader.
 const MOVABLE: &str = "SELECT id, leader FROM pg_ranges WHERE id > 2";
-/// A move is refused for a moment while a range splits.
-const NOT_NOW: &str = "55000";
-/// Attempts in a row that may move nothing.
-const MAX_ATTEMPTS: u32 = 1000;
 
 impl Stage<'_> {
     /// Each round moves one range to the next node, and waits for a commit.
@@ -36,22 +32,14 @@ impl Stage<'_> {
     }
 
     fn transfer(&mut self, admin: &mut Wire) -> Result<Outage, String> {
-        let mut refusal = String::new();
-        for _ in 0..MAX_ATTEMPTS {
-            let ranges = admin.extended(MOVABLE, &[]).map_err(|error| error.to_string())?.rows;
-            let Some([Some(range), Some(leader)]) = ranges.choose(&mut rand::rng()).map(Vec::as_slice) else {
-                return Err("no range can move".into());
-            };
-            let (statement, began) =
-                (format!("SELECT pg_move_leader({range}, {leader} % 3 + 1)"), Instant::now());
-            match admin.simple(&statement) {
-                Ok(_) => return self.cost_since(began),
-                Err(error) if error.sqlstate() == Some(NOT_NOW) => refusal = error.to_string(),
-                Err(error) => return Err(format!("{statement}: {error}")),
-            }
-            self.next_commit()?;
-        }
-        Err(refusal)
+        let ranges = admin.extended(MOVABLE, &[]).map_err(|error| error.to_string())?.rows;
+        let Some([Some(range), Some(leader)]) = ranges.choose(&mut rand::rng()).map(Vec::as_slice) else {
+            return Err("no range can move".into());
+        };
+        let (statement, began) =
+            (format!("SELECT pg_move_leader({range}, {leader} % 3 + 1)"), Instant::now());
+        admin.simple(&statement).map_err(|error| format!("{statement}: {error}"))?;
+        self.cost_since(began)
     }
 
     fn cost_since(&self, began: Instant) -> Result<Outage, String> {

@@ -31,7 +31,7 @@ use super::{Peers, locks, wire};
 use crate::injected::Bug;
 use crate::lock::TxnId;
 use crate::lock::object::LockObject;
-use crate::{Error, Result, TxnDb, Uncancellable};
+use crate::{Error, MoveRefusal, Result, TxnDb, Uncancellable};
 
 /// Each recall is an election, and a walk over the lock table. Too many at once could outlast the time that a reclaim is given,
 /// which costs the lease.
@@ -172,19 +172,17 @@ impl TxnDb {
 /// The epoch that a range may go to; `None`: it is to be led here.
 fn target(db: &TxnDb, range: RangeId, to: NodeId) -> Result<Option<Arc<Epoch>>> {
     let refuse = |reason| Err(Error::CannotMove { reason });
-    let Ok(node) = db.peers.leader_node() else { return refuse("this node does not lead a cluster") };
+    let Ok(node) = db.peers.leader_node() else { return refuse(MoveRefusal::NotMetaLeader) };
     let epoch = db.epochs().into_iter().find(|epoch| epoch.peer.channel.peer() == to && epoch.takes_ranges());
-    let Some(known) = db.backend.ranges().get(range) else { return refuse("there is no such range") };
+    let Some(known) = db.backend.ranges().get(range) else { return refuse(MoveRefusal::NoSuchRange) };
     match epoch {
         _ if to == node.id() => Ok(None),
-        _ if range == META || range == FIRST_DATA => refuse("the meta leader always leads this range"),
-        None => refuse("the node runs no sessions"),
-        _ if !node.can_lead(to, &known) => refuse("the node is not a healthy voter"),
-        _ if node.needs_all_ranges() && !known.is_placed() => {
-            refuse("replication needs all ranges at the meta leader for now")
-        }
+        _ if range == META || range == FIRST_DATA => refuse(MoveRefusal::SystemRange),
+        None => refuse(MoveRefusal::NotGateway),
+        _ if !node.can_lead(to, &known) => refuse(MoveRefusal::UnhealthyNode),
+        _ if node.needs_all_ranges() && !known.is_placed() => refuse(MoveRefusal::Replicating),
         _ if db.peers.moves.gatherers.load(SeqCst) > 0 || db.participant.large.len() > 0 => {
-            refuse("a large or prepared transaction keeps all ranges at the meta leader")
+            refuse(MoveRefusal::Gathered)
         }
         epoch => Ok(epoch),
     }
@@ -236,7 +234,7 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
     let after = node.reclaim(range).await.map_err(loop_error)?.index;
     // A commit in an unavailable range would never drain.
     if after == u64::MAX || db.peers.member()?.apply_state(range).is_none() {
-        return Err(Error::CannotMove { reason: "the range is unavailable" });
+        return Err(Error::CannotMove { reason: MoveRefusal::Unavailable });
     }
     drain(db, range).await;
     super::read_lease::recall_for_range(db, range).await;
@@ -257,7 +255,7 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
     if let Err(error) = delegated {
         tracing::warn!(%error, range = range.0, node = peer.channel.peer().0, "a gateway did not take a range");
         recall(db, range).await?;
-        return Err(Error::CannotMove { reason: "the node did not take the range" });
+        return Err(Error::CannotMove { reason: MoveRefusal::NotTaken });
     }
     db.participant.metrics.leader_transfers.add(1);
     Ok(())

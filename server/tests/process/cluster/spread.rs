@@ -44,14 +44,8 @@ async fn counters(client: &Client) -> [String; 2] {
     [second, value(client, "SELECT pg_split_range('counters', 3)").await]
 }
 
-/// A new cluster refuses until a heartbeat has shown that its replicas are in place.
 pub(super) async fn move_leader(client: &Client, range: &str, node: u64) {
-    let statement = format!("SELECT pg_move_leader({range}, {node})");
-    let moved = async || match client.simple_query(&statement).await {
-        Err(error) if error.as_db_error().is_some_and(|it| it.message().ends_with("for now")) => None,
-        result => Some(result.unwrap()),
-    };
-    comes("a move of the leader", moved).await;
+    value(client, &format!("SELECT pg_move_leader({range}, {node})")).await;
 }
 
 fn leader_of(range: &str) -> String {

@@ -22,8 +22,8 @@ use crate::large::spill;
 use crate::reserved::span_of;
 use crate::testing::report::Report;
 use crate::{
-    Direction, Error, Isolation, Key, KvBlock, LatestSource, LockMode, LockScope, LockSession, Result,
-    TableMode, Transaction, TxnDb, TxnOptions,
+    Direction, Error, Isolation, Key, KvBlock, LatestSource, LockMode, LockScope, LockSession, MoveRefusal,
+    Result, TableMode, Transaction, TxnDb, TxnOptions,
 };
 
 const SESSIONS_PER_NODE: usize = 3;
@@ -177,7 +177,9 @@ impl Workload {
                 match db.move_leader(range, to).await {
                     // The node may lag for a moment. The balancer, too, tries again with its next plan.
                     Err(Error::CannotMove { reason })
-                        if !self.has_faults && !reason.contains("meta leader") =>
+                        if !self.has_faults
+                            && reason.is_transient()
+                            && reason != MoveRefusal::Replicating =>
                     {
                         sleep(250 * MS).await;
                         db.move_leader(range, to).await
@@ -187,7 +189,9 @@ impl Workload {
             };
             match moved.await {
                 Ok(()) => self.count("moves"),
-                Err(Error::CannotMove { reason }) if reason.contains("meta leader") => {}
+                Err(Error::CannotMove {
+                    reason: MoveRefusal::SystemRange | MoveRefusal::Replicating | MoveRefusal::Gathered,
+                }) => {}
                 Err(error) => assert!(self.has_faults, "a move has failed without a fault: {error}"),
             }
         }
