@@ -187,7 +187,7 @@ fmt-check:
 	$(CARGO) fmt --all -- --check
 
 test: setup
-	@scripts/setup.sh nextest lint clients deploy sdk console
+	@scripts/setup.sh nextest lint postgres clients deploy sdk console
 	@scripts/test.sh $(JOBS) "lint-rust lint-scripts lint-sdk lint-console" test-build test-unit "$(NODE_PARTS)" "$(CLUSTER_PARTS)" \
 	  test-console
 
@@ -251,35 +251,25 @@ test-console:
 	@scripts/setup.sh console
 	console/run.sh test $(PHANTOMDB) $(CONSOLE_ARGS)
 
-# Without PostgreSQL's server the original is made here; without pg_dump 15 there is nothing to test with.
-PG_BIN   := /usr/lib/postgresql/15/bin
 PARTITION_DUMP = $(WITH) -- python3 -B clients/psql/partition_trees.py
 SCHEMA_DUMP = $(BIN)/with-server -- sh -c '$(WITH) -- python3 -B clients/psql/definitions.py \
   --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" "$$@"' sh
 test-dumps:
-ifneq ($(wildcard $(PG_BIN)/postgres),)
+	@scripts/setup.sh postgres
 	$(BIN)/with-server -- sh -c '$(PARTITION_DUMP) "host=$$PGHOST port=$$PGPORT user=$$PGUSER"'
 	$(SCHEMA_DUMP) --expressions 300 sqllogic/suites/ddl/bindings.slt sqllogic/suites/ddl/printed_definitions.slt \
 	  sqllogic/suites/dml/default_calls.slt sqllogic/suites/ddl/operators.slt sqllogic/suites/ddl/text_search.slt \
 	  sqllogic/suites/ddl/event_triggers.slt sqllogic/suites/functions/unquoted.slt sqllogic/suites/types/libc_collations.slt \
 	  sqllogic/suites/dml/rules.slt sqllogic/suites/ddl/rules.slt sqllogic/suites/ddl/operator_classes.slt \
 	  sqllogic/suites/functions/builtin_parts.slt sqllogic/suites/dml/stored_subfields.slt
-else ifneq ($(wildcard $(PG_BIN)/pg_dump),)
-	$(PARTITION_DUMP)
-else
-	@echo "test-dumps: skipped, $(PG_BIN)/pg_dump is not installed"
-endif
 
 DOCUMENT_DIFF = $(WITH) -- python3 -B tests/documents/diff.py
 test-diff:
+	@scripts/setup.sh postgres
 	$(DOCUMENT_DIFF) --cases 2000
-ifneq ($(wildcard $(PG_BIN)/postgres),)
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --cases 300 --seed 1
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested --cases 500 --seed 1
 	$(BIN)/system-tests plan-diff --binary $(PHANTOMDB) --cases 1000 --seed 1 --excessive 10 --steps 20
-else
-	@echo "test-diff: skipped, $(PG_BIN)/postgres is not installed"
-endif
 
 test-deploy:
 	@scripts/setup.sh deploy

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
-# Each argument adds the tools of one job: nextest, lint, clients, sdk, console, deploy, package, test-package, backups, guard, sysbench, pgbouncer, pgo.
+# Each argument adds the tools of one job: nextest, lint, postgres, clients, sdk, console, deploy, package, test-package, backups, guard, sysbench, pgbouncer, pgo.
 set -eu
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
@@ -87,8 +87,10 @@ fi
 if wants test-package; then
     command -v debootstrap >/dev/null 2>&1 || missing="$missing debootstrap"
 fi
+if wants postgres || wants backups; then
+    [ -x /usr/lib/postgresql/15/bin/postgres ] || missing="$missing postgresql-15"
+fi
 if wants backups; then
-    [ -x /usr/lib/postgresql/15/bin/pgbench ] || missing="$missing postgresql-15"
     minio=$cache/minio
     if ! command -v minio >/dev/null 2>&1 && [ ! -x "$minio/bin/minio" ]; then
         if command -v micromamba >/dev/null 2>&1; then
