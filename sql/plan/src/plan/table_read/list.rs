@@ -84,13 +84,15 @@ impl Chooser<'_> {
             found.push((equal, consumed, own.len()));
         }
         let Some(columns) = found.iter().map(|(equal, ..)| equal.len()).min() else { return Ok(None) };
-        // What the items have in common holds for every row; the arms only where they say nothing else.
+        // A conjunct holds for every row only if each arm has it in its key: an arm may give the column a value of its own.
+        // The OR itself holds only if the arms say nothing else.
         let is_own = |consumed: &&usize| **consumed >= self.conjuncts.len();
         let says_all = |(_, consumed, own): &(Vec<Bound>, Vec<usize>, usize)| {
             consumed[..columns].iter().filter(is_own).count() == *own
         };
         let mut consumed: Vec<usize> =
             found[0].1[..columns].iter().filter(|consumed| !is_own(consumed)).copied().collect();
+        consumed.retain(|conjunct| found.iter().all(|(_, used, _)| used[..columns].contains(conjunct)));
         if found.iter().all(says_all) {
             consumed.push(conjunct);
         }
