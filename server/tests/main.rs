@@ -27,6 +27,7 @@ mod priority;
 mod process;
 mod reference;
 mod restore;
+mod retries;
 mod saga_calls;
 mod sagas;
 mod schema_change;

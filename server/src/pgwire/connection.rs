@@ -525,7 +525,6 @@ impl Connection {
                 Err(error) => self.error(&error, None),
             }
         }
-        self.pending_commit = None;
         self.ready();
         Ok(())
     }
@@ -544,6 +543,7 @@ impl Connection {
 
     /// Reports, notifications and ReadyForQuery.
     pub(super) fn ready(&mut self) {
+        self.pending_commit = None;
         self.notices();
         self.deadline = None;
         if self.timed.is_some() {

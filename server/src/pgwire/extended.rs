@@ -101,6 +101,8 @@ impl Connection {
             Err(error) => return Some(Err(bare(error))),
         };
         let max_rows = max_rows.filter(|_| may_suspend(name, &portal));
+        // A retry would repeat only the first statement of the transaction.
+        self.pending_commit = None;
         let step = run_now(&mut self.session, &mut self.out, &mut portal, max_rows);
         let failed = matches!(step, Some(Err(_)));
         let statement = portal.prepared.statement.as_ref().filter(|_| failed);
@@ -130,9 +132,8 @@ impl Connection {
         let outcome = retry::run_until_sync(self, &mut portal, max_rows, &mut pending).await?;
         self.pending_commit = pending;
         match outcome {
-            Ok(step) => {
+            Ok(()) => {
                 self.session.end_execute(&name, portal);
-                self.complete(step);
                 Ok(Ok(()))
             }
             Err(error) => {

@@ -30,6 +30,10 @@ impl Frontend for Connection {
         &mut self.out
     }
 
+    fn complete(&mut self, step: Step) {
+        Connection::complete(self, step);
+    }
+
     fn restart_timeout(&mut self) {
         self.begin_time();
     }

@@ -42,6 +42,9 @@ pub trait Frontend {
     /// The output that has not been sent.
     fn output(&mut self) -> &mut Vec<u8>;
 
+    /// Writes the notices of a statement, and the message that ends its response.
+    fn complete(&mut self, step: Step);
+
     /// Restarts `statement_timeout`.
     fn restart_timeout(&mut self);
 
@@ -66,7 +69,8 @@ pub struct OutputPosition {
 pub struct PendingCommit {
     portal: Portal,
     rows_start: OutputPosition,
-    rows_end: usize,
+    /// The offset behind its CommandComplete.
+    response_end: usize,
 }
 
 /// Runs a portal to its last row, and commits if it is the `last` of its query string.
@@ -93,27 +97,25 @@ pub async fn run_to_commit(
     }
 }
 
-/// Runs a portal of the extended protocol. `pending` receives what `retry_at_sync` needs.
+/// Runs a portal of the extended protocol, and writes its whole response. `pending` receives what `retry_at_sync` needs.
 pub async fn run_until_sync(
     frontend: &mut impl Frontend,
     portal: &mut Portal,
     max_rows: Option<u64>,
     pending: &mut Option<PendingCommit>,
-) -> io::Result<Result<Step>> {
+) -> io::Result<Result<()>> {
     let rows_start = frontend.position();
     let mut retries = 0;
     loop {
         let spare = if retries < MAX_SERIALIZATION_RETRIES { frontend.session().spare(portal) } else { None };
         let error = match frontend.run(portal, max_rows).await? {
-            Ok(Step::Done(tag)) => {
-                *pending = spare.map(|portal| PendingCommit {
-                    portal,
-                    rows_start,
-                    rows_end: frontend.position().at,
-                });
-                return Ok(Ok(Step::Done(tag)));
+            Ok(step) => {
+                let spare = spare.filter(|_| matches!(step, Step::Done(_)));
+                frontend.complete(step);
+                let response_end = frontend.position().at;
+                *pending = spare.map(|portal| PendingCommit { portal, rows_start, response_end });
+                return Ok(Ok(()));
             }
-            Ok(step) => return Ok(Ok(step)),
             Err(error) => error,
         };
         match spare {
@@ -124,24 +126,24 @@ pub async fn run_until_sync(
     }
 }
 
-/// Retries a statement whose commit at Sync failed with `error`. The new rows replace the buffered ones.
+/// Retries a statement whose commit at Sync failed with `error`. The new rows, notices and tag replace the buffered ones.
 pub async fn retry_at_sync(
     frontend: &mut impl Frontend,
     pending: Option<PendingCommit>,
     error: SqlError,
 ) -> io::Result<Result<()>> {
-    let Some(PendingCommit { portal, rows_start, rows_end }) = pending else { return Ok(Err(error)) };
-    // CommandComplete, and the responses to messages between Execute and Sync.
-    let following = frontend.output().get(rows_end..).unwrap_or_default().to_vec();
+    let Some(PendingCommit { portal, rows_start, response_end }) = pending else { return Ok(Err(error)) };
+    // The responses to the messages between Execute and Sync stay.
+    let following = frontend.output().get(response_end..).unwrap_or_default().to_vec();
     if !restart(frontend, &error, rows_start) {
         return Ok(Err(error));
     }
     frontend.restart_timeout();
     let outcome = run_to_commit(frontend, portal, true).await?;
-    if outcome.is_ok() {
+    Ok(outcome.map(|step| {
+        frontend.complete(step);
         frontend.output().extend_from_slice(&following);
-    }
-    Ok(outcome.map(drop))
+    }))
 }
 
 /// Whether to retry a failed query that never started: it took no locks, and ALTER TABLE committed after its analysis.
