@@ -202,3 +202,23 @@ async fn a_role_sees_its_own_history_and_no_secret_is_stored() {
         assert!(!String::from_utf8_lossy(&std::fs::read(file.unwrap().path()).unwrap()).contains("hunter2"));
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn users_who_share_a_role_do_not_see_each_others_captures() {
+    let (server, admin, _dir) = start().await;
+    admin.batch_execute("create role team role ann, bob; grant select on t to team").await.unwrap();
+    let (ann, bob) = (support::connect(&server).await, support::connect(&server).await);
+    ann.batch_execute("set session authorization ann; set role team").await.unwrap();
+    bob.batch_execute("set session authorization bob; set role team").await.unwrap();
+    let point = "select v from t where id = $1";
+    ann.query(point, &[&1]).await.unwrap();
+    for requester in [&ann, &admin] {
+        one(requester, "select pg_capture(queryid, '0') from pg_plans where query like 'select v from t%'")
+            .await;
+    }
+    bob.query(point, &[&2]).await.unwrap();
+    ann.query(point, &[&3]).await.unwrap();
+    let captures = "select parameters from pg_captures order by time";
+    assert_eq!(query_rows(&admin, captures).await.unwrap(), ["{2}", "{3}"]);
+    assert_eq!(query_rows(&ann, captures).await.unwrap(), ["{3}"]);
+}

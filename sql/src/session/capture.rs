@@ -4,7 +4,7 @@ use super::lifecycle::{Session, Step};
 use super::statements::Prepared;
 use crate::exec::access::instrument::Instrument;
 use crate::log::bounded;
-use crate::privilege::member::has_privileges_of;
+use crate::shared::CaptureRoles;
 use crate::shared::stats::micros_between;
 use crate::syntax::secrets::shown_statement;
 use crate::types::{Datum, now};
@@ -36,8 +36,9 @@ pub(super) struct Capture {
 }
 
 impl Session {
-    fn is_visible_to(&self, role: Oid) -> bool {
-        has_privileges_of(&self.info.catalog, role, self.info.role)
+    fn is_visible_to(&self, requester: CaptureRoles) -> bool {
+        let runner = CaptureRoles { current: self.info.role, session: Some(self.info.session_role) };
+        requester.may_see(runner, &self.info.catalog)
     }
 
     #[inline]
@@ -108,6 +109,7 @@ impl Session {
                 .err()
                 .map(|error| format!("{}: {}", error.code().code(), bounded(error.message()))),
             plan: measured.filter(|plan| plan.len() <= MAX_PLAN_BYTES),
+            session_role: Some(self.info.session_role.0),
         };
         let (time, role, database) = (self.statement_start, self.info.role.0, self.info.database.0);
         recorder.queue(|| proto::Record {

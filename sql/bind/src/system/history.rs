@@ -48,7 +48,12 @@ fn capture(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         let message = "min_time must be hours, minutes or seconds, and not negative";
         SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
     })?;
-    let request = CaptureRequest { query_id, min_micros, role: cx.session.role.0 };
+    let request = CaptureRequest {
+        query_id,
+        min_micros,
+        role: cx.session.role.0,
+        session_role: Some(cx.session.session_role.0),
+    };
     pages::tell_all(cx.session, &request::Kind::Capture(request))?;
     Ok(Datum::text(""))
 }

@@ -6,6 +6,7 @@ use crate::catalog::CatalogSnapshot;
 use crate::info::SessionInfo;
 use crate::privilege::Object;
 use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
+use crate::shared::CaptureRoles;
 use crate::types::Datum;
 use crate::words::Privileges;
 use cluster::latency::quantile;
@@ -18,6 +19,7 @@ type Field = (Oid, Datum);
 pub(super) struct Reader {
     catalog: Arc<CatalogSnapshot>,
     role: Oid,
+    session_role: Oid,
     is_superuser: bool,
     reads_all: bool,
     /// Every node records a plan once an hour.
@@ -28,7 +30,14 @@ impl Reader {
     pub(super) fn of(session: &SessionInfo) -> Reader {
         let (catalog, role) = (session.catalog.clone(), session.role);
         let reads_all = has_privileges_of(&catalog, role, READ_ALL_STATS);
-        Reader { catalog, role, is_superuser: session.superuser, reads_all, plans: FxHashSet::default() }
+        Reader {
+            catalog,
+            role,
+            session_role: session.session_role,
+            is_superuser: session.superuser,
+            reads_all,
+            plans: FxHashSet::default(),
+        }
     }
 
     pub(super) fn rows(&mut self, node: u64, record: Record) -> Vec<Datum> {
@@ -50,10 +59,15 @@ impl Reader {
             Some(Body::Statement(it)) => calls(&it),
             Some(Body::Activity(it)) => activity(it),
             Some(Body::Conflict(it)) => self.conflict(Oid(database), it),
-            Some(Body::Capture(it)) if has_privileges_of(&self.catalog, self.role, Oid(role)) => capture(it),
+            Some(Body::Capture(it)) if self.may_see_capture(role, it.session_role) => capture(it),
             Some(Body::Capture(_) | Body::Plan(_)) | None => return vec![],
         };
         vec![row(&[&origin, &statement, &own])]
+    }
+
+    fn may_see_capture(&self, role: u32, session_role: Option<u32>) -> bool {
+        let runner = CaptureRoles { current: Oid(role), session: session_role.map(Oid) };
+        CaptureRoles { current: self.role, session: Some(self.session_role) }.may_see(runner, &self.catalog)
     }
 
     fn may_see(&self, role: u32) -> bool {
