@@ -195,6 +195,11 @@ async fn nothing_shows_what_the_role_cannot_read() {
     let (_server, client, _dir) = start().await;
     let setup = "
         create view adults as select id from customers where age > 60; grant select on adults to ann;
+        create view nested as select count(age) from (table customers) c;
+        create view named as with c as (table customers) select count(age) from c;
+        create view united as select age / 100 from customers union all select id from orders;
+        create view probing as select id from orders o where exists (select from customers where age = o.id);
+        grant select on nested, named, united, probing to ann;
         grant select (id) on regions to ann; grant select on lines to ann;
         alter table lines enable row level security; create policy own on lines using (order_id = 1);
         create function age_of(int) returns boolean language plpgsql security definer
@@ -203,6 +208,10 @@ async fn nothing_shows_what_the_role_cannot_read() {
     client.batch_execute(setup).await.unwrap();
     for (options, query) in [
         ("sample", "table adults"),
+        ("sample", "table nested"),
+        ("sample", "table named"),
+        ("sample", "table united"),
+        ("sample", "table probing"),
         ("sample", "table lines"),
         ("follow 'rank = 1'", "select id from regions"),
     ] {

@@ -163,7 +163,10 @@ fn check_shows_nothing_hidden(cx: &PlanContext, query: &Query) -> Result<()> {
     };
     let mut hides_rows = false;
     query.for_each_query(0, &mut |inner, _| {
-        hides_rows |= inner.secured || (inner.view.is_some() && !inner.ranges.iter().all(may_read));
+        hides_rows |= inner.secured;
+        if inner.view.is_some() {
+            inner.for_each_query(0, &mut |below, _| hides_rows |= !below.ranges.iter().all(may_read));
+        }
     });
     if cx.info.superuser || !hides_rows {
         return Ok(());
