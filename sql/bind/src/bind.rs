@@ -509,7 +509,7 @@ pub fn bind_assignment(
     let mut binder = Binder::new(catalog, &session.search_path, session, &mut params, "");
     binder.push_level();
     let value = Expr::new(ExprKind::Param(1), binder.ty(from));
-    let can = binder.can_coerce(from, to.oid, crate::registry::CastContext::Assignment);
+    let can = binder.can_coerce(from, binder.base_type(to).oid, crate::registry::CastContext::Assignment);
     can.then(|| binder.assign(value, to, None)).transpose()
 }
 

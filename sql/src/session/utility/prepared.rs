@@ -1,7 +1,7 @@
 //! PREPARE, EXECUTE, DEALLOCATE.
 
 use super::{Outcome, done};
-use crate::bind::Names;
+use crate::bind::{Names, bind_assignment};
 use crate::exec::access::{Progress, RowSink};
 use crate::expr::CallContext;
 use crate::info::SessionInfo;
@@ -13,8 +13,9 @@ use crate::session::statements::Prepared;
 use crate::session::{run, statements};
 use crate::syntax::lexer::{end_of, offset_of, tokens};
 use crate::syntax::{self, Body, DdlStatement, Explain, SessionStatement, Statement};
-use crate::types::Datum;
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState, dispatch};
+use sqlparser::ast::Value;
 use sqlparser::tokenizer::Token;
 use std::sync::Arc;
 
@@ -57,9 +58,7 @@ impl Session {
     /// The values of EXECUTE's arguments: they are planned as a query of their own.
     async fn evaluate(&mut self, args: &[sqlparser::ast::Expr], target: &Prepared) -> Result<Vec<Datum>> {
         let info = self.info()?;
-        let list: Vec<String> =
-            args.iter().zip(&target.params).map(|(arg, ty)| value_text(arg, *ty, &info)).collect();
-        let text = format!("SELECT {}", list.join(", "));
+        let text = format!("SELECT {}", argument_texts(args, &target.params, &info)?.join(", "));
         let statement = syntax::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?;
         let mut query = Arc::new(self.analyse(Some(statement), Vec::new())?);
         // Arguments that read nothing leave the transaction's first snapshot to the statement, which locks its tables before.
@@ -100,9 +99,8 @@ impl Session {
                 let prepared = self.replanned_statement(name)?;
                 check_count(name, args.len(), prepared.params.len())?;
                 let Some(statement) = &prepared.statement else { return Ok(None) };
-                let values = args.iter().zip(&prepared.params).map(|(arg, ty)| value_text(arg, *ty, info));
-                let text =
-                    with_values(&statement.text[statement.range.clone()], &values.collect::<Vec<_>>())?;
+                let values = argument_texts(args, &prepared.params, info)?;
+                let text = with_values(&statement.text[statement.range.clone()], &values)?;
                 syntax::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?
             }
             _ => return Ok(None),
@@ -127,12 +125,13 @@ impl Session {
         else {
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "prepared statement is not a SELECT"));
         };
-        let literal = |(arg, ty): (&sqlparser::ast::Expr, &Oid)| -> Result<String> {
-            let (base, value) = run::constant(&info.catalog, info, &value_text(arg, *ty, info))?;
+        let literal = |(arg, ty): (&String, &Oid)| -> Result<String> {
+            let (base, value) = run::constant(&info.catalog, info, arg)?;
             let text = CallContext::new(info, &info.catalog).io().to_text(base, &value);
             let text = text.map_or_else(|| "NULL".to_owned(), |text| quote_literal(&text));
-            Ok(format!("CAST({text} AS {})", Names { catalog: &info.catalog, session: info }.type_shown(*ty)))
+            Ok(cast_text(&text, *ty, info))
         };
+        let args = argument_texts(args, &prepared.params, info)?;
         let values = args.iter().zip(&prepared.params).map(literal).collect::<Result<Vec<_>>>()?;
         let text = with_values(&query.text[query.range.clone()], &values)?;
         let mut create = create.clone();
@@ -169,10 +168,53 @@ fn check_count(name: &str, given: usize, wanted: usize) -> Result<()> {
         .with_detail(format!("Expected {wanted} parameters but got {given}.")))
 }
 
-/// An argument of EXECUTE as a value of its parameter's type.
-fn value_text(arg: &sqlparser::ast::Expr, ty: Oid, info: &SessionInfo) -> String {
+/// Returns the arguments of EXECUTE as expressions of their parameters' types.
+fn argument_texts(
+    args: &[sqlparser::ast::Expr],
+    types: &[Oid],
+    info: &Arc<SessionInfo>,
+) -> Result<Vec<String>> {
+    let mut texts = vec![];
+    for (number, (arg, ty)) in (1..).zip(args.iter().zip(types)) {
+        let text = arg.to_string();
+        if !is_untyped(arg) {
+            check_assignable(number, &text, *ty, info)?;
+        }
+        texts.push(cast_text(&text, *ty, info));
+    }
+    Ok(texts)
+}
+
+/// Whether an argument is a string or NULL, which takes any type.
+fn is_untyped(arg: &sqlparser::ast::Expr) -> bool {
+    match arg {
+        sqlparser::ast::Expr::Nested(inner) => is_untyped(inner),
+        sqlparser::ast::Expr::Value(literal) => {
+            !matches!(literal.value, Value::Number(..) | Value::Boolean(_))
+        }
+        _ => false,
+    }
+}
+
+/// Fails with 42804 unless an assignment cast leads from an argument to the type of its parameter.
+fn check_assignable(number: usize, arg: &str, to: Oid, info: &Arc<SessionInfo>) -> Result<()> {
+    let query =
+        syntax::parse(&format!("SELECT ({arg})"))?.pop().ok_or_else(|| SqlError::internal("no statement"))?;
+    let plan = run::prepare(info.catalog.clone(), info.clone(), &query, &[]).map_err(SqlError::unplaced)?;
+    let column = plan.columns.iter().flatten().next().ok_or_else(|| SqlError::internal("no column"))?;
+    if bind_assignment(&info.catalog, info, column.ty.oid, TypeRef::of(to))?.is_some() {
+        return Ok(());
+    }
     let names = Names { catalog: &info.catalog, session: info };
-    format!("CAST(({arg}) AS {})", names.type_shown(ty))
+    let [from, to] = [column.ty.oid, to].map(|ty| names.type_shown(ty));
+    let message = format!("parameter ${number} of type {from} cannot be coerced to the expected type {to}");
+    Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message)
+        .with_hint("You will need to rewrite or cast the expression."))
+}
+
+/// The type is named without a length: plain `character` and `bit` would imply one of 1.
+fn cast_text(value: &str, ty: Oid, info: &SessionInfo) -> String {
+    format!("CAST(({value}) AS {})", Names { catalog: &info.catalog, session: info }.format_type(ty, -1))
 }
 
 /// A statement's text with values in the places of `$n`.
