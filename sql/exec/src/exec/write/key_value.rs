@@ -25,7 +25,7 @@ pub(super) fn as_key(value: &Datum, ty: Oid) -> Option<Datum> {
 }
 
 /// The nearest value of another type; `None`: it is out of range.
-pub(super) fn assigned(value: &Datum, ty: Oid) -> Option<Datum> {
+fn assigned(value: &Datum, ty: Oid) -> Option<Datum> {
     let is_integer = |ty| matches!(ty, Oid::INT2 | Oid::INT4 | Oid::INT8);
     if number_type(value).is_none_or(|own| own == ty || (is_integer(own) && is_integer(ty))) {
         return as_type(value.clone(), ty);

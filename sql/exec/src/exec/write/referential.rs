@@ -4,17 +4,17 @@
 use super::after::Firing;
 use super::children::{has_children, keep_out_new, referring};
 use super::key_side::{Leaf, Side, enter_referencing};
-use super::key_value::assigned;
 use super::modify::ModifyExecutor;
 use super::{constraint, foreign_key};
+use crate::bind::bind_assignment;
 use crate::catalog::RuleDescriptor;
-use crate::catalog::{CatalogSnapshot, ReferentialAction as Action, TableDescriptor};
+use crate::catalog::{CatalogSnapshot, Column, ReferentialAction as Action, TableDescriptor};
 use crate::exec::access::deferred::keys::{Cause, Missing};
 use crate::exec::access::deferred::packed::push_values;
 use crate::exec::access::lock_relation;
 use crate::expr::{CallContext, Compiled, EvalContext, compile};
 use crate::info::{SecurityContext, SessionInfo};
-use crate::ir::Expr;
+use crate::ir::{Expr, ExprKind, rewrite};
 use crate::plan::{self, ForeignKeyPlan, ModifyPlan, PlanContext, RowExprs, TargetRows};
 use crate::types::{Datum, TypeRef};
 use crate::words::TriggerEvent;
@@ -203,7 +203,9 @@ impl Firing<'_, '_> {
     ) -> Result<Option<Vec<(usize, Compiled)>>> {
         let (reference, key) = (&*changed.reference, &changed.reference.key);
         let (action, some) = match &changed.new {
-            Some(new) if key.on_update == Action::Cascade => return new_key(reference, new).map(Some),
+            Some(new) if key.on_update == Action::Cascade => {
+                return self.new_key(reference, new, owner).map(Some);
+            }
             None if key.on_delete == Action::Cascade => return Ok(None),
             Some(_) => (key.on_update, &[][..]),
             None => (key.on_delete, &key.set_columns[..]),
@@ -238,6 +240,43 @@ impl Firing<'_, '_> {
         Ok(rule)
     }
 
+    /// Returns the assignments of ON UPDATE CASCADE.
+    fn new_key(
+        &self,
+        reference: &ForeignKeyPlan,
+        new: &[Datum],
+        owner: &SessionInfo,
+    ) -> Result<Vec<(usize, Compiled)>> {
+        let mut set = vec![];
+        for ((child, parent), value) in reference.child_columns.iter().zip(&reference.parent_columns).zip(new)
+        {
+            let (from, column) =
+                (reference.parent.column_type(*parent), &reference.child.table.columns[*child]);
+            set.push((*child, self.assignment(value.clone(), from, column, owner)?));
+        }
+        Ok(set)
+    }
+
+    /// Compiles the cast of a value to a column as UPDATE does, with the column's length, scale and domain.
+    fn assignment(
+        &self,
+        value: Datum,
+        from: TypeRef,
+        column: &Column,
+        owner: &SessionInfo,
+    ) -> Result<Compiled> {
+        let mut cast = bind_assignment(&self.plan.catalog, owner, from.oid, column.ty)?.ok_or_else(|| {
+            let message = format!("the referenced key cannot be assigned to column \"{}\"", column.name);
+            SqlError::new(SqlState::DATATYPE_MISMATCH, message)
+        })?;
+        let value = Expr::constant(value, from);
+        rewrite::replace(
+            &mut cast,
+            &mut |e| Ok(matches!(e.kind, ExprKind::Param(_)).then(|| value.clone())),
+        )?;
+        compile(&cast, &|_| None)
+    }
+
     /// NULL or the defaults for the key's columns.
     fn emptied(
         &self,
@@ -249,7 +288,12 @@ impl Firing<'_, '_> {
         let emptied = |column: &usize| {
             let value = match action {
                 Action::SetDefault => plan::default_of(&cx, reference.child.table.oid, *column)?,
-                _ => constant(Datum::Null, reference.child.column_type(*column))?,
+                _ => self.assignment(
+                    Datum::Null,
+                    reference.child.column_type(*column),
+                    &reference.child.table.columns[*column],
+                    owner,
+                )?,
             };
             Ok((*column, value))
         };
@@ -277,22 +321,4 @@ fn is_identical(columns: &[usize], old: &[Datum], new: &[Datum]) -> bool {
         bytes
     };
     packed(old) == packed(new)
-}
-
-fn new_key(reference: &ForeignKeyPlan, new: &[Datum]) -> Result<Vec<(usize, Compiled)>> {
-    let pairs = reference.child_columns.iter().zip(new);
-    pairs
-        .map(|(child, new)| {
-            let ty = reference.child.column_type(*child);
-            let value = assigned(new, ty.oid).ok_or_else(|| {
-                let name = crate::types::format_type(ty.oid, -1);
-                SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, format!("{name} out of range"))
-            })?;
-            Ok((*child, constant(value, ty)?))
-        })
-        .collect()
-}
-
-fn constant(value: Datum, ty: TypeRef) -> Result<Compiled> {
-    compile(&Expr::constant(value, ty), &|_| None)
 }
