@@ -6,9 +6,11 @@
 //!
 //! | key | value |
 //! |---|---|
-//! | `table prefix (sid 18, index 0) · session role u32 · key bytes` | format byte 1, committed u8, time written i64 little-endian |
+//! | `table prefix (sid 18, index 0) · role u32 · key bytes` | format byte 1, committed u8, time written i64 little-endian |
 //!
-//! The role is the session's, not the current one: the connection that resolves has not repeated a `SET ROLE`.
+//! The role is the authenticated one, because the connection that resolves need not have repeated a `SET ROLE` or a
+//! `SET SESSION AUTHORIZATION`. After the latter, a mark has a second row for the session role, which is all that an older node
+//! writes and reads.
 
 mod expiry;
 
@@ -54,7 +56,13 @@ impl CommitMark {
 
 /// `pg_commit_mark(key)`.
 pub(crate) async fn mark(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
-    let key = row_key(args, cx)?;
+    for role in roles(cx) {
+        mark_row(row_key(args, role)?, cx).await?;
+    }
+    Ok(Datum::text(""))
+}
+
+async fn mark_row(key: Key, cx: &mut ExecContext<'_>) -> Result<()> {
     let txn = cx.txn.write(cx.node, "pg_commit_mark()")?;
     cx.node.options.requirements.require(&COMMIT_MARKS)?;
     if txn.lock_if_absent(&key, cx.info.lock_timeout()).await.map_err(txn_error)?.is_some() {
@@ -62,13 +70,21 @@ pub(crate) async fn mark(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Dat
         return Err(error.with_hint("Each attempt of a transaction needs a new key."));
     }
     txn.insert(key, CommitMark { is_committed: true, written: now() }.encode(), Oid::NONE.0);
-    Ok(Datum::text(""))
+    Ok(())
 }
 
 /// `pg_commit_resolve(key)`. It commits a transaction of its own, so its result depends neither on the caller's snapshot nor on
 /// how the caller's transaction ends.
 pub(crate) async fn resolve(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
-    let key = row_key(args, cx)?;
+    for role in roles(cx) {
+        if resolve_row(row_key(args, role)?, cx).await? {
+            return Ok(Datum::Bool(true));
+        }
+    }
+    Ok(Datum::Bool(false))
+}
+
+async fn resolve_row(key: Key, cx: &mut ExecContext<'_>) -> Result<bool> {
     cx.txn.check_writable(format_args!("pg_commit_resolve()"))?;
     let (caller, timeout) = (cx.txn.open(cx.node), cx.info.lock_timeout());
     // The caller could hold the mark's lock itself, and wait for it forever.
@@ -86,18 +102,25 @@ pub(crate) async fn resolve(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<
     let mut txn = cx.node.db.begin(TxnOptions::default());
     txn.start_statement();
     if let Some(row) = txn.lock_if_absent(&key, timeout).await.map_err(txn_error)? {
-        return Ok(Datum::Bool(CommitMark::decode(&row)?.is_committed));
+        return Ok(CommitMark::decode(&row)?.is_committed);
     }
     txn.insert(key, CommitMark { is_committed: false, written: now() }.encode(), Oid::NONE.0);
     match Uncancellable::new(txn.commit()).await {
-        Ok(_) => Ok(Datum::Bool(false)),
+        Ok(_) => Ok(false),
         // Locks are hints: the marked transaction has lost its lock and still committed first. The next call sees that.
         Err(txn::Error::DuplicateKey { key, .. }) => Err(txn_error(txn::Error::WriteConflict { key })),
         Err(error) => Err(txn_error(error)),
     }
 }
 
-fn row_key(args: &[Datum], cx: &ExecContext<'_>) -> Result<Key> {
+/// The roles under which the session's marks are stored.
+fn roles(cx: &ExecContext<'_>) -> Vec<Oid> {
+    let mut roles = vec![cx.info.authenticated, cx.info.session_role];
+    roles.dedup();
+    roles
+}
+
+fn row_key(args: &[Datum], role: Oid) -> Result<Key> {
     let [Datum::Text(name)] = args else {
         let message = "the key of a commit mark must not be null";
         return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
@@ -107,7 +130,7 @@ fn row_key(args: &[Datum], cx: &ExecContext<'_>) -> Result<Key> {
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
     }
     let mut key = KeyWriter::table(SID, 0);
-    key.push_u32(cx.info.session_role.0, ColumnOrder::KEY);
+    key.push_u32(role.0, ColumnOrder::KEY);
     key.push_bytes(name.as_bytes(), ColumnOrder::KEY);
     Ok(key.finish().into())
 }

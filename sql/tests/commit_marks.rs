@@ -1,4 +1,4 @@
-//! What the SQL suites cannot show of commit marks: their expiry and their feature gate.
+//! What the SQL suites cannot show of commit marks: their owners, their expiry and their feature gate.
 
 use crate::support::{Client, options, sessions, start, store};
 use sql::catalog::{Feature, Requirements};
@@ -25,6 +25,22 @@ async fn only_marks_from_before_the_cutoff_are_removed() {
     let kept = "SELECT count(*) FROM generate_series(1, 1500) n WHERE pg_commit_resolve(n || ' new')";
     assert_eq!(client.rows(kept).await, "1500");
     client.rows("SELECT pg_commit_mark('1 old'), pg_commit_mark('aborted')").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_login_sees_only_the_marks_of_its_role() {
+    let (node, sessions) = (start(SimVfs::new(1)).await, sessions());
+    let mut admin = Client::new(&node, &sessions, "postgres");
+    admin.rows("CREATE ROLE app LOGIN").await;
+    admin.rows("SELECT pg_commit_mark('as postgres')").await;
+    admin.rows("SET SESSION AUTHORIZATION app").await;
+    admin.rows("SELECT pg_commit_mark('as app')").await;
+
+    let mut app = Client::new(&node, &sessions, "app");
+    assert_eq!(app.rows("SELECT pg_commit_resolve('as postgres')").await, "f");
+    assert_eq!(app.rows("SELECT pg_commit_resolve('as app')").await, "t");
+    app.rows("SELECT pg_commit_mark('by app')").await;
+    assert_eq!(admin.rows("SELECT pg_commit_resolve('by app')").await, "t");
 }
 
 /// A cluster with a member that lacks commit marks.
