@@ -228,6 +228,7 @@ impl Session {
         self.txn.phase = Phase::Idle;
         self.txn.undo = None;
         self.txn.timeout = None;
+        self.txn.is_guarded = false;
         self.txn.savepoints.clear();
         self.portals.end_transaction();
         self.release_place();

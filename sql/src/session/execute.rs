@@ -6,6 +6,7 @@ use super::lifecycle::{Session, Step};
 use super::plan_cache::Known;
 use super::portals::{Formats, Portal, PortalState};
 use super::statements::Prepared;
+use super::transaction::GUARD;
 use super::{run, utility};
 use crate::dispatch::{self, Execution};
 use crate::error::Notice;
@@ -34,7 +35,9 @@ impl Session {
                 | SessionStatement::Rollback { .. }
                 | SessionStatement::RollbackTo(_)
                 | SessionStatement::PrepareTransaction(_)));
-        if leaves { Ok(()) } else { self.txn.check_not_failed() }
+        let resets_guard = matches!(&statement.body, Body::Session(session) if matches!(&**session,
+            SessionStatement::Reset { name: Some(name) } if name.eq_ignore_ascii_case(GUARD)));
+        if leaves || resets_guard { Ok(()) } else { self.txn.check_not_failed() }
     }
 
     pub(super) fn analyse(&mut self, statement: Option<Statement>, declared: Vec<Oid>) -> Result<Prepared> {

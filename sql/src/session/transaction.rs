@@ -13,6 +13,10 @@ use crate::shared::Phase;
 use crate::syntax::Isolation;
 use crate::{Result, SqlError, SqlState};
 
+/// While this parameter is on, no statement ends the block. It lacks the prefix `phantom.`, under which an older node rejects
+/// every name that it does not know.
+pub(super) const GUARD: &str = "phantomdb.transaction_guard";
+
 /// A named savepoint and what returns with it.
 pub struct NamedSavepoint {
     pub name: String,
@@ -36,6 +40,8 @@ pub struct SessionTxn {
     pub(super) start: i64,
     /// A query ran: isolation and snapshot are fixed.
     pub(super) has_queried: bool,
+    /// The value of `GUARD`. Unlike a setting, it survives an error and a rollback to a savepoint.
+    pub(super) is_guarded: bool,
     /// The address of the plan that was analysed last, if it needed no table locks then.
     pub(super) unlocked_plan: Option<usize>,
     /// That plan could not be rebuilt with the same columns and parameters.
@@ -62,6 +68,7 @@ impl Default for SessionTxn {
             deferred: DeferredList::default(),
             start: 0,
             has_queried: false,
+            is_guarded: false,
             unlocked_plan: None,
             is_plan_outdated: false,
             was_refused: false,
@@ -101,6 +108,16 @@ impl SessionTxn {
             SqlState::IN_FAILED_SQL_TRANSACTION,
             "current transaction is aborted, commands ignored until end of transaction block",
         ))
+    }
+
+    /// Fails with 2D000 in a guarded block.
+    pub(super) fn check_not_guarded(&self, statement: &str) -> Result<()> {
+        if !self.is_guarded {
+            return Ok(());
+        }
+        let message = format!("{statement} is not allowed while {GUARD} is on");
+        Err(SqlError::new(SqlState::INVALID_TRANSACTION_TERMINATION, message)
+            .with_hint("A client library ends the transaction when its function returns."))
     }
 
     /// 25P01 outside a block, for statements that make no sense there.

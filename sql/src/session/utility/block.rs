@@ -81,6 +81,7 @@ impl Session {
     }
 
     pub(super) async fn commit_block(&mut self, chain: bool) -> Result<Outcome> {
+        self.txn.check_not_guarded("COMMIT")?;
         if chain {
             self.txn.require_block("COMMIT AND CHAIN")?;
         }
@@ -108,6 +109,7 @@ impl Session {
     }
 
     pub(super) fn rollback_block(&mut self, chain: bool) -> Result<Outcome> {
+        self.txn.check_not_guarded("ROLLBACK")?;
         if chain {
             self.txn.require_block("ROLLBACK AND CHAIN")?;
         }

@@ -4,6 +4,7 @@ use super::{Outcome, done};
 use crate::privilege::disclosure::{may_examine, require_examine};
 use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
+use crate::session::transaction::GUARD;
 use crate::settings::{self, joined};
 use crate::syntax::{Isolation, SetScope, TransactionModes};
 use crate::types::Datum;
@@ -62,6 +63,10 @@ impl Session {
                 deferrable: Some(self.boolean(name, value)?),
                 ..TransactionModes::default()
             },
+            GUARD => {
+                self.txn.is_guarded = self.boolean(name, value)? && self.txn.in_block();
+                return Ok(true);
+            }
             "role" => return self.change_role(value, local).map(|()| true),
             "session_authorization" => return self.change_authorization(value, local).map(|()| true),
             _ => return Ok(false),
@@ -116,6 +121,9 @@ impl Session {
     }
 
     pub(super) fn show_value(&self, name: &str) -> Result<String> {
+        if name.eq_ignore_ascii_case(GUARD) {
+            return Ok(if self.txn.is_guarded { "on" } else { "off" }.to_owned());
+        }
         match self.txn.modes.setting(&name.to_ascii_lowercase()) {
             Some(value) => Ok(value.to_owned()),
             None => self.settings.show(name),

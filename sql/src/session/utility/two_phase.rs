@@ -13,6 +13,7 @@ use txn::Uncancellable;
 impl Session {
     /// Takes the block's transaction away from the session. A failed block ends as with ROLLBACK.
     pub(super) async fn prepare_transaction(&mut self, gid: &str) -> Result<Outcome> {
+        self.txn.check_not_guarded("PREPARE TRANSACTION")?;
         match self.txn.phase() {
             Phase::Block => {}
             Phase::Failed => {
