@@ -10,7 +10,7 @@
 //! tracks its followers (`follow_up`, `catch_up`), changes membership (`replicas`), and steps down when replication stalls
 //! (`stall_check`). Followers install snapshots (`install`). Timers skip idle ranges (`quiesce`). `recover` handles the loss of
 //! a majority. The leaseholder may `delegate` the leadership of a range to a follower, which leads it as a `gateway`.
-//! All that concerns the global ranges. Those on some nodes only are `placed`.
+//! All that concerns the global ranges. Those on some nodes only are `placed`. `health` observes both kinds.
 //!
 //! Order that must hold: log durable -> votes and acknowledgements leave; log durable -> engine applied -> handler notified ->
 //! proposer acknowledged; and for dropping log entries: engine durable -> log truncated. An error of `advance` leaves memory
@@ -29,6 +29,7 @@ mod disk;
 mod elect;
 mod follow_up;
 mod gateway;
+mod health;
 mod install;
 mod lease_state;
 mod move_spans;
@@ -295,8 +296,10 @@ pub struct Shared {
     pub(crate) leaders: Mutex<BTreeMap<RangeId, NodeId>>,
     /// At the leaseholder: other nodes may not learn of some placed range from the meta group yet.
     pub(crate) is_directory_behind: AtomicBool,
-    /// This node has yet to fetch a replica that votes.
-    lacks_voters: AtomicBool,
+    /// At the leaseholder: how far the replicas of the placed ranges are.
+    reports: Mutex<health::ProgressReports>,
+    /// The meta leader has found that no placed range waits for this node.
+    has_replicas: AtomicBool,
     /// Of removed replicas. Their disk space can be given back after the next checkpoint.
     pub(crate) removed_spans: Mutex<Vec<Span>>,
 }
@@ -340,14 +343,19 @@ impl Shared {
     }
 
     /// Whether `node`, this one, has its place, so that another node may be stopped: it has caught up, and has its vote in
-    /// every range or is not about to get one. The first three nodes wait for each other: until they vote the cluster would not
+    /// every global range or is not about to get one. The first three nodes wait for each other: until they vote the cluster would not
     /// survive its first node.
     pub fn is_settled(&self, node: NodeId) -> bool {
         let Some(voters) = self.ranges.get(META).map(|meta| meta.nodes(&[Role::Voter])) else { return false };
         let votes = self.ranges.global().values().all(|range| range.nodes(&[Role::Voter]).contains(&node));
         let staying = self.members.present().iter().filter(|member| member.state.stays()).count();
         let is_spare = self.liveness.is_spare() && (voters.len() > 1 || staying < 3);
-        self.liveness.is_caught_up() && (votes || is_spare) && !self.lacks_voters.load(SeqCst)
+        self.liveness.is_caught_up() && (votes || is_spare) && !self.awaits_replicas()
+    }
+
+    /// Whether a placed range keeps this node from being ready; see [`Readiness`](crate::health::Readiness).
+    pub fn awaits_replicas(&self) -> bool {
+        self.ranges.has_placed() && !self.has_replicas.load(SeqCst)
     }
 }
 

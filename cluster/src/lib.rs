@@ -16,7 +16,7 @@
 //! Every node holds every *global* range. The leader of the meta group wins them all under one `lease`, which depends on the
 //! acknowledgements of the others (`liveness`), and may delegate ranges of tables to followers (`node::gateway`). A *placed*
 //! range is on some nodes only. One of them leads it for the meta leader (`driver::placed`), and the others read it `remote`ly.
-//! `members` are the nodes, `placement` says which of them store a range and vote.
+//! `members` are the nodes, `placement` says which of them store a range and vote, and `health` which of them may stop.
 //!
 //! Range 1 is the meta group: members, id allocators (`node::ids`) and the limit of the timestamp oracle (`tso`). Range 2 is
 //! the first range of tables. What belongs to a range itself is replicated under `keys`; its `descriptor` holds its `spans` and
@@ -31,6 +31,7 @@ pub mod driver;
 pub mod env;
 pub mod error;
 pub mod handler;
+pub mod health;
 pub mod keys;
 pub mod latency;
 pub mod lease;

@@ -134,6 +134,12 @@ pub const BLOCKED_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often the meta leader tells each node who is live, and which assignments it should have.
 pub const SURVEY_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The next survey comes this soon while a node or a range is new: about what a commit would wait for a follower that is in sync.
+pub const EARLY_SURVEY_INTERVAL: Duration = Duration::from_millis(300);
+
+/// How long a report on the replicas of a placed range counts, so that one lost report changes nothing.
+pub const PROGRESS_LIFETIME: Duration = Duration::from_secs(3);
+
 /// Entries that a learner may lack when it gets its vote.
 pub const MAX_PROMOTION_LAG: u64 = 256;
 

@@ -141,6 +141,15 @@ impl Member {
         Member { id, state: MemberState::Active, profile: Profile::default(), start: Start::default() }
     }
 
+    /// Whether this node has joined at the address of `other`, which has lost its directory.
+    pub(crate) fn replaces(&self, other: &Member) -> bool {
+        !other.state.stays()
+            && self.state.stays()
+            && other.id < self.id
+            && !self.profile.address.is_empty()
+            && self.profile.address == other.profile.address
+    }
+
     /// Adds its record to a batch for the meta group.
     pub fn put(&self, batch: &mut WriteBatch) {
         let record = serde_json::to_vec(self).expect("texts and numbers are JSON");

@@ -1,7 +1,9 @@
 //! `phantomdb node` and `phantomdb cluster`: admin commands, sent through the rpc port of any node.
 //!
 //! A request is stored as a state in the cluster's records. The command waits for its effect. If the command is interrupted,
-//! the cluster continues, and repeating the command resumes the wait.
+//! the cluster continues, and repeating the command resumes the wait. `stop` tells whether a node may be stopped.
+
+mod stop;
 
 use crate::cli::{ClusterCommand, NodeCommand, OneNode, Show, Target};
 use crate::config::{rpc_address, security};
@@ -29,6 +31,7 @@ pub async fn node(command: NodeCommand) -> Result<(), StartError> {
             print(&if show.json { json(&status.nodes)? } else { table(&status.nodes) });
             Ok(())
         }
+        NodeCommand::CanStop { id, show } => stop::can_stop(NodeId(id), &show).await,
         NodeCommand::Drain(node) => request_state(&node, MemberState::Draining, "is drained").await,
         NodeCommand::Decommission { node, allow_fewer } => {
             if allow_fewer {
@@ -160,7 +163,10 @@ async fn request_state(node: &OneNode, state: MemberState, done: &str) -> Result
         }
         sleep(POLL_INTERVAL).await;
     }
-    print(&format!("node {} {done}\n", node.id));
+    let obstacle =
+        if state == MemberState::Draining { stop::await_drain(&operator, id).await? } else { None };
+    let warning = obstacle.map(|why| format!(", but cannot stop: {why}")).unwrap_or_default();
+    print(&format!("node {} {done}{warning}\n", node.id));
     Ok(())
 }
 
@@ -192,7 +198,19 @@ fn summary(status: &Status) -> String {
         status.nodes.iter().filter(|node| matches!(node.role.as_str(), "leader" | "voter")).collect();
     let live = voters.iter().filter(|node| node.live == Some(true)).count();
     let behind = voters.iter().filter(|node| is_catching_up(node)).count();
-    let may_fail = (live - behind).saturating_sub(voters.len() / 2 + 1);
+    let (may_fail, notes) = match &status.failure_tolerance {
+        Some(it) => {
+            let limit = it.limited_by.as_ref().map(|range| format!("the limit is {range}"));
+            (it.current, Vec::from_iter(limit.into_iter().chain(it.placement_warning())))
+        }
+        None => {
+            let note = status
+                .leader
+                .map(|_| "the leader is of an older version, which does not count placed ranges".to_owned());
+            ((live - behind).saturating_sub(voters.len() / 2 + 1) as u64, Vec::from_iter(note))
+        }
+    };
+    let notes = String::from_iter(notes.iter().map(|note| format!("\n         {note}")));
     let leader = status.leader.zip(status.term).map(|(id, term)| format!("node {}, term {term}", id.0));
     let health = match leader {
         Some(_) if status.nodes.iter().any(|node| node.role == "changing") => "votes are changing".to_owned(),
@@ -204,7 +222,7 @@ fn summary(status: &Status) -> String {
     let (nodes, voters) =
         (status.nodes.iter().filter(|node| node.state != MemberState::Removed).count(), voters.len());
     format!(
-        "cluster  {cluster}\nleader   {leader}\nnodes    {nodes}\nvoters   {voters}: {health}\nranges   {}\n",
+        "cluster  {cluster}\nleader   {leader}\nnodes    {nodes}\nvoters   {voters}: {health}{notes}\nranges   {}\n",
         range_summary(status)
     )
 }

@@ -61,6 +61,13 @@ pub struct Demo {
 pub enum NodeCommand {
     /// List the nodes
     Status(Show),
+    /// Tell whether every range would go on committing without a node; exit with 1 if not
+    CanStop {
+        /// The node, as `node status` lists it
+        id: u64,
+        #[command(flatten)]
+        show: Show,
+    },
     /// Move leadership away from a node and keep new clients off it, until it starts again
     Drain(OneNode),
     /// Take a node out of the cluster for good

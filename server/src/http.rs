@@ -73,6 +73,8 @@ fn why_not_ready(role: &Role) -> Option<&'static str> {
         Some("not ready: the disk is full\n")
     } else if takes_clients && !node.is_caught_up() {
         Some("not ready: catching up with the leader\n")
+    } else if takes_clients && node.awaits_replicas() {
+        Some("not ready: replicas of placed ranges are catching up\n")
     } else {
         (!takes_clients || !node.is_settled()).then_some(NOT_READY)
     }

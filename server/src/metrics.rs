@@ -263,7 +263,8 @@ fn lease(page: &mut Page, shared: &Shared) {
 }
 
 fn followers(page: &mut Page, node: &cluster::Node) {
-    let mut nodes = node.status();
+    let health = node.health();
+    let mut nodes = node.status_with(health.as_ref());
     nodes.retain(|node| node.state != cluster::members::MemberState::Removed);
     page.gauge("phantomdb_nodes", "Members of the cluster", nodes.len() as f64);
     let live = nodes.iter().filter(|node| node.live == Some(true)).count();
@@ -275,15 +276,20 @@ fn followers(page: &mut Page, node: &cluster::Node) {
     let voters = nodes.iter().filter(|node| matches!(node.role.as_str(), "leader" | "voter")).count();
     page.gauge("phantomdb_voters", "Members that vote", voters as f64);
     let lags = nodes.iter().filter_map(|node| Some((node.id.0.to_string(), node.lag? as f64)));
-    let help = "Entries of the log that the member `node` lacks";
+    let help = "Log entries that the member `node` lacks, in all its ranges";
     page.gauges("phantomdb_replication_lag_entries", help, "node", lags);
     let lags = nodes.iter().filter_map(|node| Some((node.id.0.to_string(), node.lag_bytes? as f64)));
-    let help = "Bytes of the leader's log that the member `node` lacks";
+    let help = "Bytes of log that the member `node` lacks, in all its ranges";
     page.gauges("phantomdb_replication_lag_bytes", help, "node", lags);
     let live = nodes.iter().filter(|node| node.live == Some(true));
     let caught_up = live.filter_map(|node| Some((node.id.0.to_string(), f64::from(node.caught_up?))));
     let help = "1 if the live member `node` has caught up, 0 if commits that needed it would wait for it";
     page.gauges("phantomdb_replication_caught_up", help, "node", caught_up);
+    let tolerance = health.map(|health| health.failure_tolerance());
+    let help = "Further nodes that may fail while every range goes on committing";
+    page.known_gauge("phantomdb_failure_tolerance", help, tolerance.as_ref().map(|it| it.current as f64));
+    let help = "Nodes that may fail when all voters are live and have caught up";
+    page.known_gauge("phantomdb_failure_tolerance_nominal", help, tolerance.map(|it| it.nominal as f64));
 }
 
 fn network(page: &mut Page, shared: &Shared) {

@@ -21,6 +21,8 @@ impl Cluster for Four {
             live,
             lag: live.then_some(id),
             is_caught_up: id < 3,
+            can_stop: Some(id > 2),
+            reason: (id < 3).then(|| "needed".into()),
             version: Some("0.1.0".into()),
             clock_offset_ms: Some(-2),
             is_gateway: id == 2,
@@ -90,6 +92,6 @@ async fn the_views_show_the_cluster_and_keys_only_to_who_reads_all_statistics() 
     assert_eq!(client.rows(ranges).await, "2|NULL|NULL|1|{1,2,3}|{}|17|4096");
     assert_eq!(
         client.rows("SELECT * FROM pg_nodes WHERE id IN (1, 3)").await,
-        "1|127.0.0.1:1|NULL|zone=a|active|leader|t|1|0.1.0|-2|f|1|10\n3|127.0.0.1:3|NULL|zone=a|active|voter|f|NULL|0.1.0|-2|f|0|0"
+        "1|127.0.0.1:1|NULL|zone=a|active|leader|t|1|0.1.0|-2|f|1|10|t|f|needed\n3|127.0.0.1:3|NULL|zone=a|active|voter|f|NULL|0.1.0|-2|f|0|0|f|t|NULL"
     );
 }

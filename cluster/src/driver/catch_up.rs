@@ -1,4 +1,4 @@
-//! Which followers have caught up, so that commits would not wait for them if another node stopped.
+//! Which followers have caught up in the global ranges, so that commits would not wait for them if another node stopped.
 //!
 //! Neither entries nor bytes measure that: the same lag is an instant on one link and a minute on another. A follower is *in
 //! sync* while it holds all that was committed [`IN_SYNC_HEARTBEATS`] ago, and has *caught up* if it was in sync within

@@ -34,7 +34,8 @@ impl<W> Driver<W> {
             progress: Default::default(),
             leaders: Default::default(),
             is_directory_behind: Default::default(),
-            lacks_voters: Default::default(),
+            reports: Default::default(),
+            has_replicas: network.is_none().into(),
             removed_spans: Default::default(),
         });
         let mut driver = Driver {

@@ -7,6 +7,7 @@
 //!   new assignment and repeats them: a batch may be applied twice, but its outcome is known for as long as the lease lasts.
 //! - A node fetches the `replicas` that the directory gives it, and removes those that it takes away.
 //! - A replica serves its own node's reads only while it is `readable`.
+//! - Each node reports the `progress` of the replicas that it leads.
 //! - An operator can `reset` a range that has lost its majority.
 //!
 //! Whatever a replica cannot make sense of, it ends by removing its data and fetching a snapshot. Its log and its vote stay.
@@ -16,6 +17,7 @@ mod change;
 mod directory;
 mod forward;
 mod lead;
+mod progress;
 mod readable;
 mod replicas;
 mod reset;
@@ -38,6 +40,7 @@ pub(super) struct PlacedRanges<W> {
     assignments: assign::Assignments<W>,
     leads: lead::Leads,
     replicas: replicas::Replicas,
+    surveys: progress::SurveyState,
     /// Local replicas that are not readable, or may have ceased to be.
     unreadable: BTreeSet<RangeId>,
     /// The ranges that this node is to be the only voter of.
@@ -48,8 +51,9 @@ pub(super) struct PlacedRanges<W> {
 
 impl<W> Default for PlacedRanges<W> {
     fn default() -> PlacedRanges<W> {
-        let (directory, assignments, leads, replicas, unreadable, resets, loopback) = Default::default();
-        PlacedRanges { directory, assignments, leads, replicas, unreadable, resets, loopback }
+        let (directory, assignments, leads, replicas, surveys, unreadable, resets, loopback) =
+            Default::default();
+        PlacedRanges { directory, assignments, leads, replicas, surveys, unreadable, resets, loopback }
     }
 }
 
@@ -102,6 +106,8 @@ impl<W> Driver<W> {
             self.look_after_assignments(now);
             self.look_after_leads(now);
             self.fetch_next(now);
+        } else {
+            self.presume_replicas();
         }
     }
 }

@@ -206,12 +206,14 @@ impl Net {
     /// As this node sees it.
     fn status_of(&self, node: &Node) -> Status {
         let (term, ranges) = (node.leaseholder().borrow().term().map(|term| term.0), node.ranges().count());
+        let health = node.health();
         Status {
             cluster: self.identity.cluster(),
             leader: node.leader_id(),
             term,
             ranges,
-            nodes: node.status(),
+            nodes: node.status_with(health.as_ref()),
+            failure_tolerance: health.map(|health| health.failure_tolerance()),
             range_notes: self
                 .host
                 .get()

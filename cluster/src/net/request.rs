@@ -10,6 +10,7 @@ use super::identity::Record;
 use super::link::{self, Dialer, Link, Purpose, within};
 use super::tls::Credentials;
 use super::{ClusterId, NetError, Rejection, Security, wire};
+use crate::health::FailureTolerance;
 use crate::members::{MemberState, Profile, Start};
 use crate::{NodeId, NodeStatus};
 
@@ -71,6 +72,9 @@ pub struct Status {
     /// The first [`MAX_RANGE_NOTES`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub range_notes: Vec<RangeNote>,
+    /// `None`: there is no leader, or it is of an older version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure_tolerance: Option<FailureTolerance>,
 }
 
 /// They fit a small message.

@@ -8,6 +8,7 @@ use super::admin::MAX_CLOCK_OFFSET;
 use super::link::Purpose;
 use super::request::Request;
 use super::{Net, NetError, Rejection};
+use crate::health::ToleranceLog;
 use crate::limits::TICK;
 use crate::{Leaseholder, Node};
 
@@ -15,6 +16,8 @@ const ROUND: Duration = Duration::from_millis(100);
 /// Rounds between two searches for the others, and between two looks at their clocks.
 const SEARCH_EVERY: u32 = 3;
 const CLOCKS_EVERY: u32 = 600;
+/// Rounds between two checks of the failure tolerance.
+const TOLERANCE_EVERY: u32 = 10;
 pub(super) const SEARCH_INTERVAL: Duration = ROUND.saturating_mul(SEARCH_EVERY);
 /// The round of the first look at the clocks: a node that has started has heard its leader by then.
 const CLOCKS_ROUND: u32 = 20;
@@ -29,6 +32,7 @@ pub(super) async fn tick(net: Arc<Net>) {
 
 pub(super) async fn run(net: Arc<Net>) {
     let (mut is_announced, mut unreachable_since) = (false, None);
+    let mut tolerance_log = ToleranceLog::default();
     tokio::spawn(check_hints(net.clone()));
     for round in (0..CLOCKS_EVERY).cycle() {
         let Ok(node) = net.node() else { return };
@@ -49,6 +53,12 @@ pub(super) async fn run(net: Arc<Net>) {
             && let Err(error) = net.remove_decommissioned(&leader).await
         {
             tracing::debug!(%error, "a decommissioned node is not removed yet");
+        }
+        if round % TOLERANCE_EVERY == 0 {
+            match node.health() {
+                Some(health) => tolerance_log.check(&health.failure_tolerance()),
+                None => tolerance_log = ToleranceLog::default(),
+            }
         }
         node.reads().expire_exports();
         if round == CLOCKS_ROUND {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Node;
 use crate::descriptor::Role;
-use crate::driver::Follower;
+use crate::health::Health;
 use crate::members::{Locality, Member, MemberState, Profile};
 use crate::transport::Trouble;
 use crate::{Descriptor, Leaseholder, NodeId};
@@ -23,7 +23,7 @@ pub struct NodeStatus {
     /// The node responds, and its disk is not full. `None`: only a leader would know.
     pub live: Option<bool>,
     pub disk_full: bool,
-    /// Entries of the log that it lacks.
+    /// The entries that it lacks, in all ranges that it stores.
     pub lag: Option<u64>,
     /// Bytes of those of them that the leader's log still has.
     pub lag_bytes: Option<u64>,
@@ -32,6 +32,15 @@ pub struct NodeStatus {
     pub version: String,
     /// How far its wall clock is ahead of the leader's.
     pub clock_offset_ms: Option<i64>,
+    /// See [`Health::can_stop`]. `None`: there is no leader, or it is of an older version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub can_stop: Option<bool>,
+    /// Why it cannot stop.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// See [`NodeHealth::movable_leaders`](crate::health::NodeHealth::movable_leaders).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub movable_leaders: Option<u64>,
 }
 
 impl Node {
@@ -43,10 +52,25 @@ impl Node {
         }
     }
 
+    /// The health of all ranges and members. Only the meta leader knows it.
+    pub fn health(&self) -> Option<Health> {
+        (self.leader_id() == Some(self.id)).then(|| self.shared.health(self.id, self.env().mono()))
+    }
+
     /// The removed members too.
     pub fn status(&self) -> Vec<NodeStatus> {
+        self.status_with(self.health().as_ref())
+    }
+
+    /// The same for a caller that shows other parts of that health too.
+    pub fn status_with(&self, health: Option<&Health>) -> Vec<NodeStatus> {
         let leader = self.leader_id();
-        self.members().all().values().map(|member| node_status(self, member, leader)).collect()
+        self.members().all().values().map(|member| node_status(self, member, leader, health)).collect()
+    }
+
+    /// See [`Shared::awaits_replicas`](crate::driver::Shared::awaits_replicas).
+    pub fn awaits_replicas(&self) -> bool {
+        self.shared.awaits_replicas()
     }
 
     /// See [`Shared::is_settled`](crate::driver::Shared::is_settled).
@@ -65,7 +89,7 @@ impl Node {
     }
 }
 
-fn node_status(node: &Node, member: &Member, leader: Option<NodeId>) -> NodeStatus {
+fn node_status(node: &Node, member: &Member, leader: Option<NodeId>, health: Option<&Health>) -> NodeStatus {
     let (id, profile) = (member.id, member.profile.clone());
     let in_range = |range: &Arc<Descriptor>| range.replicas.iter().find(|r| r.node == id).map(|r| r.role);
     let roles: Vec<Option<Role>> = node.ranges().global().values().map(in_range).collect();
@@ -78,15 +102,15 @@ fn node_status(node: &Node, member: &Member, leader: Option<NodeId>) -> NodeStat
     };
     let follower = node.followers().get(&id).copied();
     let disk_full = node.liveness().trouble(id).is_some_and(Trouble::is_disk_space);
-    let (live, lag, clock_offset_ms) = match follower {
-        _ if id == node.id() => (Some(true), (leader == Some(id)).then_some(0), Some(0)),
-        Some(follower) => (
-            Some(follower.is_live),
-            follower.lag,
-            node.liveness().heard(id).map(|heard| heard.clock_offset_millis),
-        ),
-        None => ((member.state == MemberState::Removed).then_some(false), None, None),
+    let (live, clock_offset_ms) = match follower {
+        _ if id == node.id() => (Some(true), Some(0)),
+        Some(follower) => {
+            (Some(follower.is_live), node.liveness().heard(id).map(|heard| heard.clock_offset_millis))
+        }
+        None => ((member.state == MemberState::Removed).then_some(false), None),
     };
+    let (own, can_stop) = (health.and_then(|it| it.nodes.get(&id)), health.map(|it| it.can_stop(id)));
+    let lag = own.and_then(|own| own.lag);
     let Profile { address, sql_address, locality, version, .. } = profile;
     NodeStatus {
         id,
@@ -97,10 +121,13 @@ fn node_status(node: &Node, member: &Member, leader: Option<NodeId>) -> NodeStat
         role: role.to_owned(),
         live: live.map(|live| live && !disk_full),
         disk_full,
-        lag,
-        lag_bytes: follower.map_or(lag, |follower| follower.lag_bytes),
-        caught_up: follower.map(Follower::is_caught_up).or((leader == Some(id)).then_some(true)),
+        lag: lag.map(|lag| lag.entries),
+        lag_bytes: lag.map(|lag| lag.bytes),
+        caught_up: own.map(|own| own.is_caught_up),
         version,
         clock_offset_ms,
+        can_stop: can_stop.as_ref().map(Result::is_ok),
+        reason: can_stop.and_then(Result::err),
+        movable_leaders: own.map(|own| own.movable_leaders),
     }
 }

@@ -223,6 +223,8 @@ fn node_row(status: NodeStatus) -> NodeRow {
         live: status.live.unwrap_or(false),
         lag: status.lag,
         is_caught_up: status.caught_up == Some(true),
+        can_stop: status.can_stop,
+        reason: status.reason,
         version: reported(status.version).or_else(|| Some(cluster::version::full().to_owned())),
         clock_offset_ms: status.clock_offset_ms,
         is_gateway: false,

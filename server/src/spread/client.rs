@@ -124,6 +124,8 @@ fn decode_node(node: proto::status::Node) -> NodeRow {
         live: node.live,
         lag: node.lag,
         is_caught_up: node.is_caught_up,
+        can_stop: node.can_stop,
+        reason: node.reason,
         version: node.version,
         clock_offset_ms: node.clock_offset_ms,
         is_gateway: node.is_gateway,

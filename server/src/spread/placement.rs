@@ -1,11 +1,12 @@
 //! Runs the placer (`TxnDb::place_ranges`) at the meta leader, and reports on the placed ranges.
 
 use super::Balancer;
+use cluster::Leader;
+use cluster::health::{Availability, RangeHealth};
 use cluster::keys::{FIRST_DATA, user_tables};
 use cluster::net::RangeNote;
-use cluster::placement::{Condition, DEFAULT_REPLICAS, PARTIAL_REPLICAS};
+use cluster::placement::{DEFAULT_REPLICAS, PARTIAL_REPLICAS};
 use cluster::proto::server::status::Placed;
-use cluster::{Descriptor, Leader};
 use sql::catalog::SPAN_SETS;
 use sql::node::SqlNode;
 use std::collections::BTreeMap;
@@ -73,20 +74,11 @@ impl Balancer {
 
     /// What the views show of the placed ranges.
     pub(super) fn placed(&self) -> BTreeMap<RangeId, Placed> {
-        let db = self.db();
-        let (statuses, nodes) = (db.placed_ranges(), self.leader().node_views());
-        let followers = self.leader().followers();
-        let is_up = |node| {
-            let is_member = nodes.iter().any(|it| it.id == node && it.condition != Condition::Dead);
-            is_member && followers.get(&node).is_none_or(|follower| follower.is_live)
-        };
-        let row = |range: Arc<Descriptor>| {
-            let status = statuses.get(&range.range).cloned().unwrap_or_default();
-            let down =
-                Vec::from_iter(range.voters().into_iter().filter(|node| !is_up(*node)).map(|node| node.0));
-            (range.range, describe(status, &down, range.voters().len()))
-        };
-        db.ranges().all().into_values().filter(|range| range.is_placed()).map(row).collect()
+        let (statuses, health) = (self.db().placed_ranges(), self.leader().health());
+        let placed = health.iter().flat_map(|health| &health.ranges).filter(|(_, range)| range.is_placed);
+        placed
+            .map(|(id, range)| (*id, describe(statuses.get(id).cloned().unwrap_or_default(), range)))
+            .collect()
     }
 
     /// For `phantomdb cluster status`: the placed ranges that are not as they should be.
@@ -98,13 +90,12 @@ impl Balancer {
     }
 }
 
-fn describe(status: RangeStatus, down: &[u64], voters: usize) -> Placed {
-    let list = |nodes: &[u64]| Vec::from_iter(nodes.iter().map(u64::to_string)).join(", ");
-    let are_down = || format!("of its {voters} voters these are down: {}", list(down));
+fn describe(status: RangeStatus, health: &RangeHealth) -> Placed {
+    let lacks_voters = health.availability == Availability::UnderReplicated;
     let (state, reason) = match (&status.moving, &status.unmet) {
-        _ if down.len() * 2 >= voters => ("unavailable", are_down()),
-        (Some(moving), _) if !down.is_empty() => ("under-replicated", moving.reason.name().to_owned()),
-        (None, _) if !down.is_empty() => ("under-replicated", are_down()),
+        _ if health.availability == Availability::Unavailable => ("unavailable", health.to_string()),
+        (Some(moving), _) if lacks_voters => ("under-replicated", moving.reason.name().to_owned()),
+        (None, _) if lacks_voters => ("under-replicated", health.to_string()),
         (Some(moving), _) => ("moving", moving.reason.name().to_owned()),
         (None, _) if !status.is_settled => ("moving", "it waits for its turn".to_owned()),
         (None, Some(why)) => ("unmet", why.clone()),

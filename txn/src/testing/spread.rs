@@ -13,6 +13,7 @@ mod cluster;
 mod commits;
 mod cost;
 mod direct;
+mod health;
 mod history;
 mod injected_bugs;
 mod leases;

@@ -13,11 +13,14 @@ use storage::engine::RangeId;
 use super::forward::Forwarded;
 use crate::descriptor::Role;
 use crate::driver::Driver;
+use crate::lease::nanos;
 use crate::limits::{
-    ACCEPT_TIMEOUT, ASSIGNMENT_TIMEOUT, HEARTBEAT_INTERVAL, RECALL_TIMEOUT, SURVEY_INTERVAL,
+    ACCEPT_TIMEOUT, ASSIGNMENT_TIMEOUT, EARLY_SURVEY_INTERVAL, HEARTBEAT_INTERVAL, RECALL_TIMEOUT,
+    SURVEY_INTERVAL,
 };
 use crate::proto::placement::envelope::Kind;
-use crate::proto::placement::{Assign, Envelope, Report, Serving, Survey};
+use crate::proto::placement::survey::Readiness;
+use crate::proto::placement::{Assign, Envelope, Progress, Report, Serving, Survey};
 use crate::ranges::Table;
 use crate::remote::Gate;
 use crate::{Applied, Descriptor, NodeId, ProposeError};
@@ -112,6 +115,7 @@ impl<W> Driver<W> {
             self.remove_assignment(range, ProposeError::LeadershipLost);
         }
         self.placed.assignments = Assignments::default();
+        *self.shared.reports.lock() = Default::default();
     }
 
     fn add_assignment(&mut self, range: RangeId, node: Option<NodeId>) {
@@ -130,6 +134,7 @@ impl<W> Driver<W> {
         assignments.ranges.insert(range, assignment);
         assignments.busy.insert(range);
         assignments.has_new_ranges = true;
+        self.survey_early();
     }
 
     fn remove_assignment(&mut self, range: RangeId, why: ProposeError) {
@@ -227,12 +232,41 @@ impl<W> Driver<W> {
                 None => {}
             }
         }
-        let live_nodes = Vec::from_iter(live.iter().map(|node| node.0));
-        for node in live {
-            let survey =
-                Survey { live_nodes: live_nodes.clone(), assignments: sums.get(&node).copied().unwrap_or(0) };
-            self.order(node, RangeId(0), 0, Kind::Survey(survey));
+        self.send_surveys(&live, &sums);
+    }
+
+    /// `sums` has the sum of the assignments that each node serves.
+    fn send_surveys(&mut self, live: &BTreeSet<NodeId>, sums: &BTreeMap<NodeId, u64>) {
+        let (ranges, now) = (self.placed.assignments.ranges.iter(), self.env.mono());
+        let served = BTreeMap::from_iter(ranges.map(|(range, it)| (*range, it.phase == Phase::Served)));
+        let is_pending = self.shared.reports.lock().begin_survey(&served, now);
+        if is_pending {
+            self.survey_early();
         }
+        let health = self.shared.health(self.node, now);
+        for node in live {
+            let readiness: Readiness =
+                health.nodes.get(node).map_or(Readiness::Undecided, |it| it.readiness.into());
+            let survey = Survey {
+                live_nodes: live.iter().map(|node| node.0).collect(),
+                assignments: sums.get(node).copied().unwrap_or(0),
+                readiness: readiness.into(),
+                sent_nanos: nanos(now),
+            };
+            self.order(*node, RangeId(0), 0, Kind::Survey(survey));
+        }
+    }
+
+    fn survey_early(&mut self) {
+        let assignments = &mut self.placed.assignments;
+        assignments.survey_at = assignments.survey_at.min(self.env.mono() + EARLY_SURVEY_INTERVAL);
+    }
+
+    fn on_progress(&mut self, from: NodeId, progress: Progress) {
+        if progress.is_starting {
+            self.survey_early();
+        }
+        self.shared.reports.lock().record(from, progress);
     }
 
     fn look_after_assignment(&mut self, range: RangeId, now: Duration) {
@@ -363,6 +397,7 @@ impl<W> Driver<W> {
             }
             (Kind::Proposed(proposed), _) => self.on_proposed(range, proposed, phase == Some(Phase::Served)),
             (Kind::Report(report), _) => self.on_report(from, report),
+            (Kind::Progress(progress), _) => self.on_progress(from, progress),
             _ => {}
         }
     }

@@ -314,7 +314,7 @@ impl<W> Driver<W> {
         if Term(envelope.term) < self.shared.liveness.newest_term() {
             return;
         }
-        let live = survey.live_nodes.into_iter().map(NodeId).collect();
+        let live = survey.live_nodes.iter().copied().map(NodeId).collect();
         if self.placed.leads.live != live {
             self.placed.leads.live = live;
             self.quiesce.wake();
@@ -328,6 +328,16 @@ impl<W> Driver<W> {
             || !self.placed.directory.unlisted().is_empty()
         {
             self.answer(from, RangeId(0), Fence::of(envelope), Kind::Report(Report { assignments }));
+        }
+        let served =
+            Vec::from_iter(self.placed.leads.ranges.iter().filter_map(|(range, lead)| match lead.phase {
+                Phase::Serving { fenced_at, .. } if lead.fence.term == envelope.term => {
+                    Some((*range, fenced_at))
+                }
+                _ => None,
+            }));
+        if let Some(progress) = self.answer_survey(&survey, served) {
+            self.answer(from, RangeId(0), Fence::of(envelope), Kind::Progress(progress));
         }
     }
 

@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
 use raft::eraftpb::Entry;
@@ -127,8 +126,15 @@ impl<W> Driver<W> {
                 self.placed.replicas.missing.remove(&range);
             }
         }
-        let mut missing = self.placed.replicas.missing.keys().filter_map(|range| table.by_id.get(range));
-        self.shared.lacks_voters.store(missing.any(|known| known.voters().contains(&self.node)), SeqCst);
+    }
+
+    /// The ranges in which this node votes, and which it has yet to fetch.
+    pub(super) fn missing_voters(&self) -> Vec<RangeId> {
+        let missing = self.placed.replicas.missing.keys().filter_map(|range| self.shared.ranges.get(*range));
+        missing
+            .filter(|known| known.voters().contains(&self.node) || known.former_voters().contains(&self.node))
+            .map(|known| known.range)
+            .collect()
     }
 
     fn is_obsolete(&self, table: &Table, own: &Descriptor) -> bool {

@@ -1,6 +1,7 @@
 //! Requests, their replies, and all else that may be a rejection, as `admin.proto` has them.
 
 use super::Payload;
+use crate::health::FailureTolerance;
 use crate::members::{MemberState, Profile, Start};
 use crate::net::RangeNote;
 use crate::net::link::Welcome;
@@ -240,6 +241,12 @@ fn encode_status(status: Status) -> proto::Status {
         term: status.term,
         ranges: status.ranges as u64,
         nodes: status.nodes.into_iter().map(encode_node).collect(),
+        failure_tolerance: status.failure_tolerance.map(|it| proto::FailureTolerance {
+            current: it.current,
+            nominal: it.nominal,
+            global: it.global,
+            limited_by: it.limited_by,
+        }),
         range_notes: Vec::from_iter(
             status.range_notes.into_iter().map(|RangeNote { range, state, reason }| proto::RangeNote {
                 range,
@@ -257,6 +264,12 @@ fn decode_status(status: proto::Status) -> Option<Status> {
         term: status.term,
         ranges: status.ranges.try_into().ok()?,
         nodes: status.nodes.into_iter().map(decode_node).collect::<Option<_>>()?,
+        failure_tolerance: status.failure_tolerance.map(|it| FailureTolerance {
+            current: it.current,
+            nominal: it.nominal,
+            global: it.global,
+            limited_by: it.limited_by,
+        }),
         range_notes: Vec::from_iter(
             status.range_notes.into_iter().map(|proto::RangeNote { range, state, reason }| RangeNote {
                 range,
@@ -282,6 +295,9 @@ fn encode_node(node: NodeStatus) -> proto::NodeStatus {
         caught_up: node.caught_up,
         version: node.version,
         clock_offset_ms: node.clock_offset_ms,
+        can_stop: node.can_stop,
+        reason: node.reason,
+        movable_leaders: node.movable_leaders,
     }
 }
 
@@ -300,5 +316,8 @@ fn decode_node(node: proto::NodeStatus) -> Option<NodeStatus> {
         caught_up: node.caught_up,
         version: node.version,
         clock_offset_ms: node.clock_offset_ms,
+        can_stop: node.can_stop,
+        reason: node.reason,
+        movable_leaders: node.movable_leaders,
     })
 }

@@ -38,6 +38,13 @@ async fn a_cluster_grows_repairs_itself_and_shrinks_to_one_node() {
         assert_eq!(value(&client, ROWS).await, ALL_ROWS);
     }
     assert!(metric(&nodes.running[&1], "phantomdb_remote_reads_total ") > 0.0);
+    let warning = "placed ranges lower the failures that the cluster survives from 2 to 1";
+    comes("the lower failure tolerance", async || {
+        let status = run(&["cluster", "status", "--data-dir", nodes.dir(1).to_str().unwrap()]).ok()?;
+        let is_logged = nodes.running.values().any(|node| node.log().contains(warning));
+        (status.contains("5 live, 1 more may fail") && status.contains(warning) && is_logged).then_some(())
+    })
+    .await;
 
     nodes.kill(2);
     becomes(&client, &replicas_on(2), 0).await;
@@ -93,6 +100,25 @@ async fn await_each_range(nodes: &Nodes, client: &Client, ids: &[u64], counter: 
     let ranges = value(client, "SELECT count(*) FROM pg_ranges WHERE 't' = ANY (tables::text[])").await;
     let count = || ids.iter().map(|id| metric(&nodes.running[id], counter)).sum::<f64>();
     comes(counter, async || (count() >= ranges.parse().unwrap()).then_some(())).await;
+}
+
+#[tokio::test]
+async fn a_node_cannot_stop_while_a_range_needs_it() {
+    let (mut nodes, client) = table_in_us().await;
+    becomes(&client, "SELECT string_agg(id::text, ',' ORDER BY id) FROM pg_nodes WHERE can_stop", "1,2")
+        .await;
+    assert!(nodes.admin(1, &["can-stop", "3"]).unwrap_err().contains("node 3 cannot stop: range"));
+    assert!(nodes.admin(1, &["can-stop", "9"]).unwrap_err().contains("node 9 is not a member"));
+    let answer = comes("a yes", async || nodes.admin(2, &["can-stop", "2", "--json"]).ok()).await;
+    let answer: serde_json::Value = serde_json::from_str(&answer).unwrap();
+    assert_eq!(answer, serde_json::json!({"node": 2, "can_stop": true, "reason": null}));
+    assert!(nodes.admin(1, &["drain", "3"]).unwrap().contains("node 3 is drained, but cannot stop: range"));
+
+    nodes.kill(3);
+    becomes(&client, "SELECT bool_or(state = 'unavailable') FROM pg_ranges", "t").await;
+    assert!(nodes.admin(1, &["can-stop", "2"]).unwrap_err().contains("these are down: 3"));
+    let are_ready = || nodes.running.values().all(|node| node.page("/ready").starts_with("HTTP/1.1 200"));
+    comes("readiness", async || are_ready().then_some(())).await;
 }
 
 #[tokio::test]

@@ -39,6 +39,9 @@ pub(super) fn nodes(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>>
             ("gateway", flag(node.is_gateway)),
             ("led_ranges", number(node.led_ranges)),
             ("sessions", number(node.sessions)),
+            ("caught_up", flag(node.is_caught_up)),
+            ("can_stop", node.can_stop.map_or(Datum::Null, flag)),
+            ("reason", optional(node.reason.as_deref())),
         ];
         named(view, &known)
     };

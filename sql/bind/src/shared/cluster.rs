@@ -87,6 +87,10 @@ pub struct NodeRow {
     pub lag: Option<u64>,
     /// Commits that needed it would not wait for it.
     pub is_caught_up: bool,
+    /// Every range that it stores would go on committing without it. A meta leader of an older version does not tell.
+    pub can_stop: Option<bool>,
+    /// Why it cannot stop.
+    pub reason: Option<String>,
     pub version: Option<String>,
     /// How far its clock is ahead of the leader's.
     pub clock_offset_ms: Option<i64>,
