@@ -8,6 +8,7 @@ tests:
     input_series:
       - {series: 'up{job="shop",instance="a"}', values: 1x4 0x10}
       - {series: 'phantomdb_node_id{job="shop",instance="a"}', values: 1x4 stale}
+      - {series: 'phantomdb_node_id{job="shop",instance="b"}', values: 2x15}
       - {series: 'up{job="web",instance="w"}', values: 0x15}
     promql_expr_test:
       - {expr: &firing 'count by (alertname, job) (ALERTS{alertstate="firing"})', eval_time: 6m, exp_samples: []}
@@ -70,3 +71,50 @@ tests:
       - {expr: *firing, eval_time: 5m, exp_samples: []}
       - {expr: *firing, eval_time: 17m, exp_samples: [{labels: '{alertname="PhantomDBInternalErrors",job="shop"}', value: 1}]}
       - {expr: *firing, eval_time: 35m, exp_samples: []}
+
+  - name: one range is unavailable, and another one stays under-replicated
+    interval: 1m
+    input_series:
+      - {series: 'phantomdb_placed_ranges{job="shop",state="unavailable"}', values: 0 1x5 0x20}
+      - {series: 'phantomdb_placed_ranges{job="shop",state="moving"}', values: 3x25}
+      - {series: 'phantomdb_failure_tolerance{job="shop"}', values: 1 0x25}
+      - {series: 'phantomdb_failure_tolerance_nominal{job="shop"}', values: 1x25}
+      - {series: 'phantomdb_placed_ranges{job="bank",state="under-replicated"}', values: 0 1x25}
+      - {series: 'phantomdb_failure_tolerance{job="bank"}', values: 0x25}
+      - {series: 'phantomdb_failure_tolerance_nominal{job="bank"}', values: 0x25}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 3m, exp_samples: [{labels: '{alertname="PhantomDBRangeUnavailable",job="shop"}', value: 1}]}
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="PhantomDBFailureToleranceReduced",job="shop"}', value: 1}
+          - {labels: '{alertname="PhantomDBRangeUnderReplicated",job="bank"}', value: 1}
+
+  - name: a cluster without a leader shares its job with a healthy one
+    interval: 1m
+    input_series:
+      - {series: 'phantomdb_leader{job="pods",phantomdb_cluster="shop",instance="a"}', values: 1x5}
+      - {series: 'phantomdb_leader{job="pods",phantomdb_cluster="bank",instance="b"}', values: 1 0x4}
+    alert_rule_test:
+      - alertname: PhantomDBNoLeader
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: pods, phantomdb_cluster: bank}
+            exp_annotations:
+              summary: "No node of bank leads: no statement runs."
+              action: "Bring back a majority of the voters, or the network between them. If their disks are gone: phantomdb recover."
+
+  - name: a pod leaves discovery, is down at a new address, and then all pods leave
+    interval: 1m
+    input_series:
+      - {series: 'up{job="pods",phantomdb_cluster="shop",instance="a"}', values: 1x20 stale}
+      - {series: 'phantomdb_node_id{job="pods",phantomdb_cluster="shop",instance="a"}', values: 1x20 stale}
+      - {series: 'phantomdb_nodes{job="pods",phantomdb_cluster="shop",instance="a"}', values: 2x20 stale}
+      - {series: 'up{job="pods",phantomdb_cluster="shop",instance="b"}', values: 1x2 stale}
+      - {series: 'phantomdb_node_id{job="pods",phantomdb_cluster="shop",instance="b"}', values: 2x2 stale}
+      - {series: 'up{job="pods",phantomdb_cluster="shop",instance="c"}', values: _x12 0x8 stale}
+      - {series: 'up{job="pods",instance="web"}', values: 0x30}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: [{labels: '{alertname="PhantomDBNodeNotScraped",job="pods"}', value: 1}]}
+      - {expr: *firing, eval_time: 18m, exp_samples: [{labels: '{alertname="PhantomDBNodeDown",job="pods"}', value: 1}]}
+      - {expr: *firing, eval_time: 28m, exp_samples: [{labels: '{alertname="PhantomDBClusterDown",job="pods"}', value: 1}]}

@@ -72,6 +72,12 @@ tolerations: []
 priorityClassName: ""
 podAnnotations: {}
 
+# A PodMonitor for the Prometheus Operator, whose CRDs must be installed.
+podMonitor:
+  enabled: false
+  # The labels by which your Prometheus selects PodMonitors, such as `release: kube-prometheus-stack`.
+  labels: {}
+
 # A node needs 5 s to leave the service and at most 10 s to end its transactions and hand over the lease.
 terminationGracePeriodSeconds: 60
 clusterDomain: cluster.local

@@ -200,6 +200,7 @@ def compose_cluster(binary: str) -> None:
 
 def monitoring_files(_binary: str) -> None:
     monitoring.check_rules()
+    monitoring.check_pod_monitor()
     monitoring.check_dashboard()
 
 

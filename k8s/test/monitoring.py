@@ -3,7 +3,9 @@
 import json
 import tempfile
 
-from local import ROOT, run
+import chart
+import yaml
+from local import ROOT, check, run
 
 MONITORING = ROOT / "monitoring"
 
@@ -15,6 +17,19 @@ def check_page(page: str) -> None:
 def check_rules() -> None:
     run(["promtool", "check", "rules", "--lint-fatal", str(MONITORING / "alerts.yaml")])
     run(["promtool", "test", "rules", str(MONITORING / "alerts.test.yaml")])
+
+
+def check_pod_monitor() -> None:
+    """It finds the pods' HTTP port, and sets the labels that the alerts rely on."""
+    values = {"podMonitor": {"enabled": True, "labels": {"release": "prometheus"}}}
+    objects = [found for found in yaml.safe_load_all(chart.helm("template", chart.RELEASE, values=values)) if found]
+    monitor, pod = chart.one(objects, "PodMonitor"), chart.one(objects, "StatefulSet")["spec"]["template"]
+    check(monitor["metadata"]["labels"]["release"] == "prometheus", "Prometheus would not select the PodMonitor")
+    check(monitor["spec"]["selector"]["matchLabels"].items() <= pod["metadata"]["labels"].items(), "it selects no pod")
+    (endpoint,) = monitor["spec"]["podMetricsEndpoints"]
+    check({"name": endpoint["port"], "containerPort": 8080} in pod["spec"]["containers"][0]["ports"], "its port is wrong")
+    labels = {rule["targetLabel"]: rule.get("replacement") for rule in endpoint["relabelings"]}
+    check(labels == {"phantomdb_cluster": "databases/shop", "instance": None}, f"it sets the labels {labels}")
 
 
 def check_dashboard() -> None:

@@ -2,6 +2,9 @@
 
 use crate::support;
 
+/// Prometheus gives this label to the targets of one cluster. It is no metric.
+const CLUSTER_LABEL: &str = "phantomdb_cluster";
+
 pub(super) struct Metric {
     pub(super) name: String,
     pub(super) kind: String,
@@ -36,7 +39,7 @@ impl Registry {
     pub(super) fn named_in<'t>(&self, text: &'t str) -> Result<Vec<&Metric>, &'t str> {
         let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
         let find = |word: &'t str| self.0.iter().find(|metric| metric.has_sample(word)).ok_or(word);
-        words.filter(|word| word.starts_with("phantomdb_")).map(find).collect()
+        words.filter(|word| word.starts_with("phantomdb_") && *word != CLUSTER_LABEL).map(find).collect()
     }
 }
 
