@@ -64,6 +64,7 @@ test('drain a node, and find that in the log', async ({ ui, db, cluster }) => {
   const [leader, other] = (await db.sql(`SELECT id FROM pg_nodes ORDER BY role <> 'leader', id DESC`)).split('\n');
   await ui.logIn({ origin: cluster.origins[Number(leader) - 1] });
   await ui.open('Cluster');
+  await expect(ui.panel(`Node ${other}`)).toContainText(/Can stop\s*Yes/);
   await ui.click('Drain', ui.panel(`Node ${other}`));
   await ui.confirm(`pg_drain_node(${other})`);
   expect(await db.sql(`SELECT state FROM pg_nodes WHERE id = ${other}`)).toBe('draining');

@@ -47,6 +47,10 @@ export interface Node {
   gateway: Value;
   led_ranges: Value;
   sessions: Value;
+  /** This column and the next two are absent if the session runs on a node of an older version. */
+  caught_up?: Value;
+  can_stop?: Value;
+  reason?: Value;
 }
 
 export function nodes(): Promise<Node[]> {

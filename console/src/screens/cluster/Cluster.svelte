@@ -30,10 +30,11 @@
     members.data?.filter((node) => node.gateway === 't' || node.role === 'leader').map(({ id }) => id) ?? [],
   );
 
-  function changeState({ id, state }: Node): void {
+  function changeState({ id, state, reason }: Node): void {
     if (state !== 'active') return propose(`Recommission node ${id}`, `SELECT pg_recommission_node(${id})`);
+    const warning = reason ? ` Do not stop it yet, because ${reason}.` : '';
     propose(`Drain node ${id}`, `SELECT pg_drain_node(${id})`, {
-      note: 'It gives up its leaders and takes no new clients, also from this console, until it restarts or is recommissioned.',
+      note: `It gives up its leaders and takes no new clients, also from this console, until it restarts or is recommissioned.${warning}`,
     });
   }
 
@@ -77,6 +78,7 @@
                   tone={node.live === 't' ? 'good' : 'bad'}
                   text={node.live === 't' ? 'live' : 'down'}
                 />{/if}
+              {#if node.live === 't' && node.caught_up === 'f'}<Badge tone="warning" text="catching up" />{/if}
               {#if all.length > 1}<button class="small" onclick={() => changeState(node)}>
                   {node.state === 'active' ? 'Drain' : 'Recommission'}
                 </button>{/if}
@@ -91,6 +93,8 @@
                 <dd>{node.sql_address}</dd>{/if}
               {#if node.address}<dt>RPC</dt>
                 <dd>{node.address}</dd>{/if}
+              {#if all.length > 1 && node.can_stop}<dt>Can stop</dt>
+                <dd>{node.can_stop === 't' ? 'Yes' : `No, ${node.reason}`}</dd>{/if}
               <dt>Clock offset</dt>
               <dd>{milliseconds(node.clock_offset_ms)}</dd>
               <dt>Version</dt>

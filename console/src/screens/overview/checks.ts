@@ -27,24 +27,37 @@ export async function health(leader: number | null): Promise<Health> {
       problems: [{ tone: 'bad', summary: 'This node knows no leader.', action }, ...ofNode(samples)],
     };
   }
-  const [members, work] = await Promise.all([nodes(), ofWork()]);
+  const [members, ranges, work] = await Promise.all([nodes(), ofRanges(), ofWork()]);
   const live = members.filter((node) => node.live === 't').length;
   const state =
     members.length === 1
       ? 'The node is running.'
       : `${live} of ${members.length} nodes are live, and node ${leader} leads.`;
-  return { state, problems: [...ofMembers(members), ...ofNode(samples), ...work] };
+  return { state, problems: [...ranges, ...ofMembers(members), ...ofNode(samples), ...work] };
+}
+
+async function ofRanges(): Promise<Problem[]> {
+  const states = await query<Record<'state' | 'count', string>>(
+    `SELECT state, count(*) FROM pg_ranges WHERE state IN ('unavailable', 'under-replicated') GROUP BY 1 ORDER BY 1`,
+  );
+  return states.map(({ state, count }) => ({
+    tone: state === 'unavailable' ? 'bad' : 'warning',
+    summary: `${plural(Number(count), 'range')} ${count === '1' ? 'is' : 'are'} ${state}.`,
+    action: 'Bring back the voters that are down, and stop no node that a range needs.',
+    screen: 'cluster',
+  }));
 }
 
 function ofMembers(members: Node[]): Problem[] {
   return members
-    .filter((node) => node.live === 'f')
-    .map((node) => ({
-      tone: 'warning',
-      summary: `Node ${node.id} does not respond, or its disk is full.`,
-      action: 'Start it, or decommission it if it is gone for good.',
-      screen: 'cluster',
-    }));
+    .filter((node) => node.live === 'f' || node.caught_up === 'f')
+    .map((node) => {
+      const [state, action] =
+        node.live === 'f'
+          ? ['does not respond, or its disk is full', 'Start it, or decommission it if it is gone for good.']
+          : ['is catching up', 'Do not restart other nodes until it has caught up.'];
+      return { tone: 'warning', summary: `Node ${node.id} ${state}.`, action, screen: 'cluster' };
+    });
 }
 
 function ofNode(samples: Metric[]): Problem[] {
