@@ -111,6 +111,7 @@ pub enum Event<W> {
     Recovered {
         term: Term,
         range: RangeId,
+        undecided: SpanSet,
     },
     /// Another node knows that this entry is committed.
     Committed {
@@ -440,8 +441,10 @@ impl<W> Driver<W> {
                 self.offer(term, route, Command::Split(Split { at, child, version, term: fence }), waiter);
             }
             Event::Change { term, route, change, waiter } => self.change(term, route, change, waiter),
-            Event::Recovered { term, range } if self.lease().is_some_and(|it| it.term() == term) => {
-                self.on_recovered(range)
+            Event::Recovered { term, range, undecided }
+                if self.lease().is_some_and(|it| it.term() == term) =>
+            {
+                self.on_recovered(range, undecided)
             }
             Event::Recovered { .. } => {}
             Event::Committed { range, state } => self.commit_to(range, state),

@@ -18,6 +18,7 @@
 //! for commits with a smaller timestamp; row locks are not waited for here.
 
 use crate::reserved::span_of;
+use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -113,12 +114,16 @@ pub(crate) async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Res
     let injected = &db.participant.injected;
     let is_unlogged = work.keys.iter().all(|key| storage::key::is_unlogged(key));
     if !is_unlogged {
+        db.await_available(&work.keys).await?;
         db.keep_time().await;
     }
     let latched = if injected.has(Bug::OneLatch) { &work.keys[..1] } else { &work.keys };
     let (slot, latches, remote) = loop {
         let slot = CommitSlot::new();
-        let latches = Latches::acquire(&db.participant.inflight, slot.clone(), latched).await;
+        let latches = {
+            let acquire = pin!(Latches::acquire(&db.participant.inflight, slot.clone(), latched));
+            db.unless_unavailable(&|ranges| db.range_among(ranges, latched), acquire).await?
+        };
         // Latch first, then check for fences: a large transaction fences first, then checks for latches.
         if let Some(large) = large::commit::fenced(db, &work.keys)? {
             drop(latches);
@@ -159,13 +164,13 @@ pub(crate) async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Res
     }
     if is_unlogged {
         latches.keep();
-        unlogged::commit(Stamped { db: db.clone(), work, ts, tag, slot, _remote: remote }).await?;
+        unlogged::commit(Stamped { db: db.clone(), work, ts, tag, slot, remote }).await?;
         return Ok(Attempt::Committed(ts));
     }
     let spread = db.backend.spread(&work.keys)?;
     db.samples.note(ts, &work.keys);
     latches.keep();
-    let commit = Stamped { db: db.clone(), work, ts, tag, slot, _remote: remote };
+    let commit = Stamped { db: db.clone(), work, ts, tag, slot, remote };
     match spread {
         Spread::One(route) => Proposed::new(commit, route).finish().await?,
         Spread::Many(parts)
@@ -413,7 +418,7 @@ pub(crate) struct Stamped {
     pub(crate) tag: TxnTag,
     pub(crate) slot: Arc<CommitSlot>,
     /// Released when this is dropped.
-    pub(crate) _remote: RemoteLatches,
+    pub(crate) remote: RemoteLatches,
 }
 
 impl Stamped {

@@ -244,7 +244,7 @@ impl TxnDb {
         loop {
             match self.participant.close_ts_for_key(hash, key, ts) {
                 Some(commit) if own.is_none_or(|own| !Arc::ptr_eq(&commit, own)) => {
-                    self.await_commit(&commit, ts).await;
+                    self.await_commit(&commit, ts, &|held| held == key).await?;
                 }
                 _ if self.is_closed(key, others) => return Ok(()),
                 _ => {
@@ -269,7 +269,7 @@ impl TxnDb {
                 }
             }
             for commit in commits {
-                self.await_commit(&commit, ts).await;
+                self.await_commit(&commit, ts, &|held| span.contains(held)).await?;
             }
         }
     }
@@ -280,10 +280,10 @@ impl TxnDb {
             if let Some(commit) = self.participant.inflight.holder(key)
                 && commit.ts().is_some()
             {
-                self.await_commit(&commit, Ts::MAX).await;
+                self.await_commit(&commit, Ts::MAX, &|held| held == key).await?;
             }
             while let Some(large) = self.participant.large.blocker(key, Ts::MAX) {
-                self.await_commit(&large.slot, Ts::MAX).await;
+                self.await_commit(&large.slot, Ts::MAX, &|held| held == key).await?;
             }
             if self.leads_key(key) {
                 return self.read_closed(key::hash(key), key, Ts::MAX).await;
@@ -411,10 +411,15 @@ impl TxnDb {
         if ts < self.participant.gc_floor() { Err(Error::SnapshotTooOld) } else { Ok(()) }
     }
 
-    /// Waits until a commit has ended, or is known to lie above `ts`.
-    pub(crate) async fn await_commit(&self, commit: &Arc<CommitSlot>, ts: Ts) {
+    /// Waits until a commit has ended for the `wanted` keys, or is known to lie above `ts`. Fails if that needs an unavailable range.
+    pub(crate) async fn await_commit(
+        &self,
+        commit: &Arc<CommitSlot>,
+        ts: Ts,
+        wanted: &(dyn Fn(&[u8]) -> bool + Sync),
+    ) -> Result<()> {
         self.participant.metrics.read_waits.add(1);
-        commit.passed(ts).await;
+        self.await_release(commit, &|| commit.matters_at(ts), wanted).await
     }
 }
 

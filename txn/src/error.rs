@@ -78,9 +78,14 @@ pub enum Error {
 }
 
 impl Error {
+    /// Whether a placed range has lost its majority, or has no leader for another reason.
+    pub fn is_unavailable(&self) -> bool {
+        matches!(self, Error::Storage(storage::Error::Unavailable { .. }))
+    }
+
     /// Whether work that has to end waits for it to pass.
     pub(crate) fn passes(&self) -> bool {
-        matches!(self, Error::DiskFull | Error::Storage(storage::Error::Unavailable { .. }))
+        matches!(self, Error::DiskFull) || self.is_unavailable()
     }
 
     /// Whether a retry of the transaction can succeed without intervention.

@@ -27,7 +27,7 @@ pub fn lasting() -> Span {
     Span { lo: vec![TABLE_BYTE], hi }
 }
 
-/// The store when all commits up to a timestamp lie in the engine's data space, and no others at or below it. It holds
+/// Some spans when all their commits up to a timestamp lie in the engine's data space, and no others at or below it. It holds
 /// garbage collection there until it is dropped.
 pub struct Export {
     db: Arc<TxnDb>,
@@ -36,14 +36,15 @@ pub struct Export {
 
 impl TxnDb {
     /// Waits for the commits in progress up to `ts`, a snapshot or a sealed timestamp, and for the versions that arrive late.
-    pub async fn export(self: &Arc<Self>, ts: Ts) -> Result<Export> {
+    /// Only these spans may be read.
+    pub async fn export(self: &Arc<Self>, spans: &[Span], ts: Ts) -> Result<Export> {
         let pin = self.pins.pin(ts);
-        self.close_span(&lasting(), ts, None).await?;
-        while !self.participant.large.unresolved(ts).is_empty()
-            || self.ingests.oldest().is_some_and(|begun| begun < ts)
-        {
-            self.check_age(ts)?;
-            self.backend.pause(RESOLVE_POLL).await;
+        for span in spans {
+            self.close_span(span, ts, None).await?;
+            while self.has_unresolved(span, ts)? || self.ingests.oldest().is_some_and(|begun| begun < ts) {
+                self.check_age(ts)?;
+                self.backend.pause(RESOLVE_POLL).await;
+            }
         }
         self.check_age(ts)?;
         Ok(Export { db: self.clone(), pin })

@@ -190,7 +190,7 @@ impl Feed {
 
     /// Ends a window now. Its versions are to be had from `versions` until it is given to `pass`.
     pub async fn cut(&mut self) -> Result<Window> {
-        let export = self.db.export(self.db.now().await?).await?;
+        let export = self.db.export(&self.spans, self.db.now().await?).await?;
         let mut tap = self.tap.lock();
         self.copied.extend(Some(std::mem::take(&mut tap.copied)).filter(|copied| !copied.is_empty()));
         tap.room = self.room();

@@ -18,6 +18,7 @@
 //! 7. When no snapshot can see the versions that it covered, they are collected (`gc`).
 //!
 //! Sessions and range leaders may be on several nodes (`distributed`). The `placer` moves replicas between them.
+//! The `outage` of a range fails only the statements that need it.
 //! A client's session (`session`) begins its transactions one after the other and holds advisory locks. A transaction can leave
 //! its session and survive a restart (`prepared`); what it has read stays `reserved`. A node that does not lead reads as a
 //! `replica`. AS OF reads need timestamps that follow the wall clock (`clock`). Backups take versions out and put them in as
@@ -56,6 +57,7 @@ mod memory;
 mod metrics;
 mod options;
 mod ordered;
+mod outage;
 mod parallel_commit;
 mod participant;
 mod pins;

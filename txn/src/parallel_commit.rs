@@ -23,21 +23,30 @@
 //! 5. After a restart whoever serves the ranges goes by the rule: `recover` takes back what commits that have not
 //!    happened have written, before anybody can read it.
 //!
+//! A commit in both global and placed ranges takes two rounds, so that no node needs a placed range to read the catalog. The placed
+//! parts go first. The primary is global, and its record names only the global intents: it is written when the others are there.
+//! A commit that meets an unavailable range does not wait for it (`abort`).
+//!
 //! Until a commit is decided its timestamp is pinned: old versions under its own may be needed again.
 
+mod abort;
 mod record;
 mod recover;
 mod resolve;
 #[cfg(test)]
 pub(crate) mod steps;
 
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use cluster::Route;
+use futures::FutureExt;
+use futures::future::ready;
 use storage::Ts;
 use storage::engine::{RangeId, ReadMode, Snapshot as _, WriteBatch};
 
-use crate::backend::{Parts, QUEUE_PAUSE, Rejected};
+use crate::backend::{Parts, Proposed, QUEUE_PAUSE, Rejected};
 use crate::buffer::Write;
 use crate::commit::Stamped;
 use crate::db::off_thread;
@@ -62,6 +71,16 @@ struct CommitMetadata {
     intents: Vec<Key>,
 }
 
+/// One attempt to write the parts of a commit.
+struct Prewrite {
+    /// The primary is the first.
+    parts: Parts,
+    /// So many of the first parts decide the commit. The others are written before them.
+    deciding: usize,
+    /// The outcomes of the parts that are applied or may be, by their positions.
+    sent: BTreeMap<usize, Proposed>,
+}
+
 /// Commits what is valid and has its timestamp. Dropping the future does not cancel the commit.
 pub(crate) async fn commit(commit: Stamped, parts: Parts) -> Result<()> {
     commit.db.participant.metrics.range_spanning_commits.add(1);
@@ -75,8 +94,9 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
         commit.slot.divide();
     }
     let metadata = loop {
-        let metadata = metadata(&commit, &parts);
-        match prewrite(&commit, &parts, &metadata).await {
+        let mut prewrite = Prewrite::new(&db, parts);
+        let metadata = metadata(&commit, &prewrite.parts);
+        match prewrite.run(&commit).await {
             Ok(()) => break metadata,
             Err(Rejected::Busy | Rejected::Moved) => {
                 // A range has split: its keys want another part, which the record does not name.
@@ -86,6 +106,9 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
                 }
                 db.backend.pause(QUEUE_PAUSE).await;
                 parts = db.backend.parts(&commit.work.keys)?;
+            }
+            Err(Rejected::Not(error)) if error.is_unavailable() => {
+                return abort::abort(commit, prewrite, pin).await.and(Err(error));
             }
             Err(Rejected::Not(error)) => {
                 take_back_later(commit, metadata, pin);
@@ -114,46 +137,79 @@ fn abandon(commit: &Stamped) {
 }
 
 /// What the commit will leave behind if its keys lie so. The primary has no lock: its record is there.
-fn metadata(commit: &Stamped, parts: &Parts) -> CommitMetadata {
-    let intents = parts[1..].iter().map(|(_, part)| commit.work.keys[part[0]].clone());
-    CommitMetadata { primary: parts[0].0.range, ts: commit.ts, intents: intents.collect() }
+fn metadata(commit: &Stamped, parts: &[(Route, Vec<usize>)]) -> CommitMetadata {
+    let mut intents = Vec::from_iter(parts[1..].iter().map(|(_, part)| commit.work.keys[part[0]].clone()));
+    intents.sort_unstable();
+    CommitMetadata { primary: parts[0].0.range, ts: commit.ts, intents }
 }
 
-/// Step 1: every part in flight at once. All outcomes are known when it returns.
-async fn prewrite(commit: &Stamped, parts: &Parts, metadata: &CommitMetadata) -> Result<(), Rejected> {
-    let backend = &commit.db.backend;
-    let batch = |at: usize| -> (Route, WriteBatch) {
-        let (route, part) = &parts[at];
-        let mut batch = commit.batch(part.iter().copied());
-        let keys: Vec<Key> = part.iter().map(|at| commit.work.keys[*at].clone()).collect();
+fn keys_at(commit: &Stamped, positions: &[usize]) -> Vec<Key> {
+    positions.iter().map(|at| commit.work.keys[*at].clone()).collect()
+}
+
+impl Prewrite {
+    fn new(db: &TxnDb, parts: Parts) -> Prewrite {
+        let (placed, mut parts): (Parts, Parts) =
+            parts.into_iter().partition(|(route, _)| db.ranges().is_placed(route.range));
+        let deciding = if parts.is_empty() { placed.len() } else { parts.len() };
+        parts.extend(placed);
+        Prewrite { parts, deciding, sent: BTreeMap::new() }
+    }
+
+    /// Step 1. When it returns, all outcomes are known except those in unavailable ranges.
+    async fn run(&mut self, commit: &Stamped) -> Result<(), Rejected> {
+        if self.deciding < self.parts.len() {
+            self.round(commit, self.deciding..self.parts.len()).await?;
+        }
+        self.round(commit, 0..self.deciding).await
+    }
+
+    /// Has these parts in flight at once.
+    async fn round(&mut self, commit: &Stamped, positions: Range<usize>) -> Result<(), Rejected> {
+        let (db, staged) = (&commit.db, metadata(commit, &self.parts[..self.deciding]));
+        let batches = positions.clone().map(|at| self.batch(commit, &staged, at)).collect();
+        let mut failures = vec![];
+        for (at, mut proposed) in positions.zip(db.backend.propose_together(batches)) {
+            let range = self.parts[at].0.range;
+            let outcome = loop {
+                match db.unless_unavailable(&|ranges| ranges.get(&range).copied(), &mut proposed).await {
+                    Ok(Err(Rejected::Busy)) => db.backend.pause(QUEUE_PAUSE).await,
+                    outcome => break outcome,
+                }
+                let (route, batch) = self.batch(commit, &staged, at);
+                proposed = db.backend.propose(route, batch);
+            };
+            match outcome {
+                Ok(Ok(())) => drop(self.sent.insert(at, ready(Ok(())).boxed())),
+                Ok(Err(rejected)) => failures.push(rejected),
+                Err(unavailable) => {
+                    self.sent.insert(at, proposed);
+                    failures.push(Rejected::Not(unavailable));
+                }
+            }
+        }
+        failures.into_iter().min_by_key(precedence).map_or(Ok(()), Err)
+    }
+
+    fn batch(&self, commit: &Stamped, staged: &CommitMetadata, at: usize) -> (Route, WriteBatch) {
+        let (route, part) = &self.parts[at];
+        let (mut batch, keys) = (commit.batch(part.iter().copied()), keys_at(commit, part));
         match at {
-            0 => record::put_staged(&mut batch, metadata, &keys),
-            _ => record::put_lock(&mut batch, metadata, &keys),
+            0 => record::put_staged(&mut batch, staged, &keys),
+            _ => record::put_lock(&mut batch, staged, &keys),
         }
         (*route, batch)
-    };
-    let proposed = backend.propose_together((0..parts.len()).map(&batch).collect());
-    let mut outcome = Ok(());
-    for (at, mut proposed) in proposed.into_iter().enumerate() {
-        let result = loop {
-            match proposed.await {
-                Err(Rejected::Busy) => backend.pause(QUEUE_PAUSE).await,
-                result => break result,
-            }
-            let (route, batch) = batch(at);
-            proposed = backend.propose(route, batch);
-        };
-        outcome = match (outcome, result) {
-            // That the node stops weighs most, then that a part was rejected for good.
-            (Err(Rejected::Unknown(error)), _) | (_, Err(Rejected::Unknown(error))) => {
-                Err(Rejected::Unknown(error))
-            }
-            (Err(Rejected::Not(error)), _) | (_, Err(Rejected::Not(error))) => Err(Rejected::Not(error)),
-            (Ok(()), result) => result,
-            (moved, _) => moved,
-        };
     }
-    outcome
+}
+
+/// Of several parts that have failed, the one with the lowest number determines how the commit goes on.
+fn precedence(failure: &Rejected) -> u8 {
+    match failure {
+        Rejected::Unknown(_) => 0,
+        Rejected::Not(error) if error.is_unavailable() => 1,
+        Rejected::Not(_) => 2,
+        Rejected::Busy | Rejected::Moved => 3,
+    }
 }
 
 /// Step 2: what has been applied counts, for everybody at once.
@@ -170,10 +226,7 @@ async fn take_back(db: &Arc<TxnDb>, metadata: &CommitMetadata, keys: &[Key]) -> 
     if db.participant.injected.has(Bug::RecordGoesFirst) {
         remove_record(db, metadata).await?;
     }
-    let (at, looked_at, ts) = (db.clone(), keys.to_vec(), metadata.ts);
-    let undone =
-        off_thread(move || looked_at.into_iter().map(|key| Undone::read(&at, key, ts)).collect()).await;
-    let undone: Vec<Undone> = undone?;
+    let (undone, ts) = (Undone::read_all(db, keys, metadata.ts).await?, metadata.ts);
     let versions = db.backend.replicate_by_key(&undone, |undone| {
         let mut batch = WriteBatch::new();
         undone.iter().for_each(|write| write.put(&mut batch, ts));
@@ -205,6 +258,11 @@ struct Undone {
 }
 
 impl Undone {
+    async fn read_all(db: &Arc<TxnDb>, keys: &[Key], ts: Ts) -> Result<Vec<Undone>> {
+        let (db, keys) = (db.clone(), keys.to_vec());
+        off_thread(move || keys.into_iter().map(|key| Undone::read(&db, key, ts)).collect()).await
+    }
+
     fn read(db: &TxnDb, key: Key, ts: Ts) -> Result<Undone> {
         // List the large transactions before taking the snapshot: one that is resolved in between is then in the data space.
         let unresolved = db.participant.large.unresolved(ts);

@@ -19,6 +19,7 @@
 //! | required spans | count u32, each: first key bytes, end bytes, timestamp u64 |
 //! | reserved reads (version 2) | count u32, each: first key bytes, end bytes |
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -121,7 +122,26 @@ impl Transaction {
             self.forget_spill_area();
             self.refill(SerializedState::read(serialized)?);
         }
+        if outcome.as_ref().is_err_and(Error::passes) {
+            self.accept_own_rollback()?;
+        }
         outcome
+    }
+
+    /// The rollback of a parallel commit writes the old rows again, at the commit's timestamp. The next attempt must not take them
+    /// for changes by others, whom its locks have kept away.
+    fn accept_own_rollback(&mut self) -> Result<()> {
+        let now = self.db.backend.next_ts()?;
+        let written = BTreeSet::from_iter(self.buffer.read().iter().map(|(key, _)| key.clone()));
+        let locked = self.locks.iter_mut().filter_map(|held| Some((&held.key, held.require.as_mut()?)));
+        for (key, require) in self.required.iter_mut().map(|(key, require)| (&*key, require)).chain(locked) {
+            if let Require::Unchanged(since) = require
+                && written.contains(key)
+            {
+                *since = now;
+            }
+        }
+        Ok(())
     }
 
     fn refill(&mut self, serialized: SerializedState) {

@@ -86,7 +86,7 @@ impl Service {
         };
         let last =
             self.state.get().last(&target).filter(|last| request.incremental && last.ts <= ts).cloned();
-        let (export, is_incremental) = (self.db.export(ts).await?, AtomicBool::new(last.is_some()));
+        let (export, is_incremental) = (self.db.export(&spans, ts).await?, AtomicBool::new(last.is_some()));
         let watched =
             Arc::new(Watched { request, cluster, export, spans, is_incremental, progress: Mutex::default() });
         self.watch(&watched);

@@ -71,7 +71,7 @@ impl Writer {
         let replacements = self.replica.replacements();
         self.node.reach(closed.applied_indexes.clone()).await.or_else(|_| wrong("this node is behind"))?;
         self.replica.admit(&closed)?;
-        let export = self.replica.db().export(closed.ts).await?;
+        let export = self.replica.db().export(&[txn::lasting()], closed.ts).await?;
         Work::run(move |work| {
             let span = |it: &proto::Span| Span { lo: it.lo.to_vec(), hi: it.hi.to_vec() };
             let (opened, spans) =

@@ -227,7 +227,7 @@ fn of_task(event: Event<Ticket>) -> Event<Waiter> {
             Accept { epoch, range, version, after, waiter: task(waiter) }
         }
         Change { term, route, change, waiter } => Change { term, route, change, waiter: task(waiter) },
-        Recovered { term, range } => Recovered { term, range },
+        Recovered { term, range, undecided } => Recovered { term, range, undecided },
         Committed { range, state } => Committed { range, state },
         Fetched { range, is_installed } => Fetched { range, is_installed },
         GiveBack { epoch, range, waiter } => GiveBack { epoch, range, waiter: task(waiter) },

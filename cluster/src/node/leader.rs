@@ -1,11 +1,11 @@
 //! The proposal interface of a node under one lease. A batch validated under this lease is accepted under no other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, Range};
 use std::sync::Arc;
 
 use storage::Ts;
-use storage::engine::{RangeId, WriteBatch};
+use storage::engine::{ApplyState, RangeId, Span, WriteBatch};
 
 use super::mailbox::Ticket;
 use super::{Node, Proposal};
@@ -134,9 +134,35 @@ impl Leader {
         gates.map(|(range, gate)| (range, gate == Gate::Unrecovered)).collect()
     }
 
-    /// The range shows no part of a commit that has not happened.
-    pub fn recovered(&self, range: RangeId) {
-        self.mailbox.post(Event::Recovered { term: self.lease.term(), range });
+    /// Outside the `undecided` keys, the range shows no part of a commit that has not happened, and this node may read it there. It
+    /// stays `unrecovered` while there are any.
+    pub fn recovered(&self, range: RangeId, undecided: SpanSet) {
+        self.mailbox.post(Event::Recovered { term: self.lease.term(), range, undecided });
+    }
+
+    /// As [`Node::known_state`], for a span without undecided keys in a range that has some.
+    pub fn decided_state(&self, range: RangeId, span: &Span) -> Option<ApplyState> {
+        self.shared.progress.is_decided(range, span).then(|| self.shared.known_state(range))
+    }
+
+    /// The placed ranges that have been unable to commit for longer than a failover takes. A write that was sent to one has no
+    /// outcome until the range returns.
+    pub fn unserved_ranges(&self) -> BTreeSet<RangeId> {
+        self.shared.progress.unserved()
+    }
+
+    /// Waits until `find` chooses one of the `unserved_ranges`. It is called now if there are any, and whenever there are more.
+    pub async fn await_unserved(&self, find: impl Fn(&BTreeSet<RangeId>) -> Option<RangeId>) -> RangeId {
+        loop {
+            let begun = self.shared.progress.outage_begun.notified();
+            let unserved = self.unserved_ranges();
+            if !unserved.is_empty()
+                && let Some(range) = find(&unserved)
+            {
+                return range;
+            }
+            begun.await;
+        }
     }
 
     /// Whether something waits until all global ranges are reclaimed: a change of the replicas, a snapshot, a hand-over, a low disk, or

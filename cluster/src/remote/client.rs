@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use storage::engine::{AnyEngine, Engine as _, RangeId, ReadMode, Span, WriteBatch};
+use storage::key::prefix_span;
 use storage::{Error, Result};
 
 use super::read_ahead::ReadAhead;
@@ -73,7 +74,7 @@ impl Reads {
             let built = build(&self.shared.ranges.table());
             let range = built.as_ref().map_or(0, |(range, ..)| range.range.0);
             if let Some((range, kind, extra)) = built
-                && self.shared.progress.is_open(range.range, access)
+                && self.may_read(range.range, &kind, access)
                 && let Some((_, response)) = self.ask_replicas(&range, kind)?
             {
                 return Ok((response, extra));
@@ -86,6 +87,17 @@ impl Reads {
             }
             pause = LAST_PAUSE.min(pause * 2);
         }
+    }
+
+    fn may_read(&self, range: RangeId, kind: &Kind, access: Access) -> bool {
+        let span = || match kind {
+            Kind::Get(get) => Some(prefix_span(&get.key)),
+            Kind::GetVersion(get) => Some(prefix_span(&get.key)),
+            Kind::Scan(scan) => scan.span.as_ref().map(serve::span_of),
+            _ => None,
+        };
+        let progress = &self.shared.progress;
+        progress.is_open(range, access) || span().is_some_and(|span| progress.is_decided(range, &span))
     }
 
     /// One round over the replicas.

@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::{Mutex, RwLock};
-use storage::engine::{ApplyState, RangeId};
+use storage::engine::{ApplyState, RangeId, Span};
+use tokio::sync::Notify;
 
+use crate::SpanSet;
 use crate::proto::placement::Position;
 
 /// Why the meta leader cannot read a placed range yet.
@@ -31,6 +33,12 @@ pub(crate) struct Progress {
     /// Only rises. The handler is not notified of the entries up to it.
     required: RwLock<BTreeMap<RangeId, ApplyState>>,
     gates: RwLock<BTreeMap<RangeId, Gate>>,
+    /// An `Unrecovered` range that is listed here can be read outside these keys, which undecided commits have written.
+    undecided: RwLock<BTreeMap<RangeId, SpanSet>>,
+    /// See [`Leader::unserved_ranges`](crate::Leader::unserved_ranges).
+    unserved: RwLock<BTreeSet<RangeId>>,
+    /// It is notified when a range joins `unserved`.
+    pub(crate) outage_begun: Notify,
     /// The ranges at whose gates readers wait.
     pub(super) awaited: Mutex<BTreeSet<RangeId>>,
 }
@@ -56,7 +64,31 @@ impl Progress {
         self.gate(range).is_none_or(|gate| gate == Gate::Unrecovered && access == Access::Recovery)
     }
 
+    /// Whether a span of a range can be read although the range is not open.
+    pub(crate) fn is_decided(&self, range: RangeId, span: &Span) -> bool {
+        self.undecided.read().get(&range).is_some_and(|undecided| !undecided.meets(span))
+    }
+
+    pub(crate) fn set_undecided(&self, range: RangeId, keys: SpanSet) {
+        self.undecided.write().insert(range, keys);
+    }
+
+    pub(crate) fn unserved(&self) -> BTreeSet<RangeId> {
+        self.unserved.read().clone()
+    }
+
+    pub(crate) fn begin_outage(&self, range: RangeId) {
+        if self.unserved.write().insert(range) {
+            self.outage_begun.notify_waiters();
+        }
+    }
+
+    pub(crate) fn end_outage(&self, range: RangeId) {
+        self.unserved.write().remove(&range);
+    }
+
     pub(crate) fn set_gate(&self, range: RangeId, gate: Option<Gate>) {
+        self.undecided.write().remove(&range);
         match gate {
             Some(gate) => self.gates.write().insert(range, gate),
             None => self.gates.write().remove(&range),

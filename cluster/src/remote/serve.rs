@@ -214,7 +214,7 @@ fn space(is_intent: bool) -> Space {
     if is_intent { Space::Intent } else { Space::Data }
 }
 
-fn span_of(span: &proto::Span) -> Span {
+pub(super) fn span_of(span: &proto::Span) -> Span {
     Span { lo: span.lo.to_vec(), hi: span.hi.to_vec() }
 }
 

@@ -54,8 +54,8 @@ pub(super) async fn take_temporary(db: &Arc<TxnDb>, work: &mut Work, tag: TxnTag
 
 /// No latches: only the session that commits can touch these keys.
 pub(super) async fn apply_temporary(db: &Arc<TxnDb>, work: Work, ts: Ts, tag: TxnTag) -> Result<()> {
-    let (db, slot, _remote) = (db.clone(), CommitSlot::new(), Default::default());
-    unlogged::commit(Stamped { db, work, ts, tag, slot, _remote }).await
+    let (db, slot, remote) = (db.clone(), CommitSlot::new(), Default::default());
+    unlogged::commit(Stamped { db, work, ts, tag, slot, remote }).await
 }
 
 async fn commit_logged(

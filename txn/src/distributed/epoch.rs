@@ -172,11 +172,13 @@ async fn run(db: Arc<TxnDb>, epoch: Arc<Epoch>) {
     tracing::info!(node = channel.peer().0, epoch = number, "a gateway has left");
 }
 
-/// Gathers the global ranges whenever replication needs that, for as long as the lease lasts.
+/// Gathers the unavailable ranges, and the global ones whenever replication needs that, for as long as the lease lasts.
 async fn monitor(db: Weak<TxnDb>) {
     while let Some(pause) = db.upgrade().map(|db| db.backend.pause(RENEW_INTERVAL)) {
         pause.await;
         let Some(db) = db.upgrade().filter(|db| !db.backend.is_over()) else { return };
+        // It fails only when the lease ends.
+        drop(transfer::gather_unavailable(&db).await);
         if db.peers.leader_node().is_ok_and(|node| node.needs_all_ranges())
             && db.leaders().into_keys().any(|range| !db.ranges().is_placed(range))
         {

@@ -102,6 +102,8 @@ impl RoutedBackend {
             return Err(Rejected::Unknown(Error::OutcomeUnknown));
         }
         self.local.pause(QUEUE_PAUSE).await;
+        // Without a runtime the pause blocks, and the proposer could never stop waiting for an unavailable range.
+        super::export::yield_once().await;
         Ok(())
     }
 }

@@ -22,7 +22,7 @@ use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Close, Closed, ClosedIndex, Read, SafePoints, Seal, Timestamp};
 use cluster::snapshot::AppliedIndexes;
 use storage::Ts;
-use storage::engine::{RangeId, Span};
+use storage::engine::{ApplyState, RangeId, Span};
 
 use super::closed::ALL_INDEXES;
 use super::epoch::{Epoch, safe_points};
@@ -32,7 +32,9 @@ use super::wire;
 use crate::feed::Relay;
 use crate::injected::Bug;
 use crate::key::{self, Coverage};
+use crate::outage::{RangeSet, unavailable};
 use crate::participant::cache::Newest;
+use crate::participant::inflight::CommitSlot;
 use crate::reserved::span_of;
 use crate::{Error, Key, Result, TxnDb};
 
@@ -170,7 +172,7 @@ impl TxnDb {
         };
         let now = self.peers.member()?.mono();
         if open.is_placed() && *since.get_or_insert(now) + UNAVAILABLE_TIMEOUT <= now {
-            return Err(storage::Error::Unavailable { range: open.range.0 }.into());
+            return Err(unavailable(open.range));
         }
         self.await_leader().await
     }
@@ -237,13 +239,13 @@ impl TxnDb {
 
     /// How far this node has applied a range.
     pub(super) fn applied(&self, range: &Descriptor) -> Option<proto::Applied> {
-        let state = self.peers.member().ok()?.apply_state(range.range)?;
-        Some(proto::Applied {
-            range: range.range.0,
-            index: state.applied,
-            term: state.term,
-            version: range.version,
-        })
+        self.peers.member().ok()?.apply_state(range.range).map(|state| put_applied(range, state))
+    }
+
+    /// The same for a reader of one index, who need not wait for undecided commits in other indexes of the range.
+    fn applied_in(&self, range: &Descriptor, index: &Span) -> Option<proto::Applied> {
+        let decided = || self.backend.leader()?.decided_state(range.range, index);
+        self.applied(range).or_else(|| decided().map(|state| put_applied(range, state)))
     }
 
     /// One span for each index and range of these keys that is led elsewhere.
@@ -252,6 +254,10 @@ impl TxnDb {
         remote.dedup_by_key(|key| key::index_prefix(key));
         remote.into_iter().map(span_of).collect()
     }
+}
+
+fn put_applied(range: &Descriptor, state: ApplyState) -> proto::Applied {
+    proto::Applied { range: range.range.0, index: state.applied, term: state.term, version: range.version }
 }
 
 /// The prefix of the index that holds a span, or that of all indexes.
@@ -357,32 +363,47 @@ async fn close_here(db: &TxnDb, span: &Span, ts: Ts) -> Result<ClosedIndex> {
             return Ok(closed);
         }
         let (_, index) = index_of(span);
-        let commits = db.participant.close_ts_for_span(&index, key::coverage(&index), ts);
-        if commits.is_empty() && is_resolving(db, &index, ts) {
+        let (commits, _) = blockers(db, &index, ts);
+        if commits.is_empty() && db.has_unresolved(&index, ts)? {
             db.await_leader().await?;
         }
         for commit in commits {
-            db.await_commit(&commit, ts).await;
+            // It fails for a commit that is about to give up its keys in the available ranges.
+            if db.await_commit(&commit, ts, &|key| index.contains(key)).await.is_err() {
+                db.await_leader().await?;
+            }
         }
     }
 }
 
-/// Closes the whole index of a span, in all ranges that are led here. `None`: that takes a wait.
+/// The commits that a reader of an index has to wait for, and the unavailable ranges in which the others are stuck.
+fn blockers(db: &TxnDb, index: &Span, ts: Ts) -> (Vec<Arc<CommitSlot>>, RangeSet) {
+    let mut commits = db.participant.close_ts_for_span(index, key::coverage(index), ts);
+    let (unavailable, mut stuck) = (db.unavailable_ranges(), RangeSet::new());
+    if !unavailable.is_empty() {
+        commits.retain(|commit| {
+            let keys = db.participant.inflight.keys_of(commit, |key| index.contains(key));
+            let ranges = RangeSet::from_iter(keys.iter().filter_map(|key| db.ranges().id_of(key)));
+            stuck.extend(ranges.intersection(&unavailable));
+            ranges.is_empty() || !ranges.is_subset(&unavailable)
+        });
+    }
+    (commits, stuck)
+}
+
+/// Closes the whole index of a span, in all ranges that are led here and have no stuck commit. `None`: that takes a wait.
 fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIndex> {
     let (prefix, index) = index_of(span);
     let coverage = key::coverage(&index);
-    if !db.participant.close_ts_for_span(&index, coverage, ts).is_empty() || is_resolving(db, &index, ts) {
+    let (commits, stuck) = blockers(db, &index, ts);
+    if !commits.is_empty() || db.has_unresolved(&index, ts).unwrap_or(true) {
         return None;
     }
-    let ranges = led_here(db, &index).iter().filter_map(|range| db.applied(range)).collect();
+    let closed = led_here(db, &index).into_iter().filter(|range| !stuck.contains(&range.range));
+    let ranges = closed.filter_map(|range| db.applied_in(&range, &index)).collect();
     let last_change = db.participant.changes.newest(coverage).0;
     let gateway = db.peers.gateway_node().ok().map(|node| node.id().0);
     Some(ClosedIndex { prefix: wire::bytes(prefix), last_change, ranges, is_leased: false, gateway })
-}
-
-/// Other nodes see the rows of a large transaction only when they lie in their ranges.
-fn is_resolving(db: &TxnDb, span: &Span, ts: Ts) -> bool {
-    db.participant.large.unresolved(ts).iter().any(|large| large.touches(span))
 }
 
 fn led_here(db: &TxnDb, span: &Span) -> Vec<Arc<Descriptor>> {

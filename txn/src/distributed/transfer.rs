@@ -10,6 +10,7 @@
 //! The meta leader's commits need not end before a gateway gives a range back: their latches are at the meta leader too.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
@@ -19,7 +20,7 @@ use cluster::keys::{FIRST_DATA, META};
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Holds, Recall};
 use cluster::{Descriptor, NodeId, ProposeError, SpanSet};
-use futures::future::{Either, join_all, select, try_join_all};
+use futures::future::{Either, pending, select, try_join_all};
 use parking_lot::Mutex;
 use storage::Ts;
 use storage::engine::RangeId;
@@ -148,8 +149,9 @@ impl TxnDb {
         let (db, drained) = (self.clone(), ranges.clone());
         self.with_ranges_here(ranges, async move {
             db.peers.moves.drainers.fetch_add(1, SeqCst);
-            let drains = join_all(drained.iter().map(|range| drain(&db, *range)));
-            let is_drained = matches!(select(drains, db.backend.pause(DRAIN_TIMEOUT)).await, Either::Left(_));
+            let drains = try_join_all(drained.iter().map(|range| drain(&db, *range)));
+            let is_drained =
+                matches!(select(drains, db.backend.pause(DRAIN_TIMEOUT)).await, Either::Left((Ok(_), _)));
             let result = if is_drained { work.await } else { Ok(false) };
             db.peers.routing.change(|table| table.leads.retain(|range, _| !drained.contains(range)));
             db.peers.moves.drainers.fetch_sub(1, SeqCst);
@@ -200,6 +202,15 @@ pub(super) async fn gather_global(db: &Arc<TxnDb>) -> Result<()> {
     recall_where(db, move |range, _| global.contains_key(&range)).await
 }
 
+/// Statements on an unavailable range fail at the meta leader, but would wait at a gateway.
+pub(super) async fn gather_unavailable(db: &Arc<TxnDb>) -> Result<()> {
+    let unavailable = Arc::new(db.unavailable_ranges());
+    if unavailable.iter().all(|range| db.peers.routing.of_range(*range).is_here()) {
+        return Ok(());
+    }
+    recall_where(db, move |range, _| unavailable.contains(&range)).await
+}
+
 /// Recalls some ranges of some epochs, also those that are on their way there.
 async fn recall_where(
     db: &Arc<TxnDb>,
@@ -236,7 +247,10 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
     if after == u64::MAX || db.peers.member()?.apply_state(range).is_none() {
         return Err(Error::CannotMove { reason: MoveRefusal::Unavailable });
     }
-    drain(db, range).await;
+    if drain(db, range).await.is_err() {
+        db.peers.routing.change(|table| table.leads.remove(&range));
+        return Err(Error::CannotMove { reason: MoveRefusal::Unavailable });
+    }
     super::read_lease::recall_for_range(db, range).await;
     let Descriptor { spans, version, .. } = &*descriptor(db, range);
     let accepted = db.peers.routing.change(|table| {
@@ -266,7 +280,10 @@ async fn recall(db: &TxnDb, range: RangeId) -> Result<()> {
     let Lead::At(peer) = db.peers.routing.of_range(range) else { return Ok(()) };
     let known = descriptor(db, range);
     let spans = known.spans.iter().map(wire::put_span).collect();
-    if peer.call::<()>(Kind::Recall(Recall { range: range.0, spans })).await.is_err() {
+    let reply = pin!(peer.call::<()>(Kind::Recall(Recall { range: range.0, spans })));
+    let is_surrendered =
+        matches!(select(reply, Box::pin(cannot_drain(db, range))).await, Either::Left((Ok(()), _)));
+    if !is_surrendered {
         peer.channel.close();
         if let Some(epoch) = db.epoch_of(peer.epoch) {
             epoch.reaches(Phase::Expired).await;
@@ -286,6 +303,13 @@ async fn recall(db: &TxnDb, range: RangeId) -> Result<()> {
     db.peers.routing.change(|table| table.leads.remove(&range));
     db.participant.metrics.leader_transfers.add(1);
     Ok(())
+}
+
+/// Returns when a range is unavailable and its gateway has had the time to give it back. A commit of that gateway then waits for
+/// the range, and only the end of its epoch ends it.
+async fn cannot_drain(db: &TxnDb, range: RangeId) {
+    drop(db.unless_unavailable(&|ranges| ranges.get(&range).copied(), pending::<()>()).await);
+    db.backend.pause(DRAIN_TIMEOUT).await;
 }
 
 /// A placed range that the meta leader stores saves a hop if it is its Raft leader too.
@@ -319,7 +343,7 @@ pub(super) async fn accept(db: &TxnDb, lead: proto::Lead) -> Result<()> {
 pub(super) async fn surrender(db: &TxnDb, recall: Recall) -> Result<()> {
     let (range, meta_leader) = (RangeId(recall.range), db.peers.meta_leader().ok_or(Error::NotLeader)?);
     if db.peers.routing.of_range(range).is_here() {
-        drain(db, range).await;
+        drain(db, range).await?;
     }
     let spans: SpanSet = recall.spans.into_iter().map(wire::span).collect();
     let is_own = |owner: TxnId| owner.epoch() == db.peers.epoch();
@@ -334,16 +358,17 @@ pub(super) async fn surrender(db: &TxnDb, recall: Recall) -> Result<()> {
 }
 
 /// Step 1. A commit latches and then looks at the routing table, so one of the two sees the other.
-async fn drain(db: &TxnDb, range: RangeId) {
+async fn drain(db: &TxnDb, range: RangeId) -> Result<()> {
     db.peers.routing.change(|table| table.leads.insert(range, Lead::Draining));
     if db.participant.injected.has(Bug::MovesWithoutDraining) {
-        return;
+        return Ok(());
     }
     for commit in db.participant.inflight.slots_where(|key| db.is_in(range, key)) {
         if !commit.is_foreign() {
-            commit.ended().await;
+            db.await_release(&commit, &|| !commit.is_done(), &|key| db.is_in(range, key)).await?;
         }
     }
+    Ok(())
 }
 
 /// At the meta leader. Its spans do not change while the range is claimed.

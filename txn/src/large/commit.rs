@@ -40,7 +40,7 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     let large = spill::spill_area_of(txn).await?;
     let _one_at_a_time = db.participant.large_commit.lock().await;
     if !db.participant.injected.has(Bug::LargeUnfenced) {
-        fence(&db, &large).await;
+        fence(&db, &large).await?;
     }
     let snapshot = txn.options.isolation.keeps_snapshot().then(|| txn.statement_ts());
     let (validated, checked) = (db.clone(), large.clone());
@@ -85,13 +85,14 @@ impl Drop for Deciding {
     }
 }
 
-async fn fence(db: &Arc<TxnDb>, large: &Large) {
+async fn fence(db: &Arc<TxnDb>, large: &Large) -> Result<()> {
     large.fence();
     for span in large.spans() {
         for commit in db.participant.inflight.slots_in(&span, key::coverage(&span)) {
-            commit.ended().await;
+            db.await_release(&commit, &|| !commit.is_done(), &|key| span.contains(key)).await?;
         }
     }
+    Ok(())
 }
 
 /// Step 3 at a gateway, for the writes to temporary tables.

@@ -3,7 +3,7 @@
 //!
 //! | value | bytes |
 //! |---|---|
-//! | record, staged | 1 · keys that the primary's part wrote · intents: one key of every other part |
+//! | record, staged | 1 · keys that the primary's part wrote · intents: one key of every other part of its round |
 //! | record, committed | 2 |
 //! | lock | range of the record · keys that its part wrote |
 
@@ -86,10 +86,14 @@ pub(super) fn delete_version(batch: &mut WriteBatch, user_key: &[u8], ts: Ts) {
     batch.delete(Space::Data, &at(user_key, ts));
 }
 
+pub(super) fn delete(batch: &mut WriteBatch, primary: RangeId, ts: Ts) {
+    batch.delete(Space::Data, &at(&key(primary, ts), Ts::ZERO));
+}
+
 /// Removes the records of commits that have the same primary.
 pub(super) fn removal(commits: &[Ts], primary: RangeId) -> WriteBatch {
     let mut batch = WriteBatch::new();
-    commits.iter().for_each(|ts| batch.delete(Space::Data, &at(&key(primary, *ts), Ts::ZERO)));
+    commits.iter().for_each(|ts| delete(&mut batch, primary, *ts));
     batch
 }
 

@@ -1,13 +1,16 @@
 //! Recovers the unfinished parallel commits of earlier leases, by the commit rule of the parent module.
 //!
 //! Global ranges are recovered before the lease serves anybody. A placed range is read when it has been fenced, which may take any
-//! time, and stays closed until every commit that has left something there is decided. That takes the ranges of the commit's
-//! other parts. A placed range splits only while no commit in it is undecided, so one without intents hides no such part.
+//! time. The keys of a commit stay closed there until the commit is decided, which may take the ranges of its other parts: it may
+//! have been acknowledged. A placed range splits only while no commit in it is undecided, so one without intents hides no such part.
+//!
+//! The global ranges decide their own commits. Only an older version leaves one there that waits for a placed range.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster::SpanSet;
 use cluster::keys::META;
 use storage::engine::{Op, RangeId, Space};
 use storage::{Ts, mvcc};
@@ -15,6 +18,7 @@ use storage::{Ts, mvcc};
 use super::record::{self, Lock, Record};
 use super::{CommitMetadata, take_back};
 use crate::injected::Bug;
+use crate::key::span_of_prefix;
 use crate::{Error, Key, Result, TxnDb};
 
 /// How long a new lease waits for its placed ranges before it serves without some, and how often it looks.
@@ -42,6 +46,8 @@ struct Recovery {
     /// Those that are undecided, and those that have happened while some range is unread. That may hold a lock, which means the
     /// opposite without its record.
     commits: BTreeMap<Name, Found>,
+    /// Each of these ranges has been opened except for these keys.
+    opened: BTreeMap<RangeId, SpanSet>,
 }
 
 /// Removes the versions of commits that have not happened, then returns: reads are right from here on. Those
@@ -91,7 +97,7 @@ impl Recovery {
         let unread = BTreeSet::from_iter(
             before.keys().chain(closed().keys()).copied().filter(|it| !self.read.contains(it)),
         );
-        let (mut held, mut failure) = (BTreeSet::new(), None);
+        let (mut held, mut failure) = (BTreeMap::<RangeId, Vec<Key>>::new(), None);
         for (name, found) in std::mem::take(&mut self.commits) {
             let has_happened = found.has_happened(db, name.0, &unread);
             let metadata = CommitMetadata {
@@ -109,19 +115,32 @@ impl Recovery {
                 Some(true) if unread.is_empty() => db.resolver.add(db, metadata),
                 Some(false) if is_undone => {}
                 _ => {
-                    held.extend(found.ranges.iter().filter(|_| has_happened != Some(true)));
+                    for range in found.ranges.iter().filter(|_| has_happened != Some(true)) {
+                        held.entry(*range).or_default().extend(found.keys());
+                    }
                     self.commits.insert(name, found);
                 }
             }
         }
-        let opened = before.keys().filter(|range| self.read.contains(*range) && !held.contains(*range));
-        opened.for_each(|range| db.backend.leader().into_iter().for_each(|leader| leader.recovered(*range)));
+        for range in before.keys() {
+            self.open(db, *range, held.get(range).map_or(&[][..], Vec::as_slice));
+        }
         failure.map_or(Ok(()), Err)?;
-        Ok(match held.iter().any(|range| !db.ranges().is_placed(*range)) {
+        Ok(match held.keys().any(|range| !db.ranges().is_placed(*range)) {
             true => Progress::GlobalRangesLeft,
             false if before.is_empty() && unread.is_empty() && self.commits.is_empty() => Progress::Done,
             false => Progress::PlacedRangesLeft,
         })
+    }
+
+    /// Lets readers into a placed range that has been read, except for the keys of undecided commits.
+    fn open(&mut self, db: &TxnDb, range: RangeId, undecided: &[Key]) {
+        let Some(leader) = db.backend.leader().filter(|_| self.read.contains(&range)) else { return };
+        let undecided = SpanSet::from_iter(undecided.iter().map(|key| span_of_prefix(key)));
+        if undecided.is_empty() || self.opened.get(&range) != Some(&undecided) {
+            self.opened.insert(range, undecided.clone());
+            leader.recovered(range, undecided);
+        }
     }
 
     fn read_range(&mut self, db: &TxnDb, range: RangeId) -> Result<()> {
@@ -152,7 +171,7 @@ impl Recovery {
 /// `false`: a placed range has not taken it, and it is to be tried again.
 fn is_available(result: Result<()>) -> Result<bool> {
     match result {
-        Err(Error::Storage(storage::Error::Unavailable { .. })) => Ok(false),
+        Err(error) if error.is_unavailable() => Ok(false),
         result => result.map(|()| true),
     }
 }

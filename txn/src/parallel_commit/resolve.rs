@@ -1,7 +1,8 @@
 //! Removes the records and intents of commits that have happened, many at a time and in the background.
 //!
 //! Three rounds, each for all ranges at once: records say "committed", locks go, records go. A crash in between
-//! leaves something that `recover` reads the same way.
+//! leaves something that `recover` reads the same way. A commit in an unavailable range goes as far as it can without that range,
+//! and is set aside until the range returns.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use storage::engine::{RangeId, WriteBatch};
 
 use super::{CommitMetadata, record};
 use crate::injected::Bug;
+use crate::outage::RangeSet;
 use crate::{Key, Result, TxnDb};
 
 /// The commits whose records and intents can go.
@@ -31,41 +33,71 @@ impl Resolver {
         }
     }
 
-    /// What waits now. Nothing: the work ends, and the next commit begins it again.
-    fn take(&self) -> Vec<CommitMetadata> {
-        let mut waiting = self.waiting.lock();
+    /// Ends the work if nothing waits. The next commit begins it again.
+    fn try_end(&self) -> bool {
+        let waiting = self.waiting.lock();
         if waiting.is_empty() {
             self.running.store(false, SeqCst);
         }
-        std::mem::take(&mut waiting)
+        waiting.is_empty()
     }
 }
 
 async fn run(db: Arc<TxnDb>) {
+    let (mut deferred, mut unavailable) = (Vec::<CommitMetadata>::new(), RangeSet::new());
     loop {
         // A pause lets more come together: these rounds share the log with everybody's commits.
         db.backend.pause(db.limits.resolve_pause).await;
-        let commits = db.resolver.take();
-        if commits.is_empty() {
+        if (deferred.is_empty() || db.backend.is_over()) && db.resolver.try_end() {
             return;
         }
-        if let Err(error) = db.backend.with_retries(|| resolve(&db, &commits)).await {
-            tracing::debug!(%error, "records and intents of parallel commits stay until the next start");
+        let mut commits = std::mem::take(&mut *db.resolver.waiting.lock());
+        let before = std::mem::replace(&mut unavailable, db.unavailable_ranges());
+        if before != unavailable {
+            commits.append(&mut deferred);
+        }
+        let rounds = Box::pin(db.backend.with_retries(|| resolve(&db, &commits, &unavailable)));
+        let resolved =
+            db.unless_unavailable(&|now| now.difference(&unavailable).next().copied(), rounds).await;
+        match resolved {
+            Ok(Ok(())) => deferred.extend(commits.into_iter().filter(|it| needs(&db, it, &unavailable))),
+            Ok(Err(error)) => {
+                tracing::debug!(%error, "records and intents of parallel commits stay until the next start");
+            }
+            // A further range has become unavailable.
+            Err(_) => db.resolver.waiting.lock().extend(commits),
         }
     }
 }
 
-/// Idempotent.
-async fn resolve(db: &Arc<TxnDb>, commits: &[CommitMetadata]) -> Result<()> {
+fn needs(db: &TxnDb, commit: &CommitMetadata, ranges: &RangeSet) -> bool {
+    ranges.contains(&commit.primary) || db.range_among(ranges, &commit.intents).is_some()
+}
+
+fn by_primary(commits: &[&CommitMetadata]) -> BTreeMap<RangeId, Vec<Ts>> {
     let mut by_primary: BTreeMap<RangeId, Vec<Ts>> = BTreeMap::new();
     commits.iter().for_each(|commit| by_primary.entry(commit.primary).or_default().push(commit.ts));
+    by_primary
+}
+
+/// Idempotent.
+async fn resolve(db: &Arc<TxnDb>, commits: &[CommitMetadata], unavailable: &RangeSet) -> Result<()> {
+    // A primary that has merged away had no record left.
+    let can_decide = |primary: RangeId| !unavailable.contains(&primary) && db.ranges().get(primary).is_some();
+    let commits = Vec::from_iter(commits.iter().filter(|commit| can_decide(commit.primary)));
+    let (mut locks, mut complete) = (vec![], vec![]);
+    for commit in commits.iter().copied() {
+        let is_available = |key: &&Key| db.range_among(unavailable, std::slice::from_ref(*key)).is_none();
+        let before = locks.len();
+        locks.extend(commit.intents.iter().filter(is_available).map(|key| Intent { key, ts: commit.ts }));
+        // A lock that stays would mean the opposite without its record.
+        complete.extend((locks.len() - before == commit.intents.len()).then_some(commit));
+    }
     if !db.participant.injected.has(Bug::LocksGoFirst) {
-        for (primary, all) in &by_primary {
+        for (primary, all) in &by_primary(&commits) {
             db.backend.replicate((*primary).into(), || committed(*primary, all)).await?;
         }
     }
-    let mut locks: Vec<Intent<'_>> =
-        commits.iter().flat_map(|c| c.intents.iter().map(|key| Intent { key, ts: c.ts })).collect();
     locks.sort_by_key(|intent| intent.key);
     db.backend
         .replicate_by_key(&locks, |locks| {
@@ -74,7 +106,7 @@ async fn resolve(db: &Arc<TxnDb>, commits: &[CommitMetadata]) -> Result<()> {
             batch
         })
         .await?;
-    for (primary, all) in &by_primary {
+    for (primary, all) in &by_primary(&complete) {
         db.backend.replicate((*primary).into(), || record::removal(all, *primary)).await?;
     }
     Ok(())

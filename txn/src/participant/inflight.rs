@@ -46,6 +46,8 @@ pub(crate) struct CommitSlot {
     is_foreign: bool,
     /// A timestamp that is requested will lie above this one.
     above: AtomicU64,
+    /// The commit has failed, and gives up its keys range by range before it is done.
+    aborted: AtomicBool,
     done: AtomicBool,
     ended: Notify,
 }
@@ -66,6 +68,7 @@ impl CommitSlot {
             divided: AtomicBool::new(is_foreign),
             is_foreign,
             above: AtomicU64::new(0),
+            aborted: AtomicBool::new(false),
             done: AtomicBool::new(false),
             ended: Notify::new(),
         })
@@ -161,12 +164,18 @@ impl CommitSlot {
         self.wait_while(|| !self.is_done()).await;
     }
 
-    /// Returns when the commit no longer matters at `ts`.
-    pub(crate) async fn passed(&self, ts: Ts) {
-        self.wait_while(|| self.matters_at(ts)).await;
+    /// The commit has failed, and has given up some of its keys. Its waiters check whether it still holds theirs.
+    pub(crate) fn abort_part(&self) {
+        self.aborted.store(true, SeqCst);
+        self.ended.notify_waiters();
     }
 
-    async fn wait_while(&self, waits: impl Fn() -> bool) {
+    pub(crate) fn is_aborted(&self) -> bool {
+        self.aborted.load(SeqCst)
+    }
+
+    /// Checks the condition again after each change of the slot.
+    pub(crate) async fn wait_while(&self, waits: impl Fn() -> bool) {
         loop {
             let changed = self.ended.notified();
             if !waits() {
@@ -305,6 +314,19 @@ impl InFlight {
             }
         }
         slots
+    }
+
+    /// Those of the `wanted` keys whose latch a commit holds. Walks all shards.
+    pub(crate) fn keys_of(&self, slot: &Arc<CommitSlot>, wanted: impl Fn(&[u8]) -> bool) -> Vec<Key> {
+        let mut keys = Vec::new();
+        for Padded(shard) in self.shards.iter().filter(|shard| shard.0.entries.load(SeqCst) > 0) {
+            for (key, entry) in shard.keys.lock().iter() {
+                if Arc::ptr_eq(slot, &entry.slot) && wanted(key) {
+                    keys.push(key.clone());
+                }
+            }
+        }
+        keys
     }
 
     /// Keys with a commit in progress.

@@ -29,9 +29,13 @@ impl TxnDb {
     /// Closes `ts`, which the caller has pinned, for all keys. Waits for the commits in progress at or below it.
     ///
     /// `None`: a large transaction at or below it is still being moved. Its versions and the removal of its spill area are in
-    /// the logs of different ranges, which a follower applies in any order. Or a placed range is between two leaders.
+    /// the logs of different ranges, which a follower applies in any order. Or a placed range is between two leaders, or
+    /// unavailable.
     pub async fn close_timestamp(&self, ts: Ts) -> Result<Option<ClosedTimestamp>> {
-        self.close_span(&Span { lo: vec![], hi: vec![] }, ts, None).await?;
+        match self.close_span(&Span { lo: vec![], hi: vec![] }, ts, None).await {
+            Err(error) if error.is_unavailable() => return Ok(None),
+            closed => closed?,
+        }
         // Before the applied indexes: what has left the list is within them.
         if !self.participant.large.unresolved(ts).is_empty() {
             return Ok(None);

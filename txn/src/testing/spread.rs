@@ -19,6 +19,7 @@ mod injected_bugs;
 mod leases;
 mod locks;
 mod moves;
+mod outages;
 mod placed;
 mod role;
 mod scale;

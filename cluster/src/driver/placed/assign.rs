@@ -16,14 +16,14 @@ use crate::driver::Driver;
 use crate::lease::nanos;
 use crate::limits::{
     ACCEPT_TIMEOUT, ASSIGNMENT_TIMEOUT, EARLY_SURVEY_INTERVAL, HEARTBEAT_INTERVAL, RECALL_TIMEOUT,
-    SURVEY_INTERVAL,
+    SURVEY_INTERVAL, UNAVAILABLE_TIMEOUT,
 };
 use crate::proto::placement::envelope::Kind;
 use crate::proto::placement::survey::Readiness;
 use crate::proto::placement::{Assign, Envelope, Progress, Report, Serving, Survey};
 use crate::ranges::Table;
 use crate::remote::Gate;
-use crate::{Applied, Descriptor, NodeId, ProposeError};
+use crate::{Applied, Descriptor, NodeId, ProposeError, SpanSet};
 
 /// Of first offers that nobody waits for, and that are not answered yet.
 const MAX_OPEN_OFFERS: usize = 128;
@@ -63,6 +63,8 @@ pub(super) struct Assignment<W> {
     pub(super) assignee: Assignee,
     /// When the phase began, or its last proposal was answered.
     pub(super) since: Duration,
+    /// The range has been unable to commit since then.
+    unserved_since: Option<Duration>,
     /// It takes over when the proposals in flight have ended.
     pub(super) successor: Option<Assignee>,
     pub(super) proposals: VecDeque<Forwarded<W>>,
@@ -124,6 +126,7 @@ impl<W> Driver<W> {
             number: 0,
             assignee: Assignee { node: node.unwrap_or(self.node), is_gateway: false },
             since: self.env.mono(),
+            unserved_since: None,
             successor: None,
             proposals: VecDeque::new(),
             refusers: vec![],
@@ -142,6 +145,7 @@ impl<W> Driver<W> {
         self.replies.extend(assignment.proposals.into_iter().map(|proposal| proposal.abandon(why)));
         self.replies.extend(assignment.waiters.into_iter().map(|(waiter, ..)| (waiter, Err(why))));
         self.shared.leaders.lock().remove(&range);
+        self.shared.progress.end_outage(range);
         self.set_gate(range, None);
     }
 
@@ -174,9 +178,11 @@ impl<W> Driver<W> {
     }
 
     /// See [`Leader::recovered`](crate::Leader::recovered).
-    pub(in crate::driver) fn on_recovered(&mut self, range: RangeId) {
-        if self.shared.progress.gate(range) == Some(Gate::Unrecovered) {
-            self.set_gate(range, None);
+    pub(in crate::driver) fn on_recovered(&mut self, range: RangeId, undecided: SpanSet) {
+        match self.shared.progress.gate(range) {
+            Some(Gate::Unrecovered) if undecided.is_empty() => self.set_gate(range, None),
+            Some(Gate::Unrecovered) => self.shared.progress.set_undecided(range, undecided),
+            _ => {}
         }
     }
 
@@ -232,6 +238,10 @@ impl<W> Driver<W> {
                 None => {}
             }
         }
+        let assigned = self.placed.assignments.ranges.iter();
+        let stalled = assigned.filter(|(range, it)| self.stalls_at_gateway(**range, it));
+        let stalled = Vec::from_iter(stalled.map(|(range, _)| *range));
+        self.placed.assignments.busy.extend(stalled);
         self.send_surveys(&live, &sums);
     }
 
@@ -284,6 +294,7 @@ impl<W> Driver<W> {
             Phase::Served if it.is_unanswered(now) => self.offer_to(range, assignee),
             _ => {}
         }
+        self.track_outage(range, now);
         self.expire_proposals(range, now);
         self.wake_waiters(range, now);
         let it = self.placed.assignments.ranges.get(&range);
@@ -291,6 +302,36 @@ impl<W> Driver<W> {
             .is_some_and(|it| it.phase != Phase::Served || !it.proposals.is_empty() || !it.waiters.is_empty())
         {
             self.placed.assignments.busy.insert(range);
+        }
+    }
+
+    /// A gateway goes on leading a range that has lost its majority, and the meta leader does not see its proposals wait.
+    fn stalls_at_gateway(&self, range: RangeId, it: &Assignment<W>) -> bool {
+        it.assignee.is_gateway
+            && self.shared.ranges.get(range).is_some_and(|known| !self.has_live_majority(&known))
+    }
+
+    fn has_live_majority(&self, range: &Descriptor) -> bool {
+        let (voters, live) = (range.voters(), &self.placed.assignments.live);
+        voters.iter().filter(|node| live.contains(*node)).count() > voters.len() / 2
+    }
+
+    /// Keeps [`Leader::unserved_ranges`](crate::Leader::unserved_ranges) current.
+    fn track_outage(&mut self, range: RangeId, now: Duration) {
+        let it = self.placed.assignments.ranges.get(&range);
+        let is_served = it.is_some_and(|it| it.phase == Phase::Served && !self.stalls_at_gateway(range, it));
+        let Some(it) = self.placed.assignments.ranges.get_mut(&range) else { return };
+        if is_served {
+            if it.unserved_since.take().is_some() {
+                self.shared.progress.end_outage(range);
+            }
+            return;
+        }
+        self.placed.assignments.busy.insert(range);
+        let since = *it.unserved_since.get_or_insert(now);
+        if since + UNAVAILABLE_TIMEOUT + it.transfer_time() <= now {
+            self.shared.progress.begin_outage(range);
+            self.give_up_changes(range);
         }
     }
 
@@ -303,10 +344,9 @@ impl<W> Driver<W> {
         let (it, known) = self.placed.assignments.ranges.get(&range).zip(self.shared.ranges.get(range))?;
         let is_live = |node: &NodeId| self.placed.assignments.live.contains(node);
         let mut voters = known.nodes(&[Role::Voter, Role::Incoming, Role::Outgoing]);
-        let has_majority =
-            |voters: Vec<NodeId>| voters.iter().filter(|node| is_live(node)).count() > voters.len() / 2;
         // The directory may be a change behind, after which the live ones are enough.
-        if !has_majority(known.voters()) && self.shared.progress.gate(range).is_none() && !known.is_joint() {
+        if !self.has_live_majority(&known) && self.shared.progress.gate(range).is_none() && !known.is_joint()
+        {
             return None;
         }
         let turn = range.0 as usize % voters.len().max(1);
@@ -419,6 +459,7 @@ impl<W> Driver<W> {
             Some(Gate::Unfenced | Gate::Reclaiming) => self.set_gate(range, None),
             Some(Gate::Unrecovered) | None => {}
         }
+        self.track_outage(range, now);
         self.send_proposals(range);
         self.wake_waiters(range, now);
     }

@@ -180,10 +180,12 @@ impl<W> Driver<W> {
         }
     }
 
-    /// A gateway keeps its assignment, although it has not answered a change of the replicas.
+    /// Answers the changes that a gateway or an unavailable range has not. Their callers have other ranges to look after, and
+    /// the range's descriptor will show what became of them.
     pub(super) fn give_up_changes(&mut self, range: RangeId) {
-        if let Some(it) = self.placed.assignments.ranges.get_mut(&range) {
-            self.replies.extend(it.proposals.drain(..).map(|it| it.abandon(ProposeError::RangeChanged)));
+        let Some(it) = self.placed.assignments.ranges.get_mut(&range) else { return };
+        while let Some(at) = it.proposals.iter().position(|it| it.effect != Effect::Write) {
+            self.replies.extend(it.proposals.remove(at).map(|it| it.abandon(ProposeError::RangeChanged)));
         }
     }
 }

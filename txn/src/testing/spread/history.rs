@@ -164,7 +164,7 @@ fn row_at(versions: &Versions, key: &Key, ts: Ts) -> Row {
 /// All that a node's replica holds of both tables.
 pub(super) async fn versions(db: &Arc<TxnDb>) -> Result<Versions> {
     let (mut versions, tables) = (Versions::new(), Span { lo: cold_key().to_vec(), hi: table().hi });
-    db.export(db.now().await?).await?.changes(&tables, Ts::ZERO, |key, value| {
+    db.export(&[crate::lasting()], db.now().await?).await?.changes(&tables, Ts::ZERO, |key, value| {
         let ((key, ts), row) = (mvcc::split(key)?, Row::decode(mvcc::read_version(value)?.row));
         versions.entry(Key::copy_from_slice(key)).or_default().push((ts, row));
         Ok::<_, Error>(())

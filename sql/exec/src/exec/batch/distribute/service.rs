@@ -93,12 +93,8 @@ pub(super) fn build() -> String {
 /// At the meta leader. `None`: a large transaction is still being resolved, or a range has no leader.
 pub(super) async fn close_timestamp(node: &SqlNode, ts: Ts) -> Result<Option<Snapshot>> {
     let statistics = node.statistics.version();
-    match node.db.close_timestamp(ts).await {
-        Ok(closed) => Ok(closed.map(|closed| snapshot_of(&closed, statistics))),
-        // The query may read other ranges.
-        Err(txn::Error::Storage(storage::Error::Unavailable { .. })) => Ok(None),
-        Err(error) => Err(txn_error(error)),
-    }
+    let closed = node.db.close_timestamp(ts).await.map_err(txn_error)?;
+    Ok(closed.map(|closed| snapshot_of(&closed, statistics)))
 }
 
 /// Runs work on the threads of queries, until the future is dropped.

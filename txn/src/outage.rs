@@ -1,0 +1,104 @@
+//! Confines the outage of a placed range to the statements that need its keys.
+//!
+//! A write that was sent to an unavailable range has no outcome until the range returns, so its commit keeps the latches of those
+//! keys. It gives up all its other keys (`parallel_commit::abort`). Whoever waits for a latch in an unavailable range fails with
+//! `Unavailable`, and so lets go of what it holds itself.
+//!
+//! Only the meta leader knows which ranges are unavailable. It recalls them from its gateways (`distributed::transfer`).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::limits::UNAVAILABLE_TIMEOUT;
+use futures::future::{Either, select};
+use storage::Ts;
+use storage::engine::{RangeId, Span};
+
+use crate::large::Large;
+use crate::participant::inflight::CommitSlot;
+use crate::{Error, Key, Result, TxnDb};
+
+/// Work that waits for an unavailable range looks at it this often.
+pub(crate) const OUTAGE_POLL: Duration = Duration::from_millis(20);
+
+pub(crate) type RangeSet = BTreeSet<RangeId>;
+
+pub(crate) fn unavailable(range: RangeId) -> Error {
+    storage::Error::Unavailable { range: range.0 }.into()
+}
+
+impl TxnDb {
+    pub(crate) fn unavailable_ranges(&self) -> RangeSet {
+        let leader = self.backend.leader().filter(|leader| leader.ranges().has_placed());
+        leader.map(|leader| leader.unserved_ranges()).unwrap_or_default()
+    }
+
+    /// Awaits `work`, but fails as soon as `needed` chooses one of the unavailable ranges.
+    pub(crate) async fn unless_unavailable<T>(
+        &self,
+        needed: &(dyn Fn(&RangeSet) -> Option<RangeId> + Sync),
+        work: impl Future<Output = T> + Unpin,
+    ) -> Result<T> {
+        let Some(leader) = self.backend.leader().filter(|leader| leader.ranges().has_placed()) else {
+            return Ok(work.await);
+        };
+        match select(work, Box::pin(leader.await_unserved(needed))).await {
+            Either::Left((output, _)) => Ok(output),
+            Either::Right((range, _)) => Err(unavailable(range)),
+        }
+    }
+
+    /// One of some ranges that holds one of some keys.
+    pub(crate) fn range_among(&self, ranges: &RangeSet, keys: &[Key]) -> Option<RangeId> {
+        if ranges.is_empty() {
+            return None;
+        }
+        keys.iter().filter_map(|key| self.ranges().id_of(key)).find(|range| ranges.contains(range))
+    }
+
+    /// Gives the unavailable ranges of a commit time to return, before it latches anything. A commit that also writes to a global
+    /// range gets none: other changes of the catalog may be queued behind it.
+    pub(crate) async fn await_available(&self, keys: &[Key]) -> Result<()> {
+        let mut waited = Duration::ZERO;
+        while let Some(range) = self.range_among(&self.unavailable_ranges(), keys) {
+            let is_global = |key: &Key| self.ranges().find(key).is_some_and(|range| !range.is_placed());
+            if waited >= UNAVAILABLE_TIMEOUT || keys.iter().any(is_global) {
+                return Err(unavailable(range));
+            }
+            self.backend.pause(OUTAGE_POLL).await;
+            waited += OUTAGE_POLL;
+        }
+        Ok(())
+    }
+
+    /// Waits while a commit `blocks` and has not given up the `wanted` keys. Fails if it holds one in an unavailable range.
+    pub(crate) async fn await_release(
+        &self,
+        commit: &Arc<CommitSlot>,
+        blocks: &(dyn Fn() -> bool + Sync),
+        wanted: &(dyn Fn(&[u8]) -> bool + Sync),
+    ) -> Result<()> {
+        let held = || self.participant.inflight.keys_of(commit, wanted);
+        let released = commit.wait_while(|| blocks() && !(commit.is_aborted() && held().is_empty()));
+        self.unless_unavailable(&|ranges| self.range_among(ranges, &held()), Box::pin(released)).await
+    }
+
+    /// Whether a large transaction up to `ts` has yet to move its rows of a span into their ranges, where exports and other nodes
+    /// see them. Fails if it waits for an unavailable range.
+    pub(crate) fn has_unresolved(&self, span: &Span, ts: Ts) -> Result<bool> {
+        let mut unresolved = self.participant.large.unresolved(ts);
+        unresolved.retain(|large| large.touches(span));
+        match unresolved.iter().find_map(|large| self.range_awaited_by(large)) {
+            Some(range) => Err(unavailable(range)),
+            None => Ok(!unresolved.is_empty()),
+        }
+    }
+
+    /// The unavailable range that keeps a large transaction from being resolved.
+    fn range_awaited_by(&self, large: &Large) -> Option<RangeId> {
+        self.unavailable_ranges().into_iter().find(|range| {
+            self.ranges().get(*range).is_some_and(|range| range.spans.iter().any(|span| large.touches(span)))
+        })
+    }
+}

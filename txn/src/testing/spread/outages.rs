@@ -1,0 +1,227 @@
+//! A placed range becomes unavailable during a commit. The commit stays atomic, and only the statements that need the range fail.
+
+use std::slice::from_ref;
+use std::sync::atomic::Ordering::Relaxed;
+
+use bytes::Bytes;
+use cluster::NodeId;
+use simulator::host::Ending;
+use simulator::world::{MS, SECOND};
+
+use super::cluster::{Cluster, TIMEOUT, holds};
+use super::placed::{NODES, remote_row};
+use super::{key, passes_on, seeds, table};
+use crate::reserved::span_of;
+use crate::{Key, Result};
+
+/// An outage lasts until the test heals it.
+const OUTAGE: u64 = 600 * SECOND;
+
+/// Three rows that hold "old", in ranges that the meta leader leads.
+struct Rows {
+    global: Key,
+    healthy: Key,
+    lost: Key,
+    /// This node has the only replica of `lost`.
+    victim: NodeId,
+}
+
+fn rows(cluster: &mut Cluster) -> Rows {
+    let ((lost, victim), leader) = (remote_row(cluster), cluster.meta_leader());
+    stop_placer(cluster);
+    let healthy = (0..3).map(|range| key(range, 1)).find(|key| voters(cluster, key) != [victim]);
+    let healthy = healthy.expect("the ranges are balanced");
+    let global = Key::from([&storage::key::table_prefix(8, 0)[..], b"row"].concat());
+    for row in [&global, &healthy, &lost] {
+        cluster.move_leader(row, leader);
+        cluster.write(leader, from_ref(row), "old");
+    }
+    Rows { global, healthy, lost, victim }
+}
+
+fn stop_placer(cluster: &mut Cluster) {
+    cluster.services.placer_pause.store(OUTAGE, Relaxed);
+    cluster.run_for(SECOND);
+}
+
+fn voters(cluster: &Cluster, key: &Key) -> Vec<NodeId> {
+    cluster.db(cluster.meta_leader()).ranges().find(key).expect("ranges tile the keys").voters()
+}
+
+fn sorted(keys: &[&Key]) -> Vec<Key> {
+    let mut keys = Vec::from_iter(keys.iter().copied().cloned());
+    keys.sort_unstable();
+    keys
+}
+
+fn survivors(cluster: &Cluster, victim: NodeId) -> Vec<NodeId> {
+    cluster.world.nodes().into_iter().filter(|node| *node != victim).collect()
+}
+
+fn try_read(cluster: &mut Cluster, node: NodeId, key: &Key) -> Result<Option<Bytes>> {
+    let db = cluster.db(node);
+    cluster.on(node, async { db.view(db.now().await?).get(key).await })
+}
+
+#[track_caller]
+fn assert_unavailable<T>(result: Result<T>) {
+    let error = result.err();
+    assert!(error.as_ref().is_some_and(|error| error.is_unavailable()), "{error:?}");
+}
+
+/// Kills the victim for good and the meta leader for a moment. Returns the next meta leader, once all survivors run sessions.
+fn fail_over(cluster: &mut Cluster, victim: NodeId) -> NodeId {
+    let leader = cluster.meta_leader();
+    holds(cluster.world.end(victim, Ending::Kill, OUTAGE));
+    holds(cluster.world.end(leader, Ending::Kill, 100 * MS));
+    cluster.run_for(6 * SECOND);
+    let (services, nodes) = (cluster.services.clone(), survivors(cluster, victim));
+    let late = || nodes.iter().find(|node| services.of(**node).is_none());
+    holds(cluster.world.wait(TIMEOUT, |_| late().map(|node| format!("node {} runs no sessions", node.0))));
+    cluster.meta_leader()
+}
+
+#[track_caller]
+fn assert_healed(cluster: &mut Cluster, keys: &[Key], row: &'static str) {
+    cluster.heal();
+    cluster.await_cleanup();
+    for node in cluster.world.nodes() {
+        assert_eq!(cluster.read(node, keys), vec![Bytes::from(row); keys.len()]);
+    }
+}
+
+#[test]
+fn a_commit_that_meets_an_outage_fails_and_frees_its_other_keys() {
+    for has_global_part in [false, true] {
+        passes_on(NODES, seeds(6), |cluster| {
+            let (Rows { global, healthy, lost, victim }, leader) = (rows(cluster), cluster.meta_leader());
+            cluster.move_leader(&healthy, voters(cluster, &healthy)[0]);
+            let (mut keys, others) = (sorted(&[&global, &healthy, &lost]), sorted(&[&global, &healthy]));
+            keys.retain(|key| has_global_part || *key != global);
+            let txn = cluster.update(leader, &keys, "new");
+            cluster.world.pause(victim, OUTAGE);
+            assert_unavailable(cluster.on(leader, txn.commit()));
+            for node in survivors(cluster, victim) {
+                assert_eq!(cluster.read(node, &others), ["old", "old"]);
+                cluster.write(node, &others, "old");
+            }
+            assert_unavailable(try_read(cluster, leader, &lost));
+            assert_healed(cluster, &keys, "old");
+        });
+    }
+}
+
+#[test]
+fn a_commit_in_doubt_holds_up_no_reader_of_other_ranges() {
+    passes_on(NODES, seeds(6), |cluster| {
+        let (Rows { healthy, lost, victim, .. }, leader) = (rows(cluster), cluster.meta_leader());
+        let (db, txn) = (cluster.db(leader), cluster.update(leader, from_ref(&lost), "new"));
+        cluster.world.pause(victim, OUTAGE);
+        let commit = cluster.spawn(leader, txn.commit());
+        cluster.run_for(SECOND);
+        let now = cluster.on(leader, db.now()).unwrap();
+        cluster.on(leader, db.export(&[span_of(&healthy)], now)).unwrap();
+        assert_eq!(cluster.on(leader, db.close_timestamp(now)).unwrap(), None);
+        assert_unavailable(cluster.on(leader, db.export(&[table()], now)));
+        for node in survivors(cluster, victim) {
+            assert_eq!(try_read(cluster, node, &healthy).unwrap(), Some("old".into()));
+            assert_unavailable(try_read(cluster, node, &lost));
+        }
+        assert_healed(cluster, from_ref(&lost), "new");
+        commit.try_recv().expect("the commit has ended").unwrap();
+    });
+}
+
+#[test]
+fn a_gateway_gives_up_a_range_that_has_lost_its_majority() {
+    passes_on(NODES, seeds(6), |cluster| {
+        cluster.place();
+        stop_placer(cluster);
+        let leader = cluster.meta_leader();
+        let row = (0..3).map(|range| key(range, 1)).find(|key| !voters(cluster, key).contains(&leader));
+        let row = row.expect("the ranges are balanced");
+        let holders = voters(cluster, &row);
+        let gateway = holders[0];
+        cluster.write(leader, from_ref(&row), "old");
+        cluster.move_leader(&row, gateway);
+        let (db, txn) = (cluster.db(leader), cluster.update(gateway, from_ref(&row), "new"));
+        holders[1..].iter().for_each(|node| cluster.world.pause(*node, OUTAGE));
+        let commit = cluster.spawn(gateway, txn.commit());
+        cluster.run_for(SECOND);
+        let now = cluster.on(leader, db.now()).unwrap();
+        assert_eq!(cluster.on(leader, db.close_timestamp(now)).unwrap(), None);
+        assert!(matches!(commit.try_recv(), Ok(Err(crate::Error::OutcomeUnknown))));
+    });
+}
+
+#[test]
+fn a_new_meta_leader_decides_a_commit_in_a_global_range_without_its_placed_ranges() {
+    for row in ["old", "new"] {
+        passes_on(NODES, seeds(6), |cluster| {
+            let (Rows { global, healthy, lost, victim }, leader) = (rows(cluster), cluster.meta_leader());
+            let keys = sorted(&[&global, &healthy, &lost]);
+            let txn = cluster.update(leader, &keys, "new");
+            if row == "new" {
+                cluster.on(leader, txn.commit()).unwrap();
+            } else {
+                cluster.world.pause(victim, OUTAGE);
+                cluster.spawn(leader, txn.commit());
+                cluster.run_for(500 * MS);
+            }
+            fail_over(cluster, victim);
+            for node in survivors(cluster, victim) {
+                assert_eq!(cluster.read(node, &sorted(&[&global, &healthy])), [row, row]);
+            }
+            assert_healed(cluster, &keys, row);
+        });
+    }
+}
+
+#[test]
+fn an_undecided_commit_closes_only_its_own_keys() {
+    passes_on(NODES, seeds(6), |cluster| {
+        let (Rows { healthy, lost, victim, .. }, leader) = (rows(cluster), cluster.meta_leader());
+        let (keys, range) = (sorted(&[&healthy, &lost]), cluster.range_of(&healthy));
+        let neighbour = (0..3).map(|range| key(range, 2)).find(|key| cluster.range_of(key) == range).unwrap();
+        cluster.write(leader, &keys, "new");
+        let leader = fail_over(cluster, victim);
+        for node in survivors(cluster, victim) {
+            assert_unavailable(try_read(cluster, node, &healthy));
+        }
+        assert_eq!(try_read(cluster, leader, &neighbour).unwrap(), None);
+        cluster.write(leader, from_ref(&neighbour), "new");
+        assert_healed(cluster, &sorted(&[&healthy, &lost, &neighbour]), "new");
+    });
+}
+
+#[test]
+fn other_commits_are_resolved_during_an_outage() {
+    passes_on(NODES, seeds(6), |cluster| {
+        let (Rows { global, healthy, lost, victim }, leader) = (rows(cluster), cluster.meta_leader());
+        let (db, range) = (cluster.db(leader), cluster.range_of(&healthy));
+        cluster.write(leader, &sorted(&[&global, &lost]), "new");
+        cluster.world.pause(victim, OUTAGE);
+        cluster.run_for(SECOND);
+        cluster.write(leader, &sorted(&[&global, &healthy]), "new");
+        let has_intents = || !db.backend.intents(range).is_ok_and(|intents| intents.is_empty());
+        holds(cluster.world.wait(TIMEOUT, |_| has_intents().then(|| "an intent is left".to_owned())));
+        assert_healed(cluster, &sorted(&[&global, &healthy, &lost]), "new");
+    });
+}
+
+#[test]
+fn a_prepared_transaction_commits_after_an_outage_has_failed_it() {
+    passes_on(NODES, seeds(6), |cluster| {
+        let (Rows { global, healthy, lost, victim }, leader) = (rows(cluster), cluster.meta_leader());
+        let keys = sorted(&[&global, &healthy, &lost]);
+        let mut txn = cluster.update(leader, &keys, "new");
+        cluster.on(leader, txn.verify()).unwrap();
+        cluster.on(leader, async { txn.detach() });
+        let state = txn.serialize();
+        cluster.world.pause(victim, OUTAGE);
+        assert_unavailable(cluster.on(leader, txn.commit_detached(&state)));
+        cluster.heal();
+        cluster.on(leader, async move { txn.commit_detached(&state).await }).unwrap();
+        assert_healed(cluster, &keys, "new");
+    });
+}
