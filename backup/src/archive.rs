@@ -74,16 +74,18 @@ impl SegmentFile {
     }
 }
 
-/// Writes a window of the feed as a segment.
+/// Writes a window of the feed as a segment, which counts only if `confirm` succeeds after its versions are read.
 pub(crate) fn write(
     work: &Work,
     repository: &Repository,
     epoch: ArchiveEpoch,
     feed: &Feed,
     window: &Window,
+    confirm: impl FnOnce() -> Result<()>,
 ) -> Result<()> {
     let mut segment = SegmentWriter::new(work, repository, epoch, (feed.from(), window.to()));
     feed.versions(window, |key, value| segment.add(key, value))?;
+    confirm()?;
     segment.finish()
 }
 

@@ -1,5 +1,8 @@
 //! The backups of one lease: those that are requested (`request`), and those of each `schedule`, with its `archiver`.
 //! Followers write `shares` of them (`share_writer`).
+//!
+//! A recovery that loses data removes rows without a version that says so. Nothing that was written before it can be built on: the
+//! archive begins a new history, and the next backup is full.
 
 mod archiver;
 mod request;
@@ -230,6 +233,16 @@ impl Run {
         self.ending.cancel();
         self.tasks.close();
         self.tasks.wait().await;
+    }
+}
+
+/// Fails if a recovery may have removed rows that the cluster had at `ts`. Must be called after the rows are read, and before the
+/// file is written that makes them count.
+fn require_no_data_loss(db: &TxnDb, ts: Ts) -> Result<()> {
+    match db.last_data_loss()? {
+        Some(Ts::MAX) => wrong("`phantomdb cluster recover` has begun; if it has failed, run it again"),
+        Some(lost) if ts <= lost => wrong("a recovery has lost data since the time of this backup"),
+        _ => Ok(()),
     }
 }
 

@@ -50,6 +50,11 @@ impl TxnDb {
         Ok(Export { db: self.clone(), pin })
     }
 
+    /// See [`cluster::Leader::last_data_loss`]. Only the meta leader knows it.
+    pub fn last_data_loss(&self) -> Result<Option<Ts>> {
+        Ok(self.backend.leader().ok_or(Error::NotLeader)?.last_data_loss()?)
+    }
+
     /// Adds versions to a store of one range that nobody uses yet; its oracle must be above them. Blocks.
     pub fn import(self: &Arc<Self>, fill: Fill<'_>) -> Result<()> {
         let (route, _) = self.backend.first_part(&lasting())?;

@@ -10,7 +10,7 @@ use storage::Ts;
 use tokio::time::{Instant, sleep, timeout};
 use txn::{Feed, Window};
 
-use super::{Run, Service};
+use super::{Run, Service, require_no_data_loss};
 use crate::archive::{self, ArchiveEpoch};
 use crate::error::wrong;
 use crate::state::Archived;
@@ -119,9 +119,12 @@ async fn epochs(service: &Arc<Service>, run: &Arc<Run>) {
 impl Archiver {
     async fn begin(service: &Arc<Service>, run: &Arc<Run>, goes_on: bool) -> Result<Archiver> {
         let (db, mut state) = (&service.db, service.state.get());
+        require_no_data_loss(db, Ts::MAX)?;
         let known = state.scheduled(run.schedule.id).and_then(|scheduled| scheduled.archived);
         // A build that knows no backups may have collected garbage meanwhile.
         let parent = known.filter(|known| goes_on && known.until >= db.btree_safe_point());
+        let lost = db.last_data_loss()?;
+        let parent = parent.filter(|parent| Some(parent.begun) > lost);
         if known.is_some() && parent.is_none() {
             tracing::error!(
                 schedule = run.schedule.name,
@@ -213,6 +216,7 @@ impl Archiver {
         };
         let (epoch, place, features) =
             (self.epoch, self.run.schedule.place.clone(), self.service.features.clone());
+        let db = self.service.db.clone();
         let written;
         (written, self.feed, self.window, self.repository) = Work::run(move |work| {
             let mut write = || {
@@ -222,7 +226,7 @@ impl Archiver {
                 };
                 let open = repository.insert(open);
                 writer.claim(work, open, OwnershipPolicy::IfFree)?;
-                archive::write(work, open, epoch, &feed, &window)
+                archive::write(work, open, epoch, &feed, &window, || require_no_data_loss(&db, epoch.start))
             };
             let (written, mut failed) = (write(), None);
             match written {

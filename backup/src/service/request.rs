@@ -9,8 +9,8 @@ use storage::Ts;
 use storage::engine::Span;
 use txn::{Export, ReadView, TxnDb};
 
-use super::Service;
 use super::shares::{Channels, SharedBackup, close_timestamp};
+use super::{Service, require_no_data_loss};
 use crate::manifest::Part;
 use crate::state::{Last, Target, everything_else};
 use crate::store::Location;
@@ -79,13 +79,15 @@ impl Service {
             super::create(request.place.clone()).await?;
         }
         let (repository, cluster) = self.claim(&request.place, request.ownership).await?;
+        require_no_data_loss(&self.db, Ts::MAX)?;
         let epoch = self.epoch_of(&target).await;
         let (ts, spans) = match &request.database {
             Some(only) => (only.view.ts(), in_order(only.spans.clone())),
             None => (self.db.now().await?, everything_else()),
         };
-        let last =
-            self.state.get().last(&target).filter(|last| request.incremental && last.ts <= ts).cloned();
+        let lost = self.db.last_data_loss()?;
+        let last = self.state.get().last(&target).cloned();
+        let last = last.filter(|last| request.incremental && last.ts <= ts && Some(last.ts) > lost);
         let (export, is_incremental) = (self.db.export(&spans, ts).await?, AtomicBool::new(last.is_some()));
         let watched =
             Arc::new(Watched { request, cluster, export, spans, is_incremental, progress: Mutex::default() });
@@ -214,6 +216,7 @@ impl Watched {
         let parts = self.write_parts(work, repository, &id, (parent, unchanged), cluster);
         let entries_read = Some(self.progress.lock().entries_read);
         parts
+            .and_then(|parts| require_no_data_loss(cluster.0, self.export.ts()).map(|()| parts))
             .and_then(|parts| complete(work, repository, Manifest { parts, entries_read, ..manifest }))
             .inspect_err(|error| {
                 // A full store needs the room. The manifest may have arrived although its response has not, so it goes first.

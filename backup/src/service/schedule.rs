@@ -64,6 +64,10 @@ async fn due(service: &Service, run: &Run) -> Option<Due> {
     let mut state = service.state.get();
     state.scheduled(run.schedule.id).filter(|scheduled| !scheduled.is_paused)?;
     let Some(last) = state.last(&run.target) else { return Some(Due::Full) };
+    // If the check itself fails, the backup reports why.
+    if super::require_no_data_loss(&service.db, last.ts).is_err() {
+        return Some(Due::Full);
+    }
     let age = |ts: Ts| Duration::from_millis(service.db.clock().millis().saturating_sub(ts.millis()));
     let is_due = last.ts < begun || age(last.ts) >= run.schedule.every;
     is_due.then(|| if age(last.full) >= run.schedule.full_every { Due::Full } else { Due::Incremental })

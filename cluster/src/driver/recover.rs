@@ -81,7 +81,11 @@ impl<W> Driver<W> {
         self.replay()?;
         self.drop_blocked_entries()?;
         let mut iteration: Vec<(RangeId, WriteBatch, ApplyState)> = vec![];
-        for (range, mut descriptor) in self.recovered_ranges() {
+        let ranges = self.recovered_ranges();
+        // A single range of data goes back to an earlier state of the cluster. Several may come to one that never existed.
+        let may_tear = ranges.keys().any(|range| *range > keys::FIRST_DATA);
+        let known_until = keys::get_u64(&self.engine.snapshot(), &keys::tso_limit())?.unwrap_or(0);
+        for (range, mut descriptor) in ranges {
             let own = descriptor.replicas.iter().find(|replica| replica.node == self.node);
             let what = "this node has been taken out of it".to_owned();
             let own = own.copied().or(descriptor.is_placed().then_some(Replica {
@@ -99,6 +103,9 @@ impl<W> Driver<W> {
             }
             if range == META {
                 batch.delete_range(Space::Data, &keys::directory().lo, &keys::directory().hi);
+            }
+            if range == META && may_tear {
+                keys::put(&mut batch, keys::data_loss(), &known_until.to_be_bytes());
             }
             for mut member in self.shared.members.present().into_iter().filter(|_| range == META) {
                 member.state =

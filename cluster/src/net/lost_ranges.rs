@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::try_join_all;
+use storage::Ts;
 
 use super::admin::later;
 use super::request::{LostRange, Reply};
@@ -45,10 +46,13 @@ impl Net {
             for node in lost_nodes {
                 self.set_state(leader, *node, MemberState::Decommissioning, true).await?;
             }
+            if !lost.is_empty() {
+                leader.record_data_loss().await.map_err(later)?;
+            }
             try_join_all(ranges.iter().zip(&lost).map(|(range, lost)| reset(leader, range, lost.survivor)))
                 .await?;
             // The layer above may remember lost rows, and waits for lost commits. The next lease begins from what is there.
-            if further == 0 && !lost.is_empty() {
+            if further == 0 && leader.last_data_loss().map_err(later)? == Some(Ts::MAX) {
                 leader.hand_over();
             }
         }

@@ -5,11 +5,12 @@ use std::ops::{Deref, Range};
 use std::sync::Arc;
 
 use storage::Ts;
-use storage::engine::{ApplyState, RangeId, Span, WriteBatch};
+use storage::engine::{ApplyState, Engine as _, RangeId, Span, WriteBatch};
 
 use super::mailbox::Ticket;
 use super::{Node, Proposal};
 use crate::driver::{Change, Event};
+use crate::keys::{self, META};
 use crate::members::MemberState;
 use crate::placement::{Condition, NodeView};
 use crate::remote::Gate;
@@ -194,6 +195,21 @@ impl Leader {
     /// either range has changed since it was read, or the source would be left without keys. `NotLeader` when one is delegated.
     pub fn move_spans(&self, source: Route, target: Route, spans: SpanSet) -> Proposal {
         self.submit(|waiter| Event::MoveSpans { term: self.lease.term(), source, target, spans, waiter })
+    }
+
+    /// Must complete before a range is [reset](Change::Reset). The lease has to end afterwards.
+    pub async fn record_data_loss(&self) -> Result<()> {
+        let mut batch = WriteBatch::new();
+        keys::put(&mut batch, keys::data_loss(), &self.next_ts()?.0.to_be_bytes());
+        self.propose(META, batch).await?;
+        Ok(())
+    }
+
+    /// A recovery may have removed versions up to this timestamp without a trace. It is `Ts::MAX` under the lease of that recovery,
+    /// where ranges may still be reset.
+    pub fn last_data_loss(&self) -> storage::Result<Option<Ts>> {
+        let recorded = keys::get_u64(&self.engine().snapshot(), &keys::data_loss())?.map(Ts);
+        Ok(recorded.map(|ts| if ts > self.lease.floor() { Ts::MAX } else { ts }))
     }
 
     /// Takes `count` ids that nobody has taken before from the replicated allocator `name`, which
