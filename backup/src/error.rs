@@ -22,6 +22,9 @@ pub enum Error {
     Damaged { file: String, what: String },
     #[error("backup file \"{file}\" was written by a newer version of phantomdb: it has {what}")]
     Newer { file: String, what: String },
+    /// The restore needs keys that a partial epoch of the archive omits.
+    #[error("the archive lacks some of these rows at that time, because their range was unavailable")]
+    Omitted,
     /// The work was cancelled.
     #[error("the backup was given up")]
     Cancelled,

@@ -37,6 +37,11 @@ impl Plan {
         self.backups.last()?.cluster
     }
 
+    /// Whether it lacks the commits of some ranges (`archive::partial`).
+    pub(crate) fn is_partial(&self) -> bool {
+        self.changes.last().is_some_and(|changes| changes.file.epoch.is_partial)
+    }
+
     pub fn has_archive(&self) -> bool {
         !self.changes.is_empty()
     }
@@ -134,6 +139,28 @@ impl Contents {
         }
     }
 
+    /// For one database: a plan through a partial epoch, to a time that the complete ones do not reach.
+    pub(crate) fn plan_partial(&self, target: &RestoreTarget) -> Option<Plan> {
+        if target.database.is_none() || target.backup.is_some() || self.is_ambiguous() || self.end().is_err()
+        {
+            return None;
+        }
+        let partial = self.epochs.values().filter(|written| written.epoch.is_partial);
+        let ts = target.at.unwrap_or(partial.clone().map(Written::end).max()?);
+        let is_needed = match self.plan(target) {
+            Ok(complete) => target.at.is_none() && complete.ts < ts,
+            Err(_) => target.at.is_some(),
+        };
+        partial.rev().filter(|_| is_needed).find_map(|written| {
+            let history = self.history(written);
+            let leads =
+                |backup: &&Manifest| backup.ts <= ts && history.has(backup) && history.reach(backup) >= ts;
+            self.backups.iter().rev().filter(leads).find_map(|backup| {
+                Some(Plan { ts, backups: self.chain(backup).ok()?, changes: history.changes(backup.ts, ts) })
+            })
+        })
+    }
+
     fn plan_at(&self, backups: &[&Manifest], named: Option<&Manifest>, ts: Ts) -> Result<Plan> {
         let alone = |backup: &Manifest| self.rolled_from(backup, backup.ts);
         if let Some(backup) = backups.iter().rfind(|backup| backup.ts == ts && self.chain(backup).is_ok()) {
@@ -206,7 +233,7 @@ impl Contents {
         if let Some(error) = self.unreadable.iter().find(|error| matches!(error, Error::Newer { .. })) {
             return wrong(format!("the newest state is not known: {error}"));
         }
-        let epochs = self.epochs.values();
+        let epochs = self.complete_epochs();
         if epochs.clone().zip(epochs.clone().skip(1)).any(|(one, next)| are_rivals(one, next, Ts::MAX)) {
             return Err(
                 self.nothing("two clusters have written here: give a time, and a backup of the one you want")
@@ -238,17 +265,22 @@ impl Contents {
         Ok(Some(Plan { ts, backups: self.chain(backup)?, changes: history.changes(backup.ts, ts) }))
     }
 
-    /// One for each epoch, by start.
+    fn complete_epochs(&self) -> impl Iterator<Item = &Written> + Clone {
+        self.epochs.values().filter(|written| !written.epoch.is_partial)
+    }
+
+    /// One for each complete epoch, by start.
     fn histories(&self) -> Vec<History<'_>> {
+        self.complete_epochs().map(|last| self.history(last)).collect()
+    }
+
+    fn history<'c>(&'c self, last: &'c Written) -> History<'c> {
         let parent = |child: &&Written| {
             self.epochs.get(&child.epoch.parent.filter(|start| *start < child.epoch.start)?)
         };
-        let history = |last| {
-            let mut epochs: Vec<&Written> = std::iter::successors(Some(last), parent).collect();
-            epochs.reverse();
-            History(epochs)
-        };
-        self.epochs.values().map(history).collect()
+        let mut epochs: Vec<&Written> = std::iter::successors(Some(last), parent).collect();
+        epochs.reverse();
+        History(epochs)
     }
 
     fn named(&self, id: &BackupId, serves: impl Fn(&&Manifest) -> bool) -> Result<&Manifest> {

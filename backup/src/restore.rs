@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use txn::TxnDb;
 
+use crate::contents::Written;
 use crate::owner::Origin;
 use crate::{
     Contents, DroppedSpans, Error, Plan, Repository, RestoreSnapshot, RestoreTarget, Result, Work, state,
@@ -23,7 +24,9 @@ impl Restore {
     pub fn new(work: &Work, repository: Repository, restore_target: RestoreTarget) -> Result<Restore> {
         let contents = Contents::read(work, &repository)?;
         Ok(Restore {
-            plan: contents.plan(&restore_target)?,
+            plan: contents
+                .plan_partial(&restore_target)
+                .map_or_else(|| contents.plan(&restore_target), Ok)?,
             repository: Arc::new(repository),
             contents,
             restore_target,
@@ -49,18 +52,25 @@ impl Restore {
         }
     }
 
-    /// Plans again without the backup that a snapshot's error is about. Fails if the error is of another kind, or no other
+    /// Plans again without the backup or the partial epoch that a snapshot's error is about. Fails if the error is of another kind, or no other
     /// backup serves.
     pub fn fall_back(&mut self, error: Error) -> Result<()> {
-        self.contents.mark_damaged(&self.repository, error)?;
-        self.plan = self.contents.plan(&self.restore_target)?;
+        let partial = match error {
+            Error::Omitted if self.plan.is_partial() => None,
+            error => {
+                self.contents.mark_damaged(&self.repository, error)?;
+                self.contents.plan_partial(&self.restore_target).filter(|_| self.plan.is_partial())
+            }
+        };
+        self.plan = partial.map_or_else(|| self.contents.plan(&self.restore_target), Ok)?;
         Ok(())
     }
 
-    /// Whether `fall_back` could find another backup.
+    /// Whether `fall_back` could find another plan.
     pub fn has_fallback(&self) -> bool {
-        self.contents.backups.len() > 1
-            && (self.restore_target.backup.is_none() || self.restore_target.at.is_some())
+        self.plan.is_partial()
+            || self.contents.backups.len() > 1
+                && (self.restore_target.backup.is_none() || self.restore_target.at.is_some())
     }
 
     /// Warnings for the user: the backups that the plan skips, and whether that loses commits.
@@ -83,6 +93,12 @@ impl Restore {
                 warnings.push(format!("backup {} is skipped: {error}", backup.id));
                 may_be_older |= backup.ts > plan.ts;
             }
+        }
+        let has_more = |written: &Written| written.epoch.is_partial && written.end() > plan.ts;
+        if restore_target.at.is_none() && contents.epochs.values().any(has_more) {
+            warnings.push(
+                "a range was unavailable, so the archive has later commits only for other tables".to_owned(),
+            );
         }
         may_be_older |=
             !warnings.is_empty() && contents.epochs.values().any(|written| written.end() > plan.ts);

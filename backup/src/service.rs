@@ -62,6 +62,8 @@ struct Now {
     /// The start of this lease's epoch, and where its history has begun.
     epoch: Option<(Ts, Ts)>,
     archived_until: Option<Ts>,
+    /// A partial epoch has come this far.
+    partial_until: Option<Ts>,
     /// Somebody waits for the archive to come this far.
     wanted: Ts,
     /// Keeps garbage collection below what the state has as archived.

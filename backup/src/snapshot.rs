@@ -9,11 +9,13 @@ use std::cmp::Reverse;
 use std::path::Path;
 use std::sync::Arc;
 
+use cluster::SpanSet;
 use storage::engine::Span;
 use storage::{Ts, mvcc};
 use txn::TxnDb;
 
-use crate::{Plan, Repository, Result, Work, take};
+use crate::archive::partial;
+use crate::{Error, Plan, Repository, Result, Work, take};
 use merge::{Layer, Overlay};
 use runs::Runs;
 use stored::Stored;
@@ -36,12 +38,15 @@ pub struct RestoreSnapshot {
     runs: Runs,
     /// With the timestamp of its record; the last keys first.
     dropped_spans: Vec<(Span, Ts)>,
+    /// The files lack commits of these keys, so they must not be read.
+    omitted: SpanSet,
 }
 
 /// The keys of a span that have a row, ascending.
 pub struct Rows {
     versions: Box<dyn Layer>,
     span: Span,
+    is_omitted: bool,
     /// Spans given up that the keys have not come to, the next one last; and those that they lie in.
     ahead: Vec<(Span, Ts)>,
     around: Vec<(Span, Ts)>,
@@ -59,7 +64,9 @@ impl RestoreSnapshot {
         plan.backups.iter().try_for_each(|backup| take::check_files(work, &repository, backup))?;
         let backups =
             plan.backups.iter().cloned().map(|backup| Stored::new(repository.clone(), backup)).collect();
-        let base = RestoreSnapshot { ts: plan.ts, backups, runs: Runs::default(), dropped_spans: vec![] };
+        let omitted = partial::omitted(work, &repository, &plan.changes)?;
+        let base =
+            RestoreSnapshot { ts: plan.ts, backups, runs: Runs::default(), dropped_spans: vec![], omitted };
         let mut spans = vec![];
         let mut note = |key: &[u8], value: &[u8]| {
             let (user, ts) = mvcc::split(key)?;
@@ -90,6 +97,7 @@ impl RestoreSnapshot {
         Rows {
             ahead: self.dropped_spans.iter().filter(touches).cloned().collect(),
             around: vec![],
+            is_omitted: self.omitted.meets(&span),
             versions,
             span,
         }
@@ -97,6 +105,9 @@ impl RestoreSnapshot {
 
     /// Reads the files that `rows` of these spans would, to find damage before the rows are used.
     pub fn check(&self, work: &Work, spans: &[Span]) -> Result<()> {
+        if spans.iter().any(|span| self.omitted.meets(span)) {
+            return Err(Error::Omitted);
+        }
         self.backups.iter().try_for_each(|backup| backup.check(work, spans))
     }
 
@@ -137,6 +148,9 @@ impl RestoreSnapshot {
 impl Rows {
     /// Moves to the next row; `false` at the end.
     pub fn advance(&mut self, work: &Work) -> Result<bool> {
+        if self.is_omitted {
+            return Err(Error::Omitted);
+        }
         while self.versions.advance(work)? {
             let (user, ts) = mvcc::split(self.versions.key())?;
             if !self.span.hi.is_empty() && user >= &self.span.hi[..] {

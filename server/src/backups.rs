@@ -189,7 +189,7 @@ fn sql_error(error: backup::Error) -> SqlError {
             return SqlError::new(SqlState::OBJECT_IN_USE, error.to_string())
                 .with_hint("Use another location. If this cluster replaces that one, add WITH (take_over).");
         }
-        Error::Wrong(_) => SqlState::INVALID_PARAMETER_VALUE,
+        Error::Wrong(_) | Error::Omitted => SqlState::INVALID_PARAMETER_VALUE,
         Error::Taken(_) => SqlState::DUPLICATE_OBJECT,
         Error::Store { .. } | Error::Storage(storage::Error::Io { .. }) => SqlState::IO_ERROR,
         Error::Storage(error) => return error.into(),

@@ -147,7 +147,7 @@ impl Unseen {
 }
 
 impl TxnDb {
-    /// A feed of some spans, ascending and made of whole tables, from a timestamp that is not below the safe point.
+    /// A feed of some spans, ascending and made of whole indexes, from a timestamp that is not below the safe point.
     /// `None`: from now.
     pub async fn feed(self: &Arc<Self>, spans: Vec<Span>, from: Option<Ts>) -> Result<Feed> {
         let (copied, unseen) = (WriteBatch::new(), Unseen::default());

@@ -10,11 +10,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster::SpanSet;
 use cluster::limits::UNAVAILABLE_TIMEOUT;
 use futures::future::{Either, select};
 use storage::Ts;
 use storage::engine::{RangeId, Span};
 
+use crate::key::{index_prefix, prefix_end};
 use crate::large::Large;
 use crate::participant::inflight::CommitSlot;
 use crate::{Error, Key, Result, TxnDb};
@@ -28,10 +30,38 @@ pub(crate) fn unavailable(range: RangeId) -> Error {
     storage::Error::Unavailable { range: range.0 }.into()
 }
 
+/// Widens a span that begins or ends inside an index.
+fn whole_indexes(span: &Span) -> Span {
+    let index =
+        |key: &[u8]| Some(index_prefix(key).to_vec()).filter(|it| 1 < it.len() && it.len() < key.len());
+    let mut lo = index(&span.lo).unwrap_or_else(|| span.lo.clone());
+    // The span before this one ends here, and an end in a zero would include the keys behind it (`engine_span`).
+    while lo.pop_if(|last| *last == 0).is_some() {}
+    Span { lo, hi: index(&span.hi).map_or_else(|| span.hi.clone(), |index| prefix_end(&index)) }
+}
+
 impl TxnDb {
     pub(crate) fn unavailable_ranges(&self) -> RangeSet {
         let leader = self.backend.leader().filter(|leader| leader.ranges().has_placed());
         leader.map(|leader| leader.unserved_ranges()).unwrap_or_default()
+    }
+
+    /// At the meta leader: the whole indexes that an export or a feed has to leave out in order to need no unavailable range.
+    pub fn unavailable_indexes(&self) -> SpanSet {
+        let ranges = self.unavailable_ranges();
+        let Some(leader) = self.backend.leader().filter(|_| !ranges.is_empty()) else {
+            return SpanSet::default();
+        };
+        let mut spans = leader.undecided_keys().to_vec();
+        for range in ranges.into_iter().filter_map(|range| self.ranges().get(range)) {
+            spans.extend(range.spans.iter().cloned());
+        }
+        for large in self.participant.large.unresolved(Ts::MAX) {
+            if self.range_awaited_by(&large).is_some() {
+                spans.extend(large.spans());
+            }
+        }
+        spans.iter().map(whole_indexes).collect()
     }
 
     /// Awaits `work`, but fails as soon as `needed` chooses one of the unavailable ranges.

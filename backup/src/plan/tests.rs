@@ -29,6 +29,7 @@ pub(crate) fn contents(backups: &[[u64; 3]], epochs: &[([u64; 4], &[u64])]) -> C
             parent: given(*parent).map(at),
             from: at(*from),
             base: given(*base).map(at),
+            is_partial: false,
         };
         for (from, to) in [from].into_iter().chain(*ends).zip(*ends) {
             let name = SegmentFile { epoch, to: at(*to), from: at(*from), number: 0, is_last: true }.name();
@@ -61,6 +62,27 @@ fn described(contents: &Contents, to: Option<u64>, backup: Option<&str>) -> Stri
         }
         Err(error) => error.to_string().replace("1970-01-01 00:00:00.", "").replace("+00", ""),
     }
+}
+
+#[test]
+fn a_partial_epoch_serves_only_a_database_and_only_beyond_the_complete_ones() {
+    let with_partial = |ends: &[u64]| {
+        let mut all = contents(&[[12, 0, 10]], &[([10, 0, 10, 0], ends), ([35, 10, 20, 12], &[40, 50])]);
+        all.epochs.get_mut(&at(35)).unwrap().epoch.is_partial = true;
+        all
+    };
+    let reach = |all: &Contents, to: Option<u64>, database: Option<&str>| {
+        let target = RestoreTarget { at: to.map(at), backup: None, database: database.map(str::to_owned) };
+        all.plan_partial(&target).map(|plan| plan.ts.millis())
+    };
+    let (waiting, caught_up) = (with_partial(&[20, 30]), with_partial(&[20, 30, 60]));
+    assert_eq!(described(&waiting, None, None), "12 10/20<=30 10/30<=30");
+    assert_eq!(waiting.restorable(), [(at(12), at(30))]);
+    assert_eq!(reach(&waiting, None, None), None);
+    let times = [None, Some(25), Some(45), Some(55)];
+    assert_eq!(times.map(|to| reach(&waiting, to, Some("shop"))), [Some(50), None, Some(45), None]);
+    assert_eq!(times.map(|to| reach(&caught_up, to, Some("shop"))), [None; 4]);
+    assert_eq!(described(&caught_up, None, None), "12 10/20<=60 10/30<=60 10/60<=60");
 }
 
 #[test]

@@ -2,10 +2,14 @@
 //!
 //! The archiver periodically commits its progress. Garbage collection stops at that timestamp, so the next leader finds all
 //! later versions in its engine and continues without a gap.
+//!
+//! An unavailable range stops the epoch until it returns. A partial epoch archives the other ranges meanwhile. It does not count as
+//! progress, so the complete one can catch up.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster::SpanSet;
 use storage::Ts;
 use tokio::time::{Instant, sleep, timeout};
 use txn::{Feed, Window};
@@ -13,7 +17,7 @@ use txn::{Feed, Window};
 use super::{Run, Service, require_no_data_loss};
 use crate::archive::{self, ArchiveEpoch};
 use crate::error::wrong;
-use crate::state::Archived;
+use crate::state::{Archived, everything_else};
 use crate::{Error, OwnershipPolicy, Repository, Result, Work};
 
 const ARCHIVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -35,14 +39,21 @@ const POLL: Duration = Duration::from_millis(10);
 struct Archiver {
     service: Arc<Service>,
     run: Arc<Run>,
-    epoch: ArchiveEpoch,
     begun: Ts,
+    complete: EpochWriter,
+    partial: Option<EpochWriter>,
+    remembered: Option<Instant>,
+}
+
+struct EpochWriter {
+    epoch: ArchiveEpoch,
+    /// It is empty unless the epoch is partial.
+    omitted: SpanSet,
     /// `None` while a segment is written.
     feed: Option<Feed>,
     /// One that has failed. It is retried as it is, under the same names, so that tries leave no files behind.
     window: Option<Window>,
     repository: Option<Repository>,
-    remembered: Option<Instant>,
 }
 
 impl Run {
@@ -58,9 +69,14 @@ impl Run {
     pub(super) async fn catch_up(&self, wanted: Ts) {
         self.want(wanted);
         let began = Instant::now();
-        while self.now.lock().archived_until < Some(wanted) && began.elapsed() < CATCH_UP {
+        while self.reached() < Some(wanted) && began.elapsed() < CATCH_UP {
             sleep(POLL).await;
         }
+    }
+
+    fn reached(&self) -> Option<Ts> {
+        let now = self.now.lock();
+        now.archived_until.max(now.partial_until)
     }
 
     fn want(&self, ts: Ts) {
@@ -131,25 +147,11 @@ impl Archiver {
                 "the archive has a gap, and restarts with the next backup"
             );
         }
-        let feed = db.feed(crate::state::everything_else(), parent.map(|parent| parent.until)).await?;
-        let epoch = ArchiveEpoch {
-            start: db.now().await?,
-            parent: parent.map(|parent| parent.epoch),
-            from: feed.from(),
-            base: parent.and_then(|_| state.last(&run.target)).map(|last| last.ts),
-        };
+        let complete = EpochWriter::begin(service, run, parent, SpanSet::default()).await?;
+        let epoch = complete.epoch;
         let (service, run, begun) =
             (service.clone(), run.clone(), parent.map_or(epoch.start, |parent| parent.begun));
-        let archiver = Archiver {
-            service,
-            run,
-            epoch,
-            begun,
-            feed: Some(feed),
-            window: None,
-            repository: None,
-            remembered: None,
-        };
+        let archiver = Archiver { service, run, begun, complete, partial: None, remembered: None };
         if parent.is_none() {
             archiver.remember(epoch.from).await?;
         }
@@ -160,7 +162,7 @@ impl Archiver {
     /// Until the run ends, or the epoch cannot go on. `false`: neither can its history.
     async fn run_rounds(mut self) -> bool {
         let mut succeeded = Instant::now();
-        while self.feed.is_some() {
+        while self.complete.feed.is_some() {
             let (began, is_last) = (Instant::now(), self.run.ending.is_cancelled());
             let round = self.run.clone().watch(self.round()).await;
             if is_last {
@@ -175,7 +177,9 @@ impl Archiver {
                     let _ = timeout(IDLE_ARCHIVE_INTERVAL, self.run.ending.cancelled()).await;
                     return false;
                 }
-                Err(_) if succeeded.elapsed() > A_WHILE && self.lag() > TIMEOUT => return false,
+                Err(_) if succeeded.elapsed() > A_WHILE && self.complete.lag(&self.service) > TIMEOUT => {
+                    return false;
+                }
                 Err(_) => {}
             }
             let _ = tokio::time::timeout_at(began + ARCHIVE_INTERVAL, self.run.ending.cancelled()).await;
@@ -183,24 +187,33 @@ impl Archiver {
         true
     }
 
-    fn lag(&self) -> Duration {
-        let until = self.feed.as_ref().map_or(Ts::MAX, Feed::from);
-        Duration::from_millis(self.service.db.clock().millis().saturating_sub(until.millis()))
+    async fn round(&mut self) -> Result<()> {
+        let omitted = self.service.db.unavailable_indexes();
+        let mut partial = match self.partial.take().filter(|it| it.omitted == omitted && it.feed.is_some()) {
+            Some(partial) => partial,
+            None => match self.complete_round().await {
+                Err(Error::Txn(error)) if error.is_unavailable() && !omitted.is_empty() => {
+                    let parent =
+                        self.service.state.get().scheduled(self.run.schedule.id).and_then(|it| it.archived);
+                    EpochWriter::begin(&self.service, &self.run, parent, omitted).await?
+                }
+                ended => return ended,
+            },
+        };
+        let written = match partial.is_idle(&self.service, &self.run) {
+            true => Ok(()),
+            false => partial.write_segment(&self.service, &self.run).await.map(drop),
+        };
+        self.run.now.lock().partial_until = partial.feed.as_ref().map(Feed::from);
+        self.partial = Some(partial);
+        written.and(wrong("a range is unavailable, so only the tables in other ranges are archived"))
     }
 
-    async fn round(&mut self) -> Result<()> {
-        let is_fresh =
-            self.window.is_none() && self.remembered.is_some() && self.lag() < IDLE_ARCHIVE_INTERVAL;
-        let Some(feed) = &mut self.feed else { return Ok(()) };
-        if is_fresh && feed.is_quiet() && feed.from() >= self.run.now.lock().wanted {
+    async fn complete_round(&mut self) -> Result<()> {
+        if self.remembered.is_some() && self.complete.is_idle(&self.service, &self.run) {
             return Ok(());
         }
-        let window = match self.window.take() {
-            Some(window) => window,
-            None => feed.cut().await?,
-        };
-        let until = window.to();
-        self.write(window).await?;
+        let Some(until) = self.complete.write_segment(&self.service, &self.run).await? else { return Ok(()) };
         self.run.now.lock().archived_until = Some(until);
         if self.remembered.is_none_or(|remembered| remembered.elapsed() >= REMEMBER_EVERY) {
             self.remember(until).await?;
@@ -209,14 +222,70 @@ impl Archiver {
         Ok(())
     }
 
-    async fn write(&mut self, window: Window) -> Result<()> {
-        let writer = self.service.state.writer().await?;
+    async fn remember(&self, until: Ts) -> Result<()> {
+        let (id, archived) =
+            (self.run.schedule.id, Archived { epoch: self.complete.epoch.start, until, begun: self.begun });
+        let held = self.service.db.view(until).pinned();
+        let note = self
+            .service
+            .state
+            .change(move |state| Ok(state.scheduled(id).map(|own| own.archived = Some(archived))));
+        note.await?;
+        self.run.now.lock().held = Some(held);
+        Ok(())
+    }
+}
+
+impl EpochWriter {
+    async fn begin(
+        service: &Service,
+        run: &Run,
+        parent: Option<Archived>,
+        omitted: SpanSet,
+    ) -> Result<EpochWriter> {
+        let (db, state) = (&service.db, service.state.get());
+        let spans = SpanSet::from_iter(everything_else()).difference(&omitted).to_vec();
+        let feed = db.feed(spans, parent.map(|parent| parent.until)).await?;
+        let epoch = ArchiveEpoch {
+            start: db.now().await?,
+            parent: parent.map(|parent| parent.epoch),
+            from: feed.from(),
+            base: parent.and_then(|_| state.last(&run.target)).map(|last| last.ts),
+            is_partial: !omitted.is_empty(),
+        };
+        Ok(EpochWriter { epoch, omitted, feed: Some(feed), window: None, repository: None })
+    }
+
+    fn lag(&self, service: &Service) -> Duration {
+        let until = self.feed.as_ref().map_or(Ts::MAX, Feed::from);
+        Duration::from_millis(service.db.clock().millis().saturating_sub(until.millis()))
+    }
+
+    /// Whether a segment would be empty, and is not due yet.
+    fn is_idle(&self, service: &Service, run: &Run) -> bool {
+        self.window.is_none()
+            && self.lag(service) < IDLE_ARCHIVE_INTERVAL
+            && self.feed.as_ref().is_some_and(|feed| feed.is_quiet() && feed.from() >= run.now.lock().wanted)
+    }
+
+    /// Returns the end of the segment. `None`: the feed is gone, and the epoch cannot go on.
+    async fn write_segment(&mut self, service: &Service, run: &Run) -> Result<Option<Ts>> {
+        let Some(feed) = &mut self.feed else { return Ok(None) };
+        let window = match self.window.take() {
+            Some(window) => window,
+            None => feed.cut().await?,
+        };
+        let until = window.to();
+        self.write(service, run, window).await.map(|()| Some(until))
+    }
+
+    async fn write(&mut self, service: &Service, run: &Run, window: Window) -> Result<()> {
+        let writer = service.state.writer().await?;
         let (Some(mut feed), mut repository) = (self.feed.take(), self.repository.take()) else {
             return Ok(());
         };
-        let (epoch, place, features) =
-            (self.epoch, self.run.schedule.place.clone(), self.service.features.clone());
-        let db = self.service.db.clone();
+        let (epoch, place, features) = (self.epoch, run.schedule.place.clone(), service.features.clone());
+        let (db, omitted) = (service.db.clone(), self.omitted.clone());
         let written;
         (written, self.feed, self.window, self.repository) = Work::run(move |work| {
             let mut write = || {
@@ -226,7 +295,9 @@ impl Archiver {
                 };
                 let open = repository.insert(open);
                 writer.claim(work, open, OwnershipPolicy::IfFree)?;
-                archive::write(work, open, epoch, &feed, &window, || require_no_data_loss(&db, epoch.start))
+                archive::write(work, open, (epoch, &omitted), &feed, &window, || {
+                    require_no_data_loss(&db, epoch.start)
+                })
             };
             let (written, mut failed) = (write(), None);
             match written {
@@ -237,18 +308,5 @@ impl Archiver {
         })
         .await?;
         written
-    }
-
-    async fn remember(&self, until: Ts) -> Result<()> {
-        let (id, archived) =
-            (self.run.schedule.id, Archived { epoch: self.epoch.start, until, begun: self.begun });
-        let held = self.service.db.view(until).pinned();
-        let note = self
-            .service
-            .state
-            .change(move |state| Ok(state.scheduled(id).map(|own| own.archived = Some(archived))));
-        note.await?;
-        self.run.now.lock().held = Some(held);
-        Ok(())
     }
 }

@@ -141,6 +141,11 @@ impl Leader {
         self.mailbox.post(Event::Recovered { term: self.lease.term(), range, undecided });
     }
 
+    /// The keys that `recovered` has left closed, in all ranges.
+    pub fn undecided_keys(&self) -> SpanSet {
+        self.shared.progress.undecided()
+    }
+
     /// As [`Node::known_state`], for a span without undecided keys in a range that has some.
     pub fn decided_state(&self, range: RangeId, span: &Span) -> Option<ApplyState> {
         self.shared.progress.is_decided(range, span).then(|| self.shared.known_state(range))

@@ -69,6 +69,10 @@ impl Progress {
         self.undecided.read().get(&range).is_some_and(|undecided| !undecided.meets(span))
     }
 
+    pub(crate) fn undecided(&self) -> SpanSet {
+        self.undecided.read().values().flat_map(|keys| keys.iter().cloned()).collect()
+    }
+
     pub(crate) fn set_undecided(&self, range: RangeId, keys: SpanSet) {
         self.undecided.write().insert(range, keys);
     }

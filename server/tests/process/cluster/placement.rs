@@ -271,6 +271,43 @@ async fn ranges_of_a_lost_region_go_on_from_their_learner_or_empty() {
 }
 
 #[tokio::test]
+async fn the_archive_goes_on_without_a_lost_range_and_begins_anew_after_its_recovery() {
+    let ((mut nodes, client), location) = (table_in_us().await, tempfile::tempdir().unwrap());
+    let location = location.path().to_str().unwrap();
+    value(&client, "CREATE TABLE kept AS SELECT 1 AS k").await;
+    let voters = "SELECT DISTINCT cardinality(voters) FROM pg_ranges WHERE 'kept' = ANY (tables::text[])";
+    becomes(&client, voters, 3).await;
+    value(&client, &format!("CREATE BACKUP SCHEDULE hourly TO '{location}'")).await;
+    becomes(&client, "SELECT last_backup IS NOT NULL FROM pg_backup_schedules", "t").await;
+    let restored_rows = async |client: &Client, table: &str| {
+        value(client, &format!("BEGIN; RESTORE TABLE {table} AS restored FROM '{location}'")).await;
+        let rows = value(client, "SELECT count(*) FROM restored").await;
+        value(client, "ROLLBACK").await;
+        rows
+    };
+
+    // After a failover the archive has to read all ranges.
+    nodes.kill(3);
+    let leader = nodes.leader().await;
+    nodes.kill(leader);
+    nodes.start(leader);
+    let client = nodes.client(leader).await;
+    value(&client, "INSERT INTO kept VALUES (2)").await;
+    becomes(&client, "SELECT count(*) FROM pg_backup_schedules WHERE error ~ 'other ranges'", 1).await;
+    comes("the new row in the archive", async || (restored_rows(&client, "kept").await == "2").then_some(()))
+        .await;
+    assert_eq!(restored_rows(&client, "t").await, "4000");
+
+    let lost_at = value(&client, "SELECT now()").await;
+    cluster_recover(&nodes, 1, &["--lost-nodes=3", "--accept-data-loss"]).unwrap();
+    let has_backup = format!("SELECT FROM pg_backup_schedules WHERE last_full_backup > '{lost_at}'");
+    // The hand-over ends the statements that run.
+    comes("a full backup", async || nodes.client(1).await.query_one(&has_backup, &[]).await.ok()).await;
+    assert_eq!(restored_rows(&nodes.client(1).await, "t").await, "0");
+    run(&["backup", "verify", location]).unwrap();
+}
+
+#[tokio::test]
 async fn every_node_writes_its_share_of_a_backup_that_restores_on_one() {
     const SUM: &str = "SELECT count(*) || ' ' || sum(hashtext(k || v)) FROM big";
     let (mut nodes, location) = (Nodes::three(OPTIONS).await, tempfile::tempdir().unwrap());
