@@ -72,7 +72,7 @@ pub use follow_up::{Follower, Followers};
 pub use install::covers;
 use lease_state::LeaseState;
 pub use placed::Change;
-pub(crate) use placed::{Fence, removal};
+pub(crate) use placed::Fence;
 pub use recover::Recovery;
 
 /// An input of the driver. `W` identifies a waiter.

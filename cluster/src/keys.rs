@@ -74,7 +74,7 @@ pub(crate) fn upper_local(range: RangeId) -> Span {
 
 /// The keys of all tables.
 pub(crate) fn tables() -> Span {
-    first_span(FIRST_DATA)
+    Span { lo: vec![TABLES], hi: vec![] }
 }
 
 /// The keys that may be placed: of tables that are neither the system's nor temporary.
@@ -147,12 +147,12 @@ pub fn owner(key: &[u8]) -> Option<RangeId> {
     Some(RangeId(u64::from_be_bytes(*rest.first_chunk()?)))
 }
 
-/// The span of keys that a range is born with, besides its range-local ones.
-pub(crate) fn first_span(range: RangeId) -> Span {
-    if range == META {
-        Span { lo: vec![STORE_LOCAL], hi: vec![RANGE_LOCAL] }
-    } else {
-        Span { lo: vec![TABLES], hi: vec![] }
+/// The keys that a range has in a new cluster, besides its range-local ones. Any later range gets its keys from a split.
+pub(crate) fn first_span(range: RangeId) -> Option<Span> {
+    match range {
+        META => Some(Span { lo: vec![STORE_LOCAL], hi: vec![RANGE_LOCAL] }),
+        FIRST_DATA => Some(tables()),
+        _ => None,
     }
 }
 

@@ -22,7 +22,7 @@
 //! the first range of tables. What belongs to a range itself is replicated under `keys`; its `descriptor` holds its `spans` and
 //! replicas. `ranges` finds the range of a key; ranges of tables split (`driver::split`, at a key that `split` chooses). `env`
 //! is the clock, `limits` every bound. `metrics` and `latency` count what has happened.
-//! `version` identifies the build.
+//! `removal` deletes the keys of a replica that leaves. `version` identifies the build.
 //!
 //! Locks, in order: the liveness, the log (loop thread only), mailbox and queues of `net`. None is held across a wait.
 
@@ -54,6 +54,7 @@ pub mod version;
 
 mod command;
 mod group;
+mod removal;
 mod reserve;
 mod spans;
 

@@ -103,7 +103,8 @@ impl<W> Driver<W> {
             return Ok(());
         }
         let Some(descriptor) = self.stored_descriptor(range)? else {
-            let first = Descriptor::first(range, keys::first_span(range), self.node);
+            let Some(span) = keys::first_span(range) else { return self.remove_undescribed(range) };
+            let first = Descriptor::first(range, span, self.node);
             self.propose(range, Command::Write(first.stored()), Origin::Descriptor);
             return Ok(());
         };

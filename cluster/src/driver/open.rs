@@ -106,7 +106,11 @@ impl<W> Driver<W> {
 
     /// The same, without a change of the table of ranges.
     fn reopen(&mut self, range: RangeId) -> Result<()> {
-        if let Some(placed) = self.stored_descriptor(range)?.filter(Descriptor::is_placed) {
+        let descriptor = self.stored_descriptor(range)?;
+        if descriptor.is_none() && range > FIRST_DATA {
+            return self.remove_undescribed(range);
+        }
+        if let Some(placed) = descriptor.filter(Descriptor::is_placed) {
             let is_fit = self.fit_log(range)?;
             self.opened_replica(&placed, is_fit)?;
             if !is_fit {

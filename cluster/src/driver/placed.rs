@@ -33,7 +33,6 @@ use crate::proto::placement::envelope::Kind;
 use crate::{Descriptor, NodeId, Result, Term};
 pub use change::Change;
 pub(crate) use lead::Fence;
-pub(crate) use replicas::removal;
 
 pub(super) struct PlacedRanges<W> {
     directory: directory::Directory,

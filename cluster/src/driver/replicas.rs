@@ -180,7 +180,7 @@ mod tests {
 
     #[test]
     fn a_voter_is_replaced_through_a_learner_and_joint_consensus() {
-        let first = |range| (range, Arc::new(Descriptor::first(range, keys::first_span(range), NodeId(1))));
+        let first = |range| (range, Arc::new(Descriptor::first(range, keys::tables(), NodeId(1))));
         let mut ranges = Descriptors::from([META, keys::FIRST_DATA].map(first));
         let mut steps_to = |ids: [u64; 3]| {
             let wanted = Wanted { voters: ids.map(NodeId).into(), replicas: ids.map(NodeId).into() };

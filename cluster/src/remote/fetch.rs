@@ -9,11 +9,11 @@ use std::sync::Arc;
 use storage::engine::{ApplyState, Engine as _, RangeId, WriteBatch};
 
 use super::Reads;
-use crate::driver::removal;
 use crate::proto::placement::Request;
 use crate::proto::placement::request::{Chunk, Export, Kind};
+use crate::removal::removal;
 use crate::transport::Trouble;
-use crate::{Descriptor, Node, NodeId};
+use crate::{Descriptor, Node, NodeId, Result};
 
 /// Requests for one chunk that may go unanswered, before another replica is tried from the beginning.
 const MAX_ATTEMPTS: u32 = 10;
@@ -68,7 +68,7 @@ impl Fetch {
     }
 
     /// `None`: it has failed.
-    fn advance(&mut self, reads: &Reads) -> storage::Result<Option<FetchStep>> {
+    fn advance(&mut self, reads: &Reads) -> Result<Option<FetchStep>> {
         let range = self.range();
         let is_wanted = reads.shared.ranges.get(range).is_some_and(|now| now.has_replica(reads.node));
         if !is_wanted || reads.shared.liveness.trouble(reads.node).is_some_and(Trouble::is_disk_space) {
@@ -98,12 +98,12 @@ impl Fetch {
         Ok(Some(FetchStep::Received(bytes)))
     }
 
-    fn begin(&mut self, reads: &Reads) -> storage::Result<Option<FetchStep>> {
+    fn begin(&mut self, reads: &Reads) -> Result<Option<FetchStep>> {
         let export = Export { node: reads.node.0, min: Some(self.truncated.into()) };
         let Some((node, response)) = reads.ask_replicas(&self.range, Kind::Export(export))? else {
             return Ok(None);
         };
-        let leftovers = removal(&reads.engine.snapshot(), &self.range.engine_spans())?;
+        let leftovers = removal(&reads.engine, Some(self.range()), &self.range.engine_spans())?;
         reads.engine.apply(&[(self.range(), &leftovers, ApplyState::ABSENT)])?;
         let (state, next) =
             (response.applied.unwrap_or_default().into(), Chunk { export: response.number, number: 0 });

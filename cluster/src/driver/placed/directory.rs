@@ -128,8 +128,11 @@ impl<W> Driver<W> {
             }
         }
         let mut own = Source::default();
-        for range in self.groups.keys() {
-            own.set(*range, Descriptor::load(&engine, *range)?.map(Arc::new));
+        for range in self.ranges_where(|_| true) {
+            match Descriptor::load(&engine, range)? {
+                None if range > keys::FIRST_DATA => self.remove_undescribed(range)?,
+                descriptor => own.set(range, descriptor.map(Arc::new)),
+            }
         }
         self.placed.directory = Directory { listed, own, ..Directory::default() };
         self.placed.replicas.look_at_missing();

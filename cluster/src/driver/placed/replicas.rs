@@ -8,9 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft::eraftpb::Entry;
-use storage::engine::{
-    AnySnapshot, ApplyState, Engine as _, Iter as _, RangeId, ReadMode, Snapshot as _, Space, WriteBatch,
-};
+use storage::engine::{ApplyState, Engine as _, RangeId, ReadMode, Snapshot as _};
 use storage::log::LogBatch;
 
 use crate::command::{merge_source, split_child};
@@ -21,6 +19,7 @@ use crate::limits::{BLOCKED_TIMEOUT, HEARTBEAT_INTERVAL};
 use crate::metrics::Counters;
 use crate::ranges::Table;
 use crate::remote::Fetch;
+use crate::removal::removal;
 use crate::{Descriptor, Result, SpanSet};
 
 /// The pause after a failed fetch doubles so often, from one heartbeat interval on.
@@ -51,19 +50,6 @@ impl Replicas {
     pub(super) fn look_at_missing(&mut self) {
         self.due.extend(self.missing.keys());
     }
-}
-
-/// Removes those of the spans that have keys. Every later read of the engine pays for a removed span.
-pub(crate) fn removal(engine: &AnySnapshot, spans: &SpanSet) -> storage::Result<WriteBatch> {
-    let mut batch = WriteBatch::new();
-    for space in [Space::Data, Space::Intent] {
-        for span in spans.iter() {
-            if engine.iter(space, span, ReadMode::Block)?.seek_ge(&span.lo)? {
-                batch.delete_range(space, &span.lo, &span.hi);
-            }
-        }
-    }
-    Ok(batch)
 }
 
 impl<W> Driver<W> {
@@ -162,8 +148,18 @@ impl<W> Driver<W> {
         Ok(())
     }
 
+    /// A range without a descriptor owns nothing, so only its own records go. The first two ranges are the exception: their
+    /// first leader describes them.
+    pub(in crate::driver) fn remove_undescribed(&mut self, range: RangeId) -> Result<()> {
+        assert!(range > FIRST_DATA, "the first ranges are never removed");
+        tracing::error!(range = range.0, "a replica has no descriptor, and is closed");
+        self.remove_data(range, keys::all_local(range).into())?;
+        self.close_group(range);
+        Ok(())
+    }
+
     fn remove_data(&mut self, range: RangeId, spans: SpanSet) -> Result<()> {
-        let batch = removal(&self.engine.snapshot(), &spans)?;
+        let batch = removal(&self.engine, Some(range), &spans)?;
         self.engine.apply(&[(range, &batch, ApplyState::ABSENT)])?;
         self.shared.removed_spans.lock().extend(spans.intersection(&keys::tables().into()).iter().cloned());
         self.disk.request_checkpoint(self.env.mono());
@@ -219,7 +215,7 @@ impl<W> Driver<W> {
             tracing::info!(range = range.0, "this node has fetched a replica");
             Counters::add(&self.shared.counters.replicas_fetched, 1);
         } else {
-            if !removal(&self.engine.snapshot(), &fetched.engine_spans())?.is_empty() {
+            if !removal(&self.engine, Some(range), &fetched.engine_spans())?.is_empty() {
                 self.remove_data(range, fetched.engine_spans())?;
             }
             let (failures, next_at) = self.placed.replicas.missing.entry(range).or_default();
@@ -263,7 +259,7 @@ impl<W> Driver<W> {
     pub(in crate::driver) fn remove_orphans(&mut self) -> Result<()> {
         let own = self.placed.directory.own().values().flat_map(|own| own.spans.iter().cloned());
         let orphans = SpanSet::from(keys::tables()).difference(&own.collect());
-        let batch = removal(&self.engine.snapshot(), &orphans)?;
+        let batch = removal(&self.engine, None, &orphans)?;
         if self.shared.ranges.has_placed() && !batch.is_empty() {
             self.engine.apply_unlogged(&batch, ReadMode::Block)?;
         }
