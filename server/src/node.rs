@@ -4,7 +4,7 @@
 //! | File in the data directory | What |
 //! |---|---|
 //! | `LOCK` | held while a process uses the directory |
-//! | `STORE`, `FEATURES` | which builds may open it (`store`) |
+//! | `STORE`, `FEATURES`, `INITIALIZED` | which builds may open it, and whether it has held a catalog (`store`) |
 //! | `log/` | the raft log |
 //! | `lsm/`, `btree/` | the two stores of the row engine |
 //! | `NODE`, `join-token` | in a cluster: who the node is (`cluster::net`) |
@@ -18,16 +18,18 @@ use crate::history::History;
 use crate::private::make_private;
 use crate::store::{self, Store};
 use cluster::driver::Network;
+use cluster::keys::FIRST_DATA;
 use cluster::members::Profile;
 use cluster::net::{self, Identity, JoinOptions, Net};
 use cluster::snapshot::Inbox;
 use cluster::{Env, NodeId, NodeOptions, ReserveOptions, SystemEnv};
+use sql::catalog::store::has_catalog;
 use std::net::{SocketAddr, TcpListener};
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
-use storage::engine::AnyEngine;
 use storage::engine::hybrid::{HybridEngine, HybridOptions};
+use storage::engine::{AnyEngine, Engine as _};
 use storage::log::{LogOptions, RaftLog};
 use storage::vfs::{DirLock, RealVfs, Vfs};
 use txn::Limits;
@@ -71,6 +73,9 @@ impl Node {
         let store = Arc::new(Store::open(&dir)?);
         let (env, budget) = (Arc::new(SystemEnv::default()), Budget::of(config));
         let node_id = Identity::of_directory(&dir).map_err(|e| e.to_string())?.unwrap_or(NodeId::FIRST_NODE);
+        if store.is_initialized() && !has_log(&dir) {
+            return Err(store.has_lost("raft log"));
+        }
         let reserve = reserve(&dir, &budget.engine).map_err(|e| e.to_string())?;
         let (mut options, mut net) = (NodeOptions { node_id, reserve, ..NodeOptions::default() }, None);
         if let Some((cluster, ports)) = config.cluster.as_ref().zip(ports) {
@@ -93,14 +98,32 @@ impl Node {
         if net.is_none() && cluster.leader().is_none() {
             return Err(format!("the node did not start: {}", cluster::Error::NotAlone));
         }
-        Ok(Node {
+        let node = Node {
             cluster,
             net,
             store,
             budget,
             history: History::new(&config.data_dir),
             lock: Some(lock).into(),
-        })
+        };
+        node.note_catalog()?;
+        Ok(node)
+    }
+
+    /// Returns whether the engine holds a catalog, and records that in the directory.
+    fn note_catalog(&self) -> Result<bool, String> {
+        let is_there = has_catalog(&self.cluster.engine().snapshot()).map_err(|e| e.to_string())?;
+        if is_there {
+            self.store.complete().map_err(|e| e.to_string())?;
+        }
+        Ok(is_there)
+    }
+
+    /// A leader has applied all commits. If it has no catalog then, the cluster must be new. Only tables make ranges split.
+    pub(crate) fn check_catalog(&self) -> Result<(), String> {
+        let has_split = self.cluster.ranges().all().keys().any(|range| *range > FIRST_DATA);
+        let is_lost = !self.note_catalog()? && (self.store.is_initialized() || has_split);
+        if is_lost { Err(self.store.has_lost("catalog")) } else { Ok(()) }
     }
 
     /// What was committed is in the engine afterwards.
@@ -114,6 +137,14 @@ impl Node {
         self.net.iter().for_each(|net| net.stop());
         self.lock.lock().take();
         closed.map_err(|e| format!("shutdown: {e}"))?.map_err(|e| format!("shutdown: {e}"))
+    }
+}
+
+/// A log that cannot be listed for another reason fails when it is opened.
+fn has_log(dir: &Path) -> bool {
+    match std::fs::read_dir(dir.join(LOG)) {
+        Ok(mut files) => files.next().is_some(),
+        Err(error) => error.kind() != std::io::ErrorKind::NotFound,
     }
 }
 

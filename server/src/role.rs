@@ -246,6 +246,7 @@ impl Role {
         if let Some(net) = &self.node.net {
             net.check_own_features(leader.members()).map_err(|rejection| rejection.to_string())?;
         }
+        self.node.check_catalog()?;
         self.serving.send_replace(Serving::Soon);
         let leading = match leading::start(self, leader.clone()).await {
             Ok(leading) => leading,

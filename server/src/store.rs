@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `STORE` | `phantomdb-store <format>`: 1 or 2. Written when the first start is done |
 //! | `FEATURES` | for each feature that a reader must know, of its catalog or `cluster`, a line: its name, a blank, the version of PhantomDB that named it |
+//! | `INITIALIZED` | nothing: this cluster node has held a catalog. Its `STORE` does not say so, since it is written when the node joins |
 //! | `RESTORING` | nothing: a restore has begun and not ended |
 //!
 //! Builds that read format 1 alone do not look at `FEATURES`, and cannot read the versions that rows leave when their key
@@ -26,6 +27,7 @@ pub(crate) const CLUSTER: &str = "cluster";
 /// Nodes other than the meta leader may run sessions and lead ranges. Like `CLUSTER`, it says nothing about the rows.
 pub(crate) const RANGE_LEADERS: &str = "range-leaders";
 pub(crate) const RESTORING: &str = "RESTORING";
+const INITIALIZED: &str = "INITIALIZED";
 
 /// The features that this build can read.
 pub(crate) fn known() -> impl Iterator<Item = &'static str> {
@@ -49,6 +51,7 @@ pub(crate) struct Store {
 struct StoreState {
     /// There is no `STORE` yet.
     is_new: bool,
+    has_initialized_file: bool,
     /// By name: the version that named it.
     features: BTreeMap<String, String>,
 }
@@ -75,7 +78,8 @@ impl Store {
             }
             features.insert(name.to_owned(), version.to_owned());
         }
-        let state = StoreState { is_new: format.is_none(), features };
+        let has_initialized_file = read(&dir.join(INITIALIZED))?.is_some();
+        let state = StoreState { is_new: format.is_none(), has_initialized_file, features };
         let store = Store { dir: dir.to_owned(), state: Mutex::new(state) };
         if format == Some(Format::One) {
             write_format(dir).map_err(|error| error.to_string())?;
@@ -95,8 +99,42 @@ impl Store {
         self.state.lock().is_new
     }
 
-    /// The first start is done: from now on the directory holds a database.
+    /// Whether the directory has ever held a catalog. It then never gets a new one.
+    pub(crate) fn is_initialized(&self) -> bool {
+        let state = self.state.lock();
+        state.has_initialized_file || !state.is_new && !state.features.contains_key(CLUSTER)
+    }
+
+    /// The directory holds a catalog, from its first start or from another node.
     pub(crate) fn complete(&self) -> storage::Result<()> {
+        self.write_first_format()?;
+        if self.is_initialized() { Ok(()) } else { self.write_initialized_file() }
+    }
+
+    fn write_initialized_file(&self) -> storage::Result<()> {
+        let mut state = self.state.lock();
+        if !state.has_initialized_file {
+            match replace_file(&RealVfs, &self.dir.join(INITIALIZED), &[]) {
+                // A node must start on a full disk. Its next start or lease writes the file.
+                Err(error @ storage::Error::DiskFull { .. }) => {
+                    tracing::warn!(%error, "{INITIALIZED} is not written")
+                }
+                written => state.has_initialized_file = written.map(|()| true)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Why a node does not start on an initialized directory that lacks `what`.
+    pub(crate) fn has_lost(&self, what: &str) -> String {
+        format!(
+            "{} has held a database, but its {what} is missing. No new one was created: keep the directory, and \
+             replace this node or restore a backup",
+            self.dir.display()
+        )
+    }
+
+    fn write_first_format(&self) -> storage::Result<()> {
         let mut state = self.state.lock();
         if state.is_new {
             write_format(&self.dir)?;
@@ -107,7 +145,10 @@ impl Store {
 
     /// The directory now belongs to a cluster node, which may receive its data without a first start.
     pub(crate) fn joins(&self) -> storage::Result<()> {
-        self.name(CLUSTER).and_then(|()| self.complete())
+        if self.is_initialized() {
+            self.write_initialized_file()?;
+        }
+        self.name(CLUSTER).and_then(|()| self.write_first_format())
     }
 
     pub(crate) fn features(&self) -> Vec<String> {
@@ -182,6 +223,21 @@ mod tests {
         assert!(rejected.ends_with("a newer version (format 3, this binary knows 2)"), "{rejected}");
         fs::write(dir.path().join("STORE"), "\0\0").unwrap();
         assert!(Store::open(dir.path()).is_err());
+    }
+
+    #[test]
+    fn joining_neither_initializes_a_directory_nor_undoes_that() {
+        for has_run_alone in [false, true] {
+            let dir = tempfile::tempdir().unwrap();
+            let open = || Store::open(dir.path()).unwrap();
+            if has_run_alone {
+                open().complete().unwrap();
+            }
+            open().joins().unwrap();
+            assert_eq!(open().is_initialized(), has_run_alone);
+            open().complete().unwrap();
+            assert!(open().is_initialized());
+        }
     }
 
     #[test]

@@ -12,6 +12,7 @@ mod cluster;
 mod files;
 mod installed;
 mod log;
+mod lost_data;
 mod metrics;
 mod migration;
 mod reload;

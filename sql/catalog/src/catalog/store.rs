@@ -22,9 +22,11 @@
 //!
 //! Each index has a fixed list of columns, so no key is a prefix of another (`storage::key`). A list is one `bytes` column.
 
+mod offline;
 mod remote;
 mod signature;
 
+pub use offline::{has_catalog, stored_catalogs};
 pub use remote::Subscribers;
 
 use super::feature::require_all;
