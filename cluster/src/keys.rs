@@ -15,7 +15,10 @@
 //! Each is stored as the one version at `Ts::ZERO` (`storage::mvcc`), written in place: replicated
 //! state that is not multi-version, under a key that engines can treat like any other.
 
+use std::ops::Range;
+
 use storage::engine::{AnySnapshot, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch};
+use storage::key::{BTREE_SIDS, UNLOGGED_SIDS, table_prefix};
 use storage::mvcc::{TxnTag, Version, push_suffix, push_version, read_version};
 use storage::{Result, Ts};
 
@@ -28,6 +31,8 @@ pub const FIRST_DATA: RangeId = RangeId(2);
 
 /// Storage ids up to here hold the catalog and the server's other records.
 pub(crate) const MAX_SYSTEM_SID: u64 = 16;
+/// Storage ids from here on belong to tables.
+const FIRST_USER_SID: u64 = 64;
 
 const STORE_LOCAL: u8 = 0x01;
 const RANGE_LOCAL: u8 = 0x02;
@@ -79,13 +84,27 @@ pub(crate) fn tables() -> Span {
 
 /// The keys that may be placed: of tables that are neither the system's nor temporary.
 pub fn user_tables() -> Span {
+    storage_ids(FIRST_USER_SID..UNLOGGED_SIDS)
+}
+
+/// The keys of clients' data that belongs to no table, such as large objects and commit marks. Version 0.2.0 has placed them.
+pub fn data_outside_tables() -> Span {
+    storage_ids(MAX_SYSTEM_SID + 1..FIRST_USER_SID)
+}
+
+/// The last storage id of each engine. Ids rise, so a range with one of these is where new tables begin.
+pub fn future_tables() -> [Span; 2] {
+    [BTREE_SIDS, UNLOGGED_SIDS].map(|end| storage_ids(end - 1..end))
+}
+
+fn storage_ids(sids: Range<u64>) -> Span {
     let first_of = |sid| {
-        let mut key = storage::key::table_prefix(sid, 0);
+        let mut key = table_prefix(sid, 0);
         // The index number 0 is one byte.
         key.pop();
         key
     };
-    Span { lo: first_of(MAX_SYSTEM_SID + 1), hi: first_of(storage::key::UNLOGGED_SIDS) }
+    Span { lo: first_of(sids.start), hi: first_of(sids.end) }
 }
 
 pub(crate) fn fence(range: RangeId) -> Vec<u8> {

@@ -1,7 +1,7 @@
 //! Carries out the placement planner's decisions (`cluster::placement`), at the meta leader and for one lease.
 //!
 //! Its caller runs one round after the other, and no round waits for a range. A round
-//! 1. gives user tables ranges that are placed, and that have one policy each (`divide`);
+//! 1. gives user tables ranges that are placed, and that have one `policy` each (`divide`);
 //! 2. plans, and takes the next steps of the `moves` that are under way;
 //! 3. `merge`s ranges: small neighbours, empty ones without a table, and new storage into the range of its table group.
 //!
@@ -10,15 +10,14 @@
 mod divide;
 mod merge;
 mod moves;
+mod policy;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::driver::Change;
-use cluster::placement::{
-    self, Condition, Led, Move, NodeView, Policy, RangeView, Replicas, Survive, Target,
-};
+use cluster::placement::{self, Condition, Led, Move, NodeView, Policy, RangeView, Target};
 use cluster::{Descriptor, Leader, NodeId, ProposeError, SpanSet};
 use parking_lot::Mutex;
 use storage::engine::RangeId;
@@ -159,7 +158,7 @@ impl Round<'_> {
                 let is_empty = |known: &RangeStatus| {
                     known.bytes == Some(0) && known.measured.is_some_and(|(_, index, _)| index == applied)
                 };
-                let of_tables = self.policy_of(range);
+                let of_tables = self.policy_of(range, known.as_ref());
                 let unused_since = known
                     .as_ref()
                     .and_then(|it| it.unused_since)
@@ -172,7 +171,10 @@ impl Round<'_> {
                     None => Arc::new(self.present_policy(range)),
                 });
                 let mut status = RangeStatus { unused_since, ..known.unwrap_or_default() };
-                (status.is_settled, status.policy) = (status.is_settled && policy == status.policy, policy);
+                if policy != status.policy {
+                    // A move that is under way may lead to fewer replicas than the new policy has.
+                    (status.is_settled, status.moving, status.policy) = (false, None, policy);
+                }
                 status.leaders = self.leaders_of(range, &status);
                 let is_due = |(version, index, at): (u64, u64, Duration)| {
                     let is_written = index != applied || delegated.contains_key(&range.range);
@@ -202,27 +204,6 @@ impl Round<'_> {
             Ok(())
         })
         .await
-    }
-
-    /// `None`: it holds no table.
-    fn policy_of(&self, range: &Descriptor) -> Option<Arc<Policy>> {
-        let meets = |spans: &SpanSet| range.spans.iter().any(|span| spans.meets(span));
-        let named = self.placements.policies.iter().find(|(spans, _)| meets(spans));
-        named.map(|(_, policy)| policy.clone()).or_else(|| meets(&self.placements.live).then(Arc::default))
-    }
-
-    /// For dropped rows whose policy has gone with an earlier lease: they stay in the regions that have them.
-    fn present_policy(&self, range: &Descriptor) -> Policy {
-        let voters = range.voters();
-        let regions = BTreeSet::from_iter(
-            voters.iter().filter_map(|node| Some(self.node(*node)?.locality.region.clone())),
-        );
-        if regions.contains("") {
-            return Policy::default();
-        }
-        let replicas = if voters.len() == 1 { Replicas::Count(1) } else { Replicas::default() };
-        let survive = if regions.len() > 1 { Survive::Region } else { Survive::Zone };
-        Policy { replicas, regions: regions.into_iter().collect(), survive }
     }
 
     fn leaders_of(&self, range: &Descriptor, status: &RangeStatus) -> Vec<NodeId> {
@@ -272,7 +253,7 @@ impl Round<'_> {
             Some(RangeView {
                 bytes: status.bytes.unwrap_or(0),
                 commits_per_second: loads.get(&descriptor.range).copied().unwrap_or(0.0),
-                policy: status.policy.clone(),
+                policy: self.planned_policy(&descriptor, status),
                 target,
                 descriptor,
             })

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use storage::engine::RangeId;
 
 use super::voters::odd;
-use super::{DEFAULT_REPLICAS, Policy, Replicas, Survive, Target};
+use super::{Policy, Replicas, Survive, Target};
 use crate::members::Locality;
 use crate::{Descriptor, NodeId};
 
@@ -141,10 +141,7 @@ pub fn plan(nodes: &[NodeView], ranges: &[RangeView]) -> Plan {
 }
 
 fn wanted_voters(policy: &Policy) -> usize {
-    match policy.replicas {
-        Replicas::Count(count) => count.into(),
-        Replicas::All => DEFAULT_REPLICAS.into(),
-    }
+    policy.voters().into()
 }
 
 fn wanted_replicas(policy: &Policy) -> usize {

@@ -14,6 +14,16 @@ pub struct Policy {
     pub survive: Survive,
 }
 
+impl Policy {
+    /// How many voters it asks for.
+    pub fn voters(&self) -> u8 {
+        match self.replicas {
+            Replicas::Count(count) => count,
+            Replicas::All => DEFAULT_REPLICAS,
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Replicas {
     /// So many voters: an odd number up to [`MAX_VOTERS`].

@@ -48,11 +48,15 @@ impl Merges {
 }
 
 impl TxnDb {
-    /// At the meta leader: whether two ranges are placed, and by the same policy.
+    /// At the meta leader: whether two ranges are placed, and by the same policy. An empty range without a table may also join
+    /// one with the default policy. A table that is empty may get a row at any time.
     pub fn may_merge(&self, source: RangeId, target: RangeId) -> bool {
         let ranges = self.placer.ranges.lock();
         let both = ranges.get(&source).zip(ranges.get(&target)).filter(|_| source != target);
-        both.is_some_and(|(source, target)| source.policy == target.policy || source.bytes == Some(0))
+        both.is_some_and(|(source, target)| {
+            let is_unused = source.bytes == Some(0) && source.unused_since.is_some();
+            source.policy == target.policy || is_unused && *target.policy == Policy::default()
+        })
     }
 
     /// It happens in one of the next rounds, or not at all.

@@ -48,7 +48,7 @@ impl Round<'_> {
         let (mut incoming, mut count) = (BTreeMap::<NodeId, usize>::new(), 0);
         for (range, status) in all.iter_mut() {
             (status.unmet, status.is_settled) =
-                (plan.unmet.remove(range).filter(|_| self.holds_table(*range)), !due.contains(range));
+                (plan.unmet.remove(range).filter(|_| status.unused_since.is_none()), !due.contains(range));
             count += usize::from(status.moving.is_some());
             status
                 .moving
@@ -68,10 +68,6 @@ impl Round<'_> {
                 (status.moving, count) = (Some(planned), count + 1);
             }
         }
-    }
-
-    fn holds_table(&self, range: RangeId) -> bool {
-        self.db.ranges().get(range).is_some_and(|range| self.policy_of(&range).is_some())
     }
 
     /// The nodes that may have to fetch the range.

@@ -177,6 +177,18 @@ async fn the_ranges_of_truncated_and_dropped_tables_merge_away() {
 }
 
 #[tokio::test]
+async fn large_objects_marks_and_new_tables_do_not_share_the_fate_of_a_scratch_table() {
+    let nodes = Nodes::three(OPTIONS).await;
+    let client = nodes.client(1).await;
+    value(&client, "SELECT pg_commit_mark('paid'), lo_from_bytea(7000, 'contract')").await;
+    value(&client, "CREATE TABLE t (k int) WITH (replicas = 1)").await;
+    becomes(&client, VOTERS, "1 true").await;
+    becomes(&client, "SELECT bool_and(state = 'ok') FROM pg_ranges", "t").await;
+    let weak = "SELECT string_agg(tables::text, ' ') FROM pg_ranges WHERE cardinality(voters) < 3";
+    assert_eq!(value(&client, weak).await, "{t}");
+}
+
+#[tokio::test]
 async fn recover_names_the_ranges_that_it_loses_and_keeps_the_others() {
     let (mut nodes, client) = table_in_us().await;
     value(&client, "CREATE TABLE kept AS SELECT 1 AS k").await;
