@@ -86,9 +86,9 @@ pub trait Host: Send + Sync + 'static {
         vec![]
     }
 
-    /// At the meta leader: what has keys in some spans, as an operator knows it.
-    fn contents(&self, _: &crate::SpanSet) -> Vec<String> {
-        vec![]
+    /// At the meta leader: what has keys in some spans, as an operator knows it. `None`: the catalog is not loaded yet.
+    fn contents(&self, _: &crate::SpanSet) -> Option<Vec<String>> {
+        Some(vec![])
     }
 
     /// The format features that this node's directory names: the first node may have had them before its cluster.

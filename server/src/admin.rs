@@ -69,10 +69,13 @@ async fn recover(operator: &Operator, lost_nodes: Vec<NodeId>, accepts_loss: boo
             String::from_iter(contents.iter().map(|it| format!("    {it}\n")))
         )
     };
+    let mut after_range = 0;
     loop {
-        let request = async || operator.recover_ranges(lost_nodes.clone(), accepts_loss).await;
-        let (ranges, further) = with_retries(operator, request).await?;
-        let is_none = ranges.is_empty();
+        let request = async || operator.recover_ranges(lost_nodes.clone(), accepts_loss, after_range).await;
+        let (mut ranges, further) = with_retries(operator, request).await?;
+        // A leader of version 0.2.0 repeats its first page.
+        ranges.retain(|lost| lost.range > after_range);
+        let last = ranges.last().map(|lost| lost.range);
         print(&String::from_iter(ranges.into_iter().map(line)));
         match (accepts_loss, further) {
             (true, 0) => {
@@ -82,11 +85,15 @@ async fn recover(operator: &Operator, lost_nodes: Vec<NodeId>, accepts_loss: boo
                 );
             }
             (true, _) => continue,
-            (false, _) if is_none => {
+            (false, _) if last.is_none() && after_range == 0 => {
                 print("Every range has a majority without these nodes: decommission them.\n")
             }
             (false, 0) => print("Nothing was changed. Add --accept-data-loss to go on.\n"),
             (false, _) => {
+                if let Some(last) = last {
+                    after_range = last;
+                    continue;
+                }
                 print(&format!("and {further} more\nNothing was changed. Add --accept-data-loss to go on.\n"))
             }
         }

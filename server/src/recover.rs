@@ -12,7 +12,11 @@ use cluster::remote::Fetch;
 use cluster::snapshot::Export;
 use cluster::transport::{Frame, Full, HeartbeatMessage, Transport};
 use cluster::{NoHandler, NodeId, SystemEnv, Tso};
+use sql::catalog::CatalogSnapshot;
+use sql::catalog::store::stored_catalogs;
+use sql::node::contents_of;
 use std::sync::Arc;
+use storage::engine::Engine as _;
 use storage::engine::hybrid::HybridOptions;
 use storage::vfs::{RealVfs, Vfs};
 
@@ -56,7 +60,7 @@ pub fn run(options: &Recover) -> Result<(), StartError> {
         Some(Network { transport: Arc::new(Offline), inbox: inbox(dir), replace_after: REPLACE_AFTER });
     let parts = Parts {
         node,
-        engine,
+        engine: engine.clone(),
         log,
         handler: Arc::new(NoHandler),
         env,
@@ -66,7 +70,11 @@ pub fn run(options: &Recover) -> Result<(), StartError> {
         injected: None,
     };
     let driver = Driver::<()>::open(parts).map_err(failed)?;
-    print(&report(node, &driver.survey().map_err(failed)?));
+    let catalogs = stored_catalogs(&engine.snapshot()).unwrap_or_else(|error| {
+        print(&format!("The catalog cannot be read, so this report names no tables: {error}\n"));
+        vec![]
+    });
+    print(&report(node, &driver.survey().map_err(failed)?, &catalogs));
     if !options.accept_data_loss {
         print(
             "Nothing was changed. Run this on every node that is left, and add --accept-data-loss on the one that knows most.\n",
@@ -82,7 +90,7 @@ pub fn run(options: &Recover) -> Result<(), StartError> {
     Ok(())
 }
 
-fn report(node: NodeId, recovery: &Recovery) -> String {
+fn report(node: NodeId, recovery: &Recovery, catalogs: &[Arc<CatalogSnapshot>]) -> String {
     let list = |ids: Vec<u64>| ids.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
     let voters = list(recovery.voters.iter().map(|id| id.0).collect());
     let others = list(recovery.others.iter().map(|member| member.id.0).collect());
@@ -99,7 +107,9 @@ fn report(node: NodeId, recovery: &Recovery) -> String {
     let lost = String::from_iter(losses.into_iter().flat_map(|(rows, ranges)| {
         ranges.iter().map(move |range| {
             let holders = list(range.replicas.iter().map(|replica| replica.node.0).collect());
-            format!("loses       {rows} of range {}, which is on nodes {holders}\n", range.range.0)
+            let contents = contents_of(catalogs, &range.spans);
+            let contents = String::from_iter(contents.iter().map(|it| format!("                {it}\n")));
+            format!("loses       {rows} of range {}, which is on nodes {holders}\n{contents}", range.range.0)
         })
     }));
     format!(

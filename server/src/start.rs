@@ -239,9 +239,9 @@ impl Host for RpcHost {
         }
     }
 
-    fn contents(&self, spans: &cluster::SpanSet) -> Vec<String> {
-        let services = self.0.upgrade().and_then(|listener| listener.shared.role.services());
-        services.map(|it| it.sql.relations_in(spans)).unwrap_or_default()
+    fn contents(&self, spans: &cluster::SpanSet) -> Option<Vec<String>> {
+        let services = self.0.upgrade()?.shared.role.services()?;
+        Some(sql::node::contents_of(&services.sql.catalog.all(), spans))
     }
 
     fn range_notes(&self) -> Vec<cluster::net::RangeNote> {

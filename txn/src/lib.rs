@@ -79,6 +79,7 @@ mod view;
 
 pub use block::KvBlock;
 pub use bulk::{Load, Run, RunWrite};
+pub use cluster::keys::data_outside_tables;
 pub use cluster::{Route, SpanSet, SplitAt, placement};
 pub use commit::Commit;
 pub use db::{Gauges, Lookup, TxnDb};

@@ -66,8 +66,8 @@ impl Net {
             Request::SetState { node, state, may_shrink } => {
                 self.set_state(&leader?, node, state, may_shrink).await
             }
-            Request::RecoverRanges { lost_nodes, accepts_loss } => {
-                self.recover_ranges(&leader?, &lost_nodes, accepts_loss).await
+            Request::RecoverRanges { lost_nodes, accepts_loss, after_range } => {
+                self.recover_ranges(&leader?, &lost_nodes, accepts_loss, after_range).await
             }
         }
     }

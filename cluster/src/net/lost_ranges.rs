@@ -29,19 +29,21 @@ impl Net {
         leader: &Leader,
         lost_nodes: &[NodeId],
         accepts_loss: bool,
+        after_range: u64,
     ) -> Result<Reply, Rejection> {
         lost_nodes.iter().try_for_each(|node| check_is_down(leader, *node))?;
         let mut ranges = Vec::from_iter(leader.ranges().all().into_values());
-        ranges.retain(|range| range.is_placed() && lacks_majority(range, lost_nodes));
+        ranges.retain(|range| {
+            range.range.0 > after_range && range.is_placed() && lacks_majority(range, lost_nodes)
+        });
         let further = ranges.split_off(ranges.len().min(MAX_RESETS)).len() as u64;
         let survivors = try_join_all(ranges.iter().map(|range| survivor(leader, range, lost_nodes))).await?;
-        let contents =
-            |range: &Descriptor| self.host.get().map(|host| host.contents(&range.spans)).unwrap_or_default();
-        let lost = Vec::from_iter(ranges.iter().zip(survivors).map(|(range, survivor)| LostRange {
-            range: range.range.0,
-            survivor,
-            contents: contents(range),
-        }));
+        let mut lost = vec![];
+        for (range, survivor) in ranges.iter().zip(survivors) {
+            let contents = self.host.get().and_then(|host| host.contents(&range.spans));
+            let contents = contents.ok_or_else(|| later("the leader has not loaded the catalog yet"))?;
+            lost.push(LostRange { range: range.range.0, survivor, contents });
+        }
         if accepts_loss {
             for node in lost_nodes {
                 self.set_state(leader, *node, MemberState::Decommissioning, true).await?;

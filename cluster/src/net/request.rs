@@ -40,6 +40,7 @@ pub(super) enum Request {
     RecoverRanges {
         lost_nodes: Vec<NodeId>,
         accepts_loss: bool,
+        after_range: u64,
     },
 }
 
@@ -132,14 +133,15 @@ impl Operator {
             .map(drop)
     }
 
-    /// The first ranges that these nodes leave without a majority, and how many more there are. With `accepts_loss` the nodes are
+    /// The first ranges above the id `after_range` that these nodes leave without a majority, and how many more there are. With `accepts_loss` the nodes are
     /// decommissioned, and those first ranges go on without them.
     pub async fn recover_ranges(
         &self,
         lost_nodes: Vec<NodeId>,
         accepts_loss: bool,
+        after_range: u64,
     ) -> Result<(Vec<LostRange>, u64), NetError> {
-        match self.send_request(&Request::RecoverRanges { lost_nodes, accepts_loss }).await? {
+        match self.send_request(&Request::RecoverRanges { lost_nodes, accepts_loss, after_range }).await? {
             Reply::LostRanges { ranges, further } => Ok((ranges, further)),
             _ => Err(unexpected()),
         }

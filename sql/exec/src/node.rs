@@ -21,6 +21,7 @@ mod temporary;
 pub use columnar::ColumnarWork;
 pub(crate) use followers::Followers;
 pub use followers::{ClosedSnapshot, FollowerConnection};
+pub use placement::contents_of;
 pub use plans::{Analysis, AnalysisKey, SharedPlans};
 pub use sagas::{SagaMetrics, Sagas};
 pub use session_memory::{SessionMemory, SessionReservation};

@@ -73,9 +73,9 @@ impl Payload for Request {
                 may_shrink,
             }),
             Request::Status => request::Kind::Status(Empty {}),
-            Request::RecoverRanges { lost_nodes, accepts_loss } => {
+            Request::RecoverRanges { lost_nodes, accepts_loss, after_range } => {
                 let lost_nodes = lost_nodes.into_iter().map(|node| node.0).collect();
-                request::Kind::RecoverRanges(proto::RecoverRanges { lost_nodes, accepts_loss })
+                request::Kind::RecoverRanges(proto::RecoverRanges { lost_nodes, accepts_loss, after_range })
             }
         };
         proto::Request { kind: Some(kind) }
@@ -100,6 +100,7 @@ impl Payload for Request {
             request::Kind::RecoverRanges(it) => Request::RecoverRanges {
                 lost_nodes: it.lost_nodes.into_iter().map(NodeId).collect(),
                 accepts_loss: it.accepts_loss,
+                after_range: it.after_range,
             },
         })
     }

@@ -204,6 +204,7 @@ async fn recover_names_the_ranges_that_it_loses_and_keeps_the_others() {
     let report =
         run(&["recover", "--accept-data-loss", "--data-dir", nodes.dir(1).to_str().unwrap()]).unwrap();
     assert!(report.contains("all rows of range"), "{report}");
+    assert!(report.contains(" table postgres.public.t\n") && !report.contains("public.kept"), "{report}");
     nodes.start(1);
     let client = nodes.client(1).await;
     assert_eq!(value(&client, "TABLE kept").await, "1");

@@ -2,9 +2,10 @@
 
 use super::SqlNode;
 use crate::catalog::keys::stored_prefixes;
-use crate::catalog::schema_name;
+use crate::catalog::{CatalogSnapshot, Descriptor, schema_name, storage_of};
 use crate::quote::quote_identifier;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use storage::engine::Span;
 use storage::key::prefix_span;
 use txn::SpanSet;
@@ -22,24 +23,35 @@ impl SqlNode {
         }
         by_policy.into_iter().map(|(policy, spans)| (spans.into_iter().collect(), policy)).collect()
     }
+}
 
-    /// The tables and indexes of all databases that have keys in some spans.
-    pub fn relations_in(&self, spans: &SpanSet) -> Vec<String> {
-        let mut found = vec![];
-        for catalog in self.catalog.all() {
-            let database = catalog.get(catalog.database).map_or("", |it| it.name());
-            for table in catalog.objects().filter_map(|it| catalog.table(it.oid())) {
-                let schema = schema_name(&catalog, table.schema);
-                let shown = [database, &schema, &table.name].map(quote_identifier).join(".");
-                let inside = stored_prefixes(&catalog, table).filter(|(_, it)| spans.meets(&prefix_span(it)));
-                found.extend(inside.map(|(index, _)| match index {
-                    None => format!("table {shown}"),
-                    Some(index) => format!("index {} of table {shown}", quote_identifier(&index.name)),
-                }));
-            }
+/// Names all that has keys in some spans: the tables and indexes of these databases, large objects and commit marks.
+pub fn contents_of(catalogs: &[Arc<CatalogSnapshot>], spans: &SpanSet) -> Vec<String> {
+    let mut found = vec![];
+    for catalog in catalogs {
+        let database = catalog.get(catalog.database).map_or("", |it| it.name());
+        for table in catalog.objects().filter_map(|it| catalog.table(it.oid())) {
+            let schema = schema_name(catalog, table.schema);
+            let shown = [database, &schema, &table.name].map(quote_identifier).join(".");
+            let inside = stored_prefixes(catalog, table).filter(|(_, it)| spans.meets(&prefix_span(it)));
+            found.extend(inside.map(|(index, _)| match index {
+                None => format!("table {shown}"),
+                Some(index) => format!("index {} of table {shown}", quote_identifier(&index.name)),
+            }));
         }
-        found.sort();
-        found.dedup();
-        found
+        found.extend(catalog.objects().filter_map(|object| match &**object {
+            Descriptor::ShadowTable(shadow) if spans.meets(&storage_of(&shadow.table)) => {
+                let schema = schema_name(catalog, shadow.table.schema);
+                let shown = [database, &schema, &shadow.table.name].map(quote_identifier).join(".");
+                Some(format!("the unfinished rewrite of table {shown}"))
+            }
+            _ => None,
+        }));
     }
+    if spans.meets(&txn::data_outside_tables()) {
+        found.push("large objects and commit marks".to_owned());
+    }
+    found.sort();
+    found.dedup();
+    found
 }
