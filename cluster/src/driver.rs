@@ -58,6 +58,7 @@ use crate::command::{Command, Split};
 use crate::descriptor::Role;
 use crate::group::{Group, Leadership, Origin, SharedLog};
 use crate::keys::META;
+use crate::liveness::Timeouts;
 use crate::members::MemberState;
 use crate::metrics::Counters;
 use crate::remote::Progress;
@@ -280,6 +281,7 @@ pub struct Network {
     pub inbox: Inbox,
     /// A voter that has been silent for this long loses its vote to a spare node.
     pub replace_after: Duration,
+    pub timeouts: Timeouts,
 }
 
 /// The state that the loop publishes to other threads.
@@ -306,6 +308,11 @@ pub struct Shared {
 }
 
 impl Shared {
+    /// See [`Timeouts::scale`].
+    pub(crate) fn scale(&self, time: Duration) -> Duration {
+        self.liveness.timeouts().scale(time)
+    }
+
     /// How far a range is applied. Includes an entry before the handler is notified of it.
     pub fn apply_state(&self, range: RangeId) -> Option<ApplyState> {
         self.apply_states.get(range)

@@ -9,7 +9,7 @@ use std::time::Duration;
 use storage::Ts;
 use tokio::sync::Notify;
 
-use crate::limits::LEASE_DURATION;
+use crate::limits::MAX_ELECTION_TIMEOUT;
 use crate::{Env, NodeId};
 
 /// Numbers the leases of a cluster: a later one has a higher term.
@@ -41,6 +41,8 @@ impl Leaseholder {
 pub struct Lease {
     term: Term,
     floor: Ts,
+    /// No grant is longer: after a restart the node waits for its election timeout only.
+    max_grant: Duration,
     env: Arc<dyn Env>,
     /// Nanoseconds of the monotonic clock.
     until: AtomicU64,
@@ -55,10 +57,11 @@ pub struct Lease {
 const FOREVER: u64 = u64::MAX;
 
 impl Lease {
-    pub(crate) fn new(term: Term, floor: Ts, env: Arc<dyn Env>) -> Arc<Lease> {
+    pub(crate) fn new(term: Term, floor: Ts, election_timeout: Duration, env: Arc<dyn Env>) -> Arc<Lease> {
         Arc::new(Lease {
             term,
             floor,
+            max_grant: reliable_part(election_timeout),
             env,
             until: AtomicU64::new(0),
             granted_until: AtomicU64::new(0),
@@ -70,7 +73,7 @@ impl Lease {
 
     /// An epoch under the leaseholder of `term`. It is not valid before the first [`Lease::renew`], and has no floor.
     pub fn epoch(term: Term, env: Arc<dyn Env>) -> Arc<Lease> {
-        Lease::new(term, Ts::ZERO, env)
+        Lease::new(term, Ts::ZERO, MAX_ELECTION_TIMEOUT, env)
     }
 
     pub fn term(&self) -> Term {
@@ -125,7 +128,7 @@ impl Lease {
     /// neither votes nor releases its followers before that time has passed.
     pub fn grant(&self) -> Duration {
         let now = self.env.mono();
-        let until = self.until.load(SeqCst).min(nanos(now + LEASE_DURATION));
+        let until = self.until.load(SeqCst).min(nanos(now + self.max_grant));
         self.granted_until.fetch_max(until, SeqCst);
         // Whoever ends the lease looks at the grants afterwards.
         if self.is_over() { Duration::ZERO } else { Duration::from_nanos(until).saturating_sub(now) }
@@ -143,7 +146,7 @@ impl Lease {
     /// Extends an epoch by the reply to a request that was `sent` at that time of the monotonic clock. It counts seven eighths
     /// of the grant, for clocks that differ in rate.
     pub fn renew(&self, sent: Duration, granted: Duration) {
-        self.until.fetch_max(nanos(sent + granted.min(LEASE_DURATION) * 7 / 8), SeqCst);
+        self.until.fetch_max(nanos(sent + reliable_part(granted.min(self.max_grant))), SeqCst);
         self.renewed.notify_waiters();
     }
 
@@ -166,6 +169,11 @@ impl std::fmt::Debug for Lease {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "lease of term {}", self.term.0)
     }
+}
+
+/// How much of a time that another node has promised this one counts: seven eighths, for clocks that differ in rate.
+pub(crate) fn reliable_part(promised: Duration) -> Duration {
+    promised * 7 / 8
 }
 
 pub(crate) fn nanos(duration: Duration) -> u64 {

@@ -50,10 +50,11 @@ pub const SEAL_AFTER: Duration = Duration::from_millis(20);
 pub const TICK: Duration = Duration::from_millis(20);
 /// How often a leader requests lease acknowledgements, and looks after followers that are behind.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
-/// How long a node that has acknowledged a heartbeat votes for nobody: what a failover takes at least.
-pub const LEASE_ACK_DURATION: Duration = Duration::from_millis(500);
-/// How long the leader relies on that: seven eighths, for clocks that differ in rate.
-pub const LEASE_DURATION: Duration = Duration::from_micros(437_500);
+/// How long a node that has acknowledged a heartbeat votes for nobody: what a failover takes at least. It is the default and the
+/// minimum, since version 0.2.0 assumes it. The times that detect a failure [scale](crate::liveness::Timeouts::scale) with it.
+pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(500);
+/// The election timeout that an operator may choose: a stalled disk must be noticed before `ITERATION_STALL`.
+pub const MAX_ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 /// A leader whose lease has not been valid for this long steps down. Until then its clients wait.
 pub const LAPSE: Duration = Duration::from_secs(1);
 /// A leader whose disk has not responded for this long stops sending heartbeats.

@@ -1,7 +1,7 @@
 //! Heartbeats and lease acknowledgements: they make a lease valid, and let followers detect that their leader is gone.
 //!
 //! The leader of the meta group sends a heartbeat to every node. A node that acknowledges it does not vote in the meta group,
-//! not even for itself, for [`LEASE_ACK_DURATION`] after receiving it. The leader counts each lease acknowledgement from when it sent the
+//! not even for itself, for its election timeout (`timeouts`) after receiving it. The leader counts each lease acknowledgement from when it sent the
 //! heartbeat, and for a shorter time: clocks may differ in rate by an eighth. Only durations of monotonic clocks count.
 //!
 //! Why two leases are never valid at once: a new leader needs the votes of a majority, which shares a node with the one that
@@ -16,6 +16,7 @@
 //! One lock, held briefly; a [`VoteGuard`] holds it while raft casts a vote.
 
 mod leadership;
+mod timeouts;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,15 +27,16 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
 use crate::driver::InjectedBug;
-use crate::lease::nanos;
+use crate::lease::{nanos, reliable_part};
 use crate::limits::{
-    CAUGHT_UP_FOR, FULL_FOR, HEARTBEAT_INTERVAL, IN_SYNC_HEARTBEATS, ITERATION_STALL, LEASE_ACK_DURATION,
-    SYNC_STALL,
+    CAUGHT_UP_FOR, FULL_FOR, HEARTBEAT_INTERVAL, IN_SYNC_HEARTBEATS, ITERATION_STALL, SYNC_STALL,
 };
 use crate::transport::{HeartbeatMessage, Transport, Trouble};
 use crate::{Env, Lease, Leaseholder, NodeId, Term};
 use leadership::Leadership;
 pub(crate) use leadership::Quorum;
+pub use timeouts::Timeouts;
+use timeouts::{Backoff, STARVATION};
 
 /// A trouble report comes with every heartbeat while it holds; some may be lost.
 const TROUBLE_FOR: Duration = HEARTBEAT_INTERVAL.saturating_mul(5);
@@ -45,6 +47,9 @@ const IN_SYNC_DELAY: Duration = HEARTBEAT_INTERVAL.saturating_mul(IN_SYNC_HEARTB
 pub struct Liveness {
     node: NodeId,
     started_at: Duration,
+    timeouts: Timeouts,
+    /// [`SYNC_STALL`], scaled.
+    sync_stall: Duration,
     env: Arc<dyn Env>,
     transport: Option<Arc<dyn Transport>>,
     state: Mutex<LivenessState>,
@@ -81,6 +86,17 @@ struct LivenessState {
     /// The followers that a leader calls in sync; and until when this node counts as caught up for having been called so.
     in_sync: Vec<NodeId>,
     caught_up_until: Duration,
+    backoff: Backoff,
+    ticked_at: Option<Duration>,
+}
+
+impl LivenessState {
+    /// Some node leads in `term`. Must be called before the lease acknowledgement is replaced.
+    fn count_election(&mut self, term: u64, now: Duration) {
+        if self.lease_ack.to.is_some() && self.lease_ack.term < term && self.lease_ack.successor.is_none() {
+            self.backoff.elected(now);
+        }
+    }
 }
 
 /// The last lease acknowledgement, which may have expired.
@@ -120,10 +136,11 @@ impl Liveness {
         node: NodeId,
         env: Arc<dyn Env>,
         transport: Option<Arc<dyn Transport>>,
+        timeouts: Timeouts,
         injected: Option<InjectedBug>,
     ) -> Liveness {
         let forgets = injected == Some(InjectedBug::RestartForgetsLeaseAck);
-        let until = env.mono() + if forgets { Duration::ZERO } else { LEASE_ACK_DURATION };
+        let until = env.mono() + if forgets { Duration::ZERO } else { timeouts.before_restart };
         let state = LivenessState {
             lease_ack: LeaseAck { until, ..LeaseAck::default() },
             ..LivenessState::default()
@@ -131,6 +148,8 @@ impl Liveness {
         Liveness {
             node,
             started_at: env.mono(),
+            timeouts,
+            sync_stall: timeouts.scale(SYNC_STALL),
             env,
             transport,
             state: Mutex::new(state),
@@ -144,6 +163,22 @@ impl Liveness {
     /// Subscribes to changes of the leaseholder.
     pub fn leaseholder(&self) -> watch::Receiver<Leaseholder> {
         self.leaseholder.subscribe()
+    }
+
+    pub fn timeouts(&self) -> Timeouts {
+        self.timeouts
+    }
+
+    /// Stretches a time by the election timeout and by the backoff.
+    pub(crate) fn backed_off(&self, time: Duration) -> Duration {
+        self.timeouts.scale(time) * self.state.lock().backoff.factor(self.env.mono())
+    }
+
+    /// How much longer than its election timeout this node waits for a silent leader. It is zero once that leader has resigned.
+    pub(crate) fn campaign_backoff(&self) -> Duration {
+        let state = self.state.lock();
+        let has_resigned = state.lease_ack.term < state.min_term || state.lease_ack.to == Some(self.node);
+        self.timeouts.election * if has_resigned { 0 } else { state.backoff.factor(self.env.mono()) - 1 }
     }
 
     pub fn heard(&self, node: NodeId) -> Option<Heard> {
@@ -174,6 +209,10 @@ impl Liveness {
     /// Sends heartbeats and handles expired timers. Must be called every [`TICK`](crate::limits::TICK).
     pub fn tick(&self) {
         let (mut state, now) = (self.state.lock(), self.env.mono());
+        let is_late = state.ticked_at.replace(now).is_some_and(|before| before + STARVATION < now);
+        if is_late || self.own_trouble(&state, now) == Some(Trouble::Busy) {
+            state.backoff.starved(now);
+        }
         self.send_heartbeats(&mut state, now);
         self.release_if_due(&mut state, now);
         self.publish(&state, now);
@@ -190,7 +229,8 @@ impl Liveness {
                 state.heard.insert(from, heard(false, wall_millis));
                 let lease_ack = LeaseAck {
                     to: Some(from),
-                    until: now + LEASE_ACK_DURATION,
+                    // The leader may still count a longer acknowledgement of the process before.
+                    until: (now + self.timeouts.election).max(self.started_at + self.timeouts.before_restart),
                     term,
                     serves,
                     successor: None,
@@ -198,8 +238,8 @@ impl Liveness {
                 self.support(&mut state, lease_ack, sent, now);
                 if serves.is_some() && state.lease_ack.term == term {
                     state.is_spare = is_spare;
-                    if is_in_sync && self.started_at + IN_SYNC_DELAY <= now {
-                        state.caught_up_until = now + CAUGHT_UP_FOR;
+                    if is_in_sync && self.started_at + self.timeouts.scale(IN_SYNC_DELAY) <= now {
+                        state.caught_up_until = now + self.timeouts.scale(CAUGHT_UP_FOR);
                     }
                 }
                 if let Some(trouble) = self.own_trouble(&state, now) {
@@ -209,10 +249,10 @@ impl Liveness {
             HeartbeatMessage::Trouble(trouble) => {
                 state.troubles.insert(from, (trouble, now + TROUBLE_FOR));
             }
-            HeartbeatMessage::LeaseAck { term, sent, is_blank, wall_millis } => {
+            HeartbeatMessage::LeaseAck { term, sent, duration, is_blank, wall_millis } => {
                 state.heard.insert(from, heard(is_blank, wall_millis));
                 if let Some(leadership) = &mut state.leadership {
-                    leadership.supported(from, term, sent);
+                    leadership.supported(from, term, sent.saturating_add(reliable_part(duration)));
                 }
                 self.renew(&state);
             }
@@ -229,7 +269,7 @@ impl Liveness {
 
     /// The loop begins to wait for its disk, or has finished waiting.
     pub fn waits_for_disk(&self, since: Option<Duration>) {
-        self.disk_stalls_at.store(since.map_or(u64::MAX, |since| nanos(since + SYNC_STALL)), SeqCst);
+        self.disk_stalls_at.store(since.map_or(u64::MAX, |since| nanos(since + self.sync_stall)), SeqCst);
     }
 
     /// The loop begins an iteration, or has ended it.
@@ -308,18 +348,20 @@ impl Liveness {
             return;
         }
         self.end_leadership(state, None, now);
+        state.count_election(term, now);
         state.lease_ack = lease_ack;
         // A node that hangs is of no use to its leader, who has to know.
         if nanos(now) < self.iteration_stalls_at.load(SeqCst) {
-            let (is_blank, wall_millis) = (state.is_blank, self.env.wall_millis());
-            self.send(leader, HeartbeatMessage::LeaseAck { term, sent, is_blank, wall_millis });
+            let (duration, is_blank, wall_millis) =
+                (self.timeouts.election, state.is_blank, self.env.wall_millis());
+            self.send(leader, HeartbeatMessage::LeaseAck { term, sent, duration, is_blank, wall_millis });
         }
     }
 
     fn own_trouble(&self, state: &LivenessState, now: Duration) -> Option<Trouble> {
         // An iteration counts as long when a wait for the disk would.
         let is_busy = self.disk_stalls_at.load(SeqCst) <= nanos(now)
-            || self.iteration_stalls_at.load(SeqCst) <= nanos(now + ITERATION_STALL - SYNC_STALL);
+            || self.iteration_stalls_at.load(SeqCst) <= nanos(now + ITERATION_STALL - self.sync_stall);
         let full = (now < state.full_until).then_some(Trouble::DiskFull);
         full.or(state.has_low_disk.then_some(Trouble::DiskLow)).or(is_busy.then_some(Trouble::Busy))
     }

@@ -179,6 +179,11 @@ impl Node {
         self.shared.apply_state(range)
     }
 
+    /// Stretches a timeout that detects a failure by this node's election timeout.
+    pub fn scale(&self, timeout: Duration) -> Duration {
+        self.shared.scale(timeout)
+    }
+
     pub fn env(&self) -> &Arc<dyn Env> {
         &self.env
     }

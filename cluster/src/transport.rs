@@ -59,8 +59,8 @@ pub enum HeartbeatMessage {
         is_in_sync: bool,
         wall_millis: u64,
     },
-    /// The lease acknowledgement that a heartbeat requested. A blank node holds no range yet.
-    LeaseAck { term: u64, sent: Duration, is_blank: bool, wall_millis: u64 },
+    /// The lease acknowledgement that a heartbeat requested: the node does not vote for `duration`. A blank node holds no range yet.
+    LeaseAck { term: u64, sent: Duration, duration: Duration, is_blank: bool, wall_millis: u64 },
     /// The leader has ended its lease.
     Release { term: u64, successor: Option<NodeId> },
     /// Replies to a heartbeat, with or without a lease acknowledgement: why the node takes no entries now.

@@ -86,6 +86,9 @@ pub struct Options {
     /// Silence after which other nodes take over the votes and replicas of a node: a time with unit [default: 1min]
     #[arg(long, env = "PHANTOMDB_REPLACE_AFTER", value_name = "TIME")]
     pub replace_after: Option<String>,
+    /// Silence of the leader after which the node may vote for another, from 500ms to 10s [default: 500ms]
+    #[arg(long, env = "PHANTOMDB_ELECTION_TIMEOUT", value_name = "TIME")]
+    pub election_timeout: Option<String>,
     /// Bytes a second at which the node fetches new replicas: a size with unit [default: 64MiB]
     #[arg(long, env = "PHANTOMDB_SNAPSHOT_RATE", value_name = "SIZE")]
     pub snapshot_rate: Option<String>,
@@ -258,6 +261,7 @@ impl Options {
             join_token: self.join_token.or(file.join_token),
             join_token_file: self.join_token_file.or(file.join_token_file),
             replace_after: self.replace_after.or(file.replace_after),
+            election_timeout: self.election_timeout.or(file.election_timeout),
             snapshot_rate: self.snapshot_rate.or(file.snapshot_rate),
             region_latency: self.region_latency.or(file.region_latency),
             memory: self.memory.or(file.memory),

@@ -8,10 +8,13 @@
 //! | `log/` | the raft log |
 //! | `lsm/`, `btree/` | the two stores of the row engine |
 //! | `NODE`, `join-token` | in a cluster: who the node is (`cluster::net`) |
+//! | `ELECTION_TIMEOUT` | in a cluster: how long the node must not vote after a restart (`election_timeout`) |
 //! | `snapshot/` | in a cluster: the data of the leader while it arrives (`cluster::snapshot`) |
 //! | `metrics-history` | this node's recent metrics (`metrics::history`) |
 //! | `certs/` | the certificate made at the first secure start |
 //! | `postgres-password` | the password made at the first secure start |
+
+mod election_timeout;
 
 use crate::config::{ClusterConfig, Config};
 use crate::history::History;
@@ -19,6 +22,7 @@ use crate::private::make_private;
 use crate::store::{self, Store};
 use cluster::driver::Network;
 use cluster::keys::FIRST_DATA;
+use cluster::liveness::Timeouts;
 use cluster::members::Profile;
 use cluster::net::{self, Identity, JoinOptions, Net};
 use cluster::snapshot::Inbox;
@@ -26,7 +30,7 @@ use cluster::{Env, NodeId, NodeOptions, ReserveOptions, SystemEnv};
 use sql::catalog::store::has_catalog;
 use std::net::{SocketAddr, TcpListener};
 use std::ops::RangeInclusive;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use storage::engine::hybrid::{HybridEngine, HybridOptions};
 use storage::engine::{AnyEngine, Engine as _};
@@ -49,6 +53,8 @@ pub(crate) struct Node {
     pub(crate) store: Arc<Store>,
     pub(crate) budget: Budget,
     pub(crate) history: Arc<History>,
+    dir: PathBuf,
+    timeouts: Timeouts,
     /// Last: the directory is free when everything above has ended.
     lock: parking_lot::Mutex<Option<DirLock>>,
 }
@@ -78,13 +84,15 @@ impl Node {
         }
         let reserve = reserve(&dir, &budget.engine).map_err(|e| e.to_string())?;
         let (mut options, mut net) = (NodeOptions { node_id, reserve, ..NodeOptions::default() }, None);
+        let mut timeouts = Timeouts::default();
         if let Some((cluster, ports)) = config.cluster.as_ref().zip(ports) {
             let entered = enter(&dir, cluster, ports, env.clone()).await.map_err(|e| e.to_string())?;
             store.joins().map_err(|e| e.to_string())?;
             entered.set_snapshot_rate(cluster.snapshot_rate);
             cluster.region_latency.into_iter().for_each(|latency| entered.simulate_region_latency(latency));
             let (transport, replace_after) = (entered.clone(), cluster.replace_after);
-            options.network = Some(Network { transport, inbox: inbox(&dir), replace_after });
+            timeouts = election_timeout::raise(&dir, cluster.election_timeout).map_err(|e| e.to_string())?;
+            options.network = Some(Network { transport, inbox: inbox(&dir), replace_after, timeouts });
             (options.node_id, net) = (entered.identity().id(), Some(entered));
         }
         let mut engine = budget.engine;
@@ -104,6 +112,8 @@ impl Node {
             store,
             budget,
             history: History::new(&config.data_dir),
+            dir: config.data_dir.clone(),
+            timeouts,
             lock: Some(lock).into(),
         };
         node.note_catalog()?;
@@ -135,7 +145,11 @@ impl Node {
         };
         let closed = tokio::task::spawn_blocking(close).await;
         self.net.iter().for_each(|net| net.stop());
-        self.lock.lock().take();
+        if let Some(_lock) = self.lock.lock().take()
+            && let Err(error) = election_timeout::lower(&self.dir, self.timeouts, self.cluster.env().mono())
+        {
+            tracing::warn!(%error, "the next start waits for the earlier election timeout again");
+        }
         closed.map_err(|e| format!("shutdown: {e}"))?.map_err(|e| format!("shutdown: {e}"))
     }
 }

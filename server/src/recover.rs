@@ -56,8 +56,12 @@ pub fn run(options: &Recover) -> Result<(), StartError> {
     let (engine, log) = open_storage(dir, &HybridOptions::within(ENGINE_BYTES)).map_err(StartError)?;
     let env = Arc::new(SystemEnv::default());
     let tso = Arc::new(Tso::new(env.clone(), Box::new(|| {})));
-    let network =
-        Some(Network { transport: Arc::new(Offline), inbox: inbox(dir), replace_after: REPLACE_AFTER });
+    let network = Some(Network {
+        transport: Arc::new(Offline),
+        inbox: inbox(dir),
+        replace_after: REPLACE_AFTER,
+        timeouts: Default::default(),
+    });
     let parts = Parts {
         node,
         engine: engine.clone(),

@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
 use cluster::driver::{Driver, Event, Network, Step};
+use cluster::limits::ELECTION_TIMEOUT;
+use cluster::liveness::Timeouts;
 use cluster::node::Ticket;
 use cluster::snapshot::{AppliedIndexes, Inbox};
 use cluster::{Error, Lease, Leaseholder, Node, NodeId, NodeOptions, RangeHandler, ReserveOptions};
@@ -67,6 +69,9 @@ pub struct Host {
     pub faults: Faults,
     pub stalled_until: u64,
     pub sync_micros: u64,
+    /// The next process starts with this election timeout.
+    pub election_timeout: Duration,
+    longest_election_timeout: Duration,
     /// Its clock's microseconds in a true millisecond.
     pub rate: u64,
     /// Thousandths of a microsecond that its clock has not been given yet.
@@ -168,6 +173,8 @@ impl World {
             faults: Faults::default(),
             stalled_until: 0,
             sync_micros: self.random(200..slowest),
+            election_timeout: ELECTION_TIMEOUT,
+            longest_election_timeout: ELECTION_TIMEOUT,
             rate: 1000,
             pending_ack: 0,
             wall_offset_millis: 0,
@@ -203,12 +210,16 @@ impl World {
         let (log_options, host) = (self.log, self.host(node));
         clock.jump(millis + host.wall_offset_millis);
         let upwards = Arc::new(Upwards::default());
+        let timeouts =
+            Timeouts { election: host.election_timeout, before_restart: host.longest_election_timeout };
+        host.longest_election_timeout = timeouts.election.max(timeouts.before_restart);
         let options = NodeOptions {
             node_id: node,
             network: Some(Network {
                 transport: wire.clone(),
                 inbox: host.inbox(),
-                replace_after: REPLACE_AFTER,
+                replace_after: timeouts.scale(REPLACE_AFTER),
+                timeouts,
             }),
             reserve: Some(ReserveOptions {
                 vfs: Arc::new(host.vfs.clone()),

@@ -109,6 +109,8 @@ pub struct Net {
     pub skewed: BTreeSet<(NodeId, RangeId)>,
     /// Bytes a second that reach a node, of frames and of snapshots.
     pub slow: BTreeMap<NodeId, u64>,
+    /// Microseconds that every packet takes longer, as between distant regions.
+    pub latency: u64,
     /// Packets of frames that have been sent.
     pub frames: u64,
     /// Heartbeats too, counted for the sender and for the receiver.
@@ -175,7 +177,7 @@ impl World {
             let max = if self.chance(10) { 2000 * MS } else { 100 * MS };
             return self.within(MS..max, Due::Arrive(packet));
         }
-        let mut micros = self.random(100..600);
+        let mut micros = self.net.latency + self.random(100..600);
         if self.chance(network_faults.delayed) {
             self.count(Counter::Delayed);
             micros += self.random(MS..400 * MS);

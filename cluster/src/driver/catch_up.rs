@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::Driver;
 use crate::NodeId;
-use crate::limits::{CAUGHT_UP_FOR, IN_SYNC_HEARTBEATS};
+use crate::limits::{CAUGHT_UP_FOR, HEARTBEAT_INTERVAL, IN_SYNC_HEARTBEATS};
 use crate::transport::TruncationPoint;
 
 /// Of the lease that this node has.
@@ -38,7 +38,8 @@ impl<W> Driver<W> {
         if self.lease().is_none() {
             return;
         }
-        if self.catch_up.history.len() > IN_SYNC_HEARTBEATS {
+        let window = self.shared.scale(HEARTBEAT_INTERVAL * IN_SYNC_HEARTBEATS as u32);
+        if HEARTBEAT_INTERVAL * self.catch_up.history.len() as u32 > window {
             self.catch_up.history.pop_front();
         }
         self.catch_up.history.push_back(self.applied_global());

@@ -17,9 +17,7 @@ use super::stall_check::Stall;
 use super::{Driver, InjectedBug};
 use crate::group::{Group, Leadership, Transfer};
 use crate::keys::FIRST_DATA;
-use crate::limits::{
-    ACCEPT_TIMEOUT, DELEGATE_TIMEOUT, ELECTION, GATHER_TIMEOUT, RECALL_TIMEOUT, REPLICATION_STALL_TIMEOUT,
-};
+use crate::limits::{ACCEPT_TIMEOUT, DELEGATE_TIMEOUT, ELECTION, RECALL_TIMEOUT, REPLICATION_STALL_TIMEOUT};
 use crate::{Applied, NodeId, ProposeError, Term};
 
 /// Of the lease that this node has.
@@ -62,12 +60,8 @@ impl<W> Delegations<W> {
     }
 
     /// Whether a reclaim began before that time ago, and is not done.
-    fn reclaims_for(&self, time: Duration, now: Duration) -> bool {
+    pub(super) fn reclaims_for(&self, time: Duration, now: Duration) -> bool {
         self.ranges.values().any(|it| matches!(it.phase, Phase::Reclaiming(_)) && it.since + time < now)
-    }
-
-    pub(super) fn is_overdue(&self, now: Duration) -> bool {
-        self.reclaims_for(GATHER_TIMEOUT, now)
     }
 
     /// A follower rejects a snapshot that is behind it in a range which a gateway keeps writing. But a reclaim that takes long
@@ -218,10 +212,10 @@ impl<W> Driver<W> {
 
     /// With every tick: what waits for the lease to be valid again, or has timed out.
     pub(super) fn look_after_delegations(&mut self, now: Duration) {
+        let timeout = self.shared.scale(DELEGATE_TIMEOUT);
         for range in Vec::from_iter(self.delegations.ranges.keys().copied()) {
-            let is_late = |it: &Delegation<W>| {
-                matches!(it.phase, Phase::Draining(_)) && it.since + DELEGATE_TIMEOUT < now
-            };
+            let is_late =
+                |it: &Delegation<W>| matches!(it.phase, Phase::Draining(_)) && it.since + timeout < now;
             if self.check_delegation(range) && self.delegations.ranges.get(&range).is_some_and(is_late) {
                 self.serve_again(range);
             }
@@ -255,7 +249,8 @@ impl<W> Driver<W> {
             };
             *stalls = live.iter().filter_map(stall).collect();
             let is_leaderless = !group.has_leader() && !group.is_candidate() && group.may_campaign(now);
-            if now < *since + ACCEPT_TIMEOUT && (group.is_transferring() || is_leaderless) {
+            if now < *since + self.shared.scale(ACCEPT_TIMEOUT) && (group.is_transferring() || is_leaderless)
+            {
                 repeats.push((*range, *to));
             }
         }
@@ -275,7 +270,9 @@ impl<W> Driver<W> {
             Phase::Transferred(stalls) => {
                 self.has_full_disk(it.to)
                     || self.unwillingness(it.to) > 0
-                    || stalls.values().any(|stall| REPLICATION_STALL_TIMEOUT <= stall.lasts)
+                    || stalls
+                        .values()
+                        .any(|stall| self.shared.scale(REPLICATION_STALL_TIMEOUT) <= stall.lasts)
             }
             Phase::Draining(_) | Phase::Reclaiming(_) => false,
         };

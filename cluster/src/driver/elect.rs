@@ -99,8 +99,9 @@ impl<W> Driver<W> {
     /// Whether this node has failed to win some range for too long. A snapshot may be what it takes: one that is in flight is
     /// waited for, and one that has arrived earns more time.
     pub(super) fn is_overdue(&self, now: Duration) -> bool {
-        self.timers.gathers_since.is_some_and(|since| since + GATHER_TIMEOUT < now)
-            || self.delegations.is_overdue(now)
+        let timeout = self.shared.liveness.backed_off(GATHER_TIMEOUT);
+        self.timers.gathers_since.is_some_and(|since| since + timeout < now)
+            || self.delegations.reclaims_for(timeout, now)
     }
 
     /// A node that has won a range for this one cannot bring it up to date, and the meta group is passed on to the others.
@@ -132,7 +133,8 @@ impl<W> Driver<W> {
             return;
         }
         // The delay looks at every group.
-        if lease_ack.until <= now && lease_ack.until + self.delay(lease_ack, now) <= now {
+        let expiry = lease_ack.until + self.shared.liveness.campaign_backoff();
+        if expiry <= now && expiry + self.delay(lease_ack, now) <= now {
             self.vote(|meta| meta.campaign(now));
         }
     }
@@ -148,7 +150,7 @@ impl<W> Driver<W> {
             now < self.timers.reluctant_until || self.unwillingness(self.node) > 0 || self.disk.is_low();
         let is_named = lease_ack.successor == Some(self.node);
         let reasons = u32::from(is_reluctant && !is_named) + u32::from(self.is_left_behind());
-        RANK_DELAY * rank as u32 + RELUCTANCE * reasons
+        self.shared.scale(RANK_DELAY * rank as u32 + RELUCTANCE * reasons)
     }
 
     /// It may well win the meta group, whose log is short; but only a leader sends snapshots.

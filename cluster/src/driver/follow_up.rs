@@ -70,7 +70,10 @@ pub(super) struct Reach<W> {
 
 impl<W> Driver<W> {
     pub(super) fn is_live(&self, node: NodeId) -> bool {
-        self.shared.liveness.heard(node).is_some_and(|heard| self.env.mono() < heard.at + SILENCE)
+        self.shared
+            .liveness
+            .heard(node)
+            .is_some_and(|heard| self.env.mono() < heard.at + self.shared.scale(SILENCE))
     }
 
     pub(super) fn has_full_disk(&self, node: NodeId) -> bool {
@@ -214,7 +217,9 @@ impl<W> Driver<W> {
                 Some(applied) if reach.applied_indexes.is_empty() => {
                     self.replies.push((reach.waiter, Ok(applied)))
                 }
-                _ if REACH_TIMEOUT <= waited => self.replies.push((reach.waiter, Err(ProposeError::Behind))),
+                _ if self.shared.scale(REACH_TIMEOUT) <= waited => {
+                    self.replies.push((reach.waiter, Err(ProposeError::Behind)))
+                }
                 _ => self.work.reaches.push(reach),
             }
         }

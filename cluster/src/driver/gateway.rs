@@ -161,7 +161,7 @@ impl<W> Driver<W> {
                 if self.groups.get(&range).is_none_or(|group| !group.is_placed()) {
                     self.drop_range(range, ProposeError::NotLeader);
                 }
-                let until = self.env.mono() + ACCEPT_TIMEOUT;
+                let until = self.env.mono() + self.shared.scale(ACCEPT_TIMEOUT);
                 self.gateway
                     .ranges
                     .insert(range, Phase::Accepting { until, version, after, waiters: vec![waiter] });
@@ -207,7 +207,9 @@ impl<W> Driver<W> {
             (Transfer::Keep, _) => return drop(self.gateway.offers.insert(range, message)),
             (Transfer::Return, _) => {
                 self.surrender(range);
-                self.gateway.ranges.insert(range, Phase::Returning { until: now + GATHER_TIMEOUT });
+                self.gateway
+                    .ranges
+                    .insert(range, Phase::Returning { until: now + self.shared.scale(GATHER_TIMEOUT) });
             }
         }
         self.with_group(range, |group| group.timeout_now(message, now));
@@ -264,7 +266,10 @@ impl<W> Driver<W> {
                 self.enter(range, Phase::Serving);
             }
             Phase::Draining(_) if self.meta_leader().is_some_and(|node| group.is_drained(node)) => {
-                self.enter(range, Phase::Returning { until: self.env.mono() + GATHER_TIMEOUT });
+                self.enter(
+                    range,
+                    Phase::Returning { until: self.env.mono() + self.shared.scale(GATHER_TIMEOUT) },
+                );
                 self.return_range(range);
             }
             Phase::Returning { .. } if is_begun && !group.is_transferring() => self.return_range(range),
@@ -373,7 +378,8 @@ impl<W> Driver<W> {
         let stall = Stall::after(before, holds);
         let slowness = group.uncommitted_bytes().max(self.lag_bytes_of_one_entry(range, at_meta_leader));
         if stall.lasts
-            < REPLICATION_STALL_TIMEOUT + Duration::from_secs((slowness / SLOWEST_LINK_BYTES) as u64)
+            < self.shared.scale(REPLICATION_STALL_TIMEOUT)
+                + Duration::from_secs((slowness / SLOWEST_LINK_BYTES) as u64)
         {
             self.gateway.stalls.insert(range, stall);
         } else {

@@ -140,7 +140,12 @@ impl<W> Driver<W> {
         }
         self.tso.open(stored, limit);
         let floor = self.tso.try_next()?.ok_or(Error::TimestampsExhausted)?;
-        let lease = Lease::new(Term(self.timers.led_term), floor, self.env.clone());
+        let lease = Lease::new(
+            Term(self.timers.led_term),
+            floor,
+            self.shared.liveness.timeouts().election,
+            self.env.clone(),
+        );
         let global = self.groups.values_mut().filter(|group| !group.is_placed());
         global.for_each(|group| group.leadership = Leadership::Served);
         self.lease_state = LeaseState::Serving(lease.clone());
@@ -183,7 +188,8 @@ impl<W> Driver<W> {
     pub(super) fn begin_hand_over(&mut self) {
         if self.lease().is_some() && self.successors().next().is_some() {
             self.shared.liveness.serve(None);
-            self.lease_state = LeaseState::Leaving { until: self.env.mono() + LEADER_TRANSFER_TIMEOUT };
+            self.lease_state =
+                LeaseState::Leaving { until: self.env.mono() + self.shared.scale(LEADER_TRANSFER_TIMEOUT) };
             self.leave_when_followed();
         }
     }

@@ -23,10 +23,11 @@ impl<W> Driver<W> {
         let Parts { node, engine, log, handler, env, tso, network, reserve, injected } = parts;
         let reserve = reserve.filter(|_| injected != Some(InjectedBug::TruncationNeedsCheckpoint));
         let transport = network.as_ref().map(|network| network.transport.clone());
+        let timeouts = network.as_ref().map(|network| network.timeouts).unwrap_or_default();
         let shared = Arc::new(Shared {
             ranges: Default::default(),
             members: Default::default(),
-            liveness: Liveness::new(node, env.clone(), transport, injected),
+            liveness: Liveness::new(node, env.clone(), transport, timeouts, injected),
             followers: Default::default(),
             counters: Default::default(),
             apply_states: Default::default(),

@@ -46,7 +46,7 @@ impl<W> Driver<W> {
         let lag =
             self.stalled_voters.keys().filter_map(|node| self.follower(*node).lag_bytes).min().unwrap_or(0);
         let slowness = uncommitted.max(lag.min(MAX_BATCH_BYTES as u64) as usize) / SLOWEST_LINK_BYTES;
-        let timeout = REPLICATION_STALL_TIMEOUT + Duration::from_secs(slowness as u64);
+        let timeout = self.shared.scale(REPLICATION_STALL_TIMEOUT) + Duration::from_secs(slowness as u64);
         let is_replication_stalled =
             |node| self.stalled_voters.get(&node).is_some_and(|stall| timeout <= stall.lasts);
         let can_commit =

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::{LeaseAck, Liveness, LivenessState};
 use crate::driver::InjectedBug;
 use crate::lease::nanos;
-use crate::limits::{HEARTBEAT_INTERVAL, ITERATION_STALL, LAPSE, LEASE_DURATION};
+use crate::limits::{HEARTBEAT_INTERVAL, ITERATION_STALL, LAPSE};
 use crate::transport::HeartbeatMessage;
 use crate::{Lease, NodeId};
 
@@ -28,7 +28,7 @@ impl Quorum {
 pub(super) struct Leadership {
     term: u64,
     quorum: Quorum,
-    /// By node: when the newest heartbeat that it has acknowledged was sent.
+    /// By node: until when its acknowledgements count.
     acknowledged: BTreeMap<NodeId, Duration>,
     /// `None` before the node serves, and while it hands over.
     lease: Option<Arc<Lease>>,
@@ -47,10 +47,10 @@ impl Leadership {
         self.lease.as_ref()
     }
 
-    pub(super) fn supported(&mut self, by: NodeId, term: u64, sent: Duration) {
+    pub(super) fn supported(&mut self, by: NodeId, term: u64, until: Duration) {
         if term == self.term {
             let newest = self.acknowledged.entry(by).or_default();
-            *newest = sent.max(*newest);
+            *newest = until.max(*newest);
         }
     }
 
@@ -58,7 +58,7 @@ impl Leadership {
     fn supported_until(&self, own: NodeId) -> Duration {
         let of = |node: &NodeId| match self.acknowledged.get(node) {
             _ if *node == own => Duration::MAX,
-            Some(sent) => sent.saturating_add(LEASE_DURATION),
+            Some(until) => *until,
             None => Duration::ZERO,
         };
         let majority = |voters: &Vec<NodeId>| {
@@ -76,6 +76,7 @@ impl Liveness {
         let (mut state, now) = (self.state.lock(), self.env.mono());
         let lease = state.leadership.take().and_then(|leadership| leadership.lease);
         let acknowledged = BTreeMap::new();
+        state.count_election(term, now);
         state.min_term = state.min_term.max(term);
         state.leadership = Some(Leadership {
             term,
@@ -164,7 +165,8 @@ impl Liveness {
             // The disks of all may hang together. Then nobody takes over, and the sessions may as well stay.
             leadership.listens_since = now.min(supported.max(leadership.elected_at) + ITERATION_STALL);
         }
-        if supported.max(leadership.listens_since).saturating_add(LAPSE) < now {
+        let lapse = self.timeouts.scale(LAPSE) * state.backoff.factor(now);
+        if supported.max(leadership.listens_since).saturating_add(lapse) < now {
             let why = if is_stalled { "its disk does not respond" } else { "a majority does not respond" };
             tracing::warn!(term = leadership.term, "this node gives up leadership: {why}");
             return self.end_leadership(state, None, now);
@@ -206,9 +208,9 @@ mod tests {
             leadership.supported_until(NodeId(1))
         };
         assert_eq!(until(&[1], &[]), Duration::MAX);
-        assert_eq!(until(&[1, 2, 3], &[]), at(9) + LEASE_DURATION);
-        assert_eq!(until(&[1, 2, 3, 4, 5], &[]), at(5) + LEASE_DURATION);
-        assert_eq!(until(&[1, 2, 3], &[1, 3, 4]), at(5) + LEASE_DURATION);
+        assert_eq!(until(&[1, 2, 3], &[]), at(9));
+        assert_eq!(until(&[1, 2, 3, 4, 5], &[]), at(5));
+        assert_eq!(until(&[1, 2, 3], &[1, 3, 4]), at(5));
         assert_eq!(until(&[1, 4, 5], &[1]), Duration::ZERO);
     }
 }

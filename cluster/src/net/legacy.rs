@@ -133,7 +133,7 @@ fn put_heartbeat(out: &mut Vec<u8>, heartbeat: HeartbeatMessage) {
                 &[0, term, nanos(sent), serves, wall_millis, is_spare.into(), is_in_sync.into()],
             );
         }
-        HeartbeatMessage::LeaseAck { term, sent, is_blank, wall_millis } => {
+        HeartbeatMessage::LeaseAck { term, sent, is_blank, wall_millis, .. } => {
             put_numbers(out, &[1, term, nanos(sent), u64::from(is_blank), wall_millis]);
         }
         HeartbeatMessage::Release { term, successor } => {
@@ -242,7 +242,13 @@ impl MessageReader {
                     wall_millis,
                 })
             }
-            1 => Some(HeartbeatMessage::LeaseAck { term, sent, is_blank: reported.is_some(), wall_millis }),
+            1 => Some(HeartbeatMessage::LeaseAck {
+                term,
+                sent,
+                duration: crate::limits::ELECTION_TIMEOUT,
+                is_blank: reported.is_some(),
+                wall_millis,
+            }),
             _ => None,
         }
     }

@@ -69,7 +69,7 @@ impl Reads {
         access: Access,
         build: impl Fn(&Table) -> Option<(Arc<Descriptor>, Kind, T)>,
     ) -> Result<(Response, T)> {
-        let (until, mut pause) = (self.env.mono() + UNAVAILABLE_TIMEOUT, FIRST_PAUSE);
+        let (until, mut pause) = (self.env.mono() + self.shared.scale(UNAVAILABLE_TIMEOUT), FIRST_PAUSE);
         loop {
             let built = build(&self.shared.ranges.table());
             let range = built.as_ref().map_or(0, |(range, ..)| range.range.0);

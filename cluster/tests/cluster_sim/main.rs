@@ -1,4 +1,4 @@
-//! Runs of the `simulator` with three to seven nodes. `runs`, `repairs`, `recovery` and `delegation` are the scenarios; the
+//! Runs of the `simulator` with three to seven nodes. `runs`, `repairs`, `recovery`, `timeouts` and `delegation` are the scenarios; the
 //! invariants that the messages name are listed in that crate.
 //!
 //! After each storm every range commits again, often with one node still away; in the end all members hold the same and the
@@ -11,6 +11,7 @@ mod delegation;
 mod recovery;
 mod repairs;
 mod runs;
+mod timeouts;
 
 use std::ops::Range;
 

@@ -119,7 +119,12 @@ impl Machine {
         };
         let inbox = Inbox { vfs: Arc::new(self.disk.clone()), dir: "/inbox".into() };
         let net = Net::new(run(net::enter(&join_options, &port))?, &join_options, inbox.clone())?;
-        let network = Some(Network { transport: net.clone(), inbox, replace_after: REPLACE_AFTER });
+        let network = Some(Network {
+            transport: net.clone(),
+            inbox,
+            replace_after: REPLACE_AFTER,
+            timeouts: Default::default(),
+        });
         let reserve =
             Some(ReserveOptions { vfs: Arc::new(self.disk.clone()), dir: "/".into(), bytes: RESERVE_BYTES });
         let options =

@@ -1,7 +1,7 @@
 //! The options of a cluster node, and of the commands that connect to one.
 
 use super::{ConfigError, Options, address, size, time, wrong};
-use cluster::limits::{REPLACE_AFTER, SNAPSHOT_RATE};
+use cluster::limits::{ELECTION_TIMEOUT, MAX_ELECTION_TIMEOUT, REPLACE_AFTER, SNAPSHOT_RATE};
 use cluster::members::Locality;
 use cluster::net::Security;
 use std::net::SocketAddr;
@@ -26,6 +26,7 @@ pub struct ClusterConfig {
     pub locality: Locality,
     pub security: Security,
     pub replace_after: Duration,
+    pub election_timeout: Duration,
     pub snapshot_rate: u64,
     pub region_latency: Option<Duration>,
 }
@@ -37,6 +38,7 @@ impl ClusterConfig {
             let others = [
                 ("locality", options.locality.is_some()),
                 ("replace-after", options.replace_after.is_some()),
+                ("election-timeout", options.election_timeout.is_some()),
                 ("snapshot-rate", options.snapshot_rate.is_some()),
                 ("region-latency", options.region_latency.is_some()),
                 ("join-token", options.join_token.is_some()),
@@ -69,13 +71,19 @@ impl ClusterConfig {
             .filter(|one| !one.is_empty());
         let locality = options.locality.as_deref().unwrap_or_default().parse();
         let token_file = options.join_token_file.as_deref();
+        let election_timeout =
+            options.election_timeout.as_deref().map_or(Ok(ELECTION_TIMEOUT), election_timeout)?;
         Ok(Some(ClusterConfig {
             rpc_addr,
             advertise: options.advertise_addr.clone(),
             join: join.map(|one| rpc_address("join", one)).collect::<Result<_, _>>()?,
             locality: locality.map_err(|why| ConfigError(format!("locality: {why}")))?,
             security: security(options.insecure.unwrap_or(false), options.join_token.as_deref(), token_file)?,
-            replace_after: options.replace_after.as_deref().map_or(Ok(REPLACE_AFTER), replace_after)?,
+            replace_after: options
+                .replace_after
+                .as_deref()
+                .map_or(Ok(REPLACE_AFTER), |text| replace_after(text, election_timeout))?,
+            election_timeout,
             snapshot_rate: options.snapshot_rate.as_deref().map_or(Ok(SNAPSHOT_RATE), snapshot_rate)?,
             region_latency: options.region_latency.as_deref().map(region_latency).transpose()?,
         }))
@@ -131,7 +139,6 @@ fn with_port(name: &str, text: &str, usual: u16) -> Result<String, ConfigError> 
     }
 }
 
-/// Longer than the time to detect that a node is down.
 fn snapshot_rate(text: &str) -> Result<u64, ConfigError> {
     let rate = size(text).filter(|rate| *rate >= MIN_SNAPSHOT_RATE);
     rate.ok_or_else(|| ConfigError(format!("snapshot-rate: \"{text}\" is not a size of at least 1MiB")))
@@ -146,9 +153,20 @@ fn region_latency(text: &str) -> Result<Duration, ConfigError> {
     }
 }
 
-fn replace_after(text: &str) -> Result<Duration, ConfigError> {
-    let after = time("replace-after", text)?;
-    if after < Duration::from_secs(2) { wrong("replace-after: at least 2s are needed") } else { Ok(after) }
+/// It must be longer than the time to detect that a node is down.
+fn replace_after(text: &str, election_timeout: Duration) -> Result<Duration, ConfigError> {
+    let (after, min) = (time("replace-after", text)?, election_timeout * 4);
+    if after < min { wrong(format!("replace-after: at least {min:?} are needed")) } else { Ok(after) }
+}
+
+fn election_timeout(text: &str) -> Result<Duration, ConfigError> {
+    let timeout = time("election-timeout", text)?;
+    match (ELECTION_TIMEOUT..=MAX_ELECTION_TIMEOUT).contains(&timeout) {
+        true => Ok(timeout),
+        false => {
+            wrong(format!("election-timeout: {ELECTION_TIMEOUT:?} to {MAX_ELECTION_TIMEOUT:?} are possible"))
+        }
+    }
 }
 
 #[cfg(test)]
@@ -175,6 +193,8 @@ mod tests {
         for (file, reported) in [
             ("locality = 'zone=a'", "locality is for a node of a cluster"),
             ("rpc-addr = '0.0.0.0:7432'", "advertise-addr has to say"),
+            ("join = 'a'\nelection-timeout = '100ms'", "500ms to 10s"),
+            ("join = 'a'\nelection-timeout = '2s'\nreplace-after = '5s'", "at least 8s"),
             ("join = 'a:b'", "join: \"a:b\" is not an address"),
             ("join = 'a'\nlocality = 'rack=1'", "locality: \"rack=1\""),
             ("join = 'a'\njoin-token = 'short'", "at least 16 characters"),

@@ -7,7 +7,7 @@ use toml::de::DeTable;
 type IsSet = fn(&Options) -> bool;
 
 /// The keys that the file may use.
-const KEYS: [(&str, IsSet); 36] = [
+const KEYS: [(&str, IsSet); 37] = [
     ("data-dir", |o| o.data_dir.is_some()),
     ("sql-addr", |o| o.sql_addr.is_some()),
     ("socket-dir", |o| o.socket_dir.is_some()),
@@ -19,6 +19,7 @@ const KEYS: [(&str, IsSet); 36] = [
     ("join-token", |o| o.join_token.is_some()),
     ("join-token-file", |o| o.join_token_file.is_some()),
     ("replace-after", |o| o.replace_after.is_some()),
+    ("election-timeout", |o| o.election_timeout.is_some()),
     ("snapshot-rate", |o| o.snapshot_rate.is_some()),
     ("region-latency", |o| o.region_latency.is_some()),
     ("memory", |o| o.memory.is_some()),

@@ -62,6 +62,7 @@ impl Demo {
     fn new(mut options: Options, nodes: u32, regions: usize) -> Result<Demo, StartError> {
         let cluster_options = [
             ("--replace-after", options.replace_after.take()),
+            ("--election-timeout", options.election_timeout.take()),
             ("--snapshot-rate", options.snapshot_rate.take()),
             ("--region-latency", options.region_latency.take().or(Some(REGION_LATENCY.to_owned()))),
         ];

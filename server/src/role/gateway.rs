@@ -94,7 +94,7 @@ impl Role {
     pub(super) async fn serve_meta_leaders(self: &Arc<Role>) {
         while !self.is_closing() {
             let opened = tokio::select! {
-                opened = timeout(SILENCE_TIMEOUT, self.open_channel()) => opened.ok().flatten(),
+                opened = timeout(self.node.cluster.scale(SILENCE_TIMEOUT), self.open_channel()) => opened.ok().flatten(),
                 () = self.closes() => return,
             };
             if let Some((channel, term)) = opened {
@@ -130,7 +130,8 @@ impl Role {
             channel.serve(Service::Backup, Arc::new(writer));
         }
         let (mut heard, mut leaseholder) = (orders.clone(), self.node.cluster.leaseholder());
-        let is_silent = async { while let Ok(Ok(())) = timeout(SILENCE_TIMEOUT, heard.changed()).await {} };
+        let silence = self.node.cluster.scale(SILENCE_TIMEOUT);
+        let is_silent = async { while let Ok(Ok(())) = timeout(silence, heard.changed()).await {} };
         let is_replaced = async {
             drop(leaseholder.wait_for(|holder| holder.term().is_some_and(|now| now != term)).await);
         };

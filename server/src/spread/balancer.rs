@@ -249,7 +249,9 @@ impl Balancer {
         let exchange = async {
             loop {
                 let (changed, directive) = (self.order_changed.notified(), self.directive(channel.peer()));
-                let response = timeout(REPORT_TIMEOUT, channel.call(Service::Server, &directive)).await;
+                let response =
+                    timeout(self.leader.scale(REPORT_TIMEOUT), channel.call(Service::Server, &directive))
+                        .await;
                 let Some(report) = response.ok().and_then(|response| super::decode(response.ok()?)) else {
                     return;
                 };

@@ -27,7 +27,7 @@ use crate::{Error, Result, TxnDb};
 
 /// How often a gateway renews its epoch, and the meta leader looks at all of them.
 pub(super) const RENEW_INTERVAL: Duration = Duration::from_millis(100);
-/// An epoch is closed after so many intervals without a renewal: 2 s. They are counted, so that a stall of the meta leader's own
+/// An epoch is closed after so many intervals without a renewal: 2 s at the default election timeout. They are counted, so that a stall of the meta leader's own
 /// does not end any.
 const MAX_MISSED_RENEWALS: u32 = 20;
 
@@ -144,7 +144,9 @@ async fn run(db: Arc<TxnDb>, epoch: Arc<Epoch>) {
     let (closed, lease_ended) = (channel.closed(), node.lease().ended());
     pin_mut!(closed, lease_ended);
     let mut over = select(closed, lease_ended);
-    while let futures::future::Either::Right(_) = select(&mut over, db.backend.pause(RENEW_INTERVAL)).await {
+    while let futures::future::Either::Right(_) =
+        select(&mut over, db.backend.pause(node.scale(RENEW_INTERVAL))).await
+    {
         epoch.miss_renewal();
     }
     channel.close();

@@ -18,6 +18,8 @@ pub(crate) trait Member: Send + Sync + 'static {
     fn lease(&self) -> &Arc<Lease>;
     /// The monotonic clock.
     fn mono(&self) -> Duration;
+    /// Stretches a timeout by the node's election timeout.
+    fn scale(&self, timeout: Duration) -> Duration;
     /// At or beyond every entry that the participant has been notified of. `None`: the range cannot be read now.
     fn apply_state(&self, range: RangeId) -> Option<ApplyState>;
     /// Ends when the participant has been notified of these entries.
@@ -68,6 +70,10 @@ impl<N: Leased> Member for N {
 
     fn mono(&self) -> Duration {
         Node::env(self).mono()
+    }
+
+    fn scale(&self, timeout: Duration) -> Duration {
+        Node::scale(self, timeout)
     }
 
     fn apply_state(&self, range: RangeId) -> Option<ApplyState> {

@@ -170,8 +170,9 @@ impl TxnDb {
         let Some(open) = self.backend.ranges().overlapping(span).into_iter().find(is_open) else {
             return Ok(());
         };
-        let now = self.peers.member()?.mono();
-        if open.is_placed() && *since.get_or_insert(now) + UNAVAILABLE_TIMEOUT <= now {
+        let member = self.peers.member()?;
+        let now = member.mono();
+        if open.is_placed() && *since.get_or_insert(now) + member.scale(UNAVAILABLE_TIMEOUT) <= now {
             return Err(unavailable(open.range));
         }
         self.await_leader().await

@@ -285,13 +285,16 @@ impl<W> Driver<W> {
         match it.phase {
             Phase::Vacant { retry_at } if retry_at <= now => self.offer_to_next(range, now),
             Phase::Offered { .. }
-                if !is_live || it.since + 2 * ASSIGNMENT_TIMEOUT + it.transfer_time() <= now =>
+                if !is_live
+                    || it.since + 2 * self.shared.scale(ASSIGNMENT_TIMEOUT) + it.transfer_time() <= now =>
             {
                 self.vacate(range, None);
             }
             Phase::Offered { repeat_at } if repeat_at <= now => self.send_offer(range, now),
-            Phase::Served if it.is_unanswered(now) && assignee.is_gateway => self.give_up_changes(range),
-            Phase::Served if it.is_unanswered(now) => self.offer_to(range, assignee),
+            Phase::Served if it.is_unanswered(now, &self.shared) && assignee.is_gateway => {
+                self.give_up_changes(range)
+            }
+            Phase::Served if it.is_unanswered(now, &self.shared) => self.offer_to(range, assignee),
             _ => {}
         }
         self.track_outage(range, now);
@@ -329,7 +332,7 @@ impl<W> Driver<W> {
         }
         self.placed.assignments.busy.insert(range);
         let since = *it.unserved_since.get_or_insert(now);
-        if since + UNAVAILABLE_TIMEOUT + it.transfer_time() <= now {
+        if since + self.shared.scale(UNAVAILABLE_TIMEOUT) + it.transfer_time() <= now {
             self.shared.progress.begin_outage(range);
             self.give_up_changes(range);
         }
@@ -494,7 +497,7 @@ impl<W> Driver<W> {
             return self.replies.push((waiter, Err(ProposeError::CannotDelegate)));
         };
         let (to, now) = (Assignee { node, is_gateway }, self.env.mono());
-        it.waiters.push((waiter, Some(to), now + ACCEPT_TIMEOUT));
+        it.waiters.push((waiter, Some(to), now + self.shared.scale(ACCEPT_TIMEOUT)));
         self.placed.assignments.busy.insert(range);
         self.hand_on(range, to);
         self.wake_waiters(range, now);

@@ -10,7 +10,7 @@ use storage::engine::{ApplyState, RangeId};
 
 use super::assign::{Assignment, Phase};
 use crate::command::Command;
-use crate::driver::Driver;
+use crate::driver::{Driver, Shared};
 use crate::limits::{FORWARD_TIMEOUT, SLOWEST_LINK_BYTES, UNAVAILABLE_TIMEOUT};
 use crate::proto::placement::envelope::Kind;
 use crate::proto::placement::propose::Action;
@@ -61,9 +61,11 @@ impl<W> Assignment<W> {
     }
 
     /// Whether the oldest proposal has waited too long. Answers to later ones do not show that it has arrived.
-    pub(super) fn is_unanswered(&self, now: Duration) -> bool {
+    pub(super) fn is_unanswered(&self, now: Duration, shared: &Shared) -> bool {
         let oldest = self.proposals.iter().find(|it| it.is_in_flight);
-        oldest.is_some_and(|it| it.queued_at.max(self.since) + FORWARD_TIMEOUT + self.transfer_time() <= now)
+        oldest.is_some_and(|it| {
+            it.queued_at.max(self.since) + shared.scale(FORWARD_TIMEOUT) + self.transfer_time() <= now
+        })
     }
 
     pub(super) fn is_changing(&self) -> bool {
@@ -173,7 +175,9 @@ impl<W> Driver<W> {
     /// Of those that were never sent.
     pub(super) fn expire_proposals(&mut self, range: RangeId, now: Duration) {
         let Some(it) = self.placed.assignments.ranges.get_mut(&range) else { return };
-        let is_late = |it: &Forwarded<W>| !it.was_sent() && it.queued_at + UNAVAILABLE_TIMEOUT <= now;
+        let is_late = |it: &Forwarded<W>| {
+            !it.was_sent() && it.queued_at + self.shared.scale(UNAVAILABLE_TIMEOUT) <= now
+        };
         while let Some(at) = it.proposals.iter().position(is_late) {
             self.replies
                 .extend(it.proposals.remove(at).map(|it| it.abandon(ProposeError::Unavailable(range))));

@@ -114,7 +114,9 @@ impl<W> Driver<W> {
             let ahead = group.ahead().filter(|_| *since + HEARTBEAT_INTERVAL <= now && !group.is_candidate());
             match group.leads() {
                 true => {}
-                false if ahead.is_some() || *since + ASSIGNMENT_TIMEOUT <= now => self.end_lead(range, ahead),
+                false if ahead.is_some() || *since + self.shared.scale(ASSIGNMENT_TIMEOUT) <= now => {
+                    self.end_lead(range, ahead)
+                }
                 false => self.campaign_for_lead(range, now),
             }
         }

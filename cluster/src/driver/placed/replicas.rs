@@ -317,7 +317,7 @@ impl<W> Driver<W> {
             let since = before.get(&range).filter(|(at, _)| *at == index).map_or(now, |(_, since)| *since);
             self.placed.replicas.blocked.insert(range, (index, since));
             match self.groups.get(&range).is_some_and(|group| group.is_placed()) {
-                _ if now < since + BLOCKED_TIMEOUT => {}
+                _ if now < since + self.shared.scale(BLOCKED_TIMEOUT) => {}
                 true => self.doom(range),
                 false => needs_snapshot = true,
             }

@@ -64,7 +64,13 @@ fn heartbeats_are_the_documented_picture() {
     };
     assert_golden(heartbeat(false), b"\0\x03\x07\x02\x09\x01\0");
     assert_golden(
-        HeartbeatMessage::LeaseAck { term, sent, is_blank: true, wall_millis },
+        HeartbeatMessage::LeaseAck {
+            term,
+            sent,
+            duration: crate::limits::ELECTION_TIMEOUT,
+            is_blank: true,
+            wall_millis,
+        },
         b"\x01\x03\x07\x01\x09",
     );
     assert_golden(HeartbeatMessage::Release { term, successor: Some(NodeId(2)) }, b"\x02\x03\x02");

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::Payload;
 use crate::lease::nanos;
+use crate::limits::ELECTION_TIMEOUT;
 use crate::proto::liveness::{self as proto, message::Kind};
 use crate::transport::{HeartbeatMessage, Trouble};
 use crate::{NodeId, Term};
@@ -25,8 +26,14 @@ impl Payload for HeartbeatMessage {
                     wall_millis,
                 })
             }
-            HeartbeatMessage::LeaseAck { term, sent, is_blank, wall_millis } => {
-                Kind::LeaseAck(proto::LeaseAck { term, sent_nanos: nanos(sent), is_blank, wall_millis })
+            HeartbeatMessage::LeaseAck { term, sent, duration, is_blank, wall_millis } => {
+                Kind::LeaseAck(proto::LeaseAck {
+                    term,
+                    sent_nanos: nanos(sent),
+                    duration_nanos: Some(nanos(duration)),
+                    is_blank,
+                    wall_millis,
+                })
             }
             HeartbeatMessage::Release { term, successor } => {
                 Kind::Release(proto::Release { term, successor: successor.map(|node| node.0) })
@@ -53,10 +60,11 @@ impl Payload for HeartbeatMessage {
                 let (sent, serves) = (Duration::from_nanos(sent_nanos), serves.map(Term));
                 HeartbeatMessage::Heartbeat { term, sent, serves, is_spare, is_in_sync, wall_millis }
             }
-            Kind::LeaseAck(proto::LeaseAck { term, sent_nanos, is_blank, wall_millis }) => {
+            Kind::LeaseAck(proto::LeaseAck { term, sent_nanos, duration_nanos, is_blank, wall_millis }) => {
                 HeartbeatMessage::LeaseAck {
                     term,
                     sent: Duration::from_nanos(sent_nanos),
+                    duration: duration_nanos.map_or(ELECTION_TIMEOUT, Duration::from_nanos),
                     is_blank,
                     wall_millis,
                 }

@@ -120,7 +120,13 @@ fn heartbeats_read_back_and_later_fields_are_ignored() {
             wall_millis,
         });
     }
-    assert_reads_back(HeartbeatMessage::LeaseAck { term, sent, is_blank: true, wall_millis });
+    assert_reads_back(HeartbeatMessage::LeaseAck {
+        term,
+        sent,
+        duration: Duration::from_secs(2),
+        is_blank: true,
+        wall_millis,
+    });
     assert_reads_back(HeartbeatMessage::Release { term, successor: Some(NodeId(2)) });
     for trouble in [Trouble::Busy, Trouble::DiskLow, Trouble::DiskFull] {
         assert_reads_back(HeartbeatMessage::Trouble(trouble));
