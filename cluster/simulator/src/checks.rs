@@ -1,7 +1,8 @@
 //! Looks at the nodes from outside: their leases at one instant, their engines, and whether they have converged.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
+use std::sync::Arc;
 
 use cluster::descriptor::Role;
 use cluster::keys::{self, FIRST_DATA, META};
@@ -16,7 +17,7 @@ use crate::world::{Verdict, World};
 
 const MAX_VOTERS: usize = 5;
 
-fn scan(engine: &AnySnapshot, space: Space, span: &Span, mut each: impl FnMut(&[u8], &[u8])) {
+pub(crate) fn scan(engine: &AnySnapshot, space: Space, span: &Span, mut each: impl FnMut(&[u8], &[u8])) {
     let mut iter = engine.iter(space, span, ReadMode::Block).expect("memory does not fail");
     let mut more = iter.seek_ge(&span.lo);
     while more.expect("memory does not fail") {
@@ -44,7 +45,10 @@ fn contents(engine: &AnySnapshot, range: RangeId) -> (u32, Vec<u64>) {
 fn tiles(process: &Process) -> Verdict {
     // A node that has placed ranges may have a gap until its directory has caught up.
     let ranges = &process.driver.shared().ranges;
-    let ranges = if ranges.has_placed() { Default::default() } else { ranges.all() };
+    if ranges.has_placed() { Ok(()) } else { tile(&ranges.all()) }
+}
+
+pub(crate) fn tile(ranges: &BTreeMap<RangeId, Arc<Descriptor>>) -> Verdict {
     let mut spans: Vec<&Span> =
         ranges.range(FIRST_DATA..).flat_map(|(_, range)| range.spans.iter()).collect();
     spans.sort_by_key(|span| &span.lo);
@@ -114,7 +118,7 @@ impl World {
         });
         audited.and_then(|()| tiles(process)).map_err(|why| format!("node {}: {why}", node.0))?;
         self.count(Counter::Audit);
-        Ok(())
+        self.audit_placed(node)
     }
 
     pub fn audit_all(&mut self) -> Verdict {

@@ -196,7 +196,7 @@ impl World {
                 }
                 self.host(node).process = Some(process);
                 self.update_reachable();
-                self.audit(node)
+                self.audit_start(node).and_then(|()| self.audit(node))
             }
             Err(error) => self.fail(node, &error),
         }
@@ -270,6 +270,7 @@ impl World {
         }
         self.log_event(format_args!("node {} ends: {ending:?}, for {} ms", node.0, down_for / MS));
         if let Some(process) = self.host(node).process.take() {
+            self.audit_placed(node)?;
             self.availability.excuse(node);
             self.count_end(&process, ending);
             self.update_reachable();

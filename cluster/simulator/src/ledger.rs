@@ -49,6 +49,8 @@ pub struct Ledger {
     /// Hashes by range and index: of the batch there, and of the state behind it.
     batches: BTreeMap<(RangeId, u64), u32>,
     states: BTreeMap<(RangeId, u64), u32>,
+    /// Hashes of the rows of placed ranges, by range and index.
+    pub(crate) placed_states: BTreeMap<(RangeId, u64), u32>,
     /// By range and version.
     spans: BTreeMap<(RangeId, u64), SpanSet>,
     /// The longest sequence of markers that an engine has shown.

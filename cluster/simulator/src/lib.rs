@@ -8,7 +8,7 @@
 //! The layer above is either a model, in which the `load` proposes and reads and `gateways` move ranges, or a real program: then
 //! each process runs its `tasks`, which call other nodes over `channels`.
 //!
-//! `ledger`, `checks` and `availability` hold these invariants; those about commands concern the model's.
+//! `ledger`, `checks`, `replicas` and `availability` hold these invariants; those about commands concern the model's.
 //!
 //! | | |
 //! |---|---|
@@ -21,6 +21,7 @@
 //! | I7 | Timestamps strictly increase. |
 //! | I8 | A range that is accepted or reclaimed holds all that earlier leaders ever commit. |
 //! | I9 | A replica applies a change of a range's spans behind all commands that were routed before it. |
+//! | I10 | After a restart, the open groups are the ranges in the engine. Each has a descriptor, and no two share a key. |
 //! | I14 | A follower that has reached applied indexes holds all that they name. |
 //! | L1 | While a majority of the voters runs and is connected, every range commits within 10 s. |
 
@@ -36,6 +37,7 @@ pub mod ledger;
 pub mod load;
 pub mod net;
 pub mod operator;
+pub mod replicas;
 pub mod report;
 pub mod tasks;
 pub mod transfer;

@@ -21,6 +21,8 @@ pub struct Operator {
     /// Nodes join while fewer stay.
     pub nodes: usize,
     has_zones: bool,
+    /// Nodes that join get the region that `region_of` names.
+    pub has_regions: bool,
     /// Members change one at a time under each lease.
     changing: Vec<(Pid, Term)>,
     /// A voter that is gone permanently, until it has lost its vote.
@@ -29,9 +31,14 @@ pub struct Operator {
     pub leaver: Option<NodeId>,
 }
 
+/// One of three regions. The first node has no locality, so the name of its region is empty.
+pub fn region_of(node: NodeId) -> &'static str {
+    ["us", "", "eu"][node.0 as usize % 3]
+}
+
 impl Operator {
     pub fn new(nodes: usize, has_zones: bool) -> Operator {
-        Operator { nodes, has_zones, changing: vec![], dead_voter: None, leaver: None }
+        Operator { nodes, has_zones, has_regions: false, changing: vec![], dead_voter: None, leaver: None }
     }
 }
 
@@ -87,6 +94,9 @@ impl World {
             let mut member = Member::new(NodeId(members.len() as u64 + 1));
             if self.operator.has_zones {
                 member.profile.locality.zone = self.random(0..3).to_string();
+            }
+            if self.operator.has_regions {
+                member.profile.locality.region = region_of(member.id).to_owned();
             }
             self.store(Counter::Join, member)?;
         }

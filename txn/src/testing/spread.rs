@@ -2,7 +2,8 @@
 //!
 //! Each process plays its `role` as the server does, so it is the meta leader or a gateway. A test holds the `cluster` from
 //! outside. It runs single statements there (`commits`, `locks`, `leases`, `direct`, `moves`, `cost`), or the random `workload` under faults
-//! (`storms`), whose `history` is checked. With five nodes the ranges are `placed`, and with more they `scale`. Each of the `injected_bugs` must fail one of these.
+//! (`storms`), whose `history` is checked. With five nodes the ranges are `placed`, follow their `policies` and meet `disasters`.
+//! With more nodes they `scale`. Each of the `injected_bugs` must fail one of these.
 //!
 //! Tasks interleave only where they wait, so races between threads are left to `txn/schedules`. Calls that block their thread
 //! for a round trip, such as `LockSession::try_lock`, cannot be simulated.
@@ -13,6 +14,7 @@ mod cluster;
 mod commits;
 mod cost;
 mod direct;
+mod disasters;
 mod health;
 mod history;
 mod injected_bugs;
@@ -21,6 +23,7 @@ mod locks;
 mod moves;
 mod outages;
 mod placed;
+mod policies;
 mod role;
 mod scale;
 mod storms;

@@ -63,7 +63,7 @@ impl Cluster {
         self.run_for(500 * MS);
     }
 
-    fn voters(&self, key: &Key) -> Vec<NodeId> {
+    pub(super) fn voters(&self, key: &Key) -> Vec<NodeId> {
         self.db(self.meta_leader()).ranges().find(key).expect("ranges tile the keys").voters()
     }
 
@@ -93,7 +93,7 @@ impl Cluster {
     }
 }
 
-fn one_key_a_range() -> Vec<Key> {
+pub(super) fn one_key_a_range() -> Vec<Key> {
     Vec::from_iter((0..3).map(|range| key(range, 1)))
 }
 
@@ -239,7 +239,7 @@ fn ranges_on_other_nodes_merge() {
 
 const COVERED: [&str; 4] = ["remote reads", "fetched replicas", "removed replicas", "merges"];
 
-fn kind_of(seed: u64) -> (Mix, Isolation) {
+pub(super) fn kind_of(seed: u64) -> (Mix, Isolation) {
     let levels = [Isolation::ReadCommitted, Isolation::RepeatableRead, Isolation::Serializable];
     ([Mix::Bank, Mix::Counters][(seed % 2) as usize], levels[(seed / 2 % 3) as usize])
 }

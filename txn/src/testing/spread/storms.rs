@@ -66,7 +66,12 @@ pub(super) fn calm(cluster: &mut Cluster, mix: Mix, isolation: Isolation) -> Rep
 }
 
 /// On the processes that run now, and on all later ones.
-fn start(cluster: &mut Cluster, mix: Mix, isolation: Isolation, has_faults: bool) -> Arc<Workload> {
+pub(super) fn start(
+    cluster: &mut Cluster,
+    mix: Mix,
+    isolation: Isolation,
+    has_faults: bool,
+) -> Arc<Workload> {
     let nodes = match cluster.world.operator.nodes {
         placed::NODES => {
             cluster.place();
@@ -87,7 +92,7 @@ fn start(cluster: &mut Cluster, mix: Mix, isolation: Isolation, has_faults: bool
     workload
 }
 
-fn finish(cluster: &mut Cluster, workload: &Workload) -> Report {
+pub(super) fn finish(cluster: &mut Cluster, workload: &Workload) -> Report {
     workload.state.lock().is_stopped = true;
     cluster.heal();
     let hangs = || workload.state.lock().running.first().map(|txn| format!("transaction {txn} hangs"));

@@ -212,7 +212,8 @@ impl Workload {
             }
             0..25 => db.request_merge(range.range, other.range),
             25..40 => {
-                let mut nodes = Vec::from_iter((1..=super::placed::NODES as u64).map(NodeId));
+                let members = db.backend.leader().ok_or(Error::NotLeader)?.members().present();
+                let mut nodes = Vec::from_iter(members.iter().map(|member| member.id));
                 nodes.shuffle(&mut self.state.lock().rng);
                 db.request_move(
                     range.range,
