@@ -18,8 +18,10 @@ endif
 # (scripts/ci.toml, scripts/quick.toml). All three use one build directory, so they share the compiled dependencies.
 # Each has its own target directory, so one build never replaces the programs of another.
 target_dir  = $(CARGO_TARGET_DIR)$(if $(filter-out release,$(1)),/$(1))
+# The ci build compiles a copy of the sources at a fixed path, so that a clean checkout reuses our own crates too.
 # $(call cargo,BUILD,SUBCOMMAND)
 cargo       = CARGO_BUILD_BUILD_DIR=$(CARGO_TARGET_DIR) CARGO_TARGET_DIR=$(call target_dir,$(1)) \
+  $(if $(filter ci,$(1)),scripts/at-fixed-path.sh $(CACHE)/ci-source) \
   $(CARGO) $(2) --release $(if $(filter-out release,$(1)),--config scripts/$(1).toml)
 RUN_CARGO   = $(call cargo,release,$(1)) --workspace
 # Unoptimized code needs more stack for the same nesting.
@@ -187,7 +189,7 @@ fmt-check:
 	$(CARGO) fmt --all -- --check
 
 test: setup
-	@scripts/setup.sh nextest lint postgres clients deploy sdk console
+	@scripts/setup.sh rsync nextest lint postgres clients deploy sdk console
 	@scripts/test.sh $(JOBS) "lint-rust lint-scripts lint-sdk lint-console" test-build test-unit "$(NODE_PARTS)" "$(CLUSTER_PARTS)" \
 	  test-console
 

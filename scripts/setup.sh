@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
-# Each argument adds the tools of one job: nextest, lint, postgres, clients, sdk, console, deploy, package, test-package, backups, guard, sysbench, pgbouncer, pgo.
+# Each argument adds the tools of one job: rsync, nextest, lint, postgres, clients, sdk, console, deploy, package, test-package, backups, guard, sysbench, pgbouncer, pgo.
 set -eu
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
@@ -31,6 +31,9 @@ command -v c++ >/dev/null 2>&1 || missing="$missing g++"    # RocksDB itself
 command -v psql >/dev/null 2>&1 || missing="$missing postgresql-client"
 if wants lint || wants clients || wants deploy || wants backups; then
     python3 -c 'import ensurepip' 2>/dev/null || missing="$missing python3-venv"
+fi
+if wants rsync; then
+    command -v rsync >/dev/null 2>&1 || missing="$missing rsync"
 fi
 if wants sysbench; then
     command -v sysbench >/dev/null 2>&1 || missing="$missing sysbench"

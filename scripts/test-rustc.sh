@@ -7,5 +7,7 @@ case ${CARGO_PKG_NAME:-} in
 esac
 case " $* " in
     *" --test "*) exec "$@" -C opt-level=0 -C debuginfo=0 ;;
+    # rustc runs ThinLTO within a crate even at this level. Dependencies are shared with the release build, and keep it.
+    *" opt-level=1 "*) [ -z "${CARGO_PRIMARY_PACKAGE:-}" ] || exec "$@" -C lto=off ;;
 esac
 exec "$@"

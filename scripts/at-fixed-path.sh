@@ -1,0 +1,22 @@
+#!/bin/sh
+# Runs a command in a copy of the checkout: at-fixed-path.sh DIRECTORY COMMAND...
+#
+# Cargo goes by the paths and times of files, so it would compile a fresh clone from nothing. The copy is updated by content: an
+# identical file keeps its time, a changed or added one gets the present time, and a deleted one goes.
+set -eu
+copy=$1
+shift
+scripts/setup.sh rsync
+mkdir -p "$copy"
+exec 9>"$copy.lock"
+flock 9
+
+# Cargo does not notice a change of the compiler's wrappers.
+options=--checksum
+for wrapper in scripts/direct-calls.sh scripts/test-rustc.sh; do
+    cmp -s "$wrapper" "$copy/$wrapper" || options=--ignore-times
+done
+rsync --recursive --links --perms "$options" --delete --delete-excluded --exclude=/.git --filter=':- .gitignore' ./ "$copy/"
+cd "$copy"
+# A server that a failed test leaves behind must not inherit the lock.
+"$@" 9>&-
