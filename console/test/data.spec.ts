@@ -118,3 +118,45 @@ test('an export of all pages follows filter and order, and saves nothing after a
   await expect.poll(() => db.sql(running)).toBe('0');
   expect(downloads).toBe(0);
 });
+
+test('an edit keeps the line ends that it does not touch', async ({ ui, db, page }) => {
+  await db.sql(
+    String.raw`CREATE TABLE texts (id int PRIMARY KEY, body text); INSERT INTO texts VALUES (1, E'a\r\nb\nc\rd')`,
+  );
+  await ui.logIn();
+  await ui.open('Data');
+  await ui.cells.last().dblclick();
+  const field = page.getByRole('textbox', { name: 'body' });
+  for (const key of ['Control+Home', 'ArrowDown', 'x', 'Enter', 'y', 'Control+End', 'Backspace'])
+    await field.press(key);
+  await ui.click('Stage');
+  await ui.click('Review 1 change');
+  await ui.confirm('UPDATE');
+  expect(JSON.parse(await db.sql('SELECT to_json(body) FROM texts'))).toBe('a\r\nx\r\nyb\nc\r');
+});
+
+test('the views and policies of another role run only on request', async ({ ui, db, page }) => {
+  await db.sql(`CREATE ROLE author; CREATE USER visitor PASSWORD 'secret' IN ROLE pg_read_all_data;
+    CREATE VIEW a AS SELECT current_user; ALTER VIEW a OWNER TO author;
+    CREATE TABLE b AS SELECT current_database(); ALTER TABLE b OWNER TO author;
+    ALTER TABLE b ENABLE ROW LEVEL SECURITY; CREATE POLICY everyone ON b USING (true);
+    CREATE TABLE c AS SELECT 'trusted' AS body`);
+  const read: string[] = [];
+  page.on('request', (request) =>
+    read.push(...(/FROM \\"public\\"\.\\"(\w)/.exec(request.postData() ?? '')?.slice(1) ?? [])),
+  );
+  await ui.logIn({ role: 'visitor', password: 'secret' });
+  await ui.open('Data');
+  await expect(ui.cells).toHaveText(['trusted']);
+  for (const [name, value] of [
+    ['a', 'visitor'],
+    ['b', db.name],
+  ]) {
+    await page.getByRole('link', { name, exact: true }).click();
+    await expect(page.getByRole('main')).toContainText(`${name} belongs to author`);
+    expect(read).not.toContain(name);
+    await ui.click('Read rows');
+    await expect(ui.cells).toHaveText([value]);
+    expect(read).toContain(name);
+  }
+});

@@ -209,3 +209,26 @@ test('a dry run shows rows before and after, and a query is saved for its role a
   const saved = 'SELECT name FROM phantomdb_console.saved_queries';
   expect(await db.sql(`${saved}; CREATE ROLE colleague; SET ROLE colleague; ${saved}`)).toBe(`it's mine`);
 });
+
+test('a dry run counts all rows and checks deferred constraints, and the row limit cuts no effect', async ({
+  ui,
+  db,
+  page,
+}) => {
+  await db.sql(`CREATE TABLE items (id int UNIQUE INITIALLY DEFERRED); CREATE SEQUENCE calls;
+    INSERT INTO items SELECT generate_series(1, 1100)`);
+  await ui.logIn();
+  await ui.open('Query');
+  await ui.run(`SET application_name = 'kept'; SELECT nextval('calls') FROM items`);
+  await expect(page.getByText('The statement ran to its end: SELECT 1100')).toBeVisible();
+  for (const [sql, expected] of [
+    ['DELETE FROM items', 'DELETE 1100'],
+    ['INSERT INTO items VALUES (1)', '23505'],
+    ['SELECT 1 +', '42601'],
+    ['SHOW application_name', 'kept'],
+  ]) {
+    await ui.write(sql);
+    await ui.click('Dry run');
+    await expect(page.getByRole('main')).toContainText(expected);
+  }
+});

@@ -49,12 +49,19 @@ export interface Relation {
   name: string;
   kind: string;
   partition: string;
+  owner: string;
+  /** Its owner is this role or a superuser, and so gains nothing from code that runs as this role. */
+  is_trusted: string;
+  /** Reading it evaluates its owner's expressions: those of a view, or policies. */
+  runs_code: string;
 }
 
 export function relations(): Promise<Relation[]> {
   return query(`
-    SELECT c.oid, n.nspname AS schema, c.relname AS name, c.relkind AS kind, c.relispartition AS partition
-    FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+    SELECT c.oid, n.nspname AS schema, c.relname AS name, c.relkind AS kind, c.relispartition AS partition,
+           r.rolname AS owner, r.rolsuper OR r.rolname = current_user AS is_trusted,
+           c.relkind = 'v' OR c.relrowsecurity AND row_security_active(c.oid) AS runs_code
+    FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_roles r ON r.oid = c.relowner
     WHERE c.relkind IN ('r', 'p', 'v', 'm') AND ${USER_RELATION} ORDER BY 2, 3`);
 }
 

@@ -213,8 +213,10 @@ export interface components {
             sql: string;
             /** @description Values of $1, $2 and so on. With them, sql is a single statement. */
             params?: (string | null)[] | null;
-            /** @description The maximum number of rows; 0 is no limit. With it, sql is a single statement. */
+            /** @description The maximum number of rows; 0 is no limit. With it, sql is a single statement. A statement with effects still runs to its end. */
             limit?: number | null;
+            /** @description The statement runs only in a transaction block, which cannot commit afterwards. With it, sql is a single statement. */
+            dry_run?: boolean;
         };
         Batch: {
             events: components["schemas"]["Event"][];

@@ -1,5 +1,6 @@
 // An SQL session on the server, opened on first use and again after it has ended.
 
+import { controlsTransaction } from '../sql/split';
 import { ApiError, diagnostic, request, type Diagnostic, type Schemas } from './http';
 
 export type Column = Schemas['Column'];
@@ -39,11 +40,26 @@ export class Session {
     readonly setup = '',
   ) {}
 
+  get isInTransaction(): boolean {
+    return this.transaction === 'open' || this.transaction === 'failed';
+  }
+
   /** Runs after all earlier calls. A failure is part of the result. */
   run(query: Schemas['Query'], sink?: RowSink): Promise<Result> {
     const result = this.#queue.then(() => this.#run(query, sink));
     this.#queue = result;
     return result;
+  }
+
+  /** Like `run`, for a statement that may commit. If the session is lost meanwhile, the error says what that means. */
+  async change(query: Schemas['Query']): Promise<Result> {
+    const mayCommit = !this.isInTransaction || controlsTransaction({ text: query.sql });
+    const result = await this.run(query);
+    if (!result.error || this.transaction !== 'closed') return result;
+    const hint = mayCommit
+      ? 'Its changes may have been committed. Check before you repeat it.'
+      : 'The transaction is rolled back.';
+    return { ...result, error: { ...result.error, hint } };
   }
 
   /** Like `run`, but throws a failure. */
@@ -93,7 +109,8 @@ export class Session {
       if (this.#isClosed) throw new Error('The session was closed.');
       return await this.#fetch(query, sink);
     } catch (error) {
-      this.#disconnect();
+      // With status 400 the server has refused to start the query, and the session is as it was.
+      if (!(error instanceof ApiError && error.status === 400)) this.#disconnect();
       return { ...emptyResult(), error: diagnostic(error) };
     } finally {
       this.#keepAlive();
@@ -103,6 +120,7 @@ export class Session {
   async #open(): Promise<void> {
     this.#id = (await request<Schemas['Session']>('POST', 'sessions', { database: this.database })).id;
     open.add(this);
+    this.transaction = 'idle';
     const error = this.setup && (await this.#fetch({ sql: this.setup })).error;
     if (error) throw new ApiError(error);
   }
@@ -123,7 +141,7 @@ export class Session {
   }
 
   #keepAlive(): void {
-    if (!this.#id || (this.transaction !== 'open' && this.transaction !== 'failed')) return;
+    if (!this.#id || !this.isInTransaction) return;
     const ping = async (): Promise<void> => {
       // If the session is gone, its next statement must fail rather than run outside the transaction.
       await request('POST', `sessions/${this.#id}/next`, {}).then(

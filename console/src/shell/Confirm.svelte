@@ -7,6 +7,7 @@
   import { currentDatabase } from '../state/route.svelte';
   import Dialog from '../ui/Dialog.svelte';
   import ErrorBox from '../ui/ErrorBox.svelte';
+  import { isInDoubt, runAction } from './commit';
 
   let { action, onclose }: { action: Action; onclose: () => void } = $props();
 
@@ -14,25 +15,14 @@
   let typed = $state('');
   let error = $state<Diagnostic>();
   let running = $state.raw<Session>();
-
-  async function runSteps(session: Session, { steps }: Action): Promise<void> {
-    running = session;
-    const isTransaction = steps.length > 1 || steps[0].oneRow;
-    if (isTransaction) await session.execute('BEGIN');
-    for (const { sql, oneRow } of steps) {
-      const { tag, rows, notices } = await session.execute(sql, []);
-      if (oneRow && !tag.endsWith(' 1')) throw new Error('A row has changed since it was loaded. Nothing was saved.');
-      // Administration functions report a failure by returning false.
-      if (rows[0]?.[0] === 'f') throw new Error(notices[0] ?? 'The function returned false.');
-    }
-    if (isTransaction) await session.execute('COMMIT');
-  }
+  const isUnknown = $derived(!running && isInDoubt(database, action));
 
   async function submit(event: SubmitEvent): Promise<void> {
     event.preventDefault();
     const confirmed = action;
+    error = undefined;
     try {
-      await withSession(database, (session) => runSteps(session, confirmed));
+      await withSession(database, (session) => runAction((running = session), confirmed));
       confirmed.onDone?.();
       reloadAll();
       if (confirmed === action) onclose();
@@ -55,12 +45,13 @@
     {#if action.typedName}<label class="stack">
         <span>Type <code>{action.typedName}</code> to confirm.</span><input bind:value={typed} />
       </label>{/if}
+    {#if isUnknown}<p class="note">It is not known yet whether these changes were saved.</p>{/if}
     {#if error}<ErrorBox {error} />{/if}
     <div class="row">
       <span class="grow muted clip">Database {database}</span>
       <button type="button" onclick={cancel}>Cancel</button>
       <button class="primary" disabled={!!running || typed !== (action.typedName ?? '')}>
-        {running ? 'Running…' : 'Run'}
+        {running ? 'Running…' : isUnknown ? 'Check again' : 'Run'}
       </button>
     </div>
   </form>

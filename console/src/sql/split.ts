@@ -88,7 +88,7 @@ export function statementAt(script: string, cursor: number): Statement | undefin
   return all.findLast((statement) => statement.from <= cursor) ?? all[0];
 }
 
-export function controlsTransaction(statement: Statement): boolean {
+export function controlsTransaction(statement: Pick<Statement, 'text'>): boolean {
   const words = [...tokens(statement.text)].slice(0, 2).map(({ token }) => token);
   return /^(begin|start|commit|end|rollback|abort|prepare transaction)\b/.test(words.join(' '));
 }

@@ -10,6 +10,8 @@ export interface Action {
   title: string;
   /** Several steps run in one transaction. */
   steps: Step[];
+  /** A single step runs in a transaction too, so that the outcome of its commit can be found out. */
+  isTransaction?: boolean;
   note?: string;
   /** The user must type this name to confirm. */
   typedName?: string;

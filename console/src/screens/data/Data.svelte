@@ -10,10 +10,14 @@
   const MAX_LISTED = 100;
   const resource = new Resource(relations);
   let search = $state('');
+  let confirmedOid = $state<string>();
 
   const found = $derived(resource.data?.filter((it) => label(it).toLowerCase().includes(search.toLowerCase())) ?? []);
+  // Even a trusted view may read another role's, so no view opens by itself.
   const chosen = $derived(
-    param('table') ? resource.data?.find(({ oid }) => oid === param('table')) : resource.data?.[0],
+    resource.data?.find((it) =>
+      param('table') ? it.oid === param('table') : it.is_trusted === 't' && it.kind !== 'v',
+    ),
   );
 </script>
 
@@ -34,10 +38,19 @@
   </nav>
   <div class="pane">
     <Loaded {resource}>
-      {#if chosen}
+      {#if chosen?.is_trusted === 'f' && chosen.runs_code === 't' && chosen.oid !== confirmedOid}
+        <div class="padded stack">
+          <p>
+            {label(chosen)} belongs to {chosen.owner}. Reading it can run that role's functions with your privileges.
+          </p>
+          <p><button onclick={() => (confirmedOid = chosen.oid)}>Read rows</button></p>
+        </div>
+      {:else if chosen}
         {#key chosen.oid}<Rows relation={chosen} />{/key}
       {:else if param('table')}
         <p class="empty">This table does not exist.</p>
+      {:else if resource.data?.length}
+        <p class="empty">Choose a table.</p>
       {:else}
         <p class="empty">This database has no tables. Create one in <a href={href('query')}>Query</a>.</p>
       {/if}

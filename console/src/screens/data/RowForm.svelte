@@ -7,6 +7,7 @@
   import Dialog from '../../ui/Dialog.svelte';
   import JsonTree from '../../ui/JsonTree.svelte';
   import type { Changes } from './edits';
+  import { applyEdit, normalized } from './lines';
   import type { Table } from './page';
 
   interface Props {
@@ -41,9 +42,9 @@
           rows="1"
           aria-label={column.name}
           readonly={!onstage}
-          value={value ?? ''}
+          value={normalized(value ?? '')}
           placeholder={value === null ? 'NULL' : value === undefined ? 'DEFAULT' : ''}
-          oninput={(event) => (changes[at] = event.currentTarget.value)}
+          oninput={(event) => (changes[at] = applyEdit(value ?? '', event.currentTarget.value))}
           {@attach (field) => void (at === focus && queueMicrotask(() => field.focus()))}></textarea>
         {#if onstage && column.not_null === 'f'}
           <label class="row muted">

@@ -83,7 +83,13 @@
     const steps = [...edits.values()].map((edit) => toStep(table, edit));
     const note =
       'The statements run in one transaction. It fails if someone has changed an edited value or removed its row.';
-    pending.action = { title: `Save ${plural(steps.length, 'change')}`, steps, note, onDone: () => edits.clear() };
+    pending.action = {
+      title: `Save ${plural(steps.length, 'change')}`,
+      steps,
+      isTransaction: true,
+      note,
+      onDone: () => edits.clear(),
+    };
   }
 
   function restore(table: Table, chosen: Edit[]): void {
@@ -92,6 +98,7 @@
     pending.action = {
       title: `Restore ${plural(chosen.length, 'row')}`,
       steps: chosen.map((edit) => toStep(table, edit)),
+      isTransaction: true,
       note,
     };
   }

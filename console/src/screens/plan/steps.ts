@@ -1,5 +1,6 @@
 // Turns the output of `EXPLAIN (FORMAT JSON)` into a list of steps.
 
+import { ApiError } from '../../api/http';
 import { withSession, type Value } from '../../api/session';
 import { literal } from '../../sql/quote';
 
@@ -82,10 +83,12 @@ export function explain(
     await session.execute('BEGIN');
     if (executor) await session.execute(`SET LOCAL phantom.executor = ${literal(executor)}`);
     signal.throwIfAborted();
-    const { rows } = await session.execute(
-      `EXPLAIN (${[`ANALYZE ${analyze}`, 'FORMAT JSON', ...options]}) ${sql}`,
+    const { rows, error } = await session.run({
+      sql: `EXPLAIN (${[`ANALYZE ${analyze}`, 'FORMAT JSON', ...options]}) ${sql}`,
       params,
-    );
+      dry_run: true,
+    });
+    if (error) throw new ApiError(error);
     return parse(rows.map(([text]) => text).join('\n'));
   });
 }

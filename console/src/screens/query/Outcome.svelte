@@ -36,6 +36,7 @@
     {columns && !error ? `${plural(rows.length, 'row')} · ` : ''}{milliseconds(outcome.milliseconds)}
   </span>
   {#if outcome.truncated}<Badge tone="warning" text="Row limit reached" />{/if}
+  {#if outcome.truncated && outcome.tag && !error}<span>The statement ran to its end: {outcome.tag}</span>{/if}
   <span class="grow"></span>
   {#if columns && !error}
     {#if rows.length}

@@ -91,7 +91,8 @@
   </div>
 {/if}
 {#if tab.wasDryRun && !tab.isRunning}<p class="note">
-    Dry run: all changes were rolled back. Sequences keep their new values.
+    Dry run: {tab.isComplete ? 'all changes were rolled back' : 'it stopped early, and nothing was committed'}.
+    Sequences keep their new values.
   </p>{/if}
 {#if outcome}
   {#key outcome}<Outcome {outcome} />{/key}

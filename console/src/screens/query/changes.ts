@@ -1,6 +1,7 @@
 // The rows that a statement of a dry run changes, before and after.
 
 import { query } from '../../api/catalog';
+import { diagnostic } from '../../api/http';
 import type { Result, Session, Value } from '../../api/session';
 import { identifier } from '../../sql/quote';
 
@@ -13,6 +14,13 @@ const MODIFICATION = new RegExp(
 /** Old rows are fetched for so many. */
 const MAX_ROWS = 100;
 const TEXT = 25;
+/** Under row security RETURNING can change which rows a statement finds, and a rule can refuse it. */
+const TARGET = `SELECT pg_catalog.format('%I.%I', nspname, relname), attname, pg_catalog.format_type(atttypid, atttypmod)
+  FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
+  LEFT JOIN pg_catalog.pg_index i ON indrelid = c.oid AND indisprimary
+  LEFT JOIN pg_catalog.pg_attribute ON attrelid = c.oid AND attnum = ANY (indkey)
+  WHERE c.oid = pg_catalog.to_regclass($1) AND relkind IN ('r', 'p')
+    AND pg_catalog.has_table_privilege(c.oid, 'SELECT') AND NOT relrowsecurity AND NOT relhasrules`;
 
 interface Target {
   name: string;
@@ -23,28 +31,29 @@ interface Target {
 /** `undefined`: the statement runs as it is, because it is no plain modification or the role may not read its rows. */
 export async function runShowingRows(session: Session, sql: string, params: Value[]): Promise<Result | undefined> {
   const [, verb, relation, name, alias] = /\bRETURNING\b/i.test(sql) ? [] : (MODIFICATION.exec(sql) ?? []);
-  const target = verb && (await targetOf(session, relation));
+  if (!verb) return undefined;
+  const found = await session.run({ sql: TARGET, params: [relation], dry_run: true });
+  if (found.error) return found;
+  const target = targetOf(found);
   if (!target) return undefined;
-  // With a row limit the statement still changes all rows, but has no command tag.
-  const result = await session.run({ sql: `${sql}\nRETURNING ${alias ?? name}.*`, params, limit: MAX_ROWS });
+  const result = await session.run({
+    sql: `${sql}\nRETURNING ${alias ?? name}.*`,
+    params,
+    limit: MAX_ROWS,
+    dry_run: true,
+  });
   if (result.error || !result.columns) return result;
-  const old = /^UPDATE/i.test(verb) ? await committed(target, result).catch(() => []) : [];
+  const unread = (error: unknown): [] => {
+    result.notices.push(`The rows before the change could not be read: ${diagnostic(error).message}`);
+    return [];
+  };
+  const old = /^UPDATE/i.test(verb) ? await committed(target, result).catch(unread) : [];
   const label = /^DELETE/i.test(verb) ? 'before' : 'after';
   const rows = result.rows.flatMap((row, at) => [...(old[at] ? [['before', ...old[at]]] : []), [label, ...row]]);
   return { ...result, columns: [{ name: 'row', type_oid: TEXT }, ...result.columns], rows };
 }
 
-/** Under row security RETURNING can change which rows a statement finds. */
-async function targetOf(session: Session, relation: string): Promise<Target | undefined> {
-  const { rows } = await session.run({
-    sql: `SELECT pg_catalog.format('%I.%I', nspname, relname), attname, pg_catalog.format_type(atttypid, atttypmod)
-      FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
-      LEFT JOIN pg_catalog.pg_index i ON indrelid = c.oid AND indisprimary
-      LEFT JOIN pg_catalog.pg_attribute ON attrelid = c.oid AND attnum = ANY (indkey)
-      WHERE c.oid = pg_catalog.to_regclass($1) AND relkind IN ('r', 'p')
-        AND pg_catalog.has_table_privilege(c.oid, 'SELECT') AND NOT relrowsecurity`,
-    params: [relation],
-  });
+function targetOf({ rows }: Result): Target | undefined {
   const key = rows.flatMap(([, name, type]) => (name && type ? [{ name, type }] : []));
   return rows[0]?.[0] ? { name: rows[0][0], key } : undefined;
 }

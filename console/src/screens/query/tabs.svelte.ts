@@ -22,6 +22,8 @@ export class Tab {
   shown = $state(0);
   isRunning = $state(false);
   wasDryRun = $state(false);
+  /** The last dry run has run all its statements and checks. */
+  isComplete = $state(false);
   transaction = $state<Transaction>('idle');
   readonly session: Session;
   #isCancelled = false;
@@ -36,9 +38,10 @@ export class Tab {
     return this.#running(false, async () => void (await this.#runEach(statements, limit)));
   }
 
-  /** Runs the statements in a transaction, lists the locks that they took, and rolls back. */
+  /** Runs the statements in a transaction that the server keeps from committing, lists the locks that they took, and rolls back. */
   dryRun(statements: Statement[], limit: number): Promise<void> {
     return this.#running(true, async () => {
+      this.isComplete = false;
       const control = statements.find(controlsTransaction);
       if (control) {
         const error = {
@@ -50,12 +53,23 @@ export class Tab {
       }
       const begin = await this.session.run({ sql: 'BEGIN' });
       if (begin.error) return this.#add({ ...begin, statement: statements[0] });
-      if (await this.#runEach(statements, limit)) {
-        const statement = { text: LOCKS, from: 0, parameters: 0 };
-        this.outcomes = [...this.outcomes, { ...(await this.session.run({ sql: LOCKS })), tag: 'Locks', statement }];
-      }
-      await this.session.run({ sql: 'ROLLBACK' });
+      this.isComplete = (await this.#runEach(statements, limit)) && (await this.#finishDryRun());
+      if (this.session.isInTransaction) await this.session.run({ sql: 'ROLLBACK' });
     });
+  }
+
+  /** Runs the checks that a commit would run, and lists the locks. */
+  async #finishDryRun(): Promise<boolean> {
+    for (const text of ['SET CONSTRAINTS ALL IMMEDIATE', LOCKS]) {
+      const result = await this.session.run({ sql: text, dry_run: true });
+      const outcome = { ...result, statement: { text, from: 0, parameters: 0 } };
+      if (result.error) {
+        this.#add(outcome);
+        return false;
+      }
+      if (text === LOCKS) this.outcomes = [...this.outcomes, { ...outcome, tag: 'Locks' }];
+    }
+    return true;
   }
 
   cancel(): void {
@@ -73,8 +87,11 @@ export class Tab {
   async #runEach(statements: Statement[], limit: number): Promise<boolean> {
     for (const statement of statements) {
       const params = Array.from({ length: statement.parameters }, (_, at): Value => this.params[at] ?? null);
-      const changes = this.wasDryRun ? await runShowingRows(this.session, statement.text, params) : undefined;
-      const result = changes ?? (await this.session.run({ sql: statement.text, params, limit }));
+      const query = { sql: statement.text, params, limit };
+      const result = this.wasDryRun
+        ? ((await runShowingRows(this.session, query.sql, params)) ??
+          (await this.session.run({ ...query, dry_run: true })))
+        : await this.session.change(query);
       this.#add({ ...result, statement });
       if (result.error || this.#isCancelled) return false;
     }
