@@ -212,6 +212,12 @@ pub struct SqlServer {
     pub server_cert: Option<PathBuf>,
 }
 
+impl SqlServer {
+    pub(crate) fn is_given(&self) -> bool {
+        self.url.is_some() || self.server_cert.is_some()
+    }
+}
+
 #[derive(clap::Args)]
 pub struct Restore {
     /// Where the backups are: a directory, s3://bucket/prefix, gs://bucket/prefix or az://container/prefix

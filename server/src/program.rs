@@ -25,6 +25,10 @@ pub fn run() -> ! {
         Command::Cluster(ClusterCommand::Status(show)) if sql_status::applies(&show) => {
             block_on(sql_status::cluster(show))
         }
+        Command::Node(NodeCommand::CanStop { show, .. }) if show.server.is_given() => {
+            Err("can-stop asks the rpc port: give --data-dir or --host, not --url or --server-cert"
+                .to_owned())
+        }
         Command::Node(command) => block_on(admin::node(command)),
         Command::Cluster(command) => block_on(admin::cluster(command)),
         Command::Debug(command) => block_on(crate::bundle::run(command)),

@@ -22,14 +22,12 @@ const STATUS: &str = "SELECT json_build_object(
 /// Whether the command names an SQL port, or has no member of a cluster to ask.
 pub(crate) fn applies(Show { server, target, .. }: &Show) -> bool {
     let has_member = || !matches!(Identity::of_directory(Path::new("phantom-data")), Ok(None));
-    server.url.is_some()
-        || server.server_cert.is_some()
-        || (target.host.is_none() && target.data_dir.is_none() && !has_member())
+    server.is_given() || (target.host.is_none() && target.data_dir.is_none() && !has_member())
 }
 
 pub(crate) async fn nodes(show: Show) -> Result<(), StartError> {
     let status = read(&show).await?;
-    let head = ["id", "address", "sql", "locality", "state", "role", "live", "lag", "version"];
+    let head = ["id", "address", "sql", "locality", "state", "role", "live", "lag", "version", "caught_up"];
     let row = |node: &Value| head.map(|name| cell(&node[if name == "sql" { "sql_address" } else { name }]));
     let nodes = &status["nodes"];
     print(&if show.json { json(nodes)? } else { columns(head, items(nodes).map(row)) });

@@ -29,6 +29,7 @@ fn commands_take_the_printed_url_variables_and_the_password_file() {
         (vec!["backup", "create", backups.as_str()], ": full, "),
         (vec!["debug", "bundle"], "wrote phantomdb-debug.tar"),
         (vec!["cluster", "status"], STATUS),
+        (vec!["node", "can-stop", "1"], "not --url"),
         (vec!["node", "status"], "active  leader  yes"),
         (vec!["node", "status", "--json"], r#""role": "leader""#),
     ] {
