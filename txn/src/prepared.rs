@@ -117,31 +117,33 @@ impl Transaction {
     /// Commits a detached transaction, to which more may have been written since its `serialized`. After an error it is as the
     /// serialized state has it, and all the time it has held its locks. `Error::OutcomeUnknown`: it may have happened.
     pub async fn commit_detached(&mut self, serialized: &[u8]) -> Result<Commit> {
+        // An attempt under an earlier lease may have been rolled back.
+        if let Some(floor) = self.db.backend.leader().map(|leader| leader.lease().floor()) {
+            self.accept_own_rollback(floor);
+        }
         let outcome = self.commit_before_unlock().await;
         if outcome.is_err() {
             self.forget_spill_area();
             self.refill(SerializedState::read(serialized)?);
         }
         if outcome.as_ref().is_err_and(Error::passes) {
-            self.accept_own_rollback()?;
+            self.accept_own_rollback(self.db.backend.next_ts()?);
         }
         outcome
     }
 
     /// The rollback of a parallel commit writes the old rows again, at the commit's timestamp. The next attempt must not take them
     /// for changes by others, whom its locks have kept away.
-    fn accept_own_rollback(&mut self) -> Result<()> {
-        let now = self.db.backend.next_ts()?;
+    fn accept_own_rollback(&mut self, until: Ts) {
         let written = BTreeSet::from_iter(self.buffer.read().iter().map(|(key, _)| key.clone()));
         let locked = self.locks.iter_mut().filter_map(|held| Some((&held.key, held.require.as_mut()?)));
         for (key, require) in self.required.iter_mut().map(|(key, require)| (&*key, require)).chain(locked) {
             if let Require::Unchanged(since) = require
                 && written.contains(key)
             {
-                *since = now;
+                *since = until.max(*since);
             }
         }
-        Ok(())
     }
 
     fn refill(&mut self, serialized: SerializedState) {

@@ -225,3 +225,24 @@ fn a_prepared_transaction_commits_after_an_outage_has_failed_it() {
         assert_healed(cluster, &keys, "new");
     });
 }
+
+#[test]
+fn a_prepared_transaction_commits_after_a_failover_has_rolled_it_back() {
+    passes_on(NODES, seeds(3), |cluster| {
+        let (Rows { global, healthy, lost, victim }, leader) = (rows(cluster), cluster.meta_leader());
+        let keys = sorted(&[&global, &healthy, &lost]);
+        let mut txn = cluster.update(leader, &keys, "new");
+        cluster.on(leader, txn.verify()).unwrap();
+        cluster.on(leader, async { txn.detach() });
+        let (state, stored) = (txn.serialize(), txn.serialize());
+        cluster.world.pause(victim, OUTAGE);
+        cluster.spawn(leader, async move { txn.commit_detached(&state).await });
+        cluster.run_for(500 * MS);
+        fail_over(cluster, victim);
+        assert_healed(cluster, &keys, "old");
+        let leader = cluster.meta_leader();
+        let db = cluster.db(leader);
+        cluster.on(leader, async { db.restore(&stored)?.commit_detached(&stored).await }).unwrap();
+        assert_healed(cluster, &keys, "new");
+    });
+}
