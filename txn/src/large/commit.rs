@@ -15,6 +15,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use cluster::SpanSet;
 use storage::Ts;
 use storage::engine::{Direction, Span, WriteBatch};
 
@@ -30,6 +31,7 @@ use crate::key;
 use crate::large::spill::Pipeline;
 use crate::large::spill_area::{SpillAreaCursor, Spilled};
 use crate::ordered::OrderedReads;
+use crate::outage::unavailable;
 use crate::participant::RANGE;
 use crate::transaction::Require;
 use crate::{Isolation, Key, Result, Transaction, TxnDb, key_changes};
@@ -45,6 +47,7 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     let snapshot = txn.options.isolation.keeps_snapshot().then(|| txn.statement_ts());
     let (validated, checked) = (db.clone(), large.clone());
     let covered = off_thread(move || validate(&validated, &checked, snapshot)).await?;
+    check_available(&db, &large)?;
     read_lease::recall_all(&db).await;
     db.keep_time().await;
     let ts = stamp(&db, &large)?;
@@ -90,6 +93,20 @@ async fn fence(db: &Arc<TxnDb>, large: &Large) -> Result<()> {
     for span in large.spans() {
         for commit in db.participant.inflight.slots_in(&span, key::coverage(&span)) {
             db.await_release(&commit, &|| !commit.is_done(), &|key| span.contains(key)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Rows for an unavailable range could not be resolved, which would keep gateways and backups from all tables of the transaction.
+fn check_available(db: &TxnDb, large: &Large) -> Result<()> {
+    for range in db.unavailable_ranges().into_iter().filter_map(|range| db.ranges().get(range)) {
+        let (snapshot, written) = (db.backend.snapshot(), SpanSet::from_iter(large.spans()));
+        for span in written.intersection(&range.spans).iter() {
+            let writes = SpillAreaCursor::open(&snapshot, RANGE, large.id, span, Direction::Forward, None)?;
+            if writes.current().is_some() {
+                return Err(unavailable(range.range));
+            }
         }
     }
     Ok(())

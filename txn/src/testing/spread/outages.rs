@@ -11,6 +11,7 @@ use simulator::world::{MS, SECOND};
 use super::cluster::{Cluster, TIMEOUT, holds};
 use super::placed::{NODES, remote_row};
 use super::{key, passes_on, seeds, table};
+use crate::large::spill::spill;
 use crate::reserved::span_of;
 use crate::{Key, Result};
 
@@ -244,5 +245,26 @@ fn a_prepared_transaction_commits_after_a_failover_has_rolled_it_back() {
         let db = cluster.db(leader);
         cluster.on(leader, async { db.restore(&stored)?.commit_detached(&stored).await }).unwrap();
         assert_healed(cluster, &keys, "new");
+    });
+}
+
+#[test]
+fn a_large_transaction_does_not_commit_into_a_range_that_can_only_be_read() {
+    passes_on(NODES, seeds(3), |cluster| {
+        cluster.place();
+        stop_placer(cluster);
+        let leader = cluster.meta_leader();
+        let range = (0..3).find(|range| !voters(cluster, &key(*range, 1)).contains(&leader));
+        let [row, neighbour] = [1, 2].map(|row| key(range.expect("the ranges are balanced"), row));
+        cluster.move_leader(&row, leader);
+        let mut large = cluster.update(leader, from_ref(&row), "new");
+        cluster.on(leader, spill(&mut large)).unwrap();
+        let small = cluster.update(leader, from_ref(&neighbour), "new");
+        for node in voters(cluster, &row).into_iter().skip(1) {
+            holds(cluster.world.end(node, Ending::Kill, OUTAGE));
+        }
+        cluster.spawn(leader, small.commit());
+        cluster.run_for(12 * SECOND);
+        assert_unavailable(cluster.on(leader, large.commit()));
     });
 }
