@@ -13,7 +13,7 @@ use crate::http::{Metrics, is_ready};
 use crate::network::Network;
 use crate::phantomdb::{Access, Phantomdb};
 use crate::throttle::Throttle;
-use crate::wire::Target;
+use crate::wire::{Target, Wire};
 use crate::{LaunchError, Server, free_port, io_error, last_output};
 
 /// The counter of statements that a node ran for the leader.
@@ -173,6 +173,44 @@ impl Cluster {
         self.members[at].server.take().ok_or_else(|| down(at))?.terminate(STOP_TIMEOUT)
     }
 
+    /// Kills a node and removes its data. At its next start it joins the others as a new member.
+    pub fn wipe(&mut self, at: usize) -> Result<(), LaunchError> {
+        self.kill(at)?;
+        let others = self.nodes().filter(|other| *other != at);
+        let addresses: Vec<String> = others.map(|other| self.members[other].rpc.to_string()).collect();
+        let node = self.node(at);
+        node.arguments.retain(|argument| !argument.starts_with("--join="));
+        node.arguments.push(format!("--join={}", addresses.join(",")));
+        std::fs::remove_dir_all(&node.data_dir).map_err(io_error(format!("wiping node {}", at + 1)))
+    }
+
+    /// Makes the cluster place the ranges of all tables from now on. The nodes must need no password.
+    pub fn place_ranges(&mut self) -> Result<(), LaunchError> {
+        // The first table with a policy starts the placement, which outlasts the table.
+        self.wait_row("CREATE TABLE IF NOT EXISTS first_placed () WITH (replicas = all); SELECT 1")?;
+        self.wait_row("SELECT 1 FROM pg_ranges WHERE placement <> 'global'")?;
+        // The range of a dropped table keeps its last policy.
+        self.wait_row("ALTER TABLE first_placed RESET (replicas); SELECT 1")?;
+        self.wait_row(
+            "SELECT 1 FROM pg_ranges WHERE placement <> 'global'
+             HAVING bool_and(state = 'ok' AND cardinality(voters || learners) <= 3)",
+        )?;
+        self.wait_row("DROP TABLE IF EXISTS first_placed; SELECT 1")
+    }
+
+    /// Repeats statements until the last of them returns a row.
+    fn wait_row(&mut self, sql: &str) -> Result<(), LaunchError> {
+        self.wait(|cluster| {
+            let results =
+                Wire::connect(&cluster.target(0), HEALTHY_TIMEOUT).and_then(|mut wire| wire.simple(sql));
+            match results {
+                Ok(results) if results.last().is_some_and(|last| !last.rows.is_empty()) => Ok(()),
+                Ok(_) => Err(LaunchError::Failed(format!("{sql}: no row"))),
+                Err(error) => Err(LaunchError::Failed(format!("{sql}: {error}"))),
+            }
+        })
+    }
+
     /// A node's metrics now.
     pub fn metrics(&self, at: usize) -> Result<Metrics, LaunchError> {
         Metrics::read(self.http(at))
@@ -204,16 +242,22 @@ impl Cluster {
         Ok((leader, metrics.count("phantomdb_lease_term")?))
     }
 
+    /// Fails if a node has ended by itself.
+    pub fn check_running(&mut self) -> Result<(), LaunchError> {
+        for (at, member) in self.members.iter_mut().enumerate() {
+            if let Some(status) = member.server.as_mut().map(Server::ended).transpose()?.flatten() {
+                let last = last_output(&member.node.data_dir);
+                return Err(LaunchError::Failed(format!("node {} ended with {status}:\n{last}", at + 1)));
+            }
+        }
+        Ok(())
+    }
+
     /// Polls until `check` succeeds; a node that ends by itself meanwhile is a failure at once.
     fn wait<T>(&mut self, check: impl Fn(&Cluster) -> Result<T, LaunchError>) -> Result<T, LaunchError> {
         let began = Instant::now();
         loop {
-            for (at, member) in self.members.iter_mut().enumerate() {
-                if let Some(status) = member.server.as_mut().map(Server::ended).transpose()?.flatten() {
-                    let last = last_output(&member.node.data_dir);
-                    return Err(LaunchError::Failed(format!("node {} ended with {status}:\n{last}", at + 1)));
-                }
-            }
+            self.check_running()?;
             match check(self) {
                 Ok(result) => return Ok(result),
                 Err(why) if began.elapsed() > HEALTHY_TIMEOUT => {

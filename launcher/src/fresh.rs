@@ -28,6 +28,9 @@ pub struct ServerOptions {
     /// Sessions and range leaders on all nodes: `--spread=always`, and small ranges.
     #[arg(long, requires = "nodes")]
     spread: bool,
+    /// Tables in placed ranges. With more than three nodes, some nodes then read them from others.
+    #[arg(long, requires = "nodes", conflicts_with = "secure")]
+    placed: bool,
     /// The node whose address the client gets: `leader`, `follower`, or its number from 1.
     #[arg(long, requires = "nodes", default_value = "leader")]
     through: Through,
@@ -118,6 +121,9 @@ fn beside_cluster(
     let arguments = cluster::arguments(&options.start_args, options.spread);
     let model = Phantomdb { access: access(options), ..cluster::model(binary, dir, &arguments)? };
     let mut cluster = Cluster::on_loopback(&model, nodes)?;
+    if options.placed {
+        cluster.place_ranges()?;
+    }
     let leader = cluster.wait_healthy()?;
     let at = match options.through {
         Through::Leader => leader,

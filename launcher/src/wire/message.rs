@@ -74,6 +74,14 @@ impl Message {
         Ok((cursor.string()?, cursor.string()?))
     }
 
+    /// NotificationResponse's payload, which follows the sender's process id and the channel.
+    pub fn notification_payload(&self) -> Result<String, WireError> {
+        let mut cursor = Cursor::new(&self.body);
+        cursor.i32()?;
+        cursor.string()?;
+        cursor.string()
+    }
+
     /// CommandComplete's tag.
     pub fn command_tag(&self) -> Result<String, WireError> {
         Cursor::new(&self.body).string()
