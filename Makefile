@@ -74,6 +74,7 @@ SQL_DIFF_ARGS ?= --cases 15000
 HISTORY_ARGS ?= --transactions 100000 --kills 5 --negative-control
 FAILOVER_ARGS ?=
 PARTITION_ARGS ?= --workloads lists --transactions 67000 --kills 3 --partitions whole,one-way,ring,whole,one-way,whole,one-way
+MIXED_WORKLOAD_ARGS ?= --rounds 30 --minutes 60 --pace-ms 1000 --restores 30
 SPEED_ARGS ?=
 CONSOLE_ARGS ?=
 SDK_ARGS   ?= --slow --transfers 5000 --kills 10
@@ -94,7 +95,7 @@ OLDER      ?=
 # Parts of `make test` that run concurrently, longest first. Parts with several nodes form their own group: a node that
 # is starved of CPU loses its lease. For that reason test-console, with its browser, runs alone.
 NODE_PARTS    := test-sql test-smoke test-diff test-clients test-dumps
-CLUSTER_PARTS := test-distributed test-follower test-sdk test-failover test-deploy test-docs
+CLUSTER_PARTS := test-distributed test-follower test-sdk test-failover test-mixed test-deploy test-docs
 
 # No target is a file.
 .PHONY: $(shell sed -n 's/^\([a-z][a-z-]*\):.*/\1/p' Makefile)
@@ -235,6 +236,9 @@ test-failover:
 	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 --workloads lists --kills 1
 	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 --spread --workloads lists,bank --kills 1 --transfers 2
 
+test-mixed:
+	$(BIN)/system-tests mixed-workload --binary $(PHANTOMDB) --nodes 4 --faults crash,wipe,lose-range --hold-seconds 2 --seed 1
+
 test-follower:
 	$(SQLLOGIC) --nodes 3 --through follower --protocol $(PROTOCOL) sqllogic/suites
 
@@ -360,6 +364,9 @@ failover: build
 
 partitions: build
 	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 $(PARTITION_ARGS)
+
+mixed-workload: build
+	$(BIN)/system-tests mixed-workload --binary $(PHANTOMDB) $(MIXED_WORKLOAD_ARGS)
 
 bench-guard: server
 	@scripts/setup.sh guard

@@ -7,6 +7,7 @@ mod crash_loop;
 mod failover;
 mod histories;
 mod large_txn;
+mod mixed_workload;
 mod online_ddl;
 mod plan_diff;
 mod powercut;
@@ -31,6 +32,7 @@ pub(crate) enum Command {
     Failover(failover::Options),
     Histories(histories::Options),
     LargeTxn(large_txn::Options),
+    MixedWorkload(mixed_workload::Options),
     OnlineDdl(online_ddl::Options),
     PlanDiff(plan_diff::Options),
     Powercut(powercut::Options),
@@ -50,6 +52,7 @@ impl Command {
             Command::Failover(options) => failover::main(options),
             Command::Histories(options) => histories::main(options),
             Command::LargeTxn(options) => report("large-txn", large_txn::run(&options)),
+            Command::MixedWorkload(options) => report("mixed-workload", mixed_workload::run(&options)),
             Command::OnlineDdl(options) => report("online-ddl", online_ddl::run(&options)),
             Command::PlanDiff(options) => report("plan-diff", plan_diff::run(&options)),
             Command::Powercut(options) => powercut::main(options),

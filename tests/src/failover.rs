@@ -2,14 +2,13 @@
 //!
 //! 1. [`run`] bootstraps three nodes and sends transfers through all of them ([`crate::load::paced`]), at the rate that
 //!    [`pace`] finds for a share of the machine's CPUs.
-//! 2. [`rounds`] strikes a node, brings it back and waits until the cluster is healthy; [`disk`] makes syncs hang.
+//! 2. [`rounds`] strikes a node, brings it back and waits until the cluster is healthy; [`crate::disk`] makes syncs hang.
 //!    `manual` trusts `/ready` instead, as an operator does. `transfers` strikes no node, and moves the leaders of ranges.
 //! 3. [`times`] reads from the acknowledged commits when writes resumed and how long they paused.
 //! 4. At the end [`crate::load::verify`] demands every acknowledged transfer, and balances that fit the ledger.
 //!
 //! `src/commands/failover.rs` is the command.
 
-pub mod disk;
 mod manual;
 pub mod pace;
 pub mod rounds;
@@ -23,9 +22,9 @@ use clap::ValueEnum;
 use launcher::cluster::Cluster;
 use launcher::phantomdb::Phantomdb;
 
+use crate::disk::Disks;
 use crate::load::paced::{Paced, Reconnect, Seen};
 use crate::load::{self, Memory};
-use disk::Disks;
 use pace::Pace;
 use rounds::{Outage, Stage};
 

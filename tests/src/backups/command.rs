@@ -7,7 +7,7 @@ use super::Harness;
 use super::schedule::Timestamp;
 
 /// The command that restores a timestamp, or else the newest state.
-pub(super) fn restore(harness: &Harness, location: &str, to: Option<&Timestamp>, data_dir: &Path) -> Command {
+pub(crate) fn restore(harness: &Harness, location: &str, to: Option<&Timestamp>, data_dir: &Path) -> Command {
     let mut command = phantomdb(harness);
     command.args(["restore", "--from", location, "--data-dir"]).arg(data_dir);
     if let Some(instant) = to {
@@ -16,12 +16,12 @@ pub(super) fn restore(harness: &Harness, location: &str, to: Option<&Timestamp>,
     command
 }
 
-pub(super) fn verify(harness: &Harness, location: &str) -> Result<(), String> {
+pub(crate) fn verify(harness: &Harness, location: &str) -> Result<(), String> {
     succeed(phantomdb(harness).args(["backup", "verify", location]))
 }
 
 /// Runs a command to its end. The error has its arguments and what it printed, but not its environment with the keys.
-pub(super) fn succeed(command: &mut Command) -> Result<(), String> {
+pub(crate) fn succeed(command: &mut Command) -> Result<(), String> {
     let words = std::iter::once(command.get_program()).chain(command.get_args());
     let line = words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ");
     let output = command.output().map_err(|error| format!("{line}: {error}"))?;

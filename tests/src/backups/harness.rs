@@ -25,12 +25,12 @@ pub struct Harness {
 
 impl Harness {
     /// A path in the part's directory.
-    pub(super) fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.model.data_dir.join(name)
     }
 
     /// Starts a node on a directory and waits until it responds.
-    pub(super) fn start(&self, data_dir: &Path) -> Result<(Server, u16), String> {
+    pub(crate) fn start(&self, data_dir: &Path) -> Result<(Server, u16), String> {
         let node = Phantomdb { data_dir: data_dir.to_owned(), ..self.model.clone() };
         let (mut server, http) = node.start_with_http()?;
         match server.wait_ready(READY_TIMEOUT) {

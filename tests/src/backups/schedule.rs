@@ -15,7 +15,7 @@ const POLL: Duration = Duration::from_millis(50);
 
 /// A time of the server's clock, in UTC and without an offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Timestamp(String);
+pub(crate) struct Timestamp(pub(crate) String);
 
 impl Timestamp {
     pub(super) fn now(target: &Target) -> Result<Timestamp, String> {
@@ -28,7 +28,7 @@ impl Timestamp {
     }
 
     /// As a constant of SQL.
-    pub(super) fn literal(&self) -> String {
+    pub(crate) fn literal(&self) -> String {
         format!("'{}+00'", self.0)
     }
 }
@@ -128,6 +128,6 @@ fn first_row(wire: &mut Wire, sql: &str) -> Result<Vec<Option<String>>, String> 
     Ok(rows(wire, sql)?.into_iter().next().unwrap_or_default())
 }
 
-pub(super) fn quoted(text: &str) -> String {
+pub(crate) fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use launcher::cluster::Cluster;
 use rand::Rng;
 
-use super::disk::Disks;
 use super::times::{longest_gap, resumed};
 use super::{Fault, Plan};
+use crate::disk::{DiskFault, Disks};
 use crate::load::paced::Paced;
 
 /// After so long without a commit the cluster counts as one that never resumes.
@@ -103,7 +103,7 @@ impl Stage<'_> {
                 return Ok((struck, None));
             }
             Fault::Stop => self.cluster.server(at)?.signal(libc::SIGSTOP),
-            Fault::Hang => self.disks.hang(at)?,
+            Fault::Hang => self.disks.inject(at, DiskFault::Hang)?,
             _ => return Ok((struck, Some(self.cluster.terminate(at)?))),
         }
         Ok((Instant::now(), None))
@@ -120,7 +120,7 @@ impl Stage<'_> {
     fn bring_back(&mut self, at: usize) -> Result<(), String> {
         match self.plan.fault {
             Fault::Stop => self.cluster.server(at)?.signal(libc::SIGCONT),
-            Fault::Hang => self.disks.release(at)?,
+            Fault::Hang => self.disks.release(at, DiskFault::Hang)?,
             _ => self.cluster.start(at)?,
         }
         Ok(())
