@@ -33,6 +33,10 @@ TEST_BUILD := ci
 PROTOCOL   := extended
 # How many parts of `make test` run at a time, and how many servers share a run of the SQL suites.
 JOBS       := 2
+# The share of the SQL suites that test-placed runs. It rotates with the commit; 0/1 is all of them.
+SHARE      ?= $(shell printf %d 0x0$$(test -e .git && git rev-parse --short=7 HEAD))/12
+# The first file expects a DETAIL that a spread cluster does not give (docs/limits.md). The second takes too long there.
+NOT_PLACED := constraints/collated_foreign_keys.slt locks/bulk.sessions
 
 # The directory of the programs: the release build's, unless a target sets another.
 BIN         = $(CARGO_TARGET_DIR)/release
@@ -95,7 +99,7 @@ OLDER      ?=
 # Parts of `make test` that run concurrently, longest first. Parts with several nodes form their own group: a node that
 # is starved of CPU loses its lease. For that reason test-console, with its browser, runs alone.
 NODE_PARTS    := test-sql test-smoke test-diff test-clients test-dumps
-CLUSTER_PARTS := test-distributed test-follower test-sdk test-failover test-mixed test-deploy test-docs
+CLUSTER_PARTS := test-distributed test-follower test-sdk test-failover test-mixed test-placed test-deploy test-docs
 
 # No target is a file.
 .PHONY: $(shell sed -n 's/^\([a-z][a-z-]*\):.*/\1/p' Makefile)
@@ -237,13 +241,18 @@ test-failover:
 	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 --spread --workloads lists,bank --kills 1 --transfers 2
 
 test-mixed:
-	$(BIN)/system-tests mixed-workload --binary $(PHANTOMDB) --nodes 4 --faults crash,wipe,lose-range --hold-seconds 2 --seed 1
+	$(BIN)/system-tests mixed-workload --binary $(PHANTOMDB) --nodes 4 --faults crash,wipe,lose-range --hold-seconds 2 --seed 1 \
+	  --pace-ms 1000 --start-args=--election-timeout=1s
 
 test-follower:
 	$(SQLLOGIC) --nodes 3 --through follower --protocol $(PROTOCOL) sqllogic/suites
 
 test-distributed:
 	$(SQLLOGIC) --nodes 3 --protocol $(PROTOCOL) --options "-c phantom.distribute=always" sqllogic/suites
+
+test-placed:
+	$(SQLLOGIC) --nodes 4 --spread --placed --start-args="--range-size=4MiB --election-timeout=2s" \
+	  --protocol $(PROTOCOL) --except "$(NOT_PLACED)" --share $(SHARE) sqllogic/suites
 
 test-clients:
 	@scripts/setup.sh clients

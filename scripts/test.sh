@@ -15,7 +15,7 @@ if [ "$1" = --part ]; then
         touch "$logs/$part.passed"
     fi
     printf '%-4s  %-14s %5d s\n' "$result" "$part" $(($(date +%s) - began))
-    sed -En 's/^ *((SLOW \[ |Summary \[).*)/        \1/p' "$logs/$part.log"
+    sed -En 's/^ *((SLOW \[ |--share |Summary \[).*)/        \1/p' "$logs/$part.log"
     exit
 fi
 

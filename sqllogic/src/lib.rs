@@ -11,4 +11,5 @@
 pub mod kernels;
 pub mod runner;
 pub mod sessions;
+pub mod share;
 pub mod suite;

@@ -9,6 +9,7 @@ use clap::{Parser, ValueEnum};
 use launcher::fresh::{self, ServerOptions};
 use launcher::wire::Target;
 use sqllogic::runner::Protocol;
+use sqllogic::share::Share;
 use sqllogic::suite::{self, Mode};
 
 /// Runs sqllogictest suites against a server that speaks PostgreSQL's protocol.
@@ -22,6 +23,12 @@ struct Options {
     /// Runs this many files at a time, each job on its own server. Job K of N always gets every Nth file from the Kth on.
     #[arg(long, requires = "binary", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..))]
     jobs: u8,
+    /// Runs only share K of N, given as K/N: every Nth file from the Kth on. K counts from 0, modulo N.
+    #[arg(long)]
+    share: Option<Share>,
+    /// Leaves out the files whose paths end in one of these.
+    #[arg(long, value_delimiter = ' ')]
+    except: Vec<PathBuf>,
     /// Settings of the sessions, as in libpq's PGOPTIONS: `-c phantom.executor=batch` runs the suites down that path.
     #[arg(long, allow_hyphen_values = true, default_value = "")]
     options: String,
@@ -56,13 +63,18 @@ impl ProtocolChoice {
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 fn main() -> ExitCode {
     let options = Options::parse();
-    let files = match collect(&options.paths) {
+    let mut files = match collect(&options.paths) {
         Ok(files) => files,
         Err(error) => {
             eprintln!("sqllogic: {error}");
             return ExitCode::FAILURE;
         }
     };
+    files.retain(|file| !options.except.iter().any(|ending| file.ends_with(ending)));
+    if let Some(share) = options.share {
+        files = share.select(files);
+        println!("--share {share}: {} files", files.len());
+    }
     let began = Instant::now();
     let totals = Totals::default();
     let errors = run_jobs(&options, &files, &totals);

@@ -63,6 +63,7 @@ pub fn run(target: &Target, protocol: Protocol, mode: Mode, path: &Path) -> Resu
         return sessions::run(target, protocol, mode, path);
     }
     let schema = schema_name(path);
+    let target = &node_for(target, &schema);
     fresh_schema(target, &schema).map_err(|error| format!("making schema {schema}: {error}"))?;
     let mut runner = Runner::new(|| {
         let client = Client::connect(target, protocol, &schema);
@@ -84,6 +85,13 @@ pub fn run(target: &Target, protocol: Protocol, mode: Mode, path: &Path) -> Resu
         ))
         .map_err(|error| error.to_string()),
     }
+}
+
+/// Chooses a node of a spread cluster by name, so that a file runs on the same one alone and in every share.
+fn node_for(target: &Target, schema: &str) -> Target {
+    let turn = schema.bytes().map(usize::from).sum::<usize>() % (target.other_ports.len() + 1);
+    let port = target.other_ports.get(turn).copied().unwrap_or(target.port);
+    Target { port, other_ports: vec![], ..target.clone() }
 }
 
 pub(crate) fn schema_name(path: &Path) -> String {
