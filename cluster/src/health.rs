@@ -25,6 +25,8 @@ pub(crate) use tolerance_log::ToleranceLog;
 pub struct ObservedNode {
     pub state: MemberState,
     pub is_live: bool,
+    /// The node has been silent for a second. With a long election timeout it is still live then.
+    pub is_silent: bool,
     pub has_full_disk: bool,
     /// The node has caught up in the global ranges.
     pub keeps_up: bool,
@@ -130,6 +132,7 @@ enum VoterState {
     Unknown,
     Behind,
     DiskFull,
+    Silent,
     Down,
 }
 
@@ -221,7 +224,7 @@ impl Health {
             let is_awaited = successor.is_some() || state == VoterState::Behind;
             if is_awaited && range.availability != Availability::Unavailable {
                 (node.readiness, node.is_caught_up) = (Readiness::CatchingUp, false);
-            } else if observed.replication == Replication::Pending {
+            } else if observed.replication == Replication::Pending || state == VoterState::Silent {
                 node.readiness = node.readiness.max(Readiness::Undecided);
             }
         }
@@ -248,6 +251,7 @@ impl ObservedRange {
             return VoterState::Down;
         };
         match self.replication {
+            _ if node.is_silent => VoterState::Silent,
             _ if node.has_full_disk => VoterState::DiskFull,
             _ if node.missing.contains(&self.descriptor.range) => VoterState::Behind,
             _ if self.lag_of(voter).is_some_and(|replica| replica.is_behind) => VoterState::Behind,
@@ -314,6 +318,7 @@ impl fmt::Display for RangeHealth {
         };
         let kinds = [
             (VoterState::Down, "are down"),
+            (VoterState::Silent, "are slow to respond"),
             (VoterState::DiskFull, "have a full disk"),
             (VoterState::Behind, "are catching up"),
         ];

@@ -44,7 +44,9 @@ impl ProgressReports {
                 (report.is_served, report.since) = (is_served, now);
             }
         }
-        self.ranges.values().any(|it| it.is_served && it.replication(true, now) == Replication::Pending)
+        self.ranges
+            .values()
+            .any(|it| it.is_served && it.replication(true, UNAVAILABLE_TIMEOUT, now) == Replication::Pending)
     }
 
     /// Ignores what a later report has overtaken.
@@ -71,12 +73,11 @@ impl ProgressReports {
 }
 
 impl RangeReport {
-    fn replication(&self, is_served: bool, now: Duration) -> Replication {
+    /// A leader and its report are expected within `timeout`.
+    fn replication(&self, is_served: bool, timeout: Duration, now: Duration) -> Replication {
         match &self.last {
             Some((at, lagging)) if now < *at + PROGRESS_LIFETIME => Replication::Reported(lagging.clone()),
-            _ if is_served != self.is_served || now < self.since + UNAVAILABLE_TIMEOUT => {
-                Replication::Pending
-            }
+            _ if is_served != self.is_served || now < self.since + timeout => Replication::Pending,
             _ if is_served => Replication::Unreported,
             _ => Replication::Leaderless,
         }
@@ -95,9 +96,13 @@ impl Shared {
             let (id, follower) = (member.id, followers.get(&member.id));
             let lag = follower.and_then(|it| Some(Lag { entries: it.lag?, bytes: it.lag_bytes? }));
             let missing = self.reports.lock().missing.get(&id).map(|(_, ranges)| ranges.clone());
+            let is_heard_within = |time: Duration| {
+                id == own || self.liveness.heard(id).is_some_and(|heard| now < heard.at + time)
+            };
             ObservedNode {
                 state: member.state,
-                is_live: id == own || self.liveness.heard(id).is_some_and(|heard| now < heard.at + SILENCE),
+                is_live: is_heard_within(self.scale(SILENCE)),
+                is_silent: !is_heard_within(SILENCE),
                 has_full_disk: self.liveness.trouble(id).is_some_and(Trouble::is_disk_space),
                 keeps_up: id == own || follower.is_some_and(|it| it.is_caught_up()),
                 lag: if id == own { Some(Lag::default()) } else { lag },
@@ -115,7 +120,7 @@ impl Shared {
             let leader = leaders.get(&range).copied();
             let replication = match reports.ranges.get(&range) {
                 _ if !descriptor.is_placed() => Replication::Global,
-                Some(report) => report.replication(leader.is_some(), now),
+                Some(report) => report.replication(leader.is_some(), self.scale(UNAVAILABLE_TIMEOUT), now),
                 None => Replication::Pending,
             };
             ObservedRange { descriptor, leader, replication }

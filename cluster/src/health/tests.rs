@@ -15,6 +15,7 @@ fn picture(words: &str) -> Picture {
     let node = ObservedNode {
         state: MemberState::Active,
         is_live: true,
+        is_silent: false,
         has_full_disk: false,
         keeps_up: true,
         lag: Some(Lag::default()),
@@ -94,6 +95,7 @@ fn a_voter_counts_only_while_it_could_hold_a_commit() {
     );
     assert_eq!(picture("vvv vvv").with(3, |it| it.keeps_up = false).signals(), (vec![3], vec![], 0));
     assert_eq!(picture("vvvl -vvv").with(4, |it| it.has_full_disk = true).signals(), (vec![1, 4], vec![], 0));
+    assert_eq!(picture("vvv").with(3, |it| it.is_silent = true).signals(), (vec![3], vec![], 0));
     assert_eq!(picture("vvv -v-").signals(), (vec![1, 3], vec![], 0));
 }
 
