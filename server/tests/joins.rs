@@ -190,14 +190,15 @@ async fn large_statements_are_planned(client: &Client) {
         let sql = format!("select m{}.id from team m0 {joins} where m0.id = 1", tables - 1);
         assert_eq!(one(client, &sql).await, tables.to_string());
     }
-    let arms: Vec<String> = (1..=1000).map(|at| format!("{} = -{at}", ["team", "owner"][at % 2])).collect();
-    reads_at_most(
-        client,
-        &format!("select count(*) from task where id = 5 or {}", arms.join(" or ")),
-        "1",
-        20_000,
-    )
-    .await;
+    let part = "create table part (id int primary key, code int) with (autovacuum_enabled = off);
+        insert into part select g, g from generate_series(1, 45000) g; create index on part (code); analyze part";
+    client.batch_execute(part).await.unwrap();
+    let arms: Vec<String> = (1..=1000).map(|at| format!("{} = -{at}", ["id", "code"][at % 2])).collect();
+    let any_of =
+        |count: usize| format!("select count(*) from part where id = 5 or {}", arms[..count].join(" or "));
+    // A scan of this table costs as much as about 750 lookups.
+    reads_at_most(client, &any_of(500), "1", 2).await;
+    assert_eq!(one(client, &any_of(1000)).await, "1");
     let list: Vec<String> = (0..100_000).map(|at| (at * 2).to_string()).collect();
     let among = format!("select count(*) from task where team = 2 and id + 1 in ({})", list.join(", "));
     reads_at_most(client, &among, "100", 100).await;
