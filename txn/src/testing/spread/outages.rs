@@ -5,12 +5,14 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
 use cluster::NodeId;
+use cluster::driver::Change;
+use cluster::placement::Target;
 use simulator::host::Ending;
 use simulator::world::{MS, SECOND};
 
 use super::cluster::{Cluster, TIMEOUT, holds};
 use super::placed::{NODES, remote_row};
-use super::{key, passes_on, seeds, table};
+use super::{key, passes_on, seeds, sleep, table};
 use crate::large::spill::spill;
 use crate::reserved::span_of;
 use crate::{Key, Result};
@@ -47,6 +49,24 @@ fn stop_placer(cluster: &mut Cluster) {
 
 fn voters(cluster: &Cluster, key: &Key) -> Vec<NodeId> {
     cluster.db(cluster.meta_leader()).ranges().find(key).expect("ranges tile the keys").voters()
+}
+
+/// Gives the range of a key three voters other than the meta leader.
+fn move_off_meta_leader(cluster: &mut Cluster, key: &Key) {
+    let node = cluster.meta_leader();
+    let mut others = survivors(cluster, node);
+    others.sort_by_key(|other| !voters(cluster, key).contains(other));
+    let target = Target { voters: others.into_iter().take(3).collect(), learners: Default::default() };
+    cluster.move_leader(key, node);
+    let leader = cluster.service(node).node.leader().expect("it has the lease");
+    cluster.on(node, async {
+        while let Some(range) = leader.ranges().find(key).filter(|range| !target.is_reached_by(range)) {
+            // A step that is refused is repeated, as the placer does.
+            let _ = leader.change(&range, Change::Replicas(target.clone())).await;
+            sleep(50 * MS).await;
+        }
+    });
+    cluster.await_replicas(3);
 }
 
 fn sorted(keys: &[&Key]) -> Vec<Key> {
@@ -139,8 +159,8 @@ fn a_gateway_gives_up_a_range_that_has_lost_its_majority() {
         cluster.place();
         stop_placer(cluster);
         let leader = cluster.meta_leader();
-        let row = (0..3).map(|range| key(range, 1)).find(|key| !voters(cluster, key).contains(&leader));
-        let row = row.expect("the ranges are balanced");
+        let row = key(0, 1);
+        move_off_meta_leader(cluster, &row);
         let holders = voters(cluster, &row);
         let gateway = holders[0];
         cluster.write(leader, from_ref(&row), "old");
@@ -254,13 +274,12 @@ fn a_large_transaction_does_not_commit_into_a_range_that_can_only_be_read() {
         cluster.place();
         stop_placer(cluster);
         let leader = cluster.meta_leader();
-        let range = (0..3).find(|range| !voters(cluster, &key(*range, 1)).contains(&leader));
-        let [row, neighbour] = [1, 2].map(|row| key(range.expect("the ranges are balanced"), row));
+        let [row, neighbour] = [1, 2].map(|row| key(0, row));
         cluster.move_leader(&row, leader);
         let mut large = cluster.update(leader, from_ref(&row), "new");
         cluster.on(leader, spill(&mut large)).unwrap();
         let small = cluster.update(leader, from_ref(&neighbour), "new");
-        for node in voters(cluster, &row).into_iter().skip(1) {
+        for node in voters(cluster, &row).into_iter().filter(|node| *node != leader).take(2) {
             holds(cluster.world.end(node, Ending::Kill, OUTAGE));
         }
         cluster.spawn(leader, small.commit());
