@@ -2,7 +2,7 @@
 // exactly once across a failover.
 //
 // A [Client] borrows connections from a pool, which cluster.go fills from the healthy nodes (nodes.go). transaction.go decides
-// whether a failed attempt is retried, resolved or returned. The package phantomgorm applies the same rules to GORM.
+// whether a failed [Attempt] is retried, resolved or returned. The package phantomgorm applies the same rules to GORM.
 // A [Collection] has documents, and a [Field] makes their filters and updates.
 package phantomdb
 

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -48,6 +49,23 @@ type socket struct {
 	net.Conn
 	node    string
 	cluster *cluster
+	// pgx interrupts a read or write with a deadline when the statement's context ends.
+	wasInterrupted atomic.Bool
+}
+
+func (s *socket) Read(buffer []byte) (int, error) {
+	return s.note(s.Conn.Read(buffer))
+}
+
+func (s *socket) Write(buffer []byte) (int, error) {
+	return s.note(s.Conn.Write(buffer))
+}
+
+func (s *socket) note(count int, err error) (int, error) {
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		s.wasInterrupted.Store(true)
+	}
+	return count, err
 }
 
 func (s *socket) Close() error {
@@ -111,7 +129,7 @@ func (c *cluster) dialNode(ctx context.Context, network, node string) (net.Conn,
 		c.nodes.setFailed(node)
 		return nil, err
 	}
-	s := &socket{conn, node, c}
+	s := &socket{Conn: conn, node: node, cluster: c}
 	c.sockets.Store(s, nil)
 	return s, nil
 }

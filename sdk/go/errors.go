@@ -22,7 +22,7 @@ var (
 	ErrInvalid = errors.New("phantomdb: invalid argument")
 )
 
-// OutcomeUnknownError means that the transaction may have committed. Pass Key to [Client.Resolve] within a day to find out.
+// OutcomeUnknownError means that the transaction may have committed. Pass Key to [Client.Resolve] within 23 hours to find out.
 type OutcomeUnknownError struct {
 	// Key is that of the commit mark. It is empty with [TxOptions.NoResolve].
 	Key string
@@ -50,14 +50,23 @@ func sqlState(err error) string {
 	return ""
 }
 
+// hasState also searches joined errors, of which the first may be a mere consequence of another.
+func hasState(err error, states ...string) bool {
+	if slices.Contains(states, sqlState(err)) {
+		return true
+	}
+	var joined interface{ Unwrap() []error }
+	return errors.As(err, &joined) && slices.ContainsFunc(joined.Unwrap(), func(err error) bool { return hasState(err, states...) })
+}
+
 func isConflict(err error) bool {
-	return slices.Contains([]string{"40001", "40P01"}, sqlState(err))
+	return hasState(err, "40001", "40P01")
 }
 
 // isLoss reports that the statement's completion is unknown; or that the server has ended the session, or its link to another
 // node has failed.
 func isLoss(err error) bool {
-	return slices.Contains([]string{"40003", "57P01", "57P02", "57P03", "57P05", "08000", "08003", "08006"}, sqlState(err))
+	return hasState(err, "40003", "57P01", "57P02", "57P03", "57P05", "08000", "08003", "08006")
 }
 
 func isNetworkError(err error) bool {

@@ -3,7 +3,7 @@ module phantomdb/sdk/go
 go 1.22
 
 require (
-	github.com/jackc/pgx/v5 v5.7.1
+	github.com/jackc/pgx/v5 v5.7.2
 	gorm.io/driver/postgres v1.6.0
 	gorm.io/gorm v1.31.0
 )

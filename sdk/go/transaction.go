@@ -3,25 +3,28 @@ package phantomdb
 import (
 	"cmp"
 	"context"
-	cryptorand "crypto/rand"
-	"database/sql/driver"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 )
 
 const (
 	defaultTimeout = 30 * time.Second
 	minBackoff     = 5 * time.Millisecond
 	maxBackoff     = 500 * time.Millisecond
+	// The server keeps a mark for a day, and clocks may differ.
+	maxKeyAge = 23 * time.Hour
 )
+
+// The key of an attempt begins with its time.
+var datedKey = regexp.MustCompile(`^(\d{10})\.[0-9a-f]{32}$`)
 
 // TxOptions configure a transaction. The zero value has the defaults.
 type TxOptions struct {
@@ -53,86 +56,15 @@ func (c *Client) Transaction(ctx context.Context, options TxOptions, fn func(con
 		}
 		defer conn.Release()
 		defer attempt.Use(ctx, conn.Conn().PgConn())()
-		tx, err := conn.BeginTx(ctx, pgx.TxOptions{BeginQuery: "BEGIN; " + attempt.Setup()})
-		if err != nil {
+		if err := attempt.Begin(ctx, conn.Conn()); err != nil {
 			return err
 		}
-		// If the rollback fails, pgx closes the connection.
-		defer tx.Rollback(ctx)
-		if err := run(ctx, tx); err != nil {
+		defer attempt.Rollback(ctx)
+		if err := run(ctx, handle{attempt.tx, attempt}); err != nil {
 			return err
 		}
-		if err := attempt.Prepare(ctx); err != nil {
-			return err
-		}
-		return tx.Commit(ctx)
+		return attempt.Commit(ctx)
 	})
-}
-
-// Attempt is one run of a transaction, for an ORM's hook. The hook calls Use, begins, runs Setup and the application's
-// function, calls Prepare, and commits.
-type Attempt struct {
-	options      TxOptions
-	key          string
-	conn         *pgconn.PgConn
-	isBroken     bool
-	isCommitting bool
-}
-
-// Use closes conn when ctx ends, which releases its locks. Call the result before conn returns to its pool.
-func (a *Attempt) Use(ctx context.Context, conn *pgconn.PgConn) (done func()) {
-	a.conn = conn
-	socket := conn.Conn()
-	stop := context.AfterFunc(ctx, func() { socket.Close() })
-	return func() {
-		if !stop() {
-			conn.Close(ctx)
-		}
-		a.isBroken = conn.IsClosed()
-	}
-}
-
-// Setup returns the first statements of the transaction, for one round trip.
-func (a *Attempt) Setup() string {
-	var statements []string
-	if a.options.Isolation != "" {
-		statements = append(statements, "SET TRANSACTION ISOLATION LEVEL "+string(a.options.Isolation))
-	}
-	if a.options.ReadOnly {
-		statements = append(statements, "SET TRANSACTION READ ONLY")
-	}
-	// The server then stops a statement whose connection was closed at the deadline.
-	statements = append(statements, "SET LOCAL client_connection_check_interval = 250")
-	if a.key != "" {
-		statements = append(statements, "SELECT pg_catalog.pg_commit_mark('"+a.key+"')")
-	}
-	return strings.Join(statements, "; ")
-}
-
-// Prepare checks that the transaction can commit. From then on, an error can leave its outcome unknown.
-func (a *Attempt) Prepare(ctx context.Context) error {
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case a.conn.IsClosed() || a.conn.TxStatus() == 'E':
-		return ErrTransactionAborted
-	case a.conn.TxStatus() == 'I':
-		return errors.New("phantomdb: the function has ended its own transaction")
-	}
-	a.isCommitting = true
-	return nil
-}
-
-func (a *Attempt) isLost(err error) bool {
-	switch {
-	case a.conn == nil:
-		connect := new(pgconn.ConnectError)
-		return errors.As(err, &connect) || errors.Is(err, driver.ErrBadConn)
-	case a.isCommitting:
-		return a.isBroken || isLoss(err) || sqlState(err) == ""
-	default:
-		return isLoss(err) || a.isBroken && (isNetworkError(err) || errors.Is(err, driver.ErrBadConn))
-	}
 }
 
 // RunAttempts calls run until an attempt commits. [Client.Transaction] and the ORM hooks are built on it.
@@ -179,15 +111,6 @@ func (c *Client) RunAttempts(ctx context.Context, options TxOptions, run func(co
 	}
 }
 
-func newAttempt(options TxOptions) (*Attempt, error) {
-	if options.ReadOnly || options.NoResolve {
-		return &Attempt{options: options}, nil
-	}
-	key := make([]byte, 16)
-	_, err := cryptorand.Read(key)
-	return &Attempt{options: options, key: hex.EncodeToString(key)}, err
-}
-
 // backoff is exponential, with full jitter.
 func backoff(failures int) time.Duration {
 	return rand.N(min(minBackoff<<min(failures-1, 10), maxBackoff))
@@ -204,13 +127,26 @@ func (c *Client) Resolve(ctx context.Context, key string) (bool, error) {
 	return c.resolve(ctx, key, errors.New("no node has responded"))
 }
 
+func mayHaveExpired(key string) bool {
+	match := datedKey.FindStringSubmatch(key)
+	if match == nil {
+		return false
+	}
+	seconds, err := strconv.ParseInt(match[1], 10, 64)
+	return err != nil || time.Since(time.Unix(seconds, 0)) > maxKeyAge
+}
+
 // resolve takes a new connection, since the pooled ones may be just as broken.
 func (c *Client) resolve(ctx context.Context, key string, cause error) (bool, error) {
 	const sql = "SELECT pg_catalog.pg_commit_resolve($1)"
 	for number := 1; key != "" && sleep(ctx, backoff(number)); number++ {
 		rows, err := queryOnce(ctx, c.cluster, c.cluster.nodes.candidates(), pgx.RowTo[bool], sql, key)
 		if err == nil {
-			return slices.Contains(rows, true), nil
+			if hasMark := slices.Contains(rows, true); hasMark || !mayHaveExpired(key) {
+				return hasMark, nil
+			}
+			cause = errors.New("its commit mark may have expired")
+			break
 		}
 		cause = err
 		// A bad key, or a server without the function.

@@ -7,6 +7,7 @@ Requests and responses are lines of JSON with an `id`. The agent serves requests
 | `open` | `url`, `discover`, `node_timeout_ms` | replaces the client; its pool has 16 connections |
 | `transaction` | `steps`, `isolation`, `read_only`, `resolve`, `timeout_ms` | the last step's; also `retries` |
 | `query`, `follower` | `sql` | the first value, as text |
+| `join` | | as the step of that name |
 | `nodes` | | the known addresses |
 | `resolve` | `key` | a boolean |
 | `saga` | `call` (`wait`, `get`, `steps`, `retry`, `skip`, `abort`), `saga` | the state, or the number of steps |
@@ -24,6 +25,12 @@ Requests and responses are lines of JSON with an `id`. The agent serves requests
 | `{"saga": name, "args": […], "key": …}` | starts a saga, and gives its ID as text |
 | `{"cancel": true}` | runs `SELECT pg_sleep(3600)`, which the request `cancel` cancels in the language's own way |
 | `{"collection": name, "call": …, "args": {…}}` | calls a method of a collection, by Python's names |
+| `{"late": steps}` | starts a branch that keeps the function's handle and context, and waits for a `join` |
+| `{"join": true}` | runs the waiting branches, and ignores their errors |
+| `{"group": steps}` | runs steps, and groups their error with another, as concurrent branches do |
+| `{"own": "commit" or "rollback"}` | calls that method of the handle |
+| `{"objects": true}` | with objects from before the call: changes item -1 to 11, deletes item -2, and adds 30 if it has no ID |
+| `{"mistake": name}` | makes a mistake that is specific to the language |
 
 A filter, an operation of an update and a sort key are `[method, field, arguments…]`, or `["and" | "or" | "not", filters…]`, or
 `["trusted", value]`. A filter may also be an object of fields and values. Numbers must not be rounded on the way.
@@ -57,6 +64,7 @@ def decode(text: str) -> Any:
 
 class Agent:
     def __init__(self, command: list[str]) -> None:
+        self.name = command[-1]
         self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
         self._ids = itertools.count(1)
         self._pending: dict[int, Future[Response]] = {}

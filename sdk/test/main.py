@@ -14,6 +14,7 @@ from typing import TypeVar
 
 import documents
 import install
+import misuse
 import overhead
 import scenarios
 import transfers
@@ -23,9 +24,11 @@ from cluster import Cluster
 C = TypeVar("C")
 
 ORMS = {"django", "sqlalchemy", "sequelize", "gorm", "diesel"}
-OF_LIBRARIES = documents.SCENARIOS + scenarios.OF_LIBRARIES + scenarios.SLOW
+MISUSE: list[scenarios.Scenario] = [misuse.misuse, misuse.misuse_with_faults]
+OF_ORMS = MISUSE + scenarios.OF_ORMS
+OF_LIBRARIES = MISUSE + documents.SCENARIOS + scenarios.OF_LIBRARIES + scenarios.SLOW
 OF_ALL = [transfers.transfers, transfers.negative_control]
-SLOW = [*scenarios.SLOW, transfers.negative_control]
+SLOW = [*scenarios.SLOW, misuse.misuse_with_faults, transfers.negative_control]
 
 
 def commands(cache: Path, rust_profile: str) -> dict[str, list[str]]:
@@ -59,7 +62,7 @@ def run(name: str, scenario: Callable[[C], str | None], context: C, cluster: Clu
 def run_all(cluster: Cluster, programs: dict[str, list[str]], args: argparse.Namespace) -> None:
     """Each step has its own processes: an idle client would go on logging in to discover nodes."""
     for name, command in programs.items():
-        candidates = scenarios.OF_ORMS if name in ORMS else OF_LIBRARIES
+        candidates = OF_ORMS if name in ORMS else OF_LIBRARIES
         with contextlib.closing(Agent(command)) as agent:
             for scenario in candidates:
                 if is_chosen(scenario, args):
@@ -77,7 +80,7 @@ def main() -> int:
     parser.add_argument("binary", type=Path, help="the phantomdb to test")
     parser.add_argument("--agents", nargs="+", help="default: all")
     parser.add_argument("--only", nargs="+", metavar="SCENARIO", help="default: all")
-    parser.add_argument("--slow", action="store_true", help="add the membership changes and the negative control")
+    parser.add_argument("--slow", action="store_true", help="add membership changes, more faults and the negative control")
     parser.add_argument("--install", action="store_true", help="instead, install each library and run its README's example")
     parser.add_argument("--overhead", action="store_true", help="instead, measure point queries against the bare drivers")
     parser.add_argument("--transfers", type=int, default=150)
@@ -99,6 +102,7 @@ def main() -> int:
             install.check(cluster, args.cache, [name for name in agents if name in install.PROJECTS])
             return 0
         cluster.sql(scenarios.SCHEMA)
+        cluster.sql(misuse.SCHEMA)
         if args.overhead:
             cluster.sql(scenarios.RESET)
             overhead.report(cluster, {name: command for name, command in agents.items() if name not in ORMS})

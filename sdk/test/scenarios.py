@@ -36,7 +36,7 @@ RESET = f"""
     DELETE FROM ledger; DELETE FROM account; SELECT setval('runs', 1, false);
     INSERT INTO account SELECT n, 0 FROM generate_series(1, {ACCOUNTS}) n"""
 SLEEPING = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state = 'active' AND query LIKE '%pg_sleep%'"
-RESOLVING = "SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%pg_commit_resolve%' AND pg_blocking_pids(pid) <> '{}'"
+WAITING = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND pg_blocking_pids(pid) <> '{}'"
 BUSY = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state <> 'idle'"
 
 
@@ -55,9 +55,9 @@ class Context:
             yield proxy
 
     def after_cut(self, proxy: Proxy, cut: Cut, pending: Future[Response]) -> Response:
-        """A COMMIT that is held back goes on once the library waits for its outcome."""
+        """A COMMIT that is held back goes on once the library has finished, or waits for one of that transaction's locks."""
         if cut is Cut.HOLD:
-            while not (pending.done() or self.cluster.value(RESOLVING)):
+            while not (pending.done() or self.cluster.value(WAITING)):
                 time.sleep(0.02)
             proxy.release.set()
         response = pending.result(2 * TIMEOUT)
@@ -174,7 +174,7 @@ def unknown_at_deadline(cx: Context) -> None:
     with cx.proxy() as proxy:
 
         def reach_commit() -> Response | None:
-            proxy.next_cut = Cut.HOLD
+            proxy.next_cut, proxy.is_down_after_cut = Cut.HOLD, True
             response = cx.agent.transaction(note(1), timeout_ms=next(timeouts))
             return None if proxy.next_cut else response
 
@@ -184,6 +184,10 @@ def unknown_at_deadline(cx: Context) -> None:
         is_committed = cx.agent.result("resolve", key=response["key"])
         expect(cx.ledger(), [1] if is_committed else [])
         expect(cx.agent.result("resolve", key="never used"), False)
+
+        seconds, rest = response["key"].split(".")
+        expect(cx.agent.result("resolve", key=f"{int(seconds) - 3600}.{rest}"), False)
+        fails(cx.agent.call("resolve", key=f"{int(seconds) - 24 * 3600}.{rest}"), "unknown")
 
 
 def errors(cx: Context) -> None:

@@ -2,8 +2,10 @@ import pg from 'pg';
 import { Cluster } from './cluster.js';
 import { Collection } from './collection.js';
 import { parseUrl } from './nodes.js';
+import { checkAddress } from './options.js';
 import { Sagas } from './sagas.js';
-import { TIMEOUT_MS, enclosing, resolveCommit, runTransaction, savepoint } from './transaction.js';
+import { Scope } from './scope.js';
+import { TIMEOUT_MS, checkArguments, resolveCommit, runTransaction } from './transaction.js';
 
 /** @import { Connection } from './cluster.js' */
 /** @import { Session, TransactionOptions } from './transaction.js' */
@@ -93,9 +95,10 @@ export class Client {
    * @param {TransactionOptions} [options]
    * @returns {Promise<T>}
    */
-  transaction(run, options = {}) {
-    const scope = enclosing(this.#cluster);
-    if (scope) return savepoint(scope, () => run(scope.session.connection));
+  async transaction(run, options = {}) {
+    checkArguments(run, options);
+    const scope = Scope.parent(this.#cluster);
+    if (scope) return scope.savepoint(() => run(scope.connection));
     return runTransaction(this.#cluster, () => this.#acquire(), run, options);
   }
 
@@ -128,9 +131,9 @@ export class Client {
     const connection = /** @type {Connection & pg.PoolClient} */ (await this.pool.connect());
     return {
       connection,
-      handle: connection,
+      handle: (guarded) => guarded,
       begin: (setup) => connection.query(`BEGIN; ${setup}`),
-      commit: async () => (await connection.query('COMMIT')).command,
+      commit: (statements) => connection.query(statements),
       release: () => connection.release(connection.failures.size > 0),
     };
   }
@@ -144,6 +147,7 @@ export class Client {
 export async function connect(url, { discover = true, nodeTimeout = NODE_TIMEOUT_MS, maxStaleness = 0, ...options } = {}) {
   if (!(nodeTimeout > 0)) throw new RangeError('nodeTimeout must be positive');
   const { seeds, config } = parseUrl(url);
+  checkAddress(options, seeds);
   const client = new Client(new Cluster(seeds, { ...config, ...options }, { discover, nodeTimeout }), maxStaleness);
   try {
     (await client.pool.connect()).release();

@@ -1,6 +1,7 @@
 // Opens connections to healthy nodes. Timers discover the nodes and probe them.
 
 import pg from 'pg';
+import { OutcomeUnknown } from './errors.js';
 import { Nodes, isSilent, split } from './nodes.js';
 
 const DISCOVERY_INTERVAL_MS = 30_000;
@@ -13,15 +14,18 @@ const MEMBERS = `SELECT sql_address, (state = 'active' AND live)::text AS is_act
 const connectErrors = new WeakSet();
 
 /**
- * An error and those that it wraps. Sequelize wraps pg's in `parent`.
+ * An error and those that it wraps or aggregates. Sequelize wraps pg's in `parent`. The cause of an unknown outcome is left out,
+ * because it must not lead to a retry.
  * @param {any} error
  * @returns {any[]}
  */
 export function causes(error) {
-  /** @type {any[]} */
-  const chain = [];
-  for (; error instanceof Object && !chain.includes(error); error = error.parent ?? error.cause) chain.push(error);
-  return chain;
+  const found = new Set(error instanceof Object ? [error] : []);
+  for (const each of found) {
+    if (each instanceof OutcomeUnknown) continue;
+    for (const inner of [each.parent ?? each.cause, each.errors].flat()) if (inner instanceof Object) found.add(inner);
+  }
+  return [...found];
 }
 
 /** pg's client, to the node that the cluster picks. */

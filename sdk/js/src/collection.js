@@ -1,13 +1,16 @@
 import { VersionConflict } from './errors.js';
 import { parse, stringify } from './json.js';
-import { filterJson, keysJson, projectionJson, updateJson } from './operators.js';
-import { enclosing, inTurn, isTransient } from './transaction.js';
+import { filterJson, keysJson, projectionJson, sortJson, updateJson } from './operators.js';
+import { checkOptions } from './options.js';
+import { Scope } from './scope.js';
+import { isTransient } from './transaction.js';
 
 /** @import pg from 'pg' */
 /** @import { Client } from './client.js' */
 /** @import { Cluster } from './cluster.js' */
 /** @import { Key, Update, Where } from './operators.js' */
 
+const FIND_OPTIONS = ['sort', 'include', 'exclude'];
 const MATCHES = 'doc_match(doc, $1::jsonb)';
 
 /**
@@ -67,7 +70,9 @@ export class Collection {
   }
 
   /** @param {{ schema?: object, ifNotExists?: boolean }} [options] `schema` is a JSON Schema that all documents must satisfy. */
-  async create({ schema, ifNotExists = false } = {}) {
+  async create(options = {}) {
+    checkOptions('create', options, ['schema', 'ifNotExists']);
+    const { schema, ifNotExists = false } = options;
     await this.#write('SELECT doc_create($1::text, $2::jsonb, $3::boolean)', [this.#table, schema && stringify(schema), ifNotExists]);
   }
 
@@ -76,40 +81,52 @@ export class Collection {
    * @param {readonly Key[]} keys
    * @param {{ unique?: boolean, name?: string }} [options]
    */
-  async createIndex(keys, { unique = false, name } = {}) {
+  async createIndex(keys, options = {}) {
+    checkOptions('createIndex', options, ['unique', 'name']);
+    const { unique = false, name } = options;
     const text = 'SELECT doc_create_index($1::regclass, $2::json, $3::boolean, $4::text)';
     await this.#write(text, [this.#table, keysJson(keys), unique, name]);
   }
 
-  /** Does nothing if the collection does not exist. */
-  async drop() {
+  /**
+   * Does nothing if the collection does not exist.
+   * @param {never} [options]
+   */
+  async drop(options) {
+    checkOptions('drop', options);
     await this.#write(`DROP TABLE IF EXISTS ${this.#table}`, []);
   }
 
   /**
    * Returns its `_id`, which is generated if it has none.
    * @param {T} document
+   * @param {never} [options]
    * @returns {Promise<string>}
    */
-  async insertOne(document) {
+  async insertOne(document, options) {
+    checkOptions('insertOne', options);
     return (await this.#write(`INSERT INTO ${this.#table} (doc) VALUES ($1::jsonb) RETURNING _id`, [stringify(document)])).rows[0]._id;
   }
 
   /**
    * Inserts all or none, and returns their IDs in order.
    * @param {readonly T[]} documents
+   * @param {never} [options]
    * @returns {Promise<string[]>}
    */
-  async insertMany(documents) {
+  async insertMany(documents, options) {
+    checkOptions('insertMany', options);
     const text = `INSERT INTO ${this.#table} (doc) SELECT value FROM jsonb_array_elements($1::jsonb) RETURNING _id`;
     return (await this.#write(text, [stringify(documents)])).rows.map((row) => row._id);
   }
 
   /**
    * @param {string} id
+   * @param {never} [options]
    * @returns {Promise<Document<T> | undefined>}
    */
-  async get(id) {
+  async get(id, options) {
+    checkOptions('get', options);
     const [row] = (await this.#read(this.#get, [id])).rows;
     return row && toDocument(row, id);
   }
@@ -119,8 +136,9 @@ export class Collection {
    * @param {FindOptions & { limit?: number }} [options]
    * @returns {Promise<Document<T>[]>}
    */
-  async find(where = {}, { sort, include, exclude, limit } = {}) {
-    return (await this.#select(where, { sort, include, exclude, limit })).map((row) => toDocument(row));
+  async find(where = {}, options = {}) {
+    checkOptions('find', options, [...FIND_OPTIONS, 'limit']);
+    return (await this.#select(where, options)).map((row) => toDocument(row));
   }
 
   /**
@@ -129,6 +147,7 @@ export class Collection {
    * @returns {Promise<Document<T> | undefined>}
    */
   async findOne(where, options) {
+    checkOptions('findOne', options, [...FIND_OPTIONS, 'limit']);
     return (await this.find(where, { ...options, limit: 1 }))[0];
   }
 
@@ -137,14 +156,21 @@ export class Collection {
    * @param {FindOptions & { limit: number, after?: string }} options `after` is the previous page's `next`, for the same sort.
    * @returns {Promise<Page<T>>}
    */
-  async findPage(where, { limit, ...options }) {
+  async findPage(where, options) {
+    checkOptions('findPage', options, [...FIND_OPTIONS, 'limit', 'after']);
+    const { limit, after } = options;
+    if (typeof (after ?? '') !== 'string') throw new TypeError("after must be the previous page's next");
     if (!Number.isInteger(limit) || limit < 1) throw new RangeError("a page's limit must be a positive integer");
     const rows = await this.#select(where, { ...options, limit: limit + 1, isPaged: true });
     return { documents: rows.slice(0, limit).map((row) => toDocument(row)), next: rows.length > limit ? rows[limit - 1].key : undefined };
   }
 
-  /** @param {Where} [where] */
-  async count(where = {}) {
+  /**
+   * @param {Where} [where]
+   * @param {never} [options]
+   */
+  async count(where = {}, options) {
+    checkOptions('count', options);
     return Number((await this.#read(`SELECT count(*) FROM ${this.#table} WHERE ${MATCHES}`, [filterJson(where)])).rows[0].count);
   }
 
@@ -152,8 +178,10 @@ export class Collection {
    * Whether a document matched.
    * @param {Where} where
    * @param {Update | readonly Update[]} update
+   * @param {never} [options]
    */
-  async updateOne(where, update) {
+  async updateOne(where, update, options) {
+    checkOptions('updateOne', options);
     return (await this.#update(this.#firstMatch(), where, update)) > 0;
   }
 
@@ -161,8 +189,10 @@ export class Collection {
    * Returns the number of documents that matched.
    * @param {Where} where
    * @param {Update | readonly Update[]} update
+   * @param {never} [options]
    */
-  updateMany(where, update) {
+  async updateMany(where, update, options) {
+    checkOptions('updateMany', options);
     return this.#update(MATCHES, where, update);
   }
 
@@ -173,7 +203,9 @@ export class Collection {
    * @param {{ version?: number }} [options]
    * @returns {Promise<number | undefined>}
    */
-  async replace(id, document, { version } = {}) {
+  async replace(id, document, options = {}) {
+    checkOptions('replace', options, ['version']);
+    const { version } = options;
     const text = `UPDATE ${this.#table} SET doc = $2::jsonb WHERE _id = $1 AND version = coalesce($3::bigint, version) RETURNING version`;
     const [row] = (await this.#write(text, [id, stringify(document), version])).rows;
     if (!row && version !== undefined) throw new VersionConflict();
@@ -184,9 +216,11 @@ export class Collection {
    * Updates one match, or inserts a document made of the filter's equalities and the update.
    * @param {Where} where
    * @param {Update | readonly Update[]} update
+   * @param {never} [options]
    * @returns {Promise<Document<T>>}
    */
-  async upsert(where, update) {
+  async upsert(where, update, options) {
+    checkOptions('upsert', options);
     return /** @type {Change<T>} */ (await this.findAndModify(where, update, { upsert: true })).after;
   }
 
@@ -197,10 +231,12 @@ export class Collection {
    * @param {{ sort?: readonly Key[], upsert?: boolean }} [options]
    * @returns {Promise<Change<T> | undefined>}
    */
-  async findAndModify(where, update, { sort = [], upsert = false } = {}) {
+  async findAndModify(where, update, options = {}) {
+    checkOptions('findAndModify', options, ['sort', 'upsert']);
+    const { sort, upsert = false } = options;
     const text = `SELECT before::text, after ->> '_id' AS _id, after::text AS value, version
       FROM doc_modify($1::regclass, $2::jsonb, $3::jsonb, $4::json, $5::boolean)`;
-    const values = [this.#table, filterJson(where), updateJson(update), sort.length > 0 ? keysJson(sort) : null, upsert];
+    const values = [this.#table, filterJson(where), updateJson(update), sortJson(sort), upsert];
     const [row] = (await this.#write(text, values)).rows;
     return row && { before: row.before === null ? undefined : parse(row.before), after: toDocument(row) };
   }
@@ -208,16 +244,20 @@ export class Collection {
   /**
    * Whether a document matched.
    * @param {Where} where
+   * @param {never} [options]
    */
-  async deleteOne(where) {
+  async deleteOne(where, options) {
+    checkOptions('deleteOne', options);
     return (await this.#delete(this.#firstMatch(), where)) > 0;
   }
 
   /**
    * Returns the number of deleted documents.
    * @param {Where} where
+   * @param {never} [options]
    */
-  deleteMany(where) {
+  async deleteMany(where, options) {
+    checkOptions('deleteMany', options);
     return this.#delete(MATCHES, where);
   }
 
@@ -248,13 +288,14 @@ export class Collection {
    * @param {Where} where
    * @param {FindOptions & { limit?: number, after?: string, isPaged?: boolean }} options
    */
-  async #select(where, { sort = [], include = [], exclude = [], limit, after, isPaged }) {
+  async #select(where, { sort, include, exclude, limit, after, isPaged }) {
     /** @type {unknown[]} */
     const values = [filterJson(where)];
     const bind = (/** @type {unknown} */ value, /** @type {string} */ type) => `$${values.push(value)}::${type}`;
-    const isSorted = sort.length > 0;
-    const doc = include.length + exclude.length > 0 ? `doc_project(doc, ${bind(projectionJson(include, exclude), 'jsonb')})` : 'doc';
-    const key = isSorted ? `doc_sort_key(doc, ${bind(keysJson(sort), 'json')})` : '_id';
+    const [keys, projection] = [sortJson(sort), projectionJson(include, exclude)];
+    const isSorted = keys !== undefined;
+    const doc = projection ? `doc_project(doc, ${bind(projection, 'jsonb')})` : 'doc';
+    const key = isSorted ? `doc_sort_key(doc, ${bind(keys, 'json')})` : '_id';
     let text = `SELECT _id, ${doc}::text AS value, version`;
     if (isPaged) text += isSorted ? `, encode(${key}, 'hex') AS key` : ', _id AS key';
     text += ` FROM ${this.#table} WHERE ${MATCHES}`;
@@ -271,7 +312,7 @@ export class Collection {
    * @returns {Promise<pg.QueryResult>}
    */
   #read(text, values) {
-    if (enclosing(this.#cluster)) return this.#write(text, values);
+    if (Scope.enclosing(this.#cluster)) return this.#write(text, values);
     return this.#client.pool.query(text, values).catch((error) => {
       if (!isTransient(error)) throw error;
       return this.#client.transaction((connection) => connection.query(text, values), { readOnly: true });
@@ -284,8 +325,8 @@ export class Collection {
    * @returns {Promise<pg.QueryResult>}
    */
   #write(text, values) {
-    const scope = enclosing(this.#cluster);
-    if (scope) return inTurn(scope, () => scope.session.connection.query(text, values));
+    const scope = Scope.enclosing(this.#cluster);
+    if (scope) return scope.inTurn(() => scope.connection.query(text, values));
     return this.#client.transaction((connection) => connection.query(text, values));
   }
 }

@@ -10,7 +10,7 @@ export class DeadlineExceeded extends Error {
   }
 }
 
-/** The transaction may have committed. Pass `key` to `Client.resolve` within a day to find out. */
+/** The transaction may have committed. Pass `key` to `Client.resolve` within 23 hours to find out. */
 export class OutcomeUnknown extends Error {
   name = 'OutcomeUnknown';
 
@@ -31,6 +31,15 @@ export class TransactionAborted extends Error {
 
   constructor() {
     super('the transaction was rolled back, because its function ignored a failed statement');
+  }
+}
+
+/** A call was refused, because it belongs to an attempt that has ended or to a savepoint that was rolled back. */
+export class TransactionEnded extends Error {
+  name = 'TransactionEnded';
+
+  constructor() {
+    super('the transaction of this call has ended; its function must wait for all the work that it starts');
   }
 }
 

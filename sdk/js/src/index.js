@@ -1,12 +1,12 @@
 // The PhantomDB client, over node-postgres.
 //
 // `client` borrows connections from a pool, which `cluster` fills from the healthy `nodes`. `transaction` decides whether a failed
-// attempt is retried, resolved or thrown. `sequelize` applies the same rules to the ORM's transactions. `collection` has documents, and
-// `field` and `operators` make their filters and updates.
+// attempt is retried, resolved or thrown. `scope` ties each call to its attempt. `sequelize` applies the same rules to the ORM's
+// transactions. `collection` has documents, and `field` and `operators` make their filters and updates.
 
 export { Client, connect } from './client.js';
 export { Collection } from './collection.js';
-export { DeadlineExceeded, OutcomeUnknown, TransactionAborted, VersionConflict } from './errors.js';
+export { DeadlineExceeded, OutcomeUnknown, TransactionAborted, TransactionEnded, VersionConflict } from './errors.js';
 export { Field, field } from './field.js';
 export { Decimal } from './json.js';
 export { Filter, Update, and, not, or } from './operators.js';

@@ -27,17 +27,30 @@ export class Decimal {
 /**
  * As `JSON.stringify`, but it takes `bigint` and `Decimal`, and throws where that would write something else than the value.
  * @param {any} value
+ * @param {'document' | 'condition'} [use] A condition that lost an undefined member would match more documents.
  * @returns {string}
  */
-export function stringify(value) {
+export function stringify(value, use = 'document') {
   if (typeof value === 'bigint' || value instanceof Decimal) return String(value);
   if (value instanceof Date) value = value.toISOString();
   else if (typeof value?.toJSON === 'function') value = value.toJSON();
   if (value === null || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value)) return JSON.stringify(value);
-  if (Array.isArray(value)) return `[${Array.from(value, stringify).join()}]`;
+  if (Array.isArray(value)) return `[${Array.from(value, (element) => stringify(element, use)).join()}]`;
   const kind = Object.prototype.toString.call(value).slice(8, -1);
   if (kind !== 'Object') throw new TypeError(`${kind === 'Number' ? value : kind} cannot be written as JSON`);
-  return object(Object.entries(value).flatMap(([key, member]) => (member === undefined ? [] : [[key, stringify(member)]])));
+  if (use === 'condition') checkCondition(value);
+  return object(Object.entries(value).flatMap(([key, member]) => (member === undefined ? [] : [[key, stringify(member, use)]])));
+}
+
+/**
+ * Throws for a member that JSON would leave out, such as one of Sequelize's operators.
+ * @param {any} condition
+ */
+export function checkCondition(condition) {
+  for (const key of Reflect.ownKeys({ ...condition })) {
+    if (typeof key === 'symbol') throw new TypeError(`a filter or update cannot have the key ${String(key)}`);
+    if (condition[key] === undefined) throw new TypeError(`${JSON.stringify(key)} is undefined in a filter or update`);
+  }
 }
 
 /**

@@ -1,6 +1,6 @@
 // Filters, updates, sort keys and projections. Operators come only from here and from `field`, so a user's value never becomes one.
 
-import { object, stringify } from './json.js';
+import { checkCondition, object, stringify } from './json.js';
 
 /** @typedef {Filter | { [path: string]: unknown }} Where A filter, or the values that fields must equal. */
 /** @typedef {{ path: string, direction: 1 | -1 }} Key A key of a sort or an index. `field` makes one. */
@@ -33,7 +33,7 @@ export class Filter {
    * @param {object} syntax
    */
   static trusted(syntax) {
-    return newFilter(stringify(syntax));
+    return newFilter(stringify(syntax, 'condition'));
   }
 
   /** @returns {never} */
@@ -61,9 +61,10 @@ export class Update {
    * @param {{ [operator: string]: object }} syntax
    */
   static trusted(syntax) {
-    const operations = Object.entries(syntax).flatMap(([operator, operands]) =>
-      entries(operands).map(([path, operand]) => ({ operator, path, json: stringify(operand) })),
-    );
+    const operations = Object.entries(syntax).flatMap(([operator, operands]) => {
+      const use = operator === '$pull' ? 'condition' : 'document';
+      return entries(operands).map(([path, operand]) => ({ operator, path, json: stringify(operand, use) }));
+    });
     return newUpdate(operations);
   }
 
@@ -96,7 +97,7 @@ export function not(filter) {
 
 /** @param {unknown} value */
 export function equals(value) {
-  return `{"$eq":${stringify(value)}}`;
+  return `{"$eq":${stringify(value, 'condition')}}`;
 }
 
 /** @param {Where} where */
@@ -119,16 +120,28 @@ export function updateJson(updates) {
   return object(Array.from(operators, ([operator, operands]) => [operator, object(operands)]));
 }
 
+/**
+ * Undefined for an empty sort.
+ * @param {readonly Key[]} [sort]
+ */
+export function sortJson(sort = []) {
+  if (!Array.isArray(sort)) throw new TypeError("sort must be an array of keys, such as [field('n').desc()]");
+  return sort.length > 0 ? keysJson(sort) : undefined;
+}
+
 /** @param {readonly Key[]} keys */
 export function keysJson(keys) {
   return object(keys.map(({ path, direction }) => [checked(path), stringify(direction)]));
 }
 
 /**
- * @param {readonly string[]} include
- * @param {readonly string[]} exclude
+ * Undefined for all fields.
+ * @param {readonly string[]} [include]
+ * @param {readonly string[]} [exclude]
  */
-export function projectionJson(include, exclude) {
+export function projectionJson(include = [], exclude = []) {
+  if (!Array.isArray(include) || !Array.isArray(exclude)) throw new TypeError('include and exclude must be arrays of field names');
+  if (include.length + exclude.length === 0) return undefined;
   /** @type {(paths: readonly string[], flag: string) => [string, string][]} */
   const flags = (paths, flag) => paths.map((path) => [checked(path), flag]);
   return object([...flags(include, '1'), ...flags(exclude, '0')]);
@@ -148,5 +161,6 @@ export function checked(path) {
 function entries(value) {
   const isPlain = typeof value === 'object' && value !== null && [Object.prototype, null].includes(Object.getPrototypeOf(value));
   if (!isPlain) throw new TypeError('expected a plain object of fields and values');
+  checkCondition(value);
   return Object.entries(value);
 }

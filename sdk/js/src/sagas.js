@@ -1,3 +1,5 @@
+import { checkOptions } from './options.js';
+
 /** @import { Client } from './client.js' */
 
 /** Milliseconds of one `saga_wait`. A longer transaction would delay the drain of a node. */
@@ -32,9 +34,10 @@ export class Sagas {
    * @param {{ key?: string }} [options]
    * @returns {Promise<string>}
    */
-  async start(name, args = [], { key } = {}) {
+  async start(name, args = [], options = {}) {
+    checkOptions('start', options, ['key']);
     const row = args.map((_, index) => `$${index + 3}::text`).join(', ');
-    return (await this.#rows(`SELECT pg_catalog.saga_start($1, ROW(${row}), $2)::text AS id`, [name, key, ...args]))[0].id;
+    return (await this.#rows(`SELECT pg_catalog.saga_start($1, ROW(${row}), $2)::text AS id`, [name, options.key, ...args]))[0].id;
   }
 
   /**

@@ -1,18 +1,20 @@
 // Sequelize's stock PostgreSQL dialect on a client's nodes, and a retrying transaction for it.
 
 import pg from 'pg';
-import { Sequelize, Transaction } from 'sequelize';
+import { Sequelize } from 'sequelize';
 import { clusters } from './client.js';
-import { enclosing, runTransaction, savepoint } from './transaction.js';
+import { Journal } from './journal.js';
+import { checkAddress } from './options.js';
+import { Scope } from './scope.js';
+import { checkArguments, runTransaction } from './transaction.js';
 
+/** @import { Transaction } from 'sequelize' */
 /** @import { Client } from './client.js' */
 /** @import { Cluster } from './cluster.js' */
 /** @import { Session, TransactionOptions } from './transaction.js' */
 
 /** @type {WeakMap<Sequelize, Cluster>} */
 const clustersOfInstances = new WeakMap();
-/** @type {WeakMap<Transaction, ((transaction: Transaction) => unknown)[]>} */
-const afterCommitHooks = new WeakMap();
 
 /**
  * An instance whose own pool connects to the client's nodes.
@@ -22,6 +24,8 @@ const afterCommitHooks = new WeakMap();
 export function createSequelize(client, options = {}) {
   const cluster = clusters.get(client);
   if (!cluster) throw new TypeError('the client is not from connect()');
+  checkAddress(options, cluster.nodes.all());
+  if (options.replication) throw new TypeError('the option replication is not supported');
   const { database, user, password } = cluster.config;
   const dialectModule = { ...pg, Client: cluster.connectionClass() };
   const sequelize = new Sequelize({
@@ -30,6 +34,7 @@ export function createSequelize(client, options = {}) {
     dialect: 'postgres',
     dialectModule,
   });
+  sequelize.addHook('afterDefine', Journal.instrument);
   const manager = /** @type {any} */ (sequelize.connectionManager);
   const connect = manager.connect.bind(manager);
   manager.connect = (/** @type {unknown} */ config) => cluster.failover(() => connect(config));
@@ -50,25 +55,32 @@ export async function transaction(sequelize, run, options = {}) {
   if (!cluster) throw new TypeError('the instance is not from createSequelize()');
   // Queries that rely on it would run outside the transaction.
   if (/** @type {any} */ (Sequelize)._cls) throw new TypeError('Sequelize.useCLS is not supported');
-  const scope = enclosing(cluster);
-  if (scope) {
-    const { handle } = scope.session;
-    if (!(handle instanceof Transaction)) throw new TypeError("a Sequelize transaction cannot be nested in the client's");
-    const hooks = afterCommitHooks.get(handle) ?? [];
-    return savepoint(scope, async () => {
-      const before = hooks.length;
-      try {
-        return await run(handle);
-      } catch (error) {
-        hooks.length = before;
-        throw error;
-      }
-    });
-  }
+  checkArguments(run, options);
+  const scope = Scope.parent(cluster);
+  if (scope) return nest(scope, run);
   const attempt = async (/** @type {Transaction} */ handle) => ({ handle, result: await run(handle) });
   const { handle, result } = await runTransaction(cluster, () => acquire(sequelize), attempt, options);
-  for (const hook of afterCommitHooks.get(handle) ?? []) await hook(handle);
+  for (const hook of Journal.of(handle)?.afterCommit ?? []) await hook();
   return result;
+}
+
+/**
+ * @template T
+ * @param {Scope} scope
+ * @param {(transaction: Transaction) => T | Promise<T>} run
+ */
+async function nest(scope, run) {
+  const handle = /** @type {Transaction} */ (scope.root.handle);
+  const hooks = Journal.of(handle)?.afterCommit;
+  if (!hooks) throw new TypeError("a Sequelize transaction cannot be nested in the client's");
+  let before = Infinity;
+  return scope.savepoint(
+    () => {
+      before = hooks.length;
+      return run(handle);
+    },
+    () => hooks.splice(before),
+  );
 }
 
 /**
@@ -80,22 +92,22 @@ async function acquire(sequelize) {
   const handle = await sequelize.transaction();
   const internals = /** @type {any} */ (handle);
   const { connection } = internals;
-  const hooks = /** @type {any[]} */ ([]);
-  afterCommitHooks.set(handle, hooks);
-  handle.afterCommit = (hook) => void hooks.push(hook);
+  // The handle gets the guarded connection, which can neither commit nor return to the pool.
+  const unguarded = Object.create(handle, { connection: { value: connection } });
+  const journal = new Journal();
+  journal.attach(handle);
   handle.commit = handle.rollback = () => Promise.reject(new Error("a transaction's function ends it by returning or throwing"));
   return {
     connection,
-    handle,
+    handle: (guarded) => Object.assign(handle, { connection: guarded }),
     begin: (setup) => connection.query(setup),
-    commit: async () => {
-      const [, response] = await sequelize.query('COMMIT', { transaction: handle });
-      return /** @type {pg.QueryResult} */ (response).command;
-    },
+    commit: (statements) => sequelize.query(statements, { transaction: unguarded }),
+    undo: () => journal.undo(),
     release: () => {
+      journal.hasEnded = true;
       internals.finished = 'end';
       connection._invalid ||= connection.failures.size > 0;
-      internals.cleanup();
+      internals.cleanup.call(unguarded);
     },
   };
 }

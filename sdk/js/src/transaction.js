@@ -1,13 +1,15 @@
 // The rules of a transaction that commits exactly once, shared by the client and the Sequelize hook.
 //
 // Each attempt writes a commit mark with a new key. If the response to its COMMIT is lost, `pg_commit_resolve` either finds the
-// mark or ensures that the attempt never commits, so a retry is safe.
+// mark or ensures that the attempt never commits, so a retry is safe. The mark comes last, because it would take the snapshot. Until
+// then, the server's transaction guard keeps the function from ending the transaction.
 
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { causes } from './cluster.js';
 import { DeadlineExceeded, OutcomeUnknown, TransactionAborted } from './errors.js';
+import { checkOptions } from './options.js';
+import { Scope } from './scope.js';
 
 /** @import { Cluster, Connection } from './cluster.js' */
 
@@ -16,6 +18,11 @@ export const TIMEOUT_MS = 30_000;
 const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 const MIN_BACKOFF_MS = 5;
 const MAX_BACKOFF_MS = 500;
+/** The server keeps a mark for a day, and clocks may differ. */
+const MAX_KEY_AGE_MS = 23 * 3_600_000;
+/** The function may have made its transaction read-only. */
+const NEEDS_MARK = "pg_catalog.current_setting('transaction_read_only') = 'off' OR pg_catalog.pg_current_xact_id_if_assigned() IS NOT NULL";
+const UNGUARD = 'RESET phantomdb.transaction_guard';
 const ISOLATION_LEVELS = ['read committed', 'repeatable read', 'serializable'];
 const CONFLICTS = ['40001', '40P01'];
 /** The statement's completion is unknown; or the server has ended the session, or its link to another node has failed. */
@@ -34,7 +41,7 @@ const LOSSES = ['40003', '57P01', '57P02', '57P03', '57P05', '08000', '08003', '
  * @property {boolean} [readOnly]
  * @property {number} [timeout] Milliseconds for all attempts together, 30,000 by default.
  * @property {AbortSignal} [signal] Ends the transaction early.
- * @property {(retry: Retry) => void} [onRetry] Called before each retry. An exception from it ends the transaction.
+ * @property {(retry: Retry) => unknown} [onRetry] Called before each retry. An exception from it ends the transaction.
  * @property {boolean} [resolve] False saves the commit mark. A lost response to COMMIT then throws `OutcomeUnknown`.
  */
 
@@ -43,81 +50,24 @@ const LOSSES = ['40003', '57P01', '57P02', '57P03', '57P05', '08000', '08003', '
  * @template H
  * @typedef {object} Session
  * @property {Connection} connection
- * @property {H} handle What the function receives.
+ * @property {(guarded: Connection) => H} handle Makes what the function receives.
  * @property {(setup: string) => Promise<unknown>} begin
- * @property {() => Promise<unknown>} commit
+ * @property {(statements: string) => Promise<unknown>} commit
  * @property {() => void} release
+ * @property {() => Promise<void>} [undo] Restores an ORM's objects, once the attempt is known not to have committed.
  */
 
 /**
- * A transaction or savepoint whose function has called the running code. A callback can outlive it.
- * @typedef {{ cluster: Cluster, session: Session<unknown>, isOpen: boolean, lastChild: Promise<unknown>, outer?: Scope }} Scope
+ * @param {unknown} run
+ * @param {TransactionOptions} options
  */
-
-/** @type {AsyncLocalStorage<Scope>} */
-const scopes = new AsyncLocalStorage();
-
-/**
- * The innermost open transaction of the caller.
- * @param {Cluster} cluster
- */
-export function enclosing(cluster) {
-  let scope = scopes.getStore();
-  while (scope && !(scope.isOpen && scope.cluster === cluster)) scope = scope.outer;
-  return scope;
-}
-
-/**
- * @template T
- * @param {Cluster} cluster
- * @param {Session<unknown>} session
- * @param {() => T | Promise<T>} run
- */
-async function inScope(cluster, session, run) {
-  const scope = { cluster, session, isOpen: true, lastChild: Promise.resolve(), outer: scopes.getStore() };
-  try {
-    return await scopes.run(scope, run);
-  } finally {
-    // A savepoint that is still running would otherwise use the connection after its release.
-    for (let last; last !== scope.lastChild; ) await (last = scope.lastChild);
-    scope.isOpen = false;
+export function checkArguments(run, options) {
+  if (typeof run !== 'function' || Object.prototype.toString.call(run).includes('Generator')) {
+    throw new TypeError('a transaction takes a function that is not a generator, and then its options');
   }
-}
-
-/**
- * Concurrent calls take turns, because savepoints form a stack, and a rollback to one would undo the others' statements.
- * @template T
- * @param {Scope} scope
- * @param {() => Promise<T>} run
- * @returns {Promise<T>}
- */
-export function inTurn(scope, run) {
-  const result = scope.lastChild.then(run);
-  scope.lastChild = result.catch(() => {});
-  return result;
-}
-
-/**
- * Runs a nested call.
- * @template T
- * @param {Scope} scope
- * @param {() => T | Promise<T>} run
- * @returns {Promise<T>}
- */
-export function savepoint(scope, run) {
-  const { connection } = scope.session;
-  return inTurn(scope, async () => {
-    await connection.query('SAVEPOINT phantomdb');
-    try {
-      const value = await inScope(scope.cluster, scope.session, run);
-      await connection.query('RELEASE phantomdb');
-      return value;
-    } catch (error) {
-      // If this fails too, the transaction cannot commit.
-      await connection.query('ROLLBACK TO phantomdb; RELEASE phantomdb').catch(() => {});
-      throw error;
-    }
-  });
+  checkOptions('transaction', options, ['isolation', 'readOnly', 'timeout', 'signal', 'onRetry', 'resolve']);
+  const { isolation = 'serializable' } = options;
+  if (!ISOLATION_LEVELS.includes(isolation)) throw new TypeError(`isolation must be one of: ${ISOLATION_LEVELS.join(', ')}`);
 }
 
 /** Exponential backoff with full jitter. */
@@ -128,6 +78,14 @@ function* backoff() {
 /** @param {unknown} error */
 function sqlState(error) {
   return causes(error).find((cause) => cause.severity && cause.code)?.code;
+}
+
+/**
+ * @param {unknown} error
+ * @param {string[]} states
+ */
+function hasState(error, states) {
+  return causes(error).some((cause) => cause.severity && states.includes(cause.code));
 }
 
 /**
@@ -146,8 +104,10 @@ export function isTransient(error) {
 class Attempt {
   /** @type {'connecting' | 'running' | 'committing'} */
   phase = 'connecting';
-  /** @type {Connection | undefined} */
-  connection;
+  /** @type {Session<H> | undefined} */
+  session;
+  /** @type {Scope | undefined} */
+  scope;
   /** @type {T | undefined} */
   result;
 
@@ -158,7 +118,8 @@ class Attempt {
   constructor(cluster, options) {
     this.cluster = cluster;
     this.options = options;
-    this.key = options.resolve === false || options.readOnly ? undefined : randomUUID();
+    const isMarked = options.resolve !== false && !options.readOnly;
+    this.key = isMarked ? `${Math.floor(Date.now() / 1000)}.${randomUUID().replaceAll('-', '')}` : undefined;
   }
 
   /** The first statements of the transaction, for one round trip. */
@@ -169,7 +130,7 @@ class Attempt {
       modes && `SET TRANSACTION ${modes}`,
       // The server then stops a statement whose connection was closed at the deadline.
       'SET LOCAL client_connection_check_interval = 250',
-      this.key && `SELECT pg_catalog.pg_commit_mark('${this.key}')`,
+      'SET LOCAL phantomdb.transaction_guard = on',
     ];
     return statements.filter(Boolean).join('; ');
   }
@@ -184,32 +145,43 @@ class Attempt {
     const { connection } = session;
     const abort = () => connection.abort();
     signal.addEventListener('abort', abort);
-    [this.connection, this.phase] = [connection, 'running'];
+    const scope = new Scope(this.cluster, connection);
+    [this.session, this.scope, this.phase] = [session, scope, 'running'];
     try {
       signal.throwIfAborted();
       await session.begin(this.setup());
-      this.result = await inScope(this.cluster, session, () => run(session.handle));
+      const handle = (scope.handle = session.handle(scope.connection));
+      this.result = await scope.enter(() => run(handle));
       signal.throwIfAborted();
       if (connection.failures.size > 0) throw new TransactionAborted();
       if (connection.getTransactionStatus() === 'I') throw new Error('the function has ended its own transaction');
       this.phase = 'committing';
-      // After an error, the server answers COMMIT with a rollback.
-      if ((await session.commit()) !== 'COMMIT') throw new TransactionAborted();
+      // After an error, the query fails, whereas COMMIT alone would roll back silently.
+      const query = this.key ? `SELECT pg_catalog.pg_commit_mark('${this.key}') WHERE ${NEEDS_MARK}` : 'SELECT 1';
+      await session.commit(`${query}; ${UNGUARD}; COMMIT`);
     } catch (error) {
+      // A node without the transaction guard rejects this in a failed transaction.
+      await connection.query(UNGUARD).catch(() => {});
       await connection.query('ROLLBACK').catch(abort);
-      throw error;
+      throw this.phase === 'committing' && sqlState(error) === '25P02' ? new TransactionAborted() : error;
     } finally {
       signal.removeEventListener('abort', abort);
       session.release();
     }
   }
 
+  /** Notes the commit, and returns the function's result. */
+  committed() {
+    /** @type {Scope} */ (this.scope).state = 'committed';
+    return /** @type {T} */ (this.result);
+  }
+
   /** @param {unknown} error */
   isLost(error) {
-    if (!this.connection) return !this.cluster.isClosed;
-    const { failures } = this.connection;
+    if (!this.session) return !this.cluster.isClosed;
+    const { failures } = this.session.connection;
     const isFailure = (/** @type {any} */ cause) => failures.has(cause) || /is not queryable$/.test(cause.message);
-    if (LOSSES.includes(sqlState(error))) return true;
+    if (hasState(error, LOSSES)) return true;
     return failures.size > 0 && (this.phase === 'committing' || causes(error).some(isFailure));
   }
 
@@ -251,8 +223,7 @@ function acquireUntil(acquire, signal) {
  * @returns {Promise<T>}
  */
 export async function runTransaction(cluster, acquire, run, options) {
-  const { isolation = 'serializable', timeout = TIMEOUT_MS, signal: given, onRetry } = options;
-  if (!ISOLATION_LEVELS.includes(isolation)) throw new TypeError(`isolation must be one of: ${ISOLATION_LEVELS.join(', ')}`);
+  const { timeout = TIMEOUT_MS, signal: given, onRetry } = options;
   given?.throwIfAborted();
   const controller = new AbortController();
   const { signal } = controller;
@@ -265,15 +236,16 @@ export async function runTransaction(cluster, acquire, run, options) {
       const attempt = new Attempt(cluster, options);
       try {
         await attempt.run(acquire, run, signal);
-        return /** @type {T} */ (attempt.result);
+        return attempt.committed();
       } catch (error) {
         const isInDoubt = attempt.isInDoubt(error);
-        if (isInDoubt && (await resolveCommit(cluster, attempt.key, signal, error))) return /** @type {T} */ (attempt.result);
+        if (isInDoubt && (await resolveCommit(cluster, attempt.key, signal, error))) return attempt.committed();
+        await attempt.session?.undo?.();
         const isLost = isInDoubt || attempt.isLost(error);
-        if (!isLost && !CONFLICTS.includes(sqlState(error)) && !(signal.aborted && error === signal.reason)) throw error;
+        if (!isLost && !hasState(error, CONFLICTS) && !(signal.aborted && error === signal.reason)) throw error;
         if (isLost) cluster.requestDiscovery();
         const delay = /** @type {number} */ (delays.next().value);
-        if (!signal.aborted) onRetry?.({ attempt: number, error, delay });
+        if (!signal.aborted) await onRetry?.({ attempt: number, error, delay });
         await sleep(delay, undefined, { signal }).catch(() => {
           throw given?.aborted ? given.reason : new DeadlineExceeded(error);
         });
@@ -283,6 +255,14 @@ export async function runTransaction(cluster, acquire, run, options) {
     clearTimeout(timer);
     given?.removeEventListener('abort', stop);
   }
+}
+
+/**
+ * The key of an attempt begins with its time.
+ * @param {string} key
+ */
+function mayHaveExpired(key) {
+  return /^\d{10}\.[0-9a-f]{32}$/.test(key) && Date.now() - 1000 * parseInt(key, 10) > MAX_KEY_AGE_MS;
 }
 
 /**
@@ -299,7 +279,9 @@ export async function resolveCommit(cluster, key, signal, failure) {
     if (key === undefined || signal.aborted) break;
     try {
       const text = 'SELECT pg_catalog.pg_commit_resolve($1)::text AS is_committed';
-      return (await cluster.queryOnce(text, { values: [key], signal }))[0].is_committed === 'true';
+      const hasMark = (await cluster.queryOnce(text, { values: [key], signal }))[0].is_committed === 'true';
+      if (hasMark || !mayHaveExpired(key)) return hasMark;
+      break;
     } catch (error) {
       failure = error;
       // Classes 22 and 42: a bad key, or a server without the function.

@@ -1,5 +1,6 @@
 /**
- * An error and those that it wraps. Sequelize wraps pg's in `parent`.
+ * An error and those that it wraps or aggregates. Sequelize wraps pg's in `parent`. The cause of an unknown outcome is left out,
+ * because it must not lead to a retry.
  * @param {any} error
  * @returns {any[]}
  */

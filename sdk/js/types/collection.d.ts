@@ -10,7 +10,7 @@ export class Collection<T extends object> {
      */
     constructor(client: Client, cluster: Cluster, name: string);
     /** @param {{ schema?: object, ifNotExists?: boolean }} [options] `schema` is a JSON Schema that all documents must satisfy. */
-    create({ schema, ifNotExists }?: {
+    create(options?: {
         schema?: object;
         ifNotExists?: boolean;
     }): Promise<void>;
@@ -19,35 +19,41 @@ export class Collection<T extends object> {
      * @param {readonly Key[]} keys
      * @param {{ unique?: boolean, name?: string }} [options]
      */
-    createIndex(keys: readonly Key[], { unique, name }?: {
+    createIndex(keys: readonly Key[], options?: {
         unique?: boolean;
         name?: string;
     }): Promise<void>;
-    /** Does nothing if the collection does not exist. */
-    drop(): Promise<void>;
+    /**
+     * Does nothing if the collection does not exist.
+     * @param {never} [options]
+     */
+    drop(options?: never): Promise<void>;
     /**
      * Returns its `_id`, which is generated if it has none.
      * @param {T} document
+     * @param {never} [options]
      * @returns {Promise<string>}
      */
-    insertOne(document: T): Promise<string>;
+    insertOne(document: T, options?: never): Promise<string>;
     /**
      * Inserts all or none, and returns their IDs in order.
      * @param {readonly T[]} documents
+     * @param {never} [options]
      * @returns {Promise<string[]>}
      */
-    insertMany(documents: readonly T[]): Promise<string[]>;
+    insertMany(documents: readonly T[], options?: never): Promise<string[]>;
     /**
      * @param {string} id
+     * @param {never} [options]
      * @returns {Promise<Document<T> | undefined>}
      */
-    get(id: string): Promise<Document<T> | undefined>;
+    get(id: string, options?: never): Promise<Document<T> | undefined>;
     /**
      * @param {Where} [where]
      * @param {FindOptions & { limit?: number }} [options]
      * @returns {Promise<Document<T>[]>}
      */
-    find(where?: Where, { sort, include, exclude, limit }?: FindOptions & {
+    find(where?: Where, options?: FindOptions & {
         limit?: number;
     }): Promise<Document<T>[]>;
     /**
@@ -61,24 +67,29 @@ export class Collection<T extends object> {
      * @param {FindOptions & { limit: number, after?: string }} options `after` is the previous page's `next`, for the same sort.
      * @returns {Promise<Page<T>>}
      */
-    findPage(where: Where, { limit, ...options }: FindOptions & {
+    findPage(where: Where, options: FindOptions & {
         limit: number;
         after?: string;
     }): Promise<Page<T>>;
-    /** @param {Where} [where] */
-    count(where?: Where): Promise<number>;
+    /**
+     * @param {Where} [where]
+     * @param {never} [options]
+     */
+    count(where?: Where, options?: never): Promise<number>;
     /**
      * Whether a document matched.
      * @param {Where} where
      * @param {Update | readonly Update[]} update
+     * @param {never} [options]
      */
-    updateOne(where: Where, update: Update | readonly Update[]): Promise<boolean>;
+    updateOne(where: Where, update: Update | readonly Update[], options?: never): Promise<boolean>;
     /**
      * Returns the number of documents that matched.
      * @param {Where} where
      * @param {Update | readonly Update[]} update
+     * @param {never} [options]
      */
-    updateMany(where: Where, update: Update | readonly Update[]): Promise<number>;
+    updateMany(where: Where, update: Update | readonly Update[], options?: never): Promise<number>;
     /**
      * Returns the new version, or undefined without such a document. Throws `VersionConflict` unless it has a given `version`.
      * @param {string} id
@@ -86,16 +97,17 @@ export class Collection<T extends object> {
      * @param {{ version?: number }} [options]
      * @returns {Promise<number | undefined>}
      */
-    replace(id: string, document: T, { version }?: {
+    replace(id: string, document: T, options?: {
         version?: number;
     }): Promise<number | undefined>;
     /**
      * Updates one match, or inserts a document made of the filter's equalities and the update.
      * @param {Where} where
      * @param {Update | readonly Update[]} update
+     * @param {never} [options]
      * @returns {Promise<Document<T>>}
      */
-    upsert(where: Where, update: Update | readonly Update[]): Promise<Document<T>>;
+    upsert(where: Where, update: Update | readonly Update[], options?: never): Promise<Document<T>>;
     /**
      * Updates the first match atomically.
      * @param {Where} where
@@ -103,20 +115,22 @@ export class Collection<T extends object> {
      * @param {{ sort?: readonly Key[], upsert?: boolean }} [options]
      * @returns {Promise<Change<T> | undefined>}
      */
-    findAndModify(where: Where, update: Update | readonly Update[], { sort, upsert }?: {
+    findAndModify(where: Where, update: Update | readonly Update[], options?: {
         sort?: readonly Key[];
         upsert?: boolean;
     }): Promise<Change<T> | undefined>;
     /**
      * Whether a document matched.
      * @param {Where} where
+     * @param {never} [options]
      */
-    deleteOne(where: Where): Promise<boolean>;
+    deleteOne(where: Where, options?: never): Promise<boolean>;
     /**
      * Returns the number of deleted documents.
      * @param {Where} where
+     * @param {never} [options]
      */
-    deleteMany(where: Where): Promise<number>;
+    deleteMany(where: Where, options?: never): Promise<number>;
     #private;
 }
 /**

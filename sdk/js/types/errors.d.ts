@@ -3,7 +3,7 @@ export class DeadlineExceeded extends Error {
     /** @param {unknown} [cause] */
     constructor(cause?: unknown);
 }
-/** The transaction may have committed. Pass `key` to `Client.resolve` within a day to find out. */
+/** The transaction may have committed. Pass `key` to `Client.resolve` within 23 hours to find out. */
 export class OutcomeUnknown extends Error {
     /**
      * @param {string | undefined} key
@@ -15,6 +15,10 @@ export class OutcomeUnknown extends Error {
 }
 /** The function returned normally after one of its statements had failed, so the transaction was rolled back. */
 export class TransactionAborted extends Error {
+    constructor();
+}
+/** A call was refused, because it belongs to an attempt that has ended or to a savepoint that was rolled back. */
+export class TransactionEnded extends Error {
     constructor();
 }
 /** `replace` has changed nothing, because the document was updated or deleted since it was read. */

@@ -14,6 +14,6 @@ export type Document<T> = import("./collection.js").Document<T>;
 export type Page<T> = import("./collection.js").Page<T>;
 export type Change<T> = import("./collection.js").Change<T>;
 export { Client, connect } from "./client.js";
-export { DeadlineExceeded, OutcomeUnknown, TransactionAborted, VersionConflict } from "./errors.js";
+export { DeadlineExceeded, OutcomeUnknown, TransactionAborted, TransactionEnded, VersionConflict } from "./errors.js";
 export { Field, field } from "./field.js";
 export { Filter, Update, and, not, or } from "./operators.js";

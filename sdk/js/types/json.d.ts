@@ -1,9 +1,15 @@
 /**
  * As `JSON.stringify`, but it takes `bigint` and `Decimal`, and throws where that would write something else than the value.
  * @param {any} value
+ * @param {'document' | 'condition'} [use] A condition that lost an undefined member would match more documents.
  * @returns {string}
  */
-export function stringify(value: any): string;
+export function stringify(value: any, use?: "document" | "condition"): string;
+/**
+ * Throws for a member that JSON would leave out, such as one of Sequelize's operators.
+ * @param {any} condition
+ */
+export function checkCondition(condition: any): void;
 /**
  * Keeps the order of the members, which an object does not for keys such as "2".
  * @param {Iterable<[string, string]>} members The values are JSON.

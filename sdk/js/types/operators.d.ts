@@ -16,13 +16,19 @@ export function equals(value: unknown): string;
 export function filterJson(where: Where): string;
 /** @param {Update | readonly Update[]} updates */
 export function updateJson(updates: Update | readonly Update[]): string;
+/**
+ * Undefined for an empty sort.
+ * @param {readonly Key[]} [sort]
+ */
+export function sortJson(sort?: readonly Key[]): string | undefined;
 /** @param {readonly Key[]} keys */
 export function keysJson(keys: readonly Key[]): string;
 /**
- * @param {readonly string[]} include
- * @param {readonly string[]} exclude
+ * Undefined for all fields.
+ * @param {readonly string[]} [include]
+ * @param {readonly string[]} [exclude]
  */
-export function projectionJson(include: readonly string[], exclude: readonly string[]): string;
+export function projectionJson(include?: readonly string[], exclude?: readonly string[]): string | undefined;
 /** @param {string} path */
 export function checked(path: string): string;
 /** @typedef {Filter | { [path: string]: unknown }} Where A filter, or the values that fields must equal. */

@@ -19,7 +19,7 @@ export class Sagas {
      * @param {{ key?: string }} [options]
      * @returns {Promise<string>}
      */
-    start(name: string, args?: unknown[], { key }?: {
+    start(name: string, args?: unknown[], options?: {
         key?: string;
     }): Promise<string>;
     /**

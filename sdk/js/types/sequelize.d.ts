@@ -15,5 +15,5 @@ export function createSequelize(client: Client, options?: import("sequelize").Op
 export function transaction<T>(sequelize: Sequelize, run: (transaction: Transaction) => T | Promise<T>, options?: TransactionOptions): Promise<T>;
 import type { Client } from './client.js';
 import { Sequelize } from 'sequelize';
-import { Transaction } from 'sequelize';
+import type { Transaction } from 'sequelize';
 import type { TransactionOptions } from './transaction.js';

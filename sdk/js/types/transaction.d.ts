@@ -1,24 +1,34 @@
 /**
- * The innermost open transaction of the caller.
- * @param {Cluster} cluster
+ * @typedef {object} Retry
+ * @property {number} attempt The number of the attempt that failed, from 1.
+ * @property {unknown} error
+ * @property {number} delay Milliseconds until the next attempt.
  */
-export function enclosing(cluster: Cluster): Scope | undefined;
 /**
- * Concurrent calls take turns, because savepoints form a stack, and a rollback to one would undo the others' statements.
- * @template T
- * @param {Scope} scope
- * @param {() => Promise<T>} run
- * @returns {Promise<T>}
+ * @typedef {object} TransactionOptions
+ * @property {'read committed' | 'repeatable read' | 'serializable'} [isolation] By default the session's.
+ * @property {boolean} [readOnly]
+ * @property {number} [timeout] Milliseconds for all attempts together, 30,000 by default.
+ * @property {AbortSignal} [signal] Ends the transaction early.
+ * @property {(retry: Retry) => unknown} [onRetry] Called before each retry. An exception from it ends the transaction.
+ * @property {boolean} [resolve] False saves the commit mark. A lost response to COMMIT then throws `OutcomeUnknown`.
  */
-export function inTurn<T>(scope: Scope, run: () => Promise<T>): Promise<T>;
 /**
- * Runs a nested call.
- * @template T
- * @param {Scope} scope
- * @param {() => T | Promise<T>} run
- * @returns {Promise<T>}
+ * A connection that is borrowed for one attempt.
+ * @template H
+ * @typedef {object} Session
+ * @property {Connection} connection
+ * @property {(guarded: Connection) => H} handle Makes what the function receives.
+ * @property {(setup: string) => Promise<unknown>} begin
+ * @property {(statements: string) => Promise<unknown>} commit
+ * @property {() => void} release
+ * @property {() => Promise<void>} [undo] Restores an ORM's objects, once the attempt is known not to have committed.
  */
-export function savepoint<T>(scope: Scope, run: () => T | Promise<T>): Promise<T>;
+/**
+ * @param {unknown} run
+ * @param {TransactionOptions} options
+ */
+export function checkArguments(run: unknown, options: TransactionOptions): void;
 /**
  * Whether a read that has failed outside a transaction may succeed in another attempt. Only the server's errors have a SQLSTATE.
  * @param {unknown} error
@@ -73,7 +83,7 @@ export type TransactionOptions = {
     /**
      * Called before each retry. An exception from it ends the transaction.
      */
-    onRetry?: ((retry: Retry) => void) | undefined;
+    onRetry?: ((retry: Retry) => unknown) | undefined;
     /**
      * False saves the commit mark. A lost response to COMMIT then throws `OutcomeUnknown`.
      */
@@ -85,22 +95,16 @@ export type TransactionOptions = {
 export type Session<H> = {
     connection: Connection;
     /**
-     * What the function receives.
+     * Makes what the function receives.
      */
-    handle: H;
+    handle: (guarded: Connection) => H;
     begin: (setup: string) => Promise<unknown>;
-    commit: () => Promise<unknown>;
+    commit: (statements: string) => Promise<unknown>;
     release: () => void;
-};
-/**
- * A transaction or savepoint whose function has called the running code. A callback can outlive it.
- */
-export type Scope = {
-    cluster: Cluster;
-    session: Session<unknown>;
-    isOpen: boolean;
-    lastChild: Promise<unknown>;
-    outer?: Scope;
+    /**
+     * Restores an ORM's objects, once the attempt is known not to have committed.
+     */
+    undo?: (() => Promise<void>) | undefined;
 };
 import type { Cluster } from './cluster.js';
 import type { Connection } from './cluster.js';

@@ -1,6 +1,6 @@
 use crate::cluster::Cluster;
 use crate::error::find;
-use crate::transaction::{Attempt, Attempts, Failure, resolve};
+use crate::transaction::{Attempt, Attempts, Failure, UNGUARD, resolve};
 use crate::url::Url;
 use crate::{BoxError, Error, TransactionOptions};
 use deadpool::managed::{self, Metrics, Object, RecycleError, RecycleResult};
@@ -134,8 +134,7 @@ impl Client {
             transaction.batch_execute(&attempt.setup).await?;
             attempt.prepare(function(&mut transaction).await?)?;
             is_committing = true;
-            // After an error, COMMIT alone would roll back without one.
-            Ok(transaction.batch_execute("SELECT 1; COMMIT").await?)
+            Ok(transaction.batch_execute(&format!("{}; COMMIT", attempt.last_statements())).await?)
         }
         .await;
         let is_broken = match outcome {
@@ -147,7 +146,10 @@ impl Client {
                 std::mem::forget(transaction);
                 false
             }
-            Err(_) => transaction.rollback().await.is_err(),
+            Err(_) => {
+                let _ = transaction.batch_execute(UNGUARD).await;
+                transaction.rollback().await.is_err()
+            }
         };
         if !is_broken {
             drop(borrowed.0.take());
@@ -174,10 +176,10 @@ fn classify(error: BoxError, is_committing: bool, is_broken: bool) -> Failure {
     }
 }
 
-/// Closes a connection that may still run a statement, instead of returning it to the pool.
-pub(crate) struct DiscardOnDrop(pub(crate) Option<Object<Manager>>);
+/// Closes a connection that may still run a statement or be in a transaction, instead of returning it to the pool.
+pub(crate) struct DiscardOnDrop<M: managed::Manager>(pub(crate) Option<Object<M>>);
 
-impl Drop for DiscardOnDrop {
+impl<M: managed::Manager> Drop for DiscardOnDrop<M> {
     fn drop(&mut self) {
         drop(self.0.take().map(Object::take));
     }

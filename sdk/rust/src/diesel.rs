@@ -3,10 +3,11 @@
 //! Diesel blocks and hides its socket, so an attempt runs on a blocking thread that cannot be interrupted. At the deadline, or when
 //! its node falls silent, the attempt is given up and can no longer commit. `statement_timeout` ends its statement.
 
+use crate::client::DiscardOnDrop;
 use crate::cluster::Cluster;
 use crate::error::find;
 use crate::nodes::Node;
-use crate::transaction::{Attempt, Attempts, Failure};
+use crate::transaction::{Attempt, Attempts, Failure, UNGUARD};
 use crate::{BoxError, Client, Error, TransactionOptions};
 use deadpool::managed::{self, Metrics, Object, RecycleError, RecycleResult};
 use diesel::connection::{AnsiTransactionManager, SimpleConnection, TransactionManager};
@@ -76,41 +77,64 @@ fn resume_panic(error: JoinError) -> BoxError {
 }
 
 fn run<T>(
-    mut pooled: Object<Manager>,
+    pooled: Object<Manager>,
     attempt: &Attempt<T>,
     function: &impl Fn(&mut PgConnection) -> Result<T, BoxError>,
     deadline: Instant,
 ) -> Result<(), Failure> {
-    let timeout_ms = deadline.saturating_duration_since(Instant::now()).as_millis() + 1;
-    let mut is_committing = false;
-    // It stays set after a panic.
-    pooled.is_broken = true;
-    let outcome = pooled.connection.transaction(|connection| {
-        connection
-            .batch_execute(&format!("{}; SET LOCAL statement_timeout = {timeout_ms}", attempt.setup))?;
-        let result = function(connection)?;
-        // After an error, COMMIT would roll back without one.
-        connection.batch_execute("SELECT 1").map_err(|error| match message(&error) {
-            text if text.starts_with("current transaction is aborted") => {
-                BoxError::from(Error::TransactionAborted)
-            }
-            _ => error.into(),
-        })?;
-        attempt.prepare(result)?;
-        is_committing = true;
-        Ok::<(), BoxError>(())
+    let (mut is_committing, mut failure) = (false, None);
+    let mut borrowed = DiscardOnDrop(Some(pooled));
+    let connection = &mut borrowed.0.as_mut().expect("just set").connection;
+    let outcome = connection.transaction(|connection| {
+        let prepared = run_until_commit(connection, attempt, function, deadline);
+        is_committing = prepared.is_ok();
+        prepared.map_err(|error| {
+            let _ = connection.batch_execute(UNGUARD);
+            failure = Some(error);
+            DieselError::RollbackTransaction
+        })
     });
-    pooled.is_broken = AnsiTransactionManager::is_broken_transaction_manager(&mut pooled.connection)
-        || (outcome.is_err() && pooled.connection.batch_execute("SELECT 1").is_err());
-    outcome.map_err(|error| match classify(error, is_committing, pooled.is_broken) {
+    let probe = if outcome.is_ok() { Ok(()) } else { connection.batch_execute("SELECT 1") };
+    if probe.is_ok() && !AnsiTransactionManager::is_broken_transaction_manager(connection) {
+        drop(borrowed.0.take());
+    }
+    let is_disconnected = probe.is_err_and(|error| !is_aborted(&error));
+    // Diesel would report a failed rollback in place of the function's error.
+    let outcome = outcome.map_err(|error| failure.unwrap_or_else(|| error.into()));
+    outcome.map_err(|error| match classify(error, is_committing, is_disconnected) {
         // Probably `statement_timeout`.
         Failure::Permanent(Error::Failed(error)) if Instant::now() >= deadline => Failure::Conflict(error),
         failure => failure,
     })
 }
 
+fn run_until_commit<T>(
+    connection: &mut PgConnection,
+    attempt: &Attempt<T>,
+    function: &impl Fn(&mut PgConnection) -> Result<T, BoxError>,
+    deadline: Instant,
+) -> Result<(), BoxError> {
+    let timeout_ms = deadline.saturating_duration_since(Instant::now()).as_millis() + 1;
+    connection.batch_execute(&format!("{}; SET LOCAL statement_timeout = {timeout_ms}", attempt.setup))?;
+    let result = function(connection)?;
+    match connection.batch_execute(&attempt.last_statements()) {
+        Err(error) if is_aborted(&error) => return Err(Error::TransactionAborted.into()),
+        outcome => outcome?,
+    }
+    // At a greater depth, Diesel would only release a savepoint, and report a commit.
+    let depth = AnsiTransactionManager::transaction_manager_status_mut(connection).transaction_depth()?;
+    if depth.is_none_or(|depth| depth.get() != 1) {
+        return Err("the function has left a savepoint open, or has ended its own transaction".into());
+    }
+    Ok(attempt.prepare(result)?)
+}
+
+fn is_aborted(error: &DieselError) -> bool {
+    message(error).starts_with("current transaction is aborted")
+}
+
 /// Diesel does not expose SQLSTATEs, so some errors are known by the server's messages.
-fn classify(error: BoxError, is_committing: bool, is_broken: bool) -> Failure {
+fn classify(error: BoxError, is_committing: bool, is_disconnected: bool) -> Failure {
     if let Some(Error::TransactionAborted) = error.downcast_ref() {
         return Failure::Permanent(Error::TransactionAborted);
     }
@@ -119,7 +143,7 @@ fn classify(error: BoxError, is_committing: bool, is_broken: bool) -> Failure {
             Failure::Conflict(error)
         }
         Some(cause) if message(cause) == "deadlock detected" => Failure::Conflict(error),
-        Some(cause) if is_broken || message(cause).contains("is unknown") && is_committing => {
+        Some(cause) if is_disconnected || message(cause).contains("is unknown") && is_committing => {
             Failure::Lost(error)
         }
         _ => Failure::Permanent(Error::Failed(error)),
@@ -133,7 +157,6 @@ fn message(error: &DieselError) -> &str {
 struct Pooled {
     connection: PgConnection,
     node: Arc<Node>,
-    is_broken: bool,
 }
 
 struct Manager(Arc<Cluster>);
@@ -149,7 +172,7 @@ impl managed::Manager for Manager {
         for node in candidates {
             let url = self.0.url.of_node(&node.address, |_| true, &defaults);
             match spawn_blocking(move || PgConnection::establish(&url)).await? {
-                Ok(connection) => return Ok(Pooled { connection, node, is_broken: false }),
+                Ok(connection) => return Ok(Pooled { connection, node }),
                 Err(error) => failures.push(error.to_string()),
             }
             node.set_failed();
@@ -158,7 +181,7 @@ impl managed::Manager for Manager {
     }
 
     async fn recycle(&self, pooled: &mut Pooled, _: &Metrics) -> RecycleResult<BoxError> {
-        let is_usable = !pooled.is_broken && !*pooled.node.is_silent.borrow();
-        is_usable.then_some(()).ok_or_else(|| RecycleError::message("the connection is broken"))
+        let is_usable = !*pooled.node.is_silent.borrow();
+        is_usable.then_some(()).ok_or_else(|| RecycleError::message("the node does not respond"))
     }
 }

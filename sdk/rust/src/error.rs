@@ -15,7 +15,7 @@ pub enum Error {
     Failed(BoxError),
     /// The transaction has not committed, and never will. This has the last error of an attempt.
     DeadlineExceeded(Option<BoxError>),
-    /// The transaction may have committed. Pass the key to [`Client::resolve`](crate::Client::resolve) within a day to find out.
+    /// The transaction may have committed. Pass the key to [`Client::resolve`](crate::Client::resolve) within 23 hours to find out.
     OutcomeUnknown {
         /// The key of the commit mark, unless `resolve` was off.
         key: Option<String>,

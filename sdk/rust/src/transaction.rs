@@ -1,13 +1,14 @@
 //! The rules of a transaction that commits exactly once, shared by the client and the Diesel hook.
 //!
 //! Each attempt writes a commit mark with a new key. If the response to its COMMIT is lost, `pg_commit_resolve` either finds the
-//! mark or ensures that the attempt never commits, so a retry is safe.
+//! mark or ensures that the attempt never commits, so a retry is safe. The mark comes last, because it would take the snapshot.
+//! Until then, the server's transaction guard keeps the function from ending the transaction.
 
 use crate::cluster::Cluster;
 use crate::error::find;
 use crate::{BoxError, Error};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_postgres::error::DbError;
 
@@ -15,6 +16,13 @@ const MIN_BACKOFF: Duration = Duration::from_millis(5);
 const MAX_BACKOFF: Duration = Duration::from_millis(500);
 /// Longer timeouts are cut to this: commit marks are kept for a day.
 const MAX_TIMEOUT: Duration = Duration::from_hours(24);
+/// This is less than a day, because clocks may differ.
+const MAX_KEY_AGE: Duration = Duration::from_hours(23);
+/// The function may have made its transaction read-only.
+const NEEDS_MARK: &str = "pg_catalog.current_setting('transaction_read_only') = 'off' \
+                          OR pg_catalog.pg_current_xact_id_if_assigned() IS NOT NULL";
+/// This precedes COMMIT and ROLLBACK. A node without the transaction guard rejects it in a failed transaction.
+pub(crate) const UNGUARD: &str = "RESET phantomdb.transaction_guard";
 
 /// A transaction's isolation level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,6 +101,14 @@ pub(crate) struct Attempt<T> {
 }
 
 impl<T> Attempt<T> {
+    /// The statements before COMMIT. After an error they fail, whereas COMMIT alone would roll back silently.
+    pub(crate) fn last_statements(&self) -> String {
+        match &self.key {
+            Some(key) => format!("SELECT pg_catalog.pg_commit_mark('{key}') WHERE {NEEDS_MARK}; {UNGUARD}"),
+            None => format!("SELECT 1; {UNGUARD}"),
+        }
+    }
+
     /// Must succeed before COMMIT is sent.
     pub(crate) fn prepare(&self, result: T) -> Result<(), Error> {
         let mut phase = self.phase();
@@ -140,8 +156,8 @@ impl<'c> Attempts<'c> {
 
     pub(crate) fn begin<T>(&self) -> Attempt<T> {
         let TransactionOptions { isolation, read_only, resolve, .. } = self.options;
-        let key = (resolve && !read_only).then(|| format!("{:032x}", rand::random::<u128>()));
-        let mark = key.as_ref().map(|key| format!("SELECT pg_catalog.pg_commit_mark('{key}')"));
+        let key =
+            (resolve && !read_only).then(|| format!("{}.{:032x}", unix_seconds(), rand::random::<u128>()));
         let statements = [
             isolation.map(|isolation| match isolation {
                 Isolation::ReadCommitted => "SET TRANSACTION ISOLATION LEVEL READ COMMITTED",
@@ -151,7 +167,7 @@ impl<'c> Attempts<'c> {
             read_only.then_some("SET TRANSACTION READ ONLY"),
             // The server then stops a statement whose connection was closed at the deadline.
             Some("SET LOCAL client_connection_check_interval = 250"),
-            mark.as_deref(),
+            Some("SET LOCAL phantomdb.transaction_guard = on"),
         ];
         let setup = statements.into_iter().flatten().collect::<Vec<_>>().join("; ");
         Attempt { setup, key, phase: Mutex::new(Phase::Running) }
@@ -208,6 +224,19 @@ fn backoff(earlier_failures: u32) -> Duration {
         .mul_f64(rand::random())
 }
 
+#[expect(clippy::disallowed_methods, reason = "this is the one place where the library reads the wall clock")]
+fn unix_seconds() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
+}
+
+/// The key of an attempt begins with its time.
+fn may_have_expired(key: &str) -> bool {
+    key.split_once('.')
+        .filter(|(time, random)| time.len() == 10 && random.len() == 32)
+        .and_then(|(time, _)| time.parse().ok())
+        .is_some_and(|time| unix_seconds().saturating_sub(time) > MAX_KEY_AGE.as_secs())
+}
+
 /// Whether the attempt with this key has committed.
 pub(crate) async fn resolve(cluster: &Cluster, key: Option<&str>, limit: Duration) -> Result<bool, Error> {
     // Classes 22 and 42: a bad key, or a server without the function.
@@ -217,6 +246,7 @@ pub(crate) async fn resolve(cluster: &Cluster, key: Option<&str>, limit: Duratio
         let key = key?;
         for failures in 0..u32::MAX {
             match cluster.resolve(key).await {
+                Ok(false) if may_have_expired(key) => break,
                 Ok(is_committed) => return Some(is_committed),
                 Err(error) if find(&*error).is_some_and(is_permanent) => break,
                 Err(_) => {}

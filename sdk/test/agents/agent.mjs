@@ -1,15 +1,17 @@
 // The agent (see ../agent.py) for the JavaScript client and Sequelize.
+import { AsyncResource } from 'node:async_hooks';
 import { createInterface } from 'node:readline';
 import { inspect } from 'node:util';
 import pg from 'pg';
-import { connect } from 'phantomdb';
+import { Filter, connect, field } from 'phantomdb';
 import { createSequelize, transaction } from 'phantomdb/sequelize';
-import { DataTypes } from 'sequelize';
+import { DataTypes, Op } from 'sequelize';
 import { callCollection, decode, encode } from './documents.mjs';
 
 const POOL_SIZE = 16;
 const firstValue = (rows) => Object.values(rows[0])[0];
-let client, sequelize, canceler, barePool;
+let client, sequelize, canceler, barePool, objects;
+const branches = [];
 
 class ApplicationError extends Error {}
 
@@ -31,12 +33,17 @@ const orm = {
     sequelize?.close();
     sequelize = createSequelize(client, { logging: false, pool: { max: POOL_SIZE }, define: { timestamps: false, freezeTableName: true } });
     sequelize.define('account', { balance: DataTypes.INTEGER });
+    sequelize.define('item', { n: DataTypes.INTEGER });
     sequelize.define('ledger', { id: { type: DataTypes.UUID, primaryKey: true, defaultValue: DataTypes.UUIDV4 }, transfer: DataTypes.INTEGER });
   },
   async transaction(run, options) {
+    const { item } = sequelize.models;
+    const stored = (id, n) => item.build({ id, n }, { isNewRecord: false, raw: true });
+    objects = { changed: stored(-1, 10).set('n', 11), deleted: stored(-2, 20), created: item.build({ n: 30 }), hookRuns: 0 };
     let hookRuns = 0;
     const result = await transaction(sequelize, (handle) => (handle.afterCommit(() => hookRuns++), run(handle)), options);
     if (hookRuns !== (options ? 1 : 0)) throw new Error(`the afterCommit hook ran ${hookRuns} times`);
+    if (objects.hookRuns !== (objects.created.id ? 1 : 0)) throw new Error(`a savepoint's hook ran ${objects.hookRuns} times`);
     return result;
   },
   value: async (transaction, text) => firstValue(await sequelize.query(text, { transaction, type: 'SELECT' })),
@@ -51,6 +58,32 @@ const orm = {
 
 const library = { js: driver, sequelize: orm }[process.argv[2]];
 
+async function writeObjects(transaction) {
+  await objects.changed.save({ transaction });
+  await objects.deleted.destroy({ transaction });
+  const savepoint = await sequelize.transaction({ transaction });
+  savepoint.afterCommit(() => objects.hookRuns++);
+  if (!objects.created.id) await objects.created.save({ transaction: savepoint });
+  await savepoint.commit();
+}
+
+const nest = (run, options) => (library === orm ? transaction(sequelize, run, options) : client.transaction(run, options));
+const mistakes = {
+  release: (connection) => connection.release(),
+  generator: () => nest(function* () {}),
+  isolationLevel: () => nest(() => {}, { isolationLevel: 'SERIALIZABLE' }),
+  projection: () => client.collection('late').findOne({}, { projection: { n: 0 } }),
+  sort: () => client.collection('late').find({}, { sort: { n: -1 } }),
+  skip: () => client.collection('late').find({}, { skip: 1 }),
+  upsert: () => client.collection('late').updateOne({}, field('n').set(1), { upsert: true }),
+  undefined: () => client.collection('late').deleteMany(Filter.trusted({ $or: [{ team: undefined }] })),
+  symbol: () => client.collection('late').deleteMany({ [Op.or]: [{ n: 1 }] }),
+};
+
+async function join() {
+  for (const branch of branches.splice(0)) await branch().catch(() => {});
+}
+
 async function runSteps(handle, steps) {
   let result;
   for (const step of steps) {
@@ -62,6 +95,12 @@ async function runSteps(handle, steps) {
     else if (step.saga) result = await client.sagas.start(step.saga, step.args, { key: step.key });
     else if (step.collection) result = await callCollection(client, step);
     else if (step.cancel) await library.value(handle, 'SELECT pg_sleep(3600)');
+    else if (step.late) branches.push(AsyncResource.bind(() => runSteps(handle, step.late)));
+    else if (step.join) await join();
+    else if (step.group) await Promise.any([Promise.reject(new ApplicationError()), runSteps(handle, step.group)]);
+    else if (step.own) await handle[step.own]();
+    else if (step.objects) await writeObjects(handle);
+    else if (step.mistake) await mistakes[step.mistake](handle);
   }
   return result;
 }
@@ -78,6 +117,7 @@ const operations = {
     const options = { isolation, readOnly, resolve, timeout, onRetry, signal: canceler.signal };
     return library.transaction((handle) => runSteps(handle, steps), options);
   },
+  join,
   cancel: () => canceler.abort(),
   query: ({ sql }) => driver.value(client.pool, sql),
   follower: ({ sql }) => driver.value(client.follower, sql),
@@ -115,6 +155,9 @@ function describe(error) {
   const kind = error instanceof ApplicationError ? 'application' : (kinds[error.name] ?? (error.parent ?? error).code ?? 'other');
   return { error: kind, message: inspect(error, { depth: 10 }), key: error.key };
 }
+
+// Sequelize warns of every cut connection.
+console.warn = () => {};
 
 createInterface({ input: process.stdin }).on('line', async (line) => {
   const request = decode(line);

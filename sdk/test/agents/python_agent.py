@@ -1,7 +1,9 @@
 """The agent (see ../agent.py) for the Python clients, Django and SQLAlchemy."""
 
 import asyncio
+import builtins
 import contextlib
+import contextvars
 import functools
 import inspect
 import json
@@ -10,8 +12,10 @@ import sys
 import time
 import traceback
 import uuid
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
+from typing import Any
 
 import phantomdb
 import psycopg
@@ -37,8 +41,25 @@ def saga_result(value):
     return len(value) if isinstance(value, list) else getattr(value, "state", value)
 
 
+@contextlib.contextmanager
+def grouped() -> Iterator[None]:
+    try:
+        yield
+    except Exception as error:
+        raise builtins.ExceptionGroup("branches", [psycopg.errors.InFailedSqlTransaction(), error]) from None
+
+
+async def returns_coroutine(*_: object) -> object:
+    return asyncio.sleep(0)
+
+
+def generator(*_: object) -> Iterator[None]:
+    yield
+
+
 class Blocking:
     client = driver = None
+    branches: list[tuple[contextvars.Context, Any, Any]] = []
 
     def open(self, request):
         if self.client:
@@ -46,7 +67,25 @@ class Blocking:
         self.client = phantomdb.connect(request["url"], pool_size=POOL_SIZE, **client_options(request))
 
     def transaction(self, steps, **options):
-        return self.client.transaction(lambda connection: self.run(connection, steps), **options)
+        return self.call(lambda connection: self.run(connection, steps), **options)
+
+    def call(self, function: Callable[..., Any], **options: Any) -> Any:
+        return self.client.transaction(function, **options)
+
+    def join(self, _: object) -> None:
+        while self.branches:
+            context, handle, steps = self.branches.pop()
+            with contextlib.suppress(Exception):
+                context.run(self.run, handle, steps)
+
+    def mistake(self, handle: Any, name: str) -> Any:
+        mistakes = {
+            "coroutine": lambda: self.call(returns_coroutine),
+            "generator": lambda: self.call(generator),
+            "isolationLevel": lambda: self.call(print, isolationLevel="serializable"),
+            "release": lambda: handle.close(),
+        }
+        return mistakes[name]()
 
     def run(self, handle, steps):
         result = None
@@ -71,6 +110,19 @@ class Blocking:
                 case {"cancel": True}:
                     self.sleeping = handle
                     self.value(handle, "SELECT pg_sleep(3600)")
+                case {"late": inner}:
+                    self.branches.append((contextvars.copy_context(), handle, inner))
+                case {"join": True}:
+                    self.join(None)
+                case {"group": inner}:
+                    with grouped():
+                        self.run(handle, inner)
+                case {"own": method}:
+                    getattr(handle, method)()
+                case {"objects": True}:
+                    self.write_objects(handle, *self.objects)
+                case {"mistake": name}:
+                    self.mistake(handle, name)
         return result
 
     def value(self, connection, text):
@@ -172,7 +224,24 @@ class Async(Blocking):
                 case {"cancel": True}:
                     self.sleeping = asyncio.current_task()
                     await self.value(connection, "SELECT pg_sleep(3600)")
+                case {"late": inner}:
+                    self.branches.append((contextvars.copy_context(), connection, inner))
+                case {"join": True}:
+                    await self.join(None)
+                case {"group": inner}:
+                    async with asyncio.TaskGroup() as group:
+                        group.create_task(self.run(connection, inner))
+                case {"own": method}:
+                    await getattr(connection, method)()
+                case {"mistake": name}:
+                    await self.mistake(connection, name)
         return result
+
+    async def join(self, _: object) -> None:
+        while self.branches:
+            context, connection, steps = self.branches.pop()
+            with contextlib.suppress(Exception):
+                await context.run(asyncio.create_task, self.run(connection, steps))
 
     async def value(self, connection, text, params=None):
         return (await (await connection.execute(text, params)).fetchone())[0]
@@ -218,7 +287,7 @@ class Async(Blocking):
 
 def sqlalchemy_agent():
     import phantomdb.sqlalchemy
-    from sqlalchemy import orm, text
+    from sqlalchemy import event, orm, text
 
     class Base(orm.DeclarativeBase):
         pass
@@ -233,6 +302,11 @@ def sqlalchemy_agent():
         id: orm.Mapped[uuid.UUID] = orm.mapped_column(primary_key=True, default=uuid.uuid4)
         transfer: orm.Mapped[int]
 
+    class Item(Base):
+        __tablename__ = "item"
+        id: orm.Mapped[int] = orm.mapped_column(primary_key=True)
+        n: orm.Mapped[int]
+
     class Agent(Blocking):
         def open(self, request):
             if self.client:
@@ -241,7 +315,32 @@ def sqlalchemy_agent():
             self.engine = phantomdb.sqlalchemy.create_engine(self.client, pool_size=POOL_SIZE, max_overflow=0)
 
         def transaction(self, steps, **options):
-            return phantomdb.sqlalchemy.transaction(self.engine, lambda session: self.run(session, steps), **options)
+            if {"objects": True} not in steps:
+                return super().transaction(steps, **options)
+            self.objects, commits = [Item(id=-1, n=10), Item(id=-2, n=20), Item(n=30)], []
+            for stored in self.objects[:2]:
+                orm.make_transient_to_detached(stored)
+            self.objects[0].n += 1
+
+            def function(session: orm.Session) -> object:
+                result = self.run(session, steps)
+                event.listen(session, "after_commit", lambda _: commits.append(1))
+                return result
+
+            result = self.call(function, **options)
+            assert len(commits) == 1, f"after_commit has fired {len(commits)} times"
+            assert self.objects[2].id, "the new object has lost its key"
+            return result
+
+        def call(self, function: Callable[..., Any], **options: Any) -> Any:
+            return phantomdb.sqlalchemy.transaction(self.engine, function, **options)
+
+        def write_objects(self, session: orm.Session, changed: Item, deleted: Item, new: Item) -> None:
+            session.add(changed)
+            session.delete(deleted)
+            if new.id is None:
+                session.add(new)
+            session.flush()
 
         def value(self, session, statement):
             return session.scalar(text(statement))
@@ -278,6 +377,12 @@ def django_agent():
         class Meta:
             app_label, db_table = "bank", "ledger"
 
+    class Item(models.Model):
+        n = models.IntegerField()
+
+        class Meta:
+            app_label, db_table = "bank", "item"
+
     class Agent(Blocking):
         def open(self, request):
             params = parse(request["url"])
@@ -293,14 +398,24 @@ def django_agent():
                 connection.close()
                 connection.settings_dict = connection.settings_dict | self.settings
             hook_runs, is_outermost = [], not connection.in_atomic_block
+            self.objects = [Item(id=-1, n=11), Item(id=-2, n=20), Item(n=30)]
 
             def function():
                 transaction.on_commit(lambda: hook_runs.append(1))
-                return self.run(None, steps)
+                return self.run(transaction, steps)
 
             result = phantomdb.django.transaction(function, **options)
             assert len(hook_runs) == is_outermost, f"the on_commit hook ran {len(hook_runs)} times"
             return result
+
+        def call(self, function: Callable[..., Any], **options: Any) -> Any:
+            return phantomdb.django.transaction(function, **options)
+
+        def write_objects(self, _: object, changed: Item, deleted: Item, new: Item) -> None:
+            changed.save()
+            deleted.delete()
+            if new.id is None and new._state.adding:
+                new.save()
 
         def value(self, _, text):
             with connection.cursor() as cursor:

@@ -39,8 +39,10 @@ type request struct {
 
 type step struct {
 	SQL, Swallow, Saga, Key string
+	Own, Mistake            string
 	Fail, Cancel            bool
-	Nested                  []step
+	Join, Objects           bool
+	Nested, Late, Group     []step
 	Transfer                []int
 	Collection, Call        string
 	Args                    json.RawMessage
@@ -51,6 +53,8 @@ type handle interface {
 	value(ctx context.Context, sql string) (string, error)
 	move(ctx context.Context, account, change int) error
 	note(ctx context.Context, transfer int) error
+	end(ctx context.Context, method string) error
+	leaveRows(ctx context.Context) error
 }
 
 type pgxHandle struct{ tx pgx.Tx }
@@ -78,8 +82,8 @@ type gormHandle struct{ tx *gorm.DB }
 type account struct{ ID, Balance int }
 type ledger struct{ Transfer int }
 
-func (h gormHandle) value(_ context.Context, sql string) (value string, err error) {
-	err = h.tx.Raw(sql).Scan(&value).Error
+func (h gormHandle) value(ctx context.Context, sql string) (value string, err error) {
+	err = h.tx.WithContext(ctx).Raw(sql).Scan(&value).Error
 	return value, err
 }
 
@@ -115,18 +119,24 @@ func open(ctx context.Context, r request) (err error) {
 }
 
 func transaction(ctx context.Context, options phantomdb.TxOptions, steps []step) (result any, err error) {
+	ctx = withObjects(ctx)
 	run := func(ctx context.Context, h handle) (err error) {
-		for _, step := range steps {
-			if result, err = runStep(ctx, h, step); err != nil {
-				break
-			}
-		}
+		result, err = runSteps(ctx, h, steps)
 		return err
 	}
 	if orm != nil {
 		err = orm.Transaction(ctx, options, func(ctx context.Context, tx *gorm.DB) error { return run(ctx, gormHandle{tx}) })
 	} else {
 		err = client.Transaction(ctx, options, func(ctx context.Context, tx pgx.Tx) error { return run(ctx, pgxHandle{tx}) })
+	}
+	return result, err
+}
+
+func runSteps(ctx context.Context, h handle, steps []step) (result any, err error) {
+	for _, step := range steps {
+		if result, err = runStep(ctx, h, step); err != nil {
+			break
+		}
 	}
 	return result, err
 }
@@ -158,7 +168,7 @@ func runStep(ctx context.Context, h handle, s step) (any, error) {
 	case s.Cancel:
 		return h.value(ctx, "SELECT pg_sleep(3600)::text")
 	}
-	return "", nil
+	return "", misuse(ctx, h, s)
 }
 
 func saga(ctx context.Context, r request) (any, error) {
@@ -191,6 +201,9 @@ func serve(r request, retries *int) (any, error) {
 		options := phantomdb.TxOptions{Isolation: r.Isolation, ReadOnly: r.ReadOnly, NoResolve: !r.Resolve, Timeout: r.Timeout * time.Millisecond}
 		options.OnRetry = func(attempt int, _ error, _ time.Duration) { *retries = attempt }
 		return transaction(ctx, options, r.Steps)
+	case "join":
+		join()
+		return nil, nil
 	case "cancel":
 		lastCancel.Load().(context.CancelFunc)()
 		return nil, nil

@@ -1,15 +1,15 @@
 """The PhantomDB client, over psycopg 3.
 
 `Client` and `AsyncClient` borrow connections from a pool, which `_cluster` fills from the healthy nodes. `_transaction` decides
-whether a failed attempt is retried, resolved or raised, and `_watchdog` enforces its deadline. `phantomdb.django` and
-`phantomdb.sqlalchemy` apply the same rules to an ORM's transaction. `_collection` has documents, and `_operators` their filters
-and updates.
+whether a failed attempt is retried, resolved or raised. `_watchdog` enforces its deadline, and `_handle` has the connection that
+ends with it. `phantomdb.django` and `phantomdb.sqlalchemy` apply the same rules to an ORM's transaction. `_collection` has
+documents, and `_operators` their filters and updates.
 """
 
 from ._async_client import AsyncClient, connect_async
 from ._client import Client, connect
 from ._collection import AsyncCollection, Collection
-from ._errors import DeadlineExceeded, Error, OutcomeUnknown, TransactionAborted, VersionConflict
+from ._errors import DeadlineExceeded, Error, OutcomeUnknown, TransactionAborted, TransactionEnded, VersionConflict
 from ._operators import Field, Filter, Key, Update, Where
 from ._sagas import AsyncSagas, Saga, Sagas, SagaState, SagaStep
 from ._statements import Change, Document, FindOptions, Page
@@ -38,6 +38,7 @@ __all__ = [
     "SagaStep",
     "Sagas",
     "TransactionAborted",
+    "TransactionEnded",
     "TransactionOptions",
     "Update",
     "VersionConflict",

@@ -11,6 +11,7 @@ from typing_extensions import Self, Unpack
 
 from ._cluster import NODE_TIMEOUT, Cluster, parse
 from ._collection import AsyncCollection
+from ._handle import AsyncHandle, roll_back_async
 from ._json import ParseFloat, float_or_decimal
 from ._pool import POOL_SIZE, RECONNECT_SECONDS, follower_params
 from ._runner import AsyncRunner
@@ -21,10 +22,9 @@ from ._transaction import (
     Attempt,
     Transaction,
     TransactionOptions,
-    committing,
-    enclosing_connection,
-    is_in_attempt,
-    note_rollback,
+    check_arguments,
+    completed,
+    parent_attempt,
     resolve_async,
 )
 
@@ -32,23 +32,8 @@ T = TypeVar("T")
 Function = Callable[[psycopg.AsyncConnection[Any]], Awaitable[T]]
 
 
-class AsyncConnection(psycopg.AsyncConnection[Any]):
-    """Differs from psycopg's only in that it tells the running attempt of a commit or rollback."""
-
-    async def commit(self) -> None:
-        # The pool also commits each connection that it gets back.
-        if not is_in_attempt():
-            return await super().commit()
-        with committing(self):
-            await super().commit()
-
-    async def rollback(self) -> None:
-        note_rollback(self)
-        await super().rollback()
-
-
 def new_pool(cluster: Cluster, size: int, **overrides: Any) -> AsyncConnectionPool[psycopg.AsyncConnection[Any]]:
-    class PooledConnection(AsyncConnection):
+    class PooledConnection(psycopg.AsyncConnection[Any]):
         @classmethod
         async def connect(cls, *_: Any, **__: Any) -> Self:
             return await cluster.connect_async(super().connect, autocommit=True, **overrides)
@@ -95,16 +80,16 @@ class AsyncClient:
 
         The function runs again after a conflict or a lost connection. A nested call is a savepoint, and ignores its options.
         """
-        enclosing = enclosing_connection(self._cluster)
-        if isinstance(enclosing, psycopg.AsyncConnection):
-            async with enclosing.transaction():
-                return await function(enclosing)
+        check_arguments(function, options)
+        if (parent := parent_attempt(self._cluster)) and isinstance(parent.connection, psycopg.AsyncConnection):
+            async with parent.connection.transaction():
+                with parent.nested():
+                    return completed(await function(parent.connection))
 
         async def run(attempt: Attempt[T]) -> None:
             connection = await self.pool.getconn(attempt.deadline - time.monotonic())
             try:
-                with attempt.using(connection):
-                    await run_on(connection, attempt, function)
+                await run_on(connection, attempt, function)
             finally:
                 await self.pool.putconn(connection)
 
@@ -139,15 +124,16 @@ class AsyncClient:
 
 
 async def run_on(connection: psycopg.AsyncConnection[Any], attempt: Attempt[T], function: Function[T]) -> None:
-    try:
-        await connection.execute(f"BEGIN; {attempt.setup()}".encode(), prepare=False)
-        attempt.prepare(await function(connection))
-        await connection.commit()
-    except BaseException:
-        # The pool discards a connection that cannot roll back.
-        with contextlib.suppress(psycopg.Error):
-            await connection.rollback()
-        raise
+    handle = AsyncHandle.of(connection, attempt)
+    with attempt.using(handle):
+        try:
+            await connection.execute(f"BEGIN; {attempt.setup()}".encode(), prepare=False)
+            attempt.result = completed(await function(handle))
+            await connection.execute(f"{attempt.prepare()}; COMMIT".encode(), prepare=False)
+        except BaseException:
+            attempt.leave()
+            await roll_back_async(connection)
+            raise
 
 
 async def connect_async(

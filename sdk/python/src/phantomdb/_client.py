@@ -11,43 +11,19 @@ from typing_extensions import Self, Unpack
 
 from ._cluster import NODE_TIMEOUT, Cluster, parse
 from ._collection import Collection
+from ._handle import Handle, roll_back
 from ._json import ParseFloat, float_or_decimal
 from ._pool import POOL_SIZE, RECONNECT_SECONDS, follower_params
 from ._runner import Runner
 from ._sagas import Sagas
 from ._statements import Statements
-from ._transaction import (
-    TIMEOUT,
-    Attempt,
-    Transaction,
-    TransactionOptions,
-    committing,
-    enclosing_connection,
-    is_in_attempt,
-    note_rollback,
-    resolve,
-)
+from ._transaction import TIMEOUT, Attempt, Transaction, TransactionOptions, check_arguments, completed, parent_attempt, resolve
 
 T = TypeVar("T")
 
 
-class Connection(psycopg.Connection[Any]):
-    """Differs from psycopg's only in that it tells the running attempt of a commit or rollback."""
-
-    def commit(self) -> None:
-        # The pool also commits each connection that it gets back.
-        if not is_in_attempt():
-            return super().commit()
-        with committing(self):
-            super().commit()
-
-    def rollback(self) -> None:
-        note_rollback(self)
-        super().rollback()
-
-
 def new_pool(cluster: Cluster, size: int, **overrides: Any) -> ConnectionPool[psycopg.Connection[Any]]:
-    class PooledConnection(Connection):
+    class PooledConnection(psycopg.Connection[Any]):
         @classmethod
         def connect(cls, *_: Any, **__: Any) -> Self:
             return cluster.connect(super().connect, autocommit=True, **overrides)
@@ -93,16 +69,15 @@ class Client:
 
         The function runs again after a conflict or a lost connection. A nested call is a savepoint, and ignores its options.
         """
-        enclosing = enclosing_connection(self._cluster)
-        if isinstance(enclosing, psycopg.Connection):
-            with enclosing.transaction():
-                return function(enclosing)
+        check_arguments(function, options)
+        if (parent := parent_attempt(self._cluster)) and isinstance(parent.connection, psycopg.Connection):
+            with parent.connection.transaction(), parent.nested():
+                return completed(function(parent.connection))
 
         def run(attempt: Attempt[T]) -> None:
             connection = self.pool.getconn(attempt.deadline - time.monotonic())
             try:
-                with attempt.using(connection):
-                    run_on(connection, attempt, function)
+                run_on(connection, attempt, function)
             finally:
                 self.pool.putconn(connection)
 
@@ -137,15 +112,16 @@ class Client:
 
 
 def run_on(connection: psycopg.Connection[Any], attempt: Attempt[T], function: Callable[[psycopg.Connection[Any]], T]) -> None:
-    try:
-        connection.execute(f"BEGIN; {attempt.setup()}".encode(), prepare=False)
-        attempt.prepare(function(connection))
-        connection.commit()
-    except BaseException:
-        # The pool discards a connection that cannot roll back.
-        with contextlib.suppress(psycopg.Error):
-            connection.rollback()
-        raise
+    handle = Handle.of(connection, attempt)
+    with attempt.using(handle):
+        try:
+            connection.execute(f"BEGIN; {attempt.setup()}".encode(), prepare=False)
+            attempt.result = completed(function(handle))
+            connection.execute(f"{attempt.prepare()}; COMMIT".encode(), prepare=False)
+        except BaseException:
+            attempt.leave()
+            roll_back(connection)
+            raise
 
 
 def connect(

@@ -13,7 +13,7 @@ class DeadlineExceeded(Error):
 
 
 class OutcomeUnknown(Error):
-    """The transaction may have committed. Pass `key` to `Client.resolve` within a day to find out."""
+    """The transaction may have committed. Pass `key` to `Client.resolve` within 23 hours to find out."""
 
     def __init__(self, key: str | None) -> None:
         super().__init__(key)
@@ -29,6 +29,13 @@ class TransactionAborted(Error):
 
     def __str__(self) -> str:
         return "the transaction was rolled back, because its function ignored a failed statement"
+
+
+class TransactionEnded(Error):
+    """A call was refused, because it belongs to an attempt that has ended or to a savepoint that was rolled back."""
+
+    def __str__(self) -> str:
+        return "the transaction of this call has ended; its function must wait for all the work that it starts"
 
 
 class VersionConflict(Error):

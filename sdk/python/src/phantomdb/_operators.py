@@ -84,6 +84,9 @@ class Key(NamedTuple):
 
 
 def keys_syntax(keys: Iterable[Key]) -> dict[str, int]:
+    keys = list(keys)
+    if not all(isinstance(key, Key) for key in keys):
+        raise TypeError("the keys of a sort or an index come from Field(…).asc() or .desc()")
     return {checked(key.path): key.direction for key in keys}
 
 

@@ -1,14 +1,17 @@
 """The rules of a transaction that commits exactly once, shared by both clients and the ORM hooks.
 
 Each attempt writes a commit mark with a new key. If the response to its COMMIT is lost, `pg_commit_resolve` either finds the mark
-or ensures that the attempt never commits, so a retry is safe.
+or ensures that the attempt never commits, so a retry is safe. The mark comes last, because it would take the snapshot. Until
+then, the server's transaction guard keeps the function from ending the transaction.
 """
 
 import asyncio
 import contextlib
 import dataclasses
 import enum
+import inspect
 import random
+import re
 import time
 import uuid
 from collections.abc import Awaitable, Callable, Iterator
@@ -21,7 +24,7 @@ from psycopg.rows import scalar_row
 from psycopg_pool import PoolClosed
 
 from ._cluster import Cluster
-from ._errors import DeadlineExceeded, OutcomeUnknown, TransactionAborted
+from ._errors import DeadlineExceeded, OutcomeUnknown, TransactionAborted, TransactionEnded
 from ._watchdog import WATCHDOG, AnyConnection
 
 T = TypeVar("T")
@@ -32,6 +35,13 @@ MIN_BACKOFF, MAX_BACKOFF = 0.005, 0.5
 CONFLICTS = {"40001", "40P01"}
 # The statement's completion is unknown; or the server has ended the session, or its link to another node has failed.
 LOSSES = ("40003", "57P01", "57P02", "57P03", "57P05", "08000", "08003", "08006")
+MAX_KEY_AGE = 23 * 3600
+"""In seconds. The server keeps a mark for a day, and clocks may differ."""
+NEEDS_MARK = (
+    "pg_catalog.current_setting('transaction_read_only') = 'off' OR pg_catalog.pg_current_xact_id_if_assigned() IS NOT NULL"
+)
+"""The function may have made its transaction read-only."""
+UNGUARD = "RESET phantomdb.transaction_guard"
 RESOLVE = "SELECT pg_catalog.pg_commit_resolve(%s)"
 
 
@@ -68,27 +78,71 @@ class Phase(enum.Enum):
     FAILED = enum.auto()
 
 
-# The attempts whose functions have called the running code, innermost last.
-_enclosing: ContextVar[tuple["Attempt[Any]", ...]] = ContextVar("phantomdb_attempts", default=())
+@dataclasses.dataclass
+class Scope:
+    """An attempt, or a savepoint in it. A task that inherits the scope can outlive it."""
+
+    attempt: "Attempt[Any]"
+    is_rolled_back: bool = False
 
 
-def is_in_attempt() -> bool:
-    return bool(_enclosing.get())
+# These scopes enclose the running code, and the innermost is last.
+_scopes: ContextVar[tuple[Scope, ...]] = ContextVar("phantomdb_scopes", default=())
 
 
-def enclosing_connection(cluster: Cluster) -> AnyConnection | None:
-    """The connection of the transaction that the caller is in. A task can inherit an attempt and outlive it."""
-    for attempt in reversed(_enclosing.get()):
-        if attempt.cluster is cluster and attempt.phase is Phase.RUNNING:
-            return attempt.connection
+def enclosing(cluster: Cluster) -> "Attempt[Any] | None":
+    """The attempt that the caller was started in, even if it has ended."""
+    for scope in reversed(_scopes.get()):
+        if scope.attempt.cluster is cluster:
+            return scope.attempt
     return None
 
 
-def driver_error(error: BaseException | None) -> psycopg.Error | None:
-    """ORMs wrap psycopg's errors."""
-    while error is not None and not isinstance(error, psycopg.Error):
-        error = error.__cause__
-    return error
+def enclosing_connection(cluster: Cluster) -> AnyConnection | None:
+    """The connection of the caller's transaction. Raises if that has ended."""
+    if (attempt := enclosing(cluster)) is None:
+        return None
+    attempt.check_open()
+    return attempt.connection
+
+
+def parent_attempt(cluster: Cluster) -> "Attempt[Any] | None":
+    """The attempt that a call of `transaction` is nested in. Only one attempt commits, so its tasks may begin new ones."""
+    attempt = enclosing(cluster)
+    if attempt is None or attempt.phase is Phase.COMMITTED:
+        return None
+    attempt.check_open()
+    return attempt
+
+
+def driver_errors(error: BaseException | None) -> Iterator[psycopg.Error]:
+    """ORMs wrap psycopg's errors, and a `TaskGroup` groups them. The cause of an unknown outcome must not lead to a retry."""
+    if isinstance(error, psycopg.Error):
+        yield error
+    elif error is not None and not isinstance(error, OutcomeUnknown):
+        # Python 3.10 has exception groups only as a backport.
+        is_group = any(base.__name__ == "BaseExceptionGroup" for base in type(error).__mro__)
+        for inner in getattr(error, "exceptions", ()) if is_group else [error.__cause__]:
+            yield from driver_errors(inner)
+
+
+def check_arguments(function: Callable[..., object], options: TransactionOptions) -> None:
+    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+        raise TypeError("a transaction's function must not be a generator")
+    if unknown := options.keys() - TransactionOptions.__optional_keys__:
+        raise TypeError(f"unknown transaction options: {', '.join(sorted(unknown))}")
+    if options.get("isolation", "serializable") not in get_args(Isolation):
+        raise ValueError(f"isolation must be one of {get_args(Isolation)}")
+    if inspect.iscoroutinefunction(options.get("on_retry")):
+        raise TypeError("on_retry must not be an async function")
+
+
+def completed(result: T) -> T:
+    """Passes on a function's result, unless it is work that has yet to run."""
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError("a transaction's function has returned a coroutine; only connect_async's client takes an async function")
+    return result
 
 
 class Attempt(Generic[T]):
@@ -100,23 +154,51 @@ class Attempt(Generic[T]):
         self.cluster, self.options, self.deadline = cluster, options, deadline
         self.phase = Phase.CONNECTING
         self.connection: AnyConnection | None = None
-        self.key = uuid.uuid4().hex if options.get("resolve", True) and not options.get("read_only") else None
-        self.has_rolled_back = False
-        self._is_broken = False
+        is_marked = options.get("resolve", True) and not options.get("read_only")
+        self.key = f"{int(time.time())}.{uuid.uuid4().hex}" if is_marked else None
+        self.has_rolled_back = self.has_released = False
+        self.undo: list[Callable[[], object]] = []
+        """These restore an ORM's objects, last first, once the attempt is known not to have committed."""
+        self._outer = _scopes.get()
+        self._is_broken = self._is_resolved = False
 
     @contextlib.contextmanager
     def using(self, connection: AnyConnection) -> Iterator[None]:
         """Enforces the deadline, and lets nested calls find the connection."""
         self.connection, self.phase = connection, Phase.RUNNING
-        outer = _enclosing.set((*_enclosing.get(), self))
+        _scopes.set((*self._outer, Scope(self)))
         try:
             with WATCHDOG.watch(connection, self.deadline):
                 yield
         finally:
-            _enclosing.reset(outer)
-            self._is_broken = connection.closed
-            if self.phase is Phase.RUNNING:
-                self.phase = Phase.FAILED
+            self.leave()
+            self.has_released = True
+
+    def leave(self) -> None:
+        """From now on the caller is outside the attempt, and the attempt's handles refuse every call."""
+        _scopes.set(self._outer)
+        self._is_broken = self.connection is not None and self.connection.closed
+        if self.phase is Phase.RUNNING:
+            self.phase = Phase.FAILED
+
+    @contextlib.contextmanager
+    def nested(self) -> Iterator[None]:
+        """Surrounds the function of a savepoint."""
+        scope = Scope(self)
+        outer = _scopes.set((*_scopes.get(), scope))
+        try:
+            yield
+        except BaseException:
+            scope.is_rolled_back = True
+            raise
+        finally:
+            _scopes.reset(outer)
+
+    def check_open(self) -> None:
+        if self.phase is not Phase.RUNNING or any(scope.is_rolled_back and scope.attempt is self for scope in _scopes.get()):
+            raise TransactionEnded
+        if self.has_rolled_back:
+            raise TransactionAborted
 
     def setup(self) -> str:
         """The first statements of the transaction, for one round trip."""
@@ -125,11 +207,10 @@ class Attempt(Generic[T]):
         statements = [f"SET TRANSACTION {', '.join(modes)}"] if modes else []
         # The server then stops a statement whose connection was closed at the deadline.
         statements.append("SET LOCAL client_connection_check_interval = 250")
-        statements += [f"SELECT pg_catalog.pg_commit_mark('{self.key}')"] if self.key else []
-        return "; ".join(statements)
+        return "; ".join([*statements, "SET LOCAL phantomdb.transaction_guard = on"])
 
-    def prepare(self, result: T) -> None:
-        """The function has returned, and COMMIT is next. The server would answer it with a silent rollback after an error."""
+    def prepare(self) -> str:
+        """Checks that the transaction can commit, and returns the statements that must precede COMMIT."""
         assert self.connection is not None
         status = self.connection.info.transaction_status
         if time.monotonic() >= self.deadline:
@@ -138,38 +219,38 @@ class Attempt(Generic[T]):
             raise TransactionAborted
         if status == TransactionStatus.IDLE:
             raise psycopg.ProgrammingError("the function has ended its own transaction")
-        self.result, self.phase = result, Phase.COMMITTING
+        if self.connection._num_transactions:
+            raise psycopg.ProgrammingError("the function has returned while a nested transaction is running")
+        self.phase = Phase.COMMITTING
+        # If a statement that is still running fails, so does the query, whereas COMMIT alone would roll back silently.
+        query = f"SELECT pg_catalog.pg_commit_mark('{self.key}') WHERE {NEEDS_MARK}" if self.key else "SELECT 1"
+        return f"{query}; {UNGUARD}"
 
-    def is_in_doubt(self, error: Exception) -> bool:
-        """Whether the attempt may have committed."""
-        return self.phase is Phase.COMMITTING and not self.options.get("read_only") and self.is_lost(error)
+    def has_committed(self, error: Exception) -> bool:
+        """Whether the attempt has committed in spite of the error."""
+        return self._is_in_doubt(error) and self._settle(resolve(self.cluster, self.key, self.deadline))
+
+    async def has_committed_async(self, error: Exception) -> bool:
+        return self._is_in_doubt(error) and self._settle(await resolve_async(self.cluster, self.key, self.deadline))
+
+    def _settle(self, is_committed: bool) -> bool:
+        self._is_resolved = True
+        if is_committed:
+            self.phase = Phase.COMMITTED
+        return is_committed
+
+    def _is_in_doubt(self, error: Exception) -> bool:
+        is_undecided = self.phase is Phase.COMMITTING and not self._is_resolved
+        return is_undecided and not self.options.get("read_only") and self.is_lost(error)
 
     def is_lost(self, error: Exception) -> bool:
-        cause = driver_error(error)
-        if cause is None or isinstance(cause, PoolClosed):
-            return False
+        return any(map(self._is_loss, driver_errors(error)))
+
+    def _is_loss(self, cause: psycopg.Error) -> bool:
         if cause.sqlstate is not None:
             return cause.sqlstate in LOSSES or (self._is_broken and self.phase is Phase.COMMITTING)
         is_disconnected = self._is_broken or self.phase is Phase.CONNECTING
-        return is_disconnected and isinstance(cause, psycopg.OperationalError)
-
-
-@contextlib.contextmanager
-def committing(connection: AnyConnection) -> Iterator[None]:
-    """Surrounds a connection's commit. It rejects one by the function itself, which a retry would repeat."""
-    attempts = [attempt for attempt in _enclosing.get() if attempt.connection is connection]
-    if any(attempt.phase is Phase.RUNNING for attempt in attempts):
-        raise psycopg.ProgrammingError("a transaction's function must not commit; it commits by returning")
-    yield
-    for attempt in attempts:
-        attempt.phase = Phase.COMMITTED
-
-
-def note_rollback(connection: AnyConnection) -> None:
-    """The commit mark is gone, so whatever the function does afterwards must not commit."""
-    for attempt in _enclosing.get():
-        if attempt.connection is connection:
-            attempt.has_rolled_back = True
+        return is_disconnected and isinstance(cause, psycopg.OperationalError) and not isinstance(cause, PoolClosed)
 
 
 class Backoff:
@@ -190,10 +271,6 @@ class Transaction:
     """The attempts of one call of `transaction`."""
 
     def __init__(self, cluster: Cluster, options: TransactionOptions) -> None:
-        if unknown := options.keys() - TransactionOptions.__optional_keys__:
-            raise TypeError(f"unknown transaction options: {', '.join(sorted(unknown))}")
-        if options.get("isolation", "serializable") not in get_args(Isolation):
-            raise ValueError(f"isolation must be one of {get_args(Isolation)}")
         self._cluster, self._options = cluster, options
         self._backoff = Backoff(time.monotonic() + options.get("timeout", TIMEOUT))
         self._failures = 0
@@ -203,9 +280,10 @@ class Transaction:
             attempt = Attempt[T](self._cluster, self._options, self._backoff.deadline)
             try:
                 run_attempt(attempt)
+                attempt.phase = Phase.COMMITTED
                 return attempt.result
             except Exception as error:
-                if attempt.is_in_doubt(error) and resolve(self._cluster, attempt.key, attempt.deadline):
+                if attempt.has_committed(error):
                     return attempt.result
                 time.sleep(self._delay_after(attempt, error))
 
@@ -214,9 +292,10 @@ class Transaction:
             attempt = Attempt[T](self._cluster, self._options, self._backoff.deadline)
             try:
                 await run_attempt(attempt)
+                attempt.phase = Phase.COMMITTED
                 return attempt.result
             except Exception as error:
-                if attempt.is_in_doubt(error) and await resolve_async(self._cluster, attempt.key, attempt.deadline):
+                if await attempt.has_committed_async(error):
                     return attempt.result
                 await asyncio.sleep(self._delay_after(attempt, error))
 
@@ -224,10 +303,11 @@ class Transaction:
         """Raises unless the attempt is to be retried. An ORM's hook can fail after the commit."""
         if attempt.phase is Phase.COMMITTED:
             raise error
-        cause = driver_error(error)
+        while attempt.undo:
+            attempt.undo.pop()()
         if attempt.is_lost(error):
             self._cluster.request_discovery()
-        elif cause is None or cause.sqlstate not in CONFLICTS:
+        elif not any(cause.sqlstate in CONFLICTS for cause in driver_errors(error)):
             raise error
         delay = self._backoff.next()
         if delay is None:
@@ -236,6 +316,14 @@ class Transaction:
         if "on_retry" in self._options:
             self._options["on_retry"](Retry(self._failures, error, delay))
         return delay
+
+
+def outcome(key: str, has_mark: bool) -> bool:
+    """A missing mark proves nothing if it may have expired. The key of an attempt begins with its time."""
+    dated = re.fullmatch(r"(\d{10})\.[0-9a-f]{32}", key)
+    if not has_mark and dated and time.time() - int(dated[1]) > MAX_KEY_AGE:
+        raise OutcomeUnknown(key)
+    return has_mark
 
 
 def resolve(cluster: Cluster, key: str | None, deadline: float) -> bool:
@@ -247,7 +335,7 @@ def resolve(cluster: Cluster, key: str | None, deadline: float) -> bool:
         try:
             connection = cluster.connect(psycopg.connect, deadline, autocommit=True)
             with WATCHDOG.watch(connection, deadline), connection:
-                return psycopg.Cursor(connection, row_factory=scalar_row).execute(RESOLVE, [key]).fetchone() is True
+                return outcome(key, psycopg.Cursor(connection, row_factory=scalar_row).execute(RESOLVE, [key]).fetchone() is True)
         except psycopg.Error as error:
             failure = error
             if not isinstance(error, psycopg.OperationalError):
@@ -266,7 +354,7 @@ async def resolve_async(cluster: Cluster, key: str | None, deadline: float) -> b
             with WATCHDOG.watch(connection, deadline):
                 async with connection:
                     cursor = await psycopg.AsyncCursor(connection, row_factory=scalar_row).execute(RESOLVE, [key])
-                    return await cursor.fetchone() is True
+                    return outcome(key, await cursor.fetchone() is True)
         except psycopg.Error as error:
             failure = error
             if not isinstance(error, psycopg.OperationalError):

@@ -3,6 +3,7 @@
 mod documents;
 mod overhead;
 
+use diesel::connection::{AnsiTransactionManager, TransactionManager};
 use diesel::prelude::*;
 use diesel::result::{DatabaseErrorKind, Error as DieselError};
 use phantomdb_client::sagas::{self, Repair};
@@ -97,6 +98,12 @@ fn run_diesel_steps(connection: &mut PgConnection, steps: &Value) -> Result<Valu
                     .execute(connection)?;
             }
             diesel::insert_into(ledger::table).values(ledger::transfer.eq(number)).execute(connection)?;
+        } else if step["own"] == "commit" {
+            AnsiTransactionManager::commit_transaction(connection)?;
+        } else if step["own"] == "rollback" {
+            AnsiTransactionManager::rollback_transaction(connection)?;
+        } else if step["mistake"] == "open savepoint" {
+            AnsiTransactionManager::begin_transaction(connection)?;
         } else {
             return Err("application".into());
         }

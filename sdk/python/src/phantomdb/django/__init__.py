@@ -9,7 +9,9 @@ from django.db.transaction import atomic
 from typing_extensions import Unpack
 
 from .._errors import TransactionAborted
-from .._transaction import Attempt, Transaction, TransactionOptions
+from .._handle import unguard
+from .._transaction import Attempt, Transaction, TransactionOptions, check_arguments, completed, parent_attempt
+from ._instances import recording
 from .base import DatabaseWrapper
 
 __all__ = ["transaction"]
@@ -19,24 +21,22 @@ T = TypeVar("T")
 
 def transaction(function: Callable[[], T], /, *, using: str = DEFAULT_DB_ALIAS, **options: Unpack[TransactionOptions]) -> T:
     """As `Client.transaction`. Inside an `atomic` block it is a savepoint. `on_commit` hooks run once, after the commit."""
+    check_arguments(function, options)
     database = connections[using]
     if not isinstance(database, DatabaseWrapper):
         raise ImproperlyConfigured(f'the ENGINE of the database "{using}" must be "phantomdb.django"')
+    # This refuses a caller that has outlived a failed attempt.
+    parent_attempt(database.cluster)
     if database.in_atomic_block or (database.connection is not None and not database.autocommit):
         with atomic(using):
-            return function()
+            return completed(function())
     hooks: list[Any] = []
 
     def run(attempt: Attempt[T]) -> None:
         database.ensure_connection()
         try:
-            with attempt.using(database.connection), atomic(using):
-                with database.cursor() as cursor:
-                    cursor.execute(attempt.setup())
-                result = function()
-                if database.needs_rollback:
-                    raise TransactionAborted
-                attempt.prepare(result)
+            with attempt.using(database.connection), recording(using, attempt), atomic(using):
+                _run_in(database, attempt, function)
                 # Django would drop them when the response to COMMIT is lost, and their errors must not cause a retry.
                 hooks[:], database.run_on_commit = database.run_on_commit, []
         finally:
@@ -48,3 +48,19 @@ def transaction(function: Callable[[], T], /, *, using: str = DEFAULT_DB_ALIAS, 
         database.run_on_commit = hooks
         database.run_and_clear_commit_hooks()
     return result
+
+
+def _run_in(database: DatabaseWrapper, attempt: Attempt[T], function: Callable[[], T]) -> None:
+    driver = database.connection
+    try:
+        with database.cursor() as cursor:
+            cursor.execute(attempt.setup())
+        attempt.result = completed(function())
+        if database.needs_rollback:
+            raise TransactionAborted
+        # Django's log of queries, which tests count, gets only one statement from the hook.
+        with database.wrap_database_errors:
+            driver.execute(attempt.prepare(), prepare=False)
+    except BaseException:
+        unguard(driver)
+        raise
