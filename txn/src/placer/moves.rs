@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cluster::driver::Change;
-use cluster::placement::{Condition, Move, Reason};
+use cluster::placement::{Condition, Move, Reason, Target};
 use cluster::{Descriptor, NodeId, ProposeError};
 use futures::future::try_join_all;
 use storage::engine::RangeId;
@@ -37,7 +37,19 @@ impl Round<'_> {
                 range.voters().contains(&node)
                     || self.node(node).is_some_and(|node| node.condition <= Condition::Away)
             };
-            status.moving.take_if(|it| it.target.is_reached_by(&range) || !it.target.nodes().all(is_usable));
+            // The leadership passes through a voter that stays, so the move cannot go on if those are all gone.
+            let is_stranded = |target: &Target| {
+                let staying =
+                    Vec::from_iter(range.voters().into_iter().filter(|it| target.voters.contains(it)));
+                let is_gone =
+                    |id: &NodeId| self.node(*id).is_none_or(|node| node.condition >= Condition::Dead);
+                !staying.is_empty() && staying.iter().all(is_gone)
+            };
+            status.moving.take_if(|it| {
+                it.target.is_reached_by(&range)
+                    || !it.target.nodes().all(is_usable)
+                    || is_stranded(&it.target)
+            });
         }
     }
 
