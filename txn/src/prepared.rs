@@ -118,16 +118,19 @@ impl Transaction {
     /// serialized state has it, and all the time it has held its locks. `Error::OutcomeUnknown`: it may have happened.
     pub async fn commit_detached(&mut self, serialized: &[u8]) -> Result<Commit> {
         // An attempt under an earlier lease may have been rolled back.
-        if let Some(floor) = self.db.backend.leader().map(|leader| leader.lease().floor()) {
-            self.accept_own_rollback(floor);
+        let floor = self.db.backend.leader().map(|leader| leader.lease().floor());
+        let required = Vec::from_iter(self.locks.iter().map(|held| held.require));
+        if let Some(until) = floor.max(self.failed_commit) {
+            self.accept_own_rollback(until);
         }
         let outcome = self.commit_before_unlock().await;
         if outcome.is_err() {
             self.forget_spill_area();
             self.refill(SerializedState::read(serialized)?);
+            self.locks.iter_mut().zip(required).for_each(|(held, require)| held.require = require);
         }
         if outcome.as_ref().is_err_and(Error::passes) {
-            self.accept_own_rollback(self.db.backend.next_ts()?);
+            self.failed_commit = Some(self.db.backend.next_ts()?);
         }
         outcome
     }

@@ -103,6 +103,8 @@ pub struct Transaction {
     memory_of_locks: Option<Share>,
     /// Locks stay in memory whatever moves to the spill area: those of a prepared transaction, which must not lose them.
     pub(crate) keeps_locks: bool,
+    /// The failed attempts to commit a prepared transaction lie below this timestamp.
+    pub(crate) failed_commit: Option<Ts>,
     /// What a SERIALIZABLE transaction has read.
     pub(crate) reads: Option<Arc<ReadSet>>,
     /// The same, once it is prepared.
@@ -127,6 +129,7 @@ impl Transaction {
             memory,
             memory_of_locks: None,
             keeps_locks: false,
+            failed_commit: None,
             db,
             id,
             options,
