@@ -256,7 +256,7 @@ test-placed:
 
 test-clients:
 	@scripts/setup.sh clients
-	$(WITH) --secure -- clients/run.sh lint django sqlalchemy sequelize
+	$(WITH) --secure -- tests/clients/run.sh lint django sqlalchemy sequelize
 
 test-sdk:
 	@scripts/setup.sh sdk
@@ -266,8 +266,8 @@ test-console:
 	@scripts/setup.sh console
 	console/run.sh test $(PHANTOMDB) $(CONSOLE_ARGS)
 
-PARTITION_DUMP = $(WITH) -- python3 -B clients/psql/partition_trees.py
-SCHEMA_DUMP = $(BIN)/with-server -- sh -c '$(WITH) -- python3 -B clients/psql/definitions.py \
+PARTITION_DUMP = $(WITH) -- python3 -B tests/clients/psql/partition_trees.py
+SCHEMA_DUMP = $(BIN)/with-server -- sh -c '$(WITH) -- python3 -B tests/clients/psql/definitions.py \
   --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" "$$@"' sh
 test-dumps:
 	@scripts/setup.sh postgres
@@ -416,7 +416,7 @@ partition-speed: build
 	$(BIN)/bench partition-speed --binary $(PHANTOMDB) $(PARTITION_SPEED_ARGS)
 
 regression-page:
-	page=$$(python3 scripts/regression.py $(RESULTS)) && printf '%s\n' "$$page" > docs/regression.md
+	page=$$(python3 scripts/regression.py $(RESULTS)) && printf '%s\n' "$$page" > docs/internals/regression.md
 
 catalog-speed: build
 	$(BIN)/bench catalog-speed --binary $(PHANTOMDB)
@@ -450,11 +450,11 @@ grammar-verdicts: ## what PostgreSQL's own grammar says of the statements in sql
 
 drivers: build
 	@scripts/setup.sh clients
-	$(WITH) --secure -- clients/run.sh
+	$(WITH) --secure -- tests/clients/run.sh
 
 apps: build
 	@scripts/setup.sh clients
-	$(WITH) -- clients/apps/run.sh $(APPS)
+	$(WITH) -- tests/clients/apps/run.sh $(APPS)
 
 sdk-scenarios: build
 	@scripts/setup.sh sdk

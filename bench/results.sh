@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs the workloads of docs/benchmarks.md. Each part writes OUTPUT/PART.txt; a part that fails does not stop the others.
+# Runs the workloads of docs/internals/benchmarks.md. Each part writes OUTPUT/PART.txt; a part that fails does not stop the others.
 #
 #   results.sh PROGRAMS PHANTOMDB OUTPUT [PART…]
 set -u

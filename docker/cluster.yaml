@@ -42,7 +42,7 @@ services:
     ports: ["127.0.0.1:9090:9090"]
     volumes:
       - ./prometheus.yaml:/etc/prometheus/prometheus.yml:ro
-      - ../monitoring/alerts.yaml:/etc/prometheus/alerts.yaml:ro
+      - ../packaging/monitoring/alerts.yaml:/etc/prometheus/alerts.yaml:ro
       - prometheus:/prometheus
     restart: unless-stopped
 
@@ -59,7 +59,7 @@ services:
     volumes:
       - ./grafana/datasource.yaml:/etc/grafana/provisioning/datasources/phantomdb.yaml:ro
       - ./grafana/provider.yaml:/etc/grafana/provisioning/dashboards/phantomdb.yaml:ro
-      - ../monitoring/dashboard.json:/etc/grafana/dashboards/phantomdb.json:ro
+      - ../packaging/monitoring/dashboard.json:/etc/grafana/dashboards/phantomdb.json:ro
     depends_on: [prometheus]
     restart: unless-stopped
 

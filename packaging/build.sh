@@ -30,7 +30,7 @@ usr/bin/phantomdb completions zsh >usr/share/zsh/site-functions/_phantomdb
 usr/bin/phantomdb completions fish >usr/share/fish/vendor_completions.d/phantomdb.fish
 usr/bin/phantomdb man-pages usr/share/man/man1
 gzip -9n usr/share/man/man1/*.1
-install -m 0644 -D -t usr/share/phantomdb/monitoring "$here/../monitoring/alerts.yaml" "$here/../monitoring/dashboard.json"
+install -m 0644 -D -t usr/share/phantomdb/monitoring "$here/monitoring/alerts.yaml" "$here/monitoring/dashboard.json"
 mkdir -p usr/share/doc/phantomdb
 python3 -B "$here/notices.py" >usr/share/doc/phantomdb/THIRD-PARTY-NOTICES
 

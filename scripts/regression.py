@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Writes docs/regression.md from a comparison of PostgreSQL 15's regression scripts, statement by statement.
+"""Writes docs/internals/regression.md from a comparison of PostgreSQL 15's regression scripts, statement by statement.
 
-    regression.py RESULTS.json > docs/regression.md
+    regression.py RESULTS.json > docs/internals/regression.md
 
 The JSON has counts (`n`, `same`, `skipped`) under `total`, by file under `files` and by kind of statement under `kinds`. Each of
 its `diffs` has `file`, `kind`, and the results `ref` (PostgreSQL's) and `test` (ours) as [SQLSTATE, output, messages].
@@ -121,7 +121,7 @@ def page(total: Counts, files: dict[str, Counts], kinds: dict[str, Counts], diff
         "## Most frequent causes",
         "Causes are derived from this server's result. A difference counts as following from an earlier one if an object is",
         "missing or in the way, or the transaction has failed, after a statement of the same script succeeded on one server",
-        "only. Other results may follow from an earlier difference too. [limits.md](limits.md) lists what is not built.",
+        "only. Other results may follow from an earlier difference too. [limits.md](../limits.md) lists what is not built.",
         "",
         "| Cause | Statements |",
         "|---|---:|",

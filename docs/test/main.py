@@ -13,15 +13,15 @@ from pages import ROOT, Block, read
 
 # A step is a page, one section of a page, or a script in setup/ that provides what the page assumes.
 SCENARIOS = {
-    "tutorial": ["README.md#quick-start", "docs/tutorial.md"],
-    "connect": ["drivers.sh", "docs/connect.md"],
-    "migrate": ["source.sh", "docs/migrate.md"],
+    "tutorial": ["README.md#quick-start", "docs/using/tutorial.md"],
+    "connect": ["drivers.sh", "docs/using/connect.md"],
+    "migrate": ["source.sh", "docs/using/migrate.md"],
     "upgrades": [
         "older.sh",
-        "docs/operations.md#start-a-node",
-        "docs/cluster-operations.md#start-a-cluster",
+        "docs/operating/operations.md#start-a-node",
+        "docs/operating/cluster-operations.md#start-a-cluster",
         "newer.sh",
-        "docs/upgrades.md",
+        "docs/operating/upgrades.md",
     ],
 }
 SLOW_DRIVERS = {"prisma", "go", "java", "rust"}

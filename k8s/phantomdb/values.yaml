@@ -1,4 +1,4 @@
-# One or two nodes survive no failure, and three survive one. More add space: see docs/placement.md.
+# One or two nodes survive no failure, and three survive one. More add space: see docs/operating/placement.md.
 # At most 256. A lower number decommissions nodes and deletes their volumes; three or more do not shrink below three.
 replicas: 3
 # An empty node looks for the cluster at this many pods, counted from pod 0. A change restarts all pods.
@@ -40,7 +40,7 @@ localityFromNode: true
 # pod's own topology labels, which it has from Kubernetes 1.35 on. Example: region=$(REGION),zone=$(ZONE)
 locality: ""
 
-# More options of `phantomdb start` (docs/options.md), such as --memory=50%, and more variables.
+# More options of `phantomdb start` (docs/reference/options.md), such as --memory=50%, and more variables.
 extraArgs: []
 extraEnv: []
 

@@ -1,4 +1,4 @@
-"""Tests the Helm chart, the compose files and monitoring/ without Kubernetes or Docker: main.py PATH-OF-PHANTOMDB [TEST ...]
+"""Tests the Helm chart, the compose files and the alerts without Kubernetes or Docker: main.py PATH-OF-PHANTOMDB [TEST ...]
 
 chart.py and compose.py read containers from the deployments, local.py runs them as processes, cluster.py uses them.
 rollout.py and scale.py run the Jobs of an upgrade against api.py, monitoring.py asks promtool.

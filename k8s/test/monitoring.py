@@ -1,4 +1,4 @@
-"""What promtool says of the server's metrics, and of the files in monitoring/."""
+"""What promtool says of the server's metrics, and of the files in packaging/monitoring/."""
 
 import json
 import tempfile
@@ -7,7 +7,7 @@ import chart
 import yaml
 from local import ROOT, check, run
 
-MONITORING = ROOT / "monitoring"
+MONITORING = ROOT / "packaging" / "monitoring"
 
 
 def check_page(page: str) -> None:

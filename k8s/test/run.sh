@@ -1,5 +1,5 @@
 #!/bin/sh
-# Tests the Helm chart, the compose files and monitoring/ with the server binary $1 (main.py). `make test-deploy` calls this.
+# Tests the Helm chart, the compose files and packaging/monitoring/ with the server binary $1 (main.py). `make test-deploy` calls this.
 set -eu
 : "${1:?usage: run.sh PATH-OF-PHANTOMDB [TEST ...]}"
 here=$(cd "$(dirname "$0")" && pwd)

@@ -46,7 +46,7 @@ back_up
 phantomdb backup verify /var/backups/phantomdb >/dev/null
 echo "ok    backed up to its directory"
 
-# The steps of docs/backups.md.
+# The steps of docs/operating/backups.md.
 sql "DROP TABLE kept"
 systemctl stop phantomdb
 mv $data $data.old

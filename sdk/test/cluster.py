@@ -34,7 +34,7 @@ def eventually(what: str, check: Callable[[], T | None]) -> T:
 
 
 def reserve_port(cleanup: contextlib.ExitStack) -> int:
-    """As in launcher/src/ports.rs, the UDP port of the same number keeps other tests away."""
+    """As in tests/launcher/src/ports.rs, the UDP port of the same number keeps other tests away."""
     for port in random.sample(range(10_000, 32_000), 100):
         with contextlib.suppress(OSError):
             cleanup.enter_context(socket.socket(type=socket.SOCK_DGRAM)).bind(("127.0.0.1", port))

@@ -83,7 +83,7 @@ install() {
 lint_js() (
     cd "$cache/js"
     rm -rf src types
-    cp -R "$sdk/js/src" "$sdk/js/tsconfig.json" "$root/clients/node/eslint.config.mjs" .
+    cp -R "$sdk/js/src" "$sdk/js/tsconfig.json" "$root/tests/clients/node/eslint.config.mjs" .
     node_modules/.bin/eslint src agent.mjs documents.mjs
     node_modules/.bin/tsc
     if [ -n "${UPDATE_GOLDEN:-}" ]; then

@@ -1,4 +1,4 @@
-//! Client access control (`docs/access.md`): rules in the format of PostgreSQL's `pg_hba.conf`. Nothing here talks to a client;
+//! Client access control (`docs/operating/access.md`): rules in the format of PostgreSQL's `pg_hba.conf`. Nothing here talks to a client;
 //! that is `pgwire::auth`.
 //!
 //! `file` reads the rules: `fields` splits the text into lines and words, and `parse` turns each line into a `rule`. The node

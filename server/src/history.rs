@@ -1,4 +1,4 @@
-//! This node's history (`docs/history.md`). It is in local files and never in the raft log, so it is available without a
+//! This node's history (`docs/operating/history.md`). It is in local files and never in the raft log, so it is available without a
 //! majority, and an idle cluster commits nothing.
 //!
 //! `metrics` has a file of its own. Everything else is records in `segments`, one ring for each topic: the samples of sessions,

@@ -1,7 +1,7 @@
 //! `/metrics`: what every layer counts, written to a `page`; `backups` has those of schedules, `spread` those of gateways.
 //! `pools` has those of pooling.
 //!
-//! `docs/metrics.md` and the directory `monitoring` are made from this page, by `tests/reference.rs`.
+//! `docs/reference/metrics.md` and the directory `monitoring` are made from this page, by `tests/reference.rs`.
 
 mod backups;
 mod page;

@@ -1,4 +1,4 @@
-//! Tables in the B+tree (`docs/engines.md`).
+//! Tables in the B+tree (`docs/using/engines.md`).
 
 use crate::support::{connect, connect_to, one, options, query_rows, start};
 use server::config::Options;

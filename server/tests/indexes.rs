@@ -1,4 +1,4 @@
-//! Which indexes queries use, and how many rows they read through them (`docs/indexes.md`). `inverted` tests their upkeep.
+//! Which indexes queries use, and how many rows they read through them (`docs/using/indexes.md`). `inverted` tests their upkeep.
 
 mod collated;
 mod ranges;

@@ -1,5 +1,5 @@
 //! GIN, range and collated indexes give the results of a scan, whatever has written their table, and are read
-//! (`docs/indexes.md`).
+//! (`docs/using/indexes.md`).
 
 mod generator;
 

@@ -1,4 +1,4 @@
-//! Reference pages in `docs/` that the server's code makes, and the `alerts` and the `dashboard` in `monitoring/`, which name only
+//! Reference pages in `docs/` that the server's code makes, and the `alerts` and the `dashboard` in `packaging/monitoring/`, which name only
 //! metrics of the `registry`. `UPDATE_GOLDEN=1` rewrites them.
 
 mod alerts;
@@ -27,7 +27,7 @@ const METRICS: &str = "\
 
 `GET /metrics` on the HTTP port responds in Prometheus' text format. Counters start at 0 when the server starts. Metrics of sessions,
 transactions, garbage, sagas, backups and members are on the leader only, and restart with each lease. Histograms have buckets from
-0.1 ms to 10 s. [monitoring](../monitoring/README.md) has alert rules and a dashboard.
+0.1 ms to 10 s. [monitoring](../../packaging/monitoring/README.md) has alert rules and a dashboard.
 
 A test makes this page from the server's response (`server/tests/reference.rs`).
 
@@ -63,7 +63,7 @@ fn options_are_up_to_date() {
             let _ = writeln!(page, "| `phantomdb {group} {}{id}` | {about} |", command.get_name());
         }
     }
-    page += "\nThe commands of both take these options. `--json` is for `status` and `can-stop`; [`--url`](connect.md#commands) and `--server-cert` are for `status`.\n\n| Option | Meaning |\n|---|---|\n";
+    page += "\nThe commands of both take these options. `--json` is for `status` and `can-stop`; [`--url`](../using/connect.md#commands) and `--server-cert` are for `status`.\n\n| Option | Meaning |\n|---|---|\n";
     let status = cli.find_subcommand("node").and_then(|node| node.find_subcommand("status"));
     for option in status.into_iter().flat_map(Command::get_arguments) {
         let _ = writeln!(page, "| {} | {} |", usage(option), meaning(option).0);
@@ -78,7 +78,7 @@ fn options_are_up_to_date() {
             let _ = writeln!(page, "| {} | {} |", usage(option), meaning(option).0);
         }
     }
-    check("docs/options.md", &page);
+    check("docs/reference/options.md", &page);
 }
 
 /// `--name VALUE`.
@@ -107,9 +107,9 @@ async fn metrics_are_up_to_date() {
     for metric in registry.all() {
         let _ = writeln!(page, "| `{}` | {} | {} |", metric.name, metric.kind, metric.help);
     }
-    check("docs/metrics.md", &page);
-    check("monitoring/alerts.yaml", &alerts::file(&registry));
-    check("monitoring/dashboard.json", &dashboard::file(&registry));
+    check("docs/reference/metrics.md", &page);
+    check("packaging/monitoring/alerts.yaml", &alerts::file(&registry));
+    check("packaging/monitoring/dashboard.json", &dashboard::file(&registry));
 }
 
 /// Compares a page with the one in the repository.

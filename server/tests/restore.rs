@@ -1,4 +1,4 @@
-//! BACKUP, RESTORE and schedules in SQL (`docs/restore.md`).
+//! BACKUP, RESTORE and schedules in SQL (`docs/operating/restore.md`).
 
 mod database;
 mod partition_trees;

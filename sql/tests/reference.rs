@@ -11,13 +11,13 @@ const WIDTH: usize = 130;
 
 /// Compares a page with the one in `docs/`.
 fn check(name: &str, page: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(name);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference").join(name);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(&path, page).expect("the page can be written");
         return;
     }
     let written = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(written == page, "docs/{name} is out of date: run this test with UPDATE_GOLDEN=1");
+    assert!(written == page, "docs/reference/{name} is out of date: run this test with UPDATE_GOLDEN=1");
 }
 
 /// Items with commas in between, in lines of `WIDTH`; all but the first begin with `indent`.

@@ -19,7 +19,7 @@
 //!   blocked; `name:` in front of what a session returns that was blocked before.
 //! - `name+> SQL` continues only when the statement has finished: for waits that end by themselves.
 //! - Lines with `~` are what PhantomDB returns in place of the others: each such place has its reason in
-//!   a comment and in `docs/isolation.md`.
+//!   a comment and in `docs/using/isolation.md`.
 //!
 //! Nothing here is timed: the server is polled for blocked sessions (`pg_blocking_pids`). [`script`] reads and writes the
 //! files, [`client`] holds the sessions, [`result`] formats responses as lines.

@@ -1,5 +1,5 @@
 //! Measures two layouts of versions in RocksDB: `key ‖ !ts` in one column family against the newest version under the plain key
-//! with older ones in a history column family. The results are in docs/decisions/001-versions-in-the-lsm.md.
+//! with older ones in a history column family. The results are in docs/internals/decisions/001-versions-in-the-lsm.md.
 //!
 //! `cargo run --release --example version_layout [rows] [operations]`
 

@@ -8,7 +8,7 @@ import json
 import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "clients" / "psql"))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "clients" / "psql"))
 
 from cases import Round, canonical  # noqa: E402
 from libpq import Session, SqlError  # noqa: E402

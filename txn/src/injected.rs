@@ -1,6 +1,6 @@
 //! Injected bugs for the tests to find: a checker that has never caught anything proves nothing. `testing::injected_bugs` injects one of
 //! them at a time and demands that random transactions show it, `testing::rules` that a script does; those of a cluster are
-//! listed in docs/debugging.md. Outside of the tests none of them exists: there `InjectedBug::has` is `false`, always.
+//! listed in docs/internals/debugging.md. Outside of the tests none of them exists: there `InjectedBug::has` is `false`, always.
 
 /// Each variant disables one safeguard, in the order in which a transaction meets them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

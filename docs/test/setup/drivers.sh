@@ -1,6 +1,6 @@
-# Runs the programs of docs/connect.md with the packages that clients/run.sh installs.
+# Runs the programs of docs/using/connect.md with the packages that tests/clients/run.sh installs.
 cache=${PHANTOMDB_CLIENTS_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/clients}
-"$ROOT/clients/run.sh" install-python install-node
+"$ROOT/tests/clients/run.sh" install-python install-node
 PATH=$cache/venv/bin:$PATH
 make demo
 
@@ -18,7 +18,7 @@ run_python() {
 
 run_js() {
     if [ "${2:-}" = prisma ]; then
-        "$ROOT/clients/run.sh" install-prisma
+        "$ROOT/tests/clients/run.sh" install-prisma
         (cd "$cache/prisma" && CHECKPOINT_DISABLE=1 node_modules/.bin/prisma generate)
     fi
     ln -sfn "$cache/${2:-node}/node_modules" node_modules
@@ -28,21 +28,21 @@ run_js() {
 
 run_go() {
     mkdir -p go
-    cp "$ROOT"/clients/go/go.{mod,sum} go
+    cp "$ROOT"/tests/clients/go/go.{mod,sum} go
     cp "$1" go/main.go
     retries go -C go run -mod=mod .
 }
 
 run_java() {
-    "$ROOT/clients/run.sh" install-hibernate
+    "$ROOT/tests/clients/run.sh" install-hibernate
     cp "$1" Example.java
     retries java -cp "$cache/hibernate/*" Example.java
 }
 
-# The program gets its own name, so that it does not replace the one of clients/ in the shared target directory.
+# The program gets its own name, so that it does not replace the one of tests/clients/ in the shared target directory.
 run_rust() {
     mkdir -p "$2/src/bin"
-    cp "$ROOT/clients/$2"/Cargo.{toml,lock} "$2"
+    cp "$ROOT/tests/clients/$2"/Cargo.{toml,lock} "$2"
     cp "$1" "$2/src/bin/manual.rs"
     retries env CARGO_TARGET_DIR="$cache/$2" cargo run -q --manifest-path "$2/Cargo.toml"
 }

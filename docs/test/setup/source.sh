@@ -1,4 +1,4 @@
-# Starts the two servers of docs/migrate.md. The source has the demo's shop, a role, an extension and a BRIN index.
+# Starts the two servers of docs/using/migrate.md. The source has the demo's shop, a role, an extension and a BRIN index.
 make demo
 TARGET=${URL%/*}
 SOURCE=postgresql://postgres@127.0.0.1:5433

@@ -2,7 +2,7 @@
 //!
 //! - The acceptor (`accept_runtime`): accepts, logs in, cancels and serves HTTP. It has a runtime of its own, where no statement runs.
 //! - One thread per core for the connections, each with a runtime of its own. A connection stays on its thread, so that a
-//!   message wakes no other thread (docs/decisions/003-network-threads.md). What may take long runs elsewhere: see
+//!   message wakes no other thread (docs/internals/decisions/003-network-threads.md). What may take long runs elsewhere: see
 //!   `connection`.
 
 use std::io;

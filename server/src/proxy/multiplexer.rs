@@ -1,5 +1,5 @@
 //! One link between a relaying node and the leader, for many clients: what they send at about the same time travels in one
-//! packet, and so do the responses (docs/decisions/009-one-link-for-many-clients.md).
+//! packet, and so do the responses (docs/internals/decisions/009-one-link-for-many-clients.md).
 //!
 //! Each client has a `stream`, which reads and writes like a socket, and a window of its own, so that one that reads nothing
 //! holds up nobody else. `state` is what the streams of a multiplexer share, `frame` the bytes on the link, and `pool` finds a

@@ -1,4 +1,4 @@
-//! Access rules (`docs/access.md`), as psql sees them.
+//! Access rules (`docs/operating/access.md`), as psql sees them.
 
 mod certificates;
 mod commands;

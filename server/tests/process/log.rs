@@ -1,4 +1,4 @@
-//! What the log records (`docs/logs.md`), read as an operator's tools would: as JSON.
+//! What the log records (`docs/operating/logs.md`), read as an operator's tools would: as JSON.
 
 mod audit;
 mod errors;

@@ -1,4 +1,4 @@
-//! `monitoring/alerts.yaml`: rules for Prometheus. A cluster is the targets that agree in `job` and `phantomdb_cluster`.
+//! `packaging/monitoring/alerts.yaml`: rules for Prometheus. A cluster is the targets that agree in `job` and `phantomdb_cluster`.
 
 use super::registry::Registry;
 use serde_json::Value;
@@ -192,7 +192,7 @@ const ALERTS: &[Alert] = &[
         when: "phantomdb_sagas_stuck > 0",
         lasts: "5m",
         summary: "{{ $value }} sagas of {{ or $labels.phantomdb_cluster $labels.job }} wait for an operator.",
-        action: "Repair what their steps fail on, then retry or resolve them (docs/sagas.md).",
+        action: "Repair what their steps fail on, then retry or resolve them (docs/using/sagas.md).",
     },
     Alert {
         name: "LogLinesDropped",

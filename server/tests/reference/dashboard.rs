@@ -1,4 +1,4 @@
-//! `monitoring/dashboard.json`, for Grafana. A panel names metrics; their types decide the queries, and their help texts describe it.
+//! `packaging/monitoring/dashboard.json`, for Grafana. A panel names metrics; their types decide the queries, and their help texts describe it.
 
 use super::registry::{Metric, Registry};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! What sessions write to the server's log (`docs/logs.md`): its targets, who a line is about, and the `audit` of DDL.
+//! What sessions write to the server's log (`docs/operating/logs.md`): its targets, who a line is about, and the `audit` of DDL.
 //!
 //! Users' text goes into fields, never into a line's message, and through [`bounded`]; statements pass through
 //! `syntax::secrets` first.

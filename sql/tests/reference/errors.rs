@@ -1,4 +1,4 @@
-//! `docs/errors.md`.
+//! `docs/reference/errors.md`.
 
 use sql::SqlState;
 
@@ -11,7 +11,7 @@ fn the_page_of_errors_is_up_to_date() {
     let head = "# SQLSTATEs
 
 Made from `sql/types/src/sqlstate.rs` by a test. The codes are PostgreSQL 15's. After `40001` and `40P01` run the transaction again
-([isolation](isolation.md)); `0A000` points to [limits](limits.md).
+([isolation](../using/isolation.md)); `0A000` points to [limits](../limits.md).
 
 | Code | Condition |
 |---|---|

@@ -1,4 +1,4 @@
-//! `docs/sql-reference.md`: types, functions and operators, from the registry and the kernels.
+//! `docs/reference/sql-reference.md`: types, functions and operators, from the registry and the kernels.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Write;
@@ -17,7 +17,7 @@ const HEAD: &str = "\
 # Types, functions and operators
 
 What is listed here is supported and behaves as in PostgreSQL 15, whose manual describes it. So are statements and clauses, except
-those in [limits.md](limits.md). A test makes this page from the server's own tables (`sql/tests/reference/functions.rs`).
+those in [limits.md](../limits.md). A test makes this page from the server's own tables (`sql/tests/reference/functions.rs`).
 ";
 
 /// How PostgreSQL describes the functions that nobody calls by name: parts of operators, casts, indexes, aggregates.

@@ -1,4 +1,4 @@
-//! `docs/settings.md`: the settings of a session.
+//! `docs/reference/settings.md`: the settings of a session.
 
 use std::fmt::Write;
 
@@ -12,7 +12,7 @@ const HEAD: &str = "\
 `SET name = value` changes a setting for the session, `SET LOCAL` for the transaction, `ALTER ROLE … SET` and
 `ALTER DATABASE … SET` for sessions to come, `RESET` restores the default. `SHOW name` and `pg_settings` show the value. A number without
 a unit is in the unit given here. Memory, ports and the like are [options](options.md) of the server, and
-[`ALTER SYSTEM` and `--set`](operations.md#settings-for-all-clients) give a setting another default for all clients. The `log_…` settings: [logs.md](logs.md).
+[`ALTER SYSTEM` and `--set`](../operating/operations.md#settings-for-all-clients) give a setting another default for all clients. The `log_…` settings: [logs.md](../operating/logs.md).
 
 A test makes this page from the server's table of settings (`sql/tests/reference/settings.rs`).
 ";

@@ -1,4 +1,4 @@
-//! Rolling restarts as docs/cluster-operations.md describes them: SIGTERM, start, wait for `/ready`, and at once the next node.
+//! Rolling restarts as docs/operating/cluster-operations.md describes them: SIGTERM, start, wait for `/ready`, and at once the next node.
 //!
 //! One node is behind a slow link, and misses two seconds' worth of that link whenever it is down. At every SIGTERM a session on
 //! the leader is idle in a transaction.

@@ -1,4 +1,4 @@
-// The checks of the Overview screen. Their thresholds are those of `monitoring/alerts.yaml`, applied to the present moment.
+// The checks of the Overview screen. Their thresholds are those of `packaging/monitoring/alerts.yaml`, applied to the present moment.
 
 import { query } from '../../api/catalog';
 import { metrics, nodes, type Metric, type Node } from '../../api/node';

@@ -1,4 +1,4 @@
-//! Membership changes: the steps of docs/cluster-operations.md.
+//! Membership changes: the steps of docs/operating/cluster-operations.md.
 
 use super::nodes::{INSECURE, Nodes};
 use crate::process::harness::{Server, binary, comes, run, value};

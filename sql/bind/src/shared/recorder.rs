@@ -1,4 +1,4 @@
-//! What sessions leave for the node's history, until the server writes it to its files (`docs/history.md`). It belongs to the
+//! What sessions leave for the node's history, until the server writes it to its files (`docs/operating/history.md`). It belongs to the
 //! process, and so outlives a lease.
 
 use super::stats::PlanIntervals;

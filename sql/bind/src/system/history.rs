@@ -1,4 +1,4 @@
-//! The history of all nodes (`docs/history.md`). Each view is its function of the same name over all time.
+//! The history of all nodes (`docs/operating/history.md`). Each view is its function of the same name over all time.
 //!
 //! `pages` fetches the records, and `rows` makes rows of those that the role may see.
 

@@ -2,7 +2,7 @@
 //!
 //! Properties are derived from the tree when they are needed, so no rewrite can leave them stale. Operators of the batch
 //! executor have them too, and constrain DataFusion's optimizer by the same check. See
-//! `docs/decisions/015-one-check-for-rewrites.md`.
+//! `docs/internals/decisions/015-one-check-for-rewrites.md`.
 
 use super::{CastKind, CteBody, Distinct, Expr, ExprKind, Query};
 use crate::Oid;

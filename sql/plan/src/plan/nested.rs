@@ -1,5 +1,5 @@
 //! Plans of the row executor for queries of any shape: joins, system catalogs, functions, groups, sorted rows, row locks, and
-//! queries inside queries. See `docs/decisions/020-one-cost-model.md`.
+//! queries inside queries. See `docs/internals/decisions/020-one-cost-model.md`.
 //!
 //! The items of FROM are read one inside the other. Each column that is read has a place in one row, behind the statement's
 //! parameters, and is a parameter for all expressions. So a table is read by the key or index that its predicates name, and a

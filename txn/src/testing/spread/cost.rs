@@ -1,4 +1,4 @@
-//! What statements and commits cost in a spread cluster: the tables of `docs/cluster.md`.
+//! What statements and commits cost in a spread cluster: the tables of `docs/operating/cluster.md`.
 //!
 //! Calls take far longer here than anything else, so the virtual time of a step tells how many round trips it makes in a row.
 

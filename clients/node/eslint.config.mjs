@@ -1,5 +1,0 @@
-// For all JavaScript in clients/: `run.sh lint`.
-import js from '@eslint/js';
-import globals from 'globals';
-
-export default [js.configs.recommended, { languageOptions: { globals: globals.nodeBuiltin } }];

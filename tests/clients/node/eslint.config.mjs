@@ -1,0 +1,5 @@
+// For all JavaScript in tests/clients/: `run.sh lint`.
+import js from '@eslint/js';
+import globals from 'globals';
+
+export default [js.configs.recommended, { languageOptions: { globals: globals.nodeBuiltin } }];
