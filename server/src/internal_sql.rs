@@ -1,6 +1,6 @@
 //! Statements that the server runs for itself: as the first superuser, in the database `postgres`.
 
-use sql::exec::access::RowSink;
+use sql::access::RowSink;
 use sql::node::SqlNode;
 use sql::session::{Session, Step};
 use sql::shared::Sessions;

@@ -28,7 +28,7 @@ use parking_lot::{Mutex, RwLock};
 pub(crate) use resumption::LeaseStart;
 use services::Admission;
 pub(crate) use services::{DRAIN, Services, until};
-use sql::exec::batch::TaskService;
+use sql::batch::TaskService;
 use sql::shared::{Configured, Sessions};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};

@@ -3,9 +3,9 @@
 
 mod workload;
 
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::IndexDescriptor;
-use crate::exec::access::ExecContext;
 use crate::pgcatalog::deparse;
 use crate::pgcatalog::expression::Style;
 use crate::plan::Sizes;

@@ -17,8 +17,8 @@ mod expiry;
 pub use expiry::remove_older;
 pub(crate) use expiry::start;
 
+use crate::access::ExecContext;
 use crate::catalog::feature::COMMIT_MARKS;
-use crate::exec::access::ExecContext;
 use crate::types::{Datum, now};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;

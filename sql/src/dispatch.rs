@@ -16,8 +16,8 @@ pub(crate) mod utility;
 
 pub use runner::context;
 
-use crate::exec::access::sequence::store_set;
-use crate::exec::access::{ExecContext, Progress, RowSink};
+use crate::access::sequence::store_set;
+use crate::access::{ExecContext, Progress, RowSink};
 use crate::exec::query::{self, QueryState};
 use crate::exec::row::partition_tree::{self, PartitionTreeState};
 use crate::exec::row::select::{self, SelectState};

@@ -6,8 +6,8 @@
 mod env;
 mod pool;
 
+use crate::access::ExecContext;
 use crate::catalog::sagas::SAGA_SCHEMA;
-use crate::exec::access::ExecContext;
 use crate::node::{Sagas, SqlNode};
 use crate::privilege::system::reject_untrusted;
 use crate::saga::call::{CallError, HttpClient, Request, Response};

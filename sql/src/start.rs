@@ -5,7 +5,7 @@ mod migration;
 mod sagas;
 mod upgrades;
 
-use crate::exec::batch;
+use crate::batch;
 use crate::node::{SqlNode, SqlOptions};
 use crate::resources::Engine;
 use crate::{Result, analyze, commit_mark, jobs};

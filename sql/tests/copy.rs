@@ -2,13 +2,13 @@
 //! `--nocapture`).
 
 use crate::support::start;
+use sql::access::TxnHandle;
 use sql::cancel::CancelToken;
 use sql::catalog::{
     CatalogSnapshot, Column, Descriptor, ForeignKey, IndexDescriptor, RowLayout, SchemaDescriptor,
     TableDescriptor,
 };
 use sql::copy::{CopyIn, CopyOut, CopyRows, CopyStep, plan_copy};
-use sql::exec::access::TxnHandle;
 use sql::info::SessionInfo;
 use sql::node::SqlNode;
 use sql::plan::PlanContext;

@@ -3,9 +3,9 @@
 
 use crate::support::{comes, start};
 use sql::Oid;
+use sql::access::TxnHandle;
 use sql::catalog::store::{descriptor_key, insert};
 use sql::catalog::{Descriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor};
-use sql::exec::access::TxnHandle;
 use sql::shared::SequenceState;
 use sql::statistics::TableStatistics;
 use std::future::poll_fn;

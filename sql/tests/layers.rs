@@ -1,4 +1,4 @@
-//! Imports between the modules of each SQL crate go down.
+//! Imports between the modules of each SQL crate go down, and no crate is too large.
 
 use regex::Regex;
 use std::fs;
@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 /// From the bottom up; each `lib.rs` says what each is for.
-const LAYERS: &str = "txn_error memo cancel catalog ir privilege settings statistics shared info log bind pgcatalog system
-    expr table plan resources node remote analyze exec/access exec/batch exec/row exec/query exec/write exec jobs ddl advice history
+const LAYERS: &str =
+    "txn_error memo cancel catalog ir privilege settings statistics shared info log bind pgcatalog system
+    expr table plan resources node remote analyze access batch row query write exec jobs ddl advice history
     explain plpgsql saga commit_mark dispatch follower copy session saga_runner distributed start";
 
 fn layer(module: &Path) -> Option<usize> {
@@ -46,8 +47,24 @@ fn upward(module: &Path, text: &str) -> Vec<PathBuf> {
 
 #[test]
 fn no_import_goes_up() {
-    for directory in ["catalog", "bind", "plan", "exec", "ddl", "."] {
+    for directory in ["catalog", "state", "bind", "plan", "runtime", "exec", "ddl", "."] {
         check_crate(&Path::new(env!("CARGO_MANIFEST_DIR")).join(directory).join("src"));
+    }
+}
+
+/// The compiler's front end takes a crate on one thread, and the crates above it wait.
+#[test]
+fn no_crate_exceeds_35_000_lines() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let manifest = fs::read_to_string(root.join("Cargo.toml")).unwrap();
+    let (members, _) = manifest.split_once("members = [").unwrap().1.split_once(']').unwrap();
+    let members = Vec::from_iter(members.split('"').skip(1).step_by(2));
+    assert!(members.contains(&"sql/bind"), "{members:?}");
+    for member in members {
+        let files = sources(&root.join(member));
+        let own = files.iter().filter(|file| file.starts_with(root.join(member).join("src")));
+        let lines: usize = own.map(|file| fs::read_to_string(file).unwrap().lines().count()).sum();
+        assert!(lines <= 35_000, "split {member}: it has {lines} lines");
     }
 }
 
@@ -64,10 +81,10 @@ fn check_crate(root: &Path) {
 
 #[test]
 fn an_upward_import_is_found_however_it_is_written() {
-    let found = |text| upward(Path::new("exec/access/read"), text).len();
+    let found = |text| upward(Path::new("access/read"), text).len();
     assert_eq!(found("use crate::session::Session;"), 1);
     assert_eq!(found("use crate::{Oid, ddl as d, plan};"), 1);
-    assert_eq!(found("use crate::exec::{access, row};"), 1);
+    assert_eq!(found("use crate::{access, row::run};"), 1);
     assert_eq!(found("fn f() { super::super::write::modify::run() }"), 1);
     assert_eq!(found("use super::lock; // crate::session"), 0);
 }

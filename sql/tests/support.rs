@@ -1,6 +1,6 @@
 //! A node in memory, with its log on a simulated disk, and clients of it without a wire.
 
-use sql::exec::access::RowSink;
+use sql::access::RowSink;
 use sql::info::SessionInfo;
 use sql::node::{SqlNode, SqlOptions};
 use sql::session::{Formats, Portal, Session, SessionStart, Step, run};

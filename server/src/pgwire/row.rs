@@ -1,7 +1,7 @@
 //! Result rows straight into the output buffer.
 
 use super::encode::message;
-use sql::exec::access::RowSink;
+use sql::access::RowSink;
 use sql::info::SessionInfo;
 use sql::ir::OutputColumn;
 use sql::session::portals::Format;

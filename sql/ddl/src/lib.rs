@@ -8,10 +8,12 @@
 pub mod ddl;
 pub mod jobs;
 
-use sql_bind::{bind, info, log, pgcatalog, shared};
+use sql_bind::{bind, pgcatalog};
 use sql_catalog::{cancel, catalog, ir, privilege, settings, txn_error};
-use sql_exec::{exec, node};
+use sql_exec as exec;
 use sql_functions as functions;
 use sql_plan::{expr, plan, table};
+use sql_runtime::{access, node};
+use sql_state::{info, log, shared};
 use sql_syntax::{self as syntax, words};
 use sql_types::{Oid, Result, SqlError, SqlState, oid, quote, registry, types};

@@ -1,22 +1,22 @@
-//! The executors, which run plans in a transaction. No other SQL crate uses DataFusion.
+//! Runs plans in a transaction. The batch executor is the crate `sql-batch`. It can run every query, so a new feature of SELECT
+//! goes there first.
 //!
 //! | Module | Contents |
 //! |---|---|
-//! | `exec` | the row executor, the batch executor and writes |
-//! | `analyze` | ANALYZE |
-//! | `node` | what all statements of a node share |
-//! | `remote` | work for the sessions of other nodes |
-//! | `resources` | query memory and threads |
+//! | `write` | INSERT, UPDATE, DELETE and MERGE, with constraints and triggers; it finds its rows through `query` |
+//! | `query` | runs a query in the cheaper of the two executors, or in both |
+//! | `row` | the row executor, for one table and for joins by lookups |
 
-pub mod analyze;
-pub mod exec;
-pub mod node;
-pub mod remote;
-pub mod resources;
+pub mod query;
+pub mod row;
+pub mod write;
 
-use sql_bind::{bind, info, log, pgcatalog, shared};
-use sql_catalog::{cancel, catalog, ir, memo, privilege, settings, statistics, txn_error};
+use sql_batch as batch;
+use sql_bind::{bind, pgcatalog};
+use sql_catalog::{cancel, catalog, ir, privilege, statistics, txn_error};
 use sql_functions as functions;
 use sql_plan::{expr, plan, table};
+use sql_runtime::{access, resources};
+use sql_state::{info, shared};
 use sql_syntax::{self as syntax, words};
-use sql_types::{Oid, Result, SqlError, SqlState, error, oid, quote, registry, types};
+use sql_types::{Oid, Result, SqlError, SqlState, oid, quote, registry, types};

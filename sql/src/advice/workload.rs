@@ -1,7 +1,7 @@
 //! The statements that index advice is given for, bound with the caller's privileges.
 
+use crate::access::ExecContext;
 use crate::bind::{self, BindContext, ParamTypes};
-use crate::exec::access::ExecContext;
 use crate::ir::{Bound, CastKind, Expr, ExprKind, Query};
 use crate::plan::advice::WorkloadStatement;
 use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};

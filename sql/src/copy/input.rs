@@ -8,7 +8,7 @@ use super::options::Format;
 use super::parallel::Parsers;
 use super::plan::{CopyDirection, CopyPlan};
 use super::text::{Line, Target, TextReader};
-use crate::exec::access::ExecContext;
+use crate::access::ExecContext;
 use crate::exec::write::constraint;
 use crate::expr::{CallContext, EvalContext};
 use crate::table::RowEncoder;

@@ -6,7 +6,7 @@
 use super::context::at_line;
 use super::plan::CopyPlan;
 use super::stored::{Stored, stored_columns};
-use crate::exec::access::{ExecContext, RowChange};
+use crate::access::{ExecContext, RowChange};
 use crate::exec::write::constraint::{self, Written};
 use crate::exec::write::source::column_value;
 use crate::exec::write::{BulkRows, CopiedRows, Router, Taken};

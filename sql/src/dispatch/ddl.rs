@@ -1,6 +1,6 @@
 //! Statements without a plan: changes of the catalog, sagas' definitions and DO.
 
-use crate::exec::access::ExecContext;
+use crate::access::ExecContext;
 use crate::log::audit::Entry;
 use crate::syntax::access::{AccessStatement, Grant, Targets};
 use crate::syntax::ddl::{CommentOn, ObjectKind};

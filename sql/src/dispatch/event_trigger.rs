@@ -1,8 +1,8 @@
 //! Runs the event triggers of a DDL statement around it, in its transaction.
 
+use crate::access::{ExecContext, MayEnd, Steps, Variables};
 use crate::catalog::DdlEvent;
 use crate::ddl::event_trigger::{Report, tag_of};
-use crate::exec::access::{ExecContext, MayEnd, Steps, Variables};
 use crate::info::event::FiredEvent;
 use crate::syntax::{Body, Statement};
 use crate::types::{Datum, TypeRef};

@@ -1,9 +1,9 @@
 //! Calling user-defined functions.
 
+use crate::access::instrument::Measured;
+use crate::access::{ExecContext, MayEnd, Progress, Returned, RowSink, inner, large_object};
 use crate::bind::Names;
 use crate::catalog::sequence_of;
-use crate::exec::access::instrument::Measured;
-use crate::exec::access::{ExecContext, MayEnd, Progress, Returned, RowSink, inner, large_object};
 use crate::expr::{CallContext, EvalContext};
 use crate::functions::set::Rows as Values;
 use crate::plan::{CallPlan, Plan};

@@ -2,7 +2,7 @@
 
 use super::function::call_function;
 use crate::Result;
-use crate::exec::access::{ExecContext, Progress, RowSink};
+use crate::access::{ExecContext, Progress, RowSink};
 use crate::expr::{CallContext, EvalContext};
 use crate::plan::{Plan, ProcedurePlan};
 use crate::types::Datum;

@@ -1,7 +1,7 @@
 //! Runs the statements that rules have made of one.
 
 use super::start;
-use crate::exec::access::{AllRows, Discard, ExecContext, Progress, RowSink};
+use crate::access::{AllRows, Discard, ExecContext, Progress, RowSink};
 use crate::exec::write::constraint::pin_table;
 use crate::exec::write::modifying_cte::PartsState;
 use crate::plan::{Plan, RewrittenPlan};

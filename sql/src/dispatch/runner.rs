@@ -3,9 +3,9 @@
 use super::function::call_function;
 use super::{Execution, start};
 use crate::Result;
+use crate::access::{ExecContext, Progress, Returned, RowSink, Runner, Running, TxnHandle, Variables};
 use crate::cancel::CancelToken;
 use crate::error::Notice;
-use crate::exec::access::{ExecContext, Progress, Returned, RowSink, Runner, Running, TxnHandle, Variables};
 use crate::functions::set::Rows as Values;
 use crate::info::SessionInfo;
 use crate::node::SqlNode;

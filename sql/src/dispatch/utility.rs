@@ -9,9 +9,9 @@ pub(crate) use analyze::vacuum;
 pub(crate) use constraints::set_constraints;
 pub(crate) use lock::lock_tables;
 
+use crate::access::ExecContext;
 use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::{CatalogSnapshot, Descriptor};
-use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
 use crate::syntax::SessionStatement;
 use crate::{Result, SqlError};

@@ -6,7 +6,7 @@ use super::proto::gateway_request::Kind;
 use super::proto::leader_request::Kind as ToLeader;
 use super::wire::{self, Reply, replied};
 use super::{Local, catalog, numbers, proto, sessions, settings, statistics};
-use crate::exec::batch;
+use crate::batch;
 use crate::node::{SqlNode, SqlOptions};
 use crate::resources::Engine;
 use crate::shared::Sessions;

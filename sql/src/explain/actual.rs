@@ -1,6 +1,6 @@
 //! Measurements as EXPLAIN ANALYZE shows them: averages of a step's loops, with the time of its inputs.
 
-use crate::exec::access::instrument::Measured;
+use crate::access::instrument::Measured;
 use crate::plan::explain::{Actual, Detail, Node, per_loop};
 
 const REMOVED: &str = "Rows Removed by Filter";

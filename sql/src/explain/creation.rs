@@ -1,6 +1,6 @@
 //! EXPLAIN of CREATE TABLE AS, SELECT INTO and CREATE MATERIALIZED VIEW: the plan is that of their query.
 
-use crate::exec::access::ExecContext;
+use crate::access::ExecContext;
 use crate::plan::{Plan, PlanKind};
 use crate::syntax::ddl::CreateTableAs;
 use crate::syntax::{Body, DdlStatement};

@@ -2,7 +2,7 @@
 
 use super::document::{Section, Value};
 use crate::Result;
-use crate::exec::access::{ExecContext, RowSink};
+use crate::access::{ExecContext, RowSink};
 use crate::plan::explain::{FollowStep, MAX_FOLLOWED};
 use crate::types::Datum;
 

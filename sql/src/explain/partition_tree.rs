@@ -4,7 +4,7 @@ use super::Explaining;
 use super::actual::{measured, summed};
 use super::nested::Run;
 use super::row::{limited_select, table};
-use crate::exec::access::ExecContext;
+use crate::access::ExecContext;
 use crate::exec::row::nested::Stage;
 use crate::expr::{CallContext, EvalContext};
 use crate::ir::{FromEntry, Query};

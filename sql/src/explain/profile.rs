@@ -2,7 +2,7 @@
 
 use super::document::{Section, Value};
 use crate::Oid;
-use crate::exec::access::instrument::TriggerCalls;
+use crate::access::instrument::TriggerCalls;
 use crate::expr::CallContext;
 use crate::info::profiler::{Line, MAX_STEPS, Profile, Times, TraceStep};
 use crate::log::bounded_name;

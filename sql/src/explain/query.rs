@@ -2,8 +2,8 @@
 
 use super::Explaining;
 use super::nested::nested;
-use crate::exec::access::ExecContext;
-use crate::exec::batch::{self as batch_exec, GivenRows};
+use crate::access::ExecContext;
+use crate::batch::{self as batch_exec, GivenRows};
 use crate::exec::query::QueryRun;
 use crate::exec::row::nested::Measurements;
 use crate::expr::{CallContext, EvalContext};

@@ -2,9 +2,9 @@
 
 use super::Explaining;
 use super::actual::{measured, summed};
+use crate::access::ExecContext;
+use crate::access::instrument::Measured;
 use crate::catalog::schema_name;
-use crate::exec::access::ExecContext;
-use crate::exec::access::instrument::Measured;
 use crate::expr::{CallContext, Compiled, EvalContext};
 use crate::ir::{Expr, FromEntry, FromIndex, FromKind, Query};
 use crate::plan::explain::scan::width_of;

@@ -4,9 +4,9 @@ use super::document::{self, Section};
 use super::{
     Explaining, actual, creation, follow, output, partition_tree, profile, query, row as point, text,
 };
+use crate::access::instrument::Instrument;
+use crate::access::{Discard, ExecContext, Progress, RowSink, is_for_follower};
 use crate::bind::ParamTypes;
-use crate::exec::access::instrument::Instrument;
-use crate::exec::access::{Discard, ExecContext, Progress, RowSink, is_for_follower};
 use crate::exec::query::{QueryRun, query_planning};
 use crate::expr::{CallContext, EvalContext};
 use crate::ir::CteBody;

@@ -1,7 +1,7 @@
 //! The rows that `EXPLAIN (ANALYZE, SAMPLE)` has kept, as text.
 
 use crate::Oid;
-use crate::exec::access::ExecContext;
+use crate::access::ExecContext;
 use crate::ir::{FromColumn, Query};
 use crate::log::bounded_name;
 use crate::plan::explain::Sample;

@@ -3,9 +3,9 @@
 use super::reader::Shared;
 use super::request::Request;
 use super::wire::{self, Empty, Kind};
+use crate::access::{Progress, RowSink, TxnHandle};
 use crate::cancel::CancelToken;
 use crate::error::Notice;
-use crate::exec::access::{Progress, RowSink, TxnHandle};
 use crate::info::SessionInfo;
 use crate::info::effects::Effect;
 use crate::plan::{self, Plan, PlanContext};

@@ -2,9 +2,9 @@
 
 use super::request::Request;
 use super::wire::{self, Inbox, Kind};
+use crate::access::{ExecContext, Progress, RowSink};
 use crate::catalog::TableDescriptor;
 use crate::error::Notice;
-use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::info::identity::Modes;
 use crate::node::{ClosedSnapshot, FollowerConnection, SqlNode};
 use crate::plan::Plan;

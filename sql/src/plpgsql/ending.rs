@@ -1,6 +1,6 @@
 //! Transactions that end inside a body.
 
-use crate::exec::access::{ExecContext, MayEnd};
+use crate::access::{ExecContext, MayEnd};
 use crate::exec::write::check_waiting;
 use crate::info::SessionInfo;
 use crate::info::effects::Effect;

@@ -7,9 +7,9 @@
 mod cursors;
 mod statements;
 
+use crate::access::newest::Restart;
+use crate::access::{Caller, Cursor, ExecContext, MayEnd, Returned, Savepoint};
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
-use crate::exec::access::newest::Restart;
-use crate::exec::access::{Caller, Cursor, ExecContext, MayEnd, Returned, Savepoint};
 use crate::expr::CallContext;
 use crate::expr::routine::{Calls, Env, Machine, Routine, Stop, shown_place};
 use crate::info::SessionInfo;

@@ -1,7 +1,7 @@
 //! The function of a trigger, with the variables that it is given.
 
 use super::{Body, call};
-use crate::exec::access::{ExecContext, Record, Returned, Variables};
+use crate::access::{ExecContext, Record, Returned, Variables};
 use crate::expr::routine::{Typed, shape_of};
 use crate::types::{Datum, RowShape};
 use crate::{Oid, Result, SqlError};

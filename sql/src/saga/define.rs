@@ -3,8 +3,8 @@
 use super::definition::{Column, Definition, NameScope, Statement, Types, call_columns, statement, steps_of};
 use super::machine::{Retry, StepKind};
 use super::store::{Fields, ensure, int4, oid, run_query, text};
+use crate::access::ExecContext;
 use crate::catalog::schema_name;
-use crate::exec::access::ExecContext;
 use crate::plan::prepare::resolve_type;
 use crate::plan::{Plans, plan_inner};
 use crate::syntax::ddl::{CreateSaga, SagaStep, Work};

@@ -2,10 +2,10 @@
 
 use super::definition::Definition;
 use super::functions::current;
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::sagas::is_upgraded;
 use crate::catalog::{AclItem, SagaDescriptor};
-use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
 use crate::privilege::member::{READ_ALL_DATA, has_privileges_of};
 use crate::quote::{quote_identifier, quote_literal};

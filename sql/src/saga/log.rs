@@ -4,7 +4,7 @@ use super::drive::Report;
 use super::machine::{Direction, Entry, Log, Phase, SagaState, Task, Timestamp};
 use super::store::{Fields, boolean, int4, int8, run_query, text, timestamp};
 use super::values::StepResult;
-use crate::exec::access::ExecContext;
+use crate::access::ExecContext;
 use crate::{Result, SqlError, SqlState};
 use serde_json::Value;
 

@@ -14,9 +14,9 @@
 //!
 //! Values are stored as text (`args`: an array; `result`: an object by column), read by the types that the definition keeps.
 
+use crate::access::{ExecContext, StatementResult, run_inner};
 use crate::bind::ParamTypes;
 use crate::catalog::sagas::SAGA_SCHEMA;
-use crate::exec::access::{ExecContext, StatementResult, run_inner};
 use crate::plan::Plans;
 use crate::syntax::Fragment;
 use crate::types::Datum;

@@ -6,9 +6,9 @@
 
 use super::functions::Statements;
 use super::store::{Fields, SAGAS_VIEW, VISIBLE_SAGAS_VIEW, define_all, run_query};
+use crate::access::{ExecContext, Steps};
 use crate::catalog::feature::SAGA_OBJECTS;
 use crate::catalog::sagas::{is_protected, is_upgraded};
-use crate::exec::access::{ExecContext, Steps};
 use crate::{Oid, Result, SqlError, SqlState, ddl};
 use futures::future::BoxFuture;
 

@@ -1,8 +1,8 @@
 //! `saga_wait`. It polls the saga's newest row, so it works at every isolation level and wherever the saga runs.
 
 use super::store::Fields;
+use crate::access::ExecContext;
 use crate::catalog::sagas::SAGA_SCHEMA;
-use crate::exec::access::ExecContext;
 use crate::privilege::member::has_privileges_of;
 use crate::table::TableCodec;
 use crate::types::Datum;

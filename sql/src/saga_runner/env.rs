@@ -2,7 +2,7 @@
 //! server's HTTP client.
 
 use super::Runner;
-use crate::exec::access::{ExecContext, run_inner};
+use crate::access::{ExecContext, run_inner};
 use crate::info::{RunningStep, SessionInfo};
 use crate::privilege::object::require_schema;
 use crate::saga::call::{CallError, Request, Response};

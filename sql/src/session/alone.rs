@@ -2,7 +2,7 @@
 
 use super::lifecycle::{Session, SessionStart};
 use super::run;
-use crate::exec::access::ExecContext;
+use crate::access::ExecContext;
 use crate::info::SessionInfo;
 use crate::info::identity::Modes;
 use crate::node::SqlNode;

@@ -7,8 +7,8 @@
 use super::lifecycle::Session;
 use super::run;
 use super::utility::{Outcome, done};
+use crate::access::TxnHandle;
 use crate::catalog::CatalogSnapshot;
-use crate::exec::access::TxnHandle;
 use crate::info::identity::Modes;
 use crate::shared::Phase;
 use crate::shared::backup_values::ts_of;

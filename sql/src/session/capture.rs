@@ -2,7 +2,7 @@
 
 use super::lifecycle::{Session, Step};
 use super::statements::Prepared;
-use crate::exec::access::instrument::Instrument;
+use crate::access::instrument::Instrument;
 use crate::log::bounded;
 use crate::shared::CaptureRoles;
 use crate::shared::stats::micros_between;

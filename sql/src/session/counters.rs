@@ -7,7 +7,7 @@ use super::capture::Capture;
 use super::lifecycle::{Session, Step};
 use super::portals::Portal;
 use super::statements::Prepared;
-use crate::exec::access::RowSink;
+use crate::access::RowSink;
 use crate::history::conflict::Conflict;
 use crate::history::sampler;
 use crate::settings::Track;

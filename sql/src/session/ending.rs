@@ -4,7 +4,7 @@ use super::deferred::Deferred;
 use super::lifecycle::Session;
 use super::run;
 use crate::Result;
-use crate::exec::access::Cursor;
+use crate::access::Cursor;
 use crate::exec::write::check_waiting;
 use crate::node::Sagas;
 use crate::shared::WaitEvent;

@@ -2,7 +2,7 @@
 
 use super::lifecycle::Session;
 use super::simple::is_alone;
-use crate::exec::access::Steps;
+use crate::access::Steps;
 use crate::log::audit::Outcome;
 use crate::plan::{Plan, PlanKind};
 use crate::shared::peers::{MetaLeader, SessionJobs};

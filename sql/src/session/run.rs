@@ -1,9 +1,9 @@
 //! Names, values and plans as a session reads them, and what the catalog says of a client that logs in.
 
+use crate::access::{ExecContext, Progress, RowSink, TxnHandle};
 use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::CatalogSnapshot;
 use crate::dispatch::Execution;
-use crate::exec::access::{ExecContext, Progress, RowSink, TxnHandle};
 use crate::expr::{CallContext, EvalContext, compile};
 use crate::info::SessionInfo;
 use crate::info::identity::Modes;

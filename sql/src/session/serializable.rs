@@ -1,7 +1,7 @@
 //! Serialization failures that a statement reports ahead of the commit. The commit validates everything again.
 
 use super::lifecycle::Session;
-use crate::exec::access::Progress;
+use crate::access::Progress;
 use crate::{Result, SqlState, txn_error};
 use futures::future::BoxFuture;
 

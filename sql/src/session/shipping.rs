@@ -4,7 +4,7 @@ use super::lifecycle::{Session, Step};
 use super::plan_cache::has_relative_time;
 use super::portals::{Portal, PortalState};
 use crate::Result;
-use crate::exec::access::{Progress, RowSink, is_for_follower};
+use crate::access::{Progress, RowSink, is_for_follower};
 use crate::follower::{self, RemoteQuery, RunningRemoteQuery};
 use crate::plan::Plan;
 use crate::shared::Phase;

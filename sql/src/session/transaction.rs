@@ -6,7 +6,7 @@
 use super::as_of::Unsealed;
 use super::deferred::DeferredList;
 use super::watch::Watcher;
-use crate::exec::access::{Savepoint, TxnHandle};
+use crate::access::{Savepoint, TxnHandle};
 use crate::info::identity::Modes;
 use crate::settings::Layers;
 use crate::shared::Phase;

@@ -1,7 +1,7 @@
 //! Runs the upgrades of `sagas` and `indexes`: once before any session, and from then on in the background.
 
 use super::{indexes, sagas};
-use crate::exec::access::ExecContext;
+use crate::access::ExecContext;
 use crate::node::SqlNode;
 use crate::session::Session;
 use crate::shared::Sessions;

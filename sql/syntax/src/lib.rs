@@ -260,7 +260,7 @@ pub enum AlterSystem {
 pub struct LockTable {
     /// Each with whether ONLY comes before it.
     pub tables: Vec<(Vec<String>, bool)>,
-    pub mode: txn::TableMode,
+    pub mode: lock_modes::TableMode,
     pub nowait: bool,
 }
 

@@ -5,11 +5,11 @@ use super::{
     AlterSystem, Body, Discard, FetchDirection, Isolation, LockTable, SessionStatement, SetScope, Statement,
     TransactionModes, VacuumTarget, statement, with_parser,
 };
+use lock_modes::TableMode;
 use sql_types::types::format::OutputFormat;
 use sql_types::types::{Io, TypeRef, interval_typmod};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
-use txn::TableMode;
 
 /// Statements that are recognized but fail with 0A000, by their first words.
 const NOT_BUILT: &[(&[&str], &str)] =

@@ -4,9 +4,9 @@ mod privileges;
 
 pub use privileges::{ObjectKind, Privileges};
 
+use lock_modes::LockMode;
 use serde::{Deserialize, Serialize};
 use sql_types::{Result, SqlError, SqlState};
-use txn::LockMode;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OnCommit {

@@ -5,11 +5,11 @@
 mod printer;
 
 use sql_bind::bind::{BindContext, ParamTypes, bind};
-use sql_bind::info::SessionInfo;
 use sql_catalog::catalog::{
     CatalogSnapshot, Column, Descriptor, IndexColumn, IndexDescriptor, RowLayout, SchemaDescriptor,
     TableDescriptor,
 };
+use sql_state::info::SessionInfo;
 use sql_types::types::TypeRef;
 use sql_types::{Oid, SqlError};
 use std::sync::Arc;

@@ -1,9 +1,9 @@
 //! DROP of the kinds of objects that users cannot create: what it names is built in, or missing.
 
 use super::names::{self, display, parts};
+use crate::access::ExecContext;
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::virtual_table;
-use crate::exec::access::ExecContext;
 use crate::syntax::ddl::DropAbsent;
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};

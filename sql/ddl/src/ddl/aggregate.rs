@@ -3,9 +3,9 @@
 use super::binding::usable_type;
 use super::names::display;
 use super::{function, temporary};
+use crate::access::ExecContext;
 use crate::bind::{Names, SupportFunction, bind_operator, is_polymorphic};
 use crate::catalog::{AggregateMode, FunctionDescriptor, UserAggregate};
-use crate::exec::access::ExecContext;
 use crate::expr::is_built;
 use crate::ir::ExprKind;
 use crate::registry::Registry;

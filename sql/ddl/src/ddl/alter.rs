@@ -12,8 +12,8 @@ use super::{
     change, check, cluster, column, constraint, drop, foreign_key, hint, index, inherit, logged, method,
     owner, partition, partition_tree, rename, retype, role, sequence, table, trigger, typed, view,
 };
+use crate::access::{ExecContext, Steps};
 use crate::catalog::Descriptor;
-use crate::exec::access::{ExecContext, Steps};
 use crate::exec::write::Hold;
 use crate::syntax::access::RoleName;
 use crate::syntax::ddl::{AlterAction, ObjectKind};

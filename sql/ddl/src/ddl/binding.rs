@@ -1,9 +1,9 @@
 //! Types and expressions of definitions, bound as the session sees the catalog.
 
+use crate::access::ExecContext;
 use crate::bind::body::bind_calling_text;
 use crate::bind::{BindContext, ParamTypes, bind_with_calls, system_column_name};
 use crate::catalog::{BuiltinClass, TableDescriptor};
-use crate::exec::access::ExecContext;
 use crate::ir::{Expr, ExprKind, TABLE_OID};
 use crate::privilege::Object;
 use crate::privilege::builtin::require_builtin;

@@ -2,11 +2,11 @@
 
 use super::binding::resolve_type;
 use super::{change, names};
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::{
     BuiltinClass, BuiltinDescriptor, CatalogSnapshot, Descriptor, ExtensionDescriptor, virtual_tables,
 };
-use crate::exec::access::ExecContext;
 use crate::privilege::builtin::class_of;
 use crate::privilege::default;
 use crate::registry::extension::{self, Known};

@@ -2,9 +2,9 @@
 
 use super::binding::{resolve_type, usable_type};
 use super::{change, dependency, drop, names, routine};
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::{DatabaseDescriptor, Descriptor, FunctionDescriptor, UserCast, UserCastMethod};
-use crate::exec::access::ExecContext;
 use crate::privilege::member::has_privileges_of;
 use crate::registry::Registry;
 use crate::syntax::ddl::{CastBy, CreateCast, RoutineKind};

@@ -2,9 +2,9 @@
 
 use super::renamed_type::Renamed;
 use super::{index, names, partition_tree};
+use crate::access::{ExecContext, sequence};
 use crate::catalog::store::{descriptor_key, encode, name_key, relation_name_key};
 use crate::catalog::{Descriptor, SequenceDescriptor, TableDescriptor};
-use crate::exec::access::{ExecContext, sequence};
 use crate::privilege::default;
 use crate::privilege::extension_acl;
 use crate::privilege::member::has_privileges_of;

@@ -3,8 +3,8 @@
 
 use super::names::{find, fold, no_relation};
 use super::{change, dependency, drop};
+use crate::access::ExecContext;
 use crate::catalog::{AccessMethod, Descriptor, IndexDescriptor, TableDescriptor};
-use crate::exec::access::ExecContext;
 use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 

@@ -2,9 +2,9 @@
 
 use super::names::{self, display, fold, new_schema, parts};
 use super::{change, owner};
+use crate::access::ExecContext;
 use crate::bind::no_collation;
 use crate::catalog::{CollationDescriptor, CollationProvider, Descriptor};
-use crate::exec::access::ExecContext;
 use crate::functions::check_locale;
 use crate::registry::Registry;
 use crate::syntax::ddl::{AlterAction, Parameters};

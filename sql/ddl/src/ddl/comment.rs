@@ -4,10 +4,10 @@ use super::names::{display, fold, parts};
 use super::{
     cast, change, composite, dependency, drop, language, names, policy, role, routine, statistics, types,
 };
+use crate::access::ExecContext;
 use crate::catalog::{
     Column, Descriptor, OperatorDescriptor, OperatorFamilyDescriptor, Trigger, TypeDefinition,
 };
-use crate::exec::access::ExecContext;
 use crate::syntax::ddl::{CommentOn, ObjectKind};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};

@@ -2,8 +2,8 @@
 
 use super::stored::StoredText;
 use super::{check, exclusion, foreign_key, unique_key};
+use crate::access::ExecContext;
 use crate::catalog::TableDescriptor;
-use crate::exec::access::ExecContext;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     CheckConstraint as AstCheck, ColumnOption, ForeignKeyConstraint, Ident, IndexColumn as AstColumn,

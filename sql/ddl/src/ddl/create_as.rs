@@ -5,9 +5,9 @@ use super::names::{find, no_relation};
 use super::table::{check_options, new_table, persistence, set_layout};
 use super::tablespace::assign;
 use super::{change, temporary, truncate, view};
+use crate::access::{ExecContext, RowSink};
 use crate::bind::rebind_stored;
 use crate::catalog::{Descriptor, MaterializedView, TableDescriptor, schema_name};
-use crate::exec::access::{ExecContext, RowSink};
 use crate::ir::{
     FromColumn, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Modify, ModifyKind, Query,
 };

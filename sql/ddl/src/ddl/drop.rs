@@ -3,11 +3,11 @@
 use super::dependency::{self, Dependent, Object};
 use super::names::{self, display, find, parts};
 use super::{change, collation, composite, database, index, language, saga, types};
+use crate::access::ExecContext;
 use crate::bind::no_collation;
 use crate::catalog::{
     CatalogSnapshot, Descriptor, PLPGSQL_EXTENSION, SequenceDescriptor, TableDescriptor, storage_of,
 };
-use crate::exec::access::ExecContext;
 use crate::privilege::member::has_privileges_of;
 use crate::registry::RangeRow;
 use crate::syntax::ddl::ObjectKind;

@@ -2,12 +2,12 @@
 //! sequence values get new storage.
 
 use super::fill::Filler;
+use crate::access::ExecContext;
 use crate::catalog::keys::index_prefixes;
 use crate::catalog::store::insert;
 use crate::catalog::{
     CatalogSnapshot, Descriptor, SequenceDescriptor, SequencePosition, TableDescriptor, storage_of,
 };
-use crate::exec::access::ExecContext;
 use crate::shared::SequenceState;
 use crate::shared::backups::DataSnapshot;
 use crate::{Oid, Result, txn_error};

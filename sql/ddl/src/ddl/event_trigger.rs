@@ -10,8 +10,8 @@ pub use tag::tag_of;
 
 use super::names::{display, fold};
 use super::{change, function, role};
+use crate::access::ExecContext;
 use crate::catalog::{DdlEvent, Descriptor, EventTriggerDescriptor};
-use crate::exec::access::ExecContext;
 use crate::privilege::member::is_superuser;
 use crate::syntax::ddl::{AlterAction, CreateEventTrigger};
 use crate::words::Fires;

@@ -5,9 +5,9 @@ use super::index::{self, NewIndex, access_method, current, included, index_colum
 use super::names::{fold, made_up};
 use super::stored::StoredText;
 use super::{change, foreign_key, rewrite};
+use crate::access::{ExecContext, TableReader};
 use crate::bind::bind_operator;
 use crate::catalog::{AccessMethod, IndexColumn, IndexDescriptor, TableDescriptor};
-use crate::exec::access::{ExecContext, TableReader};
 use crate::exec::write::exclusion::Candidate;
 use crate::expr::CallContext;
 use crate::expr::EvalContext;

@@ -2,8 +2,8 @@
 
 use super::names::{fold, new_schema, parts, schema_named, target};
 use super::{builtin, change, function, language, view};
+use crate::access::ExecContext;
 use crate::catalog::{CatalogSnapshot, Descriptor, ExtensionDescriptor, FunctionDescriptor, ViewDescriptor};
-use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
 use crate::privilege::Object;
 use crate::registry::extension::{self, Known, PLPGSQL};

@@ -1,6 +1,6 @@
 //! Rows and index entries made from existing rows, into storage that is new: sorted and written in bulk.
 
-use crate::exec::access::ExecContext;
+use crate::access::ExecContext;
 use crate::exec::write::first_taken;
 use crate::table::could_not_create;
 use crate::{Oid, Result, txn_error};

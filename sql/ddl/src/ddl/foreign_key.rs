@@ -9,12 +9,12 @@ use super::constraint::{has_constraint, reject_taken};
 use super::index::{column_number, current, is_system_column};
 use super::names::{display, fold, made_up, table};
 use super::{change, rewrite};
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::{
     CatalogSnapshot, Descriptor, ForeignKey, IndexColumn, IndexDescriptor, Persistence, ReferentialAction,
     TableDescriptor,
 };
-use crate::exec::access::ExecContext;
 use crate::exec::write::{Hold, check_all_references};
 use crate::plan::ForeignKeyPlan;
 use crate::privilege::Object;

@@ -5,10 +5,10 @@
 mod targets;
 
 use super::{builtin, change, names, role};
+use crate::access::ExecContext;
+use crate::access::large_object::store;
 use crate::bind::{system_column_number, system_column_type};
 use crate::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor};
-use crate::exec::access::ExecContext;
-use crate::exec::access::large_object::store;
 use crate::privilege::acl::{AclChange, Action, best_grantor, changed, default_list};
 use crate::privilege::{Object, default, object};
 use crate::syntax::access::{Grant, MembershipChange, RoleName, Targets};

@@ -3,9 +3,9 @@
 
 use super::change;
 use super::column::no_column;
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
-use crate::exec::access::ExecContext;
 use crate::pgcatalog::type_storage;
 use crate::syntax::ddl::ColumnHint;
 use crate::words::ReplicaIdentity;

@@ -7,12 +7,12 @@ use super::names::{fold, made_up, parts, table};
 use super::stored::granted_text;
 use super::tablespace::assign;
 use super::{binding, change, dependency, online, rewrite, volatility};
+use crate::access::ExecContext;
 use crate::bind::{Names, PredicateKind, bind_stored_expr, bind_stored_predicate, output_type};
 use crate::catalog::feature::INDEX_EXPRESSIONS;
 use crate::catalog::{
     AccessMethod, Column, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor, stored_functions,
 };
-use crate::exec::access::ExecContext;
 use crate::ir::{Expr as Bound, ExprKind};
 use crate::pgcatalog::{class_for, class_name};
 use crate::quote::quote_identifier;

@@ -12,8 +12,8 @@ pub(super) use inherited::InheritedColumns;
 use super::change;
 use super::names::{find, no_relation};
 use super::partition_tree::{self, unfit};
+use crate::access::ExecContext;
 use crate::catalog::{Descriptor, TableDescriptor};
-use crate::exec::access::ExecContext;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 

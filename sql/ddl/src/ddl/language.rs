@@ -1,8 +1,8 @@
 //! Languages: who may use them, and the extension `plpgsql`, which dumps of PostgreSQL 10 and older drop, create and comment.
 
 use super::{builtin, change};
+use crate::access::ExecContext;
 use crate::catalog::{BuiltinClass, BuiltinDescriptor, Descriptor, PLPGSQL_EXTENSION};
-use crate::exec::access::ExecContext;
 use crate::privilege::builtin::require_builtin;
 use crate::registry::extension::PLPGSQL;
 use crate::words::{FunctionLanguage, Privileges};

@@ -1,9 +1,9 @@
 //! Ownership, privileges and comments of large objects.
 
 use super::{owner, role};
-use crate::exec::access::ExecContext;
-use crate::exec::access::large_object::missing;
-use crate::exec::access::large_object::store::{self, LargeObject};
+use crate::access::ExecContext;
+use crate::access::large_object::missing;
+use crate::access::large_object::store::{self, LargeObject};
 use crate::syntax::ddl::LargeObjectChange;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};

@@ -6,12 +6,12 @@ use super::names::{find, made_up, no_relation, system_catalog};
 use super::stored::{for_children, spelling};
 use super::unique_key::primary_key;
 use super::{change, statistics};
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::{
     Bindings, Column, ColumnHints, Descriptor, ExtendedStatistics, IndexColumn, IndexDescriptor, IndexState,
     SequenceDescriptor,
 };
-use crate::exec::access::ExecContext;
 use crate::oid::derived;
 use crate::pgcatalog::type_storage;
 use crate::privilege::Object;

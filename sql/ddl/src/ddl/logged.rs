@@ -2,8 +2,8 @@
 
 use super::{change, partition_tree};
 use crate::Result;
+use crate::access::ExecContext;
 use crate::catalog::{Descriptor, Persistence, SequenceDescriptor, TableDescriptor};
-use crate::exec::access::ExecContext;
 
 /// A table takes its sequences along.
 pub(super) async fn table(cx: &mut ExecContext<'_>, mut table: TableDescriptor, logged: bool) -> Result<()> {

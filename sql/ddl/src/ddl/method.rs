@@ -2,8 +2,8 @@
 //! table's indexes lie there too, and new storage stays there.
 
 use super::{change, index, online, rewrite};
+use crate::access::ExecContext;
 use crate::catalog::{Persistence, ShadowTableDescriptor, TableDescriptor};
-use crate::exec::access::ExecContext;
 use crate::words::TableMethod;
 use crate::{Oid, Result, SqlError, SqlState};
 

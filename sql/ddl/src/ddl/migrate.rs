@@ -15,8 +15,8 @@ pub(super) use rows::partition_of;
 use super::table::fresh_storage;
 use super::truncate::drop_storage;
 use super::{change, index};
+use crate::access::ExecContext;
 use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, storage_of};
-use crate::exec::access::ExecContext;
 use crate::{Oid, Result};
 
 /// Migrates a table; the number of its rows.

@@ -1,10 +1,10 @@
 //! Names in DDL: folding, qualification, and names that PostgreSQL generates.
 
+use crate::access::ExecContext;
 use crate::catalog::{
     CatalogSnapshot, Descriptor, FunctionDescriptor, MAX_NAME_LENGTH, TableDescriptor, made_up_names,
     virtual_named,
 };
-use crate::exec::access::ExecContext;
 use crate::privilege::object::require_schema;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};

@@ -6,10 +6,10 @@ use super::change;
 use super::index::NewIndex;
 use super::names::made_up;
 use super::rewrite::codec;
+use crate::access::{ExecContext, Steps, TableReader};
 use crate::catalog::{
     Descriptor, IndexDescriptor, IndexState, Persistence, ShadowTableDescriptor, TableDescriptor,
 };
-use crate::exec::access::{ExecContext, Steps, TableReader};
 use crate::shared::{JobKind, JobRecord};
 use crate::{Oid, Result};
 

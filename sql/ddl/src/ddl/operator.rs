@@ -4,9 +4,9 @@ use super::binding::{require_usage, resolve_type, usable_type};
 use super::dependency::Object;
 use super::names::{self, display, fold};
 use super::{builtin, change, drop, function, owner};
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::{Descriptor, OperatorDescriptor};
-use crate::exec::access::ExecContext;
 use crate::privilege::need::require_execute;
 use crate::registry::{ProcKind, Registry};
 use crate::syntax::ddl::{

@@ -1,12 +1,12 @@
 //! Ownership: ALTER … OWNER TO, REASSIGN OWNED, DROP OWNED, and what keeps a role from being dropped.
 
 use super::{change, dependency, drop, large_object, role};
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::{
     AclItem, BuiltinClass, CatalogSnapshot, DefaultAcl, Descriptor, ExtendedStatistics, Policy,
     RoleDescriptor,
 };
-use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
 use crate::privilege::acl::default_list;
 use crate::privilege::object::require_schema;

@@ -16,8 +16,8 @@ pub(super) use key::{is_in_key, read as read_key, reject_key_column};
 
 use super::partition_tree::{self, unfit};
 use super::{change, index, inherit, rewrite};
+use crate::access::{ExecContext, TableReader};
 use crate::catalog::{Partition, PartitionBound, TableDescriptor, schema_name};
-use crate::exec::access::{ExecContext, TableReader};
 use crate::expr::EvalContext;
 use crate::syntax::ddl::ForValues;
 use crate::table::PartitionConstraint;

@@ -3,8 +3,8 @@
 //! A table that joins or leaves never changes its parent's descriptor: see `change::note_children`.
 
 use super::{change, index};
+use crate::access::ExecContext;
 use crate::catalog::{Descriptor, Persistence, TableDescriptor};
-use crate::exec::access::ExecContext;
 use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
 use txn::TableMode;

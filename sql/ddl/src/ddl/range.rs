@@ -3,9 +3,9 @@
 use super::binding::{self, resolve_type};
 use super::names::{display, parts};
 use super::{function, temporary, types};
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::{AccessMethod, FunctionArg, FunctionDescriptor, TypeDefinition, has_key};
-use crate::exec::access::ExecContext;
 use crate::pgcatalog::class_for;
 use crate::registry::{RangeRow, Registry};
 use crate::syntax::ddl::Parameters;

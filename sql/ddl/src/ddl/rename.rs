@@ -4,9 +4,9 @@
 use super::partition_tree::{self, Inheritable, rejected};
 use super::stored::StoredText;
 use super::{change, check, column as columns, constraint as constraints, index};
+use crate::access::ExecContext;
 use crate::bind::{bind_policy, bind_stored_expr};
 use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
-use crate::exec::access::ExecContext;
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// How many of the expressions that tables keep do not bind.

@@ -2,9 +2,9 @@
 //! every session.
 
 use crate::Oid;
+use crate::access::ExecContext;
 use crate::bind::{Mentions, Names, TextKind, mentions};
 use crate::catalog::{Bindings, CatalogSnapshot, FunctionDescriptor, StoredQuery, literal_key, schema_name};
-use crate::exec::access::ExecContext;
 use crate::quote::{quote_identifier, quote_literal};
 use crate::registry::Registry;
 use crate::syntax::lexer::{end_of, offset_of, tokens};

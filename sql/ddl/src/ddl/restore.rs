@@ -23,7 +23,7 @@ mod texts;
 
 pub use source::database_scope;
 
-use crate::exec::access::ExecContext;
+use crate::access::ExecContext;
 use crate::shared::backup_values::granted;
 use crate::syntax::backup::{Restore, Restored};
 use crate::{Result, SqlError, SqlState};

@@ -11,9 +11,9 @@ use super::table::set_layout;
 use super::{
     change, check, composite, exclusion, foreign_key, index, online, partition, rewrite, sequence, stored,
 };
+use crate::access::{ExecContext, Steps};
 use crate::bind::{Names, bind_stored_expr};
 use crate::catalog::{Bindings, Descriptor, ShadowTableDescriptor, TableDescriptor};
-use crate::exec::access::{ExecContext, Steps};
 use crate::expr::compile;
 use crate::ir::Expr;
 use crate::ir::expand::expand_own_row;

@@ -3,8 +3,8 @@
 use super::change;
 use super::fill::Filler;
 use super::row_value::RowValue;
+use crate::access::{ExecContext, TableReader};
 use crate::catalog::{Descriptor, TableDescriptor};
-use crate::exec::access::{ExecContext, TableReader};
 use crate::expr::{CallContext, EvalContext};
 use crate::table::{TableCodec, contains_nulls};
 use crate::types::Datum;

@@ -1,8 +1,8 @@
 //! CREATE ROLE, ALTER ROLE, DROP ROLE, membership. Passwords are stored as SCRAM-SHA-256 verifiers only.
 
 use super::{change, names, owner};
+use crate::access::ExecContext;
 use crate::catalog::{Descriptor, Membership, RoleDescriptor, is_md5_hash};
-use crate::exec::access::ExecContext;
 use crate::privilege::member::{self, DATABASE_OWNER};
 use crate::syntax::access::{MembershipChange, RoleName, RoleOption};
 use crate::types::{Datum, TypeRef};

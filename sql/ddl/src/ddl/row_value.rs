@@ -2,9 +2,9 @@
 //! bodies are statements: then the value is that of a query, with the row's columns as parameters that it finds by name.
 
 use super::binding::with_binder;
+use crate::access::{ExecContext, check_domain, run_inner};
 use crate::bind::{self, NamedParam, Names, ParamTypes};
 use crate::catalog::TableDescriptor;
-use crate::exec::access::{ExecContext, check_domain, run_inner};
 use crate::exec::write::source::column_value;
 use crate::expr::EvalContext;
 use crate::pgcatalog::expression::{StoredExprKind, Style, shown};

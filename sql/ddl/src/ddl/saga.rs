@@ -2,10 +2,10 @@
 
 use super::names::{self, display, parts};
 use super::{change, owner, schema};
+use crate::access::{ExecContext, run_inner};
 use crate::bind::ParamTypes;
 use crate::catalog::sagas::{SAGA_SCHEMA, no_saga};
 use crate::catalog::{Descriptor, SagaDescriptor};
-use crate::exec::access::{ExecContext, run_inner};
 use crate::plan::Plans;
 use crate::privilege::object::require_schema;
 use crate::privilege::system::{self, Protected};

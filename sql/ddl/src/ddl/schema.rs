@@ -2,8 +2,8 @@
 
 use super::names::{fold, parts, schema_named};
 use super::{change, owner, role};
+use crate::access::ExecContext;
 use crate::catalog::{Descriptor, SchemaDescriptor, schema_name};
-use crate::exec::access::ExecContext;
 use crate::info::{SecurityContext, SessionInfo};
 use crate::privilege::Object;
 use crate::syntax::access::RoleName;

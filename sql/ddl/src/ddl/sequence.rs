@@ -3,9 +3,9 @@
 use super::binding::resolve_type;
 use super::names::{self, parts};
 use super::{change, temporary};
+use crate::access::ExecContext;
 use crate::catalog::sequences::{Given, Purpose, bounds, invalid, type_bounds};
 use crate::catalog::{Descriptor, SequenceDescriptor, SequencePosition};
-use crate::exec::access::ExecContext;
 use crate::syntax::ddl::SequenceOption;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, ObjectName, SequenceOptions, UnaryOperator, Value};

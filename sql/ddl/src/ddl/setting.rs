@@ -3,8 +3,8 @@
 
 use super::role::{by_oid, denied, may_manage_roles, reject_reserved_change, reject_superuser, resolve};
 use super::{change, names};
+use crate::access::ExecContext;
 use crate::catalog::{Descriptor, RoleDescriptor};
-use crate::exec::access::ExecContext;
 use crate::info::role::{NONE, may_authorize, may_become};
 use crate::settings::{self, SettingSource, Settings, find, unknown};
 use crate::syntax::access::{RoleName, SettingOwner};

@@ -10,7 +10,7 @@ use super::{
     restore, routine, rule, saga, schema, sequence, setting, statistics, table, tablespace, text_search,
     trigger, truncate, view,
 };
-use crate::exec::access::{ExecContext, Steps};
+use crate::access::{ExecContext, Steps};
 use crate::syntax::access::AccessStatement;
 use crate::syntax::ddl::{AlterAction, ObjectKind};
 use crate::syntax::{Body, DdlStatement, Statement};

@@ -3,9 +3,9 @@
 use super::names::{display, fold, missing, new_schema, parts, path, schema_named, table, target};
 use super::stored::{StoredText, granted_text};
 use super::{change, index, owner, role};
+use crate::access::ExecContext;
 use crate::bind::bind_stored_expr;
 use crate::catalog::{Descriptor, ExtendedStatistics, TableDescriptor};
-use crate::exec::access::ExecContext;
 use crate::syntax::ddl::{CreateStatistics, StatisticsChange};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName};

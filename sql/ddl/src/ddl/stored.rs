@@ -4,13 +4,13 @@
 use super::binding::{ExprSite, bind_default, check_place, with_binder};
 use super::respell::{attach, with_fixed_meaning};
 use super::{change, index};
+use crate::access::ExecContext;
 use crate::bind::{
     Names, TextKind, bind_expr_text, bind_stored_expr, functions_called, mentions, stored_mentions,
 };
 use crate::catalog::{
     Bindings, CatalogSnapshot, Descriptor, NEXTVAL, StoredRelation, TableDescriptor, function_oid_name,
 };
-use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
 use crate::ir::{Expr, ExprKind};
 use crate::pgcatalog::expression::{StoredExprKind, Style, shown};

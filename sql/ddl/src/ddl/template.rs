@@ -4,9 +4,9 @@
 use super::database::is_template;
 use super::duplicate::{add_elsewhere, copy_rows, copy_span, count_from, lasting};
 use super::table::fresh_storage;
+use crate::access::ExecContext;
+use crate::access::large_object::store::spans as large_objects;
 use crate::catalog::{CatalogSnapshot, DatabaseDescriptor, Descriptor};
-use crate::exec::access::ExecContext;
-use crate::exec::access::large_object::store::spans as large_objects;
 use crate::privilege::member::has_privileges_of;
 use crate::{Oid, Result, SqlError, SqlState};
 

@@ -3,9 +3,9 @@
 
 use super::names::{parts, qualified, target as permanent_target};
 use super::{change, dependency};
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::{Descriptor, SchemaDescriptor};
-use crate::exec::access::ExecContext;
 use crate::info::SecurityContext;
 use crate::privilege::Object;
 use crate::words::{OnCommit, Privileges};

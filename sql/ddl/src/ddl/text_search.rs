@@ -4,12 +4,12 @@ mod options;
 
 use super::names::{self, fold, parts};
 use super::{change, drop, owner};
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::{
     CatalogSnapshot, Descriptor, TextSearchConfiguration, TextSearchDictionary, TextSearchKind as Kind,
     builtin,
 };
-use crate::exec::access::ExecContext;
 use crate::pgcatalog::token_type;
 use crate::syntax::ddl::{AlterAction, CreateTextSearch, MappingChange, ObjectKind};
 use crate::types::Datum;

@@ -1,8 +1,8 @@
 //! TRUNCATE: the table takes fresh storage; the old one is deleted with the same commit.
 
 use super::{change, index, names, partition_tree, table};
+use crate::access::ExecContext;
 use crate::catalog::{Descriptor, SequencePosition, TableDescriptor};
-use crate::exec::access::ExecContext;
 use crate::exec::write::trigger;
 use crate::privilege::Object;
 use crate::words::{Privileges, TriggerTiming};

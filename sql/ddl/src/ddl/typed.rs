@@ -3,8 +3,8 @@
 use super::binding::require_usage;
 use super::names::display;
 use super::{alter, change, column, partition_tree, types};
+use crate::access::{ExecContext, Steps};
 use crate::catalog::{Column, CompositeDescriptor, Descriptor, TableDescriptor};
-use crate::exec::access::{ExecContext, Steps};
 use crate::oid::derived::row_type;
 use crate::syntax::ddl::AlterAction;
 use crate::{Oid, Result, SqlError, SqlState};

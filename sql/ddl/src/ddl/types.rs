@@ -3,10 +3,10 @@
 use super::names::{display, fold, missing, new_schema, parts, path, usable_schema};
 use super::stored::{granted_text, stored_value_text};
 use super::{change, composite, drop, owner, rewrite, temporary, volatility};
+use crate::access::{ExecContext, TableReader};
 use crate::catalog::{
     CheckConstraint, Column, Descriptor, Domain, TableDescriptor, TypeDefinition, TypeDescriptor, domain_row,
 };
-use crate::exec::access::{ExecContext, TableReader};
 use crate::expr::EvalContext;
 use crate::syntax::ddl::{AlterAction, CreateDomain, ObjectKind, ValuePlace};
 use crate::types::EnumValue;

@@ -5,8 +5,8 @@ use super::index::{self, NewIndex, current, generated_name, included, partitione
 use super::names::fold;
 use super::tablespace::assign;
 use super::{change, constraint, drop, foreign_key, rewrite, table as tables};
+use crate::access::ExecContext;
 use crate::catalog::{AccessMethod, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor};
-use crate::exec::access::ExecContext;
 use crate::syntax::tablespace::of_key;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{

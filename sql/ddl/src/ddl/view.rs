@@ -3,9 +3,9 @@
 use super::binding::{require_usage, with_binder};
 use super::names::fold;
 use super::{change, respell, stored, temporary};
+use crate::access::ExecContext;
 use crate::bind::{Layer, Names, bind_stored, bind_unread};
 use crate::catalog::{Column, Descriptor, StoredQuery, ViewDescriptor};
-use crate::exec::access::ExecContext;
 use crate::ir::Query;
 use crate::pgcatalog::bound_view;
 use crate::syntax::Statement;

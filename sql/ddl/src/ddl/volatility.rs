@@ -2,9 +2,9 @@
 
 use super::binding::with_binder;
 use super::composite::holds;
+use crate::access::ExecContext;
 use crate::bind::{bind_stored_shown, bind_with_calls, changes, may_change, text_cast_types};
 use crate::catalog::{CatalogSnapshot, Descriptor, ExpressionOwner, TableDescriptor};
-use crate::exec::access::ExecContext;
 use crate::ir::Expr;
 use crate::registry::{Registry, Volatility};
 use crate::{Oid, Result, SqlError, SqlState};

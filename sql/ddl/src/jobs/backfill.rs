@@ -16,9 +16,9 @@ pub(super) use bulk::Bulk;
 
 use super::build::{begin, dropped};
 use super::{shadow_table, unless_conflict};
+use crate::access::TableReader;
 use crate::cancel::CancelToken;
 use crate::catalog::CatalogSnapshot;
-use crate::exec::access::TableReader;
 use crate::expr::CallContext;
 use crate::expr::EvalContext;
 use crate::info::SessionInfo;

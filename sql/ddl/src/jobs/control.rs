@@ -1,6 +1,6 @@
 //! `pg_pause_job`, `pg_resume_job` and `pg_cancel_job`, for schema changes and for schedules of backups.
 
-use crate::exec::access::ExecContext;
+use crate::access::ExecContext;
 use crate::privilege::member::has_privileges_of;
 use crate::shared::backups::ScheduleAction;
 use crate::types::Datum;

@@ -1,9 +1,9 @@
 //! VACUUM and ANALYZE.
 
 use super::relation;
+use crate::access::ExecContext;
+use crate::batch::columnar;
 use crate::catalog::{CatalogSnapshot, Descriptor, virtual_named};
-use crate::exec::access::ExecContext;
-use crate::exec::batch::columnar;
 use crate::info::SessionInfo;
 use crate::node::SqlNode;
 use crate::privilege::Object;

@@ -1,7 +1,7 @@
 //! SET CONSTRAINTS: when the constraints that it names are checked.
 
+use crate::access::{ExecContext, Timing};
 use crate::catalog::{CatalogSnapshot, Descriptor};
-use crate::exec::access::{ExecContext, Timing};
 use crate::exec::write::check_waiting;
 use crate::info::SessionInfo;
 use crate::words::Deferral;

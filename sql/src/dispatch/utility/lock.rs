@@ -1,8 +1,8 @@
 //! LOCK TABLE.
 
 use super::relation;
+use crate::access::{ExecContext, lock_relation, newest};
 use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, ViewDescriptor};
-use crate::exec::access::{ExecContext, lock_relation, newest};
 use crate::privilege::Object;
 use crate::privilege::object::denied;
 use crate::syntax::LockTable;

@@ -3,8 +3,8 @@
 use super::super::ending::end_transaction;
 use super::statements::{FirstRows, Ready};
 use super::{Held, Run};
-use crate::exec::access::cursor::{Back, is_query, only_reads};
-use crate::exec::access::{Cursor, ExecContext, MayEnd};
+use crate::access::cursor::{Back, is_query, only_reads};
+use crate::access::{Cursor, ExecContext, MayEnd};
 use crate::expr::routine::Rows;
 use crate::info::objects::CursorEntry;
 use crate::ir::OutputColumn;

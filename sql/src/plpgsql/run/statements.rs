@@ -1,11 +1,11 @@
 //! The statements of a body: their plans and snapshots, and those that run at once.
 
 use super::Run;
+use crate::access::cursor::is_query;
+use crate::access::freshness::Upcoming;
+use crate::access::newest::{Restart, follow_catalog, lock_and_learn, renew};
+use crate::access::{ExecContext, Progress, RowSink, lock};
 use crate::bind::{NamedParam, ParamTypes};
-use crate::exec::access::cursor::is_query;
-use crate::exec::access::freshness::Upcoming;
-use crate::exec::access::newest::{Restart, follow_catalog, lock_and_learn, renew};
-use crate::exec::access::{ExecContext, Progress, RowSink, lock};
 use crate::expr::routine::{Machine, Rows, Value, within_fragment};
 use crate::plan::{PlanKind, Planned};
 use crate::quote::quote_identifier;

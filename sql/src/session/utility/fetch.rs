@@ -1,9 +1,9 @@
 //! DECLARE, FETCH, MOVE, CLOSE.
 
 use super::{Outcome, done};
+use crate::access::cursor::Back;
+use crate::access::{Cursor, Progress, RowSink};
 use crate::bind::ParamTypes;
-use crate::exec::access::cursor::Back;
-use crate::exec::access::{Cursor, Progress, RowSink};
 use crate::expr::routine::shape_of;
 use crate::info::opened::no_cursor_error;
 use crate::plan::{Plan, PlanContext, PlanKind, prepare_cursor};

@@ -1,8 +1,8 @@
 //! PREPARE, EXECUTE, DEALLOCATE.
 
 use super::{Outcome, done};
+use crate::access::{Progress, RowSink};
 use crate::bind::{Names, bind_assignment};
-use crate::exec::access::{Progress, RowSink};
 use crate::expr::CallContext;
 use crate::info::SessionInfo;
 use crate::plan::prepare::resolve_type;

@@ -3,13 +3,13 @@
 
 use super::definition::{Definition, handed_down, push, settle_generated};
 use super::neutral_text;
+use crate::access::ExecContext;
 use crate::catalog::{Column, Descriptor, SequenceDescriptor, TableDescriptor};
 use crate::ddl::binding::bind_default;
 use crate::ddl::names::fold;
 use crate::ddl::partition_tree::{self, rejected, unfit};
 use crate::ddl::table::set_layout;
 use crate::ddl::{change, composite, constraint, inherit, rewrite, row_value};
-use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
 use crate::ir::Rewrite;
 use crate::plan::{self, ColumnSource, PlanContext};

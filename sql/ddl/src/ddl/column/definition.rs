@@ -1,6 +1,7 @@
 //! Columns as CREATE TABLE and ADD COLUMN declare them.
 
 use super::identity::require_integer;
+use crate::access::ExecContext;
 use crate::bind::system_column_number;
 use crate::catalog::sequences::Purpose;
 use crate::catalog::{Column, ColumnHints, Identity, Persistence, SequenceDescriptor, TableDescriptor};
@@ -8,7 +9,6 @@ use crate::ddl::binding::{self, ExprSite, bind_text, check_place, usable_type};
 use crate::ddl::names::{fold, made_up};
 use crate::ddl::stored::{self, StoredText, for_children};
 use crate::ddl::{composite, constraint, sequence, volatility};
-use crate::exec::access::ExecContext;
 use crate::pgcatalog::expression::columns_read;
 use crate::syntax::ddl::SequenceOption;
 use crate::syntax::sequence_name;

@@ -1,10 +1,10 @@
 //! Identity columns. An identity belongs to one table: those below it have a plain column.
 
 use super::{Definition, unfit};
+use crate::access::ExecContext;
 use crate::catalog::{Descriptor, Identity, SequenceDescriptor, TableDescriptor};
 use crate::ddl::dependency::Object;
 use crate::ddl::{change, drop as dropping, names, sequence};
-use crate::exec::access::ExecContext;
 use crate::syntax::ddl::SequenceOption;
 use crate::{Oid, Result, SqlError, SqlState};
 

@@ -1,7 +1,7 @@
 //! The locale of a new database.
 
+use crate::access::ExecContext;
 use crate::catalog::{DatabaseDescriptor, DatabaseLocale, Descriptor};
-use crate::exec::access::ExecContext;
 use crate::functions::check_locale;
 use crate::types::locale::Locale;
 use crate::{Result, SqlError, SqlState};

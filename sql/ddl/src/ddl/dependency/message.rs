@@ -1,9 +1,9 @@
 //! The messages of DROP about objects and their dependents.
 
 use super::{Dependent, Object, column_type, through_array};
+use crate::access::ExecContext;
 use crate::bind::{Names, function_shown};
 use crate::catalog::{Descriptor, PLPGSQL_EXTENSION};
-use crate::exec::access::ExecContext;
 use crate::oid::derived;
 use crate::pgcatalog::class_shown;
 use crate::quote::quote_identifier;

@@ -2,9 +2,9 @@
 
 use super::subject::Subjects;
 use crate::Oid;
+use crate::access::ExecContext;
 use crate::catalog::{CatalogSnapshot, Descriptor, TypeDefinition};
 use crate::ddl::dependency::{self, Object};
-use crate::exec::access::ExecContext;
 use crate::info::event::{DdlCommand, DroppedObject, ObjectAddress};
 use crate::pgcatalog::address::{Part, PartKind, parts};
 use crate::syntax::Body;

@@ -1,10 +1,10 @@
 //! The existing objects that a statement names. What is missing is left out: the statement itself reports it.
 
 use crate::Oid;
+use crate::access::ExecContext;
 use crate::catalog::Descriptor;
 use crate::ddl::names::{self, fold};
 use crate::ddl::{cast, drop, operator, operator_family, role, routine, rule, statistics};
-use crate::exec::access::ExecContext;
 use crate::info::event::ObjectAddress;
 use crate::pgcatalog::address::{Part, PartKind, parts};
 use crate::syntax::access::AccessStatement;

@@ -1,10 +1,10 @@
 //! What ALTER TABLE does to a foreign key that exists: when it is checked, and whether at all.
 
 use super::partitioned::rewrite_descriptors;
+use crate::access::ExecContext;
 use crate::catalog::{CatalogSnapshot, Descriptor, ForeignKey, TableDescriptor};
 use crate::ddl::index::current;
 use crate::ddl::{change, constraint};
-use crate::exec::access::ExecContext;
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// ALTER CONSTRAINT.

@@ -4,11 +4,11 @@
 //! attached only while the referenced table has no writer, and detached only while the referencing tables have none.
 
 use super::{generated_name, plan_of, require_on_columns, validate};
+use crate::access::ExecContext;
 use crate::catalog::{Descriptor, ForeignKey, TableDescriptor};
 use crate::ddl::change;
 use crate::ddl::constraint::has_constraint;
 use crate::ddl::index::current;
-use crate::exec::access::ExecContext;
 use crate::exec::write::{Hold, reject_leaving};
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};

@@ -1,9 +1,9 @@
 //! Unquoted function bodies are bound when they are created, as views are.
 
+use crate::access::ExecContext;
 use crate::bind::{BindContext, ParamTypes, bind_body_statement, is_polymorphic};
 use crate::catalog::{FunctionDescriptor, StoredQuery, UnquotedBody};
 use crate::ddl::{respell, view};
-use crate::exec::access::ExecContext;
 use crate::ir::{CteBody, Query};
 use crate::syntax::ddl::FunctionBody;
 use crate::syntax::{Body, Statement};

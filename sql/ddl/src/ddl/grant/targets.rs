@@ -1,10 +1,10 @@
 //! The objects that a GRANT or REVOKE names.
 
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::sagas::no_saga;
 use crate::catalog::{BuiltinClass, Descriptor, virtual_table_by_oid};
 use crate::ddl::{builtin, language, names, routine, saga, tablespace};
-use crate::exec::access::ExecContext;
 use crate::privilege::builtin::class_of;
 use crate::quote::quote_identifier;
 use crate::registry::Registry;

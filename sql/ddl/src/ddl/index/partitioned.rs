@@ -2,11 +2,11 @@
 //! names it as its `parent`. It is valid when every partition has a valid part.
 
 use super::{NewIndex, add, current, generated_name};
+use crate::access::ExecContext;
 use crate::bind::{Names, bind_stored_expr};
 use crate::catalog::{Descriptor, IndexColumn, IndexDescriptor, IndexState, TableDescriptor};
 use crate::ddl::stored::stored_text;
 use crate::ddl::{change, names, unique_key};
-use crate::exec::access::ExecContext;
 use crate::pgcatalog::deparse;
 use crate::pgcatalog::expression::{self, StoredExprKind, Style};
 use crate::{Oid, Result, SqlError, SqlState};

@@ -1,11 +1,11 @@
 //! REINDEX: the entries are rebuilt, in new storage.
 
 use super::{current, for_build};
+use crate::access::{ExecContext, Steps};
 use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
 use crate::ddl::names::{self, parts};
 use crate::ddl::tablespace::assign;
 use crate::ddl::{change, online, rewrite, truncate};
-use crate::exec::access::{ExecContext, Steps};
 use crate::syntax::ddl::Reindexed;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;

@@ -1,9 +1,9 @@
 //! Whether an existing table can be the child of another: it has the parent's columns and checks already.
 
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::{CheckConstraint, Column, TableDescriptor};
 use crate::ddl::stored::spelling;
-use crate::exec::access::ExecContext;
 use crate::types::TypeRef;
 use crate::{Result, SqlError, SqlState};
 

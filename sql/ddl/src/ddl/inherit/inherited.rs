@@ -1,10 +1,10 @@
 //! The columns and checks that a new table gets from its parents, and how those of one name are merged.
 
 use super::fit::{is_same_type, mismatch, require_same_collation, type_shown};
+use crate::access::ExecContext;
 use crate::catalog::{CheckConstraint, Column, TableDescriptor};
 use crate::ddl::column::{Definition, handed_down, push};
 use crate::ddl::stored::{for_children, spelling};
-use crate::exec::access::ExecContext;
 use crate::pgcatalog::type_storage;
 use crate::{Result, SqlError, SqlState};
 

@@ -3,13 +3,13 @@
 //! A partition stores rows as its table did: the same column numbers, row layouts, key and index numbers.
 
 use super::rows::has_strays;
+use crate::access::ExecContext;
 use crate::catalog::{
     CatalogSnapshot, Column, Descriptor, ForeignKey, IndexDescriptor, Partition, PartitionBound,
     TableDescriptor, Trigger, stored_functions,
 };
 use crate::ddl::names::made_up;
 use crate::ddl::table::fresh_storage;
-use crate::exec::access::ExecContext;
 use crate::node::SqlNode;
 use crate::quote::quote_identifier;
 use crate::shared::backups::DataSnapshot;

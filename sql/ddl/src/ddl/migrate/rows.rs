@@ -1,8 +1,8 @@
 //! The keys of an unmigrated table, each under the storage of its partition. Nothing else in them changes.
 
+use crate::access::ExecContext;
 use crate::catalog::{CatalogSnapshot, TableDescriptor, storage_of};
 use crate::ddl::fill::Filler;
-use crate::exec::access::ExecContext;
 use crate::expr::{CallContext, EvalContext};
 use crate::shared::backups::DataSnapshot;
 use crate::table::{IndexCodec, IndexSource, Partitions, TableCodec, layout_columns};

@@ -1,11 +1,11 @@
 //! The operators and support functions of an operator family.
 
 use super::{invalid, type_shown};
+use crate::access::ExecContext;
 use crate::catalog::{AccessMethod, CatalogSnapshot, Descriptor, FamilyMember, OperatorFamilyDescriptor};
 use crate::ddl::binding::resolve_type;
 use crate::ddl::names::display;
 use crate::ddl::{builtin, change, dependency, function, operator};
-use crate::exec::access::ExecContext;
 use crate::registry::Registry;
 use crate::syntax::ddl::{ClassItem, MemberSlot, OperatorName, RoutineName};
 use crate::words::MemberKind;

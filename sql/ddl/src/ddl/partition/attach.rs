@@ -1,6 +1,7 @@
 //! ATTACH and DETACH PARTITION. No row moves, and users of the other partitions are not blocked.
 
 use super::{bound, default_of, invalid, keys, narrow_default, reject_lifetime, require_belonging};
+use crate::access::ExecContext;
 use crate::bind::bind_stored_expr;
 use crate::catalog::{CheckConstraint, Descriptor, Partition, PartitionBound, TableDescriptor};
 use crate::ddl::constraint::has_constraint;
@@ -8,7 +9,6 @@ use crate::ddl::names::{find, made_up, no_relation};
 use crate::ddl::partition_tree::{self, unfit};
 use crate::ddl::stored::spelling;
 use crate::ddl::{change, index, inherit};
-use crate::exec::access::ExecContext;
 use crate::pgcatalog::expression::columns_read;
 use crate::pgcatalog::partition::partition_constraint_text;
 use crate::syntax::ddl::{Detaching, ForValues};

@@ -1,6 +1,7 @@
 //! FOR VALUES: the bounds of a new partition, and whether there is room for them.
 
 use super::invalid;
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::{IndexColumn, PartitionBound, PartitionStrategy, RangeEdge, TableDescriptor};
 use crate::ddl::binding::{ExprSite, bind_text, check_place};
@@ -8,7 +9,6 @@ use crate::ddl::column::neutral_text;
 use crate::ddl::names::fold;
 use crate::ddl::partition_tree::rejected;
 use crate::ddl::stored::{granted_text, spelling};
-use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
 use crate::pgcatalog::partition::range_end;
 use crate::syntax::ddl::{BoundValues, ForValues, Placed};

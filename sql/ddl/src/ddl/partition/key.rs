@@ -1,6 +1,7 @@
 //! PARTITION BY: the columns and expressions that determine a row's partition.
 
 use super::invalid;
+use crate::access::ExecContext;
 use crate::bind::{Names, bind_stored_expr, output_type, system_column_number};
 use crate::catalog::{
     AccessMethod, CatalogSnapshot, IndexColumn, OperatorFamilyDescriptor, PartitionKey, PartitionStrategy,
@@ -13,7 +14,6 @@ use crate::ddl::operator_family;
 use crate::ddl::partition_tree::rejected;
 use crate::ddl::stored::{StoredText, granted_text};
 use crate::ddl::volatility::stored_may_change;
-use crate::exec::access::ExecContext;
 use crate::functions::is_hashable;
 use crate::pgcatalog::expression::columns_read;
 use crate::pgcatalog::{class_for, class_of};

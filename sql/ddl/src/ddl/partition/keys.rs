@@ -1,8 +1,8 @@
 //! What a partition has of its partitioned table beside columns and checks: indexes, unique keys, foreign keys and row
 //! triggers.
 
+use crate::access::ExecContext;
 use crate::ddl::{foreign_key, index, trigger};
-use crate::exec::access::ExecContext;
 use crate::{Oid, Result};
 
 /// How a table has become a partition.

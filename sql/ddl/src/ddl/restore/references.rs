@@ -1,11 +1,11 @@
 //! Foreign keys from a restored table to an existing one: found by names, and checked against the current rows.
 
 use super::notice;
+use crate::access::ExecContext;
 use crate::catalog::{CatalogSnapshot, Descriptor, ForeignKey, TableDescriptor, schema_name};
 use crate::ddl::foreign_key::partitioned::{rewrite_descriptors, spread, validate_all};
 use crate::ddl::foreign_key::{reject_other_types, unique_index};
 use crate::ddl::{change, index};
-use crate::exec::access::ExecContext;
 use crate::quote::quote_identifier;
 use crate::{Oid, Result, SqlError, SqlState};
 

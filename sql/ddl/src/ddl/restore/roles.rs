@@ -4,9 +4,9 @@
 //! would run with the privileges of whoever took it over.
 
 use super::notice;
+use crate::access::ExecContext;
 use crate::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor, TableDescriptor};
 use crate::ddl::owner::rename_in;
-use crate::exec::access::ExecContext;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 use std::sync::Arc;

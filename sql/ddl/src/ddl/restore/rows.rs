@@ -4,12 +4,12 @@
 
 use super::oids::Renumbering;
 use super::source::RestoreSource;
+use crate::access::ExecContext;
 use crate::catalog::{CatalogSnapshot, TableDescriptor};
 use crate::ddl::duplicate::copy_rows;
 use crate::ddl::fill::Filler;
 use crate::ddl::migrate::partition_of;
 use crate::ddl::rewrite::write_row;
-use crate::exec::access::ExecContext;
 use crate::expr::{CallContext, DomainRules, EvalContext};
 use crate::table::{Partitions, TableCodec};
 use crate::types::{ArrayValue, Datum, TypeLookup, TypeRef};

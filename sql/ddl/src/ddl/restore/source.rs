@@ -3,6 +3,8 @@
 //! No record has a feature that this build does not know: the files of a backup name theirs, and are rejected for them.
 
 use super::notice;
+use crate::access::ExecContext;
+use crate::access::large_object::store::spans as large_objects;
 use crate::catalog::store::{
     catalog_span, counters_span, decode, descriptors_span, sequence_key, sequences_span,
 };
@@ -10,8 +12,6 @@ use crate::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, TableDescr
 use crate::ddl::duplicate::lasting;
 use crate::ddl::migrate::separate;
 use crate::ddl::names::no_database;
-use crate::exec::access::ExecContext;
-use crate::exec::access::large_object::store::spans as large_objects;
 use crate::shared::SequenceState;
 use crate::shared::backup_values::ts_of;
 use crate::shared::backups::{BackupSnapshot, Backups, DataSnapshot, DatabaseScope, RestoreTarget};

@@ -4,10 +4,10 @@
 //! table's new storage, whose ranges split and move as it grows. Nobody reads it before the statement commits its descriptor. If
 //! that never happens, the collector finds the storage by its record as unfinished, which that commit removes.
 
+use crate::access::ExecContext;
 use crate::catalog::store::unfinished_key;
 use crate::catalog::{CatalogSnapshot, TableDescriptor, storage_of};
 use crate::ddl::duplicate::prefixes_of;
-use crate::exec::access::ExecContext;
 use crate::node::SqlNode;
 use crate::shared::backups::DataSnapshot;
 use crate::{Result, txn_error};

@@ -2,9 +2,9 @@
 //!
 //! A missing one is an error: the rows would otherwise be stored in regions that their owner has excluded.
 
+use crate::access::ExecContext;
 use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::ddl::change;
-use crate::exec::access::ExecContext;
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// Gives an object of the backup the OID that its tablespace has here.

@@ -4,12 +4,12 @@
 //! moves with that database or table.
 
 use super::options::check_table;
+use crate::access::ExecContext;
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::catalog::{
     Descriptor, IndexDescriptor, Persistence, TableDescriptor, TablespaceDescriptor, no_tablespace,
 };
 use crate::ddl::{change, index};
-use crate::exec::access::ExecContext;
 use crate::privilege::Object;
 use crate::syntax::tablespace::{marker, of_key};
 use crate::words::Privileges;

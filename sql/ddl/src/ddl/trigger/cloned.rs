@@ -1,13 +1,13 @@
 //! Row triggers of partitioned tables: each partition has a copy, which names the trigger above as its `parent` and
 //! is replaced, renamed, switched and dropped with it.
 
+use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
 use crate::ddl::dependency::{Object, describe};
 use crate::ddl::index::current;
 use crate::ddl::names::fold;
 use crate::ddl::{change, foreign_key};
-use crate::exec::access::ExecContext;
 use crate::syntax::ddl::Triggers;
 use crate::words::{Fires, Privileges};
 use crate::{Oid, Result, SqlError, SqlState, privilege};

@@ -1,9 +1,9 @@
 //! Which kinds of relation accept which triggers. A view is represented as a table here.
 
+use crate::access::ExecContext;
 use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor};
 use crate::ddl::dependency::kind_word;
 use crate::ddl::names::{find, fold, no_relation};
-use crate::exec::access::ExecContext;
 use crate::privilege::Object;
 use crate::syntax::ddl::CreateTrigger;
 use crate::words::{Privileges, TriggerEvent, TriggerTiming};

@@ -6,8 +6,8 @@
 use super::super::build::{begin, table_of};
 use super::key_filter::KeyFilter;
 use super::{BLOCK, Filler, Step};
+use crate::access::TableReader;
 use crate::cancel::CancelToken;
-use crate::exec::access::TableReader;
 use crate::exec::write::first_taken;
 use crate::expr::{CallContext, EvalContext};
 use crate::shared::JobRecord;

@@ -1,0 +1,194 @@
+//! Whether a statement may use other nodes: they see committed rows and catalog entries at its snapshot, and nothing else.
+
+use super::service::{TaskService, close_timestamp};
+use crate::catalog::{Change, Descriptor};
+use crate::access::ExecContext;
+use crate::env::QueryEnv;
+use crate::ir::{Expr, ExprKind, Query, Rewrite, rewrite};
+use crate::plan::{Plan, is_follower_safe_expr};
+use crate::remote::{Peer, is_of_node, with_catalog};
+use crate::settings::ReadFrom;
+use crate::table::TableCodec;
+use crate::types::TypeRef;
+use crate::types::scalar::is_oid_like;
+use crate::words::TableMethod;
+use crate::{Oid, Result, SqlError, SqlState};
+use bytes::Bytes;
+use cluster::proto::follower::Snapshot;
+use cluster::proto::tasks::{request, response};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use storage::Ts;
+use tokio::sync::OnceCell;
+use txn::ReadView;
+
+/// After so many failures the query runs on its own node.
+const MAX_ATTEMPTS: u8 = 3;
+/// Of an expression that is serialized: JSON is read up to a depth of 128.
+const MAX_LEVELS: usize = 24;
+
+/// One try of a query, before its first row.
+#[derive(Default)]
+pub(crate) struct Attempt {
+    failures: u8,
+    /// A broadcast may have been larger than estimated.
+    lacked_memory: bool,
+    pub(crate) is_alone: bool,
+    /// Where tasks have been started.
+    service: std::sync::OnceLock<Arc<TaskService>>,
+}
+
+impl Attempt {
+    /// The next one, if an error may come of the distribution and not of the statement.
+    pub(crate) fn after(&self, error: &SqlError) -> Option<Attempt> {
+        let is_too_deep = error.code() == SqlState::STATEMENT_TOO_COMPLEX;
+        let service = self.service.get().filter(|_| is_too_deep || is_of_node(error))?;
+        service.counters.retries.fetch_add(1, Ordering::Relaxed);
+        let (sqlstate, detail) = (error.code().code().to_owned(), error.fields().detail.as_deref());
+        tracing::warn!(sqlstate, error = error.message(), detail, "a distributed query starts again");
+        let lacks_memory = error.code().class() == SqlState::OUT_OF_MEMORY.class();
+        let is_futile = is_too_deep || (lacks_memory && self.lacked_memory);
+        Some(Attempt {
+            failures: if is_futile { MAX_ATTEMPTS } else { self.failures + 1 },
+            lacked_memory: self.lacked_memory || lacks_memory,
+            ..Attempt::default()
+        })
+    }
+
+    /// The last one, on this node only, if other queries or the query's own threads may have taken the memory that it lacked.
+    pub(crate) fn alone_after(&self, error: &SqlError) -> Option<Attempt> {
+        let alone = Attempt { failures: MAX_ATTEMPTS, is_alone: true, ..Attempt::default() };
+        (error.code() == SqlState::OUT_OF_MEMORY && !self.is_alone).then_some(alone)
+    }
+}
+
+pub(crate) struct Scope {
+    pub(super) service: Arc<TaskService>,
+    /// `phantom.distribute = always`.
+    pub(super) is_forced: bool,
+    attempt: Arc<Attempt>,
+    /// The statement is a follower read, and keeps off the meta leader.
+    is_follower_read: bool,
+    /// The objects that the transaction has created or altered.
+    uncommitted: Vec<Oid>,
+    /// `None`: it cannot be closed now.
+    snapshot: OnceCell<Option<Snapshot>>,
+}
+
+impl Scope {
+    /// `None`: the statement stays on this node.
+    pub(crate) fn of(
+        (plan, query): (&Plan, &Query),
+        view: &ReadView,
+        attempt: &Arc<Attempt>,
+        cx: &ExecContext<'_>,
+    ) -> Option<Scope> {
+        let service = cx.node.options.tasks.clone().filter(|_| attempt.failures < MAX_ATTEMPTS)?;
+        let service = service.downcast().expect("the option has one type");
+        let setting = |name| cx.info.settings.get(name).map(String::as_str);
+        let mode = setting("phantom.distribute").filter(|mode| *mode != "off")?;
+        let (changes, closed) = (cx.txn.catalog().changes(), cx.txn.closed_snapshot.as_deref());
+        let is_historical =
+            view.ts() < plan.catalog.version || (plan.catalog.local_version != 0 && changes.is_empty());
+        // Such a read must not wait for leaders.
+        let may_be_stale =
+            cx.info.read_from != ReadFrom::Leader && setting("phantom.max_staleness") != Some("0");
+        let stays = cx.depth > 0
+            || view.remembers_reads()
+            || is_historical
+            || (may_be_stale && closed.is_none())
+            || !changes.iter().all(is_of_relation)
+            // A restart would repeat its side effects.
+            || !query.properties(Some(&plan.catalog)).allows(Rewrite::Prefetch);
+        (!stays).then(|| Scope {
+            service,
+            is_forced: mode == "always",
+            attempt: attempt.clone(),
+            is_follower_read: closed.is_some(),
+            uncommitted: changes.iter().map(Change::oid).collect(),
+            snapshot: OnceCell::new_with(closed.cloned().map(Some)),
+        })
+    }
+
+    pub(super) fn peers(&self) -> Vec<Peer> {
+        let mut peers = self.service.workers.available();
+        peers.retain(|peer| !(self.is_follower_read && peer.is_meta_leader));
+        peers
+    }
+
+    pub(super) fn may_broadcast(&self) -> bool {
+        !self.attempt.lacked_memory
+    }
+
+    /// From here on a failure restarts the query.
+    pub(super) fn note_start(&self) {
+        self.attempt.service.get_or_init(|| self.service.clone());
+        self.service.counters.queries.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// `None`: it cannot be closed now, and the query runs on this node.
+    pub(super) async fn snapshot(&self, env: &QueryEnv) -> Result<Option<Snapshot>> {
+        let (node, ts) = (&env.session.node, env.view.ts());
+        let close = async || {
+            let closed = match node.db.epoch() {
+                0 => close_timestamp(node, ts).await?,
+                _ => self.close_at_meta_leader(ts).await,
+            };
+            Ok(closed.map(|closed| with_catalog(closed, node, &env.catalog)))
+        };
+        self.snapshot.get_or_try_init(close).await.cloned()
+    }
+
+    /// Only the meta leader knows how far the logs of all ranges have come.
+    async fn close_at_meta_leader(&self, ts: Ts) -> Option<Snapshot> {
+        let leader = self.peers().into_iter().find(|peer| peer.is_meta_leader)?;
+        match self
+            .service
+            .workers
+            .call_briefly(leader.id, Bytes::new(), request::Kind::Close(ts.0))
+            .await
+            .ok()?
+            .kind?
+        {
+            response::Kind::Closed(snapshot) => Some(snapshot),
+            _ => None,
+        }
+    }
+
+    /// Whether other nodes find the same rows in a table. The B+tree keeps old versions too briefly.
+    pub(super) fn shows_table(&self, codec: &TableCodec, env: &QueryEnv) -> bool {
+        let table = &codec.table;
+        table.method() == TableMethod::Heap
+            && !env.catalog.is_temporary(table.schema)
+            && !self.uncommitted.contains(&table.oid)
+            && table.columns.iter().all(|column| self.shows_type(column.ty))
+            && !env.view.has_own_writes(&codec.span())
+    }
+
+    /// Whether other nodes compute the same value.
+    pub(super) fn shows_expr(&self, expr: &Expr, env: &QueryEnv) -> bool {
+        let is_own = |part: &Expr| {
+            use ExprKind::{Aggregate, Param, Subquery, Window};
+            // The modifier of a row numbers its field names in this process.
+            let has_shape = matches!(part.kind, ExprKind::Row(_)) && part.ty.typmod >= 0;
+            matches!(part.kind, Param(_) | Subquery(_) | Aggregate(_) | Window(_))
+                || has_shape
+                || !self.shows_type(part.ty)
+        };
+        expr.size().0 <= MAX_LEVELS
+            && !rewrite::any(expr, &is_own)
+            && is_follower_safe_expr(expr, &env.catalog)
+    }
+
+    /// A user-defined type, or one that names objects, may depend on uncommitted catalog entries.
+    fn shows_type(&self, ty: TypeRef) -> bool {
+        self.uncommitted.is_empty() || (ty.oid < Oid::FIRST_USER && !is_oid_like(ty.oid))
+    }
+}
+
+/// What `CREATE TABLE AS` and materialized views change before they run their query.
+fn is_of_relation(change: &Change) -> bool {
+    use Descriptor::{Composite, Index, Sequence, Table, Type, View};
+    let Change::Put(descriptor) = change else { return false };
+    matches!(**descriptor, Table(_) | Index(_) | Sequence(_) | View(_) | Type(_) | Composite(_))
+}

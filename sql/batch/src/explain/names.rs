@@ -1,0 +1,166 @@
+//! What the columns of a plan represent.
+
+use crate::Oid;
+use crate::column::ColumnReader;
+use crate::scan::ScanExec;
+use crate::vector::operator_of;
+use crate::types::{Datum, output};
+use datafusion::arrow::datatypes::{DataType, Schema};
+use datafusion::logical_expr::Operator;
+use datafusion::physical_expr::expressions::{
+    BinaryExpr, CastExpr, Column, InListExpr, IsNotNullExpr, IsNullExpr, Literal, NotExpr,
+};
+use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::aggregates::AggregateExec;
+use datafusion::physical_plan::projection::ProjectionExec;
+use rustc_hash::FxHashMap;
+use std::sync::Arc;
+
+#[derive(Default)]
+pub(super) struct Names {
+    known: FxHashMap<String, String>,
+    types: FxHashMap<String, Oid>,
+    /// Whether columns follow the name of their table.
+    qualified: bool,
+}
+
+impl Names {
+    /// Columns are distinguished by their tables when there are several, or when it is requested.
+    pub(super) fn new(plan: &Arc<dyn ExecutionPlan>, verbose: bool) -> Names {
+        let mut names = Names { qualified: verbose || tables(plan) > 1, ..Names::default() };
+        names.learn(plan);
+        names
+    }
+
+    /// Reads a plan bottom-up.
+    fn learn(&mut self, plan: &Arc<dyn ExecutionPlan>) {
+        plan.children().into_iter().for_each(|child| self.learn(child));
+        if let Some(scan) = plan.downcast_ref::<ScanExec>() {
+            let plan = scan.plan();
+            for (column, at) in plan.columns.iter().zip(&plan.positions) {
+                // Beyond the table's own columns are the row's key and the table's number.
+                let path = plan.read.codec.path_column(*at);
+                let Some(own) = plan.read.codec.table.columns.get(path.map_or(*at, |path| path.column))
+                else {
+                    continue;
+                };
+                let name = &own.name;
+                let shown = match self.qualified {
+                    true => format!("{}.{name}", plan.shown.alias),
+                    false => name.clone(),
+                };
+                self.known.insert(column.name.clone(), path.map_or(shown.clone(), |path| path.shown(&shown)));
+                self.types.insert(column.name.clone(), column.ty.oid);
+            }
+        } else if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
+            for item in projection.expr() {
+                self.call(&item.alias, self.expr(&item.expr));
+                if let Some(column) = item.expr.downcast_ref::<Column>()
+                    && let Some(ty) = self.types.get(column.name()).copied()
+                {
+                    self.types.insert(item.alias.clone(), ty);
+                }
+            }
+        } else if let Some(aggregate) = plan.downcast_ref::<AggregateExec>() {
+            for (expr, name) in aggregate.group_expr().expr() {
+                self.call(name, self.expr(expr));
+            }
+            for call in aggregate.aggr_expr() {
+                let args: Vec<String> = call.expressions().iter().map(|e| self.expr(e)).collect();
+                let function = call.fun().name().trim_start_matches("numeric_").to_owned();
+                let text = match &function[..] {
+                    "first" => args.join(", "),
+                    "count" if args == ["1"] => "count(*)".to_owned(),
+                    _ if call.is_distinct() => format!("{function}(DISTINCT {})", args.join(", ")),
+                    _ => format!("{function}({})", args.join(", ")),
+                };
+                self.call(call.name(), text);
+            }
+        }
+    }
+
+    fn call(&mut self, name: &str, text: String) {
+        // A column that is handed on keeps what it stood for first.
+        if text != name {
+            self.known.insert(name.to_owned(), text);
+        }
+    }
+
+    /// An expression as PostgreSQL prints predicates.
+    pub(super) fn expr(&self, e: &Arc<dyn PhysicalExpr>) -> String {
+        if let Some(column) = e.downcast_ref::<Column>() {
+            return self.known.get(column.name()).cloned().unwrap_or_else(|| column.name().to_owned());
+        }
+        if let Some(literal) = e.downcast_ref::<Literal>() {
+            return constant(literal);
+        }
+        if let Some(binary) = e.downcast_ref::<BinaryExpr>() {
+            let op = match binary.op() {
+                Operator::NotEq => "<>".to_owned(),
+                op => op.to_string(),
+            };
+            return format!("({} {op} {})", self.expr(binary.left()), self.expr(binary.right()));
+        }
+        if let Some(not) = e.downcast_ref::<NotExpr>() {
+            return format!("(NOT {})", self.expr(not.arg()));
+        }
+        if let Some(test) = e.downcast_ref::<IsNullExpr>() {
+            return format!("({} IS NULL)", self.expr(test.arg()));
+        }
+        if let Some(test) = e.downcast_ref::<IsNotNullExpr>() {
+            return format!("({} IS NOT NULL)", self.expr(test.arg()));
+        }
+        if let Some(cast) = e.downcast_ref::<CastExpr>() {
+            return self.expr(cast.expr());
+        }
+        if let Some(list) = e.downcast_ref::<InListExpr>() {
+            let items: Vec<String> = list.list().iter().map(|item| self.expr(item)).collect();
+            return format!("({} = ANY ({}))", self.expr(list.expr()), items.join(", "));
+        }
+        let Some(call) = e.downcast_ref::<ScalarFunctionExpr>() else { return e.to_string() };
+        let args: Vec<String> = call.args().iter().map(|arg| self.expr(arg)).collect();
+        match (operator_of(call.fun()), &args[..]) {
+            (Some(operator), [left, right]) => format!("({left} {operator} {right})"),
+            // A key or a cast represents the value itself.
+            _ if matches!(call.name(), "key" | "int2_numeric" | "int4_numeric" | "int8_numeric") => {
+                args.join(", ")
+            }
+            _ => format!("f({})", args.join(", ")),
+        }
+    }
+
+    /// Bytes that a row of these columns takes.
+    pub(super) fn width(&self, schema: &Schema) -> usize {
+        schema.fields().iter().map(|field| field.data_type().primitive_width().unwrap_or(32)).sum()
+    }
+}
+
+/// Scans of tables below a plan.
+fn tables(plan: &Arc<dyn ExecutionPlan>) -> usize {
+    usize::from(plan.is::<ScanExec>()) + plan.children().into_iter().map(tables).sum::<usize>()
+}
+
+fn constant(literal: &Literal) -> String {
+    let value = literal.value();
+    let (ty, quoted) = match value.data_type() {
+        DataType::Utf8View => (Oid::TEXT, true),
+        DataType::BinaryView => (Oid::NUMERIC, true),
+        _ => return value.to_string(),
+    };
+    let array = value.to_array().ok();
+    let datum = array.as_ref().and_then(|a| ColumnReader::new(a, ty).ok()?.get(0).ok());
+    match datum {
+        Some(Datum::Null) | None => "NULL".to_owned(),
+        Some(value) => {
+            let mut text = vec![];
+            output(ty, &value, &Default::default(), &mut text);
+            let text = String::from_utf8_lossy(&text).into_owned();
+            if quoted {
+                format!("'{text}'::{}", if ty == Oid::TEXT { "text" } else { "numeric" })
+            } else {
+                text
+            }
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! The batch executor: queries over many rows, and all that the row executor cannot do, run by DataFusion.
+//!
+//! The path of a query:
+//! 1. `run` plans the typed tree when it starts, with its parameters'
+//!    values as constants.
+//! 2. `lower` makes a plan of DataFusion from the tree: columns named by id, casts explicit.
+//!    `vector` (column by column), `scalar` (row by row), `guarded`, `key`, `aggregate` are our functions in that plan.
+//! 3. `physical` optimises it and makes operators: DataFusion's, `leaf` (tables, VALUES, functions),
+//!    `apply` with `subplan` (subqueries), `unary` with `window`, `recursive`, `shared` (CTEs),
+//!    `lock_rows` (FOR UPDATE and its relatives), `rounds` (partition by partition).
+//!    `requests`: what a query requires of its transaction: row locks, calls of user-defined functions; `functions`: what these get.
+//!    `row_program`: volatile expressions; `demand`: side effects happen only for rows that are requested.
+//!    `init_plan`: uncorrelated subqueries, evaluated before planning.
+//!    `up_to_error`: the rows that go out before an error. `sort`, `spill`, `once`: sorts, hash joins and nested loops that lack memory.
+//!    `lookup`: hash joins whose keys choose the rows that a scan reads.
+//!    `barrier`: ordering barriers for DataFusion's optimizer. `wrap`: the operator that these share.
+//!    `distribute` moves large scans, and what can follow them, to all nodes.
+//! 4. Batches flow (`column`: values in Arrow; `opaque`: those without an Arrow type; `size`: their bytes), and `run`
+//!    sends them to the sink as rows.
+//!
+//! `scan` reads tables, from their rows or from the copies that `columnar` builds; `path_column` takes columns out of jsonb.
+//! Memory and threads are those of `resources`.
+//!
+//! Queries over large tables run in several partitions. What runs more than once inside a query stays in
+//! one: `Apply` changes its parameters (`env`) between runs. `explain` shows what was planned, with the counts of `measure`.
+
+mod aggregate;
+mod apply;
+mod barrier;
+mod column;
+pub mod columnar;
+mod decimal;
+mod decode;
+mod demand;
+mod distribute;
+mod env;
+mod explain;
+mod functions;
+mod guarded;
+mod in_order;
+mod init_plan;
+mod key;
+mod leaf;
+mod limit;
+mod lock_rows;
+mod lookup;
+mod lower;
+mod measure;
+mod once;
+mod path_column;
+mod physical;
+mod recursive;
+mod requests;
+mod rounds;
+mod row_program;
+mod run;
+mod scalar;
+mod scan;
+mod shared;
+mod size;
+mod sort;
+mod spill;
+mod subplan;
+mod unary;
+mod up_to_error;
+mod vector;
+mod virtual_table;
+mod window;
+mod wrap;
+
+pub use distribute::{TaskMetrics, TaskService};
+pub use env::GivenRows;
+pub use explain::{BatchRun, explain};
+pub use physical::with_planner;
+pub use run::{BatchState, run};
+
+use sql_bind::{bind, pgcatalog};
+use sql_state::{info};
+use sql_catalog::{cancel, catalog, ir, settings, txn_error};
+use sql_plan::{expr, plan, table};
+use sql_runtime::{access, node, remote, resources};
+use sql_syntax::{self as syntax, words};
+use sql_types::{Oid, Result, SqlError, SqlState, registry, types};

@@ -1,0 +1,300 @@
+//! Items of FROM that read what precedes them, and subqueries in the predicates of joins.
+
+use super::expr::ranges;
+use super::from::{FromCx, has_subquery};
+use super::{Lowerer, Rel};
+use crate::leaf::PlanColumn;
+use crate::unary::{SetCalls, Work};
+use crate::expr::table_function;
+use crate::ir::{
+    ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, Target, rewrite,
+};
+use crate::resources::error::from_df;
+use crate::types::Datum;
+use crate::{Result, SqlError};
+use datafusion::logical_expr::LogicalPlanBuilder;
+
+impl Lowerer {
+    /// Joins an item that reads columns of `left`.
+    #[expect(clippy::too_many_arguments, reason = "one recursive walk over FROM with its whole state")]
+    pub(super) fn lateral_item(
+        &mut self,
+        left: Rel,
+        item: &FromItem,
+        kind: JoinKind,
+        on: Option<&Expr>,
+        filterable: bool,
+        query: &Query,
+        cx: &mut FromCx,
+    ) -> Result<Rel> {
+        let inner = matches!(kind, JoinKind::Cross | JoinKind::Inner);
+        match item {
+            // a × (b ⋈ c) is (a × b) ⋈ c, when b is not the side that may be missing.
+            FromItem::Join { kind: join, left: first, right: second, on: condition, .. }
+                if inner && on.is_none() && !matches!(join, JoinKind::Right | JoinKind::Full) =>
+            {
+                let rel = self.join_item(Some(left), first, JoinKind::Cross, None, filterable, query, cx)?;
+                self.join_item(Some(rel), second, *join, condition.as_ref(), filterable, query, cx)
+            }
+            FromItem::Join { .. } => Err(SqlError::not_built("a lateral reference in this kind of join")),
+            FromItem::Range(range) => match &query.ranges[range.0 as usize].kind {
+                FromKind::Functions { .. } if inner || on.is_none_or(always) => {
+                    let rel = self.functions_over(left, *range, !inner, query)?;
+                    self.filter_joined(rel, on)
+                }
+                FromKind::Subquery { query: body, .. } if inner || on.is_none_or(always) => {
+                    let (late, early) = match on.filter(|on| !always(on)) {
+                        Some(on) if has_subquery(on) => (Some(on), None),
+                        on => (None, on),
+                    };
+                    let rel = self.lateral(left, *range, body, !inner, early)?;
+                    self.filter_joined(rel, late)
+                }
+                _ if kind == JoinKind::Left => {
+                    let body = filtered(*range, on, query)?;
+                    self.lateral(left, *range, &body, true, None)
+                }
+                _ => Err(SqlError::internal("RIGHT or FULL JOIN with a lateral reference")),
+            },
+        }
+    }
+
+    /// Applies the predicate of an inner join, with its subqueries.
+    fn filter_joined(&mut self, rel: Rel, on: Option<&Expr>) -> Result<Rel> {
+        let Some(on) = on.filter(|on| !always(on)) else { return Ok(rel) };
+        let mut on = [on.clone()];
+        let rel = self.subqueries(rel, &mut on)?;
+        self.filter(rel, &on)
+    }
+
+    /// The rows of functions beside each row that their arguments read.
+    pub(super) fn functions_over(
+        &mut self,
+        rel: Rel,
+        range: FromIndex,
+        outer: bool,
+        query: &Query,
+    ) -> Result<Rel> {
+        let entry = &query.ranges[range.0 as usize];
+        let FromKind::Functions { calls, ordinality } = &entry.kind else {
+            return Err(SqlError::internal("an item of FROM that is no function"));
+        };
+        let mut exprs: Vec<Expr> = calls.iter().map(|f| f.call.clone()).collect();
+        let mut rel = self.call_arguments(rel, &mut exprs)?;
+        let columns = columns_of(&exprs);
+        let slots = |c: ColumnRef| columns.iter().position(|known| *known == c);
+        let functions = calls.iter().zip(exprs).map(|(function, call)| {
+            table_function(&crate::ir::TableFunction { call, ..function.clone() }, &slots)
+        });
+        let calls = functions.collect::<Result<Vec<_>>>()?;
+        let reads = columns.iter().map(|c| rel.scope.get(*c).map(|s| (s.column.clone(), s.ty.oid)));
+        let reads = reads.collect::<Result<Vec<_>>>()?;
+        let added: Vec<PlanColumn> =
+            entry.columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect();
+        let work = Work::ProjectSet(SetCalls { calls, ordinality: *ordinality, outer });
+        let builder = self.unary(LogicalPlanBuilder::from(rel.plan), work, reads, added.clone())?;
+        rel.plan = builder.build().map_err(from_df)?;
+        for (c, made) in entry.columns.iter().zip(&added) {
+            rel.scope.add(range, c.number, &made.name, made.ty);
+        }
+        Ok(rel)
+    }
+
+    /// Computes the subqueries of a join's condition on the side whose columns they read.
+    pub(super) fn side_subqueries(
+        &mut self,
+        mut left: Rel,
+        mut right: Rel,
+        conjuncts: &mut [Expr],
+    ) -> Result<(Rel, Rel)> {
+        for conjunct in conjuncts.iter_mut().filter(|e| has_subquery(e)) {
+            let mut found = vec![];
+            rewrite::replace(conjunct, &mut |e| {
+                if !matches!(e.kind, ExprKind::Subquery(_)) {
+                    return Ok(None);
+                }
+                found.push(e.clone());
+                let number = found.len() as i16;
+                let place = ColumnRef { levels_up: 0, range: FromIndex(u32::MAX), column: number };
+                Ok(Some(Expr::new(ExprKind::Column(place), e.ty)))
+            })?;
+            let mut values = vec![];
+            for subquery in found {
+                let mut reads = vec![];
+                rewrite::expr(&mut subquery.clone(), 0, &mut |e, depth| {
+                    if let ExprKind::Column(c) = &e.kind
+                        && c.levels_up == depth
+                    {
+                        reads.push(ColumnRef { levels_up: 0, ..*c });
+                    }
+                    Ok(())
+                })?;
+                let covers = |rel: &Rel| reads.iter().all(|c| rel.scope.get(*c).is_ok());
+                let mut value = [subquery];
+                if covers(&left) {
+                    left = self.subqueries(left, &mut value)?;
+                } else if covers(&right) {
+                    right = self.subqueries(right, &mut value)?;
+                } else {
+                    return Err(SqlError::not_built(
+                        "a subquery over both sides in the condition of an outer join",
+                    ));
+                }
+                values.extend(value);
+            }
+            rewrite::replace(conjunct, &mut |e| {
+                Ok(match &e.kind {
+                    ExprKind::Column(c) if c.range == FromIndex(u32::MAX) => {
+                        values.get(c.column as usize - 1).cloned()
+                    }
+                    _ => None,
+                })
+            })?;
+        }
+        Ok((left, right))
+    }
+}
+
+/// Whether an item reads columns of items outside of it.
+pub(super) fn is_lateral(item: &FromItem, query: &Query) -> Result<bool> {
+    Ok(!read_outside(item, query)?.is_empty())
+}
+
+fn read_outside(item: &FromItem, query: &Query) -> Result<Vec<FromIndex>> {
+    let (mut inside, mut read) = (vec![], vec![]);
+    ranges_of(item, &mut inside);
+    let mut note = |e: &mut Expr, depth: u16| -> Result<()> {
+        if let ExprKind::Column(c) = &e.kind
+            && c.levels_up == depth
+            && !inside.contains(&c.range)
+        {
+            read.push(c.range);
+        }
+        Ok(())
+    };
+    for range in &inside {
+        match &query.ranges[range.0 as usize].kind {
+            FromKind::Functions { calls, .. } => {
+                calls.iter().try_for_each(|f| rewrite::expr(&mut f.call.clone(), 0, &mut note))?;
+            }
+            FromKind::Subquery { query: inner, .. } => {
+                rewrite::query(&mut inner.as_ref().clone(), 1, &mut note)?
+            }
+            _ => {}
+        }
+    }
+    // The predicates of a lateral query that has become a part of this one.
+    let mut joins = vec![item];
+    while let Some(join) = joins.pop() {
+        if let FromItem::Join { left, right, on, .. } = join {
+            joins.extend([&**left, &**right]);
+            on.iter().try_for_each(|on| rewrite::expr(&mut on.clone(), 0, &mut note))?;
+        }
+    }
+    Ok(read)
+}
+
+/// The items of FROM that inner joins without predicates of their own connect.
+pub(super) fn inner_items(from: &[FromItem]) -> Vec<&FromItem> {
+    let (mut items, mut left_over) = (vec![], from.iter().rev().collect::<Vec<_>>());
+    while let Some(item) = left_over.pop() {
+        match item {
+            FromItem::Join { kind: JoinKind::Inner | JoinKind::Cross, left, right, on: None, .. } => {
+                left_over.extend([&**right, &**left]);
+            }
+            _ => items.push(item),
+        }
+    }
+    items
+}
+
+/// FROM in the order of its joins. In `a, b, LATERAL f(a) WHERE b.id = f` nothing joins `b` to `a`: `f` goes before it,
+/// and no pairs of all their rows are made.
+pub(super) fn lateral_order<'f>(
+    from: &'f [FromItem],
+    query: &Query,
+    conjuncts: &[Expr],
+) -> Result<Vec<&'f FromItem>> {
+    let all_of = |items: &[&FromItem]| {
+        let mut all = vec![];
+        items.iter().for_each(|item| ranges_of(item, &mut all));
+        all
+    };
+    let meets = |a: &[FromIndex], b: &[FromIndex]| a.iter().any(|range| b.contains(range));
+    let links: Vec<Vec<FromIndex>> = conjuncts.iter().map(ranges).collect();
+    let linked = |a: &[FromIndex], b: &[FromIndex]| links.iter().any(|link| meets(link, a) && meets(link, b));
+    let (mut items, mut is_moved) = (inner_items(from), false);
+    for at in 2..items.len() {
+        let (read, between) = (read_outside(items[at], query)?, all_of(&items[at - 1..at]));
+        if !read.is_empty()
+            && !meets(&read, &between)
+            && linked(&between, &all_of(&items[at..=at]))
+            && !linked(&between, &all_of(&items[..at - 1]))
+        {
+            items.swap(at - 1, at);
+            is_moved = true;
+        }
+    }
+    Ok(if is_moved { items } else { from.iter().collect() })
+}
+
+fn always(e: &Expr) -> bool {
+    matches!(e.kind, ExprKind::Const(Datum::Bool(true)))
+}
+
+pub(super) fn ranges_of(item: &FromItem, out: &mut Vec<FromIndex>) {
+    match item {
+        FromItem::Range(range) => out.push(*range),
+        FromItem::Join { left, right, .. } => {
+            ranges_of(left, out);
+            ranges_of(right, out);
+        }
+    }
+}
+
+/// The columns that expressions read, each once.
+pub(super) fn columns_of(exprs: &[Expr]) -> Vec<ColumnRef> {
+    let mut columns: Vec<ColumnRef> = vec![];
+    for e in exprs {
+        e.walk(&mut |e| {
+            if let ExprKind::Column(c) = &e.kind
+                && !columns.contains(c)
+            {
+                columns.push(*c);
+            }
+        });
+    }
+    columns
+}
+
+/// `SELECT * FROM item WHERE on`, one level further in than the item.
+fn filtered(range: FromIndex, on: Option<&Expr>, query: &Query) -> Result<Query> {
+    let entry = &query.ranges[range.0 as usize];
+    let mut body =
+        Query { ranges: vec![FromEntry { ..entry.clone() }], filter: on.cloned(), ..Query::default() };
+    rewrite::shift_ctes(&mut body, 0)?;
+    let own = FromIndex(0);
+    // What the item and the predicate read of the outer query is one level further out now.
+    rewrite::query(&mut body, 0, &mut |e, depth| {
+        if let ExprKind::Column(c) = &mut e.kind
+            && c.levels_up >= depth
+        {
+            *c = match c.levels_up == depth && c.range == range {
+                true => ColumnRef { range: own, ..*c },
+                false => ColumnRef { levels_up: c.levels_up + 1, ..*c },
+            };
+        }
+        Ok(())
+    })?;
+    body.from = vec![FromItem::Range(own)];
+    body.targets = entry
+        .columns
+        .iter()
+        .map(|c| {
+            let column = ColumnRef { levels_up: 0, range: own, column: c.number };
+            let expr = Expr::new(ExprKind::Column(column), c.ty);
+            Target { expr, name: c.name.clone(), origin: None, junk: false }
+        })
+        .collect();
+    Ok(body)
+}

@@ -1,0 +1,316 @@
+//! A subquery as an expression or a lateral FROM item: a plan that runs once for every distinct set of
+//! outer values.
+
+use super::column::ColumnReader;
+use super::demand::gathered;
+use super::env::QueryEnv;
+use super::leaf::PlanColumn;
+use super::measure::rerun;
+use crate::expr::Compiled;
+use sql_functions::aggregate::nest;
+use crate::plan::row_key;
+use crate::registry::Registry;
+use crate::resources::error::{from_df, to_df};
+use crate::types::order::integer;
+use crate::types::{Datum, opaque};
+use crate::{Oid, Result, SqlError, SqlState};
+use datafusion::arrow::array::RecordBatch;
+use datafusion::catalog::Session;
+use datafusion::common::Result as DfResult;
+use datafusion::execution::TaskContext;
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::execution_plan::execute_stream;
+use futures::StreamExt;
+use rustc_hash::{FxHashMap, FxHashSet};
+use std::sync::{Arc, OnceLock};
+
+/// Results cached for outer values seen before.
+const MEMO: usize = 10_000;
+
+/// What the rows of a subquery become.
+#[derive(Clone, Debug)]
+pub(super) enum SubPlanKind {
+    /// The value of its only row; null without a row.
+    Scalar,
+    Exists,
+    /// All values, as an array of elements of that type.
+    Array(Oid),
+    /// `left op ANY/ALL (rows)`: the comparison of slots (left values, then the row's).
+    Quantified {
+        all: bool,
+        negated: bool,
+        comparison: Compiled,
+        hashed: bool,
+    },
+    /// Its rows, joined to the outer row; `outer`: nulls when there are none.
+    Lateral {
+        outer: bool,
+    },
+}
+
+/// A subquery ready to be planned.
+#[derive(Debug)]
+pub(super) struct SubPlan {
+    pub(super) kind: SubPlanKind,
+    pub(super) logical: LogicalPlan,
+    /// Its own environment: the parameters of the query around it, then the outer values.
+    pub(super) env: Arc<QueryEnv>,
+    pub(super) columns: Vec<PlanColumn>,
+    /// It runs for each outer row, also for one with the values of another.
+    pub(super) has_effects: bool,
+    /// The value of one that runs once in its statement, however often the plan around it runs.
+    pub(super) once: Option<OnceLock<Datum>>,
+}
+
+impl SubPlan {
+    pub(super) async fn physical(&self, state: &dyn Session) -> DfResult<Arc<dyn ExecutionPlan>> {
+        let plan = state.create_physical_plan(&self.logical).await?;
+        let may_stop_early = match self.kind {
+            SubPlanKind::Scalar | SubPlanKind::Exists => true,
+            SubPlanKind::Array(_) => false,
+            SubPlanKind::Quantified { .. } | SubPlanKind::Lateral { .. } => self.has_effects,
+        };
+        Ok(if may_stop_early { plan } else { gathered(plan, None) })
+    }
+}
+
+/// A running subquery.
+pub(super) struct Runner {
+    sub: Arc<SubPlan>,
+    plan: Arc<dyn ExecutionPlan>,
+    context: Arc<TaskContext>,
+    /// Parameters that come before the outer values.
+    base: Arc<[Datum]>,
+    memo: FxHashMap<Vec<u8>, Datum>,
+    rows: FxHashMap<Vec<u8>, Arc<Rows>>,
+}
+
+/// All rows of one run, for quantified comparisons.
+struct Rows {
+    /// Empty when `keys` and `has_null` suffice: hashed rows of one column.
+    values: Vec<Vec<Datum>>,
+    /// Keys of the rows without nulls.
+    keys: FxHashSet<Vec<u8>>,
+    has_null: bool,
+}
+
+impl Runner {
+    /// `base`: the parameters of the query around it.
+    pub(super) fn new(
+        sub: Arc<SubPlan>,
+        plan: Arc<dyn ExecutionPlan>,
+        context: Arc<TaskContext>,
+        base: Arc<[Datum]>,
+    ) -> Runner {
+        Runner { sub, plan, context, base, memo: FxHashMap::default(), rows: FxHashMap::default() }
+    }
+
+    /// The value of the subquery for the outer values; `left` is the left side of a quantified one.
+    pub(super) async fn value(&mut self, outer: &[Datum], left: &[Datum]) -> Result<Datum> {
+        // A subquery that never waits must still leave the thread to others periodically.
+        tokio::task::coop::consume_budget().await;
+        if self.sub.has_effects {
+            self.memo.clear();
+            self.rows.clear();
+        }
+        let mut key = vec![];
+        outer.iter().for_each(|v| opaque::encode(v, &mut key));
+        if let SubPlanKind::Quantified { .. } = &self.sub.kind {
+            let rows = match self.rows.get(&key) {
+                Some(rows) => rows.clone(),
+                None => {
+                    let rows = Arc::new(self.quantified_rows(outer, left).await?);
+                    // One set of rows may be large: only an uncorrelated subquery's is worth caching.
+                    self.rows.clear();
+                    self.rows.insert(key, rows.clone());
+                    rows
+                }
+            };
+            return self.quantified(&rows, left);
+        }
+        if let Some(value) = self.memo.get(&key).or_else(|| self.sub.once.as_ref()?.get()) {
+            return Ok(value.clone());
+        }
+        let value = self.compute(outer).await?;
+        if let Some(once) = &self.sub.once {
+            once.get_or_init(|| value.clone());
+        } else if self.memo.len() < MEMO {
+            self.memo.insert(key, value.clone());
+        }
+        Ok(value)
+    }
+
+    async fn compute(&self, outer: &[Datum]) -> Result<Datum> {
+        match self.sub.kind {
+            SubPlanKind::Exists => Ok(Datum::Bool(!self.run(outer, |_| Ok(true)).await?.is_empty())),
+            SubPlanKind::Scalar => match &self.run(outer, |rows| Ok(rows.len() == 2)).await?[..] {
+                [] => Ok(Datum::Null),
+                [row] => Ok(row.first().cloned().unwrap_or(Datum::Null)),
+                _ => Err(SqlError::new(
+                    SqlState::CARDINALITY_VIOLATION,
+                    "more than one row returned by a subquery used as an expression",
+                )),
+            },
+            SubPlanKind::Array(element) => {
+                let rows = self.run(outer, |_| Ok(false)).await?;
+                let values: Vec<Datum> = rows.into_iter().filter_map(|row| row.into_iter().next()).collect();
+                let of_arrays = self.sub.columns.first().is_some_and(|c| is_array(c.ty.oid));
+                if of_arrays && !values.is_empty() {
+                    return nest(&values);
+                }
+                Ok(Datum::array(element, values))
+            }
+            SubPlanKind::Quantified { .. } | SubPlanKind::Lateral { .. } => {
+                Err(SqlError::internal("subquery without a value"))
+            }
+        }
+    }
+
+    /// Runs the subquery until the rows so far are enough.
+    pub(super) async fn run(
+        &self,
+        outer: &[Datum],
+        are_enough: impl Fn(&[Vec<Datum>]) -> Result<bool>,
+    ) -> Result<Vec<Vec<Datum>>> {
+        let mut stream = self.start(outer)?;
+        let mut rows = vec![];
+        while let Some(batch) = stream.next().await {
+            let batch = batch.map_err(from_df)?;
+            let readers = self.readers(&batch)?;
+            for at in 0..batch.num_rows() {
+                rows.push(readers.iter().map(|r| r.get(at)).collect::<Result<_>>()?);
+                if are_enough(&rows)? {
+                    return Ok(rows);
+                }
+            }
+        }
+        Ok(rows)
+    }
+
+    pub(super) fn start(&self, outer: &[Datum]) -> Result<datafusion::execution::SendableRecordBatchStream> {
+        self.sub.env.cancel.check()?;
+        let params: Vec<Datum> = self.base.iter().chain(outer).cloned().collect();
+        self.sub.env.set_params(params.into());
+        let plan = rerun(&self.plan, self.sub.env.reruns.get()).map_err(from_df)?;
+        execute_stream(plan, self.context.clone()).map_err(from_df)
+    }
+
+    fn readers<'b>(&self, batch: &'b RecordBatch) -> Result<Vec<ColumnReader<'b>>> {
+        let columns = self.sub.columns.iter();
+        columns.zip(batch.columns()).map(|(column, array)| ColumnReader::new(array, column.ty.oid)).collect()
+    }
+
+    /// The batches of a lateral item for one outer row.
+    pub(super) async fn batches(&self, outer: &[Datum]) -> Result<Vec<RecordBatch>> {
+        tokio::task::coop::consume_budget().await;
+        let mut stream = self.start(outer)?;
+        let mut batches = vec![];
+        while let Some(batch) = stream.next().await {
+            batches.push(batch.map_err(from_df)?);
+        }
+        Ok(batches)
+    }
+
+    /// Whether the last of the rows decides a quantified comparison.
+    fn is_decided(&self, rows: &[Vec<Datum>], left: &[Datum]) -> Result<bool> {
+        let (SubPlanKind::Quantified { all, comparison, .. }, Some(row)) = (&self.sub.kind, rows.last())
+        else {
+            return Ok(false);
+        };
+        let verdict =
+            comparison.eval(&self.sub.env.eval(&self.sub.env.params()), &[left, row.as_slice()].concat())?;
+        Ok(matches!(verdict, Datum::Bool(verdict) if verdict != *all))
+    }
+
+    async fn quantified_rows(&self, outer: &[Datum], left: &[Datum]) -> Result<Rows> {
+        let values = self.run(outer, |rows| Ok(self.sub.has_effects && self.is_decided(rows, left)?)).await?;
+        let SubPlanKind::Quantified { hashed: true, .. } = self.sub.kind else {
+            return Ok(Rows { values, keys: FxHashSet::default(), has_null: false });
+        };
+        let mut rows = Rows { values: vec![], keys: FxHashSet::default(), has_null: false };
+        for row in &values {
+            match self.key(row.iter())? {
+                Some(key) => drop(rows.keys.insert(key)),
+                None => rows.has_null = true,
+            }
+        }
+        if self.sub.columns.len() > 1 {
+            rows.values = values;
+        }
+        Ok(rows)
+    }
+
+    /// The key of a row; `None` when a value is null.
+    fn key<'d>(&self, row: impl Iterator<Item = &'d Datum>) -> Result<Option<Vec<u8>>> {
+        let mut key = vec![];
+        for (column, value) in self.sub.columns.iter().zip(row) {
+            match (column.ty.oid, integer(value)) {
+                _ if value.is_null() => return Ok(None),
+                // The two sides may be of different widths.
+                (Oid::INT2 | Oid::INT4 | Oid::INT8, Some(number)) => key.extend(number.to_be_bytes()),
+                (ty, _) => row_key(&[(ty, value)], &mut key)?,
+            }
+        }
+        Ok(Some(key))
+    }
+
+    /// SQL's three-valued quantifiers over the rows.
+    fn quantified(&self, rows: &Rows, left: &[Datum]) -> Result<Datum> {
+        let SubPlanKind::Quantified { all, negated, comparison, hashed, .. } = &self.sub.kind else {
+            return Err(SqlError::internal("subquery without a quantifier"));
+        };
+        let found = match hashed.then(|| self.hashed(rows, left)).transpose()?.flatten() {
+            Some(found) => found,
+            None => {
+                let params = self.sub.env.params();
+                let eval = self.sub.env.eval(&params);
+                let mut unknown = false;
+                let mut decided = None;
+                let mut slots = left.to_vec();
+                for row in &rows.values {
+                    slots.truncate(left.len());
+                    slots.extend(row.iter().cloned());
+                    match comparison.eval(&eval, &slots)? {
+                        Datum::Bool(v) if v != *all => {
+                            decided = Some(v);
+                            break;
+                        }
+                        Datum::Bool(_) => {}
+                        _ => unknown = true,
+                    }
+                }
+                match decided {
+                    None if unknown => None,
+                    None => Some(*all),
+                    decided => decided,
+                }
+            }
+        };
+        Ok(found.map_or(Datum::Null, |v| Datum::Bool(v != *negated)))
+    }
+
+    /// `left = ANY (rows)` by hash, in three-valued logic; `None`: nulls in rows of several columns require a comparison with
+    /// each.
+    fn hashed(&self, rows: &Rows, left: &[Datum]) -> Result<Option<Option<bool>>> {
+        if rows.keys.is_empty() && !rows.has_null {
+            return Ok(Some(Some(false)));
+        }
+        let unknown = if left.len() > 1 { None } else { Some(None) };
+        Ok(match self.key(left.iter())? {
+            None => unknown,
+            Some(key) if rows.keys.contains(&key) => Some(Some(true)),
+            Some(_) if rows.has_null => unknown,
+            Some(_) => Some(Some(false)),
+        })
+    }
+}
+
+fn is_array(ty: Oid) -> bool {
+    Registry::get().array_element(ty).is_some()
+}
+
+/// For streams that DataFusion polls.
+pub(super) fn df<T>(result: Result<T>) -> DfResult<T> {
+    result.map_err(to_df)
+}

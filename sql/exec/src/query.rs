@@ -1,0 +1,184 @@
+//! Runs a query in the executor that `plan::query` chooses: the row executor within its budget, else the batch executor, with the
+//! parts that `plan::mixed` takes out of it.
+
+use crate::access::instrument::Instrument;
+use crate::access::{ExecContext, Progress, RowSink};
+use crate::batch::{self, BatchRun, BatchState, GivenRows};
+use crate::expr::{CallContext, EvalContext};
+use crate::ir::Query;
+use crate::plan::{NestedPlan, Plan, QueryPlan, RowPart, RowRun, Sizes, mixed_plan};
+use crate::row::nested::{self, Measurements, Outcome, Rows};
+use crate::statistics::Size;
+use crate::types::Datum;
+use crate::{Result, SqlError, SqlState};
+use futures::future::BoxFuture;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+/// How a `QueryPlan` has run.
+#[derive(Default)]
+pub struct QueryRun {
+    /// If it also has a `batch`, the row executor has given up.
+    pub row: Option<(Arc<NestedPlan>, Measurements)>,
+    pub parts: Vec<(Arc<RowPart>, Measurements)>,
+    pub batch: Arc<OnceLock<BatchRun>>,
+}
+
+/// The part of a statement's execution that has planned.
+pub fn query_planning(instrument: &Instrument) -> Duration {
+    let batches = instrument.queries::<QueryRun>().filter_map(|run| run.batch.get());
+    instrument.planning + batches.map(|batch| batch.planning).sum::<Duration>()
+}
+
+fn noted<'c>(query: &QueryPlan, cx: &'c mut ExecContext<'_>) -> Option<&'c mut QueryRun> {
+    cx.instrument()?.query_mut(query)
+}
+
+/// A query between two calls.
+pub enum QueryState {
+    /// With the rows that were computed for it before.
+    Start(GivenRows),
+    /// Its rows, and those that went out since the portal was last suspended.
+    Found(Rows, u64),
+    /// With what is left of the query in a mixed plan.
+    Batch(Box<(BatchState, Option<Query>)>),
+}
+
+impl Default for QueryState {
+    fn default() -> QueryState {
+        QueryState::Start(GivenRows::default())
+    }
+}
+
+impl QueryState {
+    /// Rows since the portal was last suspended.
+    pub fn sent(&self) -> u64 {
+        match self {
+            QueryState::Start(_) => 0,
+            QueryState::Found(_, sent) => *sent,
+            QueryState::Batch(batch) => batch.0.sent(),
+        }
+    }
+}
+
+/// Runs or goes on. The future's type is erased: with the executors' inside it, those of the callers would be nested deeper than
+/// the compiler follows.
+pub fn run<'r>(
+    state: &'r mut QueryState,
+    (plan, query): (&'r Plan, &'r QueryPlan),
+    params: &'r [Datum],
+    cx: &'r mut ExecContext<'_>,
+    max_rows: Option<u64>,
+    sink: &'r mut dyn RowSink,
+) -> BoxFuture<'r, Result<Progress>> {
+    Box::pin(async move {
+        loop {
+            match state {
+                QueryState::Start(given) => {
+                    *state = start(std::mem::take(given), (plan, query), params, cx, max_rows).await?
+                }
+                QueryState::Found(rows, sent) => return send(rows, sent, max_rows, sink),
+                QueryState::Batch(batch) => {
+                    let (state, rest) = &mut **batch;
+                    let query = rest.as_ref().unwrap_or(&query.query);
+                    return Box::pin(batch::run(state, plan, query, params, cx, max_rows, sink)).await;
+                }
+            }
+        }
+    })
+}
+
+async fn start(
+    mut given: GivenRows,
+    (plan, query): (&Plan, &QueryPlan),
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+    max_rows: Option<u64>,
+) -> Result<QueryState> {
+    let (view, store) = (cx.txn.view(cx.node), &cx.node.statistics);
+    let sizes = Sizes { store, view: &view };
+    let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
+    let since = cx.now_if_measured();
+    let run = match cx.instrument().map(|instrument| instrument.sample) {
+        None => query.choose(sizes, &eval, &|table| store.tries.is_due(table))?,
+        // What is measured does not depend on whose turn it is to probe.
+        Some(None) => query.choose(sizes, &eval, &|table| store.tries.is_small(table))?,
+        Some(Some(_)) => Some(whatever_it_costs(query, sizes, &eval)?),
+    };
+    // Only the batch executor locks no more rows than have been fetched.
+    let run = run.filter(|run| !run.plan.locks_rows || max_rows.is_none());
+    let mixed = if run.is_none() { mixed_plan(&query.query, sizes, &eval)? } else { None };
+    if let Some((since, instrument)) = since.zip(cx.instrument()) {
+        instrument.planning += since.elapsed();
+        instrument.query_mut(query).map(std::mem::take::<QueryRun>);
+    }
+    if let Some(run) = run {
+        let measurements = measured(query, cx, |noted, own| noted.row = Some((run.plan.clone(), own)));
+        match nested::run(&run, eval, &given, &measurements, cx).await? {
+            Outcome::Rows(rows) => {
+                store.tries.report(&run.probed, Size::Small);
+                cx.note_outline(|| run.plan.outline(&plan.catalog));
+                return Ok(QueryState::Found(rows, 0));
+            }
+            Outcome::TooMany if run.budget.is_infinite() => return Err(too_large_to_sample()),
+            Outcome::TooMany if run.probed.is_empty() => query.report_overrun(),
+            Outcome::TooMany => store.tries.report(&run.probed, Size::Large),
+            Outcome::Failed => {}
+        }
+    }
+    let (mut rest, parts) = mixed.map_or((None, vec![]), |mixed| (Some(mixed.query), mixed.parts));
+    for part in parts.into_iter().map(Arc::new) {
+        let measurements = measured(query, cx, |noted, own| noted.parts.push((part.clone(), own)));
+        let Outcome::Rows(rows) = Box::pin(nested::run(&part.run, eval, &given, &measurements, cx)).await?
+        else {
+            noted(query, cx).into_iter().for_each(|run| run.parts.clear());
+            rest = None;
+            break;
+        };
+        given.set(part.slot, rows.collect());
+    }
+    let noted = noted(query, cx).map(|run| run.batch.clone());
+    Ok(QueryState::Batch(Box::new((BatchState::over(given, noted), rest))))
+}
+
+/// Where a run of the row executor counts; `keep` gives that to the instrument, if there is one.
+fn measured(
+    query: &QueryPlan,
+    cx: &mut ExecContext<'_>,
+    keep: impl FnOnce(&mut QueryRun, Measurements),
+) -> Measurements {
+    let Some(instrument) = cx.instrument() else { return Measurements::default() };
+    let measurements = Measurements::on(instrument.sample);
+    if let Some(run) = instrument.query_mut(query) {
+        keep(run, measurements.clone());
+    }
+    measurements
+}
+
+/// Only the row executor keeps samples.
+fn whatever_it_costs(query: &QueryPlan, sizes: Sizes<'_>, eval: &EvalContext<'_>) -> Result<RowRun> {
+    let plan = query.row_plan(sizes, eval)?;
+    let plan =
+        plan.ok_or_else(|| SqlError::not_built("EXPLAIN (SAMPLE) of a query that needs the batch executor"))?;
+    Ok(RowRun { plan, budget: f64::INFINITY, probed: vec![] })
+}
+
+fn too_large_to_sample() -> SqlError {
+    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "the query holds too many rows for EXPLAIN (SAMPLE)")
+        .with_hint("Add a filter, or a LIMIT.")
+}
+
+fn send(rows: &mut Rows, sent: &mut u64, max_rows: Option<u64>, sink: &mut dyn RowSink) -> Result<Progress> {
+    for (row, now) in rows.zip(1..) {
+        sink.row(&row)?;
+        *sent += 1;
+        if max_rows == Some(now) {
+            *sent = 0;
+            return Ok(Progress::Suspended);
+        }
+        if sink.is_full() {
+            return Ok(Progress::Paused);
+        }
+    }
+    Ok(Progress::Done(format!("SELECT {sent}")))
+}

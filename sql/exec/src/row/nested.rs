@@ -1,0 +1,168 @@
+//! Runs the plans of `plan::nested`. `clauses` takes a query from its joined rows to its result. `join` is the nested loop, with
+//! `hash` for its hash tables and `scan` to read one item. `subplans` evaluates subqueries, `group` collects aggregates, `window`
+//! computes window functions, `lock` locks rows, `measure` counts for EXPLAIN.
+//!
+//! All rows are found before the first is returned. So a query that exceeds its budget or its memory can start over in the batch
+//! executor: it has had no effect but row locks, which it would take there too.
+
+mod clauses;
+mod group;
+mod hash;
+mod join;
+mod lock;
+mod measure;
+mod scan;
+mod subplans;
+mod window;
+
+pub use measure::{Measurements, Stage};
+
+use crate::access::CatalogReads;
+use crate::access::{ExecContext, child_tables};
+use crate::batch::GivenRows;
+use crate::expr::{CallContext, Compiled, EvalContext};
+use crate::plan::{RowRun, TableUse};
+use crate::resources::{HeldBytes, bytes_of};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError};
+use hash::HashTables;
+use rustc_hash::FxHashMap;
+use std::pin::Pin;
+use std::sync::Arc;
+use subplans::Memory;
+use txn::ReadView;
+
+/// Bytes of rows that a query holds without an account, and at most. The batch executor can spill them.
+const FREE_BYTES: usize = 1 << 20;
+const MAX_BYTES: usize = 64 << 20;
+
+/// What a row has so far: see `NestedQuery`.
+type Row = Vec<Datum>;
+
+/// The result of a query.
+pub struct Rows {
+    rows: std::vec::IntoIter<Row>,
+    _held: HeldBytes,
+}
+
+impl Iterator for Rows {
+    type Item = Row;
+
+    fn next(&mut self) -> Option<Row> {
+        self.rows.next()
+    }
+}
+
+pub enum Outcome {
+    Rows(Rows),
+    /// It took more work or memory than it may.
+    TooMany,
+    /// A value could not be computed. The batch executor sends the rows before it, and may not need it at all.
+    Failed,
+}
+
+/// Why a query ends before its result.
+enum Stop {
+    TooMany,
+    Failed(SqlError),
+}
+
+impl From<SqlError> for Stop {
+    fn from(error: SqlError) -> Stop {
+        Stop::Failed(error)
+    }
+}
+
+type Found<T> = std::result::Result<T, Stop>;
+type Finding<'f, T> = Pin<Box<dyn Future<Output = Found<T>> + Send + 'f>>;
+
+pub async fn run(
+    run: &RowRun,
+    eval: EvalContext<'_>,
+    given: &GivenRows,
+    measurements: &Measurements,
+    cx: &mut ExecContext<'_>,
+) -> Result<Outcome> {
+    let query = &run.plan.query;
+    let mut first = eval.params.to_vec();
+    first.resize(query.given, Datum::Null);
+    let mut search = Search {
+        view: cx.txn.view(cx.node),
+        call: eval.call,
+        cx,
+        given,
+        measurements,
+        params: query.given,
+        budget: run.budget,
+        bytes: 0,
+        held: HeldBytes::default(),
+        memory: Memory::default(),
+        hash_tables: HashTables::default(),
+        work_table: Arc::default(),
+        catalogs: FxHashMap::default(),
+        child_tables: vec![],
+    };
+    match search.all_rows(query, first, u64::MAX).await {
+        Ok(rows) => {
+            let Search { child_tables: mut read, held, .. } = search;
+            read.sort_unstable_by_key(|child_table| child_table.table);
+            read.dedup();
+            child_tables::enter(cx, eval.call.catalog, &read).await?;
+            Ok(Outcome::Rows(Rows { rows: rows.into_iter(), _held: held }))
+        }
+        Err(Stop::TooMany) => Ok(Outcome::TooMany),
+        Err(Stop::Failed(error)) if error.is_of_data() => Ok(Outcome::Failed),
+        Err(Stop::Failed(error)) => Err(error),
+    }
+}
+
+struct Search<'s, 'c> {
+    view: ReadView,
+    call: CallContext<'s>,
+    cx: &'s mut ExecContext<'c>,
+    given: &'s GivenRows,
+    measurements: &'s Measurements,
+    /// The statement's parameters, which every row begins with.
+    params: usize,
+    /// The work that is left, in the unit of `plan::cost`.
+    budget: f64,
+    /// Of all rows that were kept for later.
+    bytes: usize,
+    held: HeldBytes,
+    memory: Memory,
+    hash_tables: HashTables,
+    /// The last round of the innermost recursive query.
+    work_table: Arc<Vec<Row>>,
+    /// System catalogs that were read.
+    catalogs: FxHashMap<Oid, CatalogReads>,
+    /// Child tables that were read.
+    child_tables: Vec<TableUse>,
+}
+
+impl<'s> Search<'s, '_> {
+    /// What expressions of the statement see.
+    fn over<'r>(&self, row: &'r [Datum]) -> EvalContext<'r>
+    where
+        's: 'r,
+    {
+        EvalContext { call: self.call, params: row }
+    }
+
+    fn passes(&self, predicate: Option<&Compiled>, row: &[Datum]) -> Result<bool> {
+        predicate.map_or(Ok(true), |predicate| predicate.passes(&self.over(row), &[]))
+    }
+
+    fn spend(&mut self, work: f64) -> Found<()> {
+        self.cx.cancel.check()?;
+        self.budget -= work;
+        if self.budget < 0.0 { Err(Stop::TooMany) } else { Ok(()) }
+    }
+
+    /// To be called for rows that are kept for later.
+    fn hold(&mut self, rows: &[Row]) -> Found<()> {
+        self.bytes += size_of_val(rows) + rows.iter().flatten().map(bytes_of).sum::<usize>();
+        let fits = self.bytes <= FREE_BYTES
+            || (self.bytes <= MAX_BYTES && self.held.set(&self.cx.node.engine, self.bytes).is_ok());
+        if fits { Ok(()) } else { Err(Stop::TooMany) }
+    }
+}

@@ -1,0 +1,240 @@
+//! From the joined rows of a query to its result: groups, windows, DISTINCT, ORDER BY, row locks, LIMIT and the select list.
+//!
+//! The rows pass these in parts: block by block if no clause compares them, else as many as are equal in the keys that the join
+//! has sorted (an incremental sort), else all at once.
+
+use super::group::Groups;
+use super::join::Join;
+use super::{Finding, Found, Row, Search, Stage};
+use crate::expr::Compiled;
+use crate::plan::cost::ROW;
+use crate::plan::{CallOrder, NestedQuery, compare_keys, row_key};
+use crate::row::select::row_count;
+use crate::types::Datum;
+use crate::{Oid, Result};
+use rustc_hash::FxHashSet;
+
+/// A query between two calls.
+pub(super) struct Run<'p> {
+    query: &'p NestedQuery,
+    /// What its rows begin with.
+    first: Row,
+    /// `None`: it has given all its rows.
+    join: Option<Join<'p>>,
+    /// Joined rows of the next part.
+    pending: Vec<Row>,
+    skip: u64,
+    left: u64,
+    /// WITH TIES: the sort keys of the last row of the limit, while later ones may equal it.
+    last: Option<Vec<Datum>>,
+}
+
+impl Run<'_> {
+    fn wants_rows(&self) -> bool {
+        self.left > 0 || self.last.is_some()
+    }
+}
+
+impl Search<'_, '_> {
+    /// Begins a query of which `max` rows are read at most, and probably `expected`.
+    pub(super) fn begin<'p>(
+        &mut self,
+        query: &'p NestedQuery,
+        first: Row,
+        max: u64,
+        expected: u64,
+    ) -> Result<Run<'p>> {
+        let skip = row_count(query.offset.as_ref(), &self.over(&first), "OFFSET")?.unwrap_or(0);
+        let left =
+            row_count(query.limit.as_ref(), &self.over(&first), "LIMIT")?.map_or(max, |limit| limit.min(max));
+        let wanted = if query.can_stop_early() { left.min(expected).saturating_add(skip) } else { u64::MAX };
+        let is_open = left > 0 && self.passes(query.gate.as_ref(), &first)?;
+        self.measurements.note(query, Stage::Result, |result| result.loops += 1);
+        let join = Some(Join::new(query, is_open.then(|| first.clone()), wanted));
+        Ok(Run { query, first, join, pending: vec![], skip, left, last: None })
+    }
+
+    /// The rows of a query's result, `max` at most; `first` is what each of its rows begins with.
+    pub(super) async fn all_rows(&mut self, query: &NestedQuery, first: Row, max: u64) -> Found<Vec<Row>> {
+        let (mut run, mut all) = (self.begin(query, first, max, max)?, vec![]);
+        while let Some(mut rows) = self.next_rows(&mut run).await? {
+            self.hold(&rows)?;
+            all.append(&mut rows);
+        }
+        Ok(all)
+    }
+
+    /// Some more rows of a result; `None` at its end.
+    pub(super) fn next_rows<'f>(&'f mut self, run: &'f mut Run<'_>) -> Finding<'f, Option<Vec<Row>>> {
+        Box::pin(async move {
+            let (query, mut given, since) = (run.query, vec![], self.measurements.now());
+            while run.wants_rows() && given.is_empty() && run.join.is_some() {
+                let part = self.next_part(run).await?;
+                let mut ready = self.arrange(query, part, &run.first).await?.into_iter();
+                while run.wants_rows()
+                    && let Some(row) = ready.next()
+                {
+                    if let Some(last) = &run.last
+                        && compare_keys(&orders(&query.ties), last, &self.keys(&query.ties, &row)?).is_ne()
+                    {
+                        run.last = None;
+                        break;
+                    }
+                    let wanted = run.left.saturating_add(run.skip);
+                    let since = self.measurements.now();
+                    let row = self.locked(query, row, ready.as_slice(), wanted).await?;
+                    self.measurements.add(query, Stage::Locks, since, usize::from(row.is_some()));
+                    let Some(mut row) = row else { continue };
+                    if run.skip > 0 {
+                        run.skip -= 1;
+                        continue;
+                    }
+                    if query.defers_inner && !query.inner.is_empty() {
+                        self.eval_subplans(&query.inner, std::slice::from_mut(&mut row)).await?;
+                    }
+                    given.push(self.targets(query, &row)?);
+                    if run.left == 1 && !query.ties.is_empty() {
+                        run.last = Some(self.keys(&query.ties, &row)?);
+                    }
+                    run.left = run.left.saturating_sub(1);
+                }
+            }
+            self.measurements.add(query, Stage::Result, since, given.len());
+            self.measurements.sample(query, Stage::Result, given.iter().cloned());
+            Ok((!given.is_empty()).then_some(given))
+        })
+    }
+
+    fn targets(&self, query: &NestedQuery, row: &Row) -> Result<Row> {
+        let (eval, mut targets) = (self.over(row), Vec::with_capacity(query.targets.len()));
+        for (target, _) in &query.targets {
+            targets.push(target.eval(&eval, &[])?);
+        }
+        Ok(targets)
+    }
+
+    /// The next joined rows that need not be compared with later ones.
+    async fn next_part(&mut self, run: &mut Run<'_>) -> Found<Vec<Row>> {
+        let sorted = &run.query.order[..run.query.presorted];
+        while let Some(join) = &mut run.join {
+            let Some(mut block) = self.next_block(join).await? else { break };
+            if run.query.is_plain() {
+                return Ok(block);
+            }
+            self.hold(&block)?;
+            run.pending.append(&mut block);
+            let (order, last) = (orders(sorted), self.keys(sorted, &run.pending[run.pending.len() - 1])?);
+            let differs = |row: &Row| {
+                Ok::<_, super::Stop>(compare_keys(&order, &self.keys(sorted, row)?, &last).is_ne())
+            };
+            if differs(&run.pending[0])? {
+                let mut end = run.pending.len() - 1;
+                while !differs(&run.pending[end - 1])? {
+                    end -= 1;
+                }
+                let later = run.pending.split_off(end);
+                return Ok(std::mem::replace(&mut run.pending, later));
+            }
+        }
+        run.join = None;
+        Ok(std::mem::take(&mut run.pending))
+    }
+
+    /// A part after the clauses that compare rows.
+    async fn arrange(&mut self, query: &NestedQuery, mut rows: Vec<Row>, first: &Row) -> Found<Vec<Row>> {
+        if !query.defers_inner {
+            self.eval_subplans(&query.inner, &mut rows).await?;
+        }
+        if query.is_plain() {
+            return Ok(rows);
+        }
+        self.spend(rows.len() as f64 * ROW)?;
+        let mut since = self.measurements.now();
+        let mut ended = |search: &mut Self, stage, rows: &[Row]| {
+            search.measurements.add(query, stage, since, rows.len());
+            let has_targets = (query.inner.is_empty() || !query.defers_inner)
+                && (query.windows.is_empty() || stage != Stage::Groups);
+            // A row whose select list fails may never be asked for.
+            let shown =
+                rows.iter().take_while(|_| has_targets).map_while(|row| search.targets(query, row).ok());
+            search.measurements.sample(query, stage, shown);
+            since = search.measurements.now();
+        };
+        if let Some(plan) = &query.groups {
+            let mut groups = Groups::new(plan);
+            for row in &rows {
+                groups.add(row, self.call)?;
+            }
+            let none = if rows.is_empty() && plan.keys.is_empty() {
+                self.no_row(query, first).await?
+            } else {
+                vec![]
+            };
+            rows = groups.finish(none, self.call)?;
+        }
+        ended(self, Stage::Groups, &rows);
+        for window in &query.windows {
+            rows = self.window(window, rows)?;
+        }
+        ended(self, Stage::Windows, &rows);
+        if query.distinct {
+            rows = self.each_once(&query.targets, rows)?;
+        }
+        ended(self, Stage::Distinct, &rows);
+        if !query.order.is_empty() {
+            rows = self.sorted(&query.order, rows)?;
+        }
+        ended(self, Stage::Sort, &rows);
+        if !query.distinct_on.is_empty() {
+            rows = self.each_once(&query.distinct_on, rows)?;
+        }
+        ended(self, Stage::Unique, &rows);
+        Ok(rows)
+    }
+
+    /// The row that represents none, in a group without rows.
+    async fn no_row(&mut self, query: &NestedQuery, first: &Row) -> Found<Row> {
+        let mut row = first.clone();
+        row.resize(query.width + query.subplans.len(), Datum::Null);
+        self.eval_subplans(&query.inner, std::slice::from_mut(&mut row)).await?;
+        Ok(row)
+    }
+
+    /// Of rows with the same values of `keys` the first.
+    fn each_once(&self, keys: &[(Compiled, Oid)], rows: Vec<Row>) -> Result<Vec<Row>> {
+        let mut seen = FxHashSet::with_capacity_and_hasher(rows.len(), Default::default());
+        let (mut selected, mut key) = (Vec::with_capacity(rows.len()), vec![]);
+        for row in rows {
+            let eval = self.over(&row);
+            key.clear();
+            for (value, ty) in keys {
+                row_key(&[(*ty, &value.eval(&eval, &[])?)], &mut key)?;
+            }
+            if seen.insert(key.clone()) {
+                selected.push(row);
+            }
+        }
+        Ok(selected)
+    }
+
+    fn sorted(&self, keys: &[(Compiled, CallOrder)], rows: Vec<Row>) -> Result<Vec<Row>> {
+        let mut values = Vec::with_capacity(rows.len() * keys.len());
+        for row in &rows {
+            for (key, _) in keys {
+                values.push(key.eval(&self.over(row), &[])?);
+            }
+        }
+        let of_row = |(at, row): (usize, Row)| (&values[at * keys.len()..][..keys.len()], row);
+        let (mut keyed, order) = (Vec::from_iter(rows.into_iter().enumerate().map(of_row)), orders(keys));
+        keyed.sort_by(|(a, _), (b, _)| compare_keys(&order, a, b));
+        Ok(keyed.into_iter().map(|(_, row)| row).collect())
+    }
+
+    pub(super) fn keys(&self, keys: &[(Compiled, CallOrder)], row: &Row) -> Result<Vec<Datum>> {
+        keys.iter().map(|(key, _)| key.eval(&self.over(row), &[])).collect()
+    }
+}
+
+pub(super) fn orders(keys: &[(Compiled, CallOrder)]) -> Vec<CallOrder> {
+    keys.iter().map(|(_, order)| *order).collect()
+}

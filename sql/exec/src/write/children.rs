@@ -1,0 +1,161 @@
+//! The rows that refer to a key.
+//!
+//! A transaction that writes a new one locks the referenced row, so the holder of that row's lock, which is about to remove the
+//! key, needs no other lock. Where an index can reveal new rows, the commit rechecks it, because locks are only in memory.
+
+use super::key_side::{Leaf, Side, enter_referencing};
+use super::key_value::as_key;
+use crate::access::ExecContext;
+use crate::access::lock::{Taken, policy, take};
+use crate::access::read::Cursor;
+use crate::catalog::{CatalogSnapshot, IndexState};
+use crate::expr::CallContext;
+use crate::expr::EvalContext;
+use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, LockWait};
+use crate::plan::{self, ForeignKeyPlan, TableRead};
+use crate::registry::Registry;
+use crate::row::select::passes;
+use crate::table::{IndexCodec, IndexPart, push_key};
+use crate::types::{Datum, TypeRef};
+use crate::words::LockStrength;
+use crate::{Oid, Result, SqlError};
+use storage::engine::Span;
+use storage::key::{ColumnOrder, KeyWriter, prefix_end};
+use txn::{Key, ReadView};
+
+/// Whether any row refers to a key without nulls. Waits for transactions that are deleting such a row.
+pub(super) async fn has_children(
+    reference: &ForeignKeyPlan,
+    key: &[&Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<bool> {
+    if reference.child.table.partitioned.is_none() {
+        return has_children_in(Side::referencing(reference), key, cx).await;
+    }
+    for table in Box::pin(enter_referencing(reference, key, cx)).await? {
+        let leaf = Leaf::new(cx.txn.catalog().snapshot(), Side::referencing(reference), table)?;
+        if Box::pin(has_children_in(leaf.side(), key, cx)).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The same of one table that stores rows.
+async fn has_children_in(side: Side<'_>, key: &[&Datum], cx: &mut ExecContext<'_>) -> Result<bool> {
+    let (child, key) = (side.codec, key.iter().copied().cloned().collect::<Vec<_>>());
+    let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
+    let Some(read) = referring(side, &key, &catalog)? else { return Ok(false) };
+    let view = keep_out_new(side, &key, cx).await?;
+    let seen_at = view.ts();
+    let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
+    let mut values = vec![Datum::Null; child.width()];
+    let mut rows = Cursor::open(&read, view, &eval).await?;
+    loop {
+        while let Some((row_key, row)) = rows.next_in_block() {
+            child.decode(row_key, row, &read.wanted, &mut values)?;
+            if !passes(&read, &eval, &values)? {
+                continue;
+            }
+            let row_key = Key::copy_from_slice(row_key);
+            let wait = policy(LockWait::Block, &info);
+            match take(cx, &child.table.name, &row_key, seen_at, LockStrength::KeyShare, wait).await? {
+                Taken::Same => return Ok(true),
+                Taken::Gone => {}
+                Taken::Changed(row_key, row) => {
+                    child.decode(&row_key, &row, &read.wanted, &mut values)?;
+                    if read.fits(&eval, &values)? {
+                        return Ok(true);
+                    }
+                }
+            }
+        }
+        cx.cancel.check()?;
+        if !rows.refill(child).await? {
+            return Ok(false);
+        }
+    }
+}
+
+/// No row comes to refer to the key between the view that this returns and the commit.
+pub(super) async fn keep_out_new(
+    side: Side<'_>,
+    key: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<ReadView> {
+    let span = child_span(side, &key.iter().collect::<Vec<_>>(), cx.txn.catalog().snapshot())?;
+    let Some(span) = span else { return cx.txn.fresh_view(cx.node).await };
+    let view = cx.txn.fresh_view_of(cx.node, &span).await?;
+    cx.txn.open(cx.node).require_no_new(span, view.ts());
+    Ok(view)
+}
+
+/// The span of an index (or the primary key) of the child that begins with the foreign key's columns.
+fn child_span(side: Side<'_>, key: &[&Datum], catalog: &CatalogSnapshot) -> Result<Option<Span>> {
+    let Side { codec: child, columns: wanted } = side;
+    // A column of the primary key has no part.
+    let fill = |mut out: KeyWriter, parts: Vec<(usize, Option<&IndexPart>)>| -> Result<Option<Span>> {
+        if parts.len() < wanted.len() || !parts[..wanted.len()].iter().all(|(c, _)| wanted.contains(c)) {
+            return Ok(None);
+        }
+        for (column, part) in &parts[..wanted.len()] {
+            let at = wanted.iter().position(|c| c == column).expect("checked above");
+            let ty = child.column_type(*column).oid;
+            let value =
+                as_key(key[at], ty).ok_or_else(|| SqlError::internal("a key that its column cannot hold"))?;
+            match part {
+                Some(part) => push_key(&mut out, &part.key_of(&value, catalog)?, part.ty.oid, part.order)?,
+                None => push_key(&mut out, &value, ty, ColumnOrder::KEY)?,
+            }
+        }
+        let lo = out.finish();
+        Ok(Some(Span { hi: prefix_end(&lo), lo }))
+    };
+    let primary = child.key_columns().map(|c| (c, None)).collect();
+    if let Some(span) = fill(child.search_key(), primary)? {
+        return Ok(Some(span));
+    }
+    let is_whole = |index: &&IndexCodec| index.state == IndexState::Public && index.predicate.is_none();
+    for index in child.indexes.iter().filter(is_whole) {
+        let parts = index.parts.iter().map_while(|part| {
+            let column = part.column()?;
+            (part.inexact == catalog.inexact_collation(child.column_type(column)))
+                .then_some((column, Some(part)))
+        });
+        if let Some(span) = fill(index.search_key(), parts.collect())? {
+            return Ok(Some(span));
+        }
+    }
+    Ok(None)
+}
+
+/// How to reach the rows that refer to a key; `None`: no row can, its type does not hold the value.
+pub(super) fn referring(
+    side: Side<'_>,
+    key: &[Datum],
+    catalog: &CatalogSnapshot,
+) -> Result<Option<TableRead>> {
+    let child = side.codec;
+    let mut conjuncts = vec![];
+    for (column, value) in side.columns.iter().zip(key) {
+        let ty = child.column_type(*column);
+        let Some(value) = as_key(value, ty.oid) else { return Ok(None) };
+        conjuncts.push(equals(*column, ty, value, catalog)?);
+    }
+    let filter = Expr::new(ExprKind::And(conjuncts), TypeRef::of(Oid::BOOL));
+    let all = child.table.live_columns().map(|c| c.number as usize - 1).collect();
+    plan::choose(child, FromIndex(0), Some(&filter), &[], false, all).map(Some)
+}
+
+/// `column = value`, by the operator of the type's default order.
+fn equals(column: usize, ty: TypeRef, value: Datum, catalog: &CatalogSnapshot) -> Result<Expr> {
+    let column = ColumnRef { levels_up: 0, range: FromIndex(0), column: column as i16 + 1 };
+    let mut args = vec![Expr::new(ExprKind::Column(column), ty), Expr::constant(value, ty)];
+    if let Some(collation) = catalog.inexact_collation(ty) {
+        args = args.into_iter().map(|text| text.collation_key(collation)).collect();
+    }
+    let class = Registry::get().default_btree_opclass(catalog.class_type(args[0].ty.oid));
+    let class = class.ok_or_else(|| SqlError::internal("foreign key over a type without order"))?;
+    let kind = ExprKind::Call { function: class.eq_function, operator: class.eq, args };
+    Ok(Expr::new(kind, TypeRef::of(Oid::BOOL)))
+}

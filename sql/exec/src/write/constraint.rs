@@ -1,0 +1,202 @@
+//! Single-row constraints: NOT NULL, CHECK, generated columns, the bounds of its partition.
+
+use crate::access::ExecContext;
+use crate::catalog::store::descriptor_key;
+use crate::catalog::{CatalogSnapshot, Column, TableDescriptor, schema_name};
+use crate::expr::EvalContext;
+use crate::plan::{ChildTable, ModifyPlan, Plan};
+use crate::privilege::disclosure::{VisibleColumns, visible_columns};
+use crate::row::select::row_text;
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use smallvec::SmallVec;
+use std::borrow::Cow;
+use txn::{Key, LatestSource};
+
+/// Requires the target's descriptor to stay as the plan knows it until the commit. The lock of the table,
+/// which the statement took before, lets a DDL wait instead.
+pub async fn pin_schema(plan: &Plan, modify: &ModifyPlan, cx: &mut ExecContext<'_>) -> Result<()> {
+    pin_table(&plan.catalog, &modify.codec.table, cx).await
+}
+
+/// The same for a table as `catalog` has it.
+pub async fn pin_table(
+    catalog: &CatalogSnapshot,
+    table: &TableDescriptor,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let is_gateway = cx.node.peers.meta_leader().is_some();
+    let newest = match cx.txn.pinned(table.oid) {
+        // What a gateway has pinned may be later than the table's last change.
+        Some(newest) if newest <= catalog.version || !is_gateway => newest,
+        _ => {
+            let key = Key::from(descriptor_key(table.database, table.oid));
+            let locked_at = cx.txn.locked_for_writing_at(table.oid);
+            // The descriptor's row is at the meta leader, and a catalog as new as the lock has what it would say.
+            let known = locked_at
+                .filter(|at| is_gateway && *at <= catalog.version && cx.txn.catalog().changes().is_empty());
+            let txn = cx.txn.open(cx.node);
+            let source = match known {
+                Some(locked_at) => LatestSource::Committed(locked_at),
+                None => txn.latest(&key).await.map_err(txn_error)?.source,
+            };
+            let LatestSource::Committed(newest) = source else { return Ok(()) };
+            match locked_at {
+                // The lock lets only those changes pass that do not concern writers, such as VALIDATE CONSTRAINT.
+                Some(_) => txn.require_alive(key),
+                None => txn.require(key, newest),
+            }
+            let newest = locked_at.map_or(newest, |locked_at| locked_at.min(newest));
+            reject_other_indexes(catalog, table, cx)?;
+            cx.txn.pin(table.oid, newest);
+            newest
+        }
+    };
+    if newest > catalog.version { Err(SqlError::schema_changed()) } else { Ok(()) }
+}
+
+/// An index that is being built comes, and may go, without a change of its table's descriptor; so does a shadow table. An index
+/// build waits for every transaction that holds the table's lock and planned with the newest index list.
+fn reject_other_indexes(
+    planned: &CatalogSnapshot,
+    table: &TableDescriptor,
+    cx: &ExecContext<'_>,
+) -> Result<()> {
+    let Some(newest) = cx.node.catalog.snapshot(table.database) else { return Ok(()) };
+    // A dropped table is detected through its descriptor.
+    if newest.version == planned.version || newest.table(table.oid).is_none() {
+        return Ok(());
+    }
+    let changes = cx.txn.catalog().changes();
+    let others = |index: &Oid| !changes.iter().any(|change| change.oid() == *index);
+    // Their numbers say where the entries are.
+    let all = |catalog: &CatalogSnapshot| -> SmallVec<[(Oid, u32); 8]> {
+        let indexes = catalog.indexes_of(table.oid).map(|index| (index.oid, index.number));
+        let shadow_table = catalog.shadow_table_of(table.oid).map(|shadow_table| (shadow_table.oid, 0));
+        indexes.chain(shadow_table).filter(|(oid, _)| others(oid)).collect()
+    };
+    if all(planned) == all(&newest) { Ok(()) } else { Err(SqlError::schema_changed()) }
+}
+
+/// Where a row is written: to the table that a statement names, or to a child table.
+#[derive(Clone, Copy)]
+pub struct Written<'p> {
+    pub statement: &'p ModifyPlan,
+    pub child_table: Option<&'p ChildTable>,
+}
+
+impl<'p> From<&'p ModifyPlan> for Written<'p> {
+    fn from(statement: &'p ModifyPlan) -> Written<'p> {
+        Written { statement, child_table: None }
+    }
+}
+
+impl<'p> Written<'p> {
+    /// That of the table that stores the row.
+    pub fn plan(self) -> &'p ModifyPlan {
+        self.child_table.map_or(self.statement, |child_table| &child_table.plan)
+    }
+
+    /// The row as the table that the statement names shows it.
+    pub(super) fn as_named(self, row: &[Datum]) -> Cow<'_, [Datum]> {
+        match self.child_table.filter(|child_table| !child_table.columns.is_same()) {
+            Some(child_table) => Cow::Owned(child_table.columns.up(row)),
+            None => Cow::Borrowed(row),
+        }
+    }
+}
+
+/// Fills generated columns.
+pub(super) fn generate(modify: &ModifyPlan, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
+    for (column, expr) in &modify.generated {
+        values[*column] = expr.eval(eval, values)?;
+    }
+    Ok(())
+}
+
+/// Fills generated columns and checks NOT NULL and CHECK.
+pub(crate) fn complete_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
+    let modify = to.plan();
+    generate(modify, eval, values)?;
+    for column in &modify.not_null {
+        if values[*column].is_null() {
+            return Err(not_null_violation(to, eval, *column, values));
+        }
+    }
+    for (name, check) in &modify.checks {
+        if let Datum::Bool(false) = check.eval(eval, values)? {
+            return Err(check_violation(to, eval, name, values));
+        }
+    }
+    Ok(())
+}
+
+/// As `complete_row`, for a new row: it has to be within the bounds of its partition, too.
+pub fn complete_new_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
+    complete_row(to, eval, values)?;
+    let modify = to.plan();
+    let was_sent_here = to.child_table.is_some() && modify.triggers.is_empty() && modify.generated.is_empty();
+    match was_sent_here || modify.partition_constraint.holds(eval, values)? {
+        true => Ok(()),
+        false => Err(partition_violation(to, eval, values)),
+    }
+}
+
+/// With the failing row as its detail, as far as the role may know it.
+pub(super) fn with_row(
+    error: SqlError,
+    to: Written<'_>,
+    eval: &EvalContext<'_>,
+    values: &[Datum],
+) -> SqlError {
+    let (table, call, values) = (&to.statement.codec.table, &eval.call, to.as_named(values));
+    let text = |columns: &mut dyn Iterator<Item = &Column>| {
+        row_text(columns.map(|c| (c.ty.oid, values[c.number as usize - 1].clone())), eval)
+    };
+    match visible_columns(call.catalog, call.session.role, table, |column| to.statement.action.gives(column))
+    {
+        VisibleColumns::Nothing => error,
+        VisibleColumns::All => {
+            let row = text(&mut table.live_columns());
+            error.with_detail(format!("Failing row contains {row}."))
+        }
+        VisibleColumns::Some(columns) => {
+            let names: Vec<&str> = columns.iter().map(|c| &*c.name).collect();
+            let row = text(&mut columns.iter().copied());
+            error.with_detail(format!("Failing row contains ({}) = {row}.", names.join(", ")))
+        }
+    }
+}
+
+/// An error about a row and the table that was to store it.
+fn violation(error: SqlError, to: Written<'_>, eval: &EvalContext<'_>, values: &[Datum]) -> SqlError {
+    let table = &to.plan().codec.table;
+    with_row(error, to, eval, values)
+        .with_table(schema_name(eval.call.catalog, table.schema), table.name.clone())
+}
+
+fn not_null_violation(to: Written<'_>, eval: &EvalContext<'_>, column: usize, values: &[Datum]) -> SqlError {
+    let table = &to.plan().codec.table;
+    let (name, relation) = (&table.columns[column].name, &table.name);
+    let message =
+        format!("null value in column \"{name}\" of relation \"{relation}\" violates not-null constraint");
+    violation(SqlError::new(SqlState::NOT_NULL_VIOLATION, message), to, eval, values)
+        .with_column(name.clone())
+}
+
+pub(super) fn check_violation(
+    to: Written<'_>,
+    eval: &EvalContext<'_>,
+    check: &str,
+    values: &[Datum],
+) -> SqlError {
+    let relation = &to.plan().codec.table.name;
+    let message = format!("new row for relation \"{relation}\" violates check constraint \"{check}\"");
+    violation(SqlError::new(SqlState::CHECK_VIOLATION, message), to, eval, values).with_constraint(check)
+}
+
+pub(super) fn partition_violation(to: Written<'_>, eval: &EvalContext<'_>, values: &[Datum]) -> SqlError {
+    let message =
+        format!("new row for relation \"{}\" violates partition constraint", to.plan().codec.table.name);
+    violation(SqlError::new(SqlState::CHECK_VIOLATION, message), to, eval, values)
+}

@@ -1,0 +1,386 @@
+//! Exclusion constraints: no two rows may meet all of their operators.
+//!
+//! A new row looks for those that conflict with it where they can appear in the constraint's index (`table::exclusion`), and
+//! for new rows of transactions that are still open (`shared::pending_rows`): it waits for them. These checks are only hints. When
+//! the transaction commits, the places where conflicts could appear are read once more and required to stay as they are: so of
+//! two rows that do not know of each other only one gets through. While it commits, a transaction holds the group of rows that
+//! are equal to its own, so that no transaction fails because of a neighbouring row.
+
+use crate::access::deferred::Excluded;
+use crate::access::{ExecContext, Timing};
+use crate::catalog::schema_name;
+use crate::expr::CallContext;
+use crate::expr::EvalContext;
+use crate::pgcatalog::index_columns;
+use crate::privilege::disclosure::may_know;
+use crate::shared::pending_rows::PendingRow;
+use crate::table::{Exclusion, IndexCodec, IndexSource, TableCodec, push_key};
+use crate::types::Datum;
+use crate::{Result, SqlError, SqlState, txn_error};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use storage::engine::{Direction, Span};
+use storage::key::{KeyWriter, prefix_end};
+use txn::{Key, KvBlock, LockMode, ReadView, WaitPolicy};
+
+/// Entries that are read at once: most often the next one decides.
+const FIRST_ENTRIES: usize = 4;
+const MORE_ENTRIES: usize = 256;
+const BLOCK_BYTES: usize = 256 << 10;
+
+/// A row as one constraint sees it.
+pub struct Candidate<'c> {
+    codec: &'c TableCodec,
+    index: &'c IndexCodec,
+    exclusion: &'c Exclusion,
+    row: &'c Key,
+    /// Its entry in the constraint's index.
+    entry: Vec<u8>,
+    values: Vec<Datum>,
+}
+
+/// A row that is there, and its values in the constraint's columns.
+pub struct Conflict {
+    pub row: Key,
+    there: Vec<Datum>,
+}
+
+impl<'c> Candidate<'c> {
+    /// `None`: the row conflicts with none, whatever they are.
+    pub fn new(
+        codec: &'c TableCodec,
+        index: usize,
+        row: &'c Key,
+        values: &[Datum],
+        eval: &EvalContext<'_>,
+    ) -> Result<Option<Candidate<'c>>> {
+        let index = &codec.indexes[index];
+        let Some(exclusion) = &index.exclusion else { return Ok(None) };
+        let Some(entry) = index.entry(values, codec.key_suffix(row), eval)? else { return Ok(None) };
+        let Some(values) = exclusion.values(eval, values)? else { return Ok(None) };
+        Ok(Some(Candidate { codec, index, exclusion, row, entry: entry.key, values }))
+    }
+
+    /// What the entries of all rows begin with that are equal where they have to be.
+    fn group(&self) -> Result<&[u8]> {
+        self.index.first_parts(&self.entry, self.exclusion.equal)
+    }
+
+    /// The first row of a view that conflicts, and the span that says so.
+    pub async fn search(&self, view: &ReadView, eval: &EvalContext<'_>) -> Result<(Option<Conflict>, Span)> {
+        let group = self.group()?.to_vec();
+        let whole = Span { hi: prefix_end(&group), lo: group.clone() };
+        let Some((begin, end)) = self.exclusion.ends(&self.values) else {
+            return Ok((None, Span { lo: group.clone(), hi: group }));
+        };
+        if self.exclusion.range.is_none() {
+            return Ok((self.look(view, &whole, Direction::Forward, eval).await?.0, whole));
+        }
+        let own = self.index.first_parts(&self.entry, self.exclusion.equal + 1)?.to_vec();
+        let mut ahead = Span { lo: own.clone(), hi: whole.hi };
+        if let Some(end) = end {
+            let part = &self.index.parts[self.exclusion.equal];
+            let mut last = KeyWriter::after(group.clone());
+            push_key(&mut last, end, part.ty.oid, part.order)?;
+            ahead.hi = prefix_end(&last.finish());
+        }
+        // What begins before the row comes first, also in the error.
+        let mut lo = ahead.lo.clone();
+        if begin.is_some() {
+            let before = Span { lo: group, hi: own };
+            let (found, reached) = self.look(view, &before, Direction::Reverse, eval).await?;
+            if found.is_some() {
+                return Ok((found, before));
+            }
+            lo = reached.unwrap_or(before.lo);
+        }
+        let (found, _) = self.look(view, &ahead, Direction::Forward, eval).await?;
+        Ok((found, Span { lo, hi: ahead.hi }))
+    }
+
+    /// Looks at the rows of a span. Backwards, where no two of them overlap, those that begin next decide: the result's second
+    /// part is their begin.
+    async fn look(
+        &self,
+        view: &ReadView,
+        span: &Span,
+        direction: Direction,
+        eval: &EvalContext<'_>,
+    ) -> Result<(Option<Conflict>, Option<Vec<u8>>)> {
+        let next_decides = direction == Direction::Reverse && self.exclusion.is_disjoint;
+        let mut nearest: Option<Vec<u8>> = None;
+        let (mut scan, mut block) = (view.scan(span.clone(), direction), KvBlock::default());
+        let mut entries = FIRST_ENTRIES;
+        while scan.next_block(entries, BLOCK_BYTES, &mut block).await.map_err(txn_error)? {
+            entries = MORE_ENTRIES;
+            for (key, value) in block.iter() {
+                if next_decides {
+                    let begin = self.index.first_parts(key, self.exclusion.equal + 1)?;
+                    if nearest.get_or_insert_with(|| begin.to_vec()) != begin {
+                        return Ok((None, nearest));
+                    }
+                }
+                let row = Key::from(self.codec.key_from_suffix(self.index.row_suffix(key, value)?));
+                if row == *self.row {
+                    continue;
+                }
+                if let Some(there) = self.values_of(view, &row, eval).await?
+                    && self.exclusion.conflict(eval, &there, &self.values)?
+                {
+                    return Ok((Some(Conflict { row, there }), nearest));
+                }
+            }
+        }
+        // No entry precedes the nearest one, but a new row could.
+        Ok((None, None))
+    }
+
+    async fn values_of(
+        &self,
+        view: &ReadView,
+        row: &Key,
+        eval: &EvalContext<'_>,
+    ) -> Result<Option<Vec<Datum>>> {
+        let Some(stored) = view.get(row).await.map_err(txn_error)? else { return Ok(None) };
+        let mut values = vec![Datum::Null; self.codec.width()];
+        self.codec.decode(row, &stored, self.codec.live_columns(), &mut values)?;
+        self.exclusion.values(eval, &values)
+    }
+
+    /// Finds a conflicting row, after waiting for transactions that may still remove it.
+    pub(crate) async fn settled_conflict(
+        &self,
+        cx: &mut ExecContext<'_>,
+        eval: &EvalContext<'_>,
+    ) -> Result<Option<Conflict>> {
+        let mut awaited: Vec<Key> = vec![];
+        loop {
+            cx.cancel.check()?;
+            let view = cx.txn.fresh_view(cx.node).await?;
+            let (found, _) = self.search(&view, eval).await?;
+            let next = match &found {
+                Some(conflict) if awaited.contains(&conflict.row) => return Ok(found),
+                Some(conflict) => conflict.row.clone(),
+                None => match self.pending(cx, eval, &awaited).await? {
+                    Some(entry) => entry,
+                    None => return Ok(None),
+                },
+            };
+            self.wait_for(cx, &next, LockMode::Share).await?;
+            awaited.push(next);
+        }
+    }
+
+    /// Waits for whoever changes a row, or inserts it.
+    async fn wait_for(&self, cx: &mut ExecContext<'_>, key: &Key, mode: LockMode) -> Result<()> {
+        let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
+        match cx.txn.open(cx.node).lock_row(key, mode, wait).await {
+            Ok(_) | Err(txn::Error::WriteConflict { .. }) => Ok(()),
+            Err(error) => Err(txn_error(error)),
+        }
+    }
+
+    /// The entry of a conflicting row that another transaction has not committed.
+    async fn pending(
+        &self,
+        cx: &mut ExecContext<'_>,
+        eval: &EvalContext<'_>,
+        awaited: &[Key],
+    ) -> Result<Option<Key>> {
+        let owner = cx.txn.open(cx.node).number();
+        cx.node
+            .pending_rows
+            .find(&cx.node.peers, self.index.oid, owner, |there| self.must_await(there, eval, awaited))
+            .await
+    }
+
+    fn must_await(&self, there: &PendingRow, eval: &EvalContext<'_>, awaited: &[Key]) -> Result<bool> {
+        Ok(!awaited.contains(&there.entry) && self.exclusion.conflict(eval, &there.values, &self.values)?)
+    }
+
+    /// Publishes the row to other transactions. Of two that conflict the first one gets in, and the second waits for it; a
+    /// constraint that is checked later waits then.
+    async fn publish(&self, cx: &mut ExecContext<'_>, eval: &EvalContext<'_>) -> Result<()> {
+        let entry = Key::copy_from_slice(&self.entry);
+        self.wait_for(cx, &entry, LockMode::Update).await?;
+        let row = Arc::new(PendingRow { entry, values: self.values.clone() });
+        let waits = !self.index.deferral.is_deferrable();
+        let mut awaited: Vec<Key> = vec![];
+        loop {
+            let owner = cx.txn.open(cx.node).number();
+            let published =
+                cx.txn.published.get_or_insert_with(|| cx.node.pending_rows.publish(&cx.node.peers, owner));
+            let conflicts = |there: &PendingRow| Ok(waits && self.must_await(there, eval, &awaited)?);
+            let other = published.add(self.index.oid, row.clone(), conflicts).await?;
+            let Some(other) = other else { return Ok(()) };
+            self.wait_for(cx, &other, LockMode::Share).await?;
+            awaited.push(other);
+        }
+    }
+
+    /// 23P01.
+    pub(crate) fn violation(&self, cx: &ExecContext<'_>, conflict: &Conflict) -> SqlError {
+        let (new, there) = (&self.values, &conflict.there);
+        let detail = |columns: &str| {
+            let shown = |values| format!("({columns})={}", self.exclusion.shown(values));
+            let keys = self.index.parts.iter().map(|part| match part.source {
+                IndexSource::Column(at) => at as i16 + 1,
+                IndexSource::Expression(_) => 0,
+            });
+            match may_know(cx.txn.catalog().snapshot(), cx.info.role, &self.codec.table, keys) {
+                true => format!("Key {} conflicts with existing key {}.", shown(new), shown(there)),
+                false => "Key conflicts with existing key.".to_owned(),
+            }
+        };
+        let name = &self.index.name;
+        self.error(cx, format!("conflicting key value violates exclusion constraint \"{name}\""), detail)
+    }
+
+    /// Reports 23P01 for a row that was there before the constraint.
+    pub fn could_not_create(&self, cx: &ExecContext<'_>, conflict: &Conflict) -> SqlError {
+        let (new, there) = (&self.values, &conflict.there);
+        let detail = |columns: &str| {
+            let shown = |values| format!("({columns})={}", self.exclusion.shown(values));
+            format!("Key {} conflicts with key {}.", shown(new), shown(there))
+        };
+        let name = &self.index.name;
+        self.error(cx, format!("could not create exclusion constraint \"{name}\""), detail)
+    }
+
+    fn error(&self, cx: &ExecContext<'_>, message: String, detail: impl Fn(&str) -> String) -> SqlError {
+        let (catalog, table) = (cx.txn.catalog().snapshot(), &self.codec.table);
+        let columns = index_columns(catalog, cx.info, self.index.oid);
+        SqlError::new(SqlState::EXCLUSION_VIOLATION, message)
+            .with_detail(detail(&columns))
+            .with_table(schema_name(catalog, table.schema), table.name.clone())
+            .with_constraint(self.index.name.clone())
+    }
+}
+
+/// A row was written with new values: checks a constraint now, unless it is deferrable.
+pub(super) async fn admit(
+    cx: &mut ExecContext<'_>,
+    codec: &Arc<TableCodec>,
+    index: usize,
+    (row, values): (&Key, &[Datum]),
+    eval: &EvalContext<'_>,
+) -> Result<()> {
+    let Some(candidate) = Candidate::new(codec, index, row, values, eval)? else { return Ok(()) };
+    candidate.publish(cx, eval).await?;
+    let unchecked = codec.indexes[index].deferral.is_deferrable();
+    if !unchecked && let Some(conflict) = candidate.settled_conflict(cx, eval).await? {
+        return Err(candidate.violation(cx, &conflict));
+    }
+    note(cx, codec, index, row, unchecked)
+}
+
+/// As `admit`, for a row that is written already, and all constraints; the error is the result.
+pub(super) async fn admit_written(
+    cx: &mut ExecContext<'_>,
+    codec: &Arc<TableCodec>,
+    row: &Key,
+) -> Result<Option<SqlError>> {
+    let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
+    let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
+    let Some(values) = written(cx, codec, row).await? else { return Ok(None) };
+    for index in 0..codec.indexes.len() {
+        match admit(cx, codec, index, (row, &values), &eval).await {
+            Err(error) if error.code() == SqlState::EXCLUSION_VIOLATION => return Ok(Some(error)),
+            admitted => admitted?,
+        }
+    }
+    Ok(None)
+}
+
+/// Keeps a row for the commit.
+fn note(
+    cx: &mut ExecContext<'_>,
+    codec: &Arc<TableCodec>,
+    index: usize,
+    row: &Key,
+    unchecked: bool,
+) -> Result<()> {
+    cx.txn.constraints.require_room(&cx.node.engine)?;
+    let excluded = Excluded { codec: codec.clone(), index, row: row.clone(), unchecked };
+    Arc::make_mut(&mut cx.txn.constraints.excluded).push(excluded);
+    Ok(())
+}
+
+/// Checks the rows from a place in their list on whose constraints are deferrable and no longer deferred.
+pub(super) async fn check_deferrable(cx: &mut ExecContext<'_>, since: usize, all: bool) -> Result<()> {
+    let rows = cx.txn.constraints.excluded.clone();
+    for (at, excluded) in rows.iter().enumerate().skip(since).filter(|(_, excluded)| excluded.unchecked) {
+        let index = &excluded.codec.indexes[excluded.index];
+        if !all && cx.txn.constraints.timing(index.constraint, index.deferral) == Timing::Deferred {
+            continue;
+        }
+        let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
+        let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
+        if let Some(values) = written(cx, &excluded.codec, &excluded.row).await?
+            && let Some(candidate) =
+                Candidate::new(&excluded.codec, excluded.index, &excluded.row, &values, &eval)?
+            && let Some(conflict) = candidate.settled_conflict(cx, &eval).await?
+        {
+            return Err(candidate.violation(cx, &conflict));
+        }
+        Arc::make_mut(&mut cx.txn.constraints.excluded)[at].unchecked = false;
+    }
+    Ok(())
+}
+
+/// What the transaction has written of a row; `None`: it has deleted it.
+async fn written(cx: &mut ExecContext<'_>, codec: &TableCodec, row: &Key) -> Result<Option<Vec<Datum>>> {
+    let Some(stored) = cx.txn.open(cx.node).get_latest(row).await.map_err(txn_error)? else {
+        return Ok(None);
+    };
+    let mut values = vec![Datum::Null; codec.width()];
+    codec.decode(row, &stored, codec.live_columns(), &mut values)?;
+    Ok(Some(values))
+}
+
+/// The transaction is about to commit: its new rows are compared with those that are there now, and what was read
+/// for it has to stay.
+pub(super) async fn require(cx: &mut ExecContext<'_>) -> Result<()> {
+    let rows = std::mem::take(&mut cx.txn.constraints.excluded);
+    if rows.is_empty() {
+        return Ok(());
+    }
+    let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
+    let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
+    let mut groups: BTreeMap<Key, Vec<Candidate<'_>>> = BTreeMap::new();
+    for excluded in rows.iter() {
+        let Some(values) = written(cx, &excluded.codec, &excluded.row).await? else { continue };
+        let candidate = Candidate::new(&excluded.codec, excluded.index, &excluded.row, &values, &eval)?;
+        let Some(candidate) = candidate else { continue };
+        groups.entry(group_lock(candidate.group()?)).or_default().push(candidate);
+    }
+    // In their order, so that two commits cannot wait for each other.
+    for group in groups.keys() {
+        let wait = WaitPolicy::Wait { timeout: info.lock_timeout() };
+        cx.txn.open(cx.node).lock_row(group, LockMode::Update, wait).await.map_err(txn_error)?;
+    }
+    let view = cx.txn.fresh_view(cx.node).await?;
+    for candidates in groups.into_values() {
+        cx.cancel.check()?;
+        let mut read: Option<Span> = None;
+        for candidate in candidates {
+            let (conflict, span) = candidate.search(&view, &eval).await?;
+            if let Some(conflict) = conflict {
+                return Err(candidate.violation(cx, &conflict));
+            }
+            read = Some(match read {
+                None => span,
+                Some(read) => Span { lo: read.lo.min(span.lo), hi: read.hi.max(span.hi) },
+            });
+        }
+        if let Some(span) = read.filter(|span| span.lo < span.hi) {
+            cx.txn.open(cx.node).require_span(span, view.ts());
+        }
+    }
+    Ok(())
+}
+
+/// The lock of a group of rows. No entry has this key: in an entry something follows the group's values.
+fn group_lock(group: &[u8]) -> Key {
+    Key::copy_from_slice(group)
+}

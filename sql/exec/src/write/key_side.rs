@@ -1,0 +1,186 @@
+//! The two sides of a foreign key where tables are partitioned: the leaves that a key's rows can be in.
+//!
+//! A statement has locked the partitioned table. A leaf is locked when it is first looked into; if its schema is then no longer
+//! the one that the statement knows, the search restarts by the newest catalog.
+
+use super::key_value::as_key;
+use crate::access::newest::catch_up;
+use crate::access::{ExecContext, lock_relation};
+use crate::catalog::store::{descriptor_key, name_key};
+use crate::catalog::{CatalogSnapshot, TableDescriptor};
+use crate::expr::{CallContext, EvalContext};
+use crate::info::SessionInfo;
+use crate::plan::ForeignKeyPlan;
+use crate::table::{Partitions, TableCodec};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, txn_error};
+use smallvec::SmallVec;
+use std::sync::Arc;
+use txn::{Key, LatestSource, LockObject, TableMode, WaitPolicy};
+
+/// A table that stores rows, and the positions of a foreign key's columns in it.
+#[derive(Clone, Copy)]
+pub(super) struct Side<'s> {
+    pub(super) codec: &'s Arc<TableCodec>,
+    pub(super) columns: &'s [usize],
+}
+
+impl<'s> Side<'s> {
+    pub(super) fn referencing(key: &'s ForeignKeyPlan) -> Self {
+        Side { codec: &key.child, columns: &key.child_columns }
+    }
+
+    pub(super) fn referenced(key: &'s ForeignKeyPlan) -> Self {
+        Side { codec: &key.parent, columns: &key.parent_columns }
+    }
+}
+
+/// A side that no plan has.
+pub(super) struct Leaf {
+    pub(super) codec: Arc<TableCodec>,
+    columns: SmallVec<[usize; 4]>,
+}
+
+impl Leaf {
+    /// What represents a side in a child table.
+    pub(super) fn new(catalog: &CatalogSnapshot, side: Side<'_>, child_table: Oid) -> Result<Leaf> {
+        if side.codec.table.oid == child_table {
+            return Ok(Leaf { codec: side.codec.clone(), columns: side.columns.into() });
+        }
+        let codec = TableCodec::of(catalog, child_table)?;
+        let position = |at: &usize| {
+            let column = codec.table.column_named(&side.codec.table.columns[*at].name);
+            column.map(|column| column.number as usize - 1).ok_or_else(SqlError::schema_changed)
+        };
+        Ok(Leaf { columns: side.columns.iter().map(position).collect::<Result<_>>()?, codec })
+    }
+
+    pub(super) fn side(&self) -> Side<'_> {
+        Side { codec: &self.codec, columns: &self.columns }
+    }
+}
+
+/// The partitions of a table that may have rows with a key's values.
+enum Candidates {
+    Only(Option<Oid>),
+    /// The partition key has other columns.
+    All,
+}
+
+fn candidates(
+    catalog: &CatalogSnapshot,
+    table: &TableDescriptor,
+    side: Side<'_>,
+    key: &[&Datum],
+) -> Result<Candidates> {
+    let partitions = Partitions::of(catalog, table.oid)?;
+    let columns = table.partitioned.iter().flat_map(|key| &key.columns);
+    let mut values: SmallVec<[Datum; 2]> = SmallVec::new();
+    for (column, part) in columns.zip(&partitions.parts) {
+        let name = table.column(column.column).map(|column| &column.name);
+        let at = side.columns.iter().position(|at| Some(&side.codec.table.columns[*at].name) == name);
+        let Some(at) = at else { return Ok(Candidates::All) };
+        let Some(value) = as_key(key[at], part.ty.oid) else { return Ok(Candidates::Only(None)) };
+        values.push(value);
+    }
+    let session = partitions.has_user_hash().then(SessionInfo::neutral);
+    let eval =
+        session.as_ref().map(|session| EvalContext { call: CallContext::new(session, catalog), params: &[] });
+    partitions.find(eval.as_ref(), &values).map(Candidates::Only)
+}
+
+/// The leaf that has the referenced row, if any has. A unique key has the columns of all partition keys.
+pub(super) fn referenced_leaf(
+    catalog: &CatalogSnapshot,
+    reference: &ForeignKeyPlan,
+    key: &[&Datum],
+) -> Result<Option<Leaf>> {
+    let mut oid = reference.key.referenced_table;
+    loop {
+        let table = catalog.table(oid).ok_or_else(SqlError::schema_changed)?;
+        if table.partitioned.is_none() {
+            return Leaf::new(catalog, Side::referenced(reference), oid).map(Some);
+        }
+        match candidates(catalog, table, Side::referenced(reference), key)? {
+            Candidates::Only(Some(partition)) => oid = partition,
+            Candidates::Only(None) => return Ok(None),
+            Candidates::All => return Err(SqlError::internal("a unique key without the partition key")),
+        }
+    }
+}
+
+/// As `referenced_leaf`, by the transaction's catalog afterwards. The leaf's schema stays.
+pub(super) async fn enter_referenced(
+    reference: &ForeignKeyPlan,
+    key: &[&Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Option<Leaf>> {
+    loop {
+        let catalog = cx.txn.catalog().snapshot();
+        let known = catalog.version;
+        let Some(leaf) = referenced_leaf(catalog, reference, key)? else { return Ok(None) };
+        match enter(&leaf.codec.table, cx).await {
+            Err(changed) if changed.needs_new_plan() => drop(catch_up(known, cx).await?),
+            entered => return entered.map(|()| Some(leaf)),
+        }
+    }
+}
+
+/// The leaves of the referencing table that may have rows with a key, oldest first, by the transaction's catalog afterwards.
+/// Their schemas stay.
+pub(super) async fn enter_referencing(
+    reference: &ForeignKeyPlan,
+    key: &[&Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Vec<Oid>> {
+    loop {
+        let known = cx.txn.catalog().snapshot().version;
+        match referencing_leaves(reference, key, cx).await {
+            Err(changed) if changed.needs_new_plan() => drop(catch_up(known, cx).await?),
+            leaves => return leaves,
+        }
+    }
+}
+
+/// Fails if one of them has changed, or has come, since the catalog was read.
+async fn referencing_leaves(
+    reference: &ForeignKeyPlan,
+    key: &[&Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Vec<Oid>> {
+    let catalog = cx.txn.catalog().shared().clone();
+    let (mut open, mut leaves) = (vec![reference.child.table.oid], vec![]);
+    while let Some(oid) = open.pop() {
+        let Some((found, table)) = catalog.get(oid).zip(catalog.table(oid)) else { continue };
+        if table.partitioned.is_none() {
+            enter(table, cx).await?;
+            leaves.push(oid);
+            continue;
+        }
+        reject_newer(name_key(found)?.into(), cx).await?;
+        match candidates(&catalog, table, Side::referencing(reference), key)? {
+            Candidates::Only(partition) => open.extend(partition),
+            Candidates::All => open.extend(catalog.children(oid).map(|partition| partition.oid)),
+        }
+    }
+    leaves.sort_unstable();
+    Ok(leaves)
+}
+
+/// Keeps the schema of a leaf as the statement knows it, until the transaction ends.
+async fn enter(table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
+    let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
+    if !cx.txn.open(cx.node).try_lock_table(object, TableMode::RowShare) {
+        let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
+        lock_relation(cx, &table.name, object, TableMode::RowShare, wait).await?;
+    }
+    reject_newer(descriptor_key(table.database, table.oid).into(), cx).await
+}
+
+async fn reject_newer(row: Key, cx: &mut ExecContext<'_>) -> Result<()> {
+    let known = cx.txn.catalog().snapshot().version;
+    match cx.txn.open(cx.node).latest(&row).await.map_err(txn_error)?.source {
+        LatestSource::Committed(newest) if newest > known => Err(SqlError::schema_changed()),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,340 @@
+//! INSERT, UPDATE and DELETE: rows change in the transaction's buffer, with every check passed.
+//!
+//! A row is locked before it is changed, and its newest version decides: when it is newer than the statement's snapshot, the
+//! WHERE clause is rechecked and SET sees the newest row, as PostgreSQL's READ COMMITTED does. Unique keys are locked and
+//! probed when the row is written, so that a second inserter waits for the first one; validation at commit remains
+//! authoritative.
+//!
+//! - `insert`, `update`: the three commands. `store`: rows and index entries in the buffer.
+//! - `first`: subqueries that run before. `targets`: the rows to change; `row_lock`: their locks and newest versions.
+//! - `lock_batches`: locks of rows that other nodes lead, many with one message.
+//! - `conflict`: ON CONFLICT. `part`: a modification in a statement with data-modifying CTEs; `pipe`: two that alternate.
+//! - `merge`: MERGE, which does all three. `child_tables`: partitions and inheritance children, and rows that move between partitions.
+//! - `instead`: changes of a view that its triggers make. `row_check`: what policies and views require of rows.
+//! - `deferrable`: constraints that are checked when all rows have changed, or later.
+//! - `copied`: rows of a COPY into a table with triggers.
+//! - `expressions`: SET, RETURNING and the like; `steps`: those with subqueries or side effects.
+
+mod child_tables;
+mod conflict;
+mod copied;
+mod deferrable;
+mod expressions;
+mod first;
+mod insert;
+mod instead;
+mod lock_batches;
+mod merge;
+mod part;
+mod pipe;
+mod row_check;
+mod row_lock;
+mod steps;
+mod store;
+mod targets;
+mod update;
+
+pub(super) use child_tables::hold_child_tables;
+pub use copied::CopiedRows;
+pub(super) use part::PartsContext;
+
+use super::after::AfterQueue;
+use super::{BulkRows, Router, constraint};
+use crate::access::instrument::Measured;
+use crate::access::{ExecContext, Progress, RowChange, RowSink};
+use crate::batch::GivenRows;
+use crate::expr::{CallContext, EvalContext};
+use crate::ir::SubqueryId;
+use crate::plan::{ChildTable, ModifyAction, ModifyPlan, Plan, RowExprs};
+use crate::resources::HeldRows;
+use crate::table::TableCodec;
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use pipe::PipedInsert;
+use row_lock::ChangedKeys;
+use rustc_hash::FxHashMap;
+use std::collections::VecDeque;
+use std::time::Instant;
+use storage::Ts;
+use store::UniqueLock;
+
+/// Rows between two checks of the size of the write buffer and at the cancel token.
+const SPILL_EVERY: u64 = 256;
+/// Rows that are read ahead of the one that is changed.
+const BATCH: usize = 256;
+
+/// Progress of a modification: all rows change in the first call; RETURNING rows then go out.
+#[derive(Default)]
+pub struct ModifyState {
+    done: Option<u64>,
+    returning: VecDeque<Vec<Datum>>,
+    held: HeldRows,
+}
+
+/// Everything one modification carries through its functions.
+pub(super) struct ModifyExecutor<'e, 'c> {
+    pub(super) plan: &'e Plan,
+    /// That of the table that the statement names.
+    pub(super) statement: &'e ModifyPlan,
+    /// That of the current table: the same, or `child_table`'s.
+    pub(super) modify: &'e ModifyPlan,
+    pub(super) child_table: Option<&'e ChildTable>,
+    router: Router,
+    /// The child tables that may have rows to change.
+    to_search: Vec<Oid>,
+    pub(super) eval: EvalContext<'e>,
+    pub(super) cx: &'e mut ExecContext<'c>,
+    pub(super) affected: u64,
+    /// Rows are looked for as they are now, not as the statement's snapshot shows them.
+    pub(super) sees_latest: bool,
+    /// The snapshot that showed them then.
+    found_at: Option<Ts>,
+    pub(super) given: GivenRows,
+    /// The statement has other parts that modify.
+    pub(super) is_part: bool,
+    /// The part that inserts the RETURNING rows as they come.
+    reader: Option<Box<PipedInsert<'e>>>,
+    /// The columns that the action of a foreign key sets.
+    pub(super) action_sets: Option<&'e [usize]>,
+    /// Tracked where both the statement itself and its functions may reach a row a second time.
+    changed_keys: Option<ChangedKeys>,
+    deferred_locks: Vec<UniqueLock>,
+    /// The values of uncorrelated subqueries, which run once.
+    subqueries: FxHashMap<SubqueryId, Datum>,
+    /// Rows for a RETURNING that needs a query, which runs at the end.
+    pub(super) returned: Vec<Vec<Datum>>,
+    pub(super) after: &'e mut AfterQueue,
+    pub(super) returning: VecDeque<Vec<Datum>>,
+    /// The memory of the rows that are buffered.
+    pub(super) held: HeldRows,
+    /// Set once many rows have been inserted.
+    pub(super) bulk: Option<BulkRows>,
+    /// Rows that have failed the filter of the current read, since it was last measured.
+    removed: u64,
+}
+
+pub async fn run(
+    state: &mut ModifyState,
+    plan: &Plan,
+    modify: &ModifyPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+    max_rows: Option<u64>,
+    sink: &mut dyn RowSink,
+) -> Result<Progress> {
+    if state.done.is_none() {
+        let all_params = prepare(plan, modify, params, cx).await?;
+        let params = all_params.as_deref().unwrap_or(params);
+        let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
+        let mut after = AfterQueue::new(&cx.txn.constraints);
+        let mut change = ModifyExecutor::new(plan, modify, eval, cx, &mut after);
+        if modify.partition_tree.as_ref().is_some_and(|partition_tree| partition_tree.pruning.is_some()) {
+            Box::pin(change.hold_searched()).await?;
+        }
+        change.cx.txn.changing.push(modify.codec.table.oid);
+        let made = match change.execute().await {
+            Ok(()) => change.after.fire(plan, change.eval, change.cx).await,
+            failed => failed,
+        };
+        change.cx.txn.changing.pop();
+        made.map_err(|error| change.cx.txn.restart.passed_on(error))?;
+        let ModifyExecutor { affected, returning, held, .. } = change;
+        state.done = Some(affected);
+        state.returning = returning;
+        state.held = held;
+    }
+    drain(state, modify, max_rows, sink)
+}
+
+/// Pins the table's schema and runs the subqueries that come first; if there are any, the parameters with their results.
+async fn prepare(
+    plan: &Plan,
+    modify: &ModifyPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Option<Vec<Datum>>> {
+    cx.txn.write_table(cx.node, &modify.codec.table, modify.command())?;
+    constraint::pin_schema(plan, modify, cx).await?;
+    let Some(first) = &modify.first else { return Ok(None) };
+    Box::pin(first::evaluate(first, plan, params, cx)).await.map(Some)
+}
+
+/// Sends RETURNING rows.
+fn drain(
+    state: &mut ModifyState,
+    modify: &ModifyPlan,
+    max_rows: Option<u64>,
+    sink: &mut dyn RowSink,
+) -> Result<Progress> {
+    let mut now = 0;
+    while let Some(row) = state.returning.pop_front() {
+        sink.row(&row)?;
+        now += 1;
+        if max_rows == Some(now) {
+            return Ok(Progress::Suspended);
+        }
+        if sink.is_full() {
+            return Ok(Progress::Paused);
+        }
+    }
+    Ok(Progress::Done(modify.tag(state.done.unwrap_or(0))))
+}
+
+/// A sequence's value as its column's type.
+pub(crate) fn integer_of(ty: Oid, value: i64) -> Result<Datum> {
+    let overflow =
+        |what: &str| SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, format!("{what} out of range"));
+    match ty {
+        Oid::INT2 => i16::try_from(value).map(Datum::Int2).map_err(|_| overflow("smallint")),
+        Oid::INT4 => i32::try_from(value).map(Datum::Int4).map_err(|_| overflow("integer")),
+        _ => Ok(Datum::Int8(value)),
+    }
+}
+
+/// The rows that a SELECT gives to an INSERT.
+struct Collected {
+    rows: Vec<Vec<Datum>>,
+    max_rows: usize,
+}
+
+impl RowSink for Collected {
+    fn row(&mut self, row: &[Datum]) -> Result<()> {
+        self.rows.push(row.to_vec());
+        Ok(())
+    }
+
+    fn is_full(&self) -> bool {
+        self.rows.len() >= self.max_rows
+    }
+}
+
+impl<'e, 'c> ModifyExecutor<'e, 'c> {
+    pub(super) fn new(
+        plan: &'e Plan,
+        modify: &'e ModifyPlan,
+        eval: EvalContext<'e>,
+        cx: &'e mut ExecContext<'c>,
+        after: &'e mut AfterQueue,
+    ) -> ModifyExecutor<'e, 'c> {
+        ModifyExecutor {
+            plan,
+            statement: modify,
+            modify,
+            child_table: None,
+            router: Router::default(),
+            to_search: vec![],
+            eval,
+            cx,
+            affected: 0,
+            sees_latest: false,
+            found_at: None,
+            given: GivenRows::default(),
+            is_part: false,
+            reader: None,
+            action_sets: None,
+            changed_keys: None,
+            deferred_locks: vec![],
+            subqueries: FxHashMap::default(),
+            returned: vec![],
+            after,
+            returning: VecDeque::new(),
+            held: HeldRows::default(),
+            bulk: None,
+            removed: 0,
+        }
+    }
+}
+
+impl ModifyExecutor<'_, '_> {
+    fn codec(&self) -> &TableCodec {
+        &self.modify.codec
+    }
+
+    /// Rows to read ahead of the one that is changed.
+    fn batch_rows(&self) -> usize {
+        if self.batches_locks() { txn::MAX_PREFETCH } else { BATCH }
+    }
+
+    fn collector(&self) -> Collected {
+        Collected { rows: vec![], max_rows: self.batch_rows() }
+    }
+
+    async fn execute(&mut self) -> Result<()> {
+        let (modify, since) = (self.modify, self.cx.now_if_measured());
+        self.report(since, 1);
+        self.begin_commands().await?;
+        let changed = match &modify.action {
+            ModifyAction::Insert { rows, stages, columns, on_conflict } => {
+                self.insert(rows, stages, columns, on_conflict.as_ref()).await
+            }
+            ModifyAction::Update { rows, columns, values } => self.update(rows, columns, values).await,
+            ModifyAction::Delete { rows } => self.delete(rows).await,
+            ModifyAction::Merge { rows, steps } => Box::pin(self.merge(rows, steps)).await,
+            ModifyAction::Referential => Err(SqlError::internal("an action without its statement")),
+        };
+        self.report(since, 0);
+        if let Err(error) = changed {
+            return Err(Box::pin(self.first_error(error)).await);
+        }
+        self.leave();
+        self.finish_returning().await?;
+        self.end_commands().await
+    }
+
+    /// Tells the instrument that the statement has begun, or of its RETURNING rows.
+    fn report(&mut self, since: Option<Instant>, loops: u64) {
+        let rows = if self.statement.returning.is_some() { self.affected } else { 0 };
+        self.cx.measure(self.statement, Oid::NONE, since, Measured { loops, rows, ..Measured::default() });
+    }
+
+    /// Counts a row and computes its RETURNING row, `elsewhere` being what came with it from other
+    /// tables; a buffer that grew too large goes to the range.
+    async fn changed(&mut self, change: RowChange, values: &[Datum], elsewhere: &[Datum]) -> Result<()> {
+        self.cx.txn.counters.add(&self.modify.codec, self.cx.info, change);
+        self.count(values, elsewhere).await
+    }
+
+    /// The same, without the statistics of a table.
+    async fn count(&mut self, values: &[Datum], elsewhere: &[Datum]) -> Result<()> {
+        self.affected += 1;
+        if let Some(returning) = &self.statement.returning {
+            self.keep_returned(returning, values, elsewhere).await?;
+        }
+        if self.affected.is_multiple_of(SPILL_EVERY) {
+            self.cx.cancel.check()?;
+            self.cx.txn.open(self.cx.node).spill_if_needed().await.map_err(txn_error)?;
+        }
+        Ok(())
+    }
+
+    async fn keep_returned(
+        &mut self,
+        returning: &RowExprs,
+        values: &[Datum],
+        elsewhere: &[Datum],
+    ) -> Result<()> {
+        let mut whole = self.written().as_named(values);
+        if !elsewhere.is_empty() {
+            let whole = whole.to_mut();
+            whole.extend_from_slice(elsewhere);
+            if let Some(at) = self.statement.shows.table {
+                whole[self.statement.codec.width() + at] = Datum::Oid(self.codec().table.oid);
+            }
+        }
+        match returning {
+            RowExprs::Compiled(_) | RowExprs::Steps(_) => {
+                let row = self.row_values(returning, &whole).await?;
+                self.held.add(&self.cx.node.engine, &row)?;
+                if let Some(reader) = self.reader.take() {
+                    self.pipe(reader, row.clone()).await?;
+                }
+                self.returning.push_back(row);
+            }
+            RowExprs::Query { .. } => {
+                self.held.add(&self.cx.node.engine, &whole)?;
+                self.returned.push(whole.into_owned());
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,212 @@
+//! ON CONFLICT: finding the conflicting row, and updating it.
+
+use super::ModifyExecutor;
+use crate::access::ExecContext;
+use crate::catalog::schema_name;
+use crate::ir::CheckedRow;
+use crate::plan::{ConflictPlan, ConflictUpdate};
+use crate::table::TableCodec;
+use crate::types::Datum;
+use crate::write::exclusion::Candidate;
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use bytes::Bytes;
+use smallvec::SmallVec;
+use txn::{Key, LatestSource};
+
+/// What `xmax` shows of a row that the statement has found and locked: transactions have no small numbers here.
+const SOME_TRANSACTION: Oid = Oid(1);
+
+/// A key of a new row in an arbiter index.
+enum UniqueKey {
+    /// The key of the row itself.
+    Primary(Key),
+    /// That of an index entry, whose value leads to the row.
+    Entry(Key),
+}
+
+impl UniqueKey {
+    fn key(&self) -> &Key {
+        match self {
+            UniqueKey::Primary(key) | UniqueKey::Entry(key) => key,
+        }
+    }
+}
+
+impl ModifyExecutor<'_, '_> {
+    /// The row that conflicts with a new one, if ON CONFLICT handles it: key and values.
+    pub(super) async fn find_conflict(
+        &mut self,
+        key: &Key,
+        values: &[Datum],
+        on_conflict: &ConflictPlan,
+    ) -> Result<Option<(Key, Vec<Datum>)>> {
+        let arbiter =
+            on_conflict.arbiter(&self.eval)?.map(|arbiter| self.arbiter_here(arbiter)).transpose()?;
+        let handles = |index: Oid| arbiter.is_none_or(|arbiter| arbiter == index);
+        let codec = &self.modify.codec;
+        let examined = codec.indexes.iter().filter(|index| handles(index.oid));
+        if let Some(index) = examined.clone().find(|index| index.deferral.is_deferrable()) {
+            return Err(deferrable_arbiter(self.cx, codec, &index.name));
+        }
+        let by_key = !self.codec().has_row_id() && handles(self.codec().table.primary_key);
+        let mut unique: SmallVec<[UniqueKey; 2]> =
+            by_key.then(|| UniqueKey::Primary(key.clone())).into_iter().collect();
+        for at in 0..self.codec().indexes.len() {
+            let index = &self.codec().indexes[at];
+            if !handles(index.oid) || !(index.unique || index.exclusion.is_some()) {
+                continue;
+            }
+            if let Some(candidate) = Candidate::new(codec, at, key, values, &self.eval)?
+                && let Some(conflict) = Box::pin(candidate.settled_conflict(self.cx, &self.eval)).await?
+            {
+                // Only DO NOTHING comes this far, and looks at no values.
+                return Ok(Some((conflict.row, vec![])));
+            }
+            let entries = self.entries(at, values, key)?.into_iter().filter(|entry| entry.exclusive);
+            unique.extend(entries.map(|entry| UniqueKey::Entry(entry.key.into())));
+        }
+        if matches!(on_conflict.action, ConflictUpdate::Nothing) {
+            return Ok(Box::pin(self.first_taken(&mut unique)).await?.map(|key| (key, vec![])));
+        }
+        for unique in &unique {
+            if let Some(existing) = self.row_to_update(unique).await? {
+                return Ok(Some(existing));
+            }
+        }
+        Ok(None)
+    }
+
+    /// For DO NOTHING: a row that has one of the keys. It is not locked. If there is none the keys are, for the new row.
+    async fn first_taken(&mut self, unique: &mut [UniqueKey]) -> Result<Option<Key>> {
+        // A key that is taken goes first, so that the others are not locked in vain.
+        for at in 1..unique.len() {
+            if self.latest(unique[at].key()).await?.is_some() {
+                unique[..=at].rotate_right(1);
+                break;
+            }
+        }
+        for unique in &*unique {
+            let Some(value) = self.lock_if_absent(unique.key()).await? else { continue };
+            let key = match unique {
+                UniqueKey::Primary(key) => key.clone(),
+                UniqueKey::Entry(_) => self.codec().key_from_suffix(&value).into(),
+            };
+            self.require_visible(&key).await?;
+            return Ok(Some(key));
+        }
+        Ok(None)
+    }
+
+    /// Above READ COMMITTED, 40001 for a conflict with a row version that the snapshot does not have.
+    async fn require_visible(&mut self, key: &Key) -> Result<()> {
+        let txn = self.cx.txn.open(self.cx.node);
+        if !txn.isolation().keeps_snapshot() {
+            return Ok(());
+        }
+        let newest = txn.latest(key).await.map_err(txn_error)?;
+        if matches!(newest.source, LatestSource::Committed(changed) if changed > txn.statement_ts()) {
+            return Err(txn_error(txn::Error::WriteConflict { key: key.clone() }));
+        }
+        // SERIALIZABLE validates this read at commit.
+        self.sees(key).await.map(drop)
+    }
+
+    async fn lock_if_absent(&mut self, key: &Key) -> Result<Option<Bytes>> {
+        let timeout = self.cx.info.lock_timeout();
+        self.cx.txn.open(self.cx.node).lock_if_absent(key, timeout).await.map_err(txn_error)
+    }
+
+    /// For DO UPDATE: the row that has a key, locked. If there is none the key is locked, for the new row.
+    async fn row_to_update(&mut self, unique: &UniqueKey) -> Result<Option<(Key, Vec<Datum>)>> {
+        // A row that was deleted after the transaction's snapshot is no conflict.
+        if self.cx.txn.options().isolation.keeps_snapshot()
+            && Box::pin(self.lock_if_absent(unique.key())).await?.is_none()
+        {
+            return Ok(None);
+        }
+        match unique {
+            UniqueKey::Entry(entry) => self.row_with(entry).await,
+            UniqueKey::Primary(key) => {
+                let Some(row) = self.lock_latest(key).await? else { return Ok(None) };
+                Ok(Some((key.clone(), self.decode(key, &row)?)))
+            }
+        }
+    }
+
+    /// The index that represents one of the target's in the current table.
+    fn arbiter_here(&self, arbiter: Oid) -> Result<Oid> {
+        if self.child_table.is_none() {
+            return Ok(arbiter);
+        }
+        let own = self.eval.call.catalog.index_within(arbiter, self.codec().table.oid);
+        own.map(|own| own.oid).ok_or_else(|| SqlError::internal("a partition without the arbiter index"))
+    }
+
+    /// The row that has a unique key, locked. If there is none the key is locked, for the new row.
+    ///
+    /// Lock the row first, as every writer does: only then is it certain that the row still has the key.
+    async fn row_with(&mut self, unique: &Key) -> Result<Option<(Key, Vec<Datum>)>> {
+        loop {
+            let Some(suffix) = self.latest(unique).await? else {
+                match self.lock_latest(unique).await? {
+                    None => return Ok(None),
+                    Some(_) => continue,
+                }
+            };
+            let key = Key::from(self.codec().key_from_suffix(&suffix));
+            let row = self.lock_latest(&key).await?;
+            if self.latest(unique).await? == Some(suffix) {
+                let row = row.ok_or_else(|| SqlError::internal("unique entry without row"))?;
+                let values = self.decode(&key, &row)?;
+                return Ok(Some((key, values)));
+            }
+        }
+    }
+
+    pub(super) async fn latest(&mut self, key: &Key) -> Result<Option<Bytes>> {
+        self.cx.txn.open(self.cx.node).get_latest(key).await.map_err(txn_error)
+    }
+
+    pub(super) async fn on_conflict(
+        &mut self,
+        proposed: &[Datum],
+        (key, existing): (Key, Vec<Datum>),
+        on_conflict: &ConflictPlan,
+    ) -> Result<()> {
+        let ConflictUpdate::Update { columns, values: set, filter } = &on_conflict.action else {
+            return Ok(());
+        };
+        if self.wrote(&key).await? {
+            return Err(SqlError::new(
+                SqlState::CARDINALITY_VIOLATION,
+                "ON CONFLICT DO UPDATE command cannot affect row a second time",
+            )
+            .with_hint(
+                "Ensure that no rows proposed for insertion within the same command have duplicate constrained values.",
+            ));
+        }
+        let both = [self.as_named(&existing), self.as_named(proposed)].concat();
+        if let Some(filter) = filter
+            && !self.holds(filter, &both).await?
+        {
+            return Ok(());
+        }
+        self.check_row(CheckedRow::Conflicting, &existing).await?;
+        let values = self.assigned(&existing, columns, set, &both).await?;
+        if self.statement.calls_functions {
+            self.check_untouched(&key, "updated").await?;
+        }
+        let xmax = self.xmax(SOME_TRANSACTION);
+        self.replace(&key, &existing, values, &xmax).await
+    }
+}
+
+/// What is checked at the end cannot decide what happens to a row now.
+fn deferrable_arbiter(cx: &ExecContext<'_>, codec: &TableCodec, index: &str) -> SqlError {
+    let message =
+        "ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters";
+    let schema = schema_name(cx.txn.catalog().snapshot(), codec.table.schema);
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+        .with_table(schema, codec.table.name.clone())
+        .with_constraint(index)
+}

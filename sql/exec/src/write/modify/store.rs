@@ -1,0 +1,232 @@
+//! Rows and index entries of the current table in the transaction's buffer, and their locks.
+
+use super::ModifyExecutor;
+use crate::access::lock::{Known, lock_target};
+use crate::catalog::IndexState;
+use crate::table::{Entries, Entry, duplicate_key, with_texts_of_row};
+use crate::types::Datum;
+use crate::write::shared_key;
+use crate::{Oid, Result, SqlError, txn_error};
+use bytes::Bytes;
+use txn::{Key, Latest, LockMode, WaitPolicy};
+
+/// The lock of a unique key that the statement inserts or deletes.
+pub(super) struct UniqueLock {
+    pub(super) key: Key,
+    /// The index in which no committed row may have the key.
+    pub(super) new_in: Option<Oid>,
+}
+
+impl ModifyExecutor<'_, '_> {
+    /// Writes a new row and its index entries; 23505 when a unique key is taken.
+    pub(super) async fn write_new(&mut self, key: &Key, values: &[Datum]) -> Result<()> {
+        let mut row = vec![];
+        self.codec().encode_row(values, &mut row)?;
+        if self.codec().has_row_id() {
+            self.cx.txn.open(self.cx.node).put_own(key.clone(), row.into());
+        } else {
+            self.insert_unique(key.clone(), row, self.codec().table.primary_key).await?;
+        }
+        for at in 0..self.codec().indexes.len() {
+            for entry in self.entries(at, values, key)? {
+                self.write_entry(at, entry).await.map_err(|error| self.of_row(error, at, values))?;
+                self.admit(at, key, values).await?;
+            }
+            self.spill_terms(at).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn entries(&self, index: usize, values: &[Datum], key: &[u8]) -> Result<Entries> {
+        let codec = self.codec();
+        codec.indexes[index].entries(values, codec.key_suffix(key), &self.eval)
+    }
+
+    /// The entries that a single row has in an inverted index or a path index may fill the buffer.
+    async fn spill_terms(&mut self, index: usize) -> Result<()> {
+        let index = &self.codec().indexes[index];
+        if index.inverted.is_none() && index.paths.is_none() {
+            return Ok(());
+        }
+        Box::pin(self.cx.txn.open(self.cx.node).spill_if_needed()).await.map_err(txn_error)
+    }
+
+    async fn write_entry(&mut self, index: usize, entry: Entry) -> Result<()> {
+        if entry.exclusive && self.codec().indexes[index].is_shared() {
+            let codec = &self.modify.codec;
+            return Box::pin(shared_key::write(self.cx, codec.table.oid, &codec.indexes[index], entry)).await;
+        }
+        if entry.exclusive {
+            let tag = self.codec().indexes[index].oid;
+            return self.insert_unique(entry.key.into(), entry.value, tag).await;
+        }
+        self.cx.txn.open(self.cx.node).put_own(entry.key.into(), entry.value.into());
+        Ok(())
+    }
+
+    /// Removes an index entry. An inserter of its unique key waits: this transaction may roll back.
+    async fn free_entry(&mut self, index: usize, entry: Entry) -> Result<()> {
+        if entry.exclusive && self.codec().indexes[index].is_shared() {
+            return Box::pin(shared_key::free(self.cx, entry)).await;
+        }
+        let key = Key::from(entry.key);
+        if entry.exclusive {
+            self.lock_unique(&key, None).await?;
+            let index = &self.codec().indexes[index];
+            let is_incomplete = index.state == IndexState::WriteOnly || index.shadow_table().is_some();
+            if is_incomplete && Box::pin(self.is_of_another_row(&key, &entry.value)).await? {
+                return Ok(());
+            }
+        }
+        // An index that is being built may get the entry meanwhile: the row is what others could have changed.
+        self.cx.txn.open(self.cx.node).delete_own(key);
+        Ok(())
+    }
+
+    /// Until the backfill reaches a row, another one can take its unique key.
+    async fn is_of_another_row(&mut self, key: &Key, own: &[u8]) -> Result<bool> {
+        let (timeout, txn) = (self.cx.info.lock_timeout(), self.cx.txn.open(self.cx.node));
+        let committed = txn.lock_unique(key, timeout).await.map_err(txn_error)?;
+        let written = txn.written(key).await.map_err(txn_error)?;
+        Ok(written.map_or(committed, |written| written.row).is_some_and(|value| value != own))
+    }
+
+    /// Buffers a key that must be new. It is locked first, so that a concurrent inserter of the same
+    /// key is waited for and a taken key is reported here, not at COMMIT.
+    async fn insert_unique(&mut self, key: Key, row: Vec<u8>, index: Oid) -> Result<()> {
+        self.lock_unique(&key, Some(index)).await?;
+        self.cx.txn.open(self.cx.node).insert(key, row.into(), index.0);
+        Ok(())
+    }
+
+    /// Locks a unique key that is about to be written. If it has to be new in an index, 23505 when it is taken.
+    async fn lock_unique(&mut self, key: &Key, new_in: Option<Oid>) -> Result<()> {
+        let own = self.cx.txn.open(self.cx.node).written(key).await.map_err(txn_error)?;
+        if let (Some(index), Some(Latest { row: Some(_), .. })) = (new_in, &own) {
+            self.take_deferred_locks().await?;
+            return Err(self.duplicate(index, key));
+        }
+        let lock = UniqueLock { key: key.clone(), new_in: new_in.filter(|_| own.is_none()) };
+        match self.batches_locks() {
+            true => Box::pin(self.defer_lock(lock)).await,
+            false => self.take_unique(&lock).await,
+        }
+    }
+
+    pub(super) async fn take_unique(&mut self, UniqueLock { key, new_in }: &UniqueLock) -> Result<()> {
+        let (timeout, txn) = (self.cx.info.lock_timeout(), self.cx.txn.open(self.cx.node));
+        let committed = match storage::key::is_unlogged(key) {
+            // Nobody else writes the tables of a session.
+            true => txn.guess_committed(key).await,
+            false => txn.lock_unique(key, timeout).await,
+        };
+        match (new_in, committed.map_err(txn_error)?) {
+            (Some(index), Some(_)) => Err(self.duplicate(*index, key)),
+            _ => Ok(()),
+        }
+    }
+
+    /// While locks are batched, the duplicate may be an earlier row's.
+    #[cold]
+    fn of_row(&mut self, error: SqlError, index: usize, values: &[Datum]) -> SqlError {
+        if self.batches_locks() {
+            return error;
+        }
+        with_texts_of_row(error, self.eval.call.catalog, (self.codec(), &self.codec().indexes[index]), values)
+    }
+
+    fn duplicate(&self, index: Oid, key: &Key) -> SqlError {
+        let error = duplicate_key(self.eval.call.catalog, self.cx.info.role, index, key);
+        error.unwrap_or_else(|| SqlError::internal("duplicate key of an unknown index"))
+    }
+
+    pub(super) async fn lock(&mut self, key: &Key, mode: LockMode) -> Result<txn::Locked> {
+        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout() };
+        lock_target(self.cx, &self.modify.codec.table.name, key, mode, wait, Known::Nothing).await
+    }
+
+    /// Locks a row that the statement has read and is about to change.
+    pub(super) async fn lock_seen(&mut self, key: &Key, mode: LockMode) -> Result<txn::Locked> {
+        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout() };
+        lock_target(self.cx, &self.modify.codec.table.name, key, mode, wait, Known::Seen).await
+    }
+
+    /// Locks a key; its newest row, the transaction's own writes included.
+    pub(super) async fn lock_latest(&mut self, key: &Key) -> Result<Option<Bytes>> {
+        // KEY SHARE holders are not blocked: a change of the key takes a stronger lock.
+        let locked = self.lock(key, LockMode::NoKeyUpdate).await?;
+        self.newest(key, locked).await
+    }
+
+    /// The newest row of a key that was just locked, the transaction's own writes included.
+    pub(super) async fn newest(&mut self, key: &Key, locked: txn::Locked) -> Result<Option<Bytes>> {
+        let own = self.cx.txn.open(self.cx.node).written(key).await.map_err(txn_error)?;
+        Ok(own.map_or(locked.newest, |own| own.row))
+    }
+
+    /// A row whose key columns change, or that is deleted, is locked against KEY SHARE holders, too.
+    pub(super) async fn lock_key_of(&mut self, row: &Key) -> Result<()> {
+        self.lock(row, LockMode::Update).await.map(drop)
+    }
+
+    pub(super) fn decode(&self, key: &[u8], row: &[u8]) -> Result<Vec<Datum>> {
+        let codec = self.codec();
+        let mut values = vec![Datum::Null; codec.width()];
+        codec.decode(key, row, codec.live_columns(), &mut values)?;
+        Ok(values)
+    }
+
+    /// Whether this statement, or one inside it, wrote the key already.
+    pub(super) async fn wrote(&mut self, key: &Key) -> Result<bool> {
+        self.cx.txn.open(self.cx.node).wrote_in_statement(key).await.map_err(txn_error)
+    }
+
+    /// Removes a row and its index entries.
+    pub(super) async fn erase(&mut self, key: &Key, old: &[Datum]) -> Result<()> {
+        for at in 0..self.codec().indexes.len() {
+            for entry in self.entries(at, old, key)? {
+                self.free_entry(at, entry).await?;
+            }
+            self.spill_terms(at).await?;
+        }
+        self.cx.txn.open(self.cx.node).delete(key.clone());
+        self.note_changed(key)
+    }
+
+    pub(super) async fn replace_entries(&mut self, key: &Key, old: &[Datum], values: &[Datum]) -> Result<()> {
+        for at in 0..self.codec().indexes.len() {
+            if self.codec().indexes[at].inverted.as_ref().is_some_and(|it| it.is_untouched(old, values)) {
+                continue;
+            }
+            let after = self.entries(at, values, key)?;
+            let is_indexed = !after.is_empty();
+            let (gone, new) = differences(self.entries(at, old, key)?, after);
+            let stays = new.is_empty();
+            for entry in gone {
+                self.free_entry(at, entry).await?;
+            }
+            for entry in new {
+                self.write_entry(at, entry).await.map_err(|error| self.of_row(error, at, values))?;
+            }
+            if is_indexed && (!stays || self.changes_excluded(at, old, values)?) {
+                self.admit(at, key, values).await?;
+            }
+            self.spill_terms(at).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Of two lists in key order, what only the first has and what only the second has.
+fn differences(before: Entries, after: Entries) -> (Entries, Entries) {
+    let (mut gone, mut new) = (Entries::new(), Entries::new());
+    let mut after = after.into_iter().peekable();
+    for entry in before {
+        new.extend(std::iter::from_fn(|| after.next_if(|next| next.key < entry.key)));
+        if after.next_if_eq(&entry).is_none() {
+            gone.push(entry);
+        }
+    }
+    new.extend(after);
+    (gone, new)
+}

@@ -1,0 +1,155 @@
+//! UPDATE and DELETE of the rows that `targets` has found.
+
+use super::ModifyExecutor;
+use super::targets::Targets;
+use crate::Result;
+use crate::access::RowChange;
+use crate::access::newest::Restart;
+use crate::ir::CheckedRow;
+use crate::plan::{RowExprs, TargetRows};
+use crate::table::IndexCodec;
+use crate::types::Datum;
+use crate::words::TriggerEvent;
+use crate::write::constraint;
+use txn::{Key, LockMode};
+
+impl ModifyExecutor<'_, '_> {
+    pub(in crate::write) async fn update(
+        &mut self,
+        rows: &TargetRows,
+        columns: &[usize],
+        set: &RowExprs,
+    ) -> Result<()> {
+        let mode = LockMode::NoKeyUpdate;
+        let mut targets = Targets::open(self, rows).await?;
+        while let Some(batch) = targets.next(self, rows, mode).await? {
+            let mut batch = batch.into_iter();
+            while let Some(found) = self.next_found(&mut batch).await? {
+                let Some((key, row)) = self.lock_target(rows, found, mode).await? else { continue };
+                let (old, elsewhere) = row.split_at(self.codec().width());
+                let values = self.assigned(old, columns, set, &self.as_named(&row)).await?;
+                if self.is_first_change(rows, &key, "updated").await? {
+                    self.replace(&key, old, values, elsewhere).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// A row of the current table with the values of SET, which are evaluated over `input`.
+    pub(super) async fn assigned(
+        &mut self,
+        old: &[Datum],
+        columns: &[usize],
+        set: &RowExprs,
+        input: &[Datum],
+    ) -> Result<Vec<Datum>> {
+        let mut values = old.to_vec();
+        if let RowExprs::Compiled(exprs) = set {
+            for (column, expr) in columns.iter().zip(exprs) {
+                values[self.place_of(*column)?] = expr.eval(&self.eval, input)?;
+            }
+        } else {
+            for (column, value) in columns.iter().zip(self.row_values(set, input).await?) {
+                values[self.place_of(*column)?] = value;
+            }
+        }
+        Ok(values)
+    }
+
+    /// Deletes a locked row: its values, then what was found with it elsewhere.
+    pub(super) async fn remove(&mut self, key: &Key, mut row: Vec<Datum>) -> Result<()> {
+        self.cx.txn.restart = Restart::Impossible;
+        let elsewhere = row.split_off(self.codec().width());
+        if !self.modify.triggers.is_empty() {
+            if self.modify.is_instead() {
+                return Box::pin(self.instead(TriggerEvent::Delete, Some(&row), None, &elsewhere)).await;
+            }
+            if self.before_row(TriggerEvent::Delete, Some(&row), None).await?.is_none() {
+                return Ok(());
+            }
+            self.check_untouched(key, "deleted").await?;
+        }
+        self.erase(key, &row).await?;
+        self.queue_row(TriggerEvent::Delete, [Some(&row), None]).await?;
+        self.changed(RowChange::Delete, &row, &elsewhere).await
+    }
+
+    pub(in crate::write) async fn delete(&mut self, rows: &TargetRows) -> Result<()> {
+        let mut targets = Targets::open(self, rows).await?;
+        while let Some(batch) = targets.next(self, rows, LockMode::Update).await? {
+            let mut batch = batch.into_iter();
+            while let Some(found) = self.next_found(&mut batch).await? {
+                if let Some((key, row)) = self.lock_target(rows, found, LockMode::Update).await?
+                    && self.is_first_change(rows, &key, "deleted").await?
+                {
+                    self.remove(&key, row).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes `values` in place of `old`: only what changed is rewritten.
+    pub(super) async fn replace(
+        &mut self,
+        key: &Key,
+        old: &[Datum],
+        mut values: Vec<Datum>,
+        elsewhere: &[Datum],
+    ) -> Result<()> {
+        self.cx.txn.restart = Restart::Impossible;
+        if !self.modify.triggers.is_empty() {
+            if self.modify.is_instead() {
+                return Box::pin(self.instead(TriggerEvent::Update, Some(old), Some(values), elsewhere))
+                    .await;
+            }
+            match self.before_row(TriggerEvent::Update, Some(old), Some(values)).await? {
+                Some(row) => values = row,
+                None => return Ok(()),
+            }
+            self.check_untouched(key, "updated").await?;
+        }
+        if self.leaves_partition(&mut values)? {
+            return Box::pin(self.move_row(key, old, values, elsewhere)).await;
+        }
+        self.check_new_row(CheckedRow::Updated, &mut values).await?;
+        constraint::complete_row(self.written(), &self.eval, &mut values)?;
+        self.run_calling_checks(&values).await?;
+        let codec = self.codec();
+        let new_key = match codec.has_row_id() {
+            true => key.clone(),
+            false => Key::from(codec.row_key(&values, 0)?),
+        };
+        if new_key == *key {
+            if self.changes_unique(key, old, &values)? {
+                self.lock_key_of(key).await?;
+            }
+            let codec = self.codec();
+            let mut row = vec![];
+            codec.encode_row(&values, &mut row)?;
+            self.cx.txn.open(self.cx.node).put(key.clone(), row.into());
+            self.note_changed(key)?;
+            self.replace_entries(key, old, &values).await?;
+        } else {
+            self.lock_key_of(key).await?;
+            self.erase(key, old).await?;
+            self.cx.txn.open(self.cx.node).moved(key.clone(), new_key.clone());
+            self.write_new(&new_key, &values).await?;
+        }
+        self.check_row(CheckedRow::Written, &values).await?;
+        self.queue_row(TriggerEvent::Update, [Some(old), Some(&values)]).await?;
+        self.changed(RowChange::Update, &values, elsewhere).await
+    }
+
+    /// Whether the change touches a unique key, which foreign keys may refer to.
+    fn changes_unique(&self, key: &Key, old: &[Datum], values: &[Datum]) -> Result<bool> {
+        let is_key = |index: &IndexCodec| index.unique && !index.is_shared();
+        for at in (0..self.codec().indexes.len()).filter(|at| is_key(&self.codec().indexes[*at])) {
+            if self.entries(at, old, key)? != self.entries(at, values, key)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}

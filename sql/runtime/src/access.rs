@@ -1,0 +1,59 @@
+//! The data access layer that all executors share.
+//!
+//! - `context`: what a statement gets from its session; `transaction`: its snapshots, savepoints and commit; `deferred`: the
+//!   constraints that wait for that. `sink`: where its rows go; `cursor`: a few at a time. `route`: on which node it runs.
+//!   `counters`: how many rows it has changed. `instrument`: what it notes for EXPLAIN ANALYZE.
+//! - `read`: rows of one table, block by block. `search`: many lookups in key order. `catalog`: rows of system catalogs.
+//!   `candidates`: the rows that an inverted index names, from the `postings` of its terms. `multikey`: those of a path index.
+//! - `lock`: locks of rows and tables, and the newest version of a row that changed while it was waited for.
+//!   `child_tables`: those of the partitions that a query reads. `newest`: catalog entries that have come meanwhile.
+//! - `sequence`: the sequence functions inside expressions. `large_object`: bytes without a table.
+//! - `inner`: statements inside statements, run by the `runner`; `variables`: what goes into a function's body and comes
+//!   out; `security_context`: work with an owner's privileges.
+//! - `freshness`: snapshots that see the commits of other nodes. `sequence_batches`: many `nextval` on a gateway.
+
+mod candidates;
+mod catalog;
+pub mod child_tables;
+mod context;
+mod counters;
+pub mod cursor;
+pub mod deferred;
+pub mod freshness;
+pub mod inner;
+pub mod instrument;
+pub mod large_object;
+pub mod lock;
+mod multikey;
+pub mod newest;
+mod postings;
+pub mod read;
+mod route;
+mod runner;
+mod scroll;
+mod search;
+mod security_context;
+pub mod sequence;
+mod sequence_batches;
+mod sink;
+mod transaction;
+pub mod variables;
+
+pub use catalog::{CatalogReads, CatalogSource};
+pub use context::ExecContext;
+pub use context::check_domain;
+pub use counters::RowChange;
+pub use cursor::Cursor;
+pub use deferred::{ConstraintState, Timing};
+pub use inner::{StatementResult, run_inner};
+pub use lock::lock_relation;
+pub use lock::shown_writer;
+pub use read::TableReader;
+pub use route::is_for_follower;
+pub use runner::{Runner, Running};
+pub use search::AscendingSearch;
+pub use sink::{AllRows, Discard};
+pub use sink::{Progress, RowSink};
+pub use transaction::Steps;
+pub use transaction::{MayEnd, Savepoint, TxnHandle};
+pub use variables::{Caller, Record, Returned, Variables};

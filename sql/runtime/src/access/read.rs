@@ -1,0 +1,482 @@
+//! Rows of one table, in blocks: by key, by a list of keys, by spans of the rows or of an index, by terms, by several of
+//! these. `span` computes the keys and spans that an access path names; `skip`: those of a skip scan.
+
+mod read_ahead;
+mod skip;
+mod span;
+
+pub(super) use skip::first_key;
+pub use span::{as_type, whole_key};
+pub(super) use span::{push_value, span_of};
+
+use super::candidates::Candidates;
+use super::multikey::{self, SeenRows};
+use crate::expr::EvalContext;
+use crate::plan::{Access, TableRead};
+use crate::resources::blocking_task::yield_on_network_thread;
+use crate::table::{IndexCodec, TableCodec, Through};
+use crate::types::Datum;
+use crate::{Result, SqlError, txn_error};
+use futures::future::BoxFuture;
+use read_ahead::ReadAhead;
+use span::listed;
+use storage::engine::{Direction, Span};
+use storage::key::{KeyWriter, prefix_end};
+use txn::{Key, KvBlock, Lookup, ReadView, Scan};
+
+/// Rows and bytes that one block of a scan holds at most.
+const BLOCK_ROWS: usize = 1024;
+const BLOCK_BYTES: usize = 256 << 10;
+/// A read of fewer rows does not yield its thread.
+const YIELD_ROWS: usize = 256;
+/// Rows of the first block of a scan that is wanted for few rows: some may not pass its filter.
+const MIN_ROWS: usize = 32;
+/// Each block of such a scan has so many times the rows of the one before.
+const GROWTH: usize = 4;
+/// Keys that a union or an intersection collects. With more it reads the whole table, which has the same order.
+const MAX_COMBINED: usize = 100_000;
+
+/// Walks the rows that a `TableRead` names, over one view.
+pub struct Cursor {
+    view: ReadView,
+    source: ReadSource,
+    block: KvBlock,
+    /// Next row of the block.
+    at: usize,
+    more: bool,
+    /// Rows of the next block.
+    ahead: usize,
+    /// All rows will be wanted.
+    reads_all: bool,
+    /// Rows since the last yield. A block counts for at least `MIN_ROWS`, and wide rows for several.
+    unyielded: usize,
+    direction: Direction,
+    /// Spans that come after the current one.
+    later: std::vec::IntoIter<Span>,
+    /// What its rows count for.
+    counted: Option<Through>,
+    /// Its rows are made of index entries.
+    is_covering: bool,
+    /// Of an index that may have several entries for a row.
+    seen: Option<Box<SeenRows>>,
+}
+
+enum ReadSource {
+    /// Rows are in the block already, or there are none.
+    Nothing,
+    Keys(std::vec::IntoIter<Key>),
+    Rows(Scan),
+    ReadAhead(ReadAhead),
+    /// Entries first, then the rows they point at.
+    Index {
+        scan: Scan,
+        index: usize,
+        entries: KvBlock,
+    },
+    Terms(Box<Candidates>),
+}
+
+impl Cursor {
+    /// Opens a cursor; a single key is looked up at once.
+    pub async fn open(read: &TableRead, view: ReadView, eval: &EvalContext<'_>) -> Result<Cursor> {
+        Cursor::by(&read.codec, &read.access, read.direction, view, eval).await
+    }
+
+    async fn by(
+        codec: &TableCodec,
+        access: &Access,
+        direction: Direction,
+        view: ReadView,
+        eval: &EvalContext<'_>,
+    ) -> Result<Cursor> {
+        let (mut through, mut candidates) = (access.through(), None);
+        if let Access::Terms(search) = access {
+            let opened = Box::pin(Candidates::open(&view, codec, search.index, search.terms(eval)?));
+            candidates = opened.await?.map(Box::new);
+            if candidates.is_none() {
+                through = Through::Table;
+            }
+        }
+        let mut cursor = Cursor {
+            view,
+            source: ReadSource::Nothing,
+            block: KvBlock::default(),
+            at: 0,
+            more: false,
+            ahead: BLOCK_ROWS,
+            reads_all: false,
+            unyielded: 0,
+            direction,
+            later: vec![].into_iter(),
+            counted: None,
+            is_covering: false,
+            seen: None,
+        };
+        if access.arms().is_some() {
+            match combined_keys(codec, access, &cursor.view, eval).await? {
+                Some(keys) => cursor.start_keys(keys),
+                None => {
+                    cursor.counted = codec.count_scan(eval.call.session, Through::Table);
+                    cursor.start_spans(None, vec![codec.span()]);
+                }
+            }
+            return Ok(cursor);
+        }
+        cursor.counted = codec.count_scan(eval.call.session, through);
+        match access {
+            Access::Key(bounds) => {
+                if let Some(key) = whole_key(codec, bounds, eval)?
+                    && let Some(row) = lookup(&cursor.view, &key).await?
+                {
+                    cursor.block.push(&key, &row);
+                    codec.count_rows(cursor.counted, 1);
+                }
+            }
+            Access::Current(_) | Access::Union(_) | Access::Intersection(_) => {
+                return Err(SqlError::internal("a cursor's row is looked up by its change"));
+            }
+            Access::List(list) => {
+                let mut keys = listed(codec, list, eval)?;
+                if list.whole && codec.has_row_id() {
+                    // Between two seeks no scan holds the snapshot.
+                    cursor.view = cursor.view.clone().pinned();
+                    keys = Box::pin(skip::in_each_slice(codec, &keys, &cursor.view)).await?;
+                }
+                if list.whole {
+                    cursor.start_keys(keys.into_iter().map(Key::from).collect());
+                } else {
+                    let span = |key: Vec<u8>| Span { hi: prefix_end(&key), lo: key };
+                    cursor.start_spans(list.index, keys.into_iter().map(span).collect());
+                }
+            }
+            Access::Rows(range) => {
+                let span = span_of(codec.search_key(), range, eval)?;
+                let keys =
+                    span.as_ref().map(|span| span::cached_keys(codec, (range, span), &cursor.view, eval));
+                match keys.transpose()?.flatten() {
+                    Some(keys) => cursor.start_keys(keys),
+                    None => cursor.start_spans(None, span.into_iter().collect()),
+                }
+            }
+            Access::Index { index, range, is_covering } => {
+                cursor.is_covering = *is_covering;
+                let span = span_of(codec.indexes[*index].search_key(), range, eval)?;
+                cursor.start_spans(Some(*index), span.into_iter().collect());
+            }
+            Access::Skip { index, range } => {
+                // Between two seeks no scan holds the snapshot.
+                cursor.view = cursor.view.clone().pinned();
+                let spans = Box::pin(skip::spans(codec, (*index, range), &cursor.view, eval)).await?;
+                cursor.start_spans(*index, spans);
+            }
+            Access::Paths(scan) => {
+                // Between the markers and the entries no scan holds the snapshot.
+                cursor.view = cursor.view.clone().pinned();
+                let (spans, repeats) =
+                    Box::pin(multikey::spans(scan, &codec.indexes[scan.index], &cursor.view)).await?;
+                cursor.seen = repeats.then(Box::default);
+                cursor.start_spans(Some(scan.index), spans);
+            }
+            Access::Terms(_) => match candidates {
+                Some(candidates) => cursor.start(ReadSource::Terms(candidates)),
+                None => cursor.start_spans(None, vec![codec.span()]),
+            },
+        }
+        Ok(cursor)
+    }
+
+    /// The caller wants no more than so many rows: the first block need not read far beyond them.
+    pub fn expect_rows(&mut self, rows: u64) {
+        let ahead = usize::try_from(rows).unwrap_or(BLOCK_ROWS).saturating_mul(2);
+        self.ahead = ahead.clamp(MIN_ROWS, BLOCK_ROWS);
+    }
+
+    /// The next block has so many rows.
+    pub fn read_ahead(&mut self, rows: usize) {
+        self.ahead = rows.clamp(1, BLOCK_ROWS);
+    }
+
+    pub fn with_read_ahead(self) -> Cursor {
+        Cursor { reads_all: true, ..self }
+    }
+
+    /// `keys` are ascending.
+    fn start_keys(&mut self, mut keys: Vec<Key>) {
+        if self.direction == Direction::Reverse {
+            keys.reverse();
+        }
+        self.start(ReadSource::Keys(keys.into_iter()));
+    }
+
+    fn start(&mut self, source: ReadSource) {
+        self.source = source;
+        self.more = true;
+    }
+
+    /// Starts with the first of some ascending spans of the rows or of an index.
+    fn start_spans(&mut self, index: Option<usize>, mut spans: Vec<Span>) {
+        if self.direction == Direction::Reverse {
+            spans.reverse();
+        }
+        self.later = spans.into_iter();
+        let Some(first) = self.later.next() else { return };
+        let scan = self.view.scan(first, self.direction);
+        self.start(match index {
+            None => ReadSource::Rows(scan),
+            Some(index) => ReadSource::Index { scan, index, entries: KvBlock::default() },
+        });
+    }
+
+    /// Goes on with the next span; `false` when there is none.
+    fn next_span(&mut self) -> bool {
+        let (ReadSource::Rows(scan) | ReadSource::Index { scan, .. }) = &mut self.source else {
+            return false;
+        };
+        let Some(span) = self.later.next() else { return false };
+        *scan = self.view.scan(span, self.direction);
+        true
+    }
+
+    /// The next row of the current block: key and row bytes.
+    pub fn next_in_block(&mut self) -> Option<(&[u8], &[u8])> {
+        if self.at >= self.block.len() {
+            return None;
+        }
+        self.at += 1;
+        let at = self.at - 1;
+        Some((self.block.key(at), self.block.row(at)))
+    }
+
+    /// Whether it is known to have no more rows.
+    pub fn is_at_end(&self) -> bool {
+        self.at >= self.block.len() && !self.more
+    }
+
+    /// What `next_in_block` has not returned yet.
+    pub fn rest_of_block(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
+        (self.at..self.block.len()).map(|at| (self.block.key(at), self.block.row(at)))
+    }
+
+    /// The rows of the current block.
+    pub fn block(&self) -> &KvBlock {
+        &self.block
+    }
+
+    /// Appends the keys of the next block, without fetching the rows that an index points at; `false` at the end.
+    async fn append_keys(&mut self, codec: &TableCodec, keys: &mut Vec<Key>) -> Result<bool> {
+        let ReadSource::Index { scan, index, entries } = &mut self.source else {
+            while let Some((key, _)) = self.next_in_block() {
+                keys.push(Key::copy_from_slice(key));
+            }
+            return self.refill(codec).await;
+        };
+        entries.clear();
+        let more = scan.next_block(BLOCK_ROWS, BLOCK_BYTES, entries).await.map_err(txn_error)?;
+        keys.extend(row_keys(codec, &codec.indexes[*index], entries)?);
+        codec.count_rows(self.counted, entries.len());
+        Ok(more || self.next_span())
+    }
+
+    /// Fetches the next block; `false` when there are no more rows.
+    pub async fn refill(&mut self, codec: &TableCodec) -> Result<bool> {
+        self.unyielded += self.block.len().max(MIN_ROWS).max(self.block.bytes() / (BLOCK_BYTES / BLOCK_ROWS));
+        if self.unyielded >= YIELD_ROWS {
+            self.unyielded = 0;
+            yield_on_network_thread().await;
+        }
+        // A small table needs no other thread.
+        if self.reads_all && self.unyielded == 0 && !self.block.is_empty() {
+            self.source = match std::mem::replace(&mut self.source, ReadSource::Nothing) {
+                ReadSource::Rows(scan) => ReadSource::ReadAhead(ReadAhead::start(scan, KvBlock::default())),
+                other => other,
+            };
+        }
+        while self.more {
+            self.block.clear();
+            self.at = 0;
+            let rows = self.ahead;
+            self.ahead = (rows * GROWTH).min(BLOCK_ROWS);
+            self.more = match &mut self.source {
+                ReadSource::Nothing => false,
+                ReadSource::ReadAhead(rows) => rows.next_block(&mut self.block).await?,
+                ReadSource::Keys(keys) => fill_by_keys(&self.view, keys, rows, &mut self.block).await?,
+                ReadSource::Rows(scan) => {
+                    scan.next_block(rows, BLOCK_BYTES, &mut self.block).await.map_err(txn_error)?
+                }
+                ReadSource::Index { scan, index, entries } => {
+                    entries.clear();
+                    let more = scan.next_block(rows, BLOCK_BYTES, entries).await.map_err(txn_error)?;
+                    if let Some(seen) = &mut self.seen {
+                        *entries = seen.first_entries(&codec.indexes[*index], entries)?;
+                    }
+                    match self.is_covering {
+                        true => codec.rows_of_entries(*index, entries, &mut self.block)?,
+                        false => {
+                            fetch_rows(&self.view, codec, &codec.indexes[*index], entries, &mut self.block)
+                                .await?
+                        }
+                    }
+                    more
+                }
+                ReadSource::Terms(candidates) => {
+                    Box::pin(candidates.fill(codec, (rows, BLOCK_BYTES), &mut self.block)).await?
+                }
+            };
+            self.more = self.more || self.next_span();
+            if !self.block.is_empty() {
+                codec.count_rows(self.counted, self.block.len());
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// The span of the primary index that a read walks; `None` for a read of another kind, or of no row.
+pub fn row_span(read: &TableRead, eval: &EvalContext<'_>) -> Result<Option<Span>> {
+    match &read.access {
+        Access::Rows(range) => span_of(KeyWriter::after(read.codec.prefix().to_vec()), range, eval),
+        _ => Ok(None),
+    }
+}
+
+/// The keys of the rows that a union or an intersection finds, ascending; `None`: they are too many.
+fn combined_keys<'u>(
+    codec: &'u TableCodec,
+    access: &'u Access,
+    view: &'u ReadView,
+    eval: &'u EvalContext<'_>,
+) -> BoxFuture<'u, Result<Option<Vec<Key>>>> {
+    Box::pin(async move {
+        let (mut keys, arms) = (vec![], access.arms().unwrap_or_default());
+        for arm in arms {
+            let mut cursor = Cursor::by(codec, arm, Direction::Forward, view.clone(), eval).await?;
+            while cursor.append_keys(codec, &mut keys).await? {
+                if keys.len() > MAX_COMBINED {
+                    return Ok(None);
+                }
+            }
+        }
+        keys.sort_unstable();
+        let needed = if matches!(access, Access::Union(_)) { 1 } else { arms.len() };
+        let found = keys.chunk_by(|a, b| a == b).filter(|same| same.len() >= needed);
+        Ok(Some(found.map(|same| same[0].clone()).collect()))
+    })
+}
+
+/// A row by its key, without waiting when it is in the cache.
+pub async fn lookup(view: &ReadView, key: &Key) -> Result<Option<bytes::Bytes>> {
+    match view.get_cached(key).map_err(txn_error)? {
+        Lookup::Found(row) => Ok(Some(row)),
+        Lookup::Absent => Ok(None),
+        Lookup::Wait => view.get(key).await.map_err(txn_error),
+    }
+}
+
+async fn fill_by_keys(
+    view: &ReadView,
+    keys: &mut std::vec::IntoIter<Key>,
+    rows: usize,
+    out: &mut KvBlock,
+) -> Result<bool> {
+    for key in keys.by_ref().take(rows) {
+        if view.read_cached(&key, |row| out.push(&key, row)) == Lookup::Wait
+            && let Some(row) = view.get(&key).await.map_err(txn_error)?
+        {
+            out.push(&key, &row);
+        }
+        if out.bytes() >= BLOCK_BYTES {
+            break;
+        }
+    }
+    Ok(keys.len() > 0)
+}
+
+/// An entry and its row have the same snapshot, so a missing row means that index and table disagree.
+pub(super) fn missing_row(index: &IndexCodec) -> SqlError {
+    let message = format!("index \"{}\" points at a row that does not exist", index.name);
+    SqlError::new(crate::SqlState::INDEX_CORRUPTED, message)
+}
+
+fn row_keys(codec: &TableCodec, index: &IndexCodec, entries: &KvBlock) -> Result<Vec<Key>> {
+    entries
+        .iter()
+        .map(|(key, value)| Ok(Key::from(codec.key_from_suffix(index.row_suffix(key, value)?))))
+        .collect()
+}
+
+/// The rows that index entries point at.
+async fn fetch_rows(
+    view: &ReadView,
+    codec: &TableCodec,
+    index: &IndexCodec,
+    entries: &KvBlock,
+    out: &mut KvBlock,
+) -> Result<()> {
+    let keys = row_keys(codec, index, entries)?;
+    let rows = view.get_many(&keys).await.map_err(txn_error)?;
+    for (key, row) in keys.iter().zip(rows) {
+        out.push(key, &row.ok_or_else(|| missing_row(index))?);
+    }
+    Ok(())
+}
+
+/// Rows of a span of the primary index, for code that reads a whole table (backfills, checks).
+pub fn table_cursor(view: ReadView, span: Span) -> Cursor {
+    let scan = view.scan(span, Direction::Forward);
+    Cursor {
+        view,
+        source: ReadSource::Rows(scan),
+        block: KvBlock::default(),
+        at: 0,
+        more: true,
+        ahead: BLOCK_ROWS,
+        reads_all: false,
+        unyielded: 0,
+        direction: Direction::Forward,
+        later: vec![].into_iter(),
+        counted: None,
+        is_covering: false,
+        seen: None,
+    }
+}
+
+/// Rows of a table with whole values: for DDL, which reads what is there now, own writes included.
+pub struct TableReader {
+    cursor: Cursor,
+}
+
+impl TableReader {
+    pub async fn all(codec: &TableCodec, cx: &mut super::ExecContext<'_>) -> Result<TableReader> {
+        let view = cx.txn.fresh_view(cx.node).await?;
+        Ok(TableReader { cursor: table_cursor(view, codec.span()) })
+    }
+
+    /// The rows of a span of the table, as `view` shows them; the first block has `rows` at most.
+    pub fn over(view: ReadView, span: Span, rows: usize) -> TableReader {
+        TableReader { cursor: Cursor { ahead: rows, ..table_cursor(view, span) } }
+    }
+
+    /// Fetches the next block; `false` at the end.
+    pub async fn refill(&mut self, codec: &TableCodec) -> Result<bool> {
+        self.cursor.refill(codec).await
+    }
+
+    /// For a pass over all rows.
+    pub fn with_read_ahead(self) -> TableReader {
+        TableReader { cursor: self.cursor.with_read_ahead() }
+    }
+
+    /// The keys and stored rows of the block.
+    pub fn block(&self) -> &KvBlock {
+        self.cursor.block()
+    }
+
+    /// The next row of the block.
+    pub fn next_row(&mut self, codec: &TableCodec) -> Result<Option<(Key, Vec<Datum>)>> {
+        let Some((key, row)) = self.cursor.next_in_block() else { return Ok(None) };
+        let mut values = vec![Datum::Null; codec.width()];
+        codec.decode(key, row, codec.live_columns(), &mut values)?;
+        Ok(Some((Key::copy_from_slice(key), values)))
+    }
+}

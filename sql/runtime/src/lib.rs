@@ -1,0 +1,23 @@
+//! What both executors run on.
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `access` | the transaction of a statement, and reading and locking rows |
+//! | `analyze` | ANALYZE |
+//! | `remote` | work for the sessions of other nodes |
+//! | `node` | what all statements of a node share |
+//! | `resources` | query memory and threads |
+
+pub mod access;
+pub mod analyze;
+pub mod node;
+pub mod remote;
+pub mod resources;
+
+use sql_bind::{bind, pgcatalog};
+use sql_catalog::{cancel, catalog, ir, memo, privilege, settings, statistics, txn_error};
+use sql_functions as functions;
+use sql_plan::{expr, plan, table};
+use sql_state::{info, log, shared};
+use sql_syntax::{self as syntax, words};
+use sql_types::{Oid, Result, SqlError, SqlState, error, quote, registry, types};

@@ -1,0 +1,26 @@
+//! Memory and threads that all statements of a node share.
+//!
+//! - `engine`: DataFusion's runtime, on `threads`; `error` carries SQLSTATEs through it; `push_down` fixes one of its rules.
+//! - `slots`: the queue of large queries.
+//! - `memory`: the one pool; `columns`: what scans keep in it, with a `patch` for each changed segment; `held`: rows
+//!   that statements keep for later; `spool`: those that go to a file when they are many.
+//! - `blocking_task`: where work runs that may compute for long.
+
+pub mod blocking_task;
+pub mod columns;
+mod dependencies;
+pub mod engine;
+pub mod error;
+mod held;
+pub mod memory;
+pub mod patch;
+mod push_down;
+mod slots;
+mod spool;
+pub mod threads;
+
+pub use blocking_task::BlockingTask;
+pub use engine::Engine;
+pub use engine::STACK;
+pub use held::{HeldBytes, HeldRows, bytes_of};
+pub use spool::Spool;

@@ -1,0 +1,101 @@
+//! State that the sessions of a node share. Nothing here runs a statement.
+//!
+//! - `session_registry`: the list of sessions, for cancel, terminate (`signal`) and NOTIFY (`notification`); `activity`: what
+//!   each is doing, `wait`: what for. `admission`: how many of their transactions run at once.
+//! - `xids`: transaction ids. `exports`: exported snapshots. `prepared`: prepared transactions.
+//! - `sequence`, `counter`: allocators of unique numbers. `jobs`: online schema changes under way.
+//! - `stats`: statistics counters. `recorder`: what goes into the history. `pending_rows`: new rows under exclusion constraints.
+//! - `cluster`: the other nodes; `peers`: those that run sessions. `configured`: this one's configuration.
+//! - `backups`: the backup interface; `backup_values`: conversions for its SQL values.
+//! - `system`: the settings of ALTER SYSTEM. `secret`: the login secret.
+
+pub mod activity;
+pub mod admission;
+pub mod backup_values;
+pub mod backups;
+mod cluster;
+mod configured;
+pub mod counter;
+mod exports;
+pub mod jobs;
+pub mod notification;
+pub mod peers;
+pub mod pending_rows;
+mod prepared;
+mod recorder;
+mod secret;
+mod sequence;
+pub mod session_registry;
+mod signal;
+pub mod stats;
+pub mod system;
+mod wait;
+mod xids;
+
+pub use self::cluster::{Cluster, NodeRole, NodeRow, RangeRow, SingleNode, Stream};
+pub use activity::{Peer, Phase};
+pub use configured::{Configured, RuleFields, RuleRow, RulesReader};
+pub use exports::{ExportedSnapshot, ExportedSnapshots, Exports};
+pub use jobs::Jobs;
+pub use jobs::record::{JobKind, JobRecord, JobState};
+pub use notification::Notification;
+pub use notification::check_notification;
+pub use peers::Peers;
+pub use prepared::{Finisher, PreparedInfo, PreparedTransactions};
+pub use recorder::{CaptureRoles, Recorder};
+pub use secret::mock_secret;
+pub use sequence::check_bounds;
+pub use sequence::{SequenceState, Sequences};
+pub use session_registry::{SessionHandle, Sessions};
+pub use signal::Signal;
+pub use stats::{StatementTimes, StatsCounters};
+pub use system::SystemSettings;
+pub use wait::WaitEvent;
+pub use xids::{RunningXid, XidSnapshot, XidStatus, Xids};
+
+use crate::Result;
+use crate::catalog::CatalogStore;
+use std::sync::Arc;
+use txn::TxnDb;
+
+/// The part of the node that functions and system views may look at.
+pub struct NodeView {
+    pub db: Arc<TxnDb>,
+    pub xids: Arc<Xids>,
+    pub exported: ExportedSnapshots,
+    pub jobs: Arc<Jobs>,
+    pub stats: Arc<StatsCounters>,
+    pub catalog: Arc<CatalogStore>,
+    pub system: Arc<SystemSettings>,
+    pub cluster: Arc<dyn Cluster>,
+    pub backups: backups::MaybeBackups,
+    pub peers: Peers,
+}
+
+impl NodeView {
+    /// The jobs of the cluster.
+    pub fn all_jobs(&self) -> Result<Vec<Arc<jobs::Job>>> {
+        self.peers.meta_leader().map_or_else(|| Ok(self.jobs.list()), |meta_leader| meta_leader.jobs())
+    }
+
+    /// The counters of the cluster, of which only `part` may be filled.
+    pub fn all_counters(&self, part: stats::CountersPart) -> Result<Arc<StatsCounters>> {
+        self.peers.all().map_or_else(|| Ok(self.stats.clone()), |all| all.counters(part))
+    }
+
+    pub fn reset_counters(&self, reset: stats::CountersReset) -> Result<()> {
+        match self.peers.all() {
+            Some(all) => all.reset_counters(reset),
+            None => {
+                self.stats.reset(reset, &self.catalog);
+                Ok(())
+            }
+        }
+    }
+}
+
+impl std::fmt::Debug for NodeView {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("NodeView")
+    }
+}
