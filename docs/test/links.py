@@ -1,24 +1,14 @@
 """Checks that the links, anchors and source paths in all pages exist. External URLs are not fetched."""
 
-import os
 import re
-from collections.abc import Iterator
 from pathlib import Path
 
-from pages import ROOT, read
+from pages import GENERATED, ROOT, all_pages, read
 
-GENERATED = {"target", "node_modules"}
 CODE_SPAN = re.compile(r"`([^`]*)`")
 LINK = re.compile(r"\]\((?!\w+:)([^)\s]+)\)")
 # A path that has a word in capitals, such as sql/functions/src/FAMILY.rs, is a pattern.
 PLACEHOLDER = re.compile(r"\b[A-Z]{3,}\b(?!\.md)")
-
-
-def all_pages() -> Iterator[Path]:
-    """The Markdown files of the source tree."""
-    for directory, children, files in os.walk(ROOT):
-        children[:] = sorted(name for name in children if name not in GENERATED and not name.startswith("."))
-        yield from (Path(directory, name) for name in sorted(files) if name.endswith(".md"))
 
 
 def link_resolves(page: Path, link: str) -> bool:

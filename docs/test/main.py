@@ -1,4 +1,4 @@
-"""Tests the manual: checks the references in all pages (links.py) and runs the commands of the guides (examples.py)."""
+"""Tests the manual: checks all pages (links.py, layout.py) and runs the commands of the guides (examples.py)."""
 
 import argparse
 import os
@@ -8,9 +8,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import examples
+import layout
 import links
 from pages import ROOT, Block, read
 
+PAGE_CHECKS = {"links": links.check, "layout": layout.check}
 # A step is a page, one section of a page, or a script in setup/ that provides what the page assumes.
 SCENARIOS = {
     "tutorial": ["README.md#quick-start", "docs/using/tutorial.md"],
@@ -78,7 +80,7 @@ def report(name: str, errors: list[str]) -> bool:
 
 def main() -> int:
     """Returns the exit status."""
-    checks = ["links", *SCENARIOS]
+    checks = [*PAGE_CHECKS, *SCENARIOS]
     parser = argparse.ArgumentParser(prog="docs/test/run.sh", description=__doc__)
     parser.add_argument("binary", type=Path, help="the phantomdb to test")
     parser.add_argument("--older", type=Path, help="the phantomdb to upgrade from (default: the same one)")
@@ -95,8 +97,8 @@ def main() -> int:
         signal.signal(stop, lambda *_: examples.interrupt())
     with ThreadPoolExecutor() as pool:
         results = {
-            name: pool.submit(links.check)
-            if name == "links"
+            name: pool.submit(PAGE_CHECKS[name])
+            if name in PAGE_CHECKS
             else pool.submit(examples.run, scenario_blocks(name, args.all_drivers), env, timeout)
             for name in args.only
         }

@@ -1,11 +1,14 @@
-"""Splits a Markdown page into prose, headings and fenced code blocks."""
+"""Finds the Markdown pages, and splits each into prose, headings and fenced code blocks."""
 
+import os
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+GENERATED = {"target", "node_modules"}
 
 
 @dataclass
@@ -25,6 +28,13 @@ class Page:
     prose: dict[int, str] = field(default_factory=dict)
     anchors: list[str] = field(default_factory=list)
     blocks: list[Block] = field(default_factory=list)
+
+
+def all_pages() -> Iterator[Path]:
+    """The Markdown files of the source tree."""
+    for directory, children, files in os.walk(ROOT):
+        children[:] = sorted(name for name in children if name not in GENERATED and not name.startswith("."))
+        yield from (Path(directory, name) for name in sorted(files) if name.endswith(".md"))
 
 
 def anchor(heading: str) -> str:
