@@ -5,6 +5,7 @@
 //! - `case` turns generated text into a statement with literals or parameters.
 //! - `server` runs a case and counts the rows read; [`run`] compares; `src/commands/plan_diff.rs` calls it.
 //! - `steps` compares the rows and loops of `EXPLAIN ANALYZE`.
+//! - `tests/plans/predicates.grammar` generates scripts that run each predicate with and without indexes.
 
 mod case;
 mod joins;

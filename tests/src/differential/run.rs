@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::path::{Path, PathBuf};
 
-use bench::analytics::stage::start_postgres;
+use bench::analytics::stage::{connect, start_postgres};
 use bench::report::say;
 use clap::Args;
 use launcher::phantomdb::Phantomdb;
@@ -15,9 +15,10 @@ use rand::rngs::StdRng;
 use super::grammar::Grammar;
 use super::nested::{Queries, tables};
 use super::server::{Outcome, Sessions};
+use super::tally::Tally;
 
 /// The executor that the planner chooses, and DataFusion's for everything.
-const EXECUTORS: [&str; 2] = ["auto", "batch"];
+pub(super) const EXECUTORS: [&str; 2] = ["auto", "batch"];
 /// Cases between two VACUUMs of PostgreSQL, whose tables fill with rows that were rolled back.
 const VACUUM_INTERVAL: usize = 200;
 /// Rows or notices that are shown from the first difference on.
@@ -28,7 +29,7 @@ pub struct Sizes {
     /// PhantomDB's binary.
     #[arg(long)]
     binary: PathBuf,
-    /// Cases of each kind.
+    /// Cases of each kind. A case of `routes` is a script of some hundred statements.
     #[arg(long, default_value_t = 10_000)]
     cases: usize,
     /// The names of grammars, or `nested`.
@@ -66,9 +67,11 @@ pub fn run(sizes: &Sizes, seed: u64, dir: &Path) -> Result<(), Box<dyn Error>> {
         let path = sizes.grammars.join(name);
         std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))
     };
-    for statement in read("schema.sql")?.split(";\n") {
-        servers.reference.main.simple(statement)?;
-        servers.ours[0].main.simple(statement)?;
+    if sizes.kinds != ["routes"] {
+        for statement in read("schema.sql")?.split(";\n") {
+            servers.reference.main.simple(statement)?;
+            servers.ours[0].main.simple(statement)?;
+        }
     }
     let mut passed = true;
     for kind in &sizes.kinds {
@@ -77,6 +80,13 @@ pub fn run(sizes: &Sizes, seed: u64, dir: &Path) -> Result<(), Box<dyn Error>> {
             servers.load_large_tables()?;
             let mut queries = Queries(random);
             servers.compare(kind, sizes, || queries.any())?
+        } else if kind == "routes" {
+            let grammar = Grammar::parse(
+                &(read("types.grammar")? + &read("expressions.grammar")? + &read("routes.grammar")?),
+            );
+            let scripts = (0..sizes.cases).map(|_| grammar.generate(&mut random));
+            let (mut reference, mut ours) = (connect(&postgres.target)?, connect(node.target())?);
+            Tally::of(&read("types.sql")?, scripts, &mut reference, &mut ours)?.report(kind, sizes.show)
         } else {
             let grammar = Grammar::parse(&(read("common.grammar")? + &read(&format!("{kind}.grammar"))?));
             servers.compare(kind, sizes, || grammar.generate(&mut random))?

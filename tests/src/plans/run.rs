@@ -18,6 +18,7 @@ use super::server::Server;
 use super::steps::{self, Comparison};
 use crate::differential::grammar::Grammar;
 use crate::differential::run::first_difference;
+use crate::differential::tally::Tally;
 
 /// A case may read this many times PostgreSQL's rows.
 const MAX_FACTOR: u64 = 10;
@@ -39,8 +40,12 @@ pub struct Setup {
     /// A running PostgreSQL 15, likewise.
     #[arg(long)]
     postgres: Option<Target>,
+    /// Statements of the application.
     #[arg(long, default_value_t = 5000)]
     cases: usize,
+    /// Generated tables, on each of which predicates run with and without indexes.
+    #[arg(long, default_value_t = 0)]
+    tables: usize,
     /// How many of 1,000 cases may read over ten times PostgreSQL's rows.
     #[arg(long, default_value_t = 5)]
     excessive: usize,
@@ -89,10 +94,49 @@ pub fn run(setup: &Setup, seed: u64, dir: &Path) -> Result<(), Box<dyn Error>> {
             &postgres.target
         }
     })?;
-    load(&mut reference, setup)?;
-    load(&mut ours, setup)?;
+    if setup.cases > 0 {
+        compare_application(setup, seed, &mut reference, &mut ours)?;
+    }
+    if setup.tables > 0 {
+        compare_predicates(setup, seed, &mut reference, &mut ours)?;
+    }
+    Ok(())
+}
+
+/// Each predicate must select PostgreSQL's rows from a table without indexes, and from a copy with generated ones.
+fn compare_predicates(
+    setup: &Setup,
+    seed: u64,
+    reference: &mut Server,
+    ours: &mut Server,
+) -> Result<(), Box<dyn Error>> {
+    let grammar =
+        Grammar::parse(&(setup.read("../differential/types.grammar")? + &setup.read("predicates.grammar")?));
+    let mut random = StdRng::seed_from_u64(seed);
+    let scripts = (0..setup.tables).map(|_| grammar.generate(&mut random));
+    let types = setup.read("../differential/types.sql")?;
+    let mut tally = Tally::of(&types, scripts, &mut reference.wire, &mut ours.wire)?;
+    let passed = tally.report("predicates", setup.show);
+    say(&format!("{} of {} inspected plans use an index", tally.index_plans, tally.plans));
+    if !passed {
+        Err("results differ, or too few statements give rows".into())
+    } else if tally.index_plans * 4 <= tally.plans {
+        Err("too few predicates use an index".into())
+    } else {
+        Ok(())
+    }
+}
+
+fn compare_application(
+    setup: &Setup,
+    seed: u64,
+    reference: &mut Server,
+    ours: &mut Server,
+) -> Result<(), Box<dyn Error>> {
+    load(reference, setup)?;
+    load(ours, setup)?;
     ours.wire.simple(&format!("SET statement_timeout = '{}s'", setup.timeout))?;
-    let grammar = grammar(&mut reference, setup)?;
+    let grammar = grammar(reference, setup)?;
     let mut findings = Findings::default();
     for case in cases(&grammar, seed).take(setup.cases).filter(|case| case.sql.contains(&setup.matching)) {
         if findings.cases % VACUUM_INTERVAL == 0 {
@@ -100,13 +144,11 @@ pub fn run(setup: &Setup, seed: u64, dir: &Path) -> Result<(), Box<dyn Error>> {
         }
         let text = case.to_string();
         if setup.steps.is_some() {
-            findings
-                .compare_steps(&case, &mut reference, &mut ours)
-                .map_err(|error| format!("{text}\n  {error}"))?;
+            findings.compare_steps(&case, reference, ours).map_err(|error| format!("{text}\n  {error}"))?;
         }
-        findings.compare(case, &mut reference, &mut ours).map_err(|error| format!("{text}\n  {error}"))?;
+        findings.compare(case, reference, ours).map_err(|error| format!("{text}\n  {error}"))?;
     }
-    findings.show(setup.show, &mut ours);
+    findings.show(setup.show, ours);
     if findings.same_plans < setup.steps.unwrap_or(0) {
         return Err("too few plans are the same".into());
     }
