@@ -8,13 +8,12 @@ use super::deferred::DeferredStages;
 use super::service::{TaskService, ended, panicked};
 use super::shares::Shares;
 use crate::env::QueryEnv;
-use crate::size::compacted;
-use crate::wrap::Plan;
 use crate::info::effects::Effect;
 use crate::remote::{Workers, broken, decode_report};
 use crate::resources::error::{from_df, to_df};
+use crate::size::compacted;
+use crate::wrap::Plan;
 use crate::{Result, SqlError, SqlState};
-use async_trait::async_trait;
 use bytes::Bytes;
 use cluster::proto::tasks::{
     Execute, Partition, Request, Response, SetPlan, Task, execute::Head, request, response,
@@ -31,7 +30,7 @@ use datafusion_distributed::{
     ChannelResolver, CoordinatorToWorkerMsg, ExecuteTaskRequest, GetWorkerInfoRequest, GetWorkerInfoResponse,
     MaybeEncoded, ProducerHead, SetPlanRequest, TaskKey, WorkerChannel, WorkerToCoordinatorMsg,
 };
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, ready};
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use http::HeaderMap;
@@ -154,26 +153,57 @@ pub(super) fn decoded<T>(value: MaybeEncoded<T>) -> DfResult<T> {
     }
 }
 
-#[async_trait]
+type Batches = BoxStream<'static, DfResult<RecordBatch>>;
+
+// These traits use `async_trait`. Their futures are made outside of its lifetime bounds: `Planner::boxed_plan` says why.
 impl ChannelResolver for Exchange {
-    async fn get_worker_client_for_url(&self, url: &Url) -> DfResult<Box<dyn WorkerChannel>> {
-        let node = url.host_str().and_then(|host| host.parse().ok());
-        let node = node.ok_or_else(|| internal_datafusion_err!("{url} is not a node"))?;
-        Ok(Box::new(Exchange { node, ..self.clone() }))
+    fn get_worker_client_for_url<'a: 'f, 'b: 'f, 'f>(
+        &'a self,
+        url: &'b Url,
+    ) -> BoxFuture<'f, DfResult<Box<dyn WorkerChannel>>> {
+        Box::pin(ready(self.channel_to(url)))
     }
 }
 
-#[async_trait]
 impl WorkerChannel for Exchange {
     /// Tasks end with their query and are measured by it, so neither stream carries anything.
-    async fn coordinator_channel(
-        &mut self,
+    fn coordinator_channel<'a: 'f, 'b: 'f, 'f>(
+        &'a mut self,
         _: HeaderMap,
         request: SetPlanRequest,
         _: BoxStream<'static, CoordinatorToWorkerMsg>,
         _: ExecutionPlanMetricsSet,
-        _: &Arc<TaskContext>,
-    ) -> DfResult<BoxStream<'static, DfResult<WorkerToCoordinatorMsg>>> {
+        _: &'b Arc<TaskContext>,
+    ) -> BoxFuture<'f, DfResult<BoxStream<'static, DfResult<WorkerToCoordinatorMsg>>>> {
+        Box::pin(ready(self.send_plan_when_due(request).map(|()| stream::empty().boxed())))
+    }
+
+    fn execute_task<'a: 'f, 'b: 'f, 'f>(
+        &'a mut self,
+        _: HeaderMap,
+        request: ExecuteTaskRequest,
+        _: ExecutionPlanMetricsSet,
+        _: &'b Arc<TaskContext>,
+    ) -> BoxFuture<'f, DfResult<Vec<Batches>>> {
+        self.boxed_execute(request)
+    }
+
+    fn get_worker_info<'a: 'f, 'f>(
+        &'a mut self,
+        _: GetWorkerInfoRequest,
+    ) -> BoxFuture<'f, DfResult<GetWorkerInfoResponse>> {
+        Box::pin(ready(Ok(GetWorkerInfoResponse { version: super::service::build() })))
+    }
+}
+
+impl Exchange {
+    fn channel_to(&self, url: &Url) -> DfResult<Box<dyn WorkerChannel>> {
+        let node = url.host_str().and_then(|host| host.parse().ok());
+        let node = node.ok_or_else(|| internal_datafusion_err!("{url} is not a node"))?;
+        Ok(Box::new(Exchange { node, ..self.clone() }))
+    }
+
+    fn send_plan_when_due(&self, request: SetPlanRequest) -> DfResult<()> {
         let Some(dispatch) = self.dispatch.clone() else { return internal_err!("a worker sends a plan") };
         let (exchange, task, plan) = (self.clone(), task_of(request.task_key), decoded(request.plan)?);
         // Apart from the crate's own tasks, for which it waits after the last row: a deferred stage may never be due.
@@ -191,21 +221,11 @@ impl WorkerChannel for Exchange {
                 sent = sent => if sent.is_err() { drop(dispatch.failures.send(sent)) },
             }
         });
-        Ok(stream::empty().boxed())
+        Ok(())
     }
 
-    async fn execute_task(
-        &mut self,
-        _: HeaderMap,
-        request: ExecuteTaskRequest,
-        _: ExecutionPlanMetricsSet,
-        _: &Arc<TaskContext>,
-    ) -> DfResult<Vec<BoxStream<'static, DfResult<RecordBatch>>>> {
-        self.execute(request).await.map_err(to_df)
-    }
-
-    async fn get_worker_info(&mut self, _: GetWorkerInfoRequest) -> DfResult<GetWorkerInfoResponse> {
-        Ok(GetWorkerInfoResponse { version: super::service::build() })
+    fn boxed_execute(&self, request: ExecuteTaskRequest) -> BoxFuture<'_, DfResult<Vec<Batches>>> {
+        Box::pin(async { self.execute(request).await.map_err(to_df) })
     }
 }
 
