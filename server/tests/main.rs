@@ -9,6 +9,7 @@ mod costs;
 mod databases;
 mod debugger;
 mod deferred;
+mod disclosure;
 mod garbage;
 mod history;
 mod http_api;

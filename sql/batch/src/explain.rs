@@ -21,8 +21,8 @@ use super::spill::Spill;
 use super::unary::UnaryExec;
 use super::wrap::{self, WrapExec};
 use crate::Result;
-use crate::catalog::CatalogSnapshot;
 use crate::access::{ExecContext, child_tables};
+use crate::catalog::CatalogSnapshot;
 use crate::ir::GivenSlot;
 use crate::ir::Query;
 use crate::plan::explain::{Actual, Detail, Estimate, Node, OPERATOR_COST, Options, ROW_COST, per_loop};
@@ -53,14 +53,16 @@ use std::time::{Duration, Instant};
 pub struct BatchRun {
     pub(super) env: Arc<QueryEnv>,
     pub(super) plan: Arc<dyn ExecutionPlan>,
-    pub(super) hides_rows: bool,
+    /// Results of subqueries have become constants of the plan, and folding may have carried them into any expression.
+    pub(super) has_results: bool,
     pub planning: Duration,
     /// Waiting for its batches.
     pub(super) time: Mutex<Duration>,
 }
 
 impl BatchRun {
-    pub fn steps(&self, options: &Options) -> Result<Node> {
+    /// `shows_steps` is that of the `ExplainPlan`.
+    pub fn steps(&self, options: &Options, shows_steps: bool) -> Result<Node> {
         let names = Names::new(&self.plan, options.verbose);
         let coordinator = self.plan.downcast_ref::<WrapExec<Coordinator>>().map(|root| &root.wrapping);
         let mut root = Printer {
@@ -68,22 +70,19 @@ impl BatchRun {
             coordinator,
             names,
             options,
-            hides_rows: self.hides_rows,
+            hides_rows: !shows_steps,
             is_subplan: false,
         }
         .node(&self.plan)?;
+        if self.has_results && !shows_steps {
+            root.redact();
+        }
         if let Some(actual) = &mut root.actual {
             actual.total = self.time.lock().as_secs_f64() * 1e3;
             actual.startup = actual.startup.min(actual.total);
         }
         Ok(root)
     }
-}
-
-pub(super) fn hides_rows(query: &Query) -> bool {
-    let mut hides_rows = false;
-    query.for_each_query(0, &mut |query, _| hides_rows |= query.secured);
-    hides_rows
 }
 
 /// As `Plan::outline`: the scans, the build side of a join first.
@@ -119,13 +118,7 @@ pub async fn explain(
     child_tables::enter(cx, &plan.catalog, &read).await?;
     let planned = Planned::new(&cx.node.engine, &lowered.plan, lowerer.cost_class().threads()).await?;
     let plan = with_stages(planned, &env, false).await?.plan;
-    Ok(BatchRun {
-        env,
-        plan,
-        hides_rows: hides_rows(query),
-        planning: begun.elapsed(),
-        time: Mutex::default(),
-    })
+    Ok(BatchRun { env, plan, has_results: false, planning: begun.elapsed(), time: Mutex::default() })
 }
 
 struct Printer<'a> {
@@ -133,7 +126,7 @@ struct Printer<'a> {
     coordinator: Option<&'a Coordinator>,
     names: Names,
     options: &'a Options,
-    /// Policies or a barrier view do: which segments a predicate rules out would show their values.
+    /// The statement reads rows that the role may not see. Which segments a predicate rules out would show their values.
     hides_rows: bool,
     is_subplan: bool,
 }

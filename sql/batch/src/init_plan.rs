@@ -22,14 +22,14 @@ use std::sync::Arc;
 /// Scalar subqueries of one statement that run first without being a key. Each takes two passes over the statement.
 const MAX_SCALARS: usize = 16;
 
-/// Runs such subqueries of a query and puts their results in their places.
-pub(super) async fn run_init_plans(query: &mut Query, env: &Arc<QueryEnv>, mode: ThreadMode) -> Result<()> {
-    run_scalars(query, env, mode).await?;
-    run_keys(query, env, mode).await
+/// Runs such subqueries of a query and puts their results in their places. Returns whether any has run.
+pub(super) async fn run_init_plans(query: &mut Query, env: &Arc<QueryEnv>, mode: ThreadMode) -> Result<bool> {
+    let has_scalars = run_scalars(query, env, mode).await?;
+    Ok(run_keys(query, env, mode).await? || has_scalars)
 }
 
 /// A subquery that fails or has several rows stays in its place: its error is due only when a row requests it.
-async fn run_scalars(query: &mut Query, env: &Arc<QueryEnv>, mode: ThreadMode) -> Result<()> {
+async fn run_scalars(query: &mut Query, env: &Arc<QueryEnv>, mode: ThreadMode) -> Result<bool> {
     let mut tried = vec![];
     while let Some(Subquery { id, query: inner, .. }) = next_scalar(query, &tried, &env.catalog).cloned() {
         tried.push(id);
@@ -45,7 +45,7 @@ async fn run_scalars(query: &mut Query, env: &Arc<QueryEnv>, mode: ThreadMode) -
             Ok(())
         })?;
     }
-    Ok(())
+    Ok(!tried.is_empty())
 }
 
 /// The last, and so an innermost, of the scalar subqueries that a WHERE compares a table's column with, or a HAVING anything.
@@ -100,12 +100,13 @@ fn uncast(e: &Expr) -> &Expr {
     if let ExprKind::Cast { arg, .. } = &e.kind { uncast(arg) } else { e }
 }
 
-async fn run_keys(query: &mut Query, env: &Arc<QueryEnv>, mode: ThreadMode) -> Result<()> {
-    let mut around = vec![];
+async fn run_keys(query: &mut Query, env: &Arc<QueryEnv>, mode: ThreadMode) -> Result<bool> {
+    let (mut around, mut has_run) = (vec![], false);
     let mut query = query;
     loop {
         let places = places(query, &around, &env.catalog);
         if !places.is_empty() {
+            has_run = true;
             let mut conjuncts: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
             for place in places {
                 let rewritten = evaluate(&conjuncts[place], query, &around, env, mode).await?;
@@ -115,9 +116,9 @@ async fn run_keys(query: &mut Query, env: &Arc<QueryEnv>, mode: ThreadMode) -> R
         }
         // A query that is merely wrapped in WITH clauses is searched too.
         let own = query.ctes.clone();
-        let [FromItem::Range(range)] = query.from[..] else { return Ok(()) };
+        let [FromItem::Range(range)] = query.from[..] else { return Ok(has_run) };
         let FromKind::Subquery { query: inner, .. } = &mut query.ranges[range.0 as usize].kind else {
-            return Ok(());
+            return Ok(has_run);
         };
         around.push(own);
         query = inner;

@@ -5,15 +5,15 @@ use super::column::ColumnReader;
 use super::demand::Demand;
 use super::distribute::{Attempt, Scope, with_stages};
 use super::env::{GivenRows, QueryEnv};
-use super::explain::{BatchRun, hides_rows, outline};
+use super::explain::{BatchRun, outline};
 use super::init_plan::run_init_plans;
 use super::leaf::PlanColumn;
 use super::lower::{Lowerer, ThreadMode};
 use super::physical::Planned;
 use super::requests::{Request, SessionRequests, serving};
 use crate::Result;
-use crate::cancel::QueryGuard;
 use crate::access::{ExecContext, Progress, RowSink, child_tables};
+use crate::cancel::QueryGuard;
 use crate::ir::{Query, Rewrite};
 use crate::plan::Plan;
 use crate::resources::engine::Batches;
@@ -138,13 +138,15 @@ async fn open(
     }
     let node = cx.node;
     let engine = &node.engine;
-    let (hides_rows, mut query) = (noted.is_some() && hides_rows(query), query.clone());
+    let mut query = query.clone();
     let mode = match cx.depth {
         0 if attempt.is_alone => ThreadMode::Alone,
         0 => ThreadMode::Parallel,
         _ => ThreadMode::Nested,
     };
-    serving(run_init_plans(&mut query, &env, mode), &mut requests, cx).await?;
+    let has_init_plans = serving(run_init_plans(&mut query, &env, mode), &mut requests, cx).await?;
+    // The parameters behind the statement's own are results of subqueries too.
+    let has_results = has_init_plans || params.len() > plan.params.len();
     let (begun, mut lowerer) = (Instant::now(), Lowerer::new(env.clone(), mode));
     let lowered = lowerer.query(&query)?;
     let read = std::mem::take(&mut *env.session.child_tables.lock());
@@ -158,7 +160,7 @@ async fn open(
         // The operators that stop at an error do not count their rows.
         Some(noted) => {
             let (env, plan, planning) = (env.clone(), planned.plan.clone(), begun.elapsed());
-            noted.get_or_init(|| BatchRun { env, plan, hides_rows, planning, time: Default::default() });
+            noted.get_or_init(|| BatchRun { env, plan, has_results, planning, time: Default::default() });
             planned.on_demand(demand.clone())
         }
         None => planned.for_client(demand.clone())?,

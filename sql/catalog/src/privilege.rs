@@ -7,7 +7,7 @@
 //!   good for one role and one catalog version, so running it checks nothing.
 //! - `as_of`: columns that only an older snapshot has.
 //! - `system`: what older builds let roles attach to the server's own tables.
-//! - `disclosure`: what errors may show of rows. `builtin`: lists of the system catalogs. `item`: `aclitem` as text.
+//! - `disclosure`: what diagnostic output may show. `builtin`: lists of the system catalogs. `item`: `aclitem` as text.
 
 pub mod acl;
 pub mod as_of;

@@ -23,7 +23,7 @@ pub(super) async fn query(
     };
     match (batch.get(), row) {
         (Some(batch), _) => {
-            let mut root = batch.steps(&explain.options)?;
+            let mut root = batch.steps(&explain.options, explain.shows_steps)?;
             for (part, measurements) in parts.iter().rev() {
                 root.children.insert(0, cte(explain, part, (params, measurements), cx)?);
             }
@@ -65,7 +65,7 @@ async fn planned(
     }
     let rest = mixed.as_ref().map_or(&query.query, |mixed| &mixed.query);
     let batch = batch_exec::explain(&explain.plan, (rest, given), params, cx).await?;
-    let mut root = batch.steps(&Options { analyze: false, ..explain.options })?;
+    let mut root = batch.steps(&Options { analyze: false, ..explain.options }, explain.shows_steps)?;
     root.children.splice(0..0, ctes);
     Ok(root)
 }

@@ -136,7 +136,7 @@ pub(super) async fn modify(
             explain.read(modify, read.codec.table.oid),
         ))
     };
-    let (title, child) = match &modify.action {
+    let (title, mut child) = match &modify.action {
         ModifyAction::Insert { rows: InsertRows::Query(rows), .. } => {
             ("Insert", super::query::query(explain, rows, &params, cx).await?)
         }
@@ -168,6 +168,10 @@ pub(super) async fn modify(
         }
         _ => return Err(SqlError::internal("a modification without a statement")),
     };
+    // A query is planned with the results of the subqueries that have run first.
+    if modify.first.is_some() && modify.action.read().is_none() && result.is_some() && !explain.shows_steps {
+        child.redact();
+    }
     let target = &modify.codec.table;
     let own = explain.query.as_ref().filter(|query| query.view.is_none());
     let mut node = Node::new("ModifyTable");

@@ -2,10 +2,11 @@
 
 use crate::Oid;
 use crate::access::ExecContext;
-use crate::ir::{FromColumn, Query};
+use crate::ir::{FromColumn, FromEntry, Query};
 use crate::log::bounded_name;
 use crate::plan::explain::Sample;
 use crate::plan::{NestedQuery, NestedTable};
+use crate::privilege::disclosure::Source;
 use crate::types::Datum;
 
 /// A name, a place in the row and a type.
@@ -28,10 +29,18 @@ pub(super) fn of_tables<'t>(
                 ("", name) => name.to_owned(),
                 (alias, name) => format!("{alias}.{name}"),
             };
+            let column = column.filter(|column| is_visible(entry, column, cx));
             columns.extend(column.map(|column| (name(column), place, column.ty.oid)));
         }
     }
     (!columns.is_empty()).then(|| shown(&rows, columns, cx))
+}
+
+/// A scan may read columns that the statement does not name, which no privilege check has covered.
+fn is_visible(entry: &FromEntry, column: &FromColumn, cx: &ExecContext<'_>) -> bool {
+    let viewer = cx.info.viewer(cx.txn.catalog().snapshot());
+    let table = entry.kind.table().and_then(|stored| stored.as_table());
+    table.is_none_or(|table| viewer.may_see(Source::Columns(&table, &[column.number])))
 }
 
 /// Of rows of the select list.

@@ -4,7 +4,7 @@ use super::lifecycle::{Session, Step};
 use super::statements::Prepared;
 use crate::access::instrument::Instrument;
 use crate::log::bounded;
-use crate::shared::CaptureRoles;
+use crate::privilege::disclosure::{Source, Viewer};
 use crate::shared::stats::micros_between;
 use crate::syntax::secrets::shown_statement;
 use crate::types::{Datum, now};
@@ -36,9 +36,14 @@ pub(super) struct Capture {
 }
 
 impl Session {
-    fn is_visible_to(&self, requester: CaptureRoles) -> bool {
-        let runner = CaptureRoles { current: self.info.role, session: Some(self.info.session_role) };
-        requester.may_see(runner, &self.info.catalog)
+    fn is_visible_to(&self, request: &proto::CaptureRequest) -> bool {
+        let requester = Viewer {
+            catalog: &self.info.catalog,
+            role: Oid(request.role),
+            session_role: request.session_role.map(Oid),
+        };
+        requester
+            .may_see(Source::Execution { role: self.info.role, session_role: Some(self.info.session_role) })
     }
 
     #[inline]
@@ -47,7 +52,7 @@ impl Session {
         recorder.is_some_and(|recorder| {
             // The text of another statement may hold secrets, and it has no plan.
             prepared.plan.as_ref().is_some_and(|plan| plan.outline().is_some())
-                && recorder.wants_capture(self.query_id(prepared), |role| self.is_visible_to(role))
+                && recorder.wants_capture(self.query_id(prepared), |request| self.is_visible_to(request))
         })
     }
 
@@ -80,7 +85,7 @@ impl Session {
         else {
             return;
         };
-        if !recorder.claim_capture(query_id, micros, |role| self.is_visible_to(role)) {
+        if !recorder.claim_capture(query_id, micros, |request| self.is_visible_to(request)) {
             return;
         }
         let mut measured = None;

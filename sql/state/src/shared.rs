@@ -42,7 +42,7 @@ pub use notification::Notification;
 pub use notification::check_notification;
 pub use peers::Peers;
 pub use prepared::{Finisher, PreparedInfo, PreparedTransactions};
-pub use recorder::{CaptureRoles, Recorder};
+pub use recorder::Recorder;
 pub use secret::mock_secret;
 pub use sequence::check_bounds;
 pub use sequence::{SequenceState, Sequences};

@@ -106,6 +106,11 @@ impl SqlError {
         self
     }
 
+    pub fn without_detail(mut self) -> SqlError {
+        self.0.detail = None;
+        self
+    }
+
     pub fn with_hint(mut self, hint: impl Into<String>) -> SqlError {
         self.0.hint = Some(hint.into());
         self

@@ -1,11 +1,11 @@
 //! `pg_stat_activity`, and the views of sessions beside it.
 
 use super::CatalogCx;
-use super::cluster::{number, reads_all};
+use super::cluster::number;
 use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, name, named};
-use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
+use crate::privilege::disclosure::{REDACTED, Source};
 use crate::shared::WaitEvent;
 use crate::shared::activity::{Activity, Peer};
 use crate::shared::admission::PoolStats;
@@ -18,12 +18,6 @@ fn sessions(cx: &CatalogCx<'_>) -> Result<Vec<(i32, Activity)>> {
     sessions.retain(|(_, a)| a.database != Oid::NONE);
     sessions.sort_unstable_by_key(|(pid, _)| *pid);
     Ok(sessions)
-}
-
-/// A session's activity is visible to its own role and to roles that may read all statistics.
-fn may_see(cx: &CatalogCx<'_>, a: &Activity) -> bool {
-    has_privileges_of(cx.catalog, cx.session.role, a.role)
-        || has_privileges_of(cx.catalog, cx.session.role, READ_ALL_STATS)
 }
 
 /// `pg_prepared_statements`: the session's own.
@@ -49,7 +43,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     };
     let port = |peer: Peer| Datum::Int4(peer.address().map_or(-1, |address| i32::from(address.port())));
     let row = |(pid, a): (i32, Activity)| {
-        let seen = may_see(cx, &a);
+        let seen = cx.session.viewer(cx.catalog).may_see(Source::Statements(a.role));
         let hidden = |value: Datum| if seen { value } else { Datum::Null };
         let wait = a.wait.map(WaitEvent::names);
         vec![
@@ -73,7 +67,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             Datum::Null,
             Datum::Null,
             hidden(if a.query_id == 0 { Datum::Null } else { Datum::Int8(a.query_id) }),
-            if seen { name(&a.query) } else { name("<insufficient privilege>") },
+            if seen { name(&a.query) } else { name(REDACTED) },
             hidden(name("client backend")),
         ]
     };
@@ -82,9 +76,8 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 
 /// `pg_stat_pools`: the roles whose activity the session may see.
 pub(super) fn pools(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let reads_all = reads_all(cx);
     let row = |(role, pool): (Oid, PoolStats)| {
-        let is_seen = reads_all || has_privileges_of(cx.catalog, cx.session.role, role);
+        let is_seen = cx.session.viewer(cx.catalog).may_see(Source::Statements(role));
         let known = [
             ("usesysid", Datum::Oid(role)),
             ("usename", name(&cx.catalog.role_by_oid(role).filter(|_| is_seen)?.name)),

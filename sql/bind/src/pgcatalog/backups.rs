@@ -2,12 +2,13 @@
 //! Locations, and errors, which quote them, are only for those who may read all statistics.
 
 use super::CatalogCx;
+use super::cluster::reads_all;
 use super::jobs::number;
 use crate::Result;
 use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, name, named, oid, optional};
-use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
+use crate::privilege::disclosure::REDACTED;
 use crate::shared::backup_values::{interval_of, kind, time_of};
 use crate::shared::backups::{Backups, ProgressRow, ScheduleRow};
 use crate::types::Datum;
@@ -18,8 +19,7 @@ fn backups<'c>(cx: &'c CatalogCx<'_>) -> Option<&'c dyn Backups> {
 }
 
 fn guarded(cx: &CatalogCx<'_>, text: Option<&str>) -> Datum {
-    let reads_all = has_privileges_of(cx.catalog, cx.session.role, READ_ALL_STATS);
-    optional(text.map(|text| if reads_all { text } else { "<insufficient privilege>" }))
+    optional(text.map(|text| if reads_all(cx) { text } else { REDACTED }))
 }
 
 pub(super) fn schedules(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {

@@ -4,7 +4,7 @@ use super::CatalogCx;
 use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, name, named, optional};
-use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
+use crate::privilege::disclosure::Source;
 use crate::shared::{NodeRole, NodeRow, RangeRow};
 use crate::types::money::lsn;
 use crate::types::{self, Datum, TypeRef};
@@ -16,7 +16,7 @@ fn all_nodes(cx: &CatalogCx<'_>) -> Vec<NodeRow> {
 }
 
 pub(super) fn reads_all(cx: &CatalogCx<'_>) -> bool {
-    has_privileges_of(cx.catalog, cx.session.role, READ_ALL_STATS)
+    cx.session.viewer(cx.catalog).may_see(Source::Cluster)
 }
 
 pub(super) fn number(value: u64) -> Datum {

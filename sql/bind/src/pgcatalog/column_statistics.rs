@@ -4,11 +4,9 @@ use super::CatalogCx;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::name;
 use crate::catalog::{Column, Descriptor, TableDescriptor};
-use crate::privilege::as_of::hides_column;
-use crate::privilege::{Object, is_subject};
+use crate::privilege::disclosure::Source;
 use crate::statistics::ColumnStatistics;
 use crate::types::{Datum, input};
-use crate::words::Privileges;
 use crate::{Oid, Result};
 
 /// Rows of a table for `pg_class`; -1: never analyzed.
@@ -20,12 +18,7 @@ pub(super) fn tuples(cx: &CatalogCx<'_>, table: Oid) -> f32 {
 
 /// Common values and histogram bounds are table data: they are visible only to roles that may read the column in every row.
 fn may_read(cx: &CatalogCx<'_>, table: &TableDescriptor, column: &Column) -> bool {
-    let role = cx.session.role;
-    let reads =
-        |object: Object<'_>| object.effective_privileges(cx.catalog, role).held.contains(Privileges::SELECT);
-    !is_subject(cx.catalog, role, table)
-        && !hides_column(cx.catalog, role, table.oid, |number| number == column.number)
-        && (reads(Object::table(table)) || reads(Object::column(table.owner, column)))
+    cx.session.viewer(cx.catalog).may_see(Source::Columns(table, &[column.number]))
 }
 
 pub(super) fn view(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {

@@ -7,8 +7,7 @@ use super::policy::expressions;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{letter, name, named, oid, optional};
 use crate::catalog::{ExtendedStatistics, TableDescriptor, VirtualTable};
-use crate::privilege::is_subject;
-use crate::privilege::member::has_privileges_of;
+use crate::privilege::disclosure::Source;
 use crate::statistics::{Dependency, GroupStatistics};
 use crate::types::Datum;
 use crate::{Oid, Result};
@@ -19,9 +18,9 @@ fn each(
     cx: &CatalogCx<'_>,
     row: impl Fn(&TableDescriptor, &ExtendedStatistics, [Datum; 2]) -> Row,
 ) -> Vec<Row> {
-    let (role, mut rows) = (cx.session.role, vec![]);
+    let (viewer, mut rows) = (cx.session.viewer(cx.catalog), vec![]);
     for table in tables(cx).into_iter().filter(|table| !table.statistics.is_empty()) {
-        let shows = has_privileges_of(cx.catalog, role, table.owner) && !is_subject(cx.catalog, role, table);
+        let shows = viewer.may_see(Source::ExtendedStatistics(table));
         let Some(statistics) = cx.statistics.and_then(|store| store.of(table)).filter(|_| shows) else {
             continue;
         };

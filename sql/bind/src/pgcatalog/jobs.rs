@@ -4,7 +4,7 @@ use super::CatalogCx;
 use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{name, named, oid, optional};
-use crate::privilege::member::has_privileges_of;
+use crate::privilege::disclosure::{REDACTED, Source};
 use crate::shared::jobs::Job;
 use crate::shared::{JobKind, JobState};
 use crate::types::Datum;
@@ -28,13 +28,12 @@ pub(super) fn rows(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> 
     let names = cx.names();
     let row = |job: &Arc<Job>| {
         let (record, progress) = (job.record(), job.progress());
-        // An error may quote a value of the table.
-        let quotes = has_privileges_of(cx.catalog, cx.session.role, record.owner);
+        let quotes = cx.session.viewer(cx.catalog).may_see(Source::Job(record.owner));
         let (state, error) = match &record.state {
             JobState::Running => ("running", Datum::Null),
             JobState::Paused => ("paused", Datum::Null),
             JobState::Failed(message) if quotes => ("failed", name(message)),
-            JobState::Failed(_) => ("failed", name("<insufficient privilege>")),
+            JobState::Failed(_) => ("failed", name(REDACTED)),
         };
         let phase = match record.state {
             JobState::Running => name(progress.phase.name(record.kind)),

@@ -5,7 +5,7 @@ use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::definition::File;
 use crate::catalog::builtin::value::{flag, name, named, optional, texts};
-use crate::privilege::disclosure::may_examine;
+use crate::privilege::disclosure::Source;
 use crate::settings::{Defaults, find};
 use crate::shared::RuleRow;
 use crate::types::datetime::MICROS_PER_SECOND;
@@ -55,7 +55,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         let Some(shown) = cx.session.settings.get(&setting.to_lowercase()) else { continue };
         let of_transaction = cx.session.locks.identity.setting(setting).map(str::to_owned);
         let shown = of_transaction.as_ref().unwrap_or(shown);
-        if !may_examine(cx.catalog, cx.session.role, setting) {
+        if !cx.session.viewer(cx.catalog).may_see(Source::Setting(setting)) {
             continue;
         }
         let value = match field("unit") {

@@ -1,6 +1,6 @@
 //! The history of all nodes (`docs/operating/history.md`). Each view is its function of the same name over all time.
 //!
-//! `pages` fetches the records, and `rows` makes rows of those that the role may see.
+//! `pages` fetches the records that the role may see, and `rows` makes rows of them.
 
 mod pages;
 mod rows;
@@ -9,6 +9,7 @@ pub use pages::records;
 
 use super::{SetTable, SystemContext, Table, int4, wrong};
 use crate::functions::set::Rows;
+use crate::privilege::disclosure::Source;
 use crate::types::{Datum, Interval};
 use crate::{Result, SqlError, SqlState};
 use cluster::proto::history::{CaptureRequest, Read, Topic, request};
@@ -30,12 +31,12 @@ fn read(cx: &SystemContext<'_>, topic: Topic, args: &[Datum]) -> Result<Rows> {
     let [Datum::Timestamp(since), Datum::Timestamp(until), ..] = *args else {
         return Err(wrong("timestamp"));
     };
-    if topic == Topic::Log && !cx.session.superuser {
+    if topic == Topic::Log && !cx.session.viewer(cx.catalog).may_see(Source::Unknown) {
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, "must be superuser to read pg_log"));
     }
     let step = if args.len() > 2 { u32::try_from(int4(args, 2)?).unwrap_or(0) } else { 0 };
     let records = records(cx.session, Read { topic: topic.into(), since, until, from: 0, step })?;
-    let mut reader = Reader::of(cx.session);
+    let mut reader = Reader::default();
     Ok(Box::new(records.flat_map(move |(node, record)| reader.rows(node, record)).map(Ok)))
 }
 

@@ -3,7 +3,7 @@
 use super::{SetTable, SystemContext, Table, is_true, oid, wrong};
 use crate::catalog::Descriptor;
 use crate::functions::set::Rows;
-use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
+use crate::privilege::disclosure::{REDACTED, Source};
 use crate::shared::NodeView;
 use crate::shared::stats::{CountersPart, CountersReset, RelationKind, StatementCounters, Times};
 use crate::types::Datum;
@@ -34,16 +34,17 @@ fn bigint(count: u64) -> (Oid, Datum) {
 }
 
 fn statements(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Rows> {
-    let (shows_text, role) = (is_true(args, 0), cx.session.role);
-    let sees_all = has_privileges_of(cx.catalog, role, READ_ALL_STATS);
+    let (shows_text, viewer) = (is_true(args, 0), cx.session.viewer(cx.catalog));
     let all = node(cx)?.all_counters(CountersPart::Statements)?.statements.all();
     let all = all.into_iter().filter(|stats| stats.calls().count > 0);
-    Ok(Box::new(all.map(move |stats| Ok(statement(&stats, sees_all || stats.key.role == role, shows_text)))))
+    let all =
+        Vec::from_iter(all.map(|stats| (viewer.may_see(Source::StatementCounters(stats.key.role)), stats)));
+    Ok(Box::new(all.into_iter().map(move |(is_seen, stats)| Ok(statement(&stats, is_seen, shows_text)))))
 }
 
 fn statement(stats: &StatementCounters, is_seen: bool, shows_text: bool) -> Datum {
     let key = stats.key;
-    let text = if is_seen { stats.text.as_str() } else { "<insufficient privilege>" };
+    let text = if is_seen { stats.text.as_str() } else { REDACTED };
     let plan = stats.plan.lock().clone().filter(|_| is_seen);
     let mut fields = vec![
         (Oid::OID, Datum::Oid(key.role)),

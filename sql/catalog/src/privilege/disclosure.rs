@@ -1,33 +1,122 @@
-//! What may be disclosed to a role. Errors show only values that it could read or has supplied in the statement, and the
-//! server's file locations stay hidden.
+//! The one check of what diagnostic output may show to a role (`docs/using/privileges.md`).
+//!
+//! A plan, a sample, a trace, a history view or an error names the [`Source`] of its values and asks [`Viewer::may_see`]. Each rule
+//! says who is admitted, and everybody else is denied. `steps` has the rule for the intermediate results of a statement.
+
+mod steps;
 
 use super::Object;
-use super::member::{READ_ALL_SETTINGS, has_privileges_of};
+use super::as_of::hides_column;
+use super::member::{READ_ALL_SETTINGS, READ_ALL_STATS, has_privileges_of, is_superuser};
+use super::need::WHOLE_ROW;
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor};
-use crate::privilege::member::is_superuser;
+use crate::ir::Bound;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 
-/// Whether a role could read these columns of any row; column 0 is an expression over some of them.
-pub fn may_know(
-    catalog: &CatalogSnapshot,
-    role: Oid,
-    table: &TableDescriptor,
-    columns: impl IntoIterator<Item = i16>,
-) -> bool {
-    if is_subject(catalog, role, table) {
-        return false;
-    }
-    reads(catalog, role, Object::table(table))
-        || columns.into_iter().all(|number| {
-            table
-                .column(number)
-                .is_some_and(|column| reads(catalog, role, Object::column(table.owner, column)))
-        })
+/// This text replaces one that the viewer may not see, as in PostgreSQL.
+pub const REDACTED: &str = "<insufficient privilege>";
+
+/// Where the values of a diagnostic output come from.
+#[derive(Clone, Copy)]
+pub enum Source<'s> {
+    /// They come from any column of any row.
+    Table(&'s TableDescriptor),
+    /// They come from these columns of any row. Column 0 is an expression over the row.
+    Columns(&'s TableDescriptor, &'s [i16]),
+    /// They are the results of CREATE STATISTICS.
+    ExtendedStatistics(&'s TableDescriptor),
+    /// They are intermediate results of a statement that has passed the viewer's privilege check.
+    Steps(&'s Bound),
+    /// They are the variables of a function of `owner` that runs as `role`.
+    Variables { owner: Oid, role: Oid },
+    /// They are the texts and the activity of a role's statements.
+    Statements(Oid),
+    /// They are a role's entries in `pg_stat_statements`, which PostgreSQL does not show to its members.
+    StatementCounters(Oid),
+    /// They are the parameters, plan and error of an execution. An older node does not record its `session_user`.
+    Execution { role: Oid, session_role: Option<Oid> },
+    /// They are the error of a role's job, which may quote a row.
+    Job(Oid),
+    /// They describe the whole cluster: the bounds of ranges, replication and the locations of backups.
+    Cluster,
+    /// They are the value of the setting with this name.
+    Setting(&'s str),
+    /// They can be anything, as in the server's log or a key of a dropped table.
+    Unknown,
 }
 
-fn reads(catalog: &CatalogSnapshot, role: Oid, object: Object<'_>) -> bool {
-    object.effective_privileges(catalog, role).held.contains(Privileges::SELECT)
+/// The role that gets a diagnostic output.
+#[derive(Clone, Copy)]
+pub struct Viewer<'c> {
+    pub catalog: &'c CatalogSnapshot,
+    pub role: Oid,
+    /// Its `session_user`, if that is known.
+    pub session_role: Option<Oid>,
+}
+
+impl<'c> Viewer<'c> {
+    pub fn new(catalog: &'c CatalogSnapshot, role: Oid) -> Viewer<'c> {
+        Viewer { catalog, role, session_role: None }
+    }
+
+    /// Whether values from this source may be shown. A superuser sees all.
+    pub fn may_see(self, source: Source<'_>) -> bool {
+        if is_superuser(self.catalog, self.role) {
+            return true;
+        }
+        let acts_for = |role| has_privileges_of(self.catalog, self.role, role);
+        match source {
+            Source::Table(table) => self.reads_every_row(table, &[WHOLE_ROW]),
+            Source::Columns(table, columns) => self.reads_every_row(table, columns),
+            Source::ExtendedStatistics(table) => {
+                acts_for(table.owner) && !is_subject(self.catalog, self.role, table)
+            }
+            Source::Steps(statement) => steps::are_visible(self, statement),
+            Source::Variables { owner, role } => acts_for(owner) && acts_for(role),
+            Source::Statements(role) => acts_for(role) || acts_for(READ_ALL_STATS),
+            Source::StatementCounters(role) => role == self.role || acts_for(READ_ALL_STATS),
+            // A policy can tell apart two users who have set the same role.
+            Source::Execution { role, session_role } => {
+                acts_for(role)
+                    && session_role.is_some_and(|user| self.session_role == Some(user) || acts_for(user))
+            }
+            Source::Job(owner) => acts_for(owner),
+            Source::Cluster => acts_for(READ_ALL_STATS),
+            Source::Setting(name) => {
+                !GUARDED.iter().any(|guarded| guarded.eq_ignore_ascii_case(name))
+                    || acts_for(READ_ALL_SETTINGS)
+            }
+            Source::Unknown => false,
+        }
+    }
+
+    fn reads_every_row(self, table: &TableDescriptor, columns: &[i16]) -> bool {
+        let Viewer { catalog, role, .. } = self;
+        let reads =
+            |object: Object<'_>| object.effective_privileges(catalog, role).held.contains(Privileges::SELECT);
+        let reads_column = |number: &i16| {
+            table.column(*number).is_some_and(|column| reads(Object::column(table.owner, column)))
+        };
+        let is_read = |number| columns.contains(&number) || columns.contains(&WHOLE_ROW);
+        !is_subject(catalog, role, table)
+            && !hides_column(catalog, role, table.oid, is_read)
+            && (reads(Object::table(table)) || columns.iter().all(reads_column))
+    }
+
+    /// Returns what an error shows of a failing row. The statement `gives` values to some columns.
+    pub fn visible_columns(self, table: &TableDescriptor, gives: impl Fn(i16) -> bool) -> VisibleColumns<'_> {
+        if self.may_see(Source::Table(table)) {
+            return VisibleColumns::All;
+        }
+        // A given value needs no privilege on its column, but row security hides it with its row.
+        let known = |column: &&Column| {
+            let read: &[i16] = if gives(column.number) { &[] } else { std::slice::from_ref(&column.number) };
+            self.may_see(Source::Columns(table, read))
+        };
+        let columns: Vec<&Column> = table.live_columns().filter(known).collect();
+        if columns.is_empty() { VisibleColumns::Nothing } else { VisibleColumns::Some(columns) }
+    }
 }
 
 /// The columns of a failing row that an error shows.
@@ -35,25 +124,6 @@ pub enum VisibleColumns<'t> {
     Nothing,
     All,
     Some(Vec<&'t Column>),
-}
-
-/// `gives`: the columns that the statement gives values to.
-pub fn visible_columns<'t>(
-    catalog: &CatalogSnapshot,
-    role: Oid,
-    table: &'t TableDescriptor,
-    gives: impl Fn(i16) -> bool,
-) -> VisibleColumns<'t> {
-    if is_subject(catalog, role, table) {
-        return VisibleColumns::Nothing;
-    }
-    if reads(catalog, role, Object::table(table)) {
-        return VisibleColumns::All;
-    }
-    let known =
-        |column: &&Column| gives(column.number) || reads(catalog, role, Object::column(table.owner, column));
-    let columns: Vec<&Column> = table.live_columns().filter(known).collect();
-    if columns.is_empty() { VisibleColumns::Nothing } else { VisibleColumns::Some(columns) }
 }
 
 /// Settings that PostgreSQL shows only to privileged roles: file locations and security configuration.
@@ -81,14 +151,9 @@ const GUARDED: [&str; 21] = [
     "unix_socket_directories",
 ];
 
-pub fn may_examine(catalog: &CatalogSnapshot, role: Oid, setting: &str) -> bool {
-    !GUARDED.iter().any(|guarded| guarded.eq_ignore_ascii_case(setting))
-        || has_privileges_of(catalog, role, READ_ALL_SETTINGS)
-}
-
 /// 42501 for a setting that the role may not see.
 pub fn require_examine(catalog: &CatalogSnapshot, role: Oid, setting: &str) -> Result<()> {
-    if may_examine(catalog, role, setting) {
+    if Viewer::new(catalog, role).may_see(Source::Setting(setting)) {
         return Ok(());
     }
     let message = format!(

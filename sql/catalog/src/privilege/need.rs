@@ -20,7 +20,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The column number of a whole row.
-const WHOLE_ROW: i16 = 0;
+pub(super) const WHOLE_ROW: i16 = 0;
 
 /// 42501 when `role` may not run the statement.
 pub fn check<'q>(catalog: &'q CatalogSnapshot, role: Oid, statement: &'q Bound) -> Result<()> {

@@ -5,7 +5,7 @@ use crate::catalog::store::descriptor_key;
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor, schema_name};
 use crate::expr::EvalContext;
 use crate::plan::{ChildTable, ModifyPlan, Plan};
-use crate::privilege::disclosure::{VisibleColumns, visible_columns};
+use crate::privilege::disclosure::VisibleColumns;
 use crate::row::select::row_text;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
@@ -153,7 +153,7 @@ pub(super) fn with_row(
     let text = |columns: &mut dyn Iterator<Item = &Column>| {
         row_text(columns.map(|c| (c.ty.oid, values[c.number as usize - 1].clone())), eval)
     };
-    match visible_columns(call.catalog, call.session.role, table, |column| to.statement.action.gives(column))
+    match call.session.viewer(call.catalog).visible_columns(table, |column| to.statement.action.gives(column))
     {
         VisibleColumns::Nothing => error,
         VisibleColumns::All => {

@@ -12,7 +12,7 @@ use crate::catalog::schema_name;
 use crate::expr::CallContext;
 use crate::expr::EvalContext;
 use crate::pgcatalog::index_columns;
-use crate::privilege::disclosure::may_know;
+use crate::privilege::disclosure::Source;
 use crate::shared::pending_rows::PendingRow;
 use crate::table::{Exclusion, IndexCodec, IndexSource, TableCodec, push_key};
 use crate::types::Datum;
@@ -227,7 +227,11 @@ impl<'c> Candidate<'c> {
                 IndexSource::Column(at) => at as i16 + 1,
                 IndexSource::Expression(_) => 0,
             });
-            match may_know(cx.txn.catalog().snapshot(), cx.info.role, &self.codec.table, keys) {
+            match cx
+                .info
+                .viewer(cx.txn.catalog().snapshot())
+                .may_see(Source::Columns(&self.codec.table, &Vec::from_iter(keys)))
+            {
                 true => format!("Key {} conflicts with existing key {}.", shown(new), shown(there)),
                 false => "Key conflicts with existing key.".to_owned(),
             }

@@ -15,7 +15,7 @@ use crate::access::read::{lookup, table_cursor};
 use crate::catalog::{CatalogSnapshot, TableDescriptor, schema_name};
 use crate::expr::EvalContext;
 use crate::plan::ForeignKeyPlan;
-use crate::privilege::disclosure::may_know;
+use crate::privilege::disclosure::Source;
 use crate::row::select::row_text;
 use crate::table::{TableCodec, push_key};
 use crate::types::{self, Datum};
@@ -258,7 +258,10 @@ fn fk_error(
 /// Whether the statement's role may read the columns of a key.
 fn may_know_key(codec: &TableCodec, columns: &[usize], eval: &EvalContext<'_>) -> bool {
     let numbers = columns.iter().map(|at| *at as i16 + 1);
-    may_know(eval.call.catalog, eval.call.session.role, &codec.table, numbers)
+    eval.call
+        .session
+        .viewer(eval.call.catalog)
+        .may_see(Source::Columns(&codec.table, &Vec::from_iter(numbers)))
 }
 
 fn names(codec: &TableCodec, columns: &[usize]) -> String {

@@ -16,6 +16,7 @@ use crate::expr::{CallContext, Compiled, EvalContext, compile};
 use crate::info::{SecurityContext, SessionInfo};
 use crate::ir::{Expr, ExprKind, rewrite};
 use crate::plan::{self, ForeignKeyPlan, ModifyPlan, PlanContext, RowExprs, TargetRows};
+use crate::privilege::disclosure::Source;
 use crate::types::{Datum, TypeRef};
 use crate::words::TriggerEvent;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -171,6 +172,7 @@ impl Firing<'_, '_> {
             .as_ref()
             .map_or(&self.plan.catalog, |partition_tree| &partition_tree.catalog);
         let eval = EvalContext { call: CallContext::new(&rule.owner, catalog), ..self.eval };
+        let viewer = self.cx.info.viewer(catalog);
         let mut cx = self.cx.with_info(&rule.owner);
         // As a statement of its own, it may change rows that the statement or another action has changed.
         let outer = cx.txn.outer_statement();
@@ -192,7 +194,11 @@ impl Firing<'_, '_> {
                 named.name
             )));
         }
-        done
+        // The detail of a violation was written for the owner, and the statement's role gets it.
+        done.map_err(|error| match error.fields().table.is_none() || viewer.may_see(Source::Table(named)) {
+            true => error,
+            false => error.without_detail(),
+        })
     }
 
     /// What an action gives to columns of the referencing table; `None`: it deletes the rows.

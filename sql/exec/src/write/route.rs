@@ -10,7 +10,7 @@ use crate::access::{ExecContext, lock_relation};
 use crate::catalog::{CatalogSnapshot, IndexColumn, TableDescriptor, schema_name};
 use crate::expr::EvalContext;
 use crate::plan::{ChildTable, ModifyPlan, PartitionTreePlan, Plan, PlanKind, TableUse};
-use crate::privilege::disclosure::may_know;
+use crate::privilege::disclosure::Source;
 use crate::quote::quote_identifier;
 use crate::row::select::row_text;
 use crate::table::Partitions;
@@ -204,7 +204,8 @@ fn no_partition(
     let error = SqlError::new(SqlState::CHECK_VIOLATION, message)
         .with_table(schema_name(eval.call.catalog, table.schema), table.name.clone());
     let columns = table.partitioned.as_ref().map_or(&[][..], |key| &key.columns);
-    if !may_know(eval.call.catalog, eval.call.session.role, table, columns.iter().map(|part| part.column)) {
+    let numbers = Vec::from_iter(columns.iter().map(|part| part.column));
+    if !eval.call.session.viewer(eval.call.catalog).may_see(Source::Columns(table, &numbers)) {
         return error;
     }
     let name = |part: &IndexColumn| match (&part.expr, table.column(part.column)) {

@@ -12,6 +12,7 @@ pub(super) use prepare::prepare;
 use crate::bind::ParamTypes;
 use crate::ir::Query;
 use crate::plan::Plan;
+use crate::privilege::disclosure::REDACTED;
 use crate::syntax::Explain;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,6 +29,8 @@ pub const OPERATOR_COST: f64 = 0.0025;
 pub struct ExplainPlan {
     pub options: Options,
     pub plan: Arc<Plan>,
+    /// Whether the role may see the statement's intermediate results (`disclosure::Source::Steps`).
+    pub shows_steps: bool,
     /// The bound query behind a plan of the row executor, for its predicates.
     pub query: Option<Query>,
     /// The same for the rows of an INSERT.
@@ -125,6 +128,19 @@ impl Node {
     pub fn detail(mut self, name: &str, text: impl Into<String>) -> Node {
         self.details.push((name.to_owned(), Detail::Text(text.into())));
         self
+    }
+
+    /// Replaces every text in the details of this step and those below it, unless it is known to hold no expression.
+    pub fn redact(&mut self) {
+        for (name, detail) in &mut self.details {
+            match detail {
+                _ if matches!(&name[..], "Nodes" | "Disk Usage") => {}
+                Detail::Text(text) => *text = REDACTED.to_owned(),
+                Detail::List(texts) => *texts = vec![REDACTED.to_owned()],
+                Detail::Count(_) => {}
+            }
+        }
+        self.children.iter_mut().for_each(Node::redact);
     }
 
     pub fn over(mut self, mut child: Node) -> Node {

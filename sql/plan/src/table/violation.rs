@@ -5,7 +5,7 @@ use super::{IndexCodec, TableCodec};
 use crate::catalog::{CatalogSnapshot, CheckConstraint, TableDescriptor, schema_name};
 use crate::info::SessionInfo;
 use crate::pgcatalog::index_columns;
-use crate::privilege::disclosure::may_know;
+use crate::privilege::disclosure::{Source, Viewer};
 use crate::types::Datum;
 use crate::{Oid, SqlError, SqlState};
 
@@ -53,7 +53,8 @@ pub fn duplicate_key(catalog: &CatalogSnapshot, role: Oid, index: Oid, key: &[u8
     let error = SqlError::new(SqlState::UNIQUE_VIOLATION, message)
         .with_table(schema_name(catalog, table.schema), table.name.clone())
         .with_constraint(descriptor.name.clone());
-    if !may_know(catalog, role, table, descriptor.columns.iter().map(|column| column.column)) {
+    let columns = Vec::from_iter(descriptor.columns.iter().map(|column| column.column));
+    if !Viewer::new(catalog, role).may_see(Source::Columns(table, &columns)) {
         return Some(error);
     }
     let values = duplicate_key_of(catalog, index, key)?;

@@ -1,7 +1,7 @@
 //! SET, RESET, SHOW: settings, and those that are state of the transaction or the role.
 
 use super::{Outcome, done};
-use crate::privilege::disclosure::{may_examine, require_examine};
+use crate::privilege::disclosure::{Source, require_examine};
 use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
 use crate::session::transaction::GUARD;
@@ -109,7 +109,7 @@ impl Session {
                 .settings
                 .all()
                 .into_iter()
-                .filter(|(name, _)| may_examine(&info.catalog, info.role, name))
+                .filter(|(name, _)| info.viewer(&info.catalog).may_see(Source::Setting(name)))
                 .map(|(name, value)| {
                     let value = self.txn.modes.setting(&name).map_or(value, str::to_owned);
                     let description = settings::find(&name).map_or("", |id| id.definition().description);

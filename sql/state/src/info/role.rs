@@ -2,11 +2,19 @@
 
 use super::SessionInfo;
 use crate::catalog::CatalogSnapshot;
+use crate::privilege::disclosure::Viewer;
 use crate::privilege::member;
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// The value of `role` that stands for the session's own.
 pub const NONE: &str = "none";
+
+impl SessionInfo {
+    /// Returns the session as the recipient of diagnostic output.
+    pub fn viewer<'c>(&self, catalog: &'c CatalogSnapshot) -> Viewer<'c> {
+        Viewer { catalog, role: self.role, session_role: Some(self.session_role) }
+    }
+}
 
 /// 42501 unless a role may become another one by SET ROLE; 22023 for a name without a role. The role's OID.
 pub fn may_become(catalog: &CatalogSnapshot, session: Oid, name: &str) -> Result<Oid> {

@@ -2,9 +2,7 @@
 //! process, and so outlives a lease.
 
 use super::stats::PlanIntervals;
-use crate::catalog::CatalogSnapshot;
-use crate::privilege::member::{has_privileges_of, is_superuser};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Result, SqlError, SqlState};
 use cluster::proto::history::{CaptureRequest, Record};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -14,30 +12,6 @@ use std::time::{Duration, Instant};
 const MAX_QUEUED: usize = 256;
 const MAX_CAPTURE_REQUESTS: usize = 100;
 const CAPTURE_EXPIRY: Duration = Duration::from_secs(24 * 3600);
-
-/// The `current_user` and `session_user` of a session that runs, requests or reads a capture.
-#[derive(Clone, Copy, Debug)]
-pub struct CaptureRoles {
-    pub current: Oid,
-    /// An older node does not name it.
-    pub session: Option<Oid>,
-}
-
-impl CaptureRoles {
-    /// Whether this session may see the values of a statement that `runner` ran. Two users who have set the same role do not
-    /// see each other's.
-    pub fn may_see(self, runner: CaptureRoles, catalog: &CatalogSnapshot) -> bool {
-        let sees_user = match runner.session {
-            Some(user) => self.session == Some(user) || has_privileges_of(catalog, self.current, user),
-            None => is_superuser(catalog, self.current),
-        };
-        sees_user && has_privileges_of(catalog, self.current, runner.current)
-    }
-
-    fn of_request(request: &CaptureRequest) -> CaptureRoles {
-        CaptureRoles { current: Oid(request.role), session: request.session_role.map(Oid) }
-    }
-}
 
 #[derive(Default)]
 pub struct Recorder {
@@ -82,20 +56,21 @@ impl Recorder {
     }
 
     /// Whether a role that `may_see` the execution has requested a capture of the statement.
-    pub fn wants_capture(&self, query_id: i64, may_see: impl Fn(CaptureRoles) -> bool) -> bool {
+    pub fn wants_capture(&self, query_id: i64, may_see: impl Fn(&CaptureRequest) -> bool) -> bool {
         self.with_captures(|all| {
-            all.iter().any(|(request, _)| {
-                request.query_id == query_id && may_see(CaptureRoles::of_request(request))
-            })
+            all.iter().any(|(request, _)| request.query_id == query_id && may_see(request))
         })
     }
 
     /// Removes the requests that an execution of so many microseconds fulfils; `false`: there are none.
-    pub fn claim_capture(&self, query_id: i64, micros: u64, may_see: impl Fn(CaptureRoles) -> bool) -> bool {
+    pub fn claim_capture(
+        &self,
+        query_id: i64,
+        micros: u64,
+        may_see: impl Fn(&CaptureRequest) -> bool,
+    ) -> bool {
         let is_met = |(request, _): &mut (CaptureRequest, Instant)| {
-            request.query_id == query_id
-                && request.min_micros <= micros
-                && may_see(CaptureRoles::of_request(request))
+            request.query_id == query_id && request.min_micros <= micros && may_see(request)
         };
         self.with_captures(|all| all.extract_if(.., is_met).count() > 0)
     }

@@ -3,10 +3,11 @@
 
 use crate::info::SessionInfo;
 use crate::info::effects::{Effect, Effects};
+use crate::privilege::disclosure::{Source, Viewer};
 use crate::shared::Cluster;
 use crate::shared::peers::block_on;
-use crate::{Result, SqlError, SqlState};
-use cluster::proto::history::{Page, Read, Record, Request, request::Kind};
+use crate::{Oid, Result, SqlError, SqlState};
+use cluster::proto::history::{Page, Read, Record, Request, record::Body, request::Kind};
 use std::sync::Arc;
 
 struct Nodes {
@@ -41,7 +42,7 @@ impl Nodes {
     }
 }
 
-/// The records of all nodes, each with its node. Nothing is hidden here.
+/// Returns the records of all nodes that the session may see, each with its node.
 pub fn records(session: &SessionInfo, mut read: Read) -> Result<impl Iterator<Item = (u64, Record)> + use<>> {
     let mut nodes = Nodes::of(session)?;
     let pages = std::iter::from_fn(move || {
@@ -52,7 +53,36 @@ pub fn records(session: &SessionInfo, mut read: Read) -> Result<impl Iterator<It
         nodes.left.pop_if(|_| page.next.is_none());
         Some(page.records.into_iter().map(move |record| (node, record)))
     });
-    Ok(pages.flatten())
+    let (catalog, role, session_role) = (session.catalog.clone(), session.role, Some(session.session_role));
+    Ok(pages.flatten().filter_map(move |(node, record)| {
+        Some((node, redacted(record, Viewer { catalog: &catalog, role, session_role })?))
+    }))
+}
+
+/// Returns as much of a record as the viewer may see.
+fn redacted(mut record: Record, viewer: Viewer<'_>) -> Option<Record> {
+    let role = Oid(record.role);
+    let source = match record.body.as_mut()? {
+        Body::Metrics(_) => return Some(record),
+        Body::LogLine(_) => Source::Unknown,
+        Body::Plan(_) | Body::Statement(_) | Body::Activity(_) => Source::Statements(role),
+        Body::Capture(capture) => Source::Execution { role, session_role: capture.session_role.map(Oid) },
+        Body::Conflict(conflict) => {
+            // A key without a table is that of an advisory lock, which `pg_locks` shows to all.
+            if let Some(table) = conflict.table {
+                let table = viewer
+                    .catalog
+                    .table(Oid(table))
+                    .filter(|_| Oid(record.database) == viewer.catalog.database);
+                conflict.key.take_if(|_| !viewer.may_see(table.map_or(Source::Unknown, Source::Table)));
+            }
+            if !viewer.may_see(Source::Statements(Oid(conflict.blocker_role))) {
+                conflict.blocker_query = None;
+            }
+            Source::Statements(role)
+        }
+    };
+    viewer.may_see(source).then_some(record)
 }
 
 /// Fails if a node refuses.

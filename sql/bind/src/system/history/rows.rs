@@ -1,45 +1,20 @@
-//! Records as rows. A role sees the records of the roles whose privileges it has, and with `pg_read_all_stats` those of all.
-//! Keys and parameter values are data, and take more.
+//! Turns the records of the history into rows.
 
 use crate::Oid;
-use crate::catalog::CatalogSnapshot;
-use crate::info::SessionInfo;
-use crate::privilege::Object;
-use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
-use crate::shared::CaptureRoles;
 use crate::types::Datum;
-use crate::words::Privileges;
 use cluster::latency::quantile;
 use cluster::proto::history::{self as proto, Record, record::Body};
 use rustc_hash::FxHashSet;
-use std::sync::Arc;
 
 type Field = (Oid, Datum);
 
+#[derive(Default)]
 pub(super) struct Reader {
-    catalog: Arc<CatalogSnapshot>,
-    role: Oid,
-    session_role: Oid,
-    is_superuser: bool,
-    reads_all: bool,
     /// Every node records a plan once an hour.
     plans: FxHashSet<(u32, u32, i64, i64)>,
 }
 
 impl Reader {
-    pub(super) fn of(session: &SessionInfo) -> Reader {
-        let (catalog, role) = (session.catalog.clone(), session.role);
-        let reads_all = has_privileges_of(&catalog, role, READ_ALL_STATS);
-        Reader {
-            catalog,
-            role,
-            session_role: session.session_role,
-            is_superuser: session.superuser,
-            reads_all,
-            plans: FxHashSet::default(),
-        }
-    }
-
     pub(super) fn rows(&mut self, node: u64, record: Record) -> Vec<Datum> {
         let Record { time, role, database, query_id, body } = record;
         let origin = [timestamp(Some(time)), count(node)];
@@ -49,7 +24,6 @@ impl Reader {
                 return all.metrics.into_iter().map(|it| row(&[&origin, &metric(it)])).collect();
             }
             Some(Body::LogLine(line)) => return vec![row(&[&origin, &log_line(line)])],
-            _ if !self.may_see(role) => return vec![],
             Some(Body::Plan(plan)) if self.plans.insert((role, database, query_id, plan.plan_id)) => {
                 return vec![row(&[
                     &statement,
@@ -58,46 +32,26 @@ impl Reader {
             }
             Some(Body::Statement(it)) => calls(&it),
             Some(Body::Activity(it)) => activity(it),
-            Some(Body::Conflict(it)) => self.conflict(Oid(database), it),
-            Some(Body::Capture(it)) if self.may_see_capture(role, it.session_role) => capture(it),
-            Some(Body::Capture(_) | Body::Plan(_)) | None => return vec![],
+            Some(Body::Conflict(it)) => conflict(it),
+            Some(Body::Capture(it)) => capture(it),
+            Some(Body::Plan(_)) | None => return vec![],
         };
         vec![row(&[&origin, &statement, &own])]
     }
+}
 
-    fn may_see_capture(&self, role: u32, session_role: Option<u32>) -> bool {
-        let runner = CaptureRoles { current: Oid(role), session: session_role.map(Oid) };
-        CaptureRoles { current: self.role, session: Some(self.session_role) }.may_see(runner, &self.catalog)
-    }
-
-    fn may_see(&self, role: u32) -> bool {
-        self.reads_all || has_privileges_of(&self.catalog, self.role, Oid(role))
-    }
-
-    fn may_read(&self, database: Oid, table: Option<u32>) -> bool {
-        let table = table.filter(|_| database == self.catalog.database);
-        self.is_superuser
-            || table.and_then(|table| self.catalog.table(Oid(table))).is_some_and(|table| {
-                let held = Object::table(table).effective_privileges(&self.catalog, self.role).held;
-                held.contains(Privileges::SELECT) && !table.row_security.enabled
-            })
-    }
-
-    fn conflict(&self, database: Oid, conflict: proto::Conflict) -> Vec<Field> {
-        // The key of an advisory lock is in `pg_locks` for all.
-        let shows_key = conflict.table.is_none() || self.may_read(database, conflict.table);
-        vec![
-            int(Some(conflict.pid)),
-            text(Some(conflict.kind)),
-            oid(conflict.table),
-            text(conflict.table_name),
-            text(conflict.key.filter(|_| shows_key)),
-            millis(conflict.wait_micros),
-            text(Some(conflict.query)),
-            int(conflict.blocker_pid),
-            text(conflict.blocker_query.filter(|_| self.may_see(conflict.blocker_role))),
-        ]
-    }
+fn conflict(conflict: proto::Conflict) -> Vec<Field> {
+    vec![
+        int(Some(conflict.pid)),
+        text(Some(conflict.kind)),
+        oid(conflict.table),
+        text(conflict.table_name),
+        text(conflict.key),
+        millis(conflict.wait_micros),
+        text(Some(conflict.query)),
+        int(conflict.blocker_pid),
+        text(conflict.blocker_query),
+    ]
 }
 
 fn row(parts: &[&[Field]]) -> Datum {

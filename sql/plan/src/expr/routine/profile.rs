@@ -4,7 +4,7 @@ use super::{Env, Machine, Routine};
 use crate::expr::CallContext;
 use crate::info::profiler::Variables;
 use crate::log::bounded_name;
-use crate::privilege::member::has_privileges_of;
+use crate::privilege::disclosure::{Source, Viewer};
 use crate::syntax::plpgsql::program::{Instruction, Op, SourceLocation};
 use crate::types::{Datum, TypeRef};
 use std::thread::ThreadId;
@@ -13,7 +13,7 @@ use std::thread::ThreadId;
 const MAX_ITEMS: usize = 100;
 
 impl Machine {
-    /// At the start of a call. Only a function's owner sees its lines and variables: they may hold what others cannot read.
+    /// At the start of a call. Its lines and variables are recorded only for a role that may see them.
     #[inline]
     pub fn join_profile(
         &mut self,
@@ -27,8 +27,9 @@ impl Machine {
             let owner = function
                 .and_then(|function| cx.catalog.function(function))
                 .map_or(cx.session.role, |it| it.owner);
+            let source = Source::Variables { owner, role: cx.session.role };
             self.profiled = profiler
-                .enter(function, thread(), |role| has_privileges_of(cx.catalog, role, owner))
+                .enter(function, thread(), |role| Viewer::new(cx.catalog, role).may_see(source))
                 .map(Box::new);
         }
     }

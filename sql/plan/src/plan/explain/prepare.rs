@@ -3,13 +3,12 @@
 use super::follow::{self, FollowStep};
 use super::{ExplainPlan, Options};
 use crate::bind::{self, ParamTypes};
-use crate::ir::{Bound, FromEntry, FromKind, InsertSource, ModifyKind, OutputColumn, Query};
+use crate::ir::{Bound, InsertSource, ModifyKind, OutputColumn};
 use crate::plan::prepare::{PlanContext, prepare_with};
 use crate::plan::{CostClass, Plan, PlanKind, QueryPlan, plan_select, pull_up};
-use crate::privilege::Object;
+use crate::privilege::disclosure::Source;
 use crate::syntax::{Body, DdlStatement, Explain, ExplainFormat, Statement};
 use crate::types::TypeRef;
-use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -72,6 +71,13 @@ impl ExplainPlan {
             }
         }
         let explained = ExplainPlan::of_plan(cx, (statement, &types), plan, options)?;
+        if options.sample.is_some()
+            && !explained.shows_steps
+            && !matches!(explained.plan.kind, PlanKind::Denied(_))
+        {
+            let message = "permission denied to sample the steps below a view or a row security policy";
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        }
         let origin = Some(Arc::new((explain.clone(), types)));
         Ok(ExplainPlan { creation, follow, origin, planning: begun.elapsed(), ..explained })
     }
@@ -83,15 +89,19 @@ impl ExplainPlan {
         plan: Arc<Plan>,
         options: Options,
     ) -> Result<ExplainPlan> {
-        let needs_tree =
-            plan.kind.modifies() || matches!(plan.kind, PlanKind::Select(_) | PlanKind::PartitionTree(_));
+        let needs_tree = plan.kind.modifies()
+            || matches!(plan.kind, PlanKind::Select(_) | PlanKind::PartitionTree(_))
+            || (options.analyze && plan.query().is_some());
         let bound = needs_tree.then(|| bind::bind(&mut cx.bind_context(&mut types.clone()), statement));
-        ExplainPlan::of_bound(cx, bound.transpose()?, plan, options)
+        let bound = bound.transpose()?;
+        let shows_steps =
+            cx.info.viewer(&cx.catalog).may_see(bound.as_ref().map_or(Source::Unknown, Source::Steps));
+        ExplainPlan::of_bound(cx, (bound, shows_steps), plan, options)
     }
 
     fn of_bound(
         cx: &PlanContext,
-        bound: Option<Bound>,
+        (bound, shows_steps): (Option<Bound>, bool),
         plan: Arc<Plan>,
         options: Options,
     ) -> Result<ExplainPlan> {
@@ -110,13 +120,24 @@ impl ExplainPlan {
             }
             (Some(Bound::Rewritten(bound)), PlanKind::Rewritten(planned)) => {
                 for (bound, step) in bound.steps.into_iter().zip(&planned.steps) {
-                    steps.push(ExplainPlan::of_bound(cx, Some(bound), step.clone(), options)?);
+                    steps.push(ExplainPlan::of_bound(cx, (Some(bound), shows_steps), step.clone(), options)?);
                 }
             }
             _ => {}
         }
         let (creation, follow, origin, planning) = (None, vec![], None, Duration::ZERO);
-        Ok(ExplainPlan { options, plan, query, source, steps, creation, follow, origin, planning })
+        Ok(ExplainPlan {
+            options,
+            plan,
+            shows_steps,
+            query,
+            source,
+            steps,
+            creation,
+            follow,
+            origin,
+            planning,
+        })
     }
 }
 
@@ -139,38 +160,6 @@ fn for_row_executor(
     let Bound::Query(mut query) = bind::bind(&mut cx.bind_context(&mut types.clone()), statement)? else {
         return Ok(plan);
     };
-    if options.sample.is_some() {
-        check_shows_nothing_hidden(cx, &query)?;
-    }
     pull_up(&mut query, &cx.catalog)?;
     Ok(plan.with_kind(PlanKind::Query(Box::new(QueryPlan::new(query)))))
-}
-
-/// The steps below a view or a policy have rows that the query does not give.
-fn check_shows_nothing_hidden(cx: &PlanContext, query: &Query) -> Result<()> {
-    let may_read = |entry: &FromEntry| match &entry.kind {
-        FromKind::Table(stored) | FromKind::PartitionTree(stored) => {
-            cx.catalog.table(stored.oid()).is_some_and(|table| {
-                let held = Object::table(table).effective_privileges(&cx.catalog, cx.info.role).held;
-                held.contains(Privileges::SELECT) && !table.row_security.enabled
-            })
-        }
-        FromKind::Subquery { .. }
-        | FromKind::Cte { .. }
-        | FromKind::WorkTable { .. }
-        | FromKind::Join { .. } => true,
-        FromKind::Virtual(_) | FromKind::Values(_) | FromKind::Functions { .. } | FromKind::Given(_) => false,
-    };
-    let mut hides_rows = false;
-    query.for_each_query(0, &mut |inner, _| {
-        hides_rows |= inner.secured;
-        if inner.view.is_some() {
-            inner.for_each_query(0, &mut |below, _| hides_rows |= !below.ranges.iter().all(may_read));
-        }
-    });
-    if cx.info.superuser || !hides_rows {
-        return Ok(());
-    }
-    let message = "permission denied to sample the steps below a view or a row security policy";
-    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
 }
