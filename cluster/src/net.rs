@@ -44,7 +44,7 @@ use tokio::runtime::{Builder, Handle};
 use tokio::sync::{oneshot, watch};
 
 use crate::limits::{CLIENT_LINK_TIMEOUT, SNAPSHOT_RATE};
-use crate::members::{MemberState, Profile};
+use crate::members::Profile;
 use crate::snapshot::Inbox;
 use crate::{Env, Node, NodeId, Term};
 pub use connection_limit::{ConnectionLimit, ConnectionPermit};
@@ -206,11 +206,6 @@ impl Net {
     /// A connection for one request of `history.proto`, on the caller's runtime.
     pub async fn history_link(&self, node: NodeId) -> Result<Link, NetError> {
         self.dial(node, link::Purpose::History).await
-    }
-
-    /// As `Operator::set_state`.
-    pub async fn request_state(&self, node: NodeId, state: MemberState) -> Result<(), Rejection> {
-        self.pass_on(request::Request::SetState { node, state, may_shrink: false }).await.map(drop)
     }
 
     /// Waits until the cluster has said that it will never have this node with this directory.

@@ -1,18 +1,21 @@
-//! `phantomdb node` and `phantomdb cluster`: admin commands, sent through the rpc port of any node.
+//! `phantomdb node` and `phantomdb cluster`: admin commands, sent to an `endpoint` of any node: its rpc port or its `sql_port`.
 //!
 //! A request is stored as a state in the cluster's records. The command waits for its effect. If the command is interrupted,
 //! the cluster continues, and repeating the command resumes the wait. `stop` tells whether a node may be stopped.
+//! `sql_status` reads the system views, which a standalone node has too.
 
+mod endpoint;
+mod sql_port;
+mod sql_status;
 mod stop;
 
-use crate::cli::{ClusterCommand, NodeCommand, OneNode, Show, Target};
-use crate::config::{rpc_address, security};
+use crate::cli::{ClusterCommand, NodeCommand, OneNode, Target};
 use crate::start::{StartError, failed, print};
 use cluster::members::MemberState;
-use cluster::net::{LostRange, NetError, Operator, Rejection, Status};
+use cluster::net::{LostRange, NetError, Rejection, Status};
 use cluster::{NodeId, NodeStatus};
+use endpoint::{Endpoint, is_sql};
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -26,38 +29,46 @@ const REPORT_AFTER: Duration = Duration::from_secs(10);
 
 pub async fn node(command: NodeCommand) -> Result<(), StartError> {
     match command {
+        NodeCommand::Status(show) if is_sql(&show.target) => sql_status::nodes(show).await,
         NodeCommand::Status(show) => {
-            let status = send_request(&show).await?;
+            let status = status_of(&show.target).await?;
             print(&if show.json { json(&status.nodes)? } else { table(&status.nodes) });
             Ok(())
         }
         NodeCommand::CanStop { id, show } => stop::can_stop(NodeId(id), &show).await,
-        NodeCommand::Drain(node) => request_state(&node, MemberState::Draining, "is drained").await,
-        NodeCommand::Decommission { node, allow_fewer } => {
-            if allow_fewer {
-                let operator = operator(&node.target)?;
-                with_retries(&operator, async || operator.shrink(NodeId(node.id)).await).await?;
-            }
-            request_state(&node, MemberState::Decommissioning, "is removed").await
+        NodeCommand::Drain(OneNode { id, target }) => {
+            request_state(Endpoint::open(&target).await?, NodeId(id), MemberState::Draining, "is drained")
+                .await
         }
-        NodeCommand::Recommission(node) => request_state(&node, MemberState::Active, "is active").await,
+        NodeCommand::Decommission { node: OneNode { id, target }, allow_fewer } => {
+            let endpoint = Endpoint::open(&target).await?;
+            if allow_fewer {
+                endpoint.request(async || endpoint.shrink(NodeId(id)).await).await?;
+            }
+            request_state(endpoint, NodeId(id), MemberState::Decommissioning, "is removed").await
+        }
+        NodeCommand::Recommission(OneNode { id, target }) => {
+            request_state(Endpoint::open(&target).await?, NodeId(id), MemberState::Active, "is active").await
+        }
     }
 }
 
 pub async fn cluster(command: ClusterCommand) -> Result<(), StartError> {
     match command {
+        ClusterCommand::Status(show) if is_sql(&show.target) => sql_status::cluster(show).await,
         ClusterCommand::Status(show) => {
-            let status = send_request(&show).await?;
+            let status = status_of(&show.target).await?;
             print(&if show.json { json(&status)? } else { summary(&status) });
             status.leader.map(drop).ok_or_else(|| failed("the contacted node knows no leader"))
         }
         ClusterCommand::Recover { lost_nodes, accept_data_loss, target } => {
-            recover(&operator(&target)?, lost_nodes.into_iter().map(NodeId).collect(), accept_data_loss).await
+            let endpoint = Endpoint::open(&target).await?;
+            recover(&endpoint, lost_nodes.into_iter().map(NodeId).collect(), accept_data_loss).await
         }
     }
 }
 
-async fn recover(operator: &Operator, lost_nodes: Vec<NodeId>, accepts_loss: bool) -> Result<(), StartError> {
+async fn recover(endpoint: &Endpoint, lost_nodes: Vec<NodeId>, accepts_loss: bool) -> Result<(), StartError> {
     let line = |LostRange { range, survivor, contents }| {
         let fate = match survivor {
             _ if contents.is_empty() => "holds no table".to_owned(),
@@ -71,8 +82,8 @@ async fn recover(operator: &Operator, lost_nodes: Vec<NodeId>, accepts_loss: boo
     };
     let mut after_range = 0;
     loop {
-        let request = async || operator.recover_ranges(lost_nodes.clone(), accepts_loss, after_range).await;
-        let (mut ranges, further) = with_retries(operator, request).await?;
+        let request = async || endpoint.recover_ranges(&lost_nodes, accepts_loss, after_range).await;
+        let (mut ranges, further) = endpoint.request(request).await?;
         // A leader of version 0.2.0 repeats its first page.
         ranges.retain(|lost| lost.range > after_range);
         let last = ranges.last().map(|lost| lost.range);
@@ -101,65 +112,46 @@ async fn recover(operator: &Operator, lost_nodes: Vec<NodeId>, accepts_loss: boo
     }
 }
 
-fn operator(target: &Target) -> Result<Operator, StartError> {
-    let Some(host) = &target.host else {
-        let of_directory =
-            Operator::of_directory(target.data_dir.as_deref().unwrap_or(Path::new("phantom-data")));
-        return of_directory.map_err(|error| failed(format!("{error}: give --data-dir or --host")));
-    };
-    let security = security(
-        target.insecure.unwrap_or(false),
-        target.join_token.as_deref(),
-        target.join_token_file.as_deref(),
-    );
-    Ok(Operator { address: rpc_address("host", host).map_err(failed)?, security: security.map_err(failed)? })
-}
-
-fn rejected(operator: &Operator, error: &NetError) -> StartError {
-    match error {
-        NetError::Rejected(Rejection::Never(why)) => failed(why),
-        _ => failed(format!("{}: {error}", operator.address)),
-    }
-}
-
-async fn send_request(show: &Show) -> Result<Status, StartError> {
-    let operator = operator(&show.target)?;
-    with_retries(&operator, async || operator.status().await).await
+async fn status_of(target: &Target) -> Result<Status, StartError> {
+    let endpoint = Endpoint::open(target).await?;
+    endpoint.request(async || endpoint.status().await).await
 }
 
 /// Retries while the response is "later", as it is during a failover.
-async fn with_retries<T>(
-    operator: &Operator,
-    send_request: impl AsyncFn() -> Result<T, NetError>,
-) -> Result<T, StartError> {
+async fn with_retries<T>(send_request: impl AsyncFn() -> Result<T, NetError>) -> Result<T, NetError> {
     let began = Instant::now();
     loop {
         match send_request().await {
             Err(NetError::Rejected(Rejection::Later(_))) if began.elapsed() < TIMEOUT => {
                 sleep(POLL_INTERVAL).await
             }
-            response => return response.map_err(|error| rejected(operator, &error)),
+            response => return response,
         }
     }
 }
 
-async fn request_state(node: &OneNode, state: MemberState, done: &str) -> Result<(), StartError> {
-    let (mut operator, id, began) = (operator(&node.target)?, NodeId(node.id), Instant::now());
-    with_retries(&operator, async || operator.set_state(id, state).await).await?;
+async fn request_state(
+    mut endpoint: Endpoint,
+    id: NodeId,
+    state: MemberState,
+    done: &str,
+) -> Result<(), StartError> {
+    let began = Instant::now();
+    endpoint.request(async || endpoint.set_state(id, state).await).await?;
     let (mut heard_at, mut is_reported, mut others) = (Instant::now(), false, vec![]);
     loop {
-        match operator.status().await {
+        match endpoint.status().await {
             Ok(status) if has_followed(&status, id, state)? => break,
             Ok(status) => {
                 heard_at = status.leader.map_or(heard_at, |_| Instant::now());
                 others = status.nodes.into_iter().filter(|n| n.state.stays()).map(|n| n.address).collect();
             }
             // The contacted node may be the one that leaves.
-            Err(_) => operator.address = others.pop().unwrap_or(operator.address),
+            Err(_) => endpoint.fail_over(others.pop()),
         }
         if heard_at.elapsed() > TIMEOUT {
             return Err(failed(
-                "no leader responds; the request remains in effect, and the same command waits for it again",
+                "no leader responds; the request remains in effect, and the same command, sent to an active node, waits for it again",
             ));
         }
         if began.elapsed() > REPORT_AFTER && !std::mem::replace(&mut is_reported, true) {
@@ -171,9 +163,9 @@ async fn request_state(node: &OneNode, state: MemberState, done: &str) -> Result
         sleep(POLL_INTERVAL).await;
     }
     let obstacle =
-        if state == MemberState::Draining { stop::await_drain(&operator, id).await? } else { None };
+        if state == MemberState::Draining { stop::await_drain(&endpoint, id).await? } else { None };
     let warning = obstacle.map(|why| format!(", but cannot stop: {why}")).unwrap_or_default();
-    print(&format!("node {} {done}{warning}\n", node.id));
+    print(&format!("node {} {done}{warning}\n", id.0));
     Ok(())
 }
 

@@ -100,15 +100,12 @@ pub enum ClusterCommand {
 }
 
 #[derive(clap::Args)]
-#[command(group(clap::ArgGroup::new("address").args(["host", "url"])))]
 pub struct Show {
     /// Print JSON
     #[arg(long)]
     pub json: bool,
     #[command(flatten)]
     pub target: Target,
-    #[command(flatten)]
-    pub server: SqlServer,
 }
 
 #[derive(clap::Args)]
@@ -126,7 +123,7 @@ pub struct Target {
     #[arg(long, env = "PHANTOMDB_DATA_DIR", value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
     /// The rpc address of any node, in place of --data-dir
-    #[arg(long, value_name = "HOST:PORT")]
+    #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["url", "server_cert"])]
     pub host: Option<String>,
     /// With --host: the cluster is insecure
     #[arg(long, env = "PHANTOMDB_INSECURE", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
@@ -137,6 +134,8 @@ pub struct Target {
     /// With --host: a file that holds the join token
     #[arg(long, env = "PHANTOMDB_JOIN_TOKEN_FILE", value_name = "FILE")]
     pub join_token_file: Option<PathBuf>,
+    #[command(flatten)]
+    pub server: SqlServer,
 }
 
 #[derive(clap::Args)]
@@ -202,7 +201,7 @@ pub struct CreateBackup {
     pub server: SqlServer,
 }
 
-#[derive(clap::Args)]
+#[derive(Clone, clap::Args)]
 pub struct SqlServer {
     /// The SQL port of any node, as a URL or connection string of libpq; PG… variables and ~/.pgpass supply the rest
     #[arg(long, value_name = "URL")]

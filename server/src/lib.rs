@@ -13,7 +13,6 @@
 //! - `node`: a data directory (`private`), its storage and its place in a cluster. `role`: txn and sql on top of it, for as long
 //!   as it is the meta leader or a gateway. `password`: the one of `postgres` on the first start.
 //! - `admin`: the admin commands that query a cluster or change its members. `recover`: the one for when most of them are lost.
-//!   `sql_status`: the status commands through the SQL port.
 //! - `store`: which builds may open a data directory.
 //! - `pgwire`: one task per connection: startup, authentication, the session loop, rows to bytes.
 //! - `proxy`: forwards clients to the nodes that run their sessions, and migrates these.
@@ -49,7 +48,6 @@ mod reload;
 mod role;
 mod spread;
 mod sql_client;
-mod sql_status;
 pub mod start;
 mod store;
 pub mod telemetry;

@@ -1,9 +1,9 @@
 //! The program: what each command does.
 
-use crate::cli::{Cli, ClusterCommand, Command, Demo, NodeCommand};
+use crate::cli::{Cli, Command, Demo};
 use crate::config::Options;
 use crate::start::{self, StartError};
-use crate::{admin, backups, machine, manual, recover, sql_status};
+use crate::{admin, backups, machine, manual, recover};
 use clap::Parser;
 use std::io::Write;
 use std::time::Duration;
@@ -19,16 +19,6 @@ pub fn run() -> ! {
     let result = match Cli::parse().command {
         Command::Start(options) => start(*options),
         Command::Demo(options) => demo(*options),
-        Command::Node(NodeCommand::Status(show)) if sql_status::applies(&show) => {
-            block_on(sql_status::nodes(show))
-        }
-        Command::Cluster(ClusterCommand::Status(show)) if sql_status::applies(&show) => {
-            block_on(sql_status::cluster(show))
-        }
-        Command::Node(NodeCommand::CanStop { show, .. }) if show.server.is_given() => {
-            Err("can-stop asks the rpc port: give --data-dir or --host, not --url or --server-cert"
-                .to_owned())
-        }
         Command::Node(command) => block_on(admin::node(command)),
         Command::Cluster(command) => block_on(admin::cluster(command)),
         Command::Debug(command) => block_on(crate::bundle::run(command)),

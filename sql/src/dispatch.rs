@@ -3,9 +3,11 @@
 //!
 //! - `function`, `procedure`: calls of user-defined functions, and CALL. `ddl`: statements without a plan, and `event_trigger` around them.
 //! - `rewritten`: the statements that rules have made of one.
+//! - `admin`: the functions that administer the cluster.
 //! - `utility`: those of the session that functions can run too.
 //! - `runner`: the same for statements inside statements.
 
+mod admin;
 mod ddl;
 mod event_trigger;
 mod function;

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::identity::Record;
 use super::link::{self, Dialer, Link, Purpose, within};
 use super::tls::Credentials;
-use super::{ClusterId, NetError, Rejection, Security, wire};
+use super::{ClusterId, Net, NetError, Rejection, Security, wire};
 use crate::health::FailureTolerance;
 use crate::members::{MemberState, Profile, Start};
 use crate::{NodeId, NodeStatus};
@@ -50,6 +50,18 @@ pub(super) enum Reply {
     Done,
     Status(Status),
     LostRanges { ranges: Vec<LostRange>, further: u64 },
+}
+
+impl Reply {
+    fn into_status(self) -> Result<Status, NetError> {
+        let Reply::Status(status) = self else { return Err(unexpected()) };
+        Ok(status)
+    }
+
+    fn into_lost_ranges(self) -> Result<(Vec<LostRange>, u64), NetError> {
+        let Reply::LostRanges { ranges, further } = self else { return Err(unexpected()) };
+        Ok((ranges, further))
+    }
 }
 
 /// A placed range without a majority.
@@ -115,10 +127,7 @@ impl Operator {
     }
 
     pub async fn status(&self) -> Result<Status, NetError> {
-        match self.send_request(&Request::Status).await? {
-            Reply::Status(status) => Ok(status),
-            _ => Err(unexpected()),
-        }
+        self.send_request(&Request::Status).await?.into_status()
     }
 
     /// Returns when the state is on record; what follows from it takes its time.
@@ -141,10 +150,9 @@ impl Operator {
         accepts_loss: bool,
         after_range: u64,
     ) -> Result<(Vec<LostRange>, u64), NetError> {
-        match self.send_request(&Request::RecoverRanges { lost_nodes, accepts_loss, after_range }).await? {
-            Reply::LostRanges { ranges, further } => Ok((ranges, further)),
-            _ => Err(unexpected()),
-        }
+        self.send_request(&Request::RecoverRanges { lost_nodes, accepts_loss, after_range })
+            .await?
+            .into_lost_ranges()
     }
 
     pub(super) async fn send_request(&self, request: &Request) -> Result<Reply, NetError> {
@@ -153,5 +161,33 @@ impl Operator {
             request,
         )
         .await
+    }
+}
+
+/// A member makes the requests of an [`Operator`] for its SQL clients.
+impl Net {
+    pub async fn request_status(&self) -> Result<Status, Rejection> {
+        Ok(self.pass_on(Request::Status).await?.into_status()?)
+    }
+
+    pub async fn request_state(
+        &self,
+        node: NodeId,
+        state: MemberState,
+        may_shrink: bool,
+    ) -> Result<(), Rejection> {
+        self.pass_on(Request::SetState { node, state, may_shrink }).await.map(drop)
+    }
+
+    pub async fn request_recovery(
+        &self,
+        lost_nodes: Vec<NodeId>,
+        accepts_loss: bool,
+        after_range: u64,
+    ) -> Result<(Vec<LostRange>, u64), Rejection> {
+        Ok(self
+            .pass_on(Request::RecoverRanges { lost_nodes, accepts_loss, after_range })
+            .await?
+            .into_lost_ranges()?)
     }
 }

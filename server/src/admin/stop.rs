@@ -1,11 +1,12 @@
 //! `phantomdb node can-stop`, and the end of `phantomdb node drain`. The leader decides (`cluster::health`).
 
-use super::{POLL_INTERVAL, REPORT_AFTER, has_followed, is_catching_up, json, send_request, with_retries};
+use super::endpoint::Endpoint;
+use super::{POLL_INTERVAL, REPORT_AFTER, has_followed, is_catching_up, json, status_of};
 use crate::cli::Show;
 use crate::start::{StartError, failed, print};
 use cluster::limits::{PROGRESS_LIFETIME, SILENCE};
 use cluster::members::MemberState;
-use cluster::net::{NetError, Operator, Rejection, Status};
+use cluster::net::{NetError, Rejection, Status};
 use cluster::{NodeId, NodeStatus};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -30,7 +31,7 @@ pub(super) async fn can_stop(id: NodeId, show: &Show) -> Result<(), StartError> 
 
 /// Why the node cannot stop, if so.
 async fn obstacle(show: &Show, id: NodeId) -> Result<Option<String>, StartError> {
-    let status = send_request(show).await?;
+    let status = status_of(&show.target).await?;
     if status.leader.is_none() {
         return Ok(Some("the contacted node knows no leader".to_owned()));
     }
@@ -43,10 +44,10 @@ async fn obstacle(show: &Show, id: NodeId) -> Result<Option<String>, StartError>
 
 /// Waits for what is under way: placed ranges getting other leaders, and other nodes catching up while a range needs this one.
 /// Returns why it cannot stop even then.
-pub(super) async fn await_drain(operator: &Operator, id: NodeId) -> Result<Option<String>, StartError> {
+pub(super) async fn await_drain(endpoint: &Endpoint, id: NodeId) -> Result<Option<String>, StartError> {
     let (began, mut is_reported) = (Instant::now(), false);
     loop {
-        let status = with_retries(operator, async || status_of_leader(operator).await).await?;
+        let status = endpoint.request(async || status_of_leader(endpoint).await).await?;
         let node = member(&status, id)?;
         let is_leading = !has_followed(&status, id, MemberState::Draining)?
             || node.movable_leaders > Some(0) && began.elapsed() < TRANSFER_TIMEOUT;
@@ -64,8 +65,8 @@ pub(super) async fn await_drain(operator: &Operator, id: NodeId) -> Result<Optio
     }
 }
 
-async fn status_of_leader(operator: &Operator) -> Result<Status, NetError> {
-    let status = Some(operator.status().await?).filter(|status| status.leader.is_some());
+async fn status_of_leader(endpoint: &Endpoint) -> Result<Status, NetError> {
+    let status = Some(endpoint.status().await?).filter(|status| status.leader.is_some());
     status.ok_or_else(|| NetError::Rejected(Rejection::Later("the cluster has no leader".to_owned())))
 }
 

@@ -5,7 +5,7 @@ use crate::spread::{Balancer, MetaLeaderClient};
 use crate::store::Store;
 use cluster::descriptor::Role;
 use cluster::members::MemberState;
-use cluster::net::{FeatureGateError, Net, Rejection};
+use cluster::net::{FeatureGateError, LostRange, Net, Rejection, Status};
 use cluster::proto::history::{Page, Request};
 use cluster::{NodeId, NodeStatus, Route, SpanSet};
 use futures::future::BoxFuture;
@@ -160,16 +160,28 @@ impl Cluster for View {
         }
     }
 
-    fn set_node_state(&self, node: u64, state: MemberState) -> BoxFuture<'_, sql::Result<()>> {
-        let refused = |why: String| SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, why);
-        async move {
-            let net = self.net.as_ref().ok_or_else(|| refused("this node is not in a cluster".to_owned()))?;
-            net.request_state(NodeId(node), state).await.map_err(|rejection| match rejection {
-                Rejection::Never(why) => refused(why),
-                other => refused(other.to_string()),
-            })
-        }
-        .boxed()
+    fn set_node_state(
+        &self,
+        node: u64,
+        state: MemberState,
+        may_shrink: bool,
+    ) -> BoxFuture<'_, sql::Result<()>> {
+        async move { self.net()?.request_state(NodeId(node), state, may_shrink).await.map_err(refused) }
+            .boxed()
+    }
+
+    fn status(&self) -> BoxFuture<'_, sql::Result<Status>> {
+        async move { self.net()?.request_status().await.map_err(refused) }.boxed()
+    }
+
+    fn recover_ranges(
+        &self,
+        lost_nodes: Vec<u64>,
+        accepts_loss: bool,
+        after_range: u64,
+    ) -> BoxFuture<'_, sql::Result<(Vec<LostRange>, u64)>> {
+        let lost_nodes = Vec::from_iter(lost_nodes.into_iter().map(NodeId));
+        async move { self.net()?.request_recovery(lost_nodes, accepts_loss, after_range).await.map_err(refused) }.boxed()
     }
 
     fn move_leader(&self, range: u64, node: u64) -> BoxFuture<'_, sql::Result<()>> {
@@ -192,6 +204,12 @@ impl Cluster for View {
 }
 
 impl View {
+    fn net(&self) -> sql::Result<&Net> {
+        self.net
+            .as_deref()
+            .ok_or_else(|| refused(Rejection::Never("this node is not in a cluster".to_owned())))
+    }
+
     fn client(&self) -> sql::Result<&MetaLeaderClient> {
         match &self.source {
             Source::Gateway(client) => Ok(client),
@@ -203,6 +221,15 @@ impl View {
     async fn reach(&self, route: Route, state: ApplyState) -> sql::Result<()> {
         let _ = self.cluster.reach(vec![(route.range, state)]).await;
         Ok(())
+    }
+}
+
+/// 57P03 tells a command that its request may succeed later.
+fn refused(rejection: Rejection) -> SqlError {
+    match rejection {
+        Rejection::Later(why) => SqlError::new(SqlState::CANNOT_CONNECT_NOW, why),
+        Rejection::Never(why) => SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, why),
+        other => SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, other.to_string()),
     }
 }
 

@@ -12,7 +12,6 @@ use crate::registry::Registry;
 use crate::types::Datum;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState, advice, commit_mark, functions, jobs, plpgsql, saga};
-use cluster::members::MemberState;
 
 pub(super) async fn run(
     plan: &Plan,
@@ -61,11 +60,8 @@ pub(crate) async fn call_function(
     if function.controls_jobs() {
         return Box::pin(jobs::control(function, &args, cx)).await.map(one);
     }
-    if function == Oid::PG_MOVE_LEADER {
-        return Box::pin(move_leader(&args, cx)).await.map(one);
-    }
-    if let Oid::PG_DRAIN_NODE | Oid::PG_RECOMMISSION_NODE = function {
-        return Box::pin(set_node_state(function, &args, cx)).await.map(one);
+    if function.administers_cluster() {
+        return Box::pin(super::admin::call(function, &args, cx)).await.map(one);
     }
     if function.considers_indexes() {
         return advice::call(function, &args, cx).map(all);
@@ -108,38 +104,6 @@ pub(crate) async fn call_function(
         Returned::Nothing => Ok(one(Datum::Null)),
         Returned::Record(_) => Err(SqlError::internal("a record instead of a value")),
     }
-}
-
-/// `pg_move_leader(range, node)`.
-async fn move_leader(args: &[Datum], cx: &ExecContext<'_>) -> Result<Datum> {
-    let [Datum::Int8(range), Datum::Int8(node)] = *args else { return Ok(Datum::Null) };
-    require_superuser("pg_move_leader", cx)?;
-    cx.node.options.cluster.move_leader(id("range", range)?, id("node", node)?).await?;
-    Ok(Datum::text(""))
-}
-
-/// `pg_drain_node(node)` and `pg_recommission_node(node)`.
-async fn set_node_state(function: Oid, args: &[Datum], cx: &ExecContext<'_>) -> Result<Datum> {
-    let [Datum::Int8(node)] = *args else { return Ok(Datum::Null) };
-    let (name, state) = match function {
-        Oid::PG_DRAIN_NODE => ("pg_drain_node", MemberState::Draining),
-        _ => ("pg_recommission_node", MemberState::Active),
-    };
-    require_superuser(name, cx)?;
-    cx.node.options.cluster.set_node_state(id("node", node)?, state).await?;
-    Ok(Datum::text(""))
-}
-
-fn require_superuser(function: &str, cx: &ExecContext<'_>) -> Result<()> {
-    let denied = || {
-        SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied for function {function}"))
-    };
-    cx.info.superuser.then_some(()).ok_or_else(denied)
-}
-
-fn id(what: &str, id: i64) -> Result<u64> {
-    u64::try_from(id)
-        .map_err(|_| SqlError::new(SqlState::UNDEFINED_OBJECT, format!("{what} {id} does not exist")))
 }
 
 fn one(value: Datum) -> Values {

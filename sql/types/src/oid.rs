@@ -53,8 +53,7 @@ impl Oid {
             || self == Oid::PG_SEQUENCE_LAST_VALUE
             || self.is_of_large_objects()
             || self.controls_jobs()
-            || self == Oid::PG_MOVE_LEADER
-            || matches!(self, Oid::PG_DRAIN_NODE | Oid::PG_RECOMMISSION_NODE)
+            || self.administers_cluster()
             || self.considers_indexes()
             || self.splits_range()
     }
@@ -81,6 +80,22 @@ impl Oid {
     pub const PG_MOVE_LEADER: Oid = Oid(15_200);
     pub const PG_DRAIN_NODE: Oid = Oid(15_102);
     pub const PG_RECOMMISSION_NODE: Oid = Oid(15_103);
+    pub const PG_DECOMMISSION_NODE: Oid = Oid(15_195);
+    pub const PG_RECOVER_RANGES: Oid = Oid(15_196);
+    pub const PG_CLUSTER_STATUS: Oid = Oid(15_197);
+
+    /// Whether the function with this OID sends a request to the cluster's leader.
+    pub fn administers_cluster(self) -> bool {
+        matches!(
+            self,
+            Oid::PG_MOVE_LEADER
+                | Oid::PG_DRAIN_NODE
+                | Oid::PG_RECOMMISSION_NODE
+                | Oid::PG_DECOMMISSION_NODE
+                | Oid::PG_RECOVER_RANGES
+                | Oid::PG_CLUSTER_STATUS
+        )
+    }
 
     /// `pg_sequence_last_value(regclass)`, which reads the store.
     pub const PG_SEQUENCE_LAST_VALUE: Oid = Oid(4032);

@@ -29,7 +29,9 @@ fn commands_take_the_printed_url_variables_and_the_password_file() {
         (vec!["backup", "create", backups.as_str()], ": full, "),
         (vec!["debug", "bundle"], "wrote phantomdb-debug.tar"),
         (vec!["cluster", "status"], STATUS),
-        (vec!["node", "can-stop", "1"], "not --url"),
+        (vec!["node", "can-stop", "1"], "this node is not in a cluster"),
+        (vec!["node", "drain", "1"], "this node is not in a cluster"),
+        (vec!["node", "drain", "1", "--host=127.0.0.1:0"], "cannot be used with"),
         (vec!["node", "status"], "active  leader  yes"),
         (vec!["node", "status", "--json"], r#""role": "leader""#),
     ] {

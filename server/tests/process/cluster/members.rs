@@ -33,6 +33,40 @@ async fn a_lone_database_grows_into_a_cluster_and_leaves_its_first_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_superuser_changes_members_through_the_sql_port() {
+    let nodes = Nodes::three(INSECURE).await;
+    let [leader, other, _] = nodes.parts().await;
+    nodes.value(leader, "CREATE USER ann").await;
+    let (id, ann) = (leader.to_string(), nodes.url("ann", &[other]));
+    let answer = comes("a yes", async || run(&["node", "can-stop", &id, &ann]).ok()).await;
+    assert_eq!(answer, format!("node {id} can stop\n"));
+    for words in [
+        "node drain 1",
+        "node recommission 1",
+        "node decommission 1",
+        "node decommission 1 --allow-fewer",
+        "cluster recover --lost-nodes=1",
+    ] {
+        let refusal = run(&Vec::from_iter(words.split(' ').chain([ann.as_str()]))).unwrap_err();
+        assert!(refusal.ends_with("log in as a superuser"), "{words}: {refusal}");
+    }
+
+    // The contacted node is the one that is drained, and then the one that leaves.
+    let url = nodes.url("postgres", &[leader, other]);
+    assert!(run(&["node", "drain", "9", &url]).unwrap_err().contains("node 9 is not a member"));
+    assert!(run(&["node", "drain", &id, &url]).unwrap().contains(&format!("node {id} is drained")));
+    assert_ne!(nodes.leader().await, leader);
+    let mut command = Command::new(binary());
+    command.args(["node", "recommission", &id]).current_dir(nodes.dir(other));
+    command.envs([("PGHOST", "127.0.0.1"), ("PGUSER", "postgres"), ("PGDATABASE", "postgres")]);
+    let output = command.env("PGPORT", nodes.running[&other].sql.port().to_string()).output().unwrap();
+    assert_eq!(output.stdout, format!("node {id} is active\n").into_bytes(), "{output:?}");
+    assert!(run(&["node", "decommission", &id, &url]).unwrap_err().contains("fewer than 3 nodes"));
+    let printed = run(&["node", "decommission", &id, "--allow-fewer", &url]).unwrap();
+    assert!(printed.ends_with(&format!("node {id} is removed\n")), "{printed}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_spare_node_gets_the_vote_of_a_dead_one() {
     let mut nodes = Nodes::three(&["--insecure", "--replace-after", "2s"]).await;
     nodes.start(4);

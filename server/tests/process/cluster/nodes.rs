@@ -97,6 +97,12 @@ impl Nodes {
         run(&[&["node"], words, &["--data-dir", self.dir(at).to_str().unwrap()]].concat())
     }
 
+    /// Returns the option that names the SQL ports of these nodes.
+    pub(super) fn url(&self, user: &str, ids: &[u64]) -> String {
+        let hosts = Vec::from_iter(ids.iter().map(|id| self.running[id].sql.to_string()));
+        format!("--url=postgresql://{user}@{}/postgres", hosts.join(","))
+    }
+
     /// Waits until these vote, and every node that runs has caught up.
     pub(super) async fn have_voters(&self, wanted: &[u64]) {
         let has = async || {

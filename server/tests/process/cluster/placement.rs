@@ -270,7 +270,12 @@ async fn ranges_of_a_lost_region_go_on_from_their_learner_or_empty() {
         .all(|it| report.contains(it)),
         "{report}"
     );
-    cluster_recover(&nodes, 2, &["--lost-nodes=3", "--accept-data-loss"]).unwrap();
+    let url = nodes.url("postgres", &[2]);
+    for (option, ending) in [(None, "Nothing was changed"), (Some("--accept-data-loss"), "Done.")] {
+        let words = ["cluster", "recover", "--lost-nodes=3", url.as_str()].into_iter().chain(option);
+        let report = run(&Vec::from_iter(words)).unwrap();
+        assert!(report.contains("table postgres.public.lost\n") && report.contains(ending), "{report}");
+    }
     nodes.admin(2, &["decommission", "3"]).unwrap();
     for _ in 0..2 {
         assert_eq!(nodes.value(2, ROWS).await, ALL_ROWS);

@@ -3,6 +3,7 @@
 use super::Recorder;
 use crate::{Result, SqlError};
 use cluster::members::MemberState;
+use cluster::net::{LostRange, Status};
 use cluster::proto::history::{Page, Request};
 use futures::future::BoxFuture;
 use std::fmt::Debug;
@@ -44,9 +45,29 @@ pub trait Cluster: Send + Sync {
         Box::pin(async { Err(SqlError::not_built("history in a store without nodes")) })
     }
 
-    /// Ends when the state is on record.
-    fn set_node_state(&self, _node: u64, _state: MemberState) -> BoxFuture<'_, Result<()>> {
+    /// Ends when the state is on record. With `may_shrink`, fewer than three nodes may be left.
+    fn set_node_state(
+        &self,
+        _node: u64,
+        _state: MemberState,
+        _may_shrink: bool,
+    ) -> BoxFuture<'_, Result<()>> {
         Box::pin(async { Err(SqlError::not_built("draining a node of a store without nodes")) })
+    }
+
+    /// Returns the cluster as its leader sees it.
+    fn status(&self) -> BoxFuture<'_, Result<Status>> {
+        Box::pin(async { Err(SqlError::not_built("the status of a store without nodes")) })
+    }
+
+    /// See `cluster::net::Operator::recover_ranges`.
+    fn recover_ranges(
+        &self,
+        _lost_nodes: Vec<u64>,
+        _accepts_loss: bool,
+        _after_range: u64,
+    ) -> BoxFuture<'_, Result<(Vec<LostRange>, u64)>> {
+        Box::pin(async { Err(SqlError::not_built("recovering ranges of a store without nodes")) })
     }
 
     /// Ends when `node` leads `range`.

@@ -2,14 +2,13 @@
 //!
 //! This needs a role instead of the join token, and works with a standalone node, which has no rpc port.
 
-use crate::admin::{columns, json};
+use super::sql_port::log_in;
+use super::{columns, json};
 use crate::cli::Show;
-use crate::sql_client::{connect, describe};
+use crate::sql_client::describe;
 use crate::start::{StartError, failed, print};
-use cluster::net::Identity;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::path::Path;
 
 /// The names are those that `--json` has through the rpc port.
 const STATUS: &str = "SELECT json_build_object(
@@ -19,13 +18,7 @@ const STATUS: &str = "SELECT json_build_object(
     'range_notes', (SELECT coalesce(json_agg(json_build_object('range', id, 'state', state, 'reason', reason) ORDER BY id), '[]')
                     FROM pg_ranges WHERE state <> 'ok'))::text";
 
-/// Whether the command names an SQL port, or has no member of a cluster to ask.
-pub(crate) fn applies(Show { server, target, .. }: &Show) -> bool {
-    let has_member = || !matches!(Identity::of_directory(Path::new("phantom-data")), Ok(None));
-    server.is_given() || (target.host.is_none() && target.data_dir.is_none() && !has_member())
-}
-
-pub(crate) async fn nodes(show: Show) -> Result<(), StartError> {
+pub(super) async fn nodes(show: Show) -> Result<(), StartError> {
     let status = read(&show).await?;
     let head = ["id", "address", "sql", "locality", "state", "role", "live", "lag", "version", "caught_up"];
     let row = |node: &Value| head.map(|name| cell(&node[if name == "sql" { "sql_address" } else { name }]));
@@ -34,7 +27,7 @@ pub(crate) async fn nodes(show: Show) -> Result<(), StartError> {
     Ok(())
 }
 
-pub(crate) async fn cluster(show: Show) -> Result<(), StartError> {
+pub(super) async fn cluster(show: Show) -> Result<(), StartError> {
     let status = read(&show).await?;
     if status["leader"].is_null() {
         return Err(failed("the contacted node knows no leader"));
@@ -44,9 +37,7 @@ pub(crate) async fn cluster(show: Show) -> Result<(), StartError> {
 }
 
 async fn read(show: &Show) -> Result<Value, StartError> {
-    let hint = if show.server.url.is_some() { "" } else { "; give --url, --data-dir or --host" };
-    let client =
-        connect(&show.server, "phantomdb status").await.map_err(|error| failed(format!("{error}{hint}")))?;
+    let client = log_in(&show.target.server).await?;
     let query_failed = |error: tokio_postgres::Error| failed(describe(&error));
     client.batch_execute("SET search_path = pg_catalog").await.map_err(query_failed)?;
     let row = client.query_one(STATUS, &[]).await.map_err(query_failed)?;
