@@ -1,6 +1,6 @@
 //! The network between nodes: framed TCP, with mutual TLS unless the cluster is insecure.
 //!
-//! - A node finds its cluster (`join`, `bootstrap`) and keeps who it is in its data directory (`identity`, `tls`).
+//! - A node finds its cluster (`join`, `bootstrap`) and keeps who it is in its data directory (`identity`, `tls`, `verifier`).
 //! - Every connection begins the same way (`link`), and says what it is for. The `port` takes them in, by its `connection_limit`.
 //!   It is a `stream` with or without TLS. Its messages are protobuf (`wire`), or `legacy` towards a node of release 0.1.0.
 //! - Towards each other node there is one for heartbeats and one for frames (`peers`), so that a lease acknowledgement
@@ -32,6 +32,7 @@ mod stream;
 mod timers;
 mod tls;
 mod transfer;
+mod verifier;
 mod wire;
 
 use std::collections::BTreeMap;
@@ -54,6 +55,7 @@ pub use join::{JoinOptions, enter};
 pub use link::{Link, Rejection};
 pub use request::{LostRange, MAX_RANGE_NOTES, Operator, RangeNote, Status};
 pub use stream::MaybeTlsStream;
+pub use verifier::ServerVerifier;
 pub use wire::Encoding;
 
 /// An error of communication between nodes.
