@@ -12,6 +12,7 @@ missing=""
 # libclang-cpp.so is another library: it comes with LLVM's own tools and does not serve bindgen.
 have_libclang() {
     [ -n "${LIBCLANG_PATH:-}" ] && return 0
+    [ "$(uname -s)" = Darwin ] && xcode-select -p >/dev/null 2>&1 && return 0
     ldconfig -p 2>/dev/null | grep -q 'libclang\(-[0-9.]*\)\?\.so' && return 0
     ls /usr/lib/llvm-*/lib/libclang.so* /usr/lib/llvm-*/lib/libclang-[0-9]*.so* 2>/dev/null | grep -q .
 }

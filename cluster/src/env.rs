@@ -2,6 +2,8 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use crate::os::since_boot;
+
 /// What a node needs from the machine it runs on. A simulator supplies virtual time.
 pub trait Env: Send + Sync + 'static {
     /// Time since an arbitrary point that never moves: for durations.
@@ -20,18 +22,6 @@ impl Default for SystemEnv {
     fn default() -> SystemEnv {
         SystemEnv { start: since_boot() }
     }
-}
-
-/// `Instant` stands still while the machine sleeps, and a lease would outlast its acknowledgements.
-fn since_boot() -> Duration {
-    #[cfg(target_os = "linux")]
-    const CLOCK: libc::clockid_t = libc::CLOCK_BOOTTIME;
-    #[cfg(not(target_os = "linux"))]
-    const CLOCK: libc::clockid_t = libc::CLOCK_MONOTONIC;
-    let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: it writes to `now` and nowhere else.
-    assert_eq!(unsafe { libc::clock_gettime(CLOCK, &raw mut now) }, 0, "the system has a monotonic clock");
-    Duration::new(now.tv_sec as u64, now.tv_nsec as u32)
 }
 
 impl Env for SystemEnv {

@@ -23,6 +23,7 @@
 //! replicas. `ranges` finds the range of a key; ranges of tables split (`driver::split`, at a key that `split` chooses). `env`
 //! is the clock, `limits` every bound. `metrics` and `latency` count what has happened.
 //! `removal` deletes the keys of a replica that leaves. `version` identifies the build.
+//! `os` has the calls that differ between operating systems.
 //!
 //! Locks, in order: the liveness, the log (loop thread only), mailbox and queues of `net`. None is held across a wait.
 
@@ -41,6 +42,7 @@ pub mod members;
 pub mod metrics;
 pub mod net;
 pub mod node;
+pub mod os;
 pub mod placement;
 pub mod proto;
 pub mod ranges;

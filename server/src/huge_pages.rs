@@ -2,8 +2,9 @@
 //! that lie all over 100 MB, and misses the TLB for many of them. The pages stay in the page cache: processes share them, the
 //! kernel may evict them, and profilers find their symbols.
 
+use crate::os;
 use std::ops::Range;
-use std::{fs, io, thread};
+use std::{io, thread};
 
 /// With a smaller memory budget, keeping all code resident is not worth it.
 const MIN_MEMORY: u64 = 2 << 30;
@@ -13,8 +14,8 @@ const MADV_COLLAPSE: libc::c_int = 25;
 
 /// Returns at once: the whole file may have to be read.
 pub(crate) fn map_code(memory: u64) {
-    let policy = fs::read_to_string("/sys/kernel/mm/transparent_hugepage/enabled");
-    if memory < MIN_MEMORY || !policy.is_ok_and(|policy| !policy.contains("[never]")) {
+    let policy = os::kernel_file("/sys/kernel/mm/transparent_hugepage/enabled");
+    if memory < MIN_MEMORY || policy.is_none_or(|policy| policy.contains("[never]")) {
         return;
     }
     let report = |error: io::Error| tracing::debug!(%error, "the program's code keeps its small pages");
@@ -36,7 +37,8 @@ fn collapse() -> io::Result<()> {
 
 fn own_code() -> io::Result<Range<usize>> {
     let inside = own_code as *const () as usize;
-    mapping_of(&fs::read_to_string("/proc/self/maps")?, inside).ok_or(io::ErrorKind::NotFound.into())
+    mapping_of(&os::kernel_file("/proc/self/maps").unwrap_or_default(), inside)
+        .ok_or(io::ErrorKind::NotFound.into())
 }
 
 /// Among lines like `55f4f8740000-55f4fe6c6000 r-xp …`.

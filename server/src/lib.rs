@@ -9,7 +9,7 @@
 //! - `config`: flags over environment over a TOML file over defaults, as one checked value.
 //! - `demo`: the sample data of `phantomdb demo`. `internal_sql`: statements that the server runs for itself.
 //! - `machine`: what the operating system gives to the process, `descriptors`: how its open files are shared.
-//!   `huge_pages`: how its code is mapped.
+//!   `huge_pages`: how its code is mapped. `os`: the calls that differ between operating systems.
 //! - `node`: a data directory (`private`), its storage and its place in a cluster. `role`: txn and sql on top of it, for as long
 //!   as it is the meta leader or a gateway. `password`: the one of `postgres` on the first start.
 //! - `admin`: the admin commands that query a cluster or change its members. `recover`: the one for when most of them are lost.
@@ -38,6 +38,7 @@ pub mod machine;
 pub mod manual;
 mod metrics;
 mod node;
+mod os;
 mod password;
 pub mod pgwire;
 mod private;

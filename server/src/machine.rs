@@ -1,5 +1,6 @@
 //! The resources of this process: memory and processors, within the limits of its control groups, and open files.
 
+use crate::os;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,15 +11,15 @@ const UNKNOWN_MEMORY: u64 = 4 << 30;
 
 /// Bytes of memory: the machine's, or less if the process is in a container that has less.
 pub(crate) fn memory() -> u64 {
-    let read = |file: &str| fs::read_to_string(file).unwrap_or_default();
-    let all = bytes_in(&read("/proc/meminfo"), "MemTotal:");
+    let read = |file: &str| os::kernel_file(file).unwrap_or_default();
+    let all = bytes_in(&read("/proc/meminfo"), "MemTotal:").or_else(os::physical_memory);
     let limit = cgroup_memory(&read("/proc/self/cgroup"), &read("/proc/self/mountinfo"), Path::new("/"));
     all.into_iter().chain(limit).min().unwrap_or(UNKNOWN_MEMORY)
 }
 
 /// How many processors the process can keep busy: those of its affinity mask, or the fraction that a quota allows.
 pub(crate) fn processors() -> f64 {
-    let read = |file: &str| fs::read_to_string(file).unwrap_or_default();
+    let read = |file: &str| os::kernel_file(file).unwrap_or_default();
     let quota = cgroup_processors(&read("/proc/self/cgroup"), &read("/proc/self/mountinfo"), Path::new("/"));
     let allowed = allowed_processors(&read("/proc/self/status"))
         .unwrap_or_else(|| std::thread::available_parallelism().map_or(1.0, |count| count.get() as f64));
@@ -42,7 +43,7 @@ pub(crate) fn cpu_time() -> Duration {
 
 /// Bytes of memory that the process holds now.
 pub(crate) fn resident_memory() -> Option<u64> {
-    bytes_in(&fs::read_to_string("/proc/self/status").ok()?, "VmRSS:")
+    bytes_in(&os::kernel_file("/proc/self/status")?, "VmRSS:")
 }
 
 /// From a line like `MemTotal:  8192 kB`.
@@ -127,7 +128,7 @@ impl<'a> Mount<'a> {
 /// Lets the process have as many open files as it may. The usual limit, 1,024, is for programs that cannot do without it.
 pub fn raise_file_limit() -> io::Result<()> {
     let limit = file_limits()?;
-    let raised = libc::rlimit { rlim_cur: limit.rlim_max, ..limit };
+    let raised = libc::rlimit { rlim_cur: os::highest_file_limit(limit), ..limit };
     // SAFETY: the kernel reads one `rlimit`.
     if unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &raised) } == 0 {
         return Ok(());
@@ -150,7 +151,7 @@ pub(crate) fn file_limit() -> io::Result<usize> {
 /// How many files the process has open.
 pub(crate) fn open_files() -> io::Result<usize> {
     // The listing takes one itself.
-    Ok(fs::read_dir("/proc/self/fd")?.count().saturating_sub(1))
+    Ok(fs::read_dir(os::descriptor_directory())?.count().saturating_sub(1))
 }
 
 fn file_limits() -> io::Result<libc::rlimit> {

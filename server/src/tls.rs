@@ -121,9 +121,7 @@ pub fn make(data_dir: &Path) -> io::Result<()> {
     }
     fs::create_dir_all(certificate.parent().unwrap_or(data_dir))?;
     let mut names = vec!["localhost".to_owned(), "127.0.0.1".to_owned(), "::1".to_owned()];
-    if let Ok(host) = fs::read_to_string("/proc/sys/kernel/hostname") {
-        names.push(host.trim().to_owned());
-    }
+    names.extend(crate::os::host_name());
     let made = rcgen::generate_simple_self_signed(names).map_err(io::Error::other)?;
     write_private(&key, made.signing_key.serialize_pem().as_bytes())?;
     fs::write(&certificate, made.cert.pem())

@@ -15,6 +15,7 @@ mod log;
 mod lost_data;
 mod metrics;
 mod migration;
+mod portable;
 mod reload;
 mod secure;
 mod timeouts;

@@ -14,24 +14,10 @@ pub enum Background {
 impl Background {
     /// Puts the calling thread below the process's first one, for good. Only Linux keeps a nice value for each thread.
     pub fn enter(self) {
-        #[cfg(target_os = "linux")]
-        {
-            // SAFETY: both take and return plain numbers. One beyond the lowest priority means the lowest.
-            let failed = unsafe {
-                let normal = libc::getpriority(libc::PRIO_PROCESS, std::process::id());
-                libc::setpriority(
-                    libc::PRIO_PROCESS,
-                    0,
-                    (normal + self as libc::c_int).max(libc::getpriority(libc::PRIO_PROCESS, 0)),
-                ) != 0
-            };
-            if failed {
-                let error = std::io::Error::last_os_error();
-                static WARNED: std::sync::Once = std::sync::Once::new();
-                WARNED.call_once(
-                    || tracing::warn!(%error, "background work runs at the priority of transactions"),
-                );
-            }
+        if let Err(error) = crate::os::lower_thread_priority(self as i32) {
+            static WARNED: std::sync::Once = std::sync::Once::new();
+            WARNED
+                .call_once(|| tracing::warn!(%error, "background work runs at the priority of transactions"));
         }
     }
 }

@@ -11,7 +11,8 @@
 //! 6. `segment` is the file of a columnar copy; the engine notes which of its rows the write has changed.
 //!
 //! Every file access but RocksDB's own goes through `vfs`, which has a simulated twin that loses
-//! power, tears writes and runs out of space. `cpu` has the priorities of background threads.
+//! power, tears writes and runs out of space. `cpu` has the priorities of background threads, and `os` the calls
+//! that differ between operating systems.
 
 pub mod cpu;
 pub mod engine;
@@ -20,6 +21,7 @@ pub mod key;
 pub mod kvf;
 pub mod log;
 pub mod mvcc;
+pub mod os;
 pub mod row;
 pub mod segment;
 pub mod ts;

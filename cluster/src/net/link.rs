@@ -7,7 +7,6 @@
 //!    announces protobuf. A node that knows protobuf too answers in it, and so both ends learn the connection's `Encoding`.
 
 use std::io;
-use std::os::fd::AsRawFd as _;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -20,6 +19,7 @@ use super::tls::{self, Prover};
 use super::{ClusterId, Encoding, Identity, MaybeTlsStream, NetError, Security, legacy, wire};
 use crate::NodeId;
 use crate::members::Start;
+use crate::os::TcpOption;
 
 const MAGIC: &[u8; 7] = b"PHANTOM";
 /// Rises when nodes of two versions can no longer understand each other.
@@ -29,8 +29,12 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// For all three steps.
 pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The operating system closes a connection whose other end has been silent for five probes of a second.
-const KEEPALIVE: [(libc::c_int, libc::c_int); 3] =
-    [(libc::TCP_KEEPIDLE, 1), (libc::TCP_KEEPINTVL, 1), (libc::TCP_KEEPCNT, 5)];
+const KEEPALIVE: [(TcpOption, i32); 4] = [
+    (TcpOption::Keepalive, 1),
+    (TcpOption::KeepaliveIdle, 1),
+    (TcpOption::KeepaliveInterval, 1),
+    (TcpOption::KeepaliveCount, 5),
+];
 
 /// What a connection is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -132,10 +136,7 @@ impl Preamble {
     /// Step 1; returns the other end's cluster.
     pub(super) async fn exchange(self, socket: &mut TcpStream) -> Result<Option<ClusterId>, NetError> {
         socket.set_nodelay(true)?;
-        set(socket, libc::SOL_SOCKET, libc::SO_KEEPALIVE, 1)?;
-        KEEPALIVE
-            .into_iter()
-            .try_for_each(|(option, value)| set(socket, libc::IPPROTO_TCP, option, value))?;
+        KEEPALIVE.into_iter().try_for_each(|(option, value)| option.set(&*socket, value))?;
         let cluster = self.cluster.map_or(0, |id| id.0).to_be_bytes();
         socket.write_all(&[&MAGIC[..], &[PROTOCOL, u8::from(self.is_secure)], &cluster].concat()).await?;
         let mut head = [0; 9];
@@ -259,19 +260,13 @@ impl Link {
     }
 
     /// Closes the connection when what was sent stays unacknowledged for this long: TCP would wait for minutes, and longer and
-    /// longer between its attempts.
+    /// longer between its attempts. A system without such an option does wait that long.
     pub(super) fn give_up_after(&self, silence: Duration) -> io::Result<()> {
-        let millis = libc::c_int::try_from(silence.as_millis()).unwrap_or(libc::c_int::MAX);
-        set(self.stream.tcp(), libc::IPPROTO_TCP, libc::TCP_USER_TIMEOUT, millis)
+        if !TcpOption::UserTimeout.is_supported() {
+            return Ok(());
+        }
+        TcpOption::UserTimeout.set(self.stream.tcp(), i32::try_from(silence.as_millis()).unwrap_or(i32::MAX))
     }
-}
-
-fn set(socket: &TcpStream, level: libc::c_int, option: libc::c_int, value: libc::c_int) -> io::Result<()> {
-    let size = size_of::<libc::c_int>() as libc::socklen_t;
-    // SAFETY: the kernel reads one integer.
-    let done =
-        unsafe { libc::setsockopt(socket.as_raw_fd(), level, option, (&raw const value).cast(), size) };
-    if done == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
 impl AsyncRead for Link {

@@ -194,14 +194,7 @@ impl Demo {
             .stderr(log.map_err(failed)?)
             .process_group(0)
             .kill_on_drop(true);
-        // SAFETY: one system call between fork and exec. A demo that is killed leaves no nodes behind.
-        #[cfg(target_os = "linux")]
-        unsafe {
-            command.pre_exec(|| match libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) {
-                0 => Ok(()),
-                _ => Err(std::io::Error::last_os_error()),
-            })
-        };
+        crate::os::kill_with_parent(command.as_std_mut());
         self.members[at].process = Some(command.spawn().map_err(failed)?);
         Ok(())
     }

@@ -1,13 +1,11 @@
 //! TCP keepalive settings, and the detection of disconnected clients.
 
 use super::socket::Socket;
-use libc::{
-    IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_KEEPCNT, TCP_KEEPIDLE, TCP_KEEPINTVL, TCP_USER_TIMEOUT, c_int,
-};
+use cluster::os::TcpOption;
 use sql::settings::Keepalive;
 use sql::shared::SessionHandle;
 use std::io;
-use std::os::fd::{AsRawFd, BorrowedFd};
+use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpStream;
@@ -19,12 +17,12 @@ pub(crate) struct TcpKeepalive(Keepalive);
 impl TcpKeepalive {
     /// Switches probes on. Everything else is as the operating system has it.
     pub(super) fn open(socket: &TcpStream) -> io::Result<TcpKeepalive> {
-        set(socket, SOL_SOCKET, SO_KEEPALIVE, 1)?;
+        TcpOption::Keepalive.set(socket, 1)?;
         Ok(TcpKeepalive(Keepalive {
-            idle: get(socket, TCP_KEEPIDLE)?,
-            interval: get(socket, TCP_KEEPINTVL)?,
-            count: get(socket, TCP_KEEPCNT)?,
-            user_timeout: get(socket, TCP_USER_TIMEOUT)?,
+            idle: TcpOption::KeepaliveIdle.get(socket)?,
+            interval: TcpOption::KeepaliveInterval.get(socket)?,
+            count: TcpOption::KeepaliveCount.get(socket)?,
+            user_timeout: TcpOption::UserTimeout.get(socket)?,
         }))
     }
 
@@ -52,35 +50,18 @@ impl TcpKeepalive {
             return;
         }
         let options = [
-            (TCP_KEEPIDLE, requested.idle),
-            (TCP_KEEPINTVL, requested.interval),
-            (TCP_KEEPCNT, requested.count),
-            (TCP_USER_TIMEOUT, requested.user_timeout),
+            (TcpOption::KeepaliveIdle, requested.idle),
+            (TcpOption::KeepaliveInterval, requested.interval),
+            (TcpOption::KeepaliveCount, requested.count),
+            (TcpOption::UserTimeout, requested.user_timeout),
         ];
         for (option, value) in options {
-            if let Err(error) = set(socket, IPPROTO_TCP, option, value) {
-                tracing::warn!(%error, value, "a TCP setting was rejected by the operating system");
+            if let Err(error) = option.set(socket, value) {
+                tracing::warn!(%error, ?option, value, "a TCP setting was rejected by the operating system");
             }
         }
         self.0 = requested;
     }
-}
-
-fn set(socket: &TcpStream, level: c_int, option: c_int, value: c_int) -> io::Result<()> {
-    let size = size_of::<c_int>() as libc::socklen_t;
-    // SAFETY: the kernel reads one integer.
-    let done =
-        unsafe { libc::setsockopt(socket.as_raw_fd(), level, option, (&raw const value).cast(), size) };
-    if done == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
-}
-
-fn get(socket: &TcpStream, option: c_int) -> io::Result<c_int> {
-    let (mut value, mut size): (c_int, _) = (0, size_of::<c_int>() as libc::socklen_t);
-    // SAFETY: the kernel writes one integer.
-    let done = unsafe {
-        libc::getsockopt(socket.as_raw_fd(), IPPROTO_TCP, option, (&raw mut value).cast(), &raw mut size)
-    };
-    if done == 0 { Ok(value) } else { Err(io::Error::last_os_error()) }
 }
 
 /// Polls the client's connection while its statement runs, until dropped: `client_connection_check_interval`.
@@ -108,9 +89,5 @@ impl Drop for Watch {
 /// See [`Socket::has_ended`].
 pub(super) fn has_ended(socket: BorrowedFd<'_>) -> io::Result<impl Fn() -> bool + use<>> {
     let socket = socket.try_clone_to_owned()?;
-    Ok(move || {
-        let mut requested = libc::pollfd { fd: socket.as_raw_fd(), events: libc::POLLRDHUP, revents: 0 };
-        // SAFETY: one `pollfd`, and no waiting.
-        unsafe { libc::poll(&raw mut requested, 1, 0) == 1 }
-    })
+    Ok(move || crate::os::has_peer_closed(socket.as_fd()))
 }

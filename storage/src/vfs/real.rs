@@ -1,13 +1,12 @@
 //! Files of the operating system.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, ErrorKind};
-use std::os::fd::AsRawFd;
+use std::io::ErrorKind;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use super::{DirLock, DiskSpace, Vfs, VfsFile, io_error};
-use crate::{Error, Result};
+use crate::{Error, Result, os};
 
 /// The operating system's file system.
 #[derive(Clone, Copy, Debug, Default)]
@@ -123,18 +122,11 @@ impl VfsFile for RealFile {
         if len <= self.len()? {
             return Ok(());
         }
-        match fallocate(&self.file, 0, 0, len) {
-            // Not every file system can reserve; a longer file is then the next best thing.
-            Err(e) if e.raw_os_error() == Some(libc::EOPNOTSUPP) => self.set_len(len),
-            other => other.map_err(|e| io_error("allocate", &self.path, e)),
-        }
+        os::allocate(&self.file, len).map_err(|e| io_error("allocate", &self.path, e))
     }
 
     fn discard(&self, offset: u64, len: u64) -> Result<()> {
-        match fallocate(&self.file, libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_KEEP_SIZE, offset, len) {
-            Err(e) if e.raw_os_error() == Some(libc::EOPNOTSUPP) => Ok(()),
-            other => other.map_err(|e| io_error("punch a hole in", &self.path, e)),
-        }
+        os::punch_hole(&self.file, offset, len).map_err(|e| io_error("punch a hole in", &self.path, e))
     }
 
     fn len(&self) -> Result<u64> {
@@ -143,21 +135,6 @@ impl VfsFile for RealFile {
 
     fn sync_data(&self) -> Result<()> {
         self.file.sync_data().map_err(|e| io_error("fsync", &self.path, e))
-    }
-}
-
-fn fallocate(file: &File, mode: libc::c_int, offset: u64, len: u64) -> io::Result<()> {
-    let signed = |n| libc::off_t::try_from(n).map_err(|_| io::Error::from_raw_os_error(libc::EFBIG));
-    let (offset, len) = (signed(offset)?, signed(len)?);
-    loop {
-        // SAFETY: the descriptor is open for as long as `file` is borrowed; no memory is passed.
-        if unsafe { libc::fallocate(file.as_raw_fd(), mode, offset, len) } == 0 {
-            return Ok(());
-        }
-        let error = io::Error::last_os_error();
-        if error.kind() != ErrorKind::Interrupted {
-            return Err(error);
-        }
     }
 }
 

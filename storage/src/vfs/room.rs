@@ -1,13 +1,9 @@
 //! The free space of a real disk.
 
-use std::ffi::CString;
-use std::io;
-use std::mem::MaybeUninit;
-use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
 use super::io_error;
-use crate::Result;
+use crate::{Result, os};
 
 /// A disk is scarce with less than this part free, or than so many bytes if that is less.
 const SCARCE_PART: u64 = 10;
@@ -24,17 +20,7 @@ pub struct DiskSpace {
 impl DiskSpace {
     /// Of the file system that `dir` is on.
     pub fn at(dir: &Path) -> Result<DiskSpace> {
-        let failed = |error| io_error("measure the room for", dir, error);
-        let path = CString::new(dir.as_os_str().as_bytes()).map_err(|error| failed(error.into()))?;
-        let mut found = MaybeUninit::<libc::statvfs>::uninit();
-        // SAFETY: the kernel reads a string up to its zero, and writes one `statvfs`.
-        if unsafe { libc::statvfs(path.as_ptr(), found.as_mut_ptr()) } != 0 {
-            return Err(failed(io::Error::last_os_error()));
-        }
-        // SAFETY: it has been written.
-        let found = unsafe { found.assume_init() };
-        let bytes = |blocks| found.f_frsize.saturating_mul(blocks);
-        Ok(DiskSpace { free: bytes(found.f_bavail), total: bytes(found.f_blocks) })
+        os::disk_space(dir).map_err(|error| io_error("measure the room for", dir, error))
     }
 
     /// Whether what is left belongs to commits, and to nothing that can be done without.

@@ -49,12 +49,7 @@ impl PageCache {
 /// Whether this thread has read from a device since its last call.
 fn has_read_disk() -> bool {
     thread_local!(static BLOCKS: Cell<libc::c_long> = const { Cell::new(0) });
-    // SAFETY: a `rusage` consists of integers, and the kernel writes only that.
-    let blocks = unsafe {
-        let mut usage: libc::rusage = std::mem::zeroed();
-        libc::getrusage(libc::RUSAGE_THREAD, &raw mut usage);
-        usage.ru_inblock
-    };
+    let blocks = crate::os::blocks_read();
     BLOCKS.replace(blocks) != blocks
 }
 
