@@ -14,12 +14,8 @@
 //!
 //! In a cluster, `crate::proxy` forwards clients to the nodes that run their sessions, and `cancel` finds the statement that a cancel request names.
 //!
-//! Of the `pgwire` crate we use the messages that are rare (`encode`). Our own are:
-//! - the loop: the crate's handlers respond to each message with a write of its own, five per statement, and
-//!   hold a whole result in memory before its first row goes out;
-//! - `decode`: it checks every count before it allocates, and words its errors as PostgreSQL does;
-//! - `scram`: the crate requests the password's verifier through its own traits, which know nothing of roles
-//!   that must look as if they existed.
+//! The `pgwire` crate supplies the type bytes (`kind`) and encodes the infrequent messages.
+//! `docs/internals/decisions/027-what-pgwire-provides.md` says why the rest is our own.
 
 mod admit;
 pub(crate) mod auth;
@@ -35,6 +31,7 @@ mod extended;
 mod idle;
 pub(crate) mod input;
 pub(crate) mod keepalive;
+pub(crate) mod kind;
 mod listener;
 mod local;
 pub(crate) mod login;

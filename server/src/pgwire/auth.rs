@@ -2,6 +2,7 @@
 
 use super::connection_log::Trace;
 use super::input::Input;
+use super::kind;
 use super::listener::Shared;
 use super::scram::{Binding, Exchange, Failure, Verifier};
 use super::socket::Socket;
@@ -173,7 +174,9 @@ fn sasl_initial(body: &[u8]) -> Option<(&str, &str)> {
 async fn password_message(socket: &mut Socket, input: &mut Input) -> io::Result<io::Result<Option<Vec<u8>>>> {
     loop {
         match input.frame() {
-            Ok(Some(frame)) if frame.kind == b'p' => return Ok(Ok(Some(input.body(&frame).to_vec()))),
+            Ok(Some(frame)) if frame.kind == kind::PASSWORD => {
+                return Ok(Ok(Some(input.body(&frame).to_vec())));
+            }
             Ok(Some(_)) | Err(_) => {
                 return Ok(Err(io::Error::new(io::ErrorKind::InvalidData, "expected a password message")));
             }

@@ -1,14 +1,15 @@
 //! Converts the strings of a client's message from its `client_encoding`, before `decode` reads them.
 
+use super::kind;
 use sql::Result;
 use sql::types::Encoding;
 
 /// The body with its strings in UTF-8; `None` if that changes nothing. The values of Bind are converted by their types.
 pub(super) fn converted(kind: u8, body: &[u8], encoding: Encoding) -> Result<Option<Vec<u8>>> {
     let (before, strings) = match kind {
-        b'Q' | b'E' | b'f' => (0, 1),
-        b'P' | b'B' => (0, 2),
-        b'D' | b'C' => (1, 1),
+        kind::QUERY | kind::EXECUTE | kind::COPY_FAIL => (0, 1),
+        kind::PARSE | kind::BIND => (0, 2),
+        kind::DESCRIBE | kind::CLOSE => (1, 1),
         _ => return Ok(None),
     };
     // What is malformed stays so, for `decode` to report.

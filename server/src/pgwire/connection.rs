@@ -13,6 +13,7 @@ use super::encode;
 use super::idle::{REST_INTERVAL, Woken};
 use super::input::{Frame, Input};
 use super::keepalive::TcpKeepalive;
+use super::kind;
 use super::row::FLUSH_BYTES;
 use super::run::await_admission;
 use super::socket::Socket;
@@ -217,7 +218,7 @@ impl Connection {
                     return Ok(Box::pin(self.go()).await?.map_or(Next::Ends, Next::Migrates));
                 }
                 match self.input.frame() {
-                    Ok(Some(frame)) if frame.kind == b'X' => {
+                    Ok(Some(frame)) if frame.kind == kind::TERMINATE => {
                         return self.flush_due().await.map(|()| Next::Ends);
                     }
                     Ok(Some(mut frame)) => {
@@ -261,8 +262,8 @@ impl Connection {
     async fn repeat_when_admitted(&mut self, frame: &Frame) -> io::Result<Option<Left>> {
         self.flush_due().await?;
         let parsed = match (await_admission(self).await?, frame.kind) {
-            (Ok(()), b'Q') => return Ok(self.query_now(frame)),
-            (Err(error), b'Q') => {
+            (Ok(()), kind::QUERY) => return Ok(self.query_now(frame)),
+            (Err(error), kind::QUERY) => {
                 self.error_in(frame, &error, None);
                 self.ready();
                 return Ok(None);
@@ -354,7 +355,7 @@ impl Connection {
 
     /// Handles a message that needs nothing but memory; what is left to wait for otherwise.
     fn message_now(&mut self, frame: &mut Frame) -> Option<Left> {
-        if self.skipping && frame.kind != b'S' {
+        if self.skipping && frame.kind != kind::SYNC {
             return None;
         }
         if let Err(error) = self.input.convert(frame, self.encoding()) {
@@ -362,7 +363,10 @@ impl Connection {
             return None;
         }
         let frame = &*frame;
-        let begins = matches!(frame.kind, b'Q' | b'P' | b'B' | b'D' | b'E' | b'F');
+        let begins = matches!(
+            frame.kind,
+            kind::QUERY | kind::PARSE | kind::BIND | kind::DESCRIBE | kind::EXECUTE | kind::FUNCTION_CALL
+        );
         if begins {
             self.begin_time();
             let log = &self.session.settings().live().log;
@@ -374,20 +378,20 @@ impl Connection {
             return Some(Left::Message);
         }
         let done = match frame.kind {
-            b'Q' => return self.query_now(frame),
-            b'P' => self.parse_now(frame),
-            b'B' => self.bind_now(frame),
-            b'D' => self.describe_now(frame),
-            b'E' => self.execute_now(frame),
-            b'C' => Some(self.close(frame)),
-            b'S' => return self.sync_now(),
-            b'H' => {
+            kind::QUERY => return self.query_now(frame),
+            kind::PARSE => self.parse_now(frame),
+            kind::BIND => self.bind_now(frame),
+            kind::DESCRIBE => self.describe_now(frame),
+            kind::EXECUTE => self.execute_now(frame),
+            kind::CLOSE => Some(self.close(frame)),
+            kind::SYNC => return self.sync_now(),
+            kind::FLUSH => {
                 self.due = true;
                 Some(Ok(()))
             }
-            b'F' => None,
+            kind::FUNCTION_CALL => None,
             // What is left of a COPY that failed.
-            b'd' | b'c' | b'f' => Some(Ok(())),
+            kind::COPY_DATA | kind::COPY_DONE | kind::COPY_FAIL => Some(Ok(())),
             other => Some(Err(bare(SqlError::new(
                 SqlState::PROTOCOL_VIOLATION,
                 format!("unexpected message type {other}"),
@@ -410,12 +414,12 @@ impl Connection {
     /// A message's strings are not valid in the client's encoding.
     #[cold]
     fn reject_text(&mut self, frame: &Frame, error: &SqlError) {
-        if frame.kind == b'f' {
+        if frame.kind == kind::COPY_FAIL {
             // What is left of a COPY that failed.
             return;
         }
         self.error(error, None);
-        if frame.kind == b'Q' { self.ready() } else { self.skip_to_sync() }
+        if frame.kind == kind::QUERY { self.ready() } else { self.skip_to_sync() }
     }
 
     pub(super) fn encoding(&self) -> Encoding {
@@ -439,14 +443,14 @@ impl Connection {
 
     async fn finish_message(&mut self, frame: &Frame, left: Left) -> io::Result<()> {
         match (left, frame.kind) {
-            (Left::Message, b'Q') => self.query(frame).await,
-            (Left::Message, b'S') => self.sync_and_ready().await,
-            (Left::Message, b'F') => self.function_call(frame).await,
+            (Left::Message, kind::QUERY) => self.query(frame).await,
+            (Left::Message, kind::SYNC) => self.sync_and_ready().await,
+            (Left::Message, kind::FUNCTION_CALL) => self.function_call(frame).await,
             (Left::Message, kind) => {
                 let result = match kind {
-                    b'P' => self.parse(frame).await?,
-                    b'B' => self.bind(frame),
-                    b'D' => self.describe(frame),
+                    kind::PARSE => self.parse(frame).await?,
+                    kind::BIND => self.bind(frame),
+                    kind::DESCRIBE => self.describe(frame),
                     _ => self.execute(frame).await?,
                 };
                 self.outcome(frame, result);
@@ -469,14 +473,14 @@ impl Connection {
             // COMMIT is a statement too.
             Left::Statement(portal) => portal.is_short() && self.session.ends_soon(),
             Left::Commit(_) => self.session.ends_soon(),
-            Left::Message if frame.kind == b'E' => {
+            Left::Message if frame.kind == kind::EXECUTE => {
                 let message = decode::execute(self.input.body(frame));
                 let portals = self.session.portals();
                 let is_short = message.is_ok_and(|(name, _)| portals.get(name).is_ok_and(Portal::is_short));
                 is_short && self.session.ends_soon()
             }
             // Sync, or a message that has not been examined yet.
-            Left::Message => frame.kind == b'S' && self.session.ends_soon(),
+            Left::Message => frame.kind == kind::SYNC && self.session.ends_soon(),
         }
     }
 

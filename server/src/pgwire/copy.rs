@@ -2,8 +2,9 @@
 
 use super::connection::client_encoding;
 use super::decode;
-use super::encode::message;
+use super::encode::{self, message};
 use super::input::Input;
+use super::kind;
 use super::row::FLUSH_BYTES;
 use super::socket::Socket;
 use crate::proxy::session_migration::send;
@@ -29,17 +30,6 @@ pub(super) async fn copy(
     Ok(rows.map(|rows| Step::Done(format!("COPY {rows}"))))
 }
 
-/// CopyInResponse (`G`) or CopyOutResponse (`H`).
-fn response(out: &mut Vec<u8>, kind: u8, plan: &CopyPlan) {
-    message(out, kind, |out| {
-        out.push(plan.format_code() as u8);
-        out.extend_from_slice(&(plan.columns() as u16).to_be_bytes());
-        for _ in 0..plan.columns() {
-            out.extend_from_slice(&plan.format_code().to_be_bytes());
-        }
-    });
-}
-
 async fn copy_in(
     session: &mut Session,
     socket: &mut Socket,
@@ -51,7 +41,7 @@ async fn copy_in(
         Ok(copy) => copy,
         Err(error) => return Ok(Err(error)),
     };
-    response(out, b'G', &plan);
+    encode::copy_response(out, &plan);
     send(socket, out, session.handle()).await?;
     loop {
         let mut frame = match input.frame() {
@@ -68,21 +58,21 @@ async fn copy_in(
             Err(error) => return Ok(Err(error)),
         };
         match frame.kind {
-            b'd' => {
+            kind::COPY_DATA => {
                 input.join_copy_data(&mut frame);
                 if let Err(error) = session.copy_push(&mut copy, input.body(&frame)).await {
                     return Ok(Err(error));
                 }
             }
-            b'c' => return Ok(session.copy_finish(copy).await),
-            b'f' => {
+            kind::COPY_DONE => return Ok(session.copy_finish(copy).await),
+            kind::COPY_FAIL => {
                 let converted = input.convert(&mut frame, client_encoding(session));
                 let words = converted.and_then(|()| decode::text(input.body(&frame)));
                 return Ok(Err(words.map_or_else(|error| error, |words| copy.failed(words))));
             }
             // A client may have sent these before it knew that a COPY begins.
-            b'H' | b'S' => {}
-            b'X' => return Err(io::ErrorKind::UnexpectedEof.into()),
+            kind::FLUSH | kind::SYNC => {}
+            kind::TERMINATE => return Err(io::ErrorKind::UnexpectedEof.into()),
             other => {
                 return Ok(Err(SqlError::new(
                     SqlState::PROTOCOL_VIOLATION,
@@ -99,13 +89,13 @@ async fn copy_out(
     out: &mut Vec<u8>,
     plan: Arc<CopyPlan>,
 ) -> io::Result<Result<u64, SqlError>> {
-    response(out, b'H', &plan);
+    encode::copy_response(out, &plan);
     let mut copy = CopyOut::new(plan);
     let mut rows = CopyRows::default();
     loop {
         let step = session.copy_next(&mut copy, &mut rows).await;
         for row in rows.messages() {
-            message(out, b'd', |out| out.extend_from_slice(row));
+            message(out, kind::COPY_DATA, |out| out.extend_from_slice(row));
         }
         rows.clear();
         let step = match step {
@@ -116,7 +106,7 @@ async fn copy_out(
             send(socket, out, session.handle()).await?;
         }
         if let CopyStep::Done(count) = step {
-            out.extend_from_slice(b"c\0\0\0\x04");
+            encode::copy_done(out);
             return Ok(Ok(count));
         }
     }

@@ -1,6 +1,7 @@
 //! Checked reading of one message's body. Every count is checked against the bytes that are there
 //! before anything is allocated; anything left over or missing is 08P01.
 
+use pgwire::messages::extendedquery::{TARGET_TYPE_BYTE_PORTAL, TARGET_TYPE_BYTE_STATEMENT};
 use sql::session::Formats;
 use sql::session::portals::Format;
 use sql::{Oid, SqlError, SqlState};
@@ -185,8 +186,8 @@ pub(super) fn target<'a>(body: &'a [u8], message: &str) -> Result<Target<'a>> {
     let name = reader.string()?;
     reader.end()?;
     match kind {
-        b'S' => Ok(Target::Statement(name)),
-        b'P' => Ok(Target::Portal(name)),
+        TARGET_TYPE_BYTE_STATEMENT => Ok(Target::Statement(name)),
+        TARGET_TYPE_BYTE_PORTAL => Ok(Target::Portal(name)),
         other => Err(SqlError::new(
             SqlState::PROTOCOL_VIOLATION,
             format!("invalid {message} message subtype {other}"),

@@ -1,16 +1,19 @@
 //! Messages to the client, appended to one output buffer.
 //!
-//! What is sent once or seldom (authentication, reports, errors, notices, notifications) is built by the
+//! What is sent once or seldom (authentication, reports, errors, notices, notifications, the start and end of COPY) is built by the
 //! `pgwire` crate. What every statement sends is written here without a detour: the crate's messages own
 //! strings and lists of their own.
 
 use super::connection_log::Trace;
+use super::kind;
 use bytes::BytesMut;
 use pgwire::messages::Message;
+use pgwire::messages::copy::{CopyDone, CopyInResponse, CopyOutResponse};
 use pgwire::messages::response::{ErrorResponse, NoticeResponse, NotificationResponse};
 use pgwire::messages::startup::{
-    Authentication, BackendKeyData, NegotiateProtocolVersion, ParameterStatus, SecretKey,
+    Authentication, BackendKeyData, NegotiateProtocolVersion, ParameterStatus, SecretKey, Startup,
 };
+use sql::copy::{CopyDirection, CopyPlan};
 use sql::ir::OutputColumn;
 use sql::oid::derived::relation_of_row_type;
 use sql::session::Formats;
@@ -60,41 +63,46 @@ pub(crate) fn message(out: &mut Vec<u8>, kind: u8, body: impl FnOnce(&mut Vec<u8
     out[at..at + 4].copy_from_slice(&length.to_be_bytes());
 }
 
+/// Returns a message that consists of its type and its length.
+pub(crate) const fn without_body(kind: u8) -> [u8; 5] {
+    [kind, 0, 0, 0, 4]
+}
+
 fn string(out: &mut Vec<u8>, text: &str) {
     out.extend_from_slice(text.as_bytes());
     out.push(0);
 }
 
 pub(super) fn parse_complete(out: &mut Vec<u8>) {
-    out.extend_from_slice(b"1\0\0\0\x04");
+    out.extend_from_slice(&without_body(kind::PARSE_COMPLETE));
 }
 
 pub(super) fn bind_complete(out: &mut Vec<u8>) {
-    out.extend_from_slice(b"2\0\0\0\x04");
+    out.extend_from_slice(&without_body(kind::BIND_COMPLETE));
 }
 
 pub(super) fn close_complete(out: &mut Vec<u8>) {
-    out.extend_from_slice(b"3\0\0\0\x04");
+    out.extend_from_slice(&without_body(kind::CLOSE_COMPLETE));
 }
 
 pub(super) fn no_data(out: &mut Vec<u8>) {
-    out.extend_from_slice(b"n\0\0\0\x04");
+    out.extend_from_slice(&without_body(kind::NO_DATA));
 }
 
 pub(super) fn portal_suspended(out: &mut Vec<u8>) {
-    out.extend_from_slice(b"s\0\0\0\x04");
+    out.extend_from_slice(&without_body(kind::PORTAL_SUSPENDED));
 }
 
 pub(super) fn empty_query(out: &mut Vec<u8>) {
-    out.extend_from_slice(b"I\0\0\0\x04");
+    out.extend_from_slice(&without_body(kind::EMPTY_QUERY_RESPONSE));
 }
 
 pub(super) fn ready(out: &mut Vec<u8>, status: u8) {
-    out.extend_from_slice(&[b'Z', 0, 0, 0, 5, status]);
+    out.extend_from_slice(&[kind::READY_FOR_QUERY, 0, 0, 0, 5, status]);
 }
 
 pub(super) fn command_complete(out: &mut Vec<u8>, tag: &str) {
-    message(out, b'C', |out| string(out, tag));
+    message(out, kind::COMMAND_COMPLETE, |out| string(out, tag));
 }
 
 pub(super) fn parameter_status(out: &mut Vec<u8>, encoding: Encoding, name: &str, value: &str) {
@@ -110,6 +118,20 @@ pub(super) fn notification(out: &mut Vec<u8>, encoding: Encoding, n: &Notificati
     lossy(out, encoding, &message, size_of_val(&n.pid));
 }
 
+/// Appends the message that starts the data of a COPY.
+pub(super) fn copy_response(out: &mut Vec<u8>, plan: &CopyPlan) {
+    let (format, columns) = (plan.format_code() as i8, plan.columns() as i16);
+    let formats = vec![plan.format_code(); plan.columns()];
+    match plan.direction() {
+        CopyDirection::In => seldom(out, &CopyInResponse::new(format, columns, formats)),
+        CopyDirection::Out => seldom(out, &CopyOutResponse::new(format, columns, formats)),
+    }
+}
+
+pub(super) fn copy_done(out: &mut Vec<u8>) {
+    seldom(out, &CopyDone::new());
+}
+
 pub(super) fn authentication(out: &mut Vec<u8>, request: &Authentication) {
     seldom(out, request);
 }
@@ -117,12 +139,11 @@ pub(super) fn authentication(out: &mut Vec<u8>, request: &Authentication) {
 /// The newest version is 3.0, and these options are not known. The version is in the message as in the startup packet, major
 /// number included: so PostgreSQL writes it, and libpq reads it.
 pub(super) fn negotiate_version(out: &mut Vec<u8>, unknown: &[String]) {
-    const NEWEST: i32 = 3 << 16;
-    seldom(out, &NegotiateProtocolVersion::new(NEWEST, unknown.to_vec()));
+    seldom(out, &NegotiateProtocolVersion::new(Startup::PROTOCOL_VERSION_3_0, unknown.to_vec()));
 }
 
 pub(super) fn parameter_description(out: &mut Vec<u8>, params: &[Oid]) {
-    message(out, b't', |out| {
+    message(out, kind::PARAMETER_DESCRIPTION, |out| {
         out.extend_from_slice(&(params.len() as u16).to_be_bytes());
         params.iter().for_each(|oid| out.extend_from_slice(&oid.0.to_be_bytes()));
     });
@@ -139,7 +160,7 @@ pub(super) fn row_description(
         let check = |column: &OutputColumn| encoding.encode_tail(&mut column.name.as_bytes().to_vec(), 0);
         columns.iter().try_for_each(check)?;
     }
-    message(out, b'T', |out| {
+    message(out, kind::ROW_DESCRIPTION, |out| {
         out.extend_from_slice(&(columns.len() as u16).to_be_bytes());
         for (at, column) in columns.iter().enumerate() {
             let from = out.len();
@@ -163,7 +184,9 @@ pub(super) fn row_description(
 /// Whether output is a RowDescription and nothing else.
 pub(super) fn is_only_row_description(out: &[u8]) -> bool {
     match out.split_first_chunk::<5>() {
-        Some(([b'T', length @ ..], rest)) => u32::from_be_bytes(*length) as usize == rest.len() + 4,
+        Some(([kind::ROW_DESCRIPTION, length @ ..], rest)) => {
+            u32::from_be_bytes(*length) as usize == rest.len() + 4
+        }
         _ => false,
     }
 }

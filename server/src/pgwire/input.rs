@@ -3,6 +3,7 @@
 //! A message is a type byte (not in startup packets), a length that counts itself, and a body.
 
 use super::charset;
+use super::kind;
 use sql::types::Encoding;
 use sql::{SqlError, SqlState};
 use std::future::poll_fn;
@@ -87,8 +88,16 @@ impl Input {
         let [kind, a, b, c, d, ..] = *rest else { return Ok(None) };
         let length = u32::from_be_bytes([a, b, c, d]) as usize;
         let limit = match kind {
-            b'Q' | b'P' | b'B' | b'd' | b'F' => MAX_MESSAGE,
-            b'E' | b'D' | b'C' | b'S' | b'H' | b'X' | b'c' | b'f' | b'p' => MAX_SMALL_MESSAGE,
+            kind::QUERY | kind::PARSE | kind::BIND | kind::COPY_DATA | kind::FUNCTION_CALL => MAX_MESSAGE,
+            kind::EXECUTE
+            | kind::DESCRIBE
+            | kind::CLOSE
+            | kind::SYNC
+            | kind::FLUSH
+            | kind::TERMINATE
+            | kind::COPY_DONE
+            | kind::COPY_FAIL
+            | kind::PASSWORD => MAX_SMALL_MESSAGE,
             other => return Err(violation(format!("invalid frontend message type {other}"))),
         };
         if length < 4 || length - 4 > limit {
@@ -105,7 +114,7 @@ impl Input {
 
     /// Extends the last frame, a CopyData, by the whole ones that follow it in the buffer. Many clients send one for each row.
     pub(super) fn join_copy_data(&mut self, frame: &mut Frame) {
-        while let [b'd', a, b, c, d, ..] = self.bytes[self.start..] {
+        while let [kind::COPY_DATA, a, b, c, d, ..] = self.bytes[self.start..] {
             let body = self.start + 5..self.start + 1 + u32::from_be_bytes([a, b, c, d]) as usize;
             if body.end < body.start || body.end > self.bytes.len() {
                 return;

@@ -1,6 +1,7 @@
 //! Result rows straight into the output buffer.
 
 use super::encode::message;
+use super::kind;
 use sql::access::RowSink;
 use sql::info::SessionInfo;
 use sql::ir::OutputColumn;
@@ -33,7 +34,9 @@ impl RowSink for FunctionResult<'_> {
     fn row(&mut self, row: &[Datum]) -> sql::Result<()> {
         let value = row.first().unwrap_or(&Datum::Null);
         let mut put = Ok(());
-        message(self.out, b'V', |out| put = put_value(out, value, self.column, self.format, self.info));
+        message(self.out, kind::FUNCTION_CALL_RESPONSE, |out| {
+            put = put_value(out, value, self.column, self.format, self.info)
+        });
         put
     }
 
@@ -73,7 +76,7 @@ impl RowSink for Rows<'_> {
     fn row(&mut self, row: &[Datum]) -> sql::Result<()> {
         self.count += 1;
         let out = &mut *self.out;
-        out.push(b'D');
+        out.push(kind::DATA_ROW);
         let start = out.len();
         out.extend_from_slice(&[0; 4]);
         out.extend_from_slice(&(row.len() as u16).to_be_bytes());

@@ -6,6 +6,8 @@ use super::input::Input;
 use super::listener::evicted;
 use super::socket::Socket;
 use cluster::net::ConnectionPermit;
+use pgwire::messages::response::{GssEncResponse, SslResponse};
+use pgwire::messages::startup::{GssEncRequest, SslRequest};
 use serde::{Deserialize, Serialize};
 use sql::shared::session_registry::Rejected;
 use sql::{SqlError, SqlState};
@@ -14,8 +16,8 @@ use tokio::io::AsyncWriteExt;
 use tokio_rustls::TlsAcceptor;
 
 const CANCEL_REQUEST: u32 = 80_877_102;
-const SSL_REQUEST: u32 = 80_877_103;
-const GSS_REQUEST: u32 = 80_877_104;
+const SSL_REQUEST: u32 = SslRequest::BODY_MAGIC_NUMBER as u32;
+const GSS_REQUEST: u32 = GssEncRequest::BODY_MAGIC_NUMBER as u32;
 /// First byte of a TLS handshake record.
 pub(crate) const TLS_HANDSHAKE: u8 = 0x16;
 /// Requests for encryption that one connection may make before its startup packet.
@@ -87,11 +89,12 @@ pub(super) async fn open(
                     );
                     return Ok((socket, Opened::Rejected(error)));
                 }
-                socket.write_all(b"S").await?;
+                socket.write_all(&[SslResponse::BYTE_ACCEPT]).await?;
                 socket = socket.encrypted(acceptor).await?;
                 input.clear();
             }
-            SSL_REQUEST | GSS_REQUEST => socket.write_all(b"N").await?,
+            SSL_REQUEST => socket.write_all(&[SslResponse::BYTE_REFUSE]).await?,
+            GSS_REQUEST => socket.write_all(&[GssEncResponse::BYTE_REFUSE]).await?,
             CANCEL_REQUEST => {
                 let mut reader = BodyReader::new(&packet[4..]);
                 let opened = match (reader.i32(), reader.rest().try_into()) {

@@ -6,6 +6,7 @@
 use super::connection::Connection;
 use super::decode::{self, Target};
 use super::input::Frame;
+use super::kind;
 use sql::log::{LogContext, STATEMENT, bounded, millis};
 use sql::session_line;
 use sql::syntax::Statement;
@@ -23,10 +24,10 @@ pub(super) struct Timed {
 
 fn step(frame: &Frame) -> Option<&'static str> {
     match frame.kind {
-        b'Q' => Some("query"),
-        b'P' => Some("parse"),
-        b'B' => Some("bind"),
-        b'E' => Some("execute"),
+        kind::QUERY => Some("query"),
+        kind::PARSE => Some("parse"),
+        kind::BIND => Some("bind"),
+        kind::EXECUTE => Some("execute"),
         _ => None,
     }
 }
@@ -36,14 +37,14 @@ impl Connection {
     pub(super) fn text_of(&self, frame: &Frame) -> Option<Arc<str>> {
         let body = self.input.body(frame);
         let named = match frame.kind {
-            b'Q' => return decode::text(body).ok().map(Arc::from),
-            b'P' => return decode::parse(body).ok().map(|message| message.text.into()),
-            b'B' => self.session.statement_named(decode::bind(body).ok()?.statement),
-            b'D' => match decode::target(body, "DESCRIBE").ok()? {
+            kind::QUERY => return decode::text(body).ok().map(Arc::from),
+            kind::PARSE => return decode::parse(body).ok().map(|message| message.text.into()),
+            kind::BIND => self.session.statement_named(decode::bind(body).ok()?.statement),
+            kind::DESCRIBE => match decode::target(body, "DESCRIBE").ok()? {
                 Target::Statement(name) => self.session.statement_named(name),
                 Target::Portal(name) => self.session.statement_of_portal(name),
             },
-            b'E' => self.executed_by(frame),
+            kind::EXECUTE => self.executed_by(frame),
             _ => None,
         };
         named.map(|statement| statement.text.clone())
@@ -59,7 +60,8 @@ impl Connection {
         if let Some(step) = step(frame).filter(|_| self.session.settings().live().log.takes_time()) {
             self.timed = Some(Timed { began: Instant::now(), step, text: self.text_of(frame) });
         }
-        if frame.kind == b'E' && self.executed_by(frame).is_some_and(|statement| self.session.logs(statement))
+        if frame.kind == kind::EXECUTE
+            && self.executed_by(frame).is_some_and(|statement| self.session.logs(statement))
         {
             self.log_statement(frame);
         }

@@ -2,6 +2,7 @@
 //! streamed through, so a large row is never buffered whole.
 
 use super::tunnel::{ControlMessage, MAX_CONTROL_LENGTH};
+use crate::pgwire::kind;
 use std::io;
 
 const HEADER: usize = 5;
@@ -50,7 +51,7 @@ impl Demultiplexer {
             let [kind, a, b, c, d, ..] = self.held[..] else { return Err(malformed()) };
             let body = (u32::from_be_bytes([a, b, c, d]) as usize).checked_sub(4).ok_or_else(malformed)?;
             if !ControlMessage::is_kind(kind) {
-                let looked_at = if kind == b'E' { body.min(FATAL.len()) } else { 0 };
+                let looked_at = if kind == kind::ERROR_RESPONSE { body.min(FATAL.len()) } else { 0 };
                 if !self.hold(&mut bytes, HEADER + looked_at) {
                     return Ok(());
                 }

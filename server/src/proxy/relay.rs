@@ -8,8 +8,10 @@ use super::client_connection::ClientConnection;
 use super::demultiplexer::{Demultiplexed, Demultiplexer};
 use super::multiplexer::Stream;
 use super::tunnel::{ClientRequest, ControlMessage, Handshake, keepalive, numbers};
+use crate::pgwire::encode::without_body;
 use crate::pgwire::input::Input;
 use crate::pgwire::keepalive::TcpKeepalive;
+use crate::pgwire::kind;
 use cluster::net::ConnectionPermit;
 use std::io;
 use std::mem::MaybeUninit;
@@ -24,7 +26,7 @@ const MAX_IDLE_CAPACITY: usize = 4 << 10;
 /// The minimum of sent bytes retained for replay: more than a stream's window, which is all that a leader may leave unread.
 const REPLAY_BUFFER_BYTES: usize = 640 << 10;
 /// The message with which a client leaves.
-const TERMINATE: &[u8] = b"X\0\0\0\x04";
+const TERMINATE: &[u8] = &without_body(kind::TERMINATE);
 
 /// Why a relay stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

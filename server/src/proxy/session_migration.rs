@@ -9,6 +9,7 @@ use super::placement::CommitLeaders;
 use super::tunnel::{ControlMessage, Handshake, session_state_json};
 use crate::pgwire::auth::{flush, reject};
 use crate::pgwire::connection::Connection;
+use crate::pgwire::kind;
 use crate::pgwire::socket::Socket;
 use cluster::NodeId;
 use sql::cancel::CancelReason;
@@ -68,12 +69,13 @@ impl IdleState {
     /// The client has sent a message.
     pub(crate) fn wake(&mut self, kind: u8, body: &[u8], session: &SessionHandle) {
         self.is_idle = false;
-        if matches!(kind, b'E' | b'Q' | b'S') && std::mem::take(&mut self.is_cancelled) {
+        if matches!(kind, kind::EXECUTE | kind::QUERY | kind::SYNC) && std::mem::take(&mut self.is_cancelled)
+        {
             session.cancel.cancel(CancelReason::UserRequest);
         }
         match kind {
-            b'P' => self.awaits_execute |= body.first() == Some(&0),
-            b'E' | b'Q' => self.awaits_execute = false,
+            kind::PARSE => self.awaits_execute |= body.first() == Some(&0),
+            kind::EXECUTE | kind::QUERY => self.awaits_execute = false,
             _ => {}
         }
     }
