@@ -127,3 +127,17 @@ async fn a_copy_that_is_parsed_in_parallel_keeps_its_order_and_reports_its_first
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_columns_must_fit_the_response() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    let copy = |columns| format!("copy (select {}) to stdout", vec!["1"; columns].join(","));
+    let rejected = client.batch_execute(&copy(14_997)).await.unwrap_err();
+    assert_eq!(rejected.code().unwrap().code(), "54011");
+    let out: Vec<_> = client.copy_out(&copy(14_996)).await.unwrap().try_collect().await.unwrap();
+    assert_eq!(out.concat().len(), 2 * 14_996);
+    drop(client);
+    server.shutdown().await.unwrap();
+}

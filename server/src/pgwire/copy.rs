@@ -15,6 +15,9 @@ use std::io;
 use std::pin::pin;
 use std::sync::Arc;
 
+/// libpq and `pgwire` limit a CopyOutResponse to 30,000 bytes: 7 for its header, and 2 for each column.
+const MAX_COLUMNS: usize = (30_000 - 7) / 2;
+
 /// Runs a COPY to its command tag.
 pub(super) async fn copy(
     session: &mut Session,
@@ -23,6 +26,10 @@ pub(super) async fn copy(
     out: &mut Vec<u8>,
     plan: Arc<CopyPlan>,
 ) -> io::Result<Result<Step, SqlError>> {
+    if plan.columns() > MAX_COLUMNS {
+        let text = format!("COPY can have at most {MAX_COLUMNS} columns");
+        return Ok(Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, text)));
+    }
     let rows = match plan.direction() {
         CopyDirection::In => copy_in(session, socket, input, out, plan).await?,
         CopyDirection::Out => copy_out(session, socket, out, plan).await?,
