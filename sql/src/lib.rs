@@ -2,6 +2,7 @@
 //!
 //! `session` takes a statement from the wire. `sql-syntax` parses it, `sql-bind` resolves it into the typed tree of `sql-catalog`,
 //! `sql-plan` chooses how to run it, and `dispatch` hands it to `sql-exec` or `sql-ddl`, in a transaction of the `txn` crate.
+//! `sql-exec` passes large queries on to `sql-batch`. Both run on `sql-runtime`, and `sql-state` holds the state of sessions.
 //! Those crates are in the directories beside `src`; this one re-exports what the server needs of them.
 //!
 //! | Module | Contents |

@@ -1,4 +1,4 @@
-//! The reference pages in `docs/` say what the code says, and nothing else. `UPDATE_GOLDEN=1` rewrites them.
+//! The reference pages in `docs/reference` say what the code says, and nothing else. `UPDATE_GOLDEN=1` rewrites them.
 
 mod errors;
 mod functions;
@@ -9,7 +9,7 @@ use std::path::Path;
 /// Characters in a line of a page.
 const WIDTH: usize = 130;
 
-/// Compares a page with the one in `docs/`.
+/// Compares a page with the one in `docs/reference`.
 fn check(name: &str, page: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference").join(name);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {

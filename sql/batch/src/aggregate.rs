@@ -29,7 +29,6 @@ pub(super) use user::kernel_of;
 use self::one::{Grouped, OneGroup};
 use super::column::{ColumnBuilder, ColumnReader, arrow_type};
 use super::env::QueryEnv;
-use sql_functions::{AggregateKernel, AggregateState, Hypothetical};
 use crate::plan::{CallOrder, compare_keys, row_key};
 use crate::resources::error::to_df;
 use crate::types::{Datum, TypeRef};
@@ -42,6 +41,7 @@ use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, Signature, Volatility,
 };
 use rustc_hash::FxHashSet;
+use sql_functions::{AggregateKernel, AggregateState, Hypothetical};
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;

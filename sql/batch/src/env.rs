@@ -3,9 +3,9 @@
 use super::distribute::Scope;
 use super::measure::Reruns;
 use super::requests::SessionRequests;
+use crate::access::{sequence, shown_writer};
 use crate::cancel::CancelToken;
 use crate::catalog::CatalogSnapshot;
-use crate::access::{sequence, shown_writer};
 use crate::expr::CallContext;
 use crate::expr::EvalContext;
 use crate::info::SessionInfo;

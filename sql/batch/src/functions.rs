@@ -3,16 +3,16 @@
 
 use super::env::QueryEnv;
 use super::requests::Request;
-use crate::cancel::CancelToken;
 use crate::access::read::{Cursor, whole_key};
+use crate::cancel::CancelToken;
 use crate::expr::routine::{BoundSql, Rows};
 use crate::expr::{Compiled, EvalContext, UserFunctions};
-use sql_functions::set::Rows as Values;
 use crate::plan::{Access, Plan, PlanKind, SelectPlan, TableRead};
 use crate::syntax::Fragment;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
 use futures::FutureExt;
+use sql_functions::set::Rows as Values;
 use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::task;

@@ -19,7 +19,7 @@
 //!    sends them to the sink as rows.
 //!
 //! `scan` reads tables, from their rows or from the copies that `columnar` builds; `path_column` takes columns out of jsonb.
-//! Memory and threads are those of `resources`.
+//! Memory and threads are those of `sql_runtime::resources`.
 //!
 //! Queries over large tables run in several partitions. What runs more than once inside a query stays in
 //! one: `Apply` changes its parameters (`env`) between runs. `explain` shows what was planned, with the counts of `measure`.
@@ -75,9 +75,9 @@ pub use physical::with_planner;
 pub use run::{BatchState, run};
 
 use sql_bind::{bind, pgcatalog};
-use sql_state::{info};
 use sql_catalog::{cancel, catalog, ir, settings, txn_error};
 use sql_plan::{expr, plan, table};
 use sql_runtime::{access, node, remote, resources};
+use sql_state::info;
 use sql_syntax::{self as syntax, words};
 use sql_types::{Oid, Result, SqlError, SqlState, registry, types};

@@ -4,7 +4,6 @@
 use crate::access::ExecContext;
 use crate::access::lock::{Taken, lock_tables, prefetch_selected, take_definition, take_selected};
 use crate::access::sequence::store_set;
-use sql_functions::set::Rows as Values;
 use crate::ir::RowLock;
 use crate::node::SqlNode;
 use crate::plan::{Plan, TableUse};
@@ -12,6 +11,7 @@ use crate::table::TableCodec;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
 use parking_lot::{Mutex, RwLock};
+use sql_functions::set::Rows as Values;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use tokio::sync::{mpsc, oneshot};

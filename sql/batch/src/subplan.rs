@@ -7,7 +7,6 @@ use super::env::QueryEnv;
 use super::leaf::PlanColumn;
 use super::measure::rerun;
 use crate::expr::Compiled;
-use sql_functions::aggregate::nest;
 use crate::plan::row_key;
 use crate::registry::Registry;
 use crate::resources::error::{from_df, to_df};
@@ -23,6 +22,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::execution_plan::execute_stream;
 use futures::StreamExt;
 use rustc_hash::{FxHashMap, FxHashSet};
+use sql_functions::aggregate::nest;
 use std::sync::{Arc, OnceLock};
 
 /// Results cached for outer values seen before.

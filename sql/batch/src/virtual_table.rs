@@ -3,8 +3,8 @@
 use super::env::QueryEnv;
 use super::leaf::BatchBuilder;
 use super::requests::Request;
-use crate::catalog::builtin::Row;
 use crate::access::{CatalogReads, CatalogSource};
+use crate::catalog::builtin::Row;
 use crate::ir::RowLock;
 use crate::pgcatalog::{CatalogRows, KeyValues};
 use crate::plan::CatalogRead;

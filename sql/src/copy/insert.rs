@@ -1,7 +1,7 @@
 //! Rows of a COPY into its table: every check of an INSERT, many rows at a time.
 //!
 //! A row is completed (defaults, generated columns), filtered and checked when it comes, and gathered with
-//! its line (`exec::write::bulk`). Duplicates and missing referenced rows are found when many have come.
+//! its line (`sql_exec::write::bulk`). Duplicates and missing referenced rows are found when many have come.
 
 use super::context::at_line;
 use super::plan::CopyPlan;

@@ -3,7 +3,7 @@
 //! `grammar/*.verdicts` hold what the real grammar says; `make grammar-verdicts` writes them again.
 
 /// Statements of every kind, one per line; `#` starts a comment line, `!known ` marks a difference that
-/// is known and listed in docs/limits.md.
+/// is known and listed in docs/limits.md or a page that it links to.
 const STATEMENTS: &str = include_str!("grammar/statements.sql");
 const VERDICTS: &str = include_str!("grammar/statements.verdicts");
 const ERRORS: &str = include_str!("grammar/errors.sql");

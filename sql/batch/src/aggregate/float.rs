@@ -2,7 +2,6 @@
 
 use super::numeric::selection_mask;
 use super::one::{Grouped, OneGroup};
-use sql_functions::aggregate::{FloatWork, Moments};
 use crate::resources::error::to_df;
 use crate::{Oid, SqlError};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Float32Array, Float64Array};
@@ -12,6 +11,7 @@ use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
 use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, Signature, Volatility,
 };
+use sql_functions::aggregate::{FloatWork, Moments};
 use std::sync::Arc;
 
 /// The aggregate over a column of float8, if it is one of these; `returns` is float4 or float8.

@@ -5,7 +5,6 @@ use super::float::FloatAggregate;
 use super::spread::ExactSpread;
 use super::{exact_spread, first, float_aggregate, numeric_aggregate};
 use crate::Oid;
-use sql_functions::aggregate::Spread;
 use crate::types::TypeRef;
 use datafusion::functions_aggregate::bit_and_or_xor::{bit_and_udaf, bit_or_udaf, bit_xor_udaf};
 use datafusion::functions_aggregate::bool_and_or::{bool_and_udaf, bool_or_udaf};
@@ -14,6 +13,7 @@ use datafusion::functions_aggregate::min_max::{max_udaf, min_udaf};
 use datafusion::functions_aggregate::sum::sum_udaf;
 use datafusion::logical_expr::AggregateUDF;
 use serde::{Deserialize, Serialize};
+use sql_functions::aggregate::Spread;
 use std::sync::Arc;
 
 const SPREADS: [&str; 4] = ["var_samp", "var_pop", "stddev_samp", "stddev_pop"];

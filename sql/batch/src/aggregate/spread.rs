@@ -4,7 +4,6 @@
 use super::numeric::{Sums, selection_mask};
 use super::one::{Grouped, OneGroup};
 use crate::decimal::{NumericBuilder, Numerics, units};
-use sql_functions::aggregate::Spread;
 use crate::resources::error::to_df;
 use crate::types::numeric::units::Units;
 use crate::{Result, SqlError};
@@ -15,6 +14,7 @@ use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
 use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, Signature, Volatility,
 };
+use sql_functions::aggregate::Spread;
 use std::sync::Arc;
 
 /// The aggregate over a column of bigint or numeric.

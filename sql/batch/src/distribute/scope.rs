@@ -1,8 +1,8 @@
 //! Whether a statement may use other nodes: they see committed rows and catalog entries at its snapshot, and nothing else.
 
 use super::service::{TaskService, close_timestamp};
-use crate::catalog::{Change, Descriptor};
 use crate::access::ExecContext;
+use crate::catalog::{Change, Descriptor};
 use crate::env::QueryEnv;
 use crate::ir::{Expr, ExprKind, Query, Rewrite, rewrite};
 use crate::plan::{Plan, is_follower_safe_expr};

@@ -10,15 +10,15 @@ use crate::env::QueryEnv;
 use crate::lookup::likely_lookups;
 use crate::once::Once;
 use crate::physical::{Planned, with_memory_wrappers};
+use crate::remote::{Peer, context_of, transaction_of};
+use crate::resources::engine::Threads;
+use crate::resources::error::from_df;
+use crate::resources::threads::Priority;
 use crate::scan::{ScanExec, max_rows};
 use crate::sort::{ExternalSort, Merge};
 use crate::spill::{Spill, Table};
 use crate::unary::UnaryExec;
 use crate::wrap::{Plan, WrapExec, Wrapping};
-use crate::remote::{Peer, context_of, transaction_of};
-use crate::resources::engine::Threads;
-use crate::resources::error::from_df;
-use crate::resources::threads::Priority;
 use cluster::proto::tasks::Open;
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{Transformed, TreeNode};
@@ -32,11 +32,7 @@ const MAX_NODES: usize = 32;
 const MAX_REMOTE_LOOKUPS: usize = 100;
 
 /// The plan with its large scans, and what can follow them, on all nodes; or the plan as it is.
-pub(crate) async fn with_stages(
-    planned: Planned,
-    env: &Arc<QueryEnv>,
-    is_measured: bool,
-) -> Result<Planned> {
+pub(crate) async fn with_stages(planned: Planned, env: &Arc<QueryEnv>, is_measured: bool) -> Result<Planned> {
     let is_parallel = planned.threads == Threads::All;
     let Some(scope) = env.scope.get().filter(|scope| scope.is_forced || is_parallel) else {
         return Ok(planned);

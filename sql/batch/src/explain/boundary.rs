@@ -2,8 +2,8 @@
 
 use super::Printer;
 use crate::Result;
-use crate::wrap::Plan;
 use crate::plan::explain::{Detail, Node};
+use crate::wrap::Plan;
 use datafusion_distributed::{NetworkBroadcastExec, NetworkShuffleExec, Stage};
 
 impl Printer<'_> {

@@ -3,8 +3,8 @@
 use crate::Oid;
 use crate::column::ColumnReader;
 use crate::scan::ScanExec;
-use crate::vector::operator_of;
 use crate::types::{Datum, output};
+use crate::vector::operator_of;
 use datafusion::arrow::datatypes::{DataType, Schema};
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::expressions::{

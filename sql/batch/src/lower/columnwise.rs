@@ -5,10 +5,10 @@ use super::expr::{columns_of, is_deep, is_volatile};
 use super::{Lowerer, Scope};
 use crate::column::arrow_type;
 use crate::guarded::{Chain, guarded};
-use crate::vector::Failure;
 use crate::ir::{BoolTest, Expr, ExprKind, rewrite};
 use crate::registry::Registry;
 use crate::types::{Datum, TypeRef};
+use crate::vector::Failure;
 use crate::{Oid, Result};
 use datafusion::logical_expr::Expr as DfExpr;
 

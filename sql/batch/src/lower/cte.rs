@@ -2,9 +2,9 @@
 
 use super::effects::is_lazy;
 use super::{Cte, Lowered, Lowerer, Rel};
+use crate::ir::{CteBody, ExprKind, FromIndex, FromKind, Properties, Query, Rewrite, rewrite};
 use crate::leaf::{LeafInput, PlanColumn};
 use crate::shared::SharedPlan;
-use crate::ir::{CteBody, ExprKind, FromIndex, FromKind, Properties, Query, Rewrite, rewrite};
 use crate::{Result, SqlError};
 use std::sync::Arc;
 

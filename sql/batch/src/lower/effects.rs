@@ -5,15 +5,15 @@ use super::from::{has_subquery, reads_system_column};
 use super::row_program::may_wait;
 use super::{Lowerer, Rel};
 use crate::bind::json_operation;
-use crate::key::key_expr;
-use crate::unary::{UnaryNode, Work};
 use crate::ir::rewrite::{self, fingerprint};
 use crate::ir::{Aggregate, Distinct, Expr, ExprKind, FromItem, Properties, Query, Rewrite};
+use crate::key::key_expr;
 use crate::plan::{choose, conjunction, conjuncts_of};
 use crate::resources::error::from_df;
 use crate::table::TableCodec;
 use crate::types::TypeRef;
 use crate::types::sql_json::Operation;
+use crate::unary::{UnaryNode, Work};
 use crate::{Oid, Result, SqlError};
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlan, LogicalPlanBuilder, SortExpr, lit};
 

@@ -3,14 +3,14 @@
 
 use super::{Lowerer, Scope};
 use crate::column::{arrow_type, scalar};
-use crate::key::key_expr;
-use crate::scalar::{RowSource, row_function};
-use crate::vector::{self, Failure};
 use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, Properties, Rewrite, rewrite};
+use crate::key::key_expr;
 use crate::plan::order::{KeyClass, group_class, key_class};
 use crate::registry::{OperatorRow, Registry};
+use crate::scalar::{RowSource, row_function};
 use crate::types::datetime::MICROS_PER_DAY;
 use crate::types::{Datum, TypeRef, order};
+use crate::vector::{self, Failure};
 use crate::{Oid, Result};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::expr::Case;

@@ -12,20 +12,18 @@ use super::row_program::may_wait;
 use super::{Lowered, Lowerer, Rel, Scope};
 use crate::catalog::Descriptor;
 use crate::decode::scanned_type;
-use crate::leaf::{
-    BATCH_ROWS, Leaf, LeafInput, PlanColumn, ROW_KEY_SLOT, ShownScan, TableSource,
-};
-use crate::rounds::PartitionRounds;
 use crate::expr::{compile, table_function};
 use crate::ir::{
     Expr, ExprKind, FromIndex, FromItem, FromKind, GivenSlot, JoinKind, Query, ROW_KEY, Rewrite,
     SampleMethod, TABLE_OID, rewrite,
 };
+use crate::leaf::{BATCH_ROWS, Leaf, LeafInput, PlanColumn, ROW_KEY_SLOT, ShownScan, TableSource};
 use crate::plan::{
     Access, Contents, Indexes, Reached, ReaderKind, conjuncts_of, predicate_cost, reach, reach_cheapest,
     table_size,
 };
 use crate::resources::error::from_df;
+use crate::rounds::PartitionRounds;
 use crate::table::{PathColumn, TableCodec};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};

@@ -2,13 +2,13 @@
 //! more key and nulls for the keys that the set leaves out.
 
 use super::{Lowerer, Rel};
-use crate::leaf::PlanColumn;
-use crate::unary::Work;
 use crate::ir::rewrite::fingerprint;
 use crate::ir::{Expr, ExprKind};
+use crate::leaf::PlanColumn;
 use crate::registry::Registry;
 use crate::resources::error::from_df;
 use crate::types::{Datum, TypeRef};
+use crate::unary::Work;
 use crate::{Oid, Result, SqlError};
 use datafusion::common::Column;
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlanBuilder};

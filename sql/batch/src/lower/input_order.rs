@@ -5,12 +5,12 @@
 //! sorts are stable, and rows are numbered before a join and sorted by their numbers after it.
 
 use super::{Lowerer, Rel, Scope, column};
-use crate::leaf::PlanColumn;
-use crate::unary::Work;
 use crate::ir::{Distinct, ExprKind, FromItem, Query, rewrite};
+use crate::leaf::PlanColumn;
 use crate::registry::Registry;
 use crate::resources::error::from_df;
 use crate::types::TypeRef;
+use crate::unary::Work;
 use crate::{Oid, Result};
 use datafusion::common::tree_node::TreeNode;
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlan, LogicalPlanBuilder, SortExpr};

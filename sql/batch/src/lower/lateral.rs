@@ -3,14 +3,14 @@
 use super::expr::ranges;
 use super::from::{FromCx, has_subquery};
 use super::{Lowerer, Rel};
-use crate::leaf::PlanColumn;
-use crate::unary::{SetCalls, Work};
 use crate::expr::table_function;
 use crate::ir::{
     ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, Target, rewrite,
 };
+use crate::leaf::PlanColumn;
 use crate::resources::error::from_df;
 use crate::types::Datum;
+use crate::unary::{SetCalls, Work};
 use crate::{Result, SqlError};
 use datafusion::logical_expr::LogicalPlanBuilder;
 

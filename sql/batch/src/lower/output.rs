@@ -5,13 +5,13 @@ use super::input_order::ONE_BATCH;
 use super::locking::Marked;
 use super::{Lowered, Lowerer, PlanColumn, Rel, Scope, column, has_running_limit};
 use crate::Result;
-use crate::key::key_expr;
-use crate::lock_rows::LockRows;
-use crate::unary::Work;
 use crate::ir::rewrite::{self, fingerprint};
 use crate::ir::{ColumnRef, Distinct, Expr, ExprKind, Query, Rewrite, SortKey};
+use crate::key::key_expr;
+use crate::lock_rows::LockRows;
 use crate::resources::error::from_df;
 use crate::types::Datum;
+use crate::unary::Work;
 use datafusion::common::Column;
 use datafusion::logical_expr::{LogicalPlanBuilder, SortExpr};
 

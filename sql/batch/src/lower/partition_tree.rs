@@ -2,18 +2,18 @@
 
 use super::{Lowerer, Pins, Rel};
 use crate::Result;
-use crate::catalog::ColumnMap;
 use crate::access::child_tables::read_of;
-use crate::rounds::PartitionRounds;
-use crate::scan::{ChildTable, PartitionTree};
-use crate::unary::Work;
+use crate::catalog::ColumnMap;
 use crate::ir::{Expr, ExprKind, FromIndex, Query, Rewrite, rewrite};
 use crate::plan::{
     Access, FirstRows, Partitionwise, Pruning, Reached, TableSize, carried_to, conjuncts_of, in_child_table,
     table_size,
 };
 use crate::resources::error::from_df;
+use crate::rounds::PartitionRounds;
+use crate::scan::{ChildTable, PartitionTree};
 use crate::table::TableCodec;
+use crate::unary::Work;
 use datafusion::logical_expr::LogicalPlanBuilder;
 use std::sync::Arc;
 

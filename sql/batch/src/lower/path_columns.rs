@@ -2,14 +2,14 @@
 //! need not touch the documents.
 
 use super::Scope;
-use crate::path_column::NUMBER_TYPES;
-use sql_functions::args::text;
 use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex, Query, rewrite};
+use crate::path_column::NUMBER_TYPES;
 use crate::registry::Registry;
 use crate::table::{PathColumn, PathForm};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
 use rustc_hash::FxHashMap;
+use sql_functions::args::text;
 
 /// The path columns of one scan. Further paths are read from the documents.
 const MAX_PATHS: usize = 64;

@@ -1,11 +1,11 @@
 //! TABLESAMPLE: a choice by the hash of each row's key, above the table's read.
 
 use super::{Lowerer, Rel};
-use crate::unary::Work;
 use crate::expr::compile;
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, ROW_KEY, Sample};
 use crate::resources::error::from_df;
 use crate::types::{Datum, TypeRef};
+use crate::unary::Work;
 use crate::{Oid, Result, SqlError, SqlState};
 use datafusion::common::Column;
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlanBuilder};

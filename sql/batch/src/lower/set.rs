@@ -5,13 +5,13 @@
 
 use super::effects::is_lazy;
 use super::{Cte, Lowered, Lowerer, Rel, Scope, column};
+use crate::ir::{ColumnRef, ExprKind, FromIndex, Query, SetOp, SetOpKind, Target};
 use crate::leaf::PlanColumn;
 use crate::recursive::{RecursiveNode, Step};
-use crate::shared::WorkTable;
-use crate::unary::Work;
-use crate::ir::{ColumnRef, ExprKind, FromIndex, Query, SetOp, SetOpKind, Target};
 use crate::resources::error::from_df;
+use crate::shared::WorkTable;
 use crate::types::TypeRef;
+use crate::unary::Work;
 use crate::{Oid, Result, SqlError};
 use datafusion::common::Column;
 use datafusion::functions_aggregate::sum::sum_udaf;

@@ -7,20 +7,20 @@ use super::lateral::columns_of;
 use super::{Lowerer, Rel, Scope};
 use crate::apply::{ApplyNode, OuterColumn, OuterColumns};
 use crate::env::QueryEnv;
-use crate::leaf::{LeafInput, PlanColumn};
-use crate::shared::SharedPlan;
-use crate::subplan::{SubPlan, SubPlanKind};
-use crate::unary::{SetCalls, Work};
 use crate::expr::row_comparison;
 use crate::expr::set_function::set_function;
 use crate::ir::rewrite::{self, GuardedSubquery};
 use crate::ir::{
     ColumnRef, Expr, ExprKind, FromIndex, Properties, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
 };
+use crate::leaf::{LeafInput, PlanColumn};
 use crate::plan::order::key_class;
 use crate::registry::Registry;
 use crate::resources::error::from_df;
+use crate::shared::SharedPlan;
+use crate::subplan::{SubPlan, SubPlanKind};
 use crate::types::{Datum, TypeRef};
+use crate::unary::{SetCalls, Work};
 use crate::{Oid, Result, SqlError};
 use datafusion::common::Column;
 use datafusion::logical_expr::{Expr as DfExpr, Extension, LogicalPlan, LogicalPlanBuilder};

@@ -4,11 +4,11 @@ use super::expr::{is_volatile, ranges};
 use super::from::{FromCx, has_subquery};
 use super::{Lowerer, Rel, Scope};
 use crate::catalog::builtin::PG_CLASS;
-use crate::leaf::{Leaf, LeafInput, PlanColumn};
-use crate::virtual_table::VirtualRead;
 use crate::ir::{Expr, ExprKind, FromIndex, Query, rewrite};
+use crate::leaf::{Leaf, LeafInput, PlanColumn};
 use crate::plan::CatalogRead;
 use crate::types::TypeRef;
+use crate::virtual_table::VirtualRead;
 use crate::{Oid, Result, SqlError};
 use std::sync::Arc;
 

@@ -1,11 +1,11 @@
-//! A scan below lookup joins (`batch::lookup`): it reads by their keys where that costs less than its planned access.
+//! A scan below lookup joins (`crate::lookup`): it reads by their keys where that costs less than its planned access.
 
 use super::scan_filter::of_arrow;
 use super::{ChildTable, PartitionTree, ScanPlan};
 use crate::column::{ColumnReader, arrow_type};
 use crate::env::QueryEnv;
-use crate::leaf::ShownScan;
 use crate::ir::{Expr, Rewrite};
+use crate::leaf::ShownScan;
 use crate::plan::{Access, Contents, Reached, ReaderKind, TableRead};
 use crate::resources::error::from_df;
 use crate::table::{IndexSource, TableCodec};
@@ -112,12 +112,7 @@ impl ScanPlan {
     }
 
     /// Whether so many values of the column that goes out at that place are likely to be looked up.
-    pub(crate) fn prefers_lookup(
-        &self,
-        output: usize,
-        keys: f64,
-        env: &QueryEnv,
-    ) -> Result<bool> {
+    pub(crate) fn prefers_lookup(&self, output: usize, keys: f64, env: &QueryEnv) -> Result<bool> {
         let (children, position) = (
             self.partition_tree.iter().flat_map(|tree| &tree.child_tables),
             self.positions[self.output[output]],

@@ -1,10 +1,10 @@
 //! The child tables that one scan reads.
 
 use crate::catalog::{CatalogSnapshot, ColumnMap};
-use crate::rounds::PartitionRounds;
 use crate::expr::EvalContext;
 use crate::ir::Expr;
 use crate::plan::{Pruning, TableRead, TableSize};
+use crate::rounds::PartitionRounds;
 use crate::{Oid, Result, SqlError};
 use rustc_hash::FxHashMap;
 use std::sync::Arc;

@@ -27,10 +27,7 @@ impl ScanPlan {
     }
 
     /// All that is read, a piece for each table. `None`: the scan uses an index or a system column, or its tables vary.
-    pub(crate) fn whole_pieces(
-        &self,
-        env: &QueryEnv,
-    ) -> Option<Vec<(Piece, Arc<TableCodec>)>> {
+    pub(crate) fn whole_pieces(&self, env: &QueryEnv) -> Option<Vec<(Piece, Arc<TableCodec>)>> {
         let tables = match &self.partition_tree {
             Some(tree) if !tree.is_fixed() || tree.child_tables.is_empty() => return None,
             Some(_) => self.child_tables().map(|child| (&child.read, child.size.all)).collect(),

@@ -2,14 +2,14 @@
 
 use super::{Recipe, SetCalls, Work, take};
 use crate::column::ColumnReader;
+use crate::expr::side_by_side;
 use crate::leaf::{BATCH_ROWS, BatchBuilder};
 use crate::limit::LimitRun;
-use crate::subplan::Runner;
-use crate::window::{WindowRun, WindowWork};
-use crate::expr::side_by_side;
 use crate::plan::row_key;
 use crate::resources::error::from_df;
+use crate::subplan::Runner;
 use crate::types::Datum;
+use crate::window::{WindowRun, WindowWork};
 use crate::{Result, SqlError, SqlState};
 use datafusion::arrow::array::{
     BooleanArray, Int32Array, Int64Array, RecordBatch, RecordBatchOptions, new_null_array,

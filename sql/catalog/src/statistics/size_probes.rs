@@ -1,6 +1,6 @@
 //! Tables that may have fewer rows than their size suggests, because old row versions take space until garbage collection.
 //!
-//! Queries find out by probing whether a table is small enough for the row executor (`exec::row::nested`). A large table is
+//! Queries find out by probing whether a table is small enough for the row executor (`sql_exec::row::nested`). A large table is
 //! probed only occasionally, so probes cost almost nothing.
 
 use crate::Oid;

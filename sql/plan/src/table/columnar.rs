@@ -18,7 +18,7 @@ const SEGMENT_ROWS_ALLOWED: RangeInclusive<usize> = 16..=262_144;
 /// Rows from which a table gets a copy without requesting one.
 const AUTO_ROWS: f64 = 50_000.0;
 
-/// Segments hold values as the batch executor does (`batch::column`, `types::opaque`). A build that holds them in another
+/// Segments hold values as the batch executor does (`sql_batch::column`, `types::opaque`). A build that holds them in another
 /// way takes the next number, and rebuilds all segments.
 const VALUES_FORMAT: u32 = 1;
 

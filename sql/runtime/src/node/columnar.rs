@@ -1,4 +1,4 @@
-//! The tables whose columnar copies need maintenance, and what has been done with copies. `batch::columnar` does the work.
+//! The tables whose columnar copies need maintenance, and what has been done with copies. `sql_batch::columnar` does the work.
 
 use super::SqlNode;
 use crate::Result;

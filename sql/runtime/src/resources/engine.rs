@@ -304,7 +304,7 @@ fn state(
     let once = inner.is_some();
     options.optimizer.enable_join_dynamic_filter_pushdown = once;
     options.optimizer.enable_topk_dynamic_filter_pushdown = once;
-    // It loses rows: see `batch::scan::top_k`.
+    // It loses rows: see `sql_batch::scan::top_k`.
     options.optimizer.enable_aggregate_dynamic_filter_pushdown = false;
     // It takes the limit of a sort through DISTINCT into an aggregate below, whose groups may have equal values.
     options.optimizer.enable_topk_aggregation = false;

@@ -24,7 +24,7 @@ pub(super) const ROUNDS_OF_A_LIFE: u32 = 5;
 const ARCHIVE_INTERVAL_SECONDS: f64 = 1.2;
 /// Kills aim at this share of the time that the work took last; it is not equally long each time.
 const AIM: f64 = 0.9;
-/// After a start or a failover, commits and backups can bear a time that is this far ahead (docs/limits.md).
+/// After a start or a failover, commits and backups can bear a time that is this far ahead (docs/using/isolation.md).
 const CLOCK_LEAD: Duration = Duration::from_secs(2);
 /// How long the bank may take to commit again after a kill.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(120);

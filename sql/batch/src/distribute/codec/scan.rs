@@ -3,13 +3,13 @@
 use super::{Codec, Converter, missing};
 use crate::catalog::ColumnMap;
 use crate::decode::scanned_type;
-use crate::leaf::{PlanColumn, ShownScan, schema_of};
-use crate::scan::{ChildTable, PartitionTree, Piece, ScanExec, ScanPlan};
-use crate::wrap::Plan;
 use crate::ir::FromIndex;
+use crate::leaf::{PlanColumn, ShownScan, schema_of};
 use crate::plan::{Indexes, TableRead, TableSize, reach};
 use crate::resources::error::to_df;
+use crate::scan::{ChildTable, PartitionTree, Piece, ScanExec, ScanPlan};
 use crate::table::{PathColumn, PathForm, TableCodec};
+use crate::wrap::Plan;
 use crate::{Oid, Result, SqlError};
 use bytes::Bytes;
 use cluster::proto::tasks::{Scan, scan};

@@ -2,13 +2,13 @@
 
 use super::{Edge, Sizes, UNKNOWN_ROWS, edge, selectivity};
 use crate::Result;
+use crate::ir::{
+    ColumnRef, CteBody, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, SetOpKind,
+};
 use crate::lower::Lowerer;
 use crate::lower::expr::ranges;
 use crate::lower::from::{has_subquery, take_inner_predicates};
 use crate::lower::lateral::ranges_of;
-use crate::ir::{
-    ColumnRef, CteBody, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, SetOpKind,
-};
 use crate::plan::{Contents, TableSize, conjuncts_of, rows_of};
 use crate::table::TableCodec;
 use crate::types::Datum;

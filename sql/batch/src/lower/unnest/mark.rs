@@ -2,13 +2,13 @@
 //! row and add whether it has a match.
 
 use super::{Cut, OUTPUTS};
+use crate::ir::{BoolTest, CastKind, Expr, ExprKind, Rewrite, Subquery, SubqueryKind, rewrite};
 use crate::lower::from::{has_subquery, reads_system_column};
 use crate::lower::{Lowerer, Rel, column};
-use crate::vector::{self, Failure};
-use crate::ir::{BoolTest, CastKind, Expr, ExprKind, Rewrite, Subquery, SubqueryKind, rewrite};
 use crate::plan::conjuncts_of;
 use crate::resources::error::from_df;
 use crate::types::{Datum, TypeRef};
+use crate::vector::{self, Failure};
 use crate::{Oid, Result};
 use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::{
