@@ -3,12 +3,21 @@
 use super::{
     ColumnRef, Cte, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, Query, Target,
 };
-use crate::types::TypeRef;
+use crate::Oid;
+use crate::types::{Datum, TypeRef};
+
+const RECORD_EQ: Oid = Oid(2981);
 
 impl Expr {
     /// A column of the expression's own query.
     pub fn column(range: FromIndex, column: i16, ty: TypeRef) -> Expr {
         Expr::new(ExprKind::Column(ColumnRef { levels_up: 0, range, column }), ty)
+    }
+
+    /// `IS [NOT] NULL` of a row as a whole, whatever its fields are.
+    pub fn null_row_test(self, negated: bool) -> ExprKind {
+        let right = Box::new(Expr::constant(Datum::Null, self.ty));
+        ExprKind::Distinct { function: RECORD_EQ, left: Box::new(self), right, negated: !negated }
     }
 
     /// `CASE WHEN guard THEN self END`.

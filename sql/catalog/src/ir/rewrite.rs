@@ -5,11 +5,12 @@ mod guarded;
 pub use guarded::{GuardedSubquery, take_subquery};
 
 use crate::ir::{
-    CteBody, Distinct, Expr, ExprKind, FrameBound, FrameRange, FromItem, FromKind, Query, SubqueryKind,
-    Subscript,
+    CteBody, Distinct, Expr, ExprKind, FrameBound, FrameRange, FromItem, FromKind, Query, SubqueryId,
+    SubqueryKind, Subscript,
 };
 use crate::types::Datum;
 use crate::{Result, SqlError};
+use rustc_hash::FxHashMap;
 
 /// Called for every expression, operands first, with the number of queries between it and the start.
 pub type Change<'f> = &'f mut dyn FnMut(&mut Expr, u16) -> Result<()>;
@@ -124,6 +125,18 @@ pub fn sink(e: &mut Expr, by: u16) -> Result<()> {
             ExprKind::Column(column) if column.levels_up >= at => column.levels_up += by,
             ExprKind::Subquery(subquery) if at == 0 => move_ctes(&mut subquery.query, 1, by as i16)?,
             _ => {}
+        }
+        Ok(())
+    })
+}
+
+/// Gives new ids to the subqueries in a copy of a query, because they are evaluated for other rows than the original's.
+/// Subqueries that shared an id inside the query still do.
+pub fn renew_subqueries(copy: &mut Query) -> Result<()> {
+    let mut ids: FxHashMap<SubqueryId, SubqueryId> = FxHashMap::default();
+    query(copy, 0, &mut |e, _| {
+        if let ExprKind::Subquery(subquery) = &mut e.kind {
+            subquery.id = *ids.entry(subquery.id).or_insert_with(SubqueryId::next);
         }
         Ok(())
     })

@@ -7,11 +7,9 @@ use crate::bind::membership::join;
 use crate::bind::stored::Naming;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{Expr, ExprKind, Offset, RowCompareOp};
-use crate::types::{Datum, TypeRef};
+use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast;
-
-const RECORD_EQ: Oid = Oid(2981);
 
 impl Binder<'_> {
     /// An infix operator whose operands, written as `trees`, may be row constructors.
@@ -85,8 +83,7 @@ pub(in crate::bind) fn check_row_lengths(left: &[Expr], right: &[Expr], at: Offs
 pub(in crate::bind) fn null_value_test(catalog: &CatalogSnapshot, value: Expr, negated: bool) -> Expr {
     let (ty, at, arg) = (value.ty, value.at, Box::new(value));
     let kind = if ty.oid == Oid::RECORD || catalog.is_row_type(ty.oid) {
-        let right = Box::new(Expr::constant(Datum::Null, ty));
-        ExprKind::Distinct { function: RECORD_EQ, left: arg, right, negated: !negated }
+        arg.null_row_test(negated)
     } else {
         ExprKind::IsNull { arg, negated }
     };

@@ -66,7 +66,11 @@ fn take(e: &mut Expr, guards: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
         ExprKind::Coalesce(items) => items.iter_mut().find_map(|item| {
             let found = take(item, guards);
             if found.is_none() {
-                let is_null = ExprKind::IsNull { arg: Box::new(item.clone()), negated: false };
+                let may_be_row = item.ty.oid == Oid::RECORD || item.ty.oid >= Oid::FIRST_USER;
+                let is_null = match may_be_row {
+                    true => item.clone().null_row_test(false),
+                    false => ExprKind::IsNull { arg: Box::new(item.clone()), negated: false },
+                };
                 push_guard(&Expr::new(is_null, TypeRef::of(Oid::BOOL)), BoolTest::True, guards);
             }
             found

@@ -82,6 +82,7 @@ impl Inliner<'_> {
         };
         let (mut body, recursive) = (body.clone(), found.filter(|cte| cte.recursive));
         body.for_each_query(0, &mut |_, _| self.copied += 1);
+        rewrite::renew_subqueries(&mut body)?;
         let further = levels_up + u16::from(recursive.is_some());
         rewrite::query(&mut body, 0, &mut |e, depth| {
             if let ExprKind::Column(column) = &mut e.kind
