@@ -61,15 +61,16 @@ fn constants_of(expr: &Expr) -> Option<(&Expr, bool, Vec<Expr>)> {
 
 /// What cannot be null where a comparison holds. A composite value has a meaning of its own for IS NOT NULL.
 fn strict_operands(filter: &Expr) -> Vec<&Expr> {
-    let is_comparison =
-        |operator| matches!(operator_name(operator), "=" | "<>" | "<" | "<=" | ">" | ">=" | "~~");
-    let mut operands = match &filter.kind {
+    let is_comparison = |operator| {
+        Registry::get().operator(operator).is_some_and(|row| {
+            row.left != Oid::RECORD && matches!(row.name, "=" | "<>" | "<" | "<=" | ">" | ">=" | "~~")
+        })
+    };
+    match &filter.kind {
         ExprKind::Call { operator, args, .. } if is_comparison(*operator) => args.iter().collect(),
         ExprKind::ArrayOp { operator, all: false, left, .. } if is_comparison(*operator) => vec![&**left],
         _ => vec![],
-    };
-    operands.retain(|operand| relabelled(operand).ty.oid != Oid::RECORD);
-    operands
+    }
 }
 
 fn relabelled(expr: &Expr) -> &Expr {
