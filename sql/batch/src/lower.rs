@@ -5,6 +5,7 @@
 //! - `order`: the order of joins, by `statistics`. `fold`: constants. `cost_class`: whether several threads are worth it.
 //! - `nullable`: what an outer join may leave null. `locking`: row locks. `window`: window functions. `set`: UNION, INTERSECT, EXCEPT. `unnest`: subqueries as joins, `subquery`: as
 //!   Apply.
+//! - `dependent_join`: outer joins that run as lateral subqueries.
 //! - `input_order`: sorted subqueries whose order shows in the result.
 //! - `effects`: volatile expressions stay in their places, as a `row_program`. `output`: select list, DISTINCT, ORDER BY.
 //! - `path_columns`: parts of jsonb columns that scans read by themselves.
@@ -16,6 +17,7 @@
 mod columnwise;
 mod cost_class;
 mod cte;
+mod dependent_join;
 mod effects;
 mod expr;
 mod fold;
@@ -217,6 +219,10 @@ impl Lowerer {
             pull_up(&mut query, &self.env.catalog)?;
         }
         self.settle(&mut query)?;
+        // A pinned range has to stay in this query.
+        if pins.is_empty() {
+            dependent_join::enclose_dependent_joins(&mut query)?;
+        }
         narrow_shared_ctes(&mut query, &self.env.catalog)?;
         let marked = self.mark_rows(&mut query)?;
         let is_seen = self.order_is_seen;

@@ -102,7 +102,7 @@ pub(crate) use prepare::prepare_with;
 pub use prepare::{PlanContext, prepare};
 pub use prune::Pruning;
 pub use prune::carried_to;
-pub use pull_up::{narrow_shared_ctes, pull_up};
+pub use pull_up::{enclose, expand_joins, narrow_shared_ctes, pull_up};
 pub use query::{QueryPlan, RowRun};
 pub use rewritten::RewrittenPlan;
 pub use select::SelectPlan;

@@ -577,6 +577,14 @@ fn quantified(parser: &mut Parser, left: &Expr) -> Option<Parsed> {
         Token::Gt => (BinaryOperator::Gt, 1),
         Token::LtEq => (BinaryOperator::LtEq, 1),
         Token::GtEq => (BinaryOperator::GtEq, 1),
+        Token::Tilde => (BinaryOperator::PGRegexMatch, 1),
+        Token::TildeAsterisk => (BinaryOperator::PGRegexIMatch, 1),
+        Token::ExclamationMarkTilde => (BinaryOperator::PGRegexNotMatch, 1),
+        Token::ExclamationMarkTildeAsterisk => (BinaryOperator::PGRegexNotIMatch, 1),
+        Token::DoubleTilde => (BinaryOperator::PGLikeMatch, 1),
+        Token::DoubleTildeAsterisk => (BinaryOperator::PGILikeMatch, 1),
+        Token::ExclamationMarkDoubleTilde => (BinaryOperator::PGNotLikeMatch, 1),
+        Token::ExclamationMarkDoubleTildeAsterisk => (BinaryOperator::PGNotILikeMatch, 1),
         Token::CustomBinaryOperator(name) => (custom(vec![name.clone()]), 1),
         Token::Word(word) if word.keyword == Keyword::OPERATOR && *token(1) == Token::LParen => {
             let close =

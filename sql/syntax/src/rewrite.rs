@@ -18,7 +18,7 @@
 //! | `group by distinct a` | `group by ⟨distinct sets⟩, a` |
 //! | `trim(both a, b)` | `btrim(a, b)` |
 //! | `normalize(a, nfd)` | `normalize(a, 'nfd')` |
-//! | `a like all (b)` | `a ~~ all (b)` |
+//! | `a like all (b)`, and likewise `any` and `some` | `a ~~ all (b)` |
 //! | `'1 day'::interval preceding` | `('1 day'::interval) preceding` |
 //! | `collation for (a)` | `pg_collation_for(a)` |
 //! | `set a[1] = b` | `set a.⟨[1]⟩ = b`; so too in the columns of INSERT |
@@ -212,15 +212,19 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
                 tokens.drain(i..i + 3);
                 continue;
             }
-            ("not", "like" | "ilike", "all") if is_paren(&tokens, i + 3) => {
+            ("not", "like" | "ilike", "all" | "any" | "some") if is_paren(&tokens, i + 3) => {
                 tokens.remove(i);
                 tokens[i].token = match word_at(&tokens, i) {
                     "like" => Token::ExclamationMarkDoubleTilde,
                     _ => Token::ExclamationMarkDoubleTildeAsterisk,
                 };
             }
-            ("like", "all", _) if is_paren(&tokens, i + 2) => tokens[i].token = Token::DoubleTilde,
-            ("ilike", "all", _) if is_paren(&tokens, i + 2) => tokens[i].token = Token::DoubleTildeAsterisk,
+            ("like", "all" | "any" | "some", _) if is_paren(&tokens, i + 2) => {
+                tokens[i].token = Token::DoubleTilde
+            }
+            ("ilike", "all" | "any" | "some", _) if is_paren(&tokens, i + 2) => {
+                tokens[i].token = Token::DoubleTildeAsterisk
+            }
             ("preceding" | "following", _, _) => {
                 if let Some(start) = text_offset(&tokens, i) {
                     let span = tokens[i].span;

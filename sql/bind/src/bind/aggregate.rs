@@ -4,7 +4,7 @@ use super::Binder;
 use super::coerce::{place, without_base_cast};
 use super::resolve::Candidate;
 use super::scope::Clause;
-use super::walk::{any, children, find_deep, own_column, same, walk_deep};
+use super::walk::{any, children, find_deep, own_column, same};
 use crate::catalog::FunctionDescriptor;
 use crate::ir::{Aggregate, Expr, ExprKind, FromKind, Offset, SortKey, WindowCall};
 use crate::registry::{AggregateKind, ProcRow, Registry};
@@ -202,7 +202,7 @@ pub(super) fn aggregate_level(call: &Expr) -> Option<u16> {
         return None;
     }
     let mut level: Option<u16> = None;
-    walk_deep(call, &mut |e, depth| {
+    call.walk_deep(&mut |e, depth| {
         if let ExprKind::Column(column) = &e.kind {
             level = level.into_iter().chain(column.levels_up.checked_sub(depth)).min();
         }

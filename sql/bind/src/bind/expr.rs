@@ -74,12 +74,6 @@ impl Binder<'_> {
                 let operator = if *negated { "!~~*" } else { "~~*" };
                 self.like(expr, pattern, escape_char.as_deref(), operator, "like_escape")
             }
-            ast::Expr::Like { negated, expr, pattern, .. } => {
-                self.any_array(expr, if *negated { "!~~" } else { "~~" }, pattern, false)
-            }
-            ast::Expr::ILike { negated, expr, pattern, .. } => {
-                self.any_array(expr, if *negated { "!~~*" } else { "~~*" }, pattern, false)
-            }
             ast::Expr::SimilarTo { negated, expr, pattern, escape_char } => {
                 let operator = if *negated { "!~" } else { "~" };
                 self.similar(expr, pattern, escape_char.as_deref(), operator)
@@ -339,11 +333,16 @@ impl Binder<'_> {
         }
         let row = self.find_operator(name, Some(left.ty.oid), right.ty.oid, at)?;
         let (args, _) = self.coerce_args(vec![left, right], &[row.left, row.right], row.result, at)?;
-        let Compared { function, args, .. } = self.compared(row, args)?;
-        match <[Expr; 2]>::try_from(args) {
-            Ok([left, right]) => Ok((function, left, right)),
-            Err(_) => Err(place(SqlError::not_built(format!("{name} of several values by collation")), at)),
+        let Compared { mut function, mut args, .. } = self.compared(row, args)?;
+        // There is no place for a collation as a third argument, so the operands carry it.
+        if args.len() > 2 {
+            args.truncate(2);
+            self.pass_collation(&mut args);
+            function = row.function;
         }
+        let [left, right] =
+            args.try_into().map_err(|_| SqlError::internal("a comparison without two operands"))?;
+        Ok((function, left, right))
     }
 
     fn case(

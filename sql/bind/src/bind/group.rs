@@ -7,7 +7,7 @@ use super::Binder;
 use super::aggregate::{aggregate_level, find_aggregate};
 use super::coerce::place;
 use super::scope::Clause;
-use super::walk::{children, find, has_subquery, same, walk_deep};
+use super::walk::{children, find, has_subquery, same};
 use crate::catalog::Descriptor;
 use crate::ir::{ColumnRef, Distinct, Expr, ExprKind, FromKind, Offset, Query, rewrite};
 use crate::syntax::rewrite::{DISTINCT_SETS, mark_of};
@@ -265,7 +265,7 @@ pub fn keys_relied_on(query: &Query) -> BTreeSet<Oid> {
 fn check_grouping_calls(query: &Query) -> Result<()> {
     let mut stray = None;
     for expr in over_groups(query) {
-        walk_deep(expr, &mut |e, depth| {
+        expr.walk_deep(&mut |e, depth| {
             if let ExprKind::Grouping(args) = &e.kind
                 && aggregate_level(e) == Some(depth)
             {

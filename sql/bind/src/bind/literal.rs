@@ -84,10 +84,12 @@ impl Binder<'_> {
             Oid::DATE | Oid::TIME | Oid::TIMETZ | Oid::TIMESTAMP | Oid::TIMESTAMPTZ if is_relative(text) => {
                 self.read_later(value, ty, at)
             }
-            _ => {
-                let read = crate::types::input(ty, text, &self.session.format).map_err(|e| place(e, at))?;
-                Ok(Expr::constant(read, ty).with_at(at))
-            }
+            _ => match crate::types::input(ty, text, &self.session.format) {
+                Ok(read) => Ok(Expr::constant(read, ty).with_at(at)),
+                // Only the names of built-in objects can be read without the catalog.
+                Err(_) if self.element_of(to).is_some_and(is_reg) => self.read_later(value, ty, at),
+                Err(error) => Err(place(error, at)),
+            },
         }
     }
 

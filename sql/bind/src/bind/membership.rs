@@ -155,13 +155,7 @@ impl Binder<'_> {
         }
     }
 
-    pub(super) fn any_array(
-        &mut self,
-        left: &ast::Expr,
-        name: &str,
-        right: &ast::Expr,
-        all: bool,
-    ) -> Result<Expr> {
+    fn any_array(&mut self, left: &ast::Expr, name: &str, right: &ast::Expr, all: bool) -> Result<Expr> {
         let at = self.operator_place(left, name);
         let (left, right) = (self.expr(left)?, self.expr(right)?);
         self.scalar_array(name, left, right, all, at)

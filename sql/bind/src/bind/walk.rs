@@ -31,7 +31,7 @@ pub(super) fn own_column(expr: &Expr) -> Option<&Expr> {
 /// The first part that `walk_deep` visits and that satisfies `test`.
 pub(super) fn find_deep<'e>(expr: &'e Expr, test: &dyn Fn(&Expr, u16) -> bool) -> Option<&'e Expr> {
     let mut found = None;
-    walk_deep(expr, &mut |e, depth| {
+    expr.walk_deep(&mut |e, depth| {
         if test(e, depth) {
             found.get_or_insert(e);
         }
@@ -41,18 +41,6 @@ pub(super) fn find_deep<'e>(expr: &'e Expr, test: &dyn Fn(&Expr, u16) -> bool) -
 
 pub(super) fn has_subquery(expr: &Expr) -> bool {
     rewrite::any(expr, &|e| matches!(e.kind, ExprKind::Subquery(_)))
-}
-
-/// Visits every part of an expression, inside its subqueries too, with the number of queries around the part.
-pub(super) fn walk_deep<'e>(expr: &'e Expr, visit: &mut dyn FnMut(&'e Expr, u16)) {
-    expr.walk(&mut |e| {
-        visit(e, 0);
-        if let ExprKind::Subquery(subquery) = &e.kind {
-            subquery.query.for_each_query(1, &mut |query, depth| {
-                query.for_each_expr(&mut |e| e.walk(&mut |e| visit(e, depth)));
-            });
-        }
-    });
 }
 
 /// Equal but for positions in the text.

@@ -13,6 +13,18 @@ impl Expr {
         self.for_each_child(&mut |child| child.walk(visit));
     }
 
+    /// Visits every part of the expression, inside its subqueries too, with the number of queries around the part.
+    pub fn walk_deep<'e>(&'e self, visit: &mut dyn FnMut(&'e Expr, u16)) {
+        self.walk(&mut |e| {
+            visit(e, 0);
+            if let ExprKind::Subquery(subquery) = &e.kind {
+                subquery.query.for_each_query(1, &mut |query, depth| {
+                    query.for_each_expr(&mut |e| e.walk(&mut |e| visit(e, depth)));
+                });
+            }
+        });
+    }
+
     /// Levels and nodes of this expression, itself included, outside subqueries.
     pub fn size(&self) -> (usize, usize) {
         let (mut below, mut nodes) = (0, 1);

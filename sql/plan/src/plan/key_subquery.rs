@@ -2,7 +2,7 @@
 
 use crate::catalog::Descriptor;
 use crate::ir::{Cte, CteBody, Expr, ExprKind, FromKind, Query, RowCompareOp, Subquery, SubqueryKind};
-use crate::registry::Registry;
+use crate::registry::{OperatorRow, Registry};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
 
@@ -22,7 +22,7 @@ pub fn fits<'e>(
     })
 }
 
-/// `column = (SELECT …)` and `column IN (SELECT …)`; the last is true for IN.
+/// `column = (SELECT …)` and `column IN (SELECT …)`; the last is true for IN, which `in_list` can then express.
 pub fn comparison(conjunct: &Expr) -> Option<(&Expr, &Subquery, bool)> {
     match &conjunct.kind {
         ExprKind::Call { operator, args, .. } => {
@@ -37,9 +37,16 @@ pub fn comparison(conjunct: &Expr) -> Option<(&Expr, &Subquery, bool)> {
             }
         }
         ExprKind::Subquery(subquery) => match &subquery.kind {
-            SubqueryKind::Quantified { all: false, negated: false, left, op: RowCompareOp::Eq, .. } => {
+            SubqueryKind::Quantified {
+                all: false,
+                negated: false,
+                left,
+                op: RowCompareOp::Eq,
+                functions,
+            } => {
                 let [column] = &left[..] else { return None };
-                Some((column, subquery, true))
+                let output = subquery.query.targets.iter().find(|target| !target.junk)?;
+                list_comparison(output.expr.ty, functions).map(|_| (column, &**subquery, true))
             }
             _ => None,
         },
@@ -108,6 +115,12 @@ pub fn readers(query: &Query, wanted: u32) -> usize {
     count
 }
 
+/// The operator and the array type of `= ANY` over values of type `ty`, if the comparison is an equality and both are built in.
+fn list_comparison(ty: TypeRef, functions: &[Oid]) -> Option<(&'static OperatorRow, Oid)> {
+    let [function] = functions else { return None };
+    Registry::get().equality(*function).zip(Registry::get().array_of(ty.oid))
+}
+
 /// `column = ANY (array)`, given values of type `ty`; `values` makes the array of the given type.
 pub fn in_list(
     column: &Expr,
@@ -116,9 +129,7 @@ pub fn in_list(
     values: impl FnOnce(Oid) -> Expr,
 ) -> Result<Expr> {
     let missing = || SqlError::internal("an IN without its operator or array type");
-    let [function] = functions else { return Err(missing()) };
-    let equals = Registry::get().equality(*function).ok_or_else(missing)?;
-    let array = Registry::get().array_of(ty.oid).ok_or_else(missing)?;
+    let (equals, array) = list_comparison(ty, functions).ok_or_else(missing)?;
     let kind = ExprKind::ArrayOp {
         function: equals.function,
         operator: equals.oid,

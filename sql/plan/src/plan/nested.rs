@@ -192,7 +192,11 @@ pub(super) fn plan_nested(
     let eval = EvalContext { params: &[], ..*eval };
     let planner = Planner::new(&eval, sizes, *params);
     let locks_rows = query.properties(None).locks_rows;
-    let planned = plan(&planner, query, *params, Demand::ALL)?;
+    let planned = match plan(&planner, query, *params, Demand::ALL) {
+        // Only the batch executor decides that a query is not supported.
+        Err(error) if error.code() == SqlState::FEATURE_NOT_SUPPORTED => None,
+        planned => planned?,
+    };
     Ok(planned.map(|query| NestedPlan {
         query,
         tables: planner.tables.take(),

@@ -13,7 +13,7 @@ mod outer_join;
 mod push_down;
 mod shared_cte;
 
-pub(super) use enclose::{enclose, expand_joins};
+pub use enclose::{enclose, expand_joins};
 pub(super) use limit::{count, rows_reached};
 pub(super) use outer_join::{reduce_outer_joins, required_by};
 pub(super) use push_down::push_into;

@@ -8,7 +8,7 @@ use crate::Result;
 use crate::bind::aggregate::aggregate_level;
 use crate::bind::collation::output_type;
 use crate::bind::select::output_columns;
-use crate::bind::walk::{same, walk_deep};
+use crate::bind::walk::same;
 use crate::ir::{
     ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Offset, Query, Target, rewrite,
 };
@@ -52,7 +52,7 @@ impl GroupedValues {
             keys.iter().filter(|key| !matches!(key.kind, ExprKind::Const(_))).collect();
         keys.sort_by_cached_key(|key| {
             let mut nodes = 0_usize;
-            walk_deep(key, &mut |_, _| nodes += 1);
+            key.walk_deep(&mut |_, _| nodes += 1);
             Reverse(nodes)
         });
         keys.into_iter().try_for_each(|key| {
@@ -107,7 +107,7 @@ fn input_column(e: &Expr, depth: u16) -> Option<ColumnRef> {
 pub(super) fn ungrouped_columns(output: &Expr, keys: &[Expr]) -> Result<Vec<(ColumnRef, Offset)>> {
     let (mut rest, mut columns) = (output.clone(), vec![]);
     GroupedValues::default().extract(&mut rest, keys)?;
-    walk_deep(&rest, &mut |e, depth| columns.extend(input_column(e, depth).map(|c| (c, e.at))));
+    rest.walk_deep(&mut |e, depth| columns.extend(input_column(e, depth).map(|c| (c, e.at))));
     Ok(columns)
 }
 

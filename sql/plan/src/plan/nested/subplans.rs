@@ -98,11 +98,8 @@ impl<'c> SubPlanBuilder<'c> {
         if let Some((.., result_param)) = self.results.iter().find(same) {
             return Ok(Some(result_param.clone()));
         }
-        // The rows of a group are not known before its aggregates are.
-        let of_group = |e: &Expr| rewrite::any(e, &|e| matches!(e.kind, ExprKind::Aggregate(_)));
-        if guard.as_ref().is_some_and(of_group) {
-            return Ok(None);
-        }
+        // Subplans run before groups and windows, so a guard or an operand that reads those does not compile.
+        let compiled_guard = guard.as_ref().map(constant).transpose()?;
         let Some(question) = self.question(subquery.kind, &subquery.query, ty, taken)? else {
             return Ok(None);
         };
@@ -120,8 +117,7 @@ impl<'c> SubPlanBuilder<'c> {
         if guard.iter().flat_map(conjuncts_of).any(is_equality) {
             cost = Cost { startup: cost.startup * EQUAL, run: cost.run * EQUAL, ..cost };
         }
-        let guard = guard.as_ref().map(constant).transpose()?;
-        taken.push(NestedSubPlan { question, guard, inner, cost });
+        taken.push(NestedSubPlan { question, guard: compiled_guard, inner, cost });
         let result_param = parameter(self.known)?;
         self.known += 1;
         self.results.push((subquery.id, print, result_param.clone()));

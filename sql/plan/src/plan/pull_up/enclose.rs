@@ -5,7 +5,7 @@ use crate::ir::expand::expand_ranges;
 use crate::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Target, rewrite};
 
 /// Leaves only columns of tables and subqueries in a query's expressions, as `enclose` requires.
-pub(in crate::plan) fn expand_joins(query: &mut Query) -> Result<()> {
+pub fn expand_joins(query: &mut Query) -> Result<()> {
     expand_ranges(query)?;
     let joins = query.ranges.iter_mut().filter(|entry| matches!(entry.kind, FromKind::Join { .. }));
     joins.for_each(|entry| *entry = FromEntry::vacant());
@@ -14,7 +14,7 @@ pub(in crate::plan) fn expand_joins(query: &mut Query) -> Result<()> {
 
 /// `inner` has clauses that were taken out of `query`. It gets the ranges of its FROM, and gives the columns that `query` still
 /// reads of them. The caller puts the returned range into FROM.
-pub(in crate::plan) fn enclose(query: &mut Query, mut inner: Query) -> Result<FromIndex> {
+pub fn enclose(query: &mut Query, mut inner: Query) -> Result<FromIndex> {
     let mut moved = vec![];
     inner.from.iter().for_each(|item| item.add_ranges(&mut moved));
     let take = |(entry, range): (&mut FromEntry, u32)| match moved.contains(&FromIndex(range)) {
