@@ -18,6 +18,7 @@ mod index_advice;
 mod indexes;
 mod inverted;
 mod joins;
+mod nesting;
 mod notify;
 mod older;
 mod parallel;

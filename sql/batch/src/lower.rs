@@ -5,7 +5,7 @@
 //! - `order`: the order of joins, by `statistics`. `fold`: constants. `cost_class`: whether several threads are worth it.
 //! - `nullable`: what an outer join may leave null. `locking`: row locks. `window`: window functions. `set`: UNION, INTERSECT, EXCEPT. `unnest`: subqueries as joins, `subquery`: as
 //!   Apply.
-//! - `dependent_join`: outer joins that run as lateral subqueries.
+//! - `dependent_join`: outer joins that run as lateral subqueries. `expansion`: a bound on predicates that are pushed down.
 //! - `input_order`: sorted subqueries whose order shows in the result.
 //! - `effects`: volatile expressions stay in their places, as a `row_program`. `output`: select list, DISTINCT, ORDER BY.
 //! - `path_columns`: parts of jsonb columns that scans read by themselves.
@@ -19,6 +19,7 @@ mod cost_class;
 mod cte;
 mod dependent_join;
 mod effects;
+mod expansion;
 mod expr;
 mod fold;
 mod from;
@@ -146,6 +147,8 @@ pub(super) struct Lowerer {
     statement: Properties,
     /// The depth of the query whose rows are the result of the plan.
     root: u32,
+    /// The factor by which NOT MATERIALIZED queries may have multiplied each other.
+    cte_copies: usize,
 }
 
 /// Queries inside queries: deeper ones are rejected before the stack ends.
@@ -166,6 +169,7 @@ impl Lowerer {
             order_is_seen: true,
             statement: Properties::default(),
             root: 1,
+            cte_copies: 1,
         }
     }
 

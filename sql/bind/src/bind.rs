@@ -10,6 +10,7 @@
 //! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types, `ancestor`: casts to a parent's row type; `collation` and
 //!   `locale`: the order of texts.
 //! - `xml`: the functions of SQL/XML; `json`: the forms of SQL/JSON.
+//! - `budget`: the limit on the size of the tree.
 //! - `typename`: type names; `literal`: constants; `implied`: when one predicate implies another.
 //! - `select`, `with` and its `traversal`, `from` with `table_function`, `group`, `dml` with `assign`, `element` and `conflict`, `merge`:
 //!   whole statements; `stored`: those of views, `updatable` and `view_update`: changes through one; `subfield`: changes of a column's
@@ -22,6 +23,7 @@ mod ancestor;
 mod assign;
 mod bindings;
 pub mod body;
+mod budget;
 mod call;
 mod coerce;
 mod collation;
@@ -615,6 +617,7 @@ struct Binder<'a> {
     /// The tables whose policies are being bound, and the views whose queries are.
     guarded: Vec<Oid>,
     bodies: inline::Bodies,
+    budget: budget::Budget,
 }
 
 impl<'a> Binder<'a> {
@@ -642,6 +645,7 @@ impl<'a> Binder<'a> {
             role: session.role,
             guarded: Vec::new(),
             bodies: inline::Bodies::default(),
+            budget: budget::Budget::new(text),
         }
     }
 

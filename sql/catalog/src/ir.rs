@@ -5,7 +5,8 @@
 //! text name survives binding except for output.
 //!
 //! `walk` reads trees, `rewrite` changes them, `expand` replaces the columns of joins, `build` makes nodes;
-//! `leak`: what may be evaluated before row security; `properties`: which rewrites a tree allows.
+//! `leak`: what may be evaluated before row security; `properties`: which rewrites a tree allows;
+//! `size`: how much they may copy.
 
 mod build;
 mod constant;
@@ -13,9 +14,11 @@ pub mod expand;
 mod leak;
 mod properties;
 pub mod rewrite;
+mod size;
 mod walk;
 
 pub use properties::{Properties, Rewrite};
+pub use size::{MAX_COPIED_NODES, can_substitute};
 
 use crate::Oid;
 use crate::types::{Datum, TypeRef};

@@ -674,6 +674,11 @@ fn symmetric_bounds(parser: &mut Parser, left: &Expr, negated: bool, symmetric: 
     if !symmetric {
         return Ok(between(&low, &high));
     }
+    // The operands are copied, so each level of nesting doubles the ranges inside them.
+    const MAX_NESTED_RANGES: usize = 64;
+    if format!("{left} {low} {high}").matches(" BETWEEN ").count() > MAX_NESTED_RANGES {
+        return Err(ParserError::RecursionLimitExceeded);
+    }
     Ok(Expr::Nested(Box::new(Expr::BinaryOp {
         left: Box::new(between(&low, &high)),
         op: if negated { BinaryOperator::And } else { BinaryOperator::Or },

@@ -2,11 +2,15 @@
 
 use super::effects::is_lazy;
 use super::{Cte, Lowered, Lowerer, Rel};
-use crate::ir::{CteBody, ExprKind, FromIndex, FromKind, Properties, Query, Rewrite, rewrite};
+use crate::ir::{CteBody, ExprKind, FromIndex, FromKind, Properties, Query, Rewrite};
 use crate::leaf::{LeafInput, PlanColumn};
+use crate::plan::key_subquery;
 use crate::shared::SharedPlan;
 use crate::{Result, SqlError};
 use std::sync::Arc;
+
+/// NOT MATERIALIZED queries that read each other multiply their copies. Beyond this factor they are shared all the same.
+const MAX_CTE_COPIES: usize = 16;
 
 impl Lowerer {
     /// CTEs that are read more than once, or declared MATERIALIZED, become shared results. A volatile one runs once, however it
@@ -22,7 +26,11 @@ impl Lowerer {
             let is_shared = match properties.allows(Rewrite::Move) {
                 false => readers > 1 || !is_read_once(query, 0, index as u32),
                 true if cte.recursive => readers > 1,
-                true => cte.materialized.unwrap_or(readers > 1),
+                true => match cte.materialized {
+                    Some(false) => !self.admit_copies(body, key_subquery::readers(query, index as u32)),
+                    Some(true) => true,
+                    None => readers > 1,
+                },
             };
             let properties =
                 Properties { may_be_endless: cte.recursive || self.reads_recursive(body), ..properties };
@@ -45,6 +53,19 @@ impl Lowerer {
             self.frames[here].push(planned);
         }
         Ok(())
+    }
+
+    /// Counts the copies of a CTE that is planned for each of its readers; `false`: they would be too many.
+    fn admit_copies(&mut self, body: &Query, readers: usize) -> bool {
+        let mut reads_ctes = false;
+        body.for_each_query(0, &mut |query, _| {
+            reads_ctes |= query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::Cte { .. }));
+        });
+        if !reads_ctes || readers < 2 {
+            return true;
+        }
+        self.cte_copies = self.cte_copies.saturating_mul(readers);
+        self.cte_copies <= MAX_CTE_COPIES
     }
 
     /// Whether a query may read a recursive CTE that is defined outside of it.
@@ -147,17 +168,14 @@ fn count_readers(query: &Query, depth: u16, wanted: u32) -> usize {
             count_readers(&set_op.left, depth + 1, wanted) + count_readers(&set_op.right, depth + 1, wanted);
     }
     // A subquery in an expression may run many times: it counts twice.
-    let mut inner = 0;
-    let mut copy = query.clone();
-    let visited = rewrite::query(&mut copy, depth, &mut |e, at| {
-        if let ExprKind::Subquery(subquery) = &e.kind
-            && at == depth
-        {
-            inner += 2 * count_readers(&subquery.query, depth + 1, wanted);
-        }
-        Ok(())
+    query.for_each_expr(&mut |e| {
+        e.walk(&mut |e| {
+            if let ExprKind::Subquery(subquery) = &e.kind {
+                count += 2 * count_readers(&subquery.query, depth + 1, wanted).min(1);
+            }
+        });
     });
-    count + if visited.is_ok() { inner } else { 0 }
+    count
 }
 
 /// Whether a query reads a WITH query that is defined outside of it.

@@ -225,7 +225,7 @@ impl Lowerer {
 }
 
 /// What a node does, if it is one of our operators over one input.
-fn work_of(plan: &LogicalPlan) -> Option<&Work> {
+pub(super) fn work_of(plan: &LogicalPlan) -> Option<&Work> {
     let LogicalPlan::Extension(extension) = plan else { return None };
     extension.node.as_any().downcast_ref::<UnaryNode>().map(|node| &*node.work)
 }

@@ -367,7 +367,7 @@ impl Lowerer {
 
     /// The rows of a query as an item of FROM.
     pub(super) fn derived(&self, range: FromIndex, lowered: Lowered, query: &Query) -> Result<Rel> {
-        let mut rel = self.named(range, lowered.plan, &lowered.columns, query)?;
+        let mut rel = self.named(range, self.bound_expansion(lowered.plan)?, &lowered.columns, query)?;
         rel.scope.is_ordered = lowered.is_ordered;
         Ok(rel)
     }

@@ -235,6 +235,7 @@ impl Lowerer {
             order_is_seen,
             statement: self.statement,
             root: self.depth.get() + 1,
+            cte_copies: self.cte_copies,
             depth: Cell::new(self.depth.get()),
             pins: Default::default(),
         };

@@ -46,16 +46,16 @@ impl Binder<'_> {
                     self.alternatives(other)?
                 }
             };
-            sets = sets
-                .iter()
-                .flat_map(|set| alternatives.iter().map(move |more| [set.as_slice(), more].concat()))
-                .collect();
-            if sets.len() > 4096 {
+            if sets.len() * alternatives.len() > 4096 {
                 return Err(SqlError::new(
                     SqlState::STATEMENT_TOO_COMPLEX,
                     "too many grouping sets present (maximum 4096)",
                 ));
             }
+            sets = sets
+                .iter()
+                .flat_map(|set| alternatives.iter().map(move |more| [set.as_slice(), more].concat()))
+                .collect();
         }
         if distinct {
             let mut seen: Vec<Vec<u32>> = Vec::with_capacity(sets.len());

@@ -21,9 +21,10 @@ use crate::types::{Datum, TypeRef};
 use crate::words::{FunctionLanguage, Privileges};
 use crate::{Oid, Result};
 
-/// Limits on the depth and size of an expression after inlining. A body that reads an argument twice duplicates it.
+/// An expression may have this many levels after inlining.
 const MAX_LEVELS: usize = 4000;
-const MAX_NODES: usize = 100_000;
+/// Default arguments may call functions with defaults of their own to this depth.
+const MAX_DEFAULTS: usize = 16;
 
 /// The state of function inlining.
 #[derive(Clone, Debug)]
@@ -32,9 +33,19 @@ pub(super) struct Bodies {
     around: Vec<Oid>,
     /// The statement's remaining inlining budget.
     left: usize,
+    /// The number of default arguments being bound around this text.
+    defaults: usize,
 }
 
 impl Bodies {
+    /// The state for a default argument. Fails with 54001 where defaults call each other too deeply.
+    pub(super) fn for_default(&self) -> Result<Bodies> {
+        if self.defaults == MAX_DEFAULTS {
+            return Err(syntax::too_deep());
+        }
+        Ok(Bodies { defaults: self.defaults + 1, ..Bodies::default() })
+    }
+
     /// Whether the text is the body of a function.
     pub(super) fn is_inside(&self) -> bool {
         !self.around.is_empty()
@@ -43,7 +54,7 @@ impl Bodies {
 
 impl Default for Bodies {
     fn default() -> Bodies {
-        Bodies { around: vec![], left: 1000 }
+        Bodies { around: vec![], left: 1000, defaults: 0 }
     }
 }
 
@@ -93,6 +104,7 @@ impl Binder<'_> {
         };
         let mut inner = Binder::new(self.catalog, path, session, &mut params, &text);
         inner.names = function.stored_queries().first().map_or(Naming::Current, Naming::Stored);
+        inner.budget = self.budget.for_text(&text);
         inner.bodies = self.bodies.clone();
         inner.bodies.around.push(function.oid);
         inner.guarded.clone_from(&self.guarded);
@@ -118,8 +130,7 @@ impl Binder<'_> {
         }
         let value = self.coerce(body, returns.oid, CastContext::Assignment)?.with_at(at);
         let value = self.in_domain(self.with_call_collation(value, args), function.returns);
-        let (levels, nodes) = value.size();
-        if levels > MAX_LEVELS || nodes > MAX_NODES {
+        if value.size().0 > MAX_LEVELS {
             return Ok(None);
         }
         self.require_execute(function)?;

@@ -23,6 +23,7 @@ impl Binder<'_> {
         let value = self.expr(inner)?;
         let (from, to) = (self.expr(low)?, self.expr(high)?);
         let (above, below) = if negated { ("<", ">") } else { (">=", "<=") };
+        self.budget.add_copies(&value, 1)?;
         let start = value.at;
         let parts = vec![
             self.row_or_scalar_operator(above, [inner, low], [value.clone(), from], at)?,
@@ -38,6 +39,9 @@ impl Binder<'_> {
         if let Some(fields) = row_fields(inner) {
             let compare = if negated { RowCompareOp::Ne } else { RowCompareOp::Eq };
             let fields: Vec<Expr> = fields.iter().map(|f| self.expr(f)).collect::<Result<_>>()?;
+            fields
+                .iter()
+                .try_for_each(|field| self.budget.add_copies(field, list.len().saturating_sub(1)))?;
             let mut parts = Vec::with_capacity(list.len());
             for item in list {
                 let Some(values) = row_fields(item) else {
@@ -69,6 +73,7 @@ impl Binder<'_> {
         } else {
             separate.extend(plain);
         }
+        self.budget.add_copies(&value, (parts.len() + separate.len()).saturating_sub(1))?;
         for item in separate {
             parts.push(self.operator(name, value.clone(), item, at)?);
         }

@@ -29,7 +29,7 @@ pub fn bind_policy(
     table: &TableDescriptor,
     policy: PolicyPredicate<'_>,
 ) -> Result<Expr> {
-    condition(catalog, session, None, &[], table, policy)
+    condition(catalog, session, None, table, policy)
 }
 
 /// The same, to be shown: its calls stay calls, with the arguments that were written.
@@ -56,16 +56,15 @@ pub fn names_in_policy(cx: &mut BindContext<'_>, table: &TableDescriptor, text: 
     })
 }
 
-/// `role`: the reading role, if any. `guarded`: the tables whose policies are being bound around this one.
+/// `reader`: the binder of the statement that reads the table, if any.
 fn condition(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,
-    role: Option<Oid>,
-    guarded: &[Oid],
+    reader: Option<&Binder<'_>>,
     table: &TableDescriptor,
     PolicyPredicate { text, relations }: PolicyPredicate<'_>,
 ) -> Result<Expr> {
-    if guarded.contains(&table.oid) {
+    if reader.is_some_and(|reader| reader.guarded.contains(&table.oid)) {
         let message = format!("infinite recursion detected in policy for relation \"{}\"", table.name);
         return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message));
     }
@@ -73,9 +72,12 @@ fn condition(
     let mut params = ParamTypes::default();
     let mut binder = Binder::new(catalog, &path, session, &mut params, text);
     binder.names = Naming::StoredExpr(relations);
-    binder.role = role.unwrap_or(session.role);
-    binder.is_unread = role.is_none();
-    binder.guarded = guarded.to_vec();
+    binder.is_unread = reader.is_none();
+    if let Some(reader) = reader {
+        binder.role = reader.role;
+        binder.guarded.clone_from(&reader.guarded);
+        binder.budget = reader.budget.for_text(text);
+    }
     over_row(binder, table, text).map(|(_, condition)| condition)
 }
 
@@ -112,8 +114,7 @@ impl Binder<'_> {
         pick: Pick,
     ) -> Result<Vec<(Option<String>, Expr)>> {
         let (permissive, restrictive) = self.policies(table, command);
-        let bound =
-            |policy| condition(self.catalog, self.session, Some(self.role), &self.guarded, table, policy);
+        let bound = |policy| condition(self.catalog, self.session, Some(self), table, policy);
         let any = permissive.into_iter().filter_map(pick).map(bound).collect::<Result<Vec<_>>>()?;
         if any.is_empty() {
             return Ok(vec![(None, truth(false))]);

@@ -29,11 +29,12 @@ impl Binder<'_> {
     /// The query that `bind` makes of a new level.
     pub(super) fn in_own_level(&mut self, bind: impl FnOnce(&mut Self) -> Result<()>) -> Result<Query> {
         let around = std::mem::replace(&mut self.clause, Clause::Select);
+        let spent = self.budget.spent();
         self.push_level();
         let outcome = bind(self).and_then(|()| self.finish_grouping());
         let query = self.pop_level();
         self.clause = around;
-        outcome.map(|()| query)
+        outcome.and_then(|()| self.budget.add_query(spent, &query)).map(|()| query)
     }
 
     /// A query into the level at the top of the stack.
@@ -170,6 +171,7 @@ impl Binder<'_> {
             let message = format!("type {} is not composite", self.type_label(row.ty.oid));
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
         };
+        self.budget.add_copies(&row, fields.len())?;
         for (name, field) in fields {
             self.push_target(field.with_at(row.at), name);
         }

@@ -132,6 +132,7 @@ impl<'a> Binder<'a> {
         let mut inner =
             Binder::new(self.catalog, self.search_path, self.session, &mut *self.params, &stored.text);
         inner.names = Naming::Stored(stored);
+        inner.budget = self.budget.for_text(&stored.text);
         inner.role = self.role;
         inner.as_written = self.as_written;
         inner.is_unread = self.is_unread;

@@ -201,6 +201,9 @@ impl Binder<'_> {
         };
         let subquery = Subquery { id: SubqueryId::next(), kind: SubqueryKind::Scalar, query };
         let row = Expr::new(ExprKind::Subquery(Box::new(subquery)), record).with_at(at);
+        // `SET (…) = (SELECT …)` may have hundreds of columns. No query around it copies them again, so they count less.
+        let copies = if self.levels.len() > 1 { types.len() } else { types.len() / 16 };
+        self.budget.add_copies(&row, copies)?;
         let fields = (1..).zip(types).map(|(field, ty)| {
             Expr::new(ExprKind::Field { arg: Box::new(row.clone()), field }, ty).with_at(at)
         });

@@ -262,12 +262,15 @@ impl<'a> Binder<'a> {
     pub(super) fn default_of(&self, arg: &FunctionArg) -> Result<Expr> {
         let text = arg.default.as_deref().ok_or_else(|| SqlError::internal("an argument without a value"))?;
         let (catalog, search_path, session) = (self.catalog, self.search_path, self.session);
+        let (bodies, budget) = (self.bodies.for_default()?, self.budget.for_text(text));
         syntax::with_expression(text, |tree| {
             let mut params = ParamTypes::default();
             let mut binder = Binder::new(catalog, search_path, session, &mut params, text);
             binder.names = Naming::StoredExpr(&[]);
+            (binder.bodies, binder.budget) = (bodies, budget);
             binder.push_level();
             let value = binder.expr_in(Clause::Default, tree)?;
+            binder.budget.add_copies(&value, 1)?;
             binder.assign(value, catalog.base_type(arg.ty), None)
         })
     }

@@ -153,11 +153,11 @@ impl Binder<'_> {
         reject_computed(modify, view, layer)?;
         let base = layer.base.as_table().ok_or_else(|| SqlError::internal("a view of no relation"))?;
         let is_insert = matches!(modify.kind, ModifyKind::Insert { .. });
-        let mut change = |e: &mut Expr, depth| match &e.kind {
-            ExprKind::Column(c) if is_insert && c.range == EXCLUDED => {
-                substitute(e, depth, EXCLUDED, &layer.columns)
-            }
-            _ => substitute(e, depth, TARGET, &layer.columns),
+        let mut change = |e: &mut Expr, depth: u16| -> Result<()> {
+            let ExprKind::Column(column) = e.kind else { return Ok(()) };
+            let range = if is_insert && column.range == EXCLUDED { EXCLUDED } else { TARGET };
+            substitute(e, depth, range, &layer.columns)?;
+            self.budget.add_copies(e, 1)
         };
         change_exprs(modify, &mut change)?;
         for e in inference.into_iter().flat_map(|it| it.keys.iter_mut().chain(&mut it.condition)) {

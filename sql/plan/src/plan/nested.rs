@@ -222,7 +222,7 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
     let mut rest = union::wrapped(query, catalog);
     sets::move_to_from(&mut rest)?;
     extremes::look_at_ends(&mut rest, catalog)?;
-    if !planner.spend(0) || !fits(&rest, catalog) {
+    if !planner.spend(rest.nodes() / planner::NODES_PER_EFFORT) || !fits(&rest, catalog) {
         return Ok(None);
     }
     let sorted_by = rest.order_by.len();

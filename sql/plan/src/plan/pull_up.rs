@@ -25,7 +25,7 @@ use crate::catalog::CatalogSnapshot;
 use crate::ir::expand::expand_ranges;
 use crate::ir::{
     ColumnRef, CteBody, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, ROW_KEY,
-    Rewrite, RowLock, Target, rewrite,
+    Rewrite, RowLock, Target, can_substitute, rewrite,
 };
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
@@ -162,7 +162,20 @@ fn fits(query: &Query, range: FromIndex, place: FromPosition, catalog: &CatalogS
     if query.grouping_sets.is_some() && (0..inner.targets.len()).any(repeats) {
         return false;
     }
-    plain && (computes || only_columns()) && can_move && !is_read_whole(query, range)
+    plain && (computes || only_columns()) && can_move && can_replace_columns(query, range, inner)
+}
+
+/// Whether the outputs of `inner` can replace all references to its range, without too many copies.
+fn can_replace_columns(query: &Query, range: FromIndex, inner: &Query) -> bool {
+    let (mut uses, mut are_outputs) = (vec![0_usize; inner.targets.len()], true);
+    for_each_reference(query, range, &mut |column| match usize::try_from(column - 1)
+        .ok()
+        .and_then(|at| uses.get_mut(at))
+    {
+        Some(count) => *count += 1,
+        None => are_outputs = false,
+    });
+    are_outputs && can_substitute(inner.targets.iter().map(|target| &target.expr).zip(uses))
 }
 
 fn is_column(e: &Expr) -> bool {
@@ -200,17 +213,20 @@ fn reads_rows(values: &[Vec<Expr>]) -> bool {
 /// Whether anything reads whole rows or system columns of a range.
 fn is_read_whole(query: &Query, range: FromIndex) -> bool {
     let mut found = false;
+    for_each_reference(query, range, &mut |column| found |= column <= 0);
+    found
+}
+
+/// Calls `visit` with the column number of each reference to a range.
+fn for_each_reference(query: &Query, range: FromIndex, visit: &mut dyn FnMut(i16)) {
     query.for_each_query(0, &mut |inner, depth| {
         inner.for_each_expr(&mut |e| {
-            e.walk(&mut |e| {
-                found |= matches!(
-                    &e.kind,
-                    ExprKind::Column(c) if c.levels_up == depth && c.range == range && c.column <= 0
-                );
+            e.walk(&mut |e| match e.kind {
+                ExprKind::Column(c) if c.levels_up == depth && c.range == range => visit(c.column),
+                _ => {}
             });
         });
     });
-    found
 }
 
 fn merge(query: &mut Query, range: FromIndex, place: FromPosition) -> Result<()> {

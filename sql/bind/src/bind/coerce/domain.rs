@@ -9,12 +9,16 @@ use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor};
 use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Query, SubqueryKind, TableFunction};
 use crate::types::TypeRef;
 use crate::types::sql_json::Operation;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 
 /// The queries around an expression, innermost last.
 struct DomainTrace<'q> {
     catalog: &'q CatalogSnapshot,
     queries: Vec<&'q Query>,
     params: &'q [Oid],
+    /// The outputs that have been traced. WITH queries that read each other twice have exponentially many paths to them.
+    outputs: &'q RefCell<BTreeMap<(*const Query, usize), Option<Oid>>>,
 }
 
 impl ParamTypes {
@@ -109,8 +113,14 @@ impl<'q> DomainTrace<'q> {
         if let Some(Descriptor::View(view)) = query.view.as_deref() {
             return Some(view.columns.get(at)?.ty.oid);
         }
+        let output = (std::ptr::from_ref(query), at);
+        if let Some(known) = self.outputs.borrow().get(&output) {
+            return *known;
+        }
         let queries = self.queries[..depth].iter().copied().chain([query]).collect();
-        DomainTrace { queries, ..*self }.of(&query.targets.get(at)?.expr)
+        let domain = DomainTrace { queries, ..*self }.of(&query.targets.get(at)?.expr);
+        self.outputs.borrow_mut().insert(output, domain);
+        domain
     }
 }
 
@@ -126,7 +136,7 @@ impl<'a> Binder<'a> {
     pub(in crate::bind) fn domain_of(&self, value: &Expr) -> Option<Oid> {
         let queries = self.levels.iter().map(|level| &level.query).collect();
         let params = if self.params.domains.is_empty() { &self.params.types } else { &self.params.domains };
-        DomainTrace { catalog: self.catalog, queries, params }.of(value)
+        DomainTrace { catalog: self.catalog, queries, params, outputs: &RefCell::default() }.of(value)
     }
 
     pub(in crate::bind) fn common_domain(&self, values: &[Expr]) -> Option<Oid> {
@@ -191,7 +201,9 @@ pub(in crate::bind) fn without_base_cast(value: &Expr) -> &Expr {
 
 /// The type of a view's or table's column that is made of one of a query's outputs.
 pub fn declared_type(query: &Query, output: &Expr, catalog: &CatalogSnapshot) -> TypeRef {
-    let (ty, trace) = (output_type(output), DomainTrace { catalog, queries: vec![query], params: &[] });
+    let outputs = &RefCell::default();
+    let (ty, trace) =
+        (output_type(output), DomainTrace { catalog, queries: vec![query], params: &[], outputs });
     let Some(domain) = trace.of(output).map(TypeRef::of) else { return ty };
     if catalog.base_type(domain).collation == ty.collation {
         domain

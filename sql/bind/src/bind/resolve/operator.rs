@@ -182,6 +182,7 @@ impl<'a> Binder<'a> {
                 ));
             }
         };
+        self.budget.add_copies(left, items.len() - 1)?;
         let mut tests = vec![];
         for item in items {
             let item = match cast {

@@ -186,6 +186,7 @@ impl<'s, 'b> Splice<'s, 'b> {
 
     fn replace(&mut self, e: &mut Expr, depth: u16) -> Result<()> {
         let Some(value) = self.value(e, depth)? else { return Ok(()) };
+        self.binder.budget.add_copies(&value, 1)?;
         *e = value;
         rewrite::expr(e, depth, &mut |part, depth| self.hand_out(part, depth))
     }

@@ -194,7 +194,9 @@ impl<'a> Binder<'a> {
     fn part_of_rule(&self, stored: &StoredQuery, owner: Oid) -> Result<Written> {
         let mut params = ParamTypes::default();
         let binder = Binder::new(self.catalog, self.search_path, self.session, &mut params, &stored.text);
-        let mut part = Binder { role: owner, ..binder }.stored_definition(stored)?.statement;
+        let mut part = Binder { role: owner, budget: self.budget.clone(), ..binder }
+            .stored_definition(stored)?
+            .statement;
         match &mut part {
             Written::Query(query) => query.read_as = ReadAs::Role(owner),
             Written::Change(change) => change.modify.query.read_as = ReadAs::Role(owner),

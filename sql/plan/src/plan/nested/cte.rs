@@ -3,7 +3,9 @@
 use crate::Oid;
 use crate::Result;
 use crate::catalog::CatalogSnapshot;
-use crate::ir::{Cte, CteBody, Expr, ExprKind, FromEntry, FromKind, Query, Rewrite, rewrite};
+use crate::ir::{
+    Cte, CteBody, Expr, ExprKind, FromEntry, FromKind, MAX_COPIED_NODES, Query, Rewrite, rewrite,
+};
 use crate::plan::key_subquery::readers;
 use crate::types::{Datum, TypeRef};
 
@@ -82,6 +84,8 @@ impl Inliner<'_> {
         };
         let (mut body, recursive) = (body.clone(), found.filter(|cte| cte.recursive));
         body.for_each_query(0, &mut |_, _| self.copied += 1);
+        // A large query counts as several.
+        self.copied += body.nodes() / MAX_COPIED_NODES;
         rewrite::renew_subqueries(&mut body)?;
         let further = levels_up + u16::from(recursive.is_some());
         rewrite::query(&mut body, 0, &mut |e, depth| {

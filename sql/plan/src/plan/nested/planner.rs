@@ -19,6 +19,8 @@ const ASSUMED_ROWS: f64 = 100_000.0;
 const MAX_EFFORT: usize = 400_000;
 /// What an access path counts for beside its predicates.
 const PATH_EFFORT: usize = 100;
+/// A subquery is copied each time that it is planned. Copying this many nodes counts as planning over one.
+pub(super) const NODES_PER_EFFORT: usize = 4;
 
 /// Where the sizes of tables come from.
 #[derive(Clone, Copy)]

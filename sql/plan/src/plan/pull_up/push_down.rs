@@ -8,11 +8,15 @@ use crate::bind::{conjuncts_of, runs_statements, same_expr};
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{
     Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, SetOpKind,
-    SubqueryKind, rewrite,
+    SubqueryKind, can_substitute, rewrite,
 };
 use crate::plan::carried_to;
 use crate::plan::nested::all_of;
 use crate::plan::table_read::{comparable, depends_on_rows};
+
+/// A predicate stays outside if it reads a computed output more often than this. Each level keeps its copy, which the batch
+/// executor expands further.
+const MAX_COMPUTED_USES: usize = 32;
 
 pub(super) fn push_predicates(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     for (entry, range) in query.ranges.iter_mut().zip((0..).map(FromIndex)) {
@@ -175,7 +179,7 @@ fn is_foreign(e: &Expr, range: FromIndex) -> bool {
     }
 }
 
-/// A predicate on `range` in the terms of its query; `None`: it reads something else, or a volatile output.
+/// A predicate on `range` in the terms of its query; `None`: it reads something else or a volatile output, or would grow too much.
 fn inside(
     predicate: &Expr,
     range: FromIndex,
@@ -183,6 +187,19 @@ fn inside(
     catalog: &CatalogSnapshot,
 ) -> Result<Option<Expr>> {
     if rewrite::any(predicate, &|e| is_foreign(e, range)) {
+        return Ok(None);
+    }
+    let mut uses = vec![0_usize; inner.targets.len()];
+    predicate.walk(&mut |e| {
+        if let ExprKind::Column(c) = &e.kind
+            && let Some(count) = uses.get_mut(c.column as usize - 1)
+        {
+            *count += 1;
+        }
+    });
+    let outputs = || inner.targets.iter().map(|target| &target.expr).zip(uses.iter().copied());
+    let is_repeated = |(output, uses): (&Expr, usize)| uses > MAX_COMPUTED_USES && output.nodes() > 2;
+    if outputs().any(is_repeated) || !can_substitute(outputs()) {
         return Ok(None);
     }
     let (mut copy, mut can_move) = (predicate.clone(), true);

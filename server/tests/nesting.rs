@@ -1,0 +1,67 @@
+//! Statements that would double at each level of nesting are answered, or fail with 54001.
+
+use crate::support::{self, one};
+
+/// No machine could hold a statement that has doubled this often.
+const LEVELS: usize = 36;
+
+const SCHEMA: &str = "
+    create table t (a bigint primary key);
+    insert into t values (1);
+    create function twice(n bigint) returns bigint language sql immutable as 'select n + n'";
+
+/// Puts `level` around `core` repeatedly, in place of its `@`.
+fn nested(level: &str, core: &str) -> String {
+    (0..LEVELS).fold(core.to_owned(), |inner, _| level.replace('@', &inner))
+}
+
+/// Reads the last of a chain of WITH queries, in which `@` names the one before.
+fn chained(definition: &str) -> String {
+    let link = |n: usize| format!("w{} as {}", n + 1, definition.replace('@', &format!("w{n}")));
+    let links: Vec<String> = (0..LEVELS).map(link).collect();
+    format!("with w0 as (table t), {} select a from w{LEVELS}", links.join(", "))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rewrites_stop_before_their_copies_multiply() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = support::start(support::options(dir.path())).await;
+    let client = support::connect(&server).await;
+    client.batch_execute(SCHEMA).await.unwrap();
+    let queries = [
+        nested("select a + a as a from (@) s", "select a from t"),
+        format!("select {} as a from t", nested("twice(@)", "a")),
+        chained("(select a + a as a from @)"),
+        chained("not materialized (select x.a + y.a as a from @ x, @ y)"),
+    ];
+    for executor in ["auto", "batch"] {
+        client.batch_execute(&format!("set phantom.executor = {executor}")).await.unwrap();
+        for query in &queries {
+            let found = one(&client, &format!("select a from ({query}) s where a > 0")).await;
+            assert_eq!(found, (1_u64 << LEVELS).to_string(), "{executor}: {query}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_statement_that_expands_too_far_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = support::start(support::options(dir.path())).await;
+    let client = support::connect(&server).await;
+    let levels = [
+        "(@ between false and true)",
+        "(@ between symmetric false and true)",
+        "(@ in (b, not b))",
+        "(select @ order by 1)",
+        "((true, 1) = (select @, 1))",
+    ];
+    let queries = levels.map(|level| format!("select {} from (values (true)) v (b)", nested(level, "b")));
+    let view = |n: usize| format!("create view v{} as select 1 from v{n} x, v{n} y, v{n} z", n + 1);
+    let views: Vec<String> = (0..LEVELS).map(view).collect();
+    let wide = ["c.*"; 40].join(", ");
+    let views = format!("create view v0 as select row({wide})::text from pg_class c; {}", views.join("; "));
+    for statement in queries.iter().chain([&views]) {
+        let error = client.batch_execute(statement).await.unwrap_err();
+        assert_eq!(error.code().unwrap().code(), "54001", "{statement}");
+    }
+}

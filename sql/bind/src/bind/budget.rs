@@ -1,0 +1,69 @@
+//! The limit on the size of a bound statement.
+//!
+//! Binding expands views, policies, rules and default arguments, and copies the operand of BETWEEN or the output that ORDER BY
+//! names. Nested in each other, these make a tree that is exponentially larger than its text. Each query is measured when it
+//! is bound, and copies of an unbounded number are counted before they are made.
+
+use crate::ir::{Expr, Query};
+use crate::{Result, SqlError, SqlState};
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// Any statement may have this many nodes.
+const BASE_NODES: usize = 200_000;
+/// It may have this many more for each byte of its longest text, so that a long list of values is never refused.
+const NODES_PER_BYTE: usize = 2;
+
+/// The binders of one statement share it. They run one at a time, but not all on the same thread.
+#[derive(Clone)]
+pub(super) struct Budget(Arc<Counts>);
+
+struct Counts {
+    nodes: AtomicUsize,
+    longest_text: AtomicUsize,
+}
+
+impl Budget {
+    pub(super) fn new(text: &str) -> Budget {
+        Budget(Arc::new(Counts { nodes: AtomicUsize::new(0), longest_text: AtomicUsize::new(text.len()) }))
+    }
+
+    /// The same budget, for the binder of a stored text that the statement expands.
+    pub(super) fn for_text(&self, text: &str) -> Budget {
+        self.0.longest_text.fetch_max(text.len(), Relaxed);
+        self.clone()
+    }
+
+    pub(super) fn spent(&self) -> usize {
+        self.0.nodes.load(Relaxed)
+    }
+
+    /// Whether optional expansions have to leave the rest of the budget to the required ones.
+    pub(super) fn is_low(&self) -> bool {
+        self.spent() > self.limit() / 4
+    }
+
+    /// Counts copies of a value. Fails with 54001 past the limit.
+    pub(super) fn add_copies(&self, value: &Expr, copies: usize) -> Result<()> {
+        if copies == 0 { Ok(()) } else { self.reach(self.spent() + copies * (value.nodes() - 1)) }
+    }
+
+    /// Counts a query whose binding began when `before` was spent. Fails with 54001 past the limit.
+    pub(super) fn add_query(&self, before: usize, query: &Query) -> Result<()> {
+        self.reach(before + query.nodes())
+    }
+
+    fn limit(&self) -> usize {
+        BASE_NODES + NODES_PER_BYTE * self.0.longest_text.load(Relaxed)
+    }
+
+    fn reach(&self, nodes: usize) -> Result<()> {
+        if nodes > self.limit() {
+            return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "statement is too complex")
+                .with_hint("Compute repeated views and expressions once, in a WITH query."));
+        }
+        self.0.nodes.fetch_max(nodes, Relaxed);
+        Ok(())
+    }
+}
