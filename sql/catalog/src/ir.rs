@@ -6,11 +6,12 @@
 //!
 //! `walk` reads trees, `rewrite` changes them, `expand` replaces the columns of joins, `build` makes nodes;
 //! `leak`: what may be evaluated before row security; `properties`: which rewrites a tree allows;
-//! `size`: how much they may copy.
+//! `size`: how much they may copy; `failure`: what can raise an error.
 
 mod build;
 mod constant;
 pub mod expand;
+mod failure;
 mod leak;
 mod properties;
 pub mod rewrite;

@@ -97,7 +97,7 @@ pub use partition_tree_read::{ChildTableRead, PartitionTreeRead, in_child_table}
 pub use partition_tree_select::PartitionTreeSelect;
 pub use partitionwise::{FirstRows, Partitionwise};
 pub use path_scan::PathScan;
-pub use predicate::{conjunction, predicate_cost};
+pub use predicate::{conjunction, guards_first, is_true, needs_guards, predicate_cost};
 pub(crate) use prepare::prepare_with;
 pub use prepare::{PlanContext, prepare};
 pub use prune::Pruning;

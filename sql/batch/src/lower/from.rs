@@ -19,9 +19,10 @@ use crate::ir::{
 };
 use crate::leaf::{BATCH_ROWS, Leaf, LeafInput, PlanColumn, ROW_KEY_SLOT, ShownScan, TableSource};
 use crate::plan::{
-    Access, Contents, Indexes, Reached, ReaderKind, conjuncts_of, predicate_cost, reach, reach_cheapest,
-    table_size,
+    Access, Contents, Indexes, Reached, ReaderKind, conjuncts_of, guards_first, is_true, needs_guards,
+    predicate_cost, reach, reach_cheapest, table_size,
 };
+use crate::registry::Registry;
 use crate::resources::error::from_df;
 use crate::rounds::PartitionRounds;
 use crate::table::{PathColumn, TableCodec};
@@ -432,7 +433,7 @@ impl Lowerer {
         let codec = TableCodec::with_path_columns(table, &self.env.catalog, paths)?;
         let mine =
             |e: &Expr| ranges(e) == [range] && !has_subquery(e) && !is_volatile(e) && !reads_system_column(e);
-        let mut taken = vec![];
+        let mut taken: Vec<Expr> = vec![];
         if filterable {
             (taken, cx.conjuncts) = std::mem::take(&mut cx.conjuncts).into_iter().partition(|e| mine(e));
         }
@@ -442,7 +443,10 @@ impl Lowerer {
         let is_partition_tree = matches!(query.ranges[range.0 as usize].kind, FromKind::PartitionTree(_));
         // Each child table has an access of its own: all predicates are evaluated on what these give.
         let Reached { read, bounds, mut rest } = match is_partition_tree {
-            true => Reached { rest: taken.clone(), ..reach(&codec, range, &[], Indexes::Primary)? },
+            true => {
+                guards_first(&mut taken);
+                Reached { rest: taken.clone(), ..reach(&codec, range, &[], Indexes::Primary)? }
+            }
             false => self.reach(&codec, range, &taken)?,
         };
         // A predicate that reads a setting which the statement may change is not pushed down, unless it guards a later predicate.
@@ -528,7 +532,7 @@ impl Lowerer {
         match rest.len() {
             0 => {}
             1 => filters.push(self.expr(&rest[0], scope)?),
-            _ => filters.push(self.expr(&Expr::new(ExprKind::And(rest), TypeRef::of(Oid::BOOL)), scope)?),
+            _ => filters.push(self.expr(&one_by_one(rest), scope)?),
         }
         Ok(filters)
     }
@@ -621,29 +625,41 @@ pub(super) fn take_inner_predicates(item: &mut FromItem, out: &mut Vec<Expr>) {
     }
 }
 
-/// Conjuncts in an order of evaluation that is safe: one that may fail also evaluates those that precede it and read no other
-/// ranges, as PostgreSQL evaluates them one after the other.
+/// Conjuncts in an order of evaluation that is safe: one that may fail also evaluates those that `guards_first` puts before it
+/// and that read no other ranges, as PostgreSQL evaluates them one after the other.
 fn guarded(conjuncts: &[Expr]) -> Vec<Expr> {
-    let mut out: Vec<Expr> = vec![];
-    for (i, conjunct) in conjuncts.iter().enumerate() {
-        let reads = ranges(conjunct);
-        let guards: Vec<Expr> = match may_fail(conjunct) {
-            false => vec![],
-            true => conjuncts[..i]
-                .iter()
-                .filter(|g| ranges(g).iter().all(|r| reads.contains(r)) && !is_volatile(g))
-                .cloned()
-                .collect(),
-        };
-        if guards.is_empty() {
-            out.push(conjunct.clone());
-            continue;
+    let with_guards = |(at, conjunct): (usize, &Expr)| {
+        if !may_fail(conjunct) {
+            return conjunct.clone();
         }
-        let mut all = guards;
+        let reads = ranges(conjunct);
+        // DataFusion finds the keys of a hash join only in a plain AND.
+        let is_opaque = needs_guards(conjunct) && !(reads.len() > 1 && is_equality(conjunct));
+        let later = conjuncts[at + 1..].iter().filter(|e| is_opaque && !needs_guards(e));
+        let is_in_reach = |e: &&Expr| ranges(e).iter().all(|range| reads.contains(range)) && !is_volatile(e);
+        let mut all: Vec<Expr> = conjuncts[..at].iter().chain(later).filter(is_in_reach).cloned().collect();
+        if all.is_empty() {
+            return conjunct.clone();
+        }
         all.push(conjunct.clone());
-        out.push(Expr::new(ExprKind::And(all), TypeRef::of(Oid::BOOL)));
-    }
-    out
+        if !is_opaque {
+            return Expr::new(ExprKind::And(all), TypeRef::of(Oid::BOOL));
+        }
+        guards_first(&mut all);
+        one_by_one(all)
+    };
+    conjuncts.iter().enumerate().map(with_guards).collect()
+}
+
+/// The AND of predicates, where one that can fail is evaluated only if those before it are true.
+fn one_by_one(predicates: Vec<Expr>) -> Expr {
+    let guards = predicates.iter().rposition(needs_guards).unwrap_or(0);
+    let all = predicates.into_iter().enumerate().map(|(at, e)| if at < guards { is_true(e) } else { e });
+    Expr::new(ExprKind::And(all.collect()), TypeRef::of(Oid::BOOL))
+}
+
+fn is_equality(e: &Expr) -> bool {
+    matches!(e.kind, ExprKind::Call { function, .. } if Registry::get().equality(function).is_some())
 }
 
 fn may_fail(e: &Expr) -> bool {

@@ -190,9 +190,19 @@ impl Compiled {
         Evaluation { cx, row }.node(&self.0, &Datum::Null)
     }
 
-    /// Whether a filter lets the row pass: true, not null.
+    /// Whether a filter lets the row pass: true, not null. Its conjuncts are evaluated up to the first that is not true.
     pub fn passes(&self, cx: &EvalContext<'_>, row: &[Datum]) -> Result<bool> {
-        Ok(matches!(self.eval(cx, row)?, Datum::Bool(true)))
+        let conjuncts = match &self.0 {
+            Node::And(items) => items.as_slice(),
+            only => std::slice::from_ref(only),
+        };
+        let evaluation = Evaluation { cx, row };
+        for conjunct in conjuncts {
+            if !matches!(evaluation.node(conjunct, &Datum::Null)?, Datum::Bool(true)) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// The constant that this expression is, if it is one.

@@ -34,7 +34,8 @@ pub struct CatalogKey {
 
 impl CatalogRead {
     /// The access path to rows that meet predicates over `range` alone.
-    pub fn choose(relation: Oid, range: FromIndex, predicates: Vec<Expr>) -> Result<CatalogRead> {
+    pub fn choose(relation: Oid, range: FromIndex, mut predicates: Vec<Expr>) -> Result<CatalogRead> {
+        super::guards_first(&mut predicates);
         let slots = |column| slot_of(column, range, usize::from(u16::MAX));
         let key = |e: &Expr| {
             let (position, values) = alternatives(e, range)?;

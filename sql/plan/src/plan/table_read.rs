@@ -16,7 +16,7 @@ use super::TermSearch;
 use super::access::{Access, RangeBound, Request, TableRead};
 use super::cost::ReaderKind;
 use super::custom::{has_open_document_filter, has_optional_predicate, has_parameter};
-use super::predicate::conjunction;
+use super::predicate::{conjunction, guards_first};
 use super::size::Contents;
 use crate::bind::{conjuncts_of, is_implied, same_over};
 use crate::catalog::IndexState;
@@ -295,7 +295,8 @@ impl Chooser<'_> {
             .filter(|at| has_candidates || !consumed.contains(at) || self.is_lossy(self.conjuncts[*at]));
         let mut rest: Vec<usize> = rest.collect();
         rest.sort_by_key(|at| !first.contains(at));
-        let rest = rest.into_iter().map(|at| self.conjuncts[at].clone()).collect();
+        let mut rest: Vec<Expr> = rest.into_iter().map(|at| self.conjuncts[at].clone()).collect();
+        guards_first(&mut rest);
         // In the order of the key's columns; one predicate may bound both ends.
         consumed.dedup();
         let bounds = consumed.iter().map(|at| self.conjuncts[*at].clone()).collect();
@@ -322,7 +323,8 @@ impl Chooser<'_> {
     }
 
     fn whole_filter(&self) -> Result<Option<Compiled>> {
-        let all = self.conjuncts.iter().copied().cloned().collect();
+        let mut all: Vec<Expr> = self.conjuncts.iter().copied().cloned().collect();
+        guards_first(&mut all);
         self.compile(&Expr::new(ExprKind::And(all), TypeRef::of(Oid::BOOL))).map(Some)
     }
 

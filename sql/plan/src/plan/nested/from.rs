@@ -12,6 +12,7 @@ use crate::ir::{
     CTID, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, ROW_KEY, Rewrite,
     RowLock, TABLE_OID, rewrite,
 };
+use crate::plan::guards_first;
 use crate::plan::pull_up::{enclose, expand_joins, reduce_outer_joins};
 use crate::types::TypeRef;
 
@@ -171,6 +172,7 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<Option<Vec<Op
         return Ok(None);
     }
     conjuncts.extend(query.filter.iter().flat_map(conjuncts_of).cloned());
+    guards_first(&mut conjuncts);
     let mut filter = vec![];
     for conjunct in conjuncts {
         let range = FromIndex(query.ranges.len() as u32);
