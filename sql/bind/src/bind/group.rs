@@ -15,6 +15,11 @@ use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, GroupByExpr};
 use std::collections::BTreeSet;
 
+pub(super) fn has_grouping_sets(clause: &GroupByExpr) -> bool {
+    let makes_sets = |key: &ast::Expr| matches!(key, ast::Expr::GroupingSets(_)) || is_nested(key);
+    matches!(clause, GroupByExpr::Expressions(keys, _) if keys.iter().any(makes_sets))
+}
+
 impl Binder<'_> {
     pub(super) fn group_by(&mut self, clause: &GroupByExpr) -> Result<()> {
         let GroupByExpr::Expressions(keys, modifiers) = clause else {
@@ -24,14 +29,12 @@ impl Binder<'_> {
             return Err(SqlError::not_built("GROUP BY with a modifier"));
         }
         let mut sets: Vec<Vec<u32>> = vec![Vec::new()];
-        let mut grouping = false;
         let is_mark = |key: &ast::Expr| matches!(key, ast::Expr::Identifier(name) if mark_of(name) == Some(DISTINCT_SETS));
         let distinct = keys.first().is_some_and(is_mark);
         let keys = &keys[usize::from(distinct)..];
         for key in keys {
             let alternatives = match key {
                 ast::Expr::GroupingSets(lists) => {
-                    grouping = true;
                     let mut all = Vec::with_capacity(lists.len());
                     for list in lists {
                         match list.as_slice() {
@@ -41,10 +44,7 @@ impl Binder<'_> {
                     }
                     all
                 }
-                other => {
-                    grouping |= is_nested(other);
-                    self.alternatives(other)?
-                }
+                other => self.alternatives(other)?,
             };
             if sets.len() * alternatives.len() > 4096 {
                 return Err(SqlError::new(
@@ -69,7 +69,7 @@ impl Binder<'_> {
             });
         }
         let level = self.level();
-        if grouping {
+        if level.has_grouping_sets {
             level.query.grouping_sets = Some(sets);
         }
         if !keys.is_empty() {

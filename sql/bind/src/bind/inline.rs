@@ -7,16 +7,18 @@ use super::coerce::place;
 use super::row::null_value_test;
 use super::scope::Clause;
 use super::stored::Naming;
-use super::volatility::may_change;
+use super::volatility::{may_change, text_cast_types};
+use super::walk::{children, has_subquery};
 use super::{Binder, ParamTypes};
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::ir::{
     Bound, Distinct, Expr, ExprKind, Offset, Properties, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
-    rewrite,
+    can_substitute, rewrite,
 };
 use crate::privilege::Object;
 use crate::registry::{CastContext, Registry};
 use crate::syntax::{self, Body, only_value};
+use crate::types::scalar::is_reg;
 use crate::types::{Datum, TypeRef};
 use crate::words::{FunctionLanguage, Privileges};
 use crate::{Oid, Result};
@@ -35,6 +37,8 @@ pub(super) struct Bodies {
     left: usize,
     /// The number of default arguments being bound around this text.
     defaults: usize,
+    /// The outermost call is in a stored expression.
+    is_in_stored: bool,
 }
 
 impl Bodies {
@@ -54,7 +58,7 @@ impl Bodies {
 
 impl Default for Bodies {
     fn default() -> Bodies {
-        Bodies { around: vec![], left: 1000, defaults: 0 }
+        Bodies { around: vec![], left: 1000, defaults: 0, is_in_stored: false }
     }
 }
 
@@ -71,17 +75,64 @@ impl Binder<'_> {
             let own = Registry::get().range_constructor(&function.body);
             return Ok(own.map(|own| Expr::new(call(own.oid), function.returns).with_at(at)));
         }
+        if !self.may_inline_here(function) {
+            return Ok(None);
+        }
+        let Some(query) = self.bound_body(function, args, at)? else { return Ok(None) };
+        if !self.can_inline(function, &query, args) {
+            return Ok(None);
+        }
+        let Some(body) = value_of(query).filter(|body| self.acts_as_call(function, body, args)) else {
+            return Ok(None);
+        };
+        let Some(body) = with_arguments(body, args, function.strict)? else { return Ok(None) };
+        let returns = self.base_type(function.returns);
+        if returns.oid == Oid::RECORD || !self.can_coerce(body.ty.oid, returns.oid, CastContext::Assignment) {
+            return Ok(None);
+        }
+        let value = self.coerce(body, returns.oid, CastContext::Assignment)?.with_at(at);
+        let value = if self.needs_domains { self.with_base_cast(value) } else { value };
+        let value = self.in_domain(self.with_call_collation(value, args), function.returns);
+        if value.size().0 > MAX_LEVELS {
+            return Ok(None);
+        }
+        self.require_execute(function)?;
+        let is_guarded = function.strict && !args.is_empty();
+        Ok(Some(if is_guarded { unless_null(self.catalog, value, args.to_vec()) } else { value }))
+    }
+
+    /// Whether the call is part of an index, a generated column or the like. These cannot run every function as a call, and
+    /// have to give the values that they have stored.
+    fn is_in_stored_expression(&self) -> bool {
+        self.clause == Clause::Default || self.bodies.is_in_stored
+    }
+
+    /// Whether the function's declaration and the place of its call allow inlining.
+    fn may_inline_here(&self, function: &FunctionDescriptor) -> bool {
         let is_value = !function.returns_set && function.columns.is_empty();
         // The fields of a record are known only when it is there.
         let takes_record = function.args.iter().any(|arg| arg.ty.oid == Oid::RECORD);
-        if !is_value || takes_record || self.bodies.left == 0 || self.bodies.around.contains(&function.oid) {
-            return Ok(None);
-        }
         // Other settings act when values are printed.
         let has_settings = function.settings.iter().any(|(name, _)| name != "search_path");
-        if has_settings && !self.is_stored() && self.clause != Clause::Default {
-            return Ok(None);
-        }
+        // A grouping set may have a call as its key and leave out an expression that equals the body.
+        let may_be_key =
+            self.clause != Clause::Where && self.levels.last().is_some_and(|level| level.has_grouping_sets);
+        let has_room =
+            self.bodies.left > 0 && !self.budget.is_low() && !self.bodies.around.contains(&function.oid);
+        is_value
+            && has_room
+            && !takes_record
+            && !may_be_key
+            && (!has_settings || self.is_stored() || self.clause == Clause::Default)
+    }
+
+    /// Binds a body that is one query, over the function's parameters.
+    fn bound_body(
+        &mut self,
+        function: &FunctionDescriptor,
+        args: &[Expr],
+        at: Offset,
+    ) -> Result<Option<Query>> {
         let Some(text) = query_of(function)? else { return Ok(None) };
         let statements = syntax::parse(&text)?;
         let [statement] = &statements[..] else { return Ok(None) };
@@ -107,35 +158,58 @@ impl Binder<'_> {
         inner.budget = self.budget.for_text(&text);
         inner.bodies = self.bodies.clone();
         inner.bodies.around.push(function.oid);
+        inner.bodies.is_in_stored = self.is_in_stored_expression();
         inner.guarded.clone_from(&self.guarded);
         let bound = syntax::with_deep_stack(statement.nesting, || inner.statement(tree));
         self.bodies.left = inner.bodies.left.saturating_sub(1);
-        if bound.is_err() && function.has_own_session() {
-            return Ok(None);
+        let fails_when_run = function.has_own_session()
+            || (function.language == FunctionLanguage::PlPgSql && !self.is_in_stored_expression());
+        match bound {
+            Ok(Bound::Query(query)) => Ok(Some(query)),
+            Err(error) if !fails_when_run => Err(place(error.unplaced(), at)),
+            _ => Ok(None),
         }
-        let Bound::Query(query) = bound.map_err(|e| place(e.unplaced(), at))? else { return Ok(None) };
+    }
+
+    /// Whether a value over the function's parameters has the result and the errors of a call with these arguments.
+    fn acts_as_call(&self, function: &FunctionDescriptor, body: &Expr, args: &[Expr]) -> bool {
+        let runs_query = has_subquery(body);
         // Only a body whose result is the same for every caller can run without its own session state.
-        if function.has_own_session()
-            && (!query.ranges.is_empty() || query.targets.iter().any(|t| needs_session(&t.expr)))
-        {
-            return Ok(None);
+        if function.has_own_session() && (runs_query || may_change(body)) {
+            return false;
         }
-        if !self.can_inline(function, &query, args) {
-            return Ok(None);
+        if self.is_in_stored_expression() {
+            return true;
         }
-        let returns = self.base_type(function.returns);
-        let Some(body) = with_arguments(query, args, function.strict).transpose()? else { return Ok(None) };
-        if returns.oid == Oid::RECORD || !self.can_coerce(body.ty.oid, returns.oid, CastContext::Assignment) {
-            return Ok(None);
-        }
-        let value = self.coerce(body, returns.oid, CastContext::Assignment)?.with_at(at);
-        let value = self.in_domain(self.with_call_collation(value, args), function.returns);
-        if value.size().0 > MAX_LEVELS {
-            return Ok(None);
-        }
-        self.require_execute(function)?;
-        let is_guarded = function.strict && !args.is_empty();
-        Ok(Some(if is_guarded { unless_null(self.catalog, value, args.to_vec()) } else { value }))
+        let has_own_operand = runs_query || rewrite::any(body, &|e| matches!(e.kind, ExprKind::CaseOperand));
+        // PostgreSQL inlines the other functions too, and drops their unused arguments.
+        let evaluates_args =
+            runs_query || function.language == FunctionLanguage::PlPgSql || function.has_own_session();
+        let loses_error = |(arg, number): (&Expr, u16)| arg.can_fail() && !always_reads(body, number);
+        // An aggregate belongs to the query whose columns it reads.
+        let loses_level = |(arg, uses): (&Expr, usize)| {
+            uses == 0 && rewrite::any(arg, &|e| matches!(e.kind, ExprKind::Column(c) if c.levels_up > 0))
+        };
+        let obstacles = [
+            function.has_own_session() && self.may_print_names(body),
+            has_own_operand && args.iter().any(is_case_operand),
+            evaluates_args && !function.strict && args.iter().zip(1..).any(loses_error),
+            args.iter().zip(uses_of(body, args.len())).any(loses_level),
+            // A FULL JOIN cannot evaluate a subquery over both of its sides.
+            runs_query && self.clause == Clause::JoinOn && reads_several_ranges(args),
+        ];
+        !obstacles.contains(&true)
+    }
+
+    /// Whether a value may convert between texts and the `reg…` types, which depends on the search path.
+    fn may_print_names(&self, value: &Expr) -> bool {
+        let is_name = |ty: Oid| is_reg(self.element_of(ty).unwrap_or(ty));
+        // A literal is resolved when the body is bound.
+        let is_converted = |e: &Expr| is_name(e.ty.oid) && !matches!(e.kind, ExprKind::Const(_));
+        let may_hold_name = |ty: Oid| is_name(ty) || self.catalog.is_row_type(ty);
+        is_name(value.ty.oid)
+            || rewrite::any(value, &is_converted)
+            || text_cast_types(value).into_iter().any(may_hold_name)
     }
 
     /// 42501 for a call that inlining hides from `privilege::need`. Without a role, the writer of the table is checked later.
@@ -154,7 +228,10 @@ impl Binder<'_> {
     /// Whether the inlined body would run as often as the call, and see the same rows.
     fn can_inline(&self, function: &FunctionDescriptor, body: &Query, args: &[Expr]) -> bool {
         let catalog = Some(self.catalog);
-        let has_subquery = |e: &Expr| rewrite::any(e, &|e| matches!(e.kind, ExprKind::Subquery(_)));
+        // RETURN fails on a second row, with an error of its own.
+        if function.language == FunctionLanguage::PlPgSql && !is_expression(body) {
+            return false;
+        }
         let args_allow = |rewrite| args.iter().all(|arg| arg.properties(catalog).allows(rewrite));
         if is_expression(body) && !body.targets.iter().any(|target| has_subquery(&target.expr)) {
             // The body decides when its arguments are evaluated. PostgreSQL allows that to functions in SQL only.
@@ -188,8 +265,49 @@ fn is_positive(count: &Expr) -> bool {
     }
 }
 
-fn needs_session(value: &Expr) -> bool {
-    may_change(value) || rewrite::any(value, &|e| matches!(e.kind, ExprKind::Subquery(_)))
+/// Whether no conditional keeps a body from evaluating a parameter. Any use inside a subquery counts.
+fn always_reads(body: &Expr, number: u16) -> bool {
+    match &body.kind {
+        ExprKind::Param(own) => *own == number,
+        ExprKind::Subquery(_) => uses_of(body, number.into()).last() != Some(&0),
+        ExprKind::Case { .. } | ExprKind::Coalesce(_) | ExprKind::And(_) | ExprKind::Or(_) => {
+            children(body).first().is_some_and(|first| always_reads(first, number))
+        }
+        _ => children(body).into_iter().any(|child| always_reads(child, number)),
+    }
+}
+
+/// Counts the references to each of the first parameters.
+fn uses_of(body: &Expr, params: usize) -> Vec<usize> {
+    let mut uses = vec![0_usize; params];
+    body.walk_deep(&mut |e, _| {
+        if let ExprKind::Param(number) = e.kind
+            && let Some(count) = uses.get_mut(usize::from(number) - 1)
+        {
+            *count += 1;
+        }
+    });
+    uses
+}
+
+/// Whether a value reads the operand of a simple CASE around it.
+fn is_case_operand(value: &Expr) -> bool {
+    match &value.kind {
+        ExprKind::CaseOperand => true,
+        ExprKind::Case { operand: Some(operand), .. } => is_case_operand(operand),
+        _ => children(value).into_iter().any(is_case_operand),
+    }
+}
+
+fn reads_several_ranges(args: &[Expr]) -> bool {
+    let (mut first, mut found) = (None, false);
+    for arg in args {
+        arg.walk(&mut |e| match e.kind {
+            ExprKind::Column(c) if c.levels_up == 0 => found |= *first.get_or_insert(c.range) != c.range,
+            _ => {}
+        });
+    }
+    found
 }
 
 /// The text of a body that only returns the result of a query.
@@ -201,40 +319,47 @@ fn query_of(function: &FunctionDescriptor) -> Result<Option<String>> {
     })
 }
 
-/// The value of a query over a function's parameters, with the arguments in their places; `None` for a query of several
-/// columns, and where an argument would be computed more often than it is written. `strict`: each is also tested for null.
-fn with_arguments(mut query: Query, args: &[Expr], strict: bool) -> Option<Result<Expr>> {
+/// The value of a query's first row; `None` for a query of several columns.
+fn value_of(mut query: Query) -> Option<Expr> {
     let mut outputs = query.targets.iter().filter(|target| !target.junk);
     let (Some(only), None) = (outputs.next(), outputs.next()) else { return None };
-    let only = only.expr.clone();
-    let is_expression = is_expression(&query);
-    let mut depth = u16::from(!is_expression);
-    let ty = only.ty;
-    let mut body = if is_expression {
-        only
-    } else {
-        // A function returns its query's first row.
-        let one = Expr::constant(Datum::Int8(1), TypeRef::of(Oid::INT8));
-        query.limit.get_or_insert(one);
-        query.of_function = true;
-        let subquery = Subquery { id: SubqueryId::next(), kind: SubqueryKind::Scalar, query };
-        Expr::new(ExprKind::Subquery(Box::new(subquery)), ty)
-    };
-    if super::aggregate::aggregates_only_parameters(&body) {
-        return None;
+    if is_expression(&query) {
+        return Some(only.expr.clone());
     }
-    let mut uses = vec![usize::from(strict); args.len()];
-    let replaced = rewrite::expr(&mut body, 0, &mut |e, inside| {
+    let (ty, int8) = (only.expr.ty, TypeRef::of(Oid::INT8));
+    let one = Expr::constant(Datum::Int8(1), int8);
+    query.limit = Some(match query.limit.take().filter(|count| !is_positive(count)) {
+        Some(count) => {
+            Expr::new(ExprKind::MinMax { greatest: false, function: Oid::NONE, args: vec![count, one] }, int8)
+        }
+        None => one,
+    });
+    (query.with_ties, query.of_function) = (false, true);
+    let subquery = Subquery { id: SubqueryId::next(), kind: SubqueryKind::Scalar, query };
+    Some(Expr::new(ExprKind::Subquery(Box::new(subquery)), ty))
+}
+
+/// Puts the arguments in the places of a body's parameters; `None` where an argument must not be copied that often.
+/// `strict`: each is also tested for null.
+fn with_arguments(mut body: Expr, args: &[Expr], strict: bool) -> Result<Option<Expr>> {
+    let uses: Vec<usize> =
+        uses_of(&body, args.len()).into_iter().map(|uses| uses + usize::from(strict)).collect();
+    if super::aggregate::aggregates_only_parameters(&body)
+        || !can_substitute(args.iter().zip(uses.iter().copied()))
+    {
+        return Ok(None);
+    }
+    let mut depth = u16::from(matches!(&body.kind, ExprKind::Subquery(it) if it.query.of_function));
+    rewrite::expr(&mut body, 0, &mut |e, inside| {
         if let ExprKind::Param(n) = e.kind
             && let Some(arg) = args.get(usize::from(n) - 1)
         {
-            uses[usize::from(n) - 1] += 1;
             depth = depth.max(inside);
             *e = arg.clone();
             rewrite::sink(e, inside)?;
         }
         Ok(())
-    });
+    })?;
     let once = |arg: &Expr| {
         !arg.properties(None).allows(Rewrite::Move)
             || rewrite::any(arg, &|e| match &e.kind {
@@ -248,7 +373,7 @@ fn with_arguments(mut query: Query, args: &[Expr], strict: bool) -> Option<Resul
             })
     };
     let repeats = args.iter().zip(&uses).any(|(arg, uses)| once(arg) && (*uses != 1 || depth > 0));
-    (!repeats).then_some(replaced.map(|()| body))
+    Ok((!repeats).then_some(body))
 }
 
 /// A STRICT function returns null without evaluating its body if an argument is null.

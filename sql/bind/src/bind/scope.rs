@@ -105,6 +105,8 @@ pub(super) struct Level {
     pub(super) windows: Vec<(String, u32)>,
     pub(super) assigned_parts: AssignedParts,
     pub(super) has_aggregates: bool,
+    /// Its GROUP BY has grouping sets. This is known before the select list is bound.
+    pub(super) has_grouping_sets: bool,
     /// One of its aggregates is written inside a subquery.
     pub(super) has_aggregates_in_subqueries: bool,
     /// The clause of the expression whose subquery is being bound.

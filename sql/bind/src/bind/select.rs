@@ -104,6 +104,7 @@ impl Binder<'_> {
             let item = self.from_tree(item)?;
             self.level().query.from.push(item);
         }
+        self.level().has_grouping_sets = super::group::has_grouping_sets(&select.group_by);
         self.named_windows(&select.named_window)?;
         self.select_items(&select.projection)?;
         if let Some(filter) = &select.selection {
