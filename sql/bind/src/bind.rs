@@ -201,6 +201,8 @@ impl ParamTypes {
         };
         let params = ParamTypes::named((0..).zip(&function.args).map(named).collect());
         let params = params.with_domains(function.args.iter().map(|arg| arg.ty.oid).collect());
+        let params = params
+            .with_collations(function.args.iter().map(|arg| catalog.base_type(arg.ty).collation).collect());
         let params = ParamTypes { label: Some(function.name.clone()), ..params };
         if function.language == FunctionLanguage::Sql { params.behind_columns() } else { params }
     }

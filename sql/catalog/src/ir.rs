@@ -888,6 +888,15 @@ impl Expr {
         Expr::new(kind, TypeRef::of(Oid::BYTEA)).with_at(at)
     }
 
+    /// `row_collation_key(self, collations)`, with a collation for each field. `Oid::NONE` leaves a field as it is.
+    pub fn row_collation_key(self, collations: Vec<Oid>) -> Expr {
+        let at = self.at;
+        let collations = Datum::array(Oid::REGCOLLATION, collations.into_iter().map(Datum::Oid).collect());
+        let args = vec![self, Expr::constant(collations, TypeRef::of(Oid::REGCOLLATION_ARRAY))];
+        let kind = ExprKind::Call { function: ROW_COLLATION_KEY, operator: Oid::NONE, args };
+        Expr::new(kind, TypeRef::of(Oid::RECORD)).with_at(at)
+    }
+
     /// The value and the collation whose key it is.
     pub fn as_collation_key(&self) -> Option<(&Expr, Oid)> {
         let ExprKind::Call { function: COLLATION_KEY, args, .. } = &self.kind else { return None };

@@ -39,7 +39,7 @@ mod violation;
 
 pub use codec::TableCodec;
 pub use codec::{RowEncoder, layout_columns};
-pub use collated::is_collated;
+pub use collated::{InexactKey, is_collated};
 pub use columnar::{Columnar, ColumnarFormat};
 pub use covering::can_store_included;
 pub use exclusion::Exclusion;

@@ -2,10 +2,9 @@
 //! index back.
 
 use super::upgrades::commit;
-use crate::catalog::feature::INDEX_EXPRESSIONS;
 use crate::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor};
 use crate::node::SqlNode;
-use crate::table::stale_index::is_stale;
+use crate::table::stale_index::{is_stale, required_version};
 use crate::{Oid, Result, SqlState, ddl};
 use std::collections::HashSet;
 use std::sync::{Arc, Weak};
@@ -67,7 +66,9 @@ async fn rebuild_if_stale(
     if !index.is_valid() || !is_stale(index, table, catalog)? {
         return Ok(true);
     }
-    if node.options.requirements.require(&INDEX_EXPRESSIONS).is_err() {
+    if let Some((_, feature)) = required_version(index, table, catalog)?
+        && node.options.requirements.require(feature).is_err()
+    {
         return Ok(false);
     }
     let oid = index.oid;

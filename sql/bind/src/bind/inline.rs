@@ -92,7 +92,7 @@ impl Binder<'_> {
         }
         let value = self.coerce(body, returns.oid, CastContext::Assignment)?.with_at(at);
         let value = if self.needs_domains { self.with_base_cast(value) } else { value };
-        let value = self.in_domain(self.with_call_collation(value, args), function.returns);
+        let value = self.in_domain(self.with_call_collation(value, args, returns), function.returns);
         if value.size().0 > MAX_LEVELS {
             return Ok(None);
         }
@@ -138,9 +138,10 @@ impl Binder<'_> {
         let [statement] = &statements[..] else { return Ok(None) };
         let Body::Bindable(tree) = &statement.body else { return Ok(None) };
         // An unquoted body was bound before it had a caller.
-        let collations =
-            args.iter().filter(|_| function.unquoted.is_none()).map(|arg| arg.ty.collation).collect();
-        let mut params = ParamTypes::of_function(self.catalog, function).with_collations(collations);
+        let mut params = ParamTypes::of_function(self.catalog, function);
+        if function.unquoted.is_none() {
+            params = params.with_collations(args.iter().map(|arg| arg.ty.collation).collect());
+        }
         let own = match &function.settings[..] {
             [] => None,
             settings => match self.session.under_settings(settings, self.catalog) {

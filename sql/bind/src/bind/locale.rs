@@ -180,7 +180,8 @@ impl Binder<'_> {
             None => Ok((values, None)),
             Some(_) if !has_text_key(ty.oid) => Err(self.no_order(ty, &values[0])),
             Some(collation) => {
-                let lacks_text = !self.as_written && (ty.oid == Oid::CITEXT || self.are_inexact(&values));
+                let lacks_text = !self.as_written
+                    && (matches!(ty.oid, Oid::CITEXT | Oid::BPCHAR) || self.are_inexact(&values));
                 let key = if lacks_text { equality::key_with_text } else { Expr::collation_key };
                 let keys = values.into_iter().map(|value| key(value, collation)).collect();
                 Ok((keys, Some(TypeRef { collation, ..ty })))

@@ -6,8 +6,8 @@ use super::coerce::place;
 use super::collation::output_type;
 use super::locale::indeterminate;
 use crate::catalog::CatalogSnapshot;
-use crate::ir::{CastKind, Expr, ExprKind, ROW_COLLATION_KEY};
-use crate::types::{Datum, TypeRef};
+use crate::ir::{CastKind, Expr, ExprKind};
+use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
 
 /// The type `record`. If a field is sorted by collation, the type has a collation too, so code that cannot see the fields knows that
@@ -47,7 +47,11 @@ impl Binder<'_> {
         }
         let keys = rows.into_iter().zip(collations);
         Ok(keys
-            .map(|(row, collations)| if collations.is_empty() { row } else { row_key(row, collations) })
+            .map(
+                |(row, collations)| {
+                    if collations.is_empty() { row } else { row.row_collation_key(collations) }
+                },
+            )
             .collect())
     }
 
@@ -108,7 +112,7 @@ impl Binder<'_> {
         if !self.has_only_default_collation(value.ty) {
             return Err(self.no_order(value.ty, &value));
         }
-        Ok(row_key(value, vec![]))
+        Ok(value.row_collation_key(vec![]))
     }
 
     /// 0A000 for values that are sorted by their bytes only.
@@ -116,12 +120,4 @@ impl Binder<'_> {
         let label = self.type_label(ty.oid);
         place(SqlError::not_built(format!("an order of {label} by collation")), value.at)
     }
-}
-
-fn row_key(row: Expr, collations: Vec<Oid>) -> Expr {
-    let at = row.at;
-    let collations = Datum::array(Oid::REGCOLLATION, collations.into_iter().map(Datum::Oid).collect());
-    let args = vec![row, Expr::constant(collations, TypeRef::of(Oid::REGCOLLATION_ARRAY))];
-    let kind = ExprKind::Call { function: ROW_COLLATION_KEY, operator: Oid::NONE, args };
-    Expr::new(kind, TypeRef::of(Oid::RECORD)).with_at(at)
 }

@@ -256,7 +256,8 @@ impl<'a> Binder<'a> {
         if base.oid == ty.oid {
             return Ok(value);
         }
-        Ok(self.in_domain(self.apply_typmod(value, base, false), ty))
+        let value = self.in_domain(self.apply_typmod(value, base, false), ty);
+        Ok(Expr { ty: self.under_collation(value.ty, base.collation), ..value })
     }
 
     pub(super) fn default_of(&self, arg: &FunctionArg) -> Result<Expr> {
@@ -271,7 +272,8 @@ impl<'a> Binder<'a> {
             binder.push_level();
             let value = binder.expr_in(Clause::Default, tree)?;
             binder.budget.add_copies(&value, 1)?;
-            binder.assign(value, catalog.base_type(arg.ty), None)
+            let value = binder.assign(value, catalog.base_type(arg.ty), None)?;
+            if catalog.domain(arg.ty.oid).is_some() { binder.argument(value, arg.ty) } else { Ok(value) }
         })
     }
 }

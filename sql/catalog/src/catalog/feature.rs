@@ -49,6 +49,9 @@ pub const SPAN_MOVES: Feature = Feature { name: "span-moves", is_in: |_, _| fals
 /// Older builds would compute other entries for some expression indexes (`table::stale_index`).
 pub const INDEX_EXPRESSIONS: Feature = Feature { name: "index-expressions-1", is_in: |_, _| false };
 
+/// Older builds would ignore the collations of a row's fields and of a function's signature in index entries.
+pub const INDEX_COLLATIONS: Feature = Feature { name: "index-expressions-2", is_in: |_, _| false };
+
 /// The rows of a partition would be looked for in its partitioned table, those of a child not at all. Tables that are not
 /// migrated yet do not have it: older members of a cluster may still become leader.
 pub const PARTITION_TREES: Feature = Feature {
@@ -249,6 +252,7 @@ pub const FEATURES: &[Feature] = &[
     LARGE_OBJECTS_FEATURE,
     COMMIT_MARKS,
     INDEX_EXPRESSIONS,
+    INDEX_COLLATIONS,
     PREPARED_SERIALIZABLE,
     SYSTEM_SETTINGS,
     SPAN_SETS,

@@ -9,7 +9,6 @@ use super::tablespace::assign;
 use super::{binding, change, dependency, online, rewrite, volatility};
 use crate::access::ExecContext;
 use crate::bind::{Names, PredicateKind, bind_stored_expr, bind_stored_predicate, output_type};
-use crate::catalog::feature::INDEX_EXPRESSIONS;
 use crate::catalog::{
     AccessMethod, Column, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor, stored_functions,
 };
@@ -19,7 +18,7 @@ use crate::quote::quote_identifier;
 use crate::registry::{Registry, extension};
 use crate::syntax::keys::{index_option, unmarked};
 use crate::syntax::tablespace;
-use crate::table::stale_index::depends_on_version;
+use crate::table::stale_index::required_version;
 use crate::table::{can_store_included, is_collated, is_searchable};
 use crate::types::TypeRef;
 use crate::words::FamilyKind;
@@ -545,8 +544,8 @@ pub(super) fn for_build(
     let mut index = index.rebuilt(table, catalog);
     index.collation_keys = is_collated(&index, table, catalog)?;
     index.stores_included = can_store_included(&index);
-    if depends_on_version(&index, table, catalog)? {
-        cx.node.options.requirements.require(&INDEX_EXPRESSIONS)?;
+    if let Some((_, feature)) = required_version(&index, table, catalog)? {
+        cx.node.options.requirements.require(feature)?;
     }
     Ok(index)
 }

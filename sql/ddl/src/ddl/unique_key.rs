@@ -8,6 +8,7 @@ use super::{change, constraint, drop, foreign_key, rewrite, table as tables};
 use crate::access::ExecContext;
 use crate::catalog::{AccessMethod, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor};
 use crate::syntax::tablespace::of_key;
+use crate::table::InexactKey;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     ConstraintUsingIndex, Expr, Ident, IndexColumn as AstColumn, NullsDistinctOption, PrimaryKeyConstraint,
@@ -161,7 +162,7 @@ pub(super) async fn primary_key(
     let mut types = new.columns.iter().filter_map(|column| column.type_in(&table));
     // A row key cannot hold collation keys.
     if new.deferral.is_deferrable()
-        || types.any(|ty| catalog.inexact_collation(catalog.base_type(ty)).is_some())
+        || types.any(|ty| InexactKey::of(catalog.base_type(ty), catalog).is_some())
     {
         forbid_nulls(cx, &mut table, &numbers).await?;
         return index::add(cx, table.oid, NewIndex(new)).await;

@@ -15,7 +15,7 @@ use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, LockWait};
 use crate::plan::{self, ForeignKeyPlan, TableRead};
 use crate::registry::Registry;
 use crate::row::select::passes;
-use crate::table::{IndexCodec, IndexPart, push_key};
+use crate::table::{IndexCodec, IndexPart, InexactKey, push_key};
 use crate::types::{Datum, TypeRef};
 use crate::words::LockStrength;
 use crate::{Oid, Result, SqlError};
@@ -119,7 +119,7 @@ fn child_span(side: Side<'_>, key: &[&Datum], catalog: &CatalogSnapshot) -> Resu
     for index in child.indexes.iter().filter(is_whole) {
         let parts = index.parts.iter().map_while(|part| {
             let column = part.column()?;
-            (part.inexact == catalog.inexact_collation(child.column_type(column)))
+            (part.inexact == InexactKey::of(child.column_type(column), catalog))
                 .then_some((column, Some(part)))
         });
         if let Some(span) = fill(index.search_key(), parts.collect())? {
@@ -151,8 +151,8 @@ pub(super) fn referring(
 fn equals(column: usize, ty: TypeRef, value: Datum, catalog: &CatalogSnapshot) -> Result<Expr> {
     let column = ColumnRef { levels_up: 0, range: FromIndex(0), column: column as i16 + 1 };
     let mut args = vec![Expr::new(ExprKind::Column(column), ty), Expr::constant(value, ty)];
-    if let Some(collation) = catalog.inexact_collation(ty) {
-        args = args.into_iter().map(|text| text.collation_key(collation)).collect();
+    if let Some(key) = InexactKey::of(ty, catalog) {
+        args = args.into_iter().map(|value| key.over(value)).collect();
     }
     let class = Registry::get().default_btree_opclass(catalog.class_type(args[0].ty.oid));
     let class = class.ok_or_else(|| SqlError::internal("foreign key over a type without order"))?;

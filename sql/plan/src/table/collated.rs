@@ -5,7 +5,7 @@
 //! place of each such text, is never unique, and lies under `second_prefix`. Writers and the planner see these entries as
 //! another index, on expressions, with the same OID and name.
 //!
-//! Where texts with different bytes can be equal (`CatalogSnapshot::inexact_collation`), the first entry has the key already, and
+//! Where texts with different bytes can be equal (`InexactKey`), the first entry has the key already, and
 //! serves everything.
 //!
 //! The keys depend on the collator and its data, which a test in `functions::collation` pins. A build with other keys needs
@@ -24,6 +24,43 @@ use crate::types::{Datum, TypeRef};
 use crate::words::Deferral;
 use crate::{Oid, Result};
 use storage::key::KeyKind;
+
+/// The key that stands for a value in keys and their lookups, if values with different bytes can be equal.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum InexactKey {
+    /// The key of a text, or of an array of texts, under this collation.
+    Text(Oid),
+    /// The row with keys for the fields that have a collation here. The others have `Oid::NONE`, so that entries stay valid
+    /// when the type gets its first inexact attribute.
+    Row(Vec<Oid>),
+}
+
+impl InexactKey {
+    /// `None`: values of this base type are equal only if their bytes are.
+    pub fn of(ty: TypeRef, catalog: &CatalogSnapshot) -> Option<InexactKey> {
+        if let Some(collation) = catalog.inexact_collation(ty) {
+            return Some(InexactKey::Text(collation));
+        }
+        if ty.oid < Oid::FIRST_USER {
+            return None;
+        }
+        let shape = catalog.row_shape(ty.oid)?;
+        let collations: Vec<Oid> = shape
+            .fields
+            .iter()
+            .map(|field| catalog.inexact_collation(field.base).unwrap_or(Oid::NONE))
+            .collect();
+        collations.iter().any(|collation| *collation != Oid::NONE).then_some(InexactKey::Row(collations))
+    }
+
+    /// The expression that computes the key of a value.
+    pub fn over(&self, value: Expr) -> Expr {
+        match self {
+            InexactKey::Text(collation) => value.collation_key(*collation),
+            InexactKey::Row(collations) => value.row_collation_key(collations.clone()),
+        }
+    }
+}
 
 /// Whether the index would get entries with collation keys if it were built now.
 pub fn is_collated(
@@ -81,7 +118,7 @@ impl IndexCodec {
         let (mut parts, mut has_keys) = (self.parts.clone(), false);
         for (part, column) in parts.iter_mut().zip(&index.columns) {
             if let Some(collation) = collation_of(column, &part.source, part.ty, catalog) {
-                (*part, has_keys) = (part.keyed(collation, table)?, true);
+                (*part, has_keys) = (part.keyed(|text| text.collation_key(collation), table)?, true);
             }
         }
         Ok((has_keys || index.stores_included && index.unique).then(|| IndexCodec {
@@ -120,7 +157,7 @@ impl IndexPart {
         key.compiled.eval(&EvalContext { call: CallContext::new(&session, catalog), params: &[] }, &row)
     }
 
-    pub(super) fn keyed(&self, collation: Oid, table: &TableDescriptor) -> Result<IndexPart> {
+    pub(super) fn keyed(&self, key: impl FnOnce(Expr) -> Expr, table: &TableDescriptor) -> Result<IndexPart> {
         let text = match &self.source {
             IndexSource::Expression(expr) => expr.bound.clone(),
             IndexSource::Column(at) => {
@@ -128,7 +165,7 @@ impl IndexPart {
                 Expr::new(ExprKind::Column(column), self.ty)
             }
         };
-        let key = IndexExpr::of_bound(text.collation_key(collation), table)?;
+        let key = IndexExpr::of_bound(key(text), table)?;
         let ty = key.bound.ty;
         Ok(IndexPart {
             source: IndexSource::Expression(Box::new(key)),

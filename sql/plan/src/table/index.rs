@@ -1,13 +1,13 @@
 //! Entries of secondary indexes.
 
 use super::codec::{no_key_encoding, position};
-use super::collated::collated_type;
+use super::collated::{InexactKey, collated_type};
 use super::covering::Included;
 use super::exclusion::{self, Exclusion};
 use super::inverted::Inverted;
 use super::path_index::PathIndex;
 use super::shadow_table::{Part, ShadowTable};
-use super::stale_index::is_stale;
+use super::stale_index::{DECLARED_COLLATIONS, is_stale};
 use super::value::push_key;
 use crate::bind::bind_stored_expr;
 use crate::catalog::keys::{entries_prefix, key_kind_of};
@@ -47,8 +47,8 @@ pub struct IndexPart {
     pub ty: TypeRef,
     pub kind: KeyKind,
     pub order: ColumnOrder,
-    /// It holds keys of this collation, which different texts can share.
-    pub inexact: Option<Oid>,
+    /// It holds these keys, which different values can share.
+    pub inexact: Option<InexactKey>,
 }
 
 /// An index compiled for writing and reading entries.
@@ -131,7 +131,8 @@ impl IndexCodec {
             None => index.columns.clone(),
             Some(_) => exclusion::sorted(index, table, catalog)?.columns,
         };
-        let parts = columns.iter().map(|column| part(column, table, catalog)).collect::<Result<Vec<_>>>()?;
+        let parts =
+            columns.iter().map(|column| part(column, index, table, catalog)).collect::<Result<Vec<_>>>()?;
         let paths = if exclusion.is_none() { PathIndex::of(&parts)? } else { None };
         let compile_predicate =
             |text: &String| IndexExpr::new(text, Some(TypeRef::of(Oid::BOOL)), table, catalog);
@@ -316,15 +317,21 @@ pub(super) fn source_of(
     })
 }
 
-fn part(column: &IndexColumn, table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<IndexPart> {
+fn part(
+    column: &IndexColumn,
+    index: &IndexDescriptor,
+    table: &TableDescriptor,
+    catalog: &CatalogSnapshot,
+) -> Result<IndexPart> {
     let (source, ty) = source_of(column, table, catalog)?;
     let kind = key_kind_of(ty.oid, catalog).ok_or_else(|| no_key_encoding(ty.oid))?;
     let sort = if column.descending { SortOrder::Descending } else { SortOrder::Ascending };
     let nulls = if column.nulls_first { Nulls::First } else { Nulls::Last };
-    let inexact = catalog.inexact_collation(collated_type(column, &source, ty));
+    let has_row_keys = index.expression_version >= DECLARED_COLLATIONS && index.exclusion.is_empty();
+    let inexact = InexactKey::of(collated_type(column, &source, ty), catalog)
+        .filter(|key| has_row_keys || matches!(key, InexactKey::Text(_)));
     let part = IndexPart { source, ty, kind, order: ColumnOrder { sort, nulls }, inexact: None };
-    match inexact {
-        Some(collation) => Ok(IndexPart { inexact, ..part.keyed(collation, table)? }),
-        None => Ok(part),
-    }
+    let Some(key) = &inexact else { return Ok(part) };
+    let keyed = part.keyed(|value| key.over(value), table)?;
+    Ok(IndexPart { inexact, ..keyed })
 }

@@ -4,27 +4,70 @@
 //! | `expression_version` | Expressions whose values differ from the version before |
 //! |---|---|
 //! | 1 | a linguistic collation in a regular expression, a function body or a domain; arrays of domains; `to_tsvector` |
+//! | 2 | a row with a field of inexact equality; a user-defined function beside another collation than the default one |
 
+use super::collated::InexactKey;
+use super::index::source_of;
 use crate::Result;
 use crate::bind::{bind_stored_expr, has_own_locale};
+use crate::catalog::feature::{Feature, INDEX_COLLATIONS, INDEX_EXPRESSIONS};
+use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
 use crate::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor};
 use crate::ir::{Expr, ExprKind, rewrite};
 use crate::registry::Registry;
 
+/// From this version on, entries follow the collations of fields, arguments and results.
+pub(super) const DECLARED_COLLATIONS: u8 = 2;
+
 pub fn is_stale(index: &IndexDescriptor, table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<bool> {
     Ok(index.expression_version < IndexDescriptor::EXPRESSION_VERSION
-        && depends_on_version(index, table, catalog)?)
+        && required_version(index, table, catalog)?
+            .is_some_and(|(version, _)| index.expression_version < version))
 }
 
-/// Whether an older build may compute other entries for the index.
-pub fn depends_on_version(
+/// The last version that has changed the index's entries, and the feature that keeps older builds away from them.
+pub fn required_version(
+    index: &IndexDescriptor,
+    table: &TableDescriptor,
+    catalog: &CatalogSnapshot,
+) -> Result<Option<(u8, &'static Feature)>> {
+    if !index.has_entries() || table.partitioned.is_some() {
+        return Ok(None);
+    }
+    if has_declared_collations(index, table, catalog)? {
+        return Ok(Some((DECLARED_COLLATIONS, &INDEX_COLLATIONS)));
+    }
+    Ok(differs_in_first_version(index, table, catalog)?.then_some((1, &INDEX_EXPRESSIONS)))
+}
+
+fn expressions(index: &IndexDescriptor) -> impl Iterator<Item = &String> {
+    index.columns.iter().flat_map(|column| &column.expr).chain(&index.predicate)
+}
+
+fn has_declared_collations(
     index: &IndexDescriptor,
     table: &TableDescriptor,
     catalog: &CatalogSnapshot,
 ) -> Result<bool> {
-    if !index.has_entries() || table.partitioned.is_some() {
-        return Ok(false);
+    for column in index.columns.iter().filter(|_| catalog.may_have_inexact_equality()) {
+        if let Some(InexactKey::Row(_)) = InexactKey::of(source_of(column, table, catalog)?.1, catalog) {
+            return Ok(true);
+        }
     }
+    let has_other = |e: &Expr| catalog.other_collation(e.ty.collation).is_some();
+    for text in expressions(index).filter(|text| text.contains(FUNCTION_OID_PREFIX)) {
+        if rewrite::any(&bind_stored_expr(catalog, text, Some(table), None)?, &has_other) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn differs_in_first_version(
+    index: &IndexDescriptor,
+    table: &TableDescriptor,
+    catalog: &CatalogSnapshot,
+) -> Result<bool> {
     let differs = |e: &Expr| match &e.kind {
         _ if catalog
             .user_array_element(e.ty.oid)
@@ -39,7 +82,7 @@ pub fn depends_on_version(
         }
         _ => false,
     };
-    for text in index.columns.iter().flat_map(|column| &column.expr).chain(&index.predicate) {
+    for text in expressions(index) {
         if rewrite::any(&bind_stored_expr(catalog, text, Some(table), None)?, &differs) {
             return Ok(true);
         }

@@ -49,11 +49,26 @@ impl Binder<'_> {
         collation.map_or(ty, |collation| TypeRef { collation, ..ty })
     }
 
-    /// The result of an inlined body has the collation of the call.
-    pub(in crate::bind) fn with_call_collation(&self, result: Expr, args: &[Expr]) -> Expr {
-        match call_collation(args).and_then(|it| self.catalog.other_collation(it)) {
-            Some(collation) if is_collatable(result.ty) => labeled(result, collation),
-            _ => result,
+    /// Gives the result of an inlined body the collation of the call: that of its arguments, or else of its declared type.
+    pub(in crate::bind) fn with_call_collation(&self, result: Expr, args: &[Expr], returns: TypeRef) -> Expr {
+        if !is_collatable(result.ty) {
+            return result;
+        }
+        let call = Derived::common(args.iter().filter(|arg| is_collatable(arg.ty)));
+        let collation = match call.settled() {
+            Oid::NONE => self.under_collation(self.ty(returns.oid), returns.collation).collation,
+            collation => collation,
+        };
+        let is_usual = |collation: Oid| self.catalog.other_collation(collation).is_none();
+        match (call, Derived::of(&result)) {
+            (Derived::Explicit(_), _) => {
+                let (ty, at) = (TypeRef { collation, ..result.ty }, result.at);
+                Expr::new(ExprKind::Collate { arg: Box::new(result) }, ty).with_at(at)
+            }
+            (_, Derived::Implicit(own)) if is_usual(own) && is_usual(collation) => result,
+            (_, Derived::Implicit(_)) if !is_usual(collation) => labeled(result, collation),
+            // No collation is derived through a label that has none.
+            _ => labeled(labeled(result, Oid::NONE), collation),
         }
     }
 }

@@ -79,7 +79,7 @@ pub struct IndexDescriptor {
 }
 
 impl IndexDescriptor {
-    pub const EXPRESSION_VERSION: u8 = 1;
+    pub const EXPRESSION_VERSION: u8 = 2;
 
     /// Whether it has an entry for every row, so that queries may read it.
     pub fn is_valid(&self) -> bool {
