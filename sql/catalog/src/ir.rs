@@ -799,12 +799,13 @@ pub struct OnConflict {
     pub action: ConflictAction,
 }
 
-/// The index whose conflicts are handled.
+/// The indexes whose conflicts are handled.
 #[derive(Clone, Debug)]
 pub enum Arbiter {
-    Index(Oid),
-    /// The first of the partial indexes whose predicate follows from `condition`, once its parameters have values.
+    Indexes(Vec<Oid>),
+    /// `indexes`, and the partial ones whose predicate follows from `condition` once its parameters have values.
     ByValues {
+        indexes: Vec<Oid>,
         condition: Expr,
         partial: Vec<(Oid, Expr)>,
     },
@@ -814,7 +815,7 @@ impl Arbiter {
     /// One that it may be. All have the same key.
     pub fn any_index(&self) -> Option<Oid> {
         match self {
-            Arbiter::Index(index) => Some(*index),
+            Arbiter::Indexes(indexes) => indexes.first().copied(),
             Arbiter::ByValues { partial, .. } => partial.first().map(|(index, _)| *index),
         }
     }

@@ -2,7 +2,7 @@
 
 use super::coerce::place;
 use super::scope::Clause;
-use super::{Binder, bind_stored_expr, conjuncts_of, is_implied, same_over};
+use super::{Binder, bind_stored_expr, conjuncts_of, is_implied, output_type, same_over};
 use crate::catalog::IndexDescriptor;
 use crate::catalog::{Descriptor, IndexState, TableDescriptor};
 use crate::ir::{
@@ -13,7 +13,6 @@ use crate::syntax::{ConflictElement, conflict_element};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, ConflictTarget, OnConflictAction};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The inference specification of ON CONFLICT, over range 0.
@@ -53,7 +52,7 @@ impl Binder<'_> {
                     let message = "ON CONFLICT DO UPDATE not supported with exclusion constraints";
                     return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
                 }
-                Some(Arbiter::Index(index.oid))
+                Some(Arbiter::Indexes(vec![index.oid]))
             }
         };
         let action = match &conflict.action {
@@ -114,47 +113,27 @@ impl Binder<'_> {
         Ok(Inference { keys, condition })
     }
 
-    /// The unique index over exactly these columns and expressions. A partial one fits when the target's own predicate implies
+    /// The unique indexes over exactly these columns and expressions. A partial one fits when the target's own predicate implies
     /// the index's.
     pub(super) fn arbiter(&self, table: &TableDescriptor, inference: &Inference) -> Result<Arbiter> {
         let Inference { keys, condition } = inference;
-        let (mut columns, mut expressions) = (vec![], vec![]);
-        for key in keys {
-            match &key.kind {
-                ExprKind::Column(own) if own.column > 0 => columns.push(own.column),
-                _ => expressions.push(key.clone()),
-            }
-        }
-        columns.sort_unstable();
-        columns.dedup();
-        let mut key = table.key_columns.clone();
-        key.sort_unstable();
         let given = condition.as_ref().map(conjuncts_of).unwrap_or_default();
-        if table.primary_key != Oid::NONE && expressions.is_empty() && key == columns {
-            return Ok(Arbiter::Index(table.primary_key));
-        }
-        let bound = |text: &str, want| bind_stored_expr(self.catalog, text, Some(table), want);
-        let same = |named: &Expr, own: &Expr| same_over(named, own, FromIndex(0));
         let decides = |index: &&IndexDescriptor| {
-            index.unique && index.has_entries() && index.state == IndexState::Public
+            (index.oid == table.primary_key && index.holds_rows())
+                || (index.unique && index.has_entries() && index.state == IndexState::Public)
         };
-        let mut partial = vec![];
+        let bound =
+            |text: &str| bind_stored_expr(self.catalog, text, Some(table), Some(TypeRef::of(Oid::BOOL)));
+        let (mut indexes, mut partial) = (vec![], vec![]);
         for index in self.catalog.indexes_of(table.oid).filter(decides) {
-            let plain = index.columns.iter().filter(|part| part.expr.is_none()).map(|part| part.column);
-            if !BTreeSet::from_iter(plain).iter().eq(&columns) {
+            if !self.has_keys(table, index, keys)? {
                 continue;
             }
-            let texts = index.columns.iter().filter_map(|part| part.expr.as_deref());
-            let own = texts.map(|text| bound(text, None)).collect::<Result<Vec<_>>>()?;
-            let predicate = index.predicate.as_deref().map(|text| bound(text, Some(TypeRef::of(Oid::BOOL))));
-            if own.iter().all(|own| expressions.iter().any(|named| same(named, own)))
-                && expressions.iter().all(|named| own.iter().any(|own| same(named, own)))
-            {
-                match predicate.transpose()?.filter(|predicate| !is_implied(predicate, &given, FromIndex(0)))
-                {
-                    Some(predicate) => partial.push((index.oid, predicate)),
-                    None => return Ok(Arbiter::Index(index.oid)),
+            match index.predicate.as_deref().map(bound).transpose()? {
+                Some(predicate) if !is_implied(&predicate, &given, FromIndex(0)) => {
+                    partial.push((index.oid, predicate))
                 }
+                _ => indexes.push(index.oid),
             }
         }
         match condition {
@@ -162,10 +141,40 @@ impl Binder<'_> {
                 if !partial.is_empty()
                     && rewrite::any(condition, &|e| matches!(e.kind, ExprKind::Param(_))) =>
             {
-                Ok(Arbiter::ByValues { condition: condition.clone(), partial })
+                Ok(Arbiter::ByValues { indexes, condition: condition.clone(), partial })
             }
-            _ => Err(no_arbiter()),
+            _ if indexes.is_empty() => Err(no_arbiter()),
+            _ => Ok(Arbiter::Indexes(indexes)),
         }
+    }
+
+    /// Whether an index has these keys and no others, in any order.
+    fn has_keys(&self, table: &TableDescriptor, index: &IndexDescriptor, keys: &[Expr]) -> Result<bool> {
+        let mut parts: Vec<(Expr, Oid)> = Vec::with_capacity(index.columns.len());
+        for part in &index.columns {
+            let value = match (&part.expr, part.type_in(table)) {
+                (Some(text), _) => bind_stored_expr(self.catalog, text, Some(table), None)?,
+                (None, Some(ty)) => Expr::column(FromIndex(0), part.column, self.base_type(ty)),
+                (None, None) => return Err(SqlError::internal("an index on a column that is gone")),
+            };
+            let collation =
+                if part.collation == Oid::NONE { output_type(&value).collation } else { part.collation };
+            if !keys.iter().any(|key| names_part(key, &value, collation)) {
+                return Ok(false);
+            }
+            parts.push((value, collation));
+        }
+        Ok(keys.iter().all(|key| parts.iter().any(|(value, collation)| names_part(key, value, *collation))))
+    }
+}
+
+/// Whether a key of a conflict target names an index column with this value and collation. Without COLLATE, any collation fits.
+fn names_part(key: &Expr, value: &Expr, collation: Oid) -> bool {
+    match (&key.kind, &value.kind) {
+        (ExprKind::Collate { arg }, _) => key.ty.collation == collation && names_part(arg, value, collation),
+        (_, ExprKind::Collate { arg }) => names_part(key, arg, collation),
+        (ExprKind::Column(named), ExprKind::Column(own)) => named.column == own.column,
+        _ => same_over(key, value, FromIndex(0)),
     }
 }
 

@@ -54,6 +54,7 @@ pub use partition_tree::{ChildTable, PartitionTreePlan};
 pub use row_check::RowCheckPlan;
 pub use stages::RowStage;
 pub(super) use stages::over_cte;
+use std::borrow::Cow;
 use std::cell::Cell;
 use std::sync::Arc;
 pub use steps::{RowSteps, StepWork};
@@ -293,18 +294,20 @@ pub enum ColumnSource {
 
 #[derive(Debug)]
 pub struct ConflictPlan {
-    /// The index whose conflict is handled; `None`: any unique index.
+    /// The indexes whose conflicts are handled; `None`: any unique index.
     arbiter: Option<Arbiter>,
     pub action: ConflictUpdate,
 }
 
 impl ConflictPlan {
-    /// That index for one execution.
-    pub fn arbiter(&self, eval: &EvalContext<'_>) -> Result<Option<Oid>> {
-        let (condition, partial) = match &self.arbiter {
+    /// Those indexes for one execution.
+    pub fn arbiters(&self, eval: &EvalContext<'_>) -> Result<Option<Cow<'_, [Oid]>>> {
+        let (mut indexes, condition, partial) = match &self.arbiter {
             None => return Ok(None),
-            Some(Arbiter::Index(index)) => return Ok(Some(*index)),
-            Some(Arbiter::ByValues { condition, partial }) => (with_values(Some(condition), eval)?, partial),
+            Some(Arbiter::Indexes(indexes)) => return Ok(Some(Cow::Borrowed(indexes.as_slice()))),
+            Some(Arbiter::ByValues { indexes, condition, partial }) => {
+                (indexes.clone(), with_values(Some(condition), eval)?, partial)
+            }
         };
         let given: Vec<&Expr> = condition.iter().collect();
         for (index, predicate) in partial {
@@ -313,10 +316,10 @@ impl ConflictPlan {
                 .iter()
                 .all(|part| bind::is_implied(part, &given, FromIndex(0)))
             {
-                return Ok(Some(*index));
+                indexes.push(*index);
             }
         }
-        Err(bind::no_arbiter())
+        if indexes.is_empty() { Err(bind::no_arbiter()) } else { Ok(Some(Cow::Owned(indexes))) }
     }
 }
 

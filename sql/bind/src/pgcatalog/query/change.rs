@@ -102,7 +102,7 @@ impl<'a> Printer<'a> {
 
     fn on_conflict(&mut self, change: &'a Change, clause: &'a OnConflict) {
         self.text(" ON CONFLICT");
-        if let Some(Arbiter::Index(index)) = clause.arbiter {
+        if let Some(index) = clause.arbiter.as_ref().and_then(Arbiter::any_index) {
             let name = self.names.catalog.index(index).map_or("", |index| &index.name);
             self.text(&format!(" ON CONSTRAINT {}", quote_identifier(name)));
         }

@@ -40,9 +40,8 @@ impl ModifyExecutor<'_, '_> {
         values: &[Datum],
         on_conflict: &ConflictPlan,
     ) -> Result<Option<(Key, Vec<Datum>)>> {
-        let arbiter =
-            on_conflict.arbiter(&self.eval)?.map(|arbiter| self.arbiter_here(arbiter)).transpose()?;
-        let handles = |index: Oid| arbiter.is_none_or(|arbiter| arbiter == index);
+        let arbiters = self.arbiters_here(on_conflict)?;
+        let handles = |index: Oid| arbiters.as_ref().is_none_or(|arbiters| arbiters.contains(&index));
         let codec = &self.modify.codec;
         let examined = codec.indexes.iter().filter(|index| handles(index.oid));
         if let Some(index) = examined.clone().find(|index| index.deferral.is_deferrable()) {
@@ -131,6 +130,12 @@ impl ModifyExecutor<'_, '_> {
                 Ok(Some((key.clone(), self.decode(key, &row)?)))
             }
         }
+    }
+
+    /// The arbiter indexes of the current table; `None`: all of its unique indexes.
+    fn arbiters_here(&self, on_conflict: &ConflictPlan) -> Result<Option<SmallVec<[Oid; 2]>>> {
+        let arbiters = on_conflict.arbiters(&self.eval)?;
+        arbiters.map(|all| all.iter().map(|arbiter| self.arbiter_here(*arbiter)).collect()).transpose()
     }
 
     /// The index that represents one of the target's in the current table.
