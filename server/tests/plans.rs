@@ -146,3 +146,30 @@ async fn a_job_is_taken_from_the_head_of_the_queue() {
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stable_call_bounds_an_index() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_server, client) = start(dir.path()).await;
+    let schema = "
+        create table doc (id int primary key, team int);
+        create index on doc (team);
+        insert into doc select g, g from generate_series(1, 500) g;
+        create function my_team() returns int language sql stable security definer as 'select min(team) from doc';
+        create role reader;
+        grant select on doc to reader;
+        alter table doc enable row level security;
+        create policy own on doc using (team = my_team())";
+    client.batch_execute(schema).await.unwrap();
+    for (role, statement) in [
+        ("none", "select * from doc where team = my_team()"),
+        ("none", "delete from doc where team = my_team() + 1"),
+        ("reader", "select * from doc"),
+    ] {
+        client.batch_execute(&format!("set role {role}")).await.unwrap();
+        for explain in ["explain", "explain analyze"] {
+            let shown = lines(&client, &format!("{explain} {statement}")).await;
+            assert!(shown.contains("using doc_team_idx"), "{shown}");
+        }
+    }
+}

@@ -6,7 +6,7 @@ use crate::access::{ExecContext, Progress, RowSink};
 use crate::batch::{self, BatchRun, BatchState, GivenRows};
 use crate::expr::{CallContext, EvalContext};
 use crate::ir::Query;
-use crate::plan::{NestedPlan, Plan, QueryPlan, RowPart, RowRun, Sizes, mixed_plan};
+use crate::plan::{NestedPlan, Plan, QueryPlan, RowPart, RowRun, Sizes, StableCalls, mixed_plan};
 use crate::row::nested::{self, Measurements, Outcome, Rows};
 use crate::statistics::Size;
 use crate::types::Datum;
@@ -18,6 +18,8 @@ use std::time::Duration;
 /// How a `QueryPlan` has run.
 #[derive(Default)]
 pub struct QueryRun {
+    /// If the query has stable calls, these are the parameters that its rest has run with.
+    pub params: Option<Vec<Datum>>,
     /// If it also has a `batch`, the row executor has given up.
     pub row: Option<(Arc<NestedPlan>, Measurements)>,
     pub parts: Vec<(Arc<RowPart>, Measurements)>,
@@ -38,6 +40,8 @@ fn noted<'c>(query: &QueryPlan, cx: &'c mut ExecContext<'_>) -> Option<&'c mut Q
 pub enum QueryState {
     /// With the rows that were computed for it before.
     Start(GivenRows),
+    /// Its stable calls have run. It holds the state and the parameters of the rest.
+    Called(Box<(QueryState, Vec<Datum>)>),
     /// Its rows, and those that went out since the portal was last suspended.
     Found(Rows, u64),
     /// With what is left of the query in a mixed plan.
@@ -55,6 +59,7 @@ impl QueryState {
     pub fn sent(&self) -> u64 {
         match self {
             QueryState::Start(_) => 0,
+            QueryState::Called(called) => called.0.sent(),
             QueryState::Found(_, sent) => *sent,
             QueryState::Batch(batch) => batch.0.sent(),
         }
@@ -72,8 +77,22 @@ pub fn run<'r>(
     sink: &'r mut dyn RowSink,
 ) -> BoxFuture<'r, Result<Progress>> {
     Box::pin(async move {
+        let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
+        let calls = query.stable_calls(&eval)?;
         loop {
             match state {
+                QueryState::Start(given) if let Some(calls) = calls => {
+                    let params = Box::pin(call_first(calls, plan, params, cx)).await?;
+                    if let Some(noted) = noted(query, cx) {
+                        noted.params = Some(params.clone());
+                    }
+                    *state = QueryState::Called(Box::new((QueryState::Start(std::mem::take(given)), params)));
+                }
+                QueryState::Called(called) => {
+                    let (state, params) = &mut **called;
+                    let rest = &calls.expect("only a query with stable calls has this state").rest;
+                    return run(state, (plan, rest), params, cx, max_rows, sink).await;
+                }
                 QueryState::Start(given) => {
                     *state = start(std::mem::take(given), (plan, query), params, cx, max_rows).await?
                 }
@@ -86,6 +105,24 @@ pub fn run<'r>(
             }
         }
     })
+}
+
+/// Runs the stable calls of a query, and returns the parameters of its rest.
+pub async fn call_first(
+    calls: &StableCalls,
+    plan: &Plan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Vec<Datum>> {
+    let mut params = params.to_vec();
+    params.resize(calls.params, Datum::Null);
+    for call in &calls.calls {
+        let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params: &params };
+        let args = call.args.iter().map(|arg| arg.eval(&eval, &[])).collect::<Result<Vec<_>>>()?;
+        let mut results = cx.runner.call_function(call.function, &call.types, args, cx).await?;
+        params.push(results.next().transpose()?.unwrap_or(Datum::Null));
+    }
+    Ok(params)
 }
 
 async fn start(

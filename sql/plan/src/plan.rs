@@ -9,6 +9,7 @@
 //!   `lookup`: the batch executor's reads by the keys of a join.
 //! - `partition_tree_select`, `partition_tree_read`: the same two for a table with those below it, child table by child table.
 //!   `partitionwise`: joins and groups that stay within partitions.
+//! - `stable_calls`: calls of functions that run once, before their query.
 //! - `advice`: indexes that would make a workload cheaper.
 //! - `size`: how many rows a table gives; `cost`: the cost model, and which access path an execution takes.
 //! - `key_subquery`, `order`, `predicate`, `explain`: what both executors go by.
@@ -57,6 +58,7 @@ mod query;
 mod rewritten;
 mod select;
 mod size;
+mod stable_calls;
 mod table_read;
 mod tables;
 mod terms;
@@ -109,6 +111,7 @@ pub use select::SelectPlan;
 pub use select::plan_select;
 pub(crate) use select::sequence_calls;
 pub use size::{Contents, TableSize, rows_of, table_size};
+pub use stable_calls::StableCalls;
 pub use table_read::{Indexes, Reached, choose, reach, reach_as, reach_cheapest};
 pub use tables::locks_of;
 pub use tables::{Locks, TableUse};

@@ -4,7 +4,7 @@ use super::Explaining;
 use super::nested::nested;
 use crate::access::ExecContext;
 use crate::batch::{self as batch_exec, GivenRows};
-use crate::exec::query::QueryRun;
+use crate::exec::query::{QueryRun, call_first};
 use crate::exec::row::nested::Measurements;
 use crate::expr::{CallContext, EvalContext};
 use crate::plan::explain::{Node, Options};
@@ -18,7 +18,27 @@ pub(super) async fn query(
     params: &[Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
-    let Some(QueryRun { row, parts, batch }) = explain.instrument.and_then(|it| it.query(query)) else {
+    let eval = EvalContext { call: CallContext::new(cx.info, &explain.plan.catalog), params };
+    let Some(calls) = query.stable_calls(&eval)?.filter(|_| !explain.options.generic) else {
+        return steps(explain, query, params, cx).await;
+    };
+    let run: Option<&QueryRun> = explain.instrument.and_then(|it| it.query(query));
+    let params = match run.and_then(|run| run.params.clone()) {
+        Some(params) => params,
+        // A call has failed, or the statement has not reached this query.
+        None if explain.instrument.is_some() => return steps(explain, query, params, cx).await,
+        None => call_first(calls, &explain.plan, params, cx).await?,
+    };
+    steps(explain, &calls.rest, &params, cx).await
+}
+
+async fn steps(
+    explain: &Explaining<'_>,
+    query: &QueryPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Node> {
+    let Some(QueryRun { row, parts, batch, .. }) = explain.instrument.and_then(|it| it.query(query)) else {
         return planned(explain, query, params, cx).await;
     };
     match (batch.get(), row) {

@@ -6,7 +6,7 @@ use super::{PlanContext, PlanKind};
 use crate::bind::{self, ParamTypes};
 use crate::catalog::FunctionColumn;
 use crate::expr::{Compiled, compile};
-use crate::ir::{ExprKind, OutputColumn, Query};
+use crate::ir::{Expr, ExprKind, OutputColumn, Query};
 use crate::privilege::Object;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError};
@@ -18,6 +18,14 @@ pub struct CallPlan {
     pub function: Oid,
     pub args: Vec<Compiled>,
     pub types: Vec<Oid>,
+}
+
+impl CallPlan {
+    pub(super) fn new(function: Oid, args: &[Expr]) -> Result<CallPlan> {
+        let types = bind::call_types(args);
+        let args = args.iter().map(|arg| compile(arg, &|_| None)).collect::<Result<_>>()?;
+        Ok(CallPlan { function, args, types })
+    }
 }
 
 /// CALL.
@@ -67,7 +75,5 @@ pub(super) fn lone_call(query: &Query) -> Result<Option<CallPlan>> {
     if !function.runs_statements() || !is_lone || !args.iter().all(is_scalar) {
         return Ok(None);
     }
-    let types = bind::call_types(args);
-    let args = args.iter().map(|arg| compile(arg, &|_| None)).collect::<Result<_>>()?;
-    Ok(Some(CallPlan { function: *function, args, types }))
+    CallPlan::new(*function, args).map(Some)
 }

@@ -10,6 +10,7 @@ use super::cost::{BATCH_START, FETCH, ReaderKind};
 use super::custom::{fold, fold_once, is_open_document_filter};
 use super::nested::{NestedPlan, NestedQuery, NestedSource, Rewritten, Sizes, plan_nested, rewritten};
 use super::size::{Contents, rows_of};
+use super::stable_calls::StableCalls;
 use crate::expr::EvalContext;
 use crate::ir::{Query, rewrite};
 use crate::types::Datum;
@@ -32,6 +33,7 @@ const MAX_FUTILE: u8 = 5;
 #[derive(Debug)]
 pub struct QueryPlan {
     pub query: Query,
+    stable_calls: OnceLock<Option<Box<StableCalls>>>,
     /// `None`: only the batch executor can run it.
     rewritten: OnceLock<Option<Rewritten>>,
     /// A plan for tables of any size, for what has to be known of a statement before it runs.
@@ -62,7 +64,15 @@ pub struct RowRun {
 impl QueryPlan {
     pub fn new(query: Query) -> QueryPlan {
         let (rewritten, generic, needs_values, futile) = Default::default();
-        QueryPlan { query, rewritten, shape: None, generic, needs_values, futile }
+        QueryPlan {
+            query,
+            stable_calls: OnceLock::new(),
+            rewritten,
+            shape: None,
+            generic,
+            needs_values,
+            futile,
+        }
     }
 
     /// One that has a `shape` if the row executor can run it.
@@ -70,6 +80,20 @@ impl QueryPlan {
         let plan = QueryPlan::new(query);
         let shape = plan.rewritten(eval)?.map(|query| plan_nested(query, eval, None)).transpose()?;
         Ok(QueryPlan { shape: shape.flatten().map(Arc::new), ..plan })
+    }
+
+    /// The same plan, out of which no calls are taken.
+    pub(super) fn with_calls_in_place(self) -> QueryPlan {
+        QueryPlan { stable_calls: OnceLock::from(None), ..self }
+    }
+
+    /// The calls that run first, with the plan that then runs instead of this one.
+    pub fn stable_calls(&self, eval: &EvalContext<'_>) -> Result<Option<&StableCalls>> {
+        if let Some(known) = self.stable_calls.get() {
+            return Ok(known.as_deref());
+        }
+        let found = StableCalls::of(&self.query, eval)?.map(Box::new);
+        Ok(self.stable_calls.get_or_init(|| found).as_deref())
     }
 
     pub fn shape(&self) -> Option<&NestedQuery> {

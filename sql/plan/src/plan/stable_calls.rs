@@ -1,0 +1,164 @@
+//! Calls of user-defined functions that run once, before their query: `WHERE tenant = current_tenant()`. Their results are
+//! parameters behind the statement's own, so they bound indexes and prune partitions in either executor.
+//!
+//! A call is taken if it is not volatile, reads no row, and a predicate compares a column with it. PostgreSQL evaluates the
+//! same calls to estimate the predicate, so there too they run, and may fail, even if no row reaches them.
+
+use super::call::CallPlan;
+use super::key_subquery::readers;
+use super::nested::parameter;
+use super::query::QueryPlan;
+use super::select::is_scalar;
+use crate::bind::same_expr;
+use crate::catalog::CatalogSnapshot;
+use crate::expr::EvalContext;
+use crate::ir::{CteBody, Expr, ExprKind, FromItem, FromKind, Query, Rewrite, rewrite};
+use crate::{Oid, Result};
+
+/// A query has at most this many such calls. Further ones stay in their places.
+const MAX_CALLS: usize = 64;
+
+#[derive(Debug)]
+pub struct StableCalls {
+    /// The number of parameters that the query uses itself.
+    pub params: usize,
+    /// The arguments of a call may read the results of those before it.
+    pub calls: Vec<CallPlan>,
+    /// The query over their results.
+    pub rest: QueryPlan,
+}
+
+impl StableCalls {
+    /// `None`: the query has no such call.
+    pub(super) fn of(query: &Query, eval: &EvalContext<'_>) -> Result<Option<StableCalls>> {
+        let (catalog, mut params, mut has_calls) = (eval.call.catalog, 0_usize, false);
+        query.for_each_query(0, &mut |query, _| {
+            query.for_each_expr(&mut |e| {
+                e.walk(&mut |e| match e.kind {
+                    ExprKind::Param(number) => params = params.max(usize::from(number)),
+                    ExprKind::Call { function, .. } => has_calls |= function >= Oid::FIRST_USER,
+                    _ => {}
+                });
+            });
+        });
+        if !has_calls
+            || params + MAX_CALLS > usize::from(u16::MAX)
+            || query.properties(Some(catalog)).changes_settings
+        {
+            return Ok(None);
+        }
+        let (mut rest, mut finder) = (query.clone(), CallFinder { catalog, params, calls: vec![] });
+        finder.query(&mut rest)?;
+        if finder.calls.is_empty() {
+            return Ok(None);
+        }
+        let calls = finder.calls.into_iter().map(|(_, plan)| plan).collect();
+        Ok(Some(StableCalls { params, calls, rest: QueryPlan::shaped(rest, eval)?.with_calls_in_place() }))
+    }
+}
+
+struct CallFinder<'c> {
+    catalog: &'c CatalogSnapshot,
+    params: usize,
+    calls: Vec<(Expr, CallPlan)>,
+}
+
+impl CallFinder<'_> {
+    fn query(&mut self, query: &mut Query) -> Result<()> {
+        for at in 0..query.ctes.len() {
+            if readers(query, at as u32) > 0
+                && let CteBody::Query(body) = &mut query.ctes[at].body
+            {
+                self.query(body)?;
+            }
+        }
+        for entry in &mut query.ranges {
+            if let FromKind::Subquery { query, .. } = &mut entry.kind {
+                self.query(query)?;
+            }
+        }
+        if let Some(set_op) = &mut query.set_op {
+            self.query(&mut set_op.left)?;
+            self.query(&mut set_op.right)?;
+        }
+        query.from.iter_mut().try_for_each(|item| self.join(item))?;
+        query.filter.iter_mut().try_for_each(|filter| self.predicate(filter))?;
+        query.targets.iter_mut().try_for_each(|target| self.subqueries(&mut target.expr))
+    }
+
+    fn join(&mut self, item: &mut FromItem) -> Result<()> {
+        let FromItem::Join { left, right, on, .. } = item else { return Ok(()) };
+        self.join(left)?;
+        self.join(right)?;
+        on.iter_mut().try_for_each(|on| self.predicate(on))
+    }
+
+    fn predicate(&mut self, e: &mut Expr) -> Result<()> {
+        match &mut e.kind {
+            ExprKind::And(parts) | ExprKind::Or(parts) => {
+                // PostgreSQL folds `$1 IS NULL OR a = f($1)` before it estimates anything.
+                let is_constant = |e: &Expr| !reads_rows(e) && !e.properties(Some(self.catalog)).is_stable;
+                if parts.iter().any(is_constant) {
+                    return Ok(());
+                }
+                return parts.iter_mut().try_for_each(|part| self.predicate(part));
+            }
+            ExprKind::Not(arg) => return self.predicate(arg),
+            ExprKind::Call { operator, args, .. }
+                if *operator != Oid::NONE && args.iter().any(reads_rows) =>
+            {
+                args.iter_mut().filter(|arg| !reads_rows(arg)).try_for_each(|arg| self.operand(arg))?;
+            }
+            ExprKind::ArrayOp { left, array, .. } if reads_rows(left) && !reads_rows(array) => {
+                self.operand(array)?
+            }
+            _ => {}
+        }
+        self.subqueries(e)
+    }
+
+    /// Searches the subqueries that no conditional guards. The body of a function is planned only when it is called.
+    fn subqueries(&mut self, e: &mut Expr) -> Result<()> {
+        match &mut e.kind {
+            ExprKind::Subquery(subquery) if !subquery.query.of_function => self.query(&mut subquery.query),
+            _ => unconditional_operands(e, &mut |operand| self.subqueries(operand)),
+        }
+    }
+
+    /// Replaces the calls in a value that reads no row, innermost first.
+    fn operand(&mut self, e: &mut Expr) -> Result<()> {
+        unconditional_operands(e, &mut |operand| self.operand(operand))?;
+        let ExprKind::Call { function, args, .. } = &e.kind else { return Ok(()) };
+        let is_stable =
+            *function >= Oid::FIRST_USER && e.properties(Some(self.catalog)).allows(Rewrite::Move);
+        if !is_stable || e.ty.oid == Oid::RECORD || !args.iter().all(is_scalar) {
+            return Ok(());
+        }
+        let at = self.calls.iter().position(|(known, _)| same_expr(known, e)).unwrap_or(self.calls.len());
+        if at == MAX_CALLS {
+            return Ok(());
+        }
+        if at == self.calls.len() {
+            self.calls.push((e.clone(), CallPlan::new(*function, args)?));
+        }
+        e.kind = parameter(self.params + at)?;
+        Ok(())
+    }
+}
+
+/// Visits the operands that are evaluated whenever the expression is.
+fn unconditional_operands(e: &mut Expr, visit: &mut dyn FnMut(&mut Expr) -> Result<()>) -> Result<()> {
+    match &mut e.kind {
+        ExprKind::Case { .. } | ExprKind::Call { function: Oid::SQL_JSON | Oid::SQL_JSON_STABLE, .. } => {
+            Ok(())
+        }
+        ExprKind::And(parts) | ExprKind::Or(parts) | ExprKind::Coalesce(parts) => {
+            parts.first_mut().map_or(Ok(()), visit)
+        }
+        _ => rewrite::children(e, visit),
+    }
+}
+
+fn reads_rows(e: &Expr) -> bool {
+    rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(_) | ExprKind::Subquery(_)))
+}
