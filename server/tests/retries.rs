@@ -27,3 +27,20 @@ async fn the_row_count_is_that_of_the_last_attempt() {
     assert_eq!(inserted.await.unwrap().unwrap(), 0);
     assert_eq!(query_rows(&winner, "table claim").await.unwrap(), ["2"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_statement_is_not_retried_without_the_settings_before_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = support::start(support::options(dir.path())).await;
+    let (winner, loser) = (support::connect(&server).await, support::connect(&server).await);
+    winner.batch_execute(SCHEMA).await.unwrap();
+    let claim = "set transaction isolation level serializable;
+        insert into claim select 1 where not exists (select from claim)";
+    let inserted = tokio::spawn(async move { loser.batch_execute(claim).await });
+    while one(&winner, "select count(*) from pg_locks where not granted").await == "0" {
+        assert!(!inserted.is_finished());
+    }
+    winner.batch_execute("insert into claim values (2)").await.unwrap();
+    winner.batch_execute("select pg_advisory_unlock(1)").await.unwrap();
+    assert_eq!(inserted.await.unwrap().unwrap_err().code().unwrap().code(), "40001");
+}

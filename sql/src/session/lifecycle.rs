@@ -347,6 +347,7 @@ impl Session {
         self.txn.start = self.statement_start;
         self.txn.undo = Some(self.settings.layers());
         self.txn.has_queried = false;
+        self.txn.has_run_utility = false;
         self.txn.unlocked_plan = None;
         self.txn.read_checks = 0;
         self.txn.as_of = None;

@@ -192,7 +192,7 @@ impl Session {
     /// serialized. READ COMMITTED has no such failures.
     fn spare(&self, portal: &Portal) -> Option<Portal> {
         let PortalState::Ready { prepared, params } = &portal.state else { return None };
-        let alone = self.txn.phase == Phase::Implicit && !self.txn.has_queried;
+        let alone = self.txn.phase == Phase::Implicit && !self.txn.has_queried && !self.txn.has_run_utility;
         let plan = prepared.plan.as_ref().filter(|_| alone && self.txn.modes.isolation.keeps_snapshot())?;
         if matches!(plan.kind, PlanKind::Ddl(_)) {
             return None;

@@ -40,6 +40,8 @@ pub struct SessionTxn {
     pub(super) start: i64,
     /// A query ran: isolation and snapshot are fixed.
     pub(super) has_queried: bool,
+    /// A utility statement such as SET or NOTIFY has run in it. A retry of a later statement would lose its effect.
+    pub(super) has_run_utility: bool,
     /// The value of `GUARD`. Unlike a setting, it survives an error and a rollback to a savepoint.
     pub(super) is_guarded: bool,
     /// The address of the plan that was analysed last, if it needed no table locks then.
@@ -68,6 +70,7 @@ impl Default for SessionTxn {
             deferred: DeferredList::default(),
             start: 0,
             has_queried: false,
+            has_run_utility: false,
             is_guarded: false,
             unlocked_plan: None,
             is_plan_outdated: false,

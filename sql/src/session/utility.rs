@@ -73,6 +73,7 @@ impl Session {
         prepared: Arc<Prepared>,
         params: Vec<Datum>,
     ) -> BoxFuture<'_, Result<Outcome>> {
+        self.txn.has_run_utility = true;
         Box::pin(async move {
             let Some(whole @ Statement { body: Body::Session(statement), .. }) = &prepared.statement else {
                 return Err(SqlError::internal("a portal without a statement of the session"));
