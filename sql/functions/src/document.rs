@@ -1,7 +1,9 @@
-//! The extension `documents`: MongoDB's filters and updates over jsonb.
+//! The extension `documents`: MongoDB's filters, updates and aggregation pipelines over jsonb.
 //!
 //! - `path`: dotted paths, and the values that one reaches through arrays. `order`: MongoDB's order of values.
+//! - `typed`: dates, bytes, UUIDs and doubles. `id`: the primary key for an `_id`.
 //! - `filter`: `doc_match`; `pattern`: its regular expressions. `update`: `doc_update`. `projection`: `doc_project`.
+//! - `pipeline`: the SQL of a pipeline, which calls `reshape` and `expression`.
 //! - `key`: values as bytes that sort. `keys`: the keys of a document, for indexes and `sort`. `bounds`: the keys that a
 //!   filter allows.
 //! - `schema`: JSON Schema. `collection`: what every stored document has to meet.
@@ -10,15 +12,20 @@
 pub mod bounds;
 pub mod collection;
 mod compiled;
+mod expression;
 mod filter;
+pub mod id;
 pub mod key;
 pub mod keys;
 mod order;
 mod path;
 mod pattern;
+mod pipeline;
 mod projection;
+mod reshape;
 mod schema;
 mod sort;
+mod typed;
 mod update;
 
 pub use compiled::Compiled;
@@ -27,13 +34,16 @@ pub use path::Path;
 pub use sort::Sort;
 
 use crate::Table;
-use crate::args::{bytes, text};
+use crate::args::{bytes, numeric, text, timestamp};
+use expression::Expression;
 use projection::Projection;
+use reshape::Reshape;
 use schema::Schema;
 use sql_types::types::Datum;
+use sql_types::types::json::Json;
 use sql_types::types::jsonb::{self, Value};
 use sql_types::{Oid, Result, SqlError, SqlState};
-use update::{Target, Update};
+use update::{Context, Target, Update};
 
 // The functions that planner and executors know.
 pub const MATCH: Oid = Oid(16_330);
@@ -49,12 +59,18 @@ const MAX_DEPTH: usize = 100;
 pub(crate) const TABLE: Table = &[
     ("doc_match", |_, args| Filter::of(&args[1])?.matches(document(&args[0])?).map(Datum::Bool)),
     ("doc_update", |_, args| {
-        let changed = Update::of(&args[1])?.apply(document(&args[0])?.to_tree(), Target::Existing)?;
-        jsonb::encode(&changed).map(Datum::Bytes)
+        let (before, update) = (document(&args[0])?, Update::of(&args[1])?);
+        let filter = args.get(2).map(Filter::of).transpose()?;
+        let cx = Context { filter: filter.as_deref(), now: args.get(3).map(timestamp).transpose()? };
+        if !cx.filter.map_or(Ok(true), |filter| filter.matches(before))? {
+            return Ok(args[0].clone());
+        }
+        jsonb::encode(&update.apply(before.to_tree(), Target::Existing, cx)?).map(Datum::Bytes)
     }),
     ("doc_upsert", |_, args| {
         let seed = update::seed(&*Filter::of(&args[0])?)?;
-        jsonb::encode(&Update::of(&args[1])?.apply(seed, Target::Inserted)?).map(Datum::Bytes)
+        let cx = Context { filter: None, now: args.get(2).map(timestamp).transpose()? };
+        jsonb::encode(&Update::of(&args[1])?.apply(seed, Target::Inserted, cx)?).map(Datum::Bytes)
     }),
     ("doc_project", |_, args| {
         jsonb::encode(&Projection::of(&args[1])?.apply(document(&args[0])?)).map(Datum::Bytes)
@@ -70,7 +86,64 @@ pub(crate) const TABLE: Table = &[
         None => Ok(Datum::Bool(true)),
     }),
     ("doc_check", |_, args| collection::check(text(&args[0])?, bytes(&args[1])?).map(|()| Datum::Bool(true))),
+    ("doc_id", |_, args| id::to_text(document(&args[0])?.to_tree()).map(Datum::text)),
+    ("doc_date", |_, args| computed(&typed::date(timestamp(&args[0])?)?)),
+    ("doc_double", |_, args| typed::to_double(numeric(&args[0])?).map(Datum::Numeric)),
+    ("doc_values", |_, args| {
+        computed(&Json::Array(Path::parse(text(&args[1])?)?.values(document(&args[0])?)?))
+    }),
+    ("doc_eval", |_, args| {
+        let value =
+            Expression::of(&args[1])?.evaluate(document(&args[0])?, &mut Budget::new("an expression"))?;
+        value.as_ref().map_or(Ok(Datum::Null), computed)
+    }),
+    ("doc_reshape", |_, args| computed(&Reshape::of(&args[1])?.apply(document(&args[0])?)?)),
+    ("doc_put", |_, args| {
+        let (path, value) = (Path::parse(text(&args[1])?)?, document(&args[2])?.to_tree());
+        computed(&reshape::put(document(&args[0])?.to_tree(), &path.steps, value))
+    }),
+    ("doc_translate", |_, args| {
+        pipeline::to_sql(text(&args[0])?, text(&args[1])?, text(&args[2])?).map(Datum::text)
+    }),
 ];
+
+/// Bounds the bytes that are copied for one document, since a short argument can ask for many copies of a large value.
+struct Budget {
+    spender: &'static str,
+    left: usize,
+}
+
+impl Budget {
+    const BYTES: usize = 2 * MAX_BYTES;
+
+    fn new(spender: &'static str) -> Budget {
+        Budget { spender, left: Budget::BYTES }
+    }
+
+    fn spend(&mut self, bytes: usize) -> Result<()> {
+        self.left = self.left.checked_sub(bytes).ok_or_else(|| {
+            let message =
+                format!("{} needs more than {} bytes for one document", self.spender, Budget::BYTES);
+            SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
+        })?;
+        Ok(())
+    }
+}
+
+fn computed(value: &Json) -> Result<Datum> {
+    let stored = jsonb::encode(value)?;
+    within_limits("document", &stored)?;
+    Ok(Datum::Bytes(stored))
+}
+
+/// Reports 0A000 for a member of `options` that is not known.
+fn check_options(operator: &str, options: Value<'_>, known: &[&str]) -> Result<()> {
+    let Value::Object(options) = options else { return Ok(()) };
+    match options.iter().map(|(key, _)| name(key)).find(|key| !known.contains(key)) {
+        Some(key) => Err(SqlError::not_built(format!("the option \"{key}\" of {operator}"))),
+        None => Ok(()),
+    }
+}
 
 fn document(value: &Datum) -> Result<Value<'_>> {
     bytes(value).map(Value::of)

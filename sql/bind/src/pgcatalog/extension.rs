@@ -41,14 +41,15 @@ pub(super) fn rows(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> 
 pub(super) fn available(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let row = |known: &Known| {
         let is_own = known.name == PLPGSQL.name;
-        let installed = is_own && cx.catalog.has_plpgsql() || created(cx).any(|e| e.name == known.name);
+        let installed = created(cx).find(|e| e.name == known.name).map(|e| e.version.as_str());
+        let installed = installed.or((is_own && cx.catalog.has_plpgsql()).then_some(known.version));
         let known = [
             ("name", name(known.name)),
             ("default_version", name(known.version)),
-            ("installed_version", optional(installed.then_some(known.version))),
+            ("installed_version", optional(installed)),
             ("comment", name(known.comment)),
             ("version", name(known.version)),
-            ("installed", flag(installed)),
+            ("installed", flag(installed == Some(known.version))),
             ("superuser", flag(true)),
             ("trusted", flag(known.is_trusted())),
             ("relocatable", flag(!is_own)),

@@ -46,6 +46,9 @@ pub const SPAN_SETS: Feature = Feature { name: "span-sets", is_in: |_, _| false 
 /// Older builds cannot apply a move of spans from one range to another.
 pub const SPAN_MOVES: Feature = Feature { name: "span-moves", is_in: |_, _| false };
 
+/// Older builds would neither find nor update a document whose `_id` is an integer or a UUID.
+pub const TYPED_DOCUMENT_IDS: Feature = Feature { name: "typed-document-ids", is_in: |_, _| false };
+
 /// Older builds would compute other entries for some expression indexes (`table::stale_index`).
 pub const INDEX_EXPRESSIONS: Feature = Feature { name: "index-expressions-1", is_in: |_, _| false };
 
@@ -251,6 +254,7 @@ pub const FEATURES: &[Feature] = &[
     // These are not catalog records, so the code that first writes one registers the feature.
     LARGE_OBJECTS_FEATURE,
     COMMIT_MARKS,
+    TYPED_DOCUMENT_IDS,
     INDEX_EXPRESSIONS,
     INDEX_COLLATIONS,
     PREPARED_SERIALIZABLE,

@@ -27,7 +27,7 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
     }
     let known = if name == PLPGSQL.name { Some(&PLPGSQL) } else { extension::named(&name) };
     let known = known.ok_or_else(|| not_available(&name))?;
-    if let Some(version) = create.version.as_ref().filter(|version| *version != known.version) {
+    if let Some(version) = create.version.as_ref().filter(|version| !known.has_version(version)) {
         let message = format!(
             "extension \"{name}\" has no installation script nor update path for version \"{version}\""
         );
@@ -63,7 +63,7 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
         oid: cx.node.next_oid().await?,
         database: cx.info.database,
         name,
-        version: known.version.to_owned(),
+        version: create.version.clone().unwrap_or_else(|| known.version.to_owned()),
         schema,
         owner: cx.info.role,
         comment: Some(known.comment.to_owned()),
@@ -109,6 +109,14 @@ async fn add_function(
     let mut function = function::described(create, schema, name, cx)?;
     function.extension = Some(extension);
     function.owner = Oid::BOOTSTRAP_ROLE;
+    let earlier = functions_of(cx.txn.catalog().snapshot(), extension);
+    // An update keeps the OID and the privileges of a function that the earlier version has.
+    if let Some(old) =
+        earlier.into_iter().find(|old| old.name == function.name && old.arg_types() == function.arg_types())
+    {
+        return change::replace(cx, Descriptor::Function(FunctionDescriptor { body: function.body, ..old }))
+            .await;
+    }
     function.oid = cx.node.next_oid().await?;
     reject_taken(&function, cx)?;
     change::create(cx, Descriptor::Function(function)).await
@@ -154,7 +162,7 @@ pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut Exec
     let mut extension = named(&name, cx)?;
     change::require_owner(cx, "extension", &name, extension.owner)?;
     match action {
-        AlterAction::Update(version) => update(&extension, version.as_deref(), cx),
+        AlterAction::Update(version) => update(&extension, version.as_deref(), cx).await,
         AlterAction::SetSchema(schema) => {
             extension.schema = move_members(&extension, schema, cx).await?;
             change::replace(cx, Descriptor::Extension(extension)).await
@@ -163,9 +171,15 @@ pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut Exec
     }
 }
 
-/// There is one version of each.
-fn update(extension: &ExtensionDescriptor, to: Option<&str>, cx: &mut ExecContext<'_>) -> Result<()> {
+/// The only update path leads to the current version.
+async fn update(extension: &ExtensionDescriptor, to: Option<&str>, cx: &mut ExecContext<'_>) -> Result<()> {
     let (name, version) = (&extension.name, &extension.version);
+    let is_wanted = |known: &&Known| known.has_version(version) && to.is_none_or(|to| to == known.version);
+    if let Some(known) = extension::named(name).filter(is_wanted).filter(|known| known.version != version) {
+        run_script(known, extension.oid, extension.schema, cx).await?;
+        let updated = ExtensionDescriptor { version: known.version.to_owned(), ..extension.clone() };
+        return change::replace(cx, Descriptor::Extension(updated)).await;
+    }
     if let Some(to) = to.filter(|to| to != version) {
         let message =
             format!("extension \"{name}\" has no update path from version \"{version}\" to version \"{to}\"");

@@ -1,8 +1,9 @@
 //! The built-in trigger functions: `tsvector_update_trigger`, its variant with a column of configurations,
 //! `suppress_redundant_updates_trigger`, and `doc_stamp` of collections.
 
-use crate::access::{Record, Returned, Variables};
+use crate::access::{ExecContext, Record, Returned, Variables};
 use crate::catalog::Trigger;
+use crate::catalog::feature::TYPED_DOCUMENT_IDS;
 use crate::expr::CallContext;
 use crate::functions::args::{bytes, int8, integer_range, invalid, text};
 use crate::functions::document::{self, collection};
@@ -23,7 +24,8 @@ pub fn exists(function: Oid) -> bool {
     )
 }
 
-pub(super) fn run(trigger: &Trigger, variables: Variables, call: &CallContext<'_>) -> Result<Returned> {
+pub(super) fn run(trigger: &Trigger, variables: Variables, cx: &ExecContext<'_>) -> Result<Returned> {
+    let call = &cx.call();
     let mut rows = variables.records.into_iter().filter(|(_, row)| !row.is_null).collect::<Vec<_>>();
     let mut take = |wanted| rows.iter().position(|(name, _)| *name == wanted).map(|at| rows.remove(at).1);
     let (old, new) = (take("old"), take("new"));
@@ -37,7 +39,7 @@ pub(super) fn run(trigger: &Trigger, variables: Variables, call: &CallContext<'_
             let message = "suppress_redundant_updates_trigger: must be called before update of each row";
             Err(SqlError::new(SqlState::TRIGGER_PROTOCOL_VIOLATED, message))
         }
-        (document::STAMP, old, Some(new)) => stamp(old.as_ref(), new, call).map(Returned::Record),
+        (document::STAMP, old, Some(new)) => stamp(old.as_ref(), new, cx).map(Returned::Record),
         (document::STAMP, ..) => {
             let message = "doc_stamp: must be called before insert or update of each row";
             Err(SqlError::new(SqlState::TRIGGER_PROTOCOL_VIOLATED, message))
@@ -75,7 +77,8 @@ fn column(
 }
 
 /// Gives a row and its document the same `_id`, and counts its versions.
-fn stamp(old: Option<&Record>, mut new: Record, call: &CallContext<'_>) -> Result<Record> {
+fn stamp(old: Option<&Record>, mut new: Record, cx: &ExecContext<'_>) -> Result<Record> {
+    let call = &cx.call();
     let id = column(&new, "_id", ("column", "text"), &[Oid::TEXT], call)?;
     let doc = column(&new, "doc", ("column", "jsonb"), &[Oid::JSONB], call)?;
     let version = column(&new, "version", ("column", "bigint"), &[Oid::INT8], call)?;
@@ -90,6 +93,9 @@ fn stamp(old: Option<&Record>, mut new: Record, call: &CallContext<'_>) -> Resul
     } else {
         let generated = || Datum::text(collection::new_id(call.session.statement_start));
         new.values[id] = given.or_else(|| own.clone()).unwrap_or_else(generated);
+        if document::id::is_typed(text(&new.values[id])?) {
+            cx.node.options.requirements.require(&TYPED_DOCUMENT_IDS)?;
+        }
         new.values[version] = Datum::Int8(int8(&new.values[version]).unwrap_or(1));
     }
     if own.is_none() && !new.values[doc].is_null() && !new.values[id].is_null() {

@@ -303,7 +303,7 @@ pub(super) async fn run(
     cx: &mut ExecContext<'_>,
 ) -> Result<Returned> {
     if plan.trigger.function < Oid::FIRST_USER {
-        return super::builtin_trigger::run(&plan.trigger, variables, &cx.call());
+        return super::builtin_trigger::run(&plan.trigger, variables, cx);
     }
     let (may_end, since) = (std::mem::replace(&mut cx.txn.may_end, MayEnd::No), cx.now_if_measured());
     let table = since.and_then(|_| variables.values.iter().find(|(name, ..)| name == "tg_relid"));

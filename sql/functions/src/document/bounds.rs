@@ -1,9 +1,11 @@
 //! The `keys` that a document must have to match a filter.
 
 use super::filter::{Comparison, Filter, Node, Test};
+use super::id;
 use super::key::{self, EMPTY_ARRAY};
-use super::order::{NULL, STRING, rank};
+use super::order::{NULL, NUMBER, OBJECT, STRING, rank};
 use super::path::Path;
+use sql_types::types::json::Json;
 use sql_types::types::jsonb::Value;
 
 /// `$or`s of one filter that are tried, and the arms that one may have.
@@ -43,12 +45,23 @@ impl Interval {
         self.hi.strip_suffix(&[0]) == Some(&self.lo[..])
     }
 
-    /// The strings that its own lie between; `None` at an open end. `None` as a whole: it has no strings.
-    pub fn strings(&self) -> Option<[Option<&str>; 2]> {
-        fn text(key: &[u8]) -> Option<&str> {
-            std::str::from_utf8(key.strip_prefix(&[STRING])?).ok().map(|text| text.trim_end_matches('\0'))
+    /// The primary keys that its `_id`s lie between, both included; `None` at an open end. `None` as a whole: it has no `_id`.
+    pub fn ids(&self) -> Option<[Option<String>; 2]> {
+        let string = |key: &[u8]| {
+            let text = std::str::from_utf8(key.strip_prefix(&[STRING])?).ok()?;
+            Some(text.trim_end_matches('\0').to_owned())
+        };
+        let integer = |mut key: &[u8], open: i64| match key::read(&mut key) {
+            Some(Json::Number(number)) => id::of_integer(number.trunc(0).to_i64().unwrap_or(open)),
+            _ => id::of_integer(open),
+        };
+        let uuid = |mut key: &[u8]| id::to_text(key::read(&mut key)?).ok();
+        match *self.lo.first()? {
+            STRING => Some([string(&self.lo), string(&self.hi)]),
+            NUMBER => Some([Some(integer(&self.lo, i64::MIN)), Some(integer(&self.hi, i64::MAX))]),
+            OBJECT => Some([uuid(&self.lo).or_else(|| Some(id::UUID.to_string())), uuid(&self.hi)]),
+            _ => None,
         }
-        (self.lo.first() == Some(&STRING)).then(|| [text(&self.lo), text(&self.hi)])
     }
 }
 

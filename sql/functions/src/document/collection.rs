@@ -1,6 +1,6 @@
 //! What every document of a collection has to meet: it is an object within the limits, and its `_id` is that of its row.
 
-use super::within_limits;
+use super::{id, within_limits};
 use crate::args::invalid;
 use sql_types::Result;
 use sql_types::types::jsonb::{self, Object, Value};
@@ -24,16 +24,17 @@ fn object(document: &[u8]) -> Result<Object<'_>> {
     }
 }
 
-pub fn id_of(document: &[u8]) -> Result<Option<&str>> {
-    let text = |id| Value::as_str(id).ok_or_else(|| invalid("the \"_id\" of a document must be a string"));
-    object(document)?.get(ID).map(text).transpose()
+/// The text of the row's primary key, if the document has an `_id`.
+pub fn id_of(document: &[u8]) -> Result<Option<String>> {
+    object(document)?.get(ID).map(|own| id::to_text(own.to_tree())).transpose()
 }
 
 /// The document has no `_id` yet.
 pub fn with_id(document: &[u8], id: &str) -> Result<Vec<u8>> {
+    let typed = id::typed(id).as_ref().map(jsonb::encode).transpose()?;
     let mut members: Vec<_> = object(document)?.iter().collect();
     let at = members.partition_point(|(key, _)| (key.len(), *key) < (ID.len(), ID));
-    members.insert(at, (ID, Value::String(id.as_bytes())));
+    members.insert(at, (ID, typed.as_deref().map_or(Value::String(id.as_bytes()), Value::of)));
     Ok(jsonb::object_of(&members))
 }
 

@@ -4,9 +4,10 @@ mod parse;
 
 pub(super) use parse::{has_operators, of_object, of_operators};
 
-use super::order::{compare, rank};
+use super::order::compare;
 use super::path::{Leaves, Path};
 use super::pattern::Pattern;
+use super::typed::{Type, is_object};
 use sql_types::Result;
 use sql_types::types::Numeric;
 use sql_types::types::jsonb::Value;
@@ -34,8 +35,7 @@ pub(super) enum Test {
     /// Ascending.
     In(Vec<Operand>),
     Exists,
-    /// By `order::rank`.
-    Type(Vec<u8>),
+    Type(Vec<Type>),
     Regex(Box<Pattern>),
     Mod {
         divisor: Numeric,
@@ -65,11 +65,7 @@ impl Filter {
 
 impl Node {
     pub(super) fn matches(&self, document: Value<'_>) -> Result<bool> {
-        self.holds(&|path, test| {
-            let is_of_array = matches!(test, Test::Size(_) | Test::Element(_) | Test::ElementDocument(_));
-            let leaves = if is_of_array { Leaves::Whole } else { Leaves::WithElements };
-            path.any(document, leaves, &mut |value| test.passes(value))
-        })
+        self.holds(&|path, test| test.passes_at(path, document))
     }
 
     fn holds(&self, leaf: &impl Fn(&Path, &Test) -> Result<bool>) -> Result<bool> {
@@ -97,6 +93,15 @@ impl Node {
         }
     }
 
+    /// Whether the path of each test is accepted.
+    pub(super) fn all_paths(&self, accepts: &dyn Fn(&Path) -> bool) -> bool {
+        match self {
+            Node::All(parts) | Node::Any(parts) => parts.iter().all(|part| part.all_paths(accepts)),
+            Node::Not(inner) => inner.all_paths(accepts),
+            Node::Test(path, _) => accepts(path),
+        }
+    }
+
     /// Visits the parts that all have to hold.
     pub(super) fn for_each_conjunct<'n>(&'n self, visit: &mut dyn FnMut(&'n Node)) {
         match self {
@@ -108,27 +113,42 @@ impl Node {
 }
 
 impl Test {
+    fn passes_at(&self, path: &Path, document: Value<'_>) -> Result<bool> {
+        let is_of_array = matches!(self, Test::Size(_) | Test::Element(_) | Test::ElementDocument(_));
+        let leaves = if is_of_array { Leaves::Whole } else { Leaves::WithElements };
+        path.any(document, leaves, &mut |value| self.passes(value))
+    }
+
+    /// Whether an element makes its array pass. `rest` is the part of the test's path behind the array.
+    pub(super) fn is_met_by(&self, item: Value<'_>, rest: &Path) -> Result<bool> {
+        match self {
+            _ if !rest.steps.is_empty() => Ok(is_object(item) && self.passes_at(rest, item)?),
+            Test::Element(tests) => tests.holds(&|_, test| test.passes(Some(item))),
+            Test::ElementDocument(filter) => {
+                Ok(matches!(Type::of(item), Type::Object | Type::Array) && filter.matches(item)?)
+            }
+            _ => self.passes(Some(item)),
+        }
+    }
+
     /// A missing value compares as null.
     fn passes(&self, found: Option<Value<'_>>) -> Result<bool> {
         let value = found.unwrap_or(Value::Null);
         Ok(match (self, value) {
             (Test::Compare(comparison, operand), _) => {
                 let operand = Value::of(operand);
-                rank(value) == rank(operand) && comparison.accepts(compare(value, operand))
+                Type::of(value) == Type::of(operand) && comparison.accepts(compare(value, operand))
             }
             (Test::In(list), _) => list.binary_search_by(|item| compare(Value::of(item), value)).is_ok(),
             (Test::Exists, _) => found.is_some(),
-            (Test::Type(ranks), _) => found.is_some() && ranks.contains(&rank(value)),
+            (Test::Type(types), _) => found.is_some() && types.contains(&Type::of(value)),
             (Test::Regex(pattern), Value::String(text)) => pattern.is_match(text)?,
             (Test::Mod { divisor, remainder }, Value::Number(number)) => {
                 number.to_numeric().trunc(0).rem(divisor)?.compare(remainder).is_eq()
             }
             (Test::Size(size), Value::Array(items)) => items.len() == *size,
-            (Test::Element(tests), Value::Array(items)) => {
-                any(items.iter(), |item| tests.holds(&|_, test| test.passes(Some(item))))?
-            }
-            (Test::ElementDocument(filter), Value::Array(items)) => {
-                any(items.iter(), |item| Ok(item.is_container() && filter.matches(item)?))?
+            (Test::Element(_) | Test::ElementDocument(_), Value::Array(items)) => {
+                any(items.iter(), |item| self.is_met_by(item, &Path::default()))?
             }
             _ => false,
         })

@@ -1,7 +1,9 @@
 //! Dotted paths such as `items.0.price`, and the values that one reaches in a document.
 
 use super::MAX_DEPTH;
+use super::typed::is_object;
 use crate::args::invalid;
+use sql_types::types::json::Json;
 use sql_types::types::jsonb::{Array, Value};
 use sql_types::{Result, SqlError, SqlState};
 
@@ -45,10 +47,19 @@ impl Path {
         Ok(Path { steps: text.split('.').map(step).collect() })
     }
 
-    /// That of an update, projection, sort or index.
+    /// That of a projection, sort or index.
     pub fn parse(text: &str) -> Result<Path> {
+        Path::with_operators(text, |_| false)
+    }
+
+    /// That of an update, which may have positional operators behind its first field.
+    pub(super) fn of_update(text: &str) -> Result<Path> {
+        Path::with_operators(text, |step| !text.starts_with('$') && step.is_positional())
+    }
+
+    fn with_operators(text: &str, is_allowed: impl Fn(&Step) -> bool) -> Result<Path> {
         let path = Path::of_filter(text)?;
-        if let Some(step) = path.steps.iter().find(|step| step.key.starts_with('$')) {
+        if let Some(step) = path.steps.iter().find(|step| step.key.starts_with('$') && !is_allowed(step)) {
             return Err(super::unknown("path", &step.key));
         }
         match path.steps.iter().any(|step| step.key.is_empty()) {
@@ -70,6 +81,19 @@ impl Path {
         self.steps.first() == other.steps.first()
     }
 
+    /// The values at the path, with the elements in place of an array at its end.
+    pub(super) fn values(&self, document: Value<'_>) -> Result<Vec<Json>> {
+        let mut all = vec![];
+        self.any(document, Leaves::Whole, &mut |found| {
+            match found.map(Value::to_tree) {
+                Some(Json::Array(items)) => all.extend(items),
+                other => all.extend(other),
+            }
+            Ok(false)
+        })?;
+        Ok(all)
+    }
+
     /// Whether `visit` accepts one of the values at the path. An array as `root` is an object with numbers for keys.
     pub(super) fn any<'a>(&self, root: Value<'a>, leaves: Leaves, visit: Visitor<'_, 'a>) -> Result<bool> {
         let Some((first, rest)) = self.steps.split_first() else { return below(root, &[], leaves, visit) };
@@ -87,6 +111,20 @@ impl std::fmt::Display for Path {
 }
 
 impl Step {
+    pub(super) fn of_position(position: usize) -> Step {
+        Step { is_name: false, position: Some(position), key: position.to_string() }
+    }
+
+    /// Whether it is `$`, `$[]` or `$[name]`.
+    pub(super) fn is_positional(&self) -> bool {
+        self.key == "$" || self.identifier().is_some()
+    }
+
+    /// The name in `$[name]`, which is empty in `$[]`.
+    pub(super) fn identifier(&self) -> Option<&str> {
+        self.key.strip_prefix("$[")?.strip_suffix(']')
+    }
+
     pub(super) fn of_root<'a>(&self, root: Value<'a>) -> Option<Value<'a>> {
         match root {
             Value::Array(items) => items.iter().nth(self.position?),
@@ -116,13 +154,13 @@ fn below<'a>(mut value: Value<'a>, steps: &[Step], leaves: Leaves, visit: Visito
 /// The steps go on in every object of an array, and in the element that the first of them names.
 fn through<'a>(items: Array<'a>, steps: &[Step], leaves: Leaves, visit: Visitor<'_, 'a>) -> Result<bool> {
     for (at, item) in items.iter().enumerate() {
-        if matches!(item, Value::Object(_)) && below(item, steps, leaves, visit)? {
+        if is_object(item) && below(item, steps, leaves, visit)? {
             return Ok(true);
         }
         let is_found = match &steps[1..] {
             _ if steps[0].position != Some(at) => false,
             [] => visit(Some(item))?,
-            rest => item.is_container() && below(item, rest, leaves, visit)?,
+            rest => (is_object(item) || matches!(item, Value::Array(_))) && below(item, rest, leaves, visit)?,
         };
         if is_found {
             return Ok(true);

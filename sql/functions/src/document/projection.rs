@@ -1,6 +1,7 @@
 //! Projections: `{"a.b": 1}` keeps fields, `{"a": 0}` drops them. `_id` stays unless it is dropped.
 
 use super::path::Path;
+use super::typed::is_object;
 use super::{Compiled, is_operator, name, unknown};
 use crate::args::{bytes, invalid};
 use sql_types::types::Datum;
@@ -91,7 +92,9 @@ impl Projection {
             Some((name(key).to_owned(), kept?))
         };
         match value {
-            Value::Object(object) => Some(Json::Object(object.iter().filter_map(member).collect())),
+            Value::Object(object) if is_object(value) => {
+                Some(Json::Object(object.iter().filter_map(member).collect()))
+            }
             Value::Array(items) => {
                 Some(Json::Array(items.iter().filter_map(|item| self.of_value(item, named)).collect()))
             }

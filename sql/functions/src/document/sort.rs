@@ -4,7 +4,7 @@
 //! Of the tuples that arrays give, the one that sorts first counts.
 
 use super::path::Path;
-use super::{Compiled, key, keys};
+use super::{Compiled, id, key, keys};
 use crate::args::{invalid, text};
 use sql_types::Result;
 use sql_types::types::Datum;
@@ -83,9 +83,6 @@ impl Sort {
             keys.push(own);
         }
         keys.pop();
-        match last? {
-            Json::String(id) => Some((keys, id)),
-            _ => None,
-        }
+        Some((keys, id::to_text(last?).ok()?))
     }
 }

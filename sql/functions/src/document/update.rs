@@ -1,11 +1,14 @@
-//! Updates such as `{"$inc": {"total": 1}}`. `parse` reads them; `array` has the operators that change arrays.
+//! Updates such as `{"$inc": {"total": 1}}`. `parse` reads them; `array` has the operators that change arrays;
+//! `positional` turns `$`, `$[]` and `$[name]` into positions.
 
 mod array;
 mod parse;
+mod positional;
 
 use super::filter::{Comparison, Filter, Node, Test};
 use super::order::compare;
 use super::path::{Path, Step};
+use super::typed;
 use crate::args::invalid;
 use array::ArrayChange;
 use sql_types::types::Numeric;
@@ -13,19 +16,41 @@ use sql_types::types::json::Json;
 use sql_types::types::jsonb::{self, Value};
 use sql_types::{Result, SqlError, SqlState};
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 
 /// Nulls that an update may add before an element, as in MongoDB.
 const MAX_PADDING: usize = 1_500_000;
 
-/// In the order of their paths, none of which begins with another.
-pub(super) struct Update(Vec<(Path, Change)>);
+pub(super) struct Update {
+    /// They are in the order of their paths, none of which begins with another.
+    changes: Vec<(Path, Change)>,
+    /// The filter for each name in a `$[name]`.
+    array_filters: BTreeMap<String, Node>,
+}
+
+/// What some operators need beside the document.
+#[derive(Clone, Copy)]
+pub(super) struct Context<'f> {
+    /// The filter that has matched the document, for `$`.
+    pub(super) filter: Option<&'f Filter>,
+    /// The `timestamptz` of `$currentDate`.
+    pub(super) now: Option<i64>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Precision {
+    Exact,
+    /// A field that holds a double still holds one afterwards.
+    Double,
+}
 
 enum Change {
     Set(Json),
     SetOnInsert(Json),
     Unset,
-    Add(Numeric),
-    Multiply(Numeric),
+    CurrentDate,
+    Add(Numeric, Precision),
+    Multiply(Numeric, Precision),
     /// `$min` and `$max`: the operand replaces a value to which it has this order.
     SetIf(Ordering, Vec<u8>),
     RenameFrom(Path),
@@ -48,33 +73,58 @@ enum Found<'j> {
 }
 
 impl Update {
-    pub(super) fn apply(&self, mut document: Json, target: Target) -> Result<Json> {
+    pub(super) fn apply(&self, mut document: Json, target: Target, cx: Context<'_>) -> Result<Json> {
         if !matches!(document, Json::Object(_)) {
             return Err(invalid("a document must be an object"));
         }
-        for (path, change) in &self.0 {
-            match change {
-                Change::SetOnInsert(_) if target == Target::Existing => {}
-                Change::Unset => drop(remove(&mut document, path)),
-                Change::RenameFrom(source) => rename(&mut document, source, path)?,
-                _ => match find(&mut document, &path.steps) {
-                    Found::Value(value) => change.apply(value, path)?,
-                    Found::Blocked => return Err(blocked(path)),
-                    Found::Missing => {
-                        change.initial(path)?.map(|value| put(&mut document, path, value)).transpose()?;
-                    }
-                },
+        if self.changes.iter().any(|(path, _)| path.steps.iter().any(Step::is_positional)) {
+            for (path, change) in positional::resolve(self, &mut document, cx.filter)? {
+                change.apply_at(&mut document, &path, target, cx)?;
+            }
+        } else {
+            for (path, change) in &self.changes {
+                change.apply_at(&mut document, path, target, cx)?;
             }
         }
         Ok(document)
     }
 }
 
+impl Precision {
+    fn round(self, before: &Numeric, exact: Numeric) -> Result<Numeric> {
+        match self == Precision::Double && !typed::is_double(&exact) && typed::is_double(before) {
+            true => typed::to_double(&exact),
+            false => Ok(exact),
+        }
+    }
+}
+
 impl Change {
+    fn apply_at(&self, document: &mut Json, path: &Path, target: Target, cx: Context<'_>) -> Result<()> {
+        match self {
+            Change::SetOnInsert(_) if target == Target::Existing => {}
+            Change::Unset => drop(remove(document, path)),
+            Change::RenameFrom(source) => rename(document, source, path)?,
+            Change::CurrentDate => {
+                let now = cx.now.ok_or_else(|| invalid("$currentDate needs the argument \"now\""))?;
+                // MongoDB and JavaScript have milliseconds, so a finer date would not survive a round trip.
+                put(document, path, typed::date(now.saturating_sub(now.rem_euclid(1000)))?)?;
+            }
+            _ => match find(document, &path.steps) {
+                Found::Value(value) => self.apply(value, path)?,
+                Found::Blocked => return Err(blocked(path)),
+                Found::Missing => {
+                    self.initial(path)?.map(|value| put(document, path, value)).transpose()?;
+                }
+            },
+        }
+        Ok(())
+    }
+
     /// The value of a field that was missing; `None`: it stays so.
     fn initial(&self, path: &Path) -> Result<Option<Json>> {
         let mut value = match self {
-            Change::Add(_) | Change::Multiply(_) => Json::Number(Numeric::zero(0)),
+            Change::Add(..) | Change::Multiply(..) => Json::Number(Numeric::zero(0)),
             Change::SetIf(_, operand) => return Ok(Some(jsonb::decode(operand))),
             Change::Array(change) if !change.adds() => return Ok(None),
             _ => Json::Array(vec![]),
@@ -86,8 +136,12 @@ impl Change {
     fn apply(&self, value: &mut Json, path: &Path) -> Result<()> {
         match (self, &mut *value) {
             (Change::Set(new) | Change::SetOnInsert(new), _) => *value = new.clone(),
-            (Change::Add(operand), Json::Number(number)) => *number = number.add(operand)?,
-            (Change::Multiply(operand), Json::Number(number)) => *number = number.mul(operand)?,
+            (Change::Add(operand, precision), Json::Number(number)) => {
+                *number = precision.round(number, number.add(operand)?)?
+            }
+            (Change::Multiply(operand, precision), Json::Number(number)) => {
+                *number = precision.round(number, number.mul(operand)?)?
+            }
             (Change::SetIf(order, operand), _) => {
                 if compare(Value::of(operand), Value::of(&jsonb::encode(value)?)) == *order {
                     *value = jsonb::decode(operand);
@@ -140,7 +194,9 @@ fn search(members: &[(String, Json)], step: &Step) -> Result<usize, usize> {
 fn find<'j>(value: &'j mut Json, steps: &[Step]) -> Found<'j> {
     let Some((step, rest)) = steps.split_first() else { return Found::Value(value) };
     let inner = match (value, step.position) {
-        (Json::Object(members), _) => search(members, step).ok().map(|at| &mut members[at].1),
+        (Json::Object(members), _) if !typed::is_scalar(members) => {
+            search(members, step).ok().map(|at| &mut members[at].1)
+        }
         (Json::Array(items), Some(at)) => items.get_mut(at),
         _ => return Found::Blocked,
     };
@@ -151,7 +207,7 @@ fn find<'j>(value: &'j mut Json, steps: &[Step]) -> Found<'j> {
 fn put(mut place: &mut Json, path: &Path, value: Json) -> Result<()> {
     for step in &path.steps {
         place = match (place, step.position) {
-            (Json::Object(members), _) => {
+            (Json::Object(members), _) if !typed::is_scalar(members) => {
                 let at = search(members, step).unwrap_or_else(|at| {
                     members.insert(at, (step.key.clone(), Json::Object(vec![])));
                     at

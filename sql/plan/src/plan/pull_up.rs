@@ -16,7 +16,7 @@ mod shared_cte;
 pub use enclose::{enclose, expand_joins};
 pub(super) use limit::{count, rows_reached};
 pub(super) use outer_join::{reduce_outer_joins, required_by};
-pub(super) use push_down::push_into;
+pub(super) use push_down::{is_secured_table, push_into};
 pub use shared_cte::narrow_shared_ctes;
 
 use crate::bind::conjuncts_of;

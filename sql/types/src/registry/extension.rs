@@ -90,7 +90,7 @@ pub const ALL: &[Known] = &[
     // PostgreSQL does not have this one, so its rows are written by hand.
     Known {
         name: "documents",
-        version: "1.0",
+        version: "1.1",
         comment: "collections of JSON documents with MongoDB's filters and updates",
         script: include_str!("extension/documents.sql"),
         rows: include_str!("extension/documents.tsv"),
@@ -238,6 +238,11 @@ impl Known {
     /// The extension that must be created first.
     pub fn requires(&self) -> Option<&'static str> {
         (self.name == "earthdistance").then_some("cube")
+    }
+
+    /// Whether CREATE EXTENSION accepts a version. An earlier one gets the current objects, which include all of its own.
+    pub fn has_version(&self, version: &str) -> bool {
+        version == self.version || (self.name, version) == ("documents", "1.0")
     }
 
     /// Whether non-superusers may create it.

@@ -2,22 +2,25 @@
 
 use super::{Comparison, Filter, Node, Test};
 use crate::args::{bytes, invalid};
-use crate::document::order::{ARRAY, BOOL, NULL, NUMBER, OBJECT, STRING, compare};
+use crate::document::order::compare;
 use crate::document::path::Path;
 use crate::document::pattern::Pattern;
+use crate::document::typed::{Type, is_object};
 use crate::document::{Compiled, is_operator, name, unknown};
 use sql_types::types::Datum;
 use sql_types::types::jsonb::{Array, Object, Value};
 use sql_types::{Result, SqlError};
 
-/// The BSON types that JSON has: name, number and rank. All numbers have one type.
-const TYPES: [(&str, Option<i64>, u8); 6] = [
-    ("number", None, NUMBER),
-    ("string", Some(2), STRING),
-    ("object", Some(3), OBJECT),
-    ("array", Some(4), ARRAY),
-    ("bool", Some(8), BOOL),
-    ("null", Some(10), NULL),
+/// The names and numbers of the BSON types that a document can have. All numbers have one type.
+const TYPES: [(&str, Option<i64>, Type); 8] = [
+    ("number", None, Type::Number),
+    ("string", Some(2), Type::String),
+    ("object", Some(3), Type::Object),
+    ("array", Some(4), Type::Array),
+    ("binData", Some(5), Type::Binary),
+    ("bool", Some(8), Type::Bool),
+    ("date", Some(9), Type::Date),
+    ("null", Some(10), Type::Null),
 ];
 
 impl Compiled for Filter {
@@ -38,7 +41,9 @@ pub(in crate::document) fn of_object(filter: Object<'_>) -> Result<Node> {
             ("$nor", _) => not(Node::Any(filters(key, value)?)),
             ("$comment", _) => continue,
             _ if key.starts_with('$') => return Err(unknown("top-level filter", key)),
-            (_, Value::Object(tests)) if tests.iter().any(|(key, _)| is_operator(key)) => {
+            (_, Value::Object(tests))
+                if is_object(value) && tests.iter().any(|(key, _)| is_operator(key)) =>
+            {
                 of_operators(&Path::of_filter(key)?, tests)?
             }
             _ => Node::Test(Path::of_filter(key)?, Test::Compare(Comparison::Eq, value.to_bytes())),
@@ -90,6 +95,14 @@ pub(in crate::document) fn of_operators(path: &Path, tests: Object<'_>) -> Resul
                 inner if inner.is_empty() => return Err(invalid("$not needs an operator")),
                 inner => not(of_operators(path, inner)?),
             },
+            "$date" | "$bytes" | "$uuid" => {
+                return Err(invalid(format!(
+                    "expected an operator, but found a misplaced or misspelled {operator}"
+                ))
+                .with_hint(
+                    "A date is spelled as doc_date() returns it. Hexadecimal digits are in lower case.",
+                ));
+            }
             _ if operator.starts_with('$') => return Err(unknown("filter", operator)),
             _ => return Err(invalid(format!("expected an operator, but found the field \"{operator}\""))),
         });
@@ -113,18 +126,18 @@ fn is_true(value: Value<'_>) -> bool {
 }
 
 fn types(operand: Value<'_>) -> Result<Test> {
-    let rank = |ty: Value<'_>| {
-        let is_named = |(name, number, _): &&(&str, Option<i64>, u8)| match ty {
+    let named = |ty: Value<'_>| {
+        let is_named = |(name, number, _): &&(&str, Option<i64>, Type)| match ty {
             Value::Number(own) => number.is_some() && own.to_integer() == *number,
             _ => ty.as_str() == Some(name),
         };
-        let known = TYPES.iter().find(is_named).map(|(.., rank)| *rank);
+        let known = TYPES.iter().find(is_named).map(|(.., known)| *known);
         known.ok_or_else(|| SqlError::not_built(format!("$type {ty}")))
     };
     Ok(Test::Type(match operand {
         Value::Array(list) if list.is_empty() => return Err(invalid("$type needs a type")),
-        Value::Array(list) => list.iter().map(rank).collect::<Result<_>>()?,
-        one => vec![rank(one)?],
+        Value::Array(list) => list.iter().map(named).collect::<Result<_>>()?,
+        one => vec![named(one)?],
     }))
 }
 

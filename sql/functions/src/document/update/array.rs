@@ -3,6 +3,7 @@
 use crate::args::invalid;
 use crate::document::filter::{self, Node};
 use crate::document::path::Path;
+use crate::document::typed::is_object;
 use crate::document::{key, name, sort, unknown};
 use rustc_hash::FxHashSet;
 use sql_types::Result;
@@ -69,10 +70,12 @@ impl ArrayChange {
 
     pub(super) fn pull(operand: Value<'_>) -> Result<ArrayChange> {
         Ok(match operand {
-            Value::Object(tests) if filter::has_operators(tests) => {
+            Value::Object(tests) if is_object(operand) && filter::has_operators(tests) => {
                 ArrayChange::PullPassing(filter::of_operators(&Path::default(), tests)?)
             }
-            Value::Object(fields) => ArrayChange::PullMatching(filter::of_object(fields)?),
+            Value::Object(fields) if is_object(operand) => {
+                ArrayChange::PullMatching(filter::of_object(fields)?)
+            }
             _ => ArrayChange::PullKeys(FxHashSet::from_iter([key::of(operand)])),
         })
     }
@@ -101,7 +104,7 @@ impl ArrayChange {
             ArrayChange::PullKeys(keys) => pull(items, |item| Ok(keys.contains(&key::of(item))))?,
             ArrayChange::PullPassing(tests) => pull(items, |item| tests.matches(item))?,
             ArrayChange::PullMatching(filter) => {
-                pull(items, |item| Ok(matches!(item, Value::Object(_)) && filter.matches(item)?))?;
+                pull(items, |item| Ok(is_object(item) && filter.matches(item)?))?;
             }
         }
         Ok(())

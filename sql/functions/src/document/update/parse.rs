@@ -1,24 +1,29 @@
 //! Reads an update.
 
 use super::array::ArrayChange;
-use super::{Change, Update, reject_overlap};
+use super::{Change, Precision, Update, positional, reject_overlap};
 use crate::args::{bytes, invalid};
-use crate::document::path::Path;
+use crate::document::path::{Path, Step};
 use crate::document::{Compiled, name, unknown};
-use sql_types::Result;
 use sql_types::types::Datum;
-use sql_types::types::jsonb::Value;
+use sql_types::types::jsonb::{Object, Value};
+use sql_types::{Result, SqlError};
 use std::cmp::Ordering;
 
 /// Makes a change of an operand.
 type Reader = fn(Value<'_>) -> Result<Change>;
 
-const OPERATORS: [(&str, Reader); 13] = [
+/// These members of an update are options of its operators.
+const ARRAY_FILTERS: &[u8] = b"$arrayFilters";
+const AS_DOUBLE: &[u8] = b"$asDouble";
+
+const OPERATORS: [(&str, Reader); 14] = [
     ("$set", |operand| Ok(Change::Set(operand.to_tree()))),
     ("$setOnInsert", |operand| Ok(Change::SetOnInsert(operand.to_tree()))),
     ("$unset", |_| Ok(Change::Unset)),
-    ("$inc", |operand| number("$inc", operand).map(Change::Add)),
-    ("$mul", |operand| number("$mul", operand).map(Change::Multiply)),
+    ("$currentDate", current_date),
+    ("$inc", |operand| number("$inc", operand).map(|amount| Change::Add(amount, Precision::Exact))),
+    ("$mul", |operand| number("$mul", operand).map(|factor| Change::Multiply(factor, Precision::Exact))),
     ("$min", |operand| Ok(Change::SetIf(Ordering::Less, operand.to_bytes()))),
     ("$max", |operand| Ok(Change::SetIf(Ordering::Greater, operand.to_bytes()))),
     ("$rename", |operand| {
@@ -41,13 +46,25 @@ impl Compiled for Update {
             _ => return Err(invalid("an update must be an object with operators")),
         };
         let mut changes = vec![];
-        for (operator, fields) in operators.iter() {
+        let doubles = option(operators, AS_DOUBLE)?;
+        for (operator, fields) in
+            operators.iter().filter(|(key, _)| ![ARRAY_FILTERS, AS_DOUBLE].contains(key))
+        {
             let (operator, read) = (name(operator), reader(name(operator))?);
             let Value::Object(fields) = fields else {
                 return Err(invalid(format!("{operator} needs an object")));
             };
             for (path, operand) in fields.iter() {
-                changes.push(match (Path::parse(name(path))?, read(operand)?) {
+                let mut change = read(operand)?;
+                if let Change::Add(_, precision) | Change::Multiply(_, precision) = &mut change
+                    && matches!(doubles.and_then(|paths| paths.get(path)), Some(Value::Bool(true)))
+                {
+                    *precision = Precision::Double;
+                }
+                changes.push(match (Path::of_update(name(path))?, change) {
+                    (source, Change::RenameFrom(_)) if source.steps.iter().any(Step::is_positional) => {
+                        return Err(invalid("$rename takes no positional operator"));
+                    }
                     // The field names the source, and the change happens at the destination.
                     (source, Change::RenameFrom(destination)) => (destination, Change::RenameFrom(source)),
                     change => change,
@@ -60,7 +77,24 @@ impl Compiled for Update {
         });
         reject_overlap(changes.iter().map(|(path, _)| path).chain(sources).collect(), "an update")?;
         changes.sort_unstable_by(|(a, _), (b, _)| a.steps.cmp(&b.steps));
-        Ok(Update(changes))
+        let array_filters = positional::array_filters(option(operators, ARRAY_FILTERS)?, &changes)?;
+        Ok(Update { changes, array_filters })
+    }
+}
+
+fn option<'a>(update: Object<'a>, key: &[u8]) -> Result<Option<Object<'a>>> {
+    match update.get(key) {
+        Some(Value::Object(members)) => Ok(Some(members)),
+        Some(_) => Err(invalid(format!("{} needs an object", name(key)))),
+        None => Ok(None),
+    }
+}
+
+fn current_date(operand: Value<'_>) -> Result<Change> {
+    match (operand, operand.member(b"$type").and_then(Value::as_str)) {
+        (Value::Bool(_), _) | (_, Some("date")) => Ok(Change::CurrentDate),
+        (_, Some("timestamp")) => Err(SqlError::not_built("$currentDate with the type \"timestamp\"")),
+        _ => Err(invalid("$currentDate needs true, or the $type \"date\"")),
     }
 }
 

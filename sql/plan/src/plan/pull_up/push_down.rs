@@ -6,6 +6,7 @@ use super::{FromPosition, both, place_of};
 use crate::Result;
 use crate::bind::{conjuncts_of, runs_statements, same_expr};
 use crate::catalog::CatalogSnapshot;
+use crate::functions::document;
 use crate::ir::{
     Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, SetOpKind,
     SubqueryKind, can_substitute, rewrite,
@@ -34,6 +35,7 @@ pub(super) fn push_predicates(query: &mut Query, catalog: &CatalogSnapshot) -> R
         if properties.allows(Rewrite::Prefetch) && !properties.is_barrier {
             predicates.retain(|e| !rewrite::any(e, &|e| matches!(e.kind, ExprKind::Subquery(_))));
         }
+        push_document_filters(&predicates, range, inner, catalog)?;
         for predicate in predicates {
             push_into(predicate, range, inner, catalog)?;
             push_rank_limit(predicate, range, inner, catalog)?;
@@ -45,6 +47,47 @@ pub(super) fn push_predicates(query: &mut Query, catalog: &CatalogSnapshot) -> R
     }
     let sides = query.set_op.iter_mut().flat_map(|set_op| [&mut set_op.left, &mut set_op.right]);
     sides.into_iter().try_for_each(|side| push_predicates(side, catalog))
+}
+
+/// Filters of documents are not leakproof, because a regular expression can fail. They enter a security barrier over one table as
+/// `CASE WHEN policy THEN filter END`, from which a path index still takes its bounds.
+fn push_document_filters(
+    predicates: &[&Expr],
+    range: FromIndex,
+    inner: &mut Query,
+    catalog: &CatalogSnapshot,
+) -> Result<()> {
+    let is_call =
+        |e: &Expr| matches!(e.kind, ExprKind::Call { function: document::MATCH | document::SORT_KEY, .. });
+    let is_guarded = |e: &Expr| matches!(e.kind, ExprKind::Case { .. }) && rewrite::any(e, &is_call);
+    let Some(policy) = inner.filter.as_ref().filter(|_| is_secured_table(inner)) else { return Ok(()) };
+    let can_copy = |e: &Expr| e.properties(Some(catalog)).allows(Rewrite::Move);
+    let mut copies = vec![];
+    for predicate in
+        predicates.iter().filter(|e| rewrite::any(e, &is_call) && can_copy(e) && !runs_statements(e))
+    {
+        copies.extend(inside(predicate, range, inner, catalog)?);
+    }
+    if let Some(filters) = all_of(copies)
+        && can_copy(policy)
+        && !conjuncts_of(policy).into_iter().any(is_guarded)
+    {
+        let guarded = filters.only_if(policy);
+        inner.filter = both(inner.filter.take(), Some(guarded));
+    }
+    Ok(())
+}
+
+/// Whether a query is a security barrier that only filters the rows of one table. Its scan applies the whole policy, because
+/// that has no subquery.
+pub(in crate::plan) fn is_secured_table(query: &Query) -> bool {
+    let is_subquery = |e: &Expr| matches!(e.kind, ExprKind::Subquery(_));
+    query.secured
+        && !query.filter.iter().any(|filter| rewrite::any(filter, &is_subquery))
+        && matches!(&query.ranges[..], [only] if only.kind.table().is_some())
+        && query.limit.is_none()
+        && query.offset.is_none()
+        && query.properties(None).allows(Rewrite::PushLeakproof)
 }
 
 /// What HAVING says of the keys alone is evaluated before the groups are made.

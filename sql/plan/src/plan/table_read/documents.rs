@@ -3,6 +3,7 @@
 
 use super::range::bound;
 use super::{Choice, Chooser, score};
+use crate::bind::conjuncts_of;
 use crate::functions::args::bytes;
 use crate::functions::document::bounds::{Bounds, Interval, intersection};
 use crate::functions::document::{Compiled, Filter, MATCH, Path, SORT_KEY, Sort};
@@ -12,6 +13,7 @@ use crate::plan::path_scan::{PathScan, are_points};
 use crate::registry::Registry;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use storage::engine::Direction;
 
@@ -33,11 +35,12 @@ impl<'a> Chooser<'a> {
         for column in columns {
             let (mut bounds, mut consumed) = (Bounds::default(), vec![]);
             for (at, conjunct) in self.conjuncts.iter().enumerate() {
-                if let Some(filter) = self.argument(conjunct, MATCH, column) {
+                for filter in implied(conjunct).filter_map(|part| self.argument(part, MATCH, column)) {
                     bounds.add_filter(&*Filter::of(filter)?);
                     consumed.push(at);
                 }
             }
+            consumed.dedup();
             let page = self.page().filter(|_| self.codec.collection == Some(column));
             for (score, access) in self.by_bounds(column, &bounds, page.as_ref())? {
                 all.push(Choice {
@@ -84,7 +87,7 @@ impl<'a> Chooser<'a> {
         let (column, key) = (self.codec.collection?, self.order_by.first().filter(|key| !key.descending)?);
         let spec = self.argument(&key.expr, SORT_KEY, column)?;
         let is_same = |other: &Datum| matches!((spec, other), (Datum::Text(a), Datum::Text(b)) if a == b);
-        let after = self.conjuncts.iter().copied().find_map(|conjunct| {
+        let after = self.conjuncts.iter().copied().flat_map(implied).find_map(|conjunct| {
             let ExprKind::Call { operator, args, .. } = &conjunct.kind else { return None };
             let [key, Expr { kind: ExprKind::Const(last), .. }] = &args[..] else { return None };
             let follows = matches!(Registry::get().operator(*operator)?.name, ">" | ">=");
@@ -135,10 +138,11 @@ impl<'a> Chooser<'a> {
         let allowed = bounds.of(&path).fold(vec![Interval::whole()], |all, own| intersection(&all, own));
         let mut ends = match &allowed[..] {
             [only] if *only == Interval::whole() => [None, None],
-            [range] if !range.is_point() && range.strings().is_some() => range.strings().unwrap_or_default(),
+            [range] if !range.is_point() && range.ids().is_some() => range.ids().unwrap_or_default(),
             points => {
-                let texts = points.iter().filter_map(|point| point.strings()?[0]);
-                let mut keys = texts.map(|text| Ok(vec![id(text)?])).collect::<Result<Vec<_>>>()?;
+                let texts: BTreeSet<String> =
+                    points.iter().filter_map(|point| point.ids().and_then(|[first, _]| first)).collect();
+                let mut keys = texts.iter().map(|text| Ok(vec![id(text)?])).collect::<Result<Vec<_>>>()?;
                 return Ok(Some(match keys.len() {
                     1 => (u32::MAX, Access::Key(keys.remove(0))),
                     _ => {
@@ -151,14 +155,26 @@ impl<'a> Chooser<'a> {
         };
         let by_id = page.filter(|page| page.sort.paths.is_empty());
         let last = by_id.and_then(|page| Some((page.sort.split(page.after?)?.1, page.sort.descends[0])));
-        if let Some((last, descends)) = &last {
-            ends[usize::from(*descends)] = Some(last);
+        if let Some((last, descends)) = last {
+            ends[usize::from(descends)] = Some(last);
         }
-        let edge = |text| Ok(Edge { values: vec![id(text)?], inclusive: Inclusive::Yes });
+        let edge = |text: String| Ok(Edge { values: vec![id(&text)?], inclusive: Inclusive::Yes });
         let [lower, upper]: [Result<_>; 2] = ends.map(|end| end.map(edge).transpose());
         let range = RangeBound { lower: lower?, upper: upper?, ..RangeBound::default() };
         Ok(Some((score(&range), Access::Rows(range))).filter(|(score, _)| *score > 0))
     }
+}
+
+/// A conjunct, and what it guards if it is `CASE WHEN policy THEN predicate END`. Such a predicate may bound a scan, though it is
+/// evaluated only for the rows that the policy shows.
+pub(super) fn implied(conjunct: &Expr) -> impl Iterator<Item = &Expr> {
+    let guarded = match &conjunct.kind {
+        ExprKind::Case { operand: None, arms, otherwise: None } if arms.len() == 1 => {
+            conjuncts_of(&arms[0].1)
+        }
+        _ => vec![],
+    };
+    std::iter::once(conjunct).chain(guarded)
 }
 
 /// On the scale of `score`.

@@ -211,7 +211,8 @@ impl Chooser<'_> {
     pub(super) fn is_lossy(&self, conjunct: &Expr) -> bool {
         let is_converted =
             |(operand, _, value): (&Expr, Op, &Expr)| !comparable(self.type_of(operand), value.ty.oid);
-        let is_document_filter = matches!(conjunct.kind, ExprKind::Call { function: document::MATCH, .. });
+        let is_document_filter = super::documents::implied(conjunct)
+            .any(|part| matches!(part.kind, ExprKind::Call { function: document::MATCH, .. }));
         is_document_filter || pattern_match(conjunct).is_some() || sides(conjunct).is_some_and(is_converted)
     }
 

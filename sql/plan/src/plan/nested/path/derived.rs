@@ -2,15 +2,16 @@
 
 use super::{FEW_ROWS, Found, Path, Paths, Request};
 use crate::Result;
+use crate::functions::document;
 use crate::ir::{
-    CteBody, Distinct, ExprKind, FromEntry, FromIndex, FromKind, Query, Rewrite, SetOpKind, SortKey,
+    CteBody, Distinct, Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Rewrite, SetOpKind, SortKey,
 };
 use crate::plan::cost::ROW;
 use crate::plan::nested::from::{Predicate, add_reads};
 use crate::plan::nested::planner::{Cost, Demand, Planner};
 use crate::plan::nested::source::{InnerQuery, NestedSource};
 use crate::plan::nested::{plan, union};
-use crate::plan::pull_up::{count, push_into};
+use crate::plan::pull_up::{count, is_secured_table, push_into};
 use std::rc::Rc;
 
 /// Rounds of a recursive query, as PostgreSQL assumes them.
@@ -42,8 +43,12 @@ impl Request<'_> {
             return Ok(None);
         };
         let keys = self.own_keys()?;
-        let keys =
-            &keys[..keys.iter().take_while(|key| matches!(key.value().kind, ExprKind::Column(_))).count()];
+        let keys = &keys[..keys
+            .iter()
+            .take_while(|key| {
+                matches!(key.value().kind, ExprKind::Column(_)) || is_document_order(key.value(), &query)
+            })
+            .count()];
         if keys.is_empty() || self.rows.is_none() || locks_rows || cheapest.is_single {
             return Ok(Some((cheapest, None)));
         }
@@ -158,6 +163,14 @@ fn is_one_row(query: &Query) -> bool {
         || (query.set_op.is_none() && !gives_sets && (query.from.is_empty() || is_one_group))
 }
 
+/// Whether a key is a `doc_sort_key` that a path index behind row security may supply. The scan applies the policy
+/// itself, so no key is computed for a hidden row.
+fn is_document_order(key: &Expr, query: &Query) -> bool {
+    let ExprKind::Call { function: document::SORT_KEY, args, .. } = &key.kind else { return false };
+    matches!(&args[..], [Expr { kind: ExprKind::Column(_), .. }, Expr { kind: ExprKind::Const(_), .. }])
+        && is_secured_table(query)
+}
+
 /// The query with its rows in the order of keys over its outputs; `None`: its own order decides which rows it has.
 fn sorted(query: &Query, keys: &[SortKey]) -> Option<Query> {
     let gives_sets = query.targets.iter().any(|target| target.expr.returns_set());
@@ -169,9 +182,13 @@ fn sorted(query: &Query, keys: &[SortKey]) -> Option<Query> {
         return None;
     }
     let inside = |key: &SortKey| {
-        let ExprKind::Column(column) = key.value().kind else { return None };
         let mut key = key.clone();
-        *key.value_mut() = query.targets.get(column.column as usize - 1)?.expr.clone();
+        let output = match key.value_mut() {
+            Expr { kind: ExprKind::Call { args, .. }, .. } => args.first_mut()?,
+            column => column,
+        };
+        let ExprKind::Column(column) = output.kind else { return None };
+        *output = query.targets.get(column.column as usize - 1)?.expr.clone();
         Some(key)
     };
     let order_by =
