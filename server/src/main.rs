@@ -1,9 +1,5 @@
 //! The entry point. It awaits nothing, because a crate compiles every future that it awaits.
 
-/// It calls the `malloc` of `allocator.rs`. Naming it here saves each allocation a call through the standard library.
-#[global_allocator]
-static ALLOCATOR: std::alloc::System = std::alloc::System;
-
 /// Only this crate includes the console's files, so a new bundle does not recompile the library.
 static CONSOLE: &[(&str, &[u8])] = include!("../../console/dist/assets.rs");
 

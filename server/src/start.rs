@@ -341,6 +341,7 @@ async fn run_with(
     let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
     let mut hangup = signal(SignalKind::hangup()).map_err(failed)?;
+    crate::allocator::enforce_limit(config.memory).map_err(failed)?;
     let is_alone = config.cluster.is_none();
     let mut server = tokio::select! {
         server = Server::start(&config) => server?,

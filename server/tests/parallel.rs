@@ -78,12 +78,12 @@ async fn joins_that_do_not_fit_go_on_with_files() {
 async fn queries_that_fit_only_one_at_a_time_wait_for_each_other() {
     let setup = ["create table big as select generate_series(1, 200000) as id", "analyze"];
     let (_dir, server, client) = start("1GiB", &setup).await;
-    // A window's partition cannot spill.
-    let window = "select max(length(pad)), max(n) from (select lag(repeat(md5(id::text), 64)) over () as pad,
-        count(*) over () as n from big where id % 5 = 0) w";
-    assert_eq!(in_sessions(&server, 5, window).await, ["2048|40000"; 5]);
-    let init_plan = format!("select id from big where id = (select a + b from ({window}) s (a, b))");
-    assert_eq!(in_sessions(&server, 5, &init_plan).await, ["42048"; 5]);
+    // The state of one group cannot spill.
+    let group = "select octet_length(string_agg(repeat(md5(id::text), 96), '')) / count(*), count(*)
+        from big where id % 5 = 0";
+    assert_eq!(in_sessions(&server, 5, group).await, ["3072|40000"; 5]);
+    let init_plan = format!("select id from big where id = (select a + b from ({group}) s (a, b))");
+    assert_eq!(in_sessions(&server, 5, &init_plan).await, ["43072"; 5]);
     drop(client);
     server.shutdown().await.unwrap();
 }

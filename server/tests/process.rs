@@ -13,6 +13,7 @@ mod files;
 mod installed;
 mod log;
 mod lost_data;
+mod memory;
 mod metrics;
 mod migration;
 mod portable;

@@ -29,6 +29,7 @@ use sql::settings::{ErrorLevel, NoticeLevel, Statements};
 use sql::shared::Phase;
 use sql::types::Encoding;
 use sql::{SqlError, SqlState};
+use sql_heap::Charged;
 use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
@@ -164,10 +165,12 @@ impl Connection {
     ) -> io::Result<Option<Box<ClientConnection>>> {
         self.socket.move_here()?;
         let outcome = loop {
-            let next = Box::pin(self.serve_here()).await;
+            let account = self.session.handle().cancel.account().clone();
+            let next = Box::pin(Charged::new(account.clone(), self.serve_here())).await;
             let step = match next {
                 Ok(Next::Apart(message)) => {
-                    let moved = elsewhere.spawn(BlockingTask::new(self.message_apart(message)));
+                    let moved = elsewhere
+                        .spawn(BlockingTask::new(Charged::new(account, self.message_apart(message))));
                     let (connection, outcome) = moved.await.map_err(io::Error::other)?;
                     self = connection;
                     outcome.map(|()| Woken::Work)

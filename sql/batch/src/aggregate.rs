@@ -1,7 +1,7 @@
 //! Aggregates as functions of DataFusion.
 //!
 //! - here: any kernel, a row at a time, with DISTINCT and ORDER BY inside the call. Its states stay in
-//!   memory and in one partition.
+//!   memory and in one partition; `spill` sorts the input if they would not fit.
 //! - `numeric`, `spread`, `float`: sums, least and greatest values, and variances, over columns, in any number of
 //!   partitions.
 //!   `first`: carries a group's value along its key.
@@ -16,6 +16,7 @@ mod float;
 mod mergeable;
 mod numeric;
 mod one;
+mod spill;
 mod spread;
 mod user;
 
@@ -23,6 +24,7 @@ pub(super) use first::first;
 pub(super) use float::float_aggregate;
 pub(super) use mergeable::Mergeable;
 pub(super) use numeric::numeric_aggregate;
+pub(super) use spill::{SpillingGroups, with_spilling_groups};
 pub(super) use spread::exact_spread;
 pub(super) use user::kernel_of;
 
@@ -42,6 +44,7 @@ use datafusion::logical_expr::{
 };
 use rustc_hash::FxHashSet;
 use sql_functions::{AggregateKernel, AggregateState, Hypothetical};
+use sql_types::memory::{self, bytes_of};
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -65,6 +68,8 @@ pub(super) struct Call {
     pub(super) args: Vec<Oid>,
     pub(super) returns: TypeRef,
     pub(super) distinct: bool,
+    /// Its state grows with every row.
+    pub(super) keeps_rows: bool,
     pub(super) order: Vec<CallOrder>,
     pub(super) env: Arc<QueryEnv>,
 }
@@ -140,7 +145,8 @@ impl AggregateUDFImpl for AggregateCall {
 /// The states of all groups of one call.
 struct Groups {
     call: Call,
-    groups: Vec<Group>,
+    /// Each group has its part of `bytes`.
+    groups: Vec<(Group, usize)>,
     bytes: usize,
 }
 
@@ -175,7 +181,6 @@ impl Groups {
         filter: Option<&BooleanArray>,
         total: usize,
     ) -> Result<()> {
-        self.call.env.cancel.check()?;
         self.resize(total);
         let types = self.call.args.iter().copied().chain(self.call.order.iter().map(|o| o.ty));
         let readers =
@@ -186,19 +191,23 @@ impl Groups {
             if filter.is_some_and(|f| f.is_null(at) || !f.value(at)) {
                 continue;
             }
-            let state = &mut states[*group];
+            call.env.cancel.check()?;
+            let (state, own_bytes) = &mut states[*group];
             for (slot, reader) in row.iter_mut().zip(&readers) {
                 *slot = reader.get(at)?;
             }
-            *bytes += state.add(call, &row)?;
+            let more = state.add(call, &row)?;
+            (*bytes, *own_bytes) = (*bytes + more, *own_bytes + more);
         }
         Ok(())
     }
 
-    fn finish(&mut self, groups: Vec<Group>) -> Result<ArrayRef> {
-        self.bytes = self.bytes.saturating_sub(groups.len() * GROUP_BYTES);
+    fn finish(&mut self, groups: Vec<(Group, usize)>) -> Result<ArrayRef> {
         let mut builder = ColumnBuilder::new(self.call.returns.oid, groups.len());
-        for group in groups {
+        for (group, bytes) in groups {
+            self.call.env.cancel.check()?;
+            self.bytes -= bytes;
+            let _memory = memory::reserve(bytes)?;
             builder.push(&group.finish(&self.call)?)?;
         }
         Ok(builder.finish())
@@ -213,7 +222,7 @@ impl Group {
             Group::Kernel(state) => accumulate(&mut **state, call, args),
             Group::Sorted(rows) => {
                 rows.push((keys.to_vec(), args.to_vec()));
-                Ok(size_of_val(row) + 2 * size_of::<Vec<Datum>>())
+                Ok(row.iter().map(bytes_of).sum::<usize>() + 2 * size_of::<Vec<Datum>>())
             }
             Group::Distinct(seen, inner) => {
                 let typed: Vec<_> = call.args.iter().copied().zip(args).collect();
@@ -239,8 +248,8 @@ impl Group {
                     Compute::Hypothetical(place) => return Ok(hypothetical_place(*place, call, &rows)),
                 };
                 let mut state = kernel.start();
-                for (_, args) in &rows {
-                    accumulate(&mut *state, call, args)?;
+                for (_, args) in rows {
+                    accumulate(&mut *state, call, &args)?;
                 }
                 finish_state(state, call)
             }
@@ -282,7 +291,7 @@ impl Grouped for Groups {
     fn resize(&mut self, groups: usize) {
         while self.groups.len() < groups {
             let group = self.new_group();
-            self.groups.push(group);
+            self.groups.push((group, GROUP_BYTES));
             self.bytes += GROUP_BYTES;
         }
     }

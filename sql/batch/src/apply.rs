@@ -2,8 +2,9 @@
 
 use super::column::ColumnReader;
 use super::env::QueryEnv;
-use super::leaf::{BatchBuilder, PlanColumn, adapt_df, properties_of};
+use super::leaf::{BATCH_ROWS, BatchBuilder, PlanColumn, adapt_df, properties_of};
 use super::measure::OutputMetrics;
+use super::size::{BATCH_BYTES, compacted, long_bytes};
 use super::subplan::{Runner, SubPlan, SubPlanKind, df};
 use crate::resources::error::from_df;
 use crate::types::Datum;
@@ -289,7 +290,8 @@ impl ExecutionPlan for ApplyExec {
         let recipe = self.recipe.clone();
         let runner = Runner::new(recipe.sub.clone(), recipe.plan.clone(), context, recipe.env.params());
         let constant = self.constant.clone();
-        let running = Running { input, recipe, runner, constant, schema: self.schema(), unread: None };
+        let running =
+            Running { input, recipe, runner, constant, schema: self.schema(), rest: None, lateral: None };
         Ok(self.metrics.record(adapt_df(
             self.schema(),
             stream::try_unfold(running, |r| async move { df(r.next().await) }),
@@ -305,57 +307,37 @@ struct Running {
     input: SendableRecordBatchStream,
     recipe: Arc<Recipe>,
     runner: Runner,
-    /// An outer row, and the rest of its volatile lateral subquery: that runs as far as its rows are requested.
-    unread: Option<(RecordBatch, SendableRecordBatchStream)>,
+    /// These rows of the current batch are not finished yet.
+    rest: Option<RecordBatch>,
+    /// The running lateral subquery of the first of them, and whether it has given a row.
+    lateral: Option<(SendableRecordBatchStream, bool)>,
     constant: Arc<OnceCell<RecordBatch>>,
     schema: SchemaRef,
 }
 
 impl Running {
     async fn next(mut self) -> Result<Option<(RecordBatch, Running)>> {
-        if let Some(batch) = self.next_unread().await? {
-            return Ok(Some((batch, self)));
-        }
-        while let Some(batch) = self.input.next().await {
-            let batch = batch.map_err(from_df)?;
-            let batch = match self.recipe.sub.kind {
+        loop {
+            if self.rest.is_none() {
+                self.rest = self.input.next().await.transpose().map_err(from_df)?;
+            }
+            let Some(batch) = self.rest.take() else { return Ok(None) };
+            let (out, finished) = match self.recipe.sub.kind {
                 _ if batch.num_rows() == 0 => continue,
-                SubPlanKind::Lateral { outer } if self.recipe.sub.has_effects && batch.num_rows() == 1 => {
-                    self.unread = Some((batch.clone(), self.runner.start(&self.outer_values(&batch, 0)?)?));
-                    match self.next_unread().await? {
-                        Some(joined) => joined,
-                        None if outer => glue(&self.schema, &batch, &self.recipe.nulls()?)?,
-                        None => continue,
-                    }
-                }
                 SubPlanKind::Lateral { outer } => self.lateral(&batch, outer).await?,
-                _ if self.recipe.is_constant() => self.constant(&batch).await?,
+                _ if self.recipe.is_constant() => (self.constant(&batch).await?, batch.num_rows()),
                 _ => self.values(&batch).await?,
             };
-            if batch.num_rows() > 0 {
-                return Ok(Some((batch, self)));
+            self.rest =
+                (finished < batch.num_rows()).then(|| batch.slice(finished, batch.num_rows() - finished));
+            if out.num_rows() > 0 {
+                return Ok(Some((out, self)));
             }
         }
-        Ok(None)
     }
 
-    async fn next_unread(&mut self) -> Result<Option<RecordBatch>> {
-        while let Some((outer, inner)) = &mut self.unread {
-            match inner.next().await.transpose().map_err(from_df)? {
-                Some(rows) if rows.num_rows() == 0 => {}
-                Some(rows) => {
-                    return glue(&self.schema, &super::unary::take(outer, vec![0; rows.num_rows()])?, &rows)
-                        .map(Some);
-                }
-                None => self.unread = None,
-            }
-        }
-        Ok(None)
-    }
-
-    fn outer_values(&self, batch: &RecordBatch, row: usize) -> Result<Vec<Datum>> {
-        let outer = self.recipe.outer.iter();
-        outer.map(|(at, ty)| ColumnReader::new(batch.column(*at), *ty)?.get(row)).collect()
+    fn readers<'b>(&self, batch: &'b RecordBatch) -> Result<Vec<ColumnReader<'b>>> {
+        self.recipe.outer.iter().map(|(at, ty)| ColumnReader::new(batch.column(*at), *ty)).collect()
     }
 
     /// The same value for every row.
@@ -371,45 +353,60 @@ impl Running {
         glue(&self.schema, batch, &added)
     }
 
-    /// One value per row.
-    async fn values(&mut self, batch: &RecordBatch) -> Result<RecordBatch> {
+    /// Adds a value to each of the first rows, and returns their number too.
+    async fn values(&mut self, batch: &RecordBatch) -> Result<(RecordBatch, usize)> {
+        let readers = self.readers(batch)?;
         let mut builder = BatchBuilder::new(&self.recipe.added);
         let guard = self.recipe.guard.map(|at| ColumnReader::new(batch.column(at), Oid::BOOL)).transpose()?;
-        for row in 0..batch.num_rows() {
+        while builder.rows() < batch.num_rows() && !builder.is_full() {
+            let row = builder.rows();
             if let Some(guard) = &guard
                 && !matches!(guard.get(row)?, Datum::Bool(true))
             {
                 builder.push([&Datum::Null].into_iter())?;
                 continue;
             }
-            let values = self.outer_values(batch, row)?;
+            let values = row_of(&readers, row)?;
             let (outer, left) = values.split_at(values.len() - self.recipe.left);
             let value = self.runner.value(outer, left).await?;
             builder.push([&value].into_iter())?;
         }
-        let added = builder.finish()?;
-        glue(&self.schema, batch, &added)
+        let finished = builder.rows();
+        Ok((glue(&self.schema, &batch.slice(0, finished), &builder.finish()?)?, finished))
     }
 
-    /// Every row of the subquery beside the outer row.
-    async fn lateral(&mut self, batch: &RecordBatch, keep: bool) -> Result<RecordBatch> {
-        let added_schema = super::leaf::schema_of(&self.recipe.added);
-        let (mut rows, mut parts) = (vec![], vec![]);
-        for row in 0..batch.num_rows() {
-            let values = self.outer_values(batch, row)?;
-            let mut found = self.runner.batches(&values).await?;
-            if keep && found.iter().all(|b| b.num_rows() == 0) {
-                found = vec![self.recipe.nulls()?];
-            }
-            for part in found {
-                rows.extend(std::iter::repeat_n(row as u32, part.num_rows()));
-                parts.push(renamed(&added_schema, &part)?);
-            }
+    /// Returns rows of the subquery beside their outer rows, and how many of those are finished. A volatile subquery of a single
+    /// row runs only as far as its rows are requested.
+    async fn lateral(&mut self, batch: &RecordBatch, keep: bool) -> Result<(RecordBatch, usize)> {
+        let (added_schema, readers) = (super::leaf::schema_of(&self.recipe.added), self.readers(batch)?);
+        let max_rows = if self.recipe.sub.has_effects && batch.num_rows() == 1 { 1 } else { BATCH_ROWS };
+        let (mut rows, mut parts, mut bytes, mut finished) = (vec![], vec![], 0, 0);
+        while finished < batch.num_rows() && rows.len() < max_rows && bytes < BATCH_BYTES {
+            let row = finished;
+            let (mut inner, has_matched) = match self.lateral.take() {
+                Some(running) => running,
+                None => (self.runner.start(&row_of(&readers, row)?)?, false),
+            };
+            tokio::task::coop::consume_budget().await;
+            let part = inner.next().await.transpose().map_err(from_df)?;
+            self.lateral = part.as_ref().map(|part| (inner, has_matched || part.num_rows() > 0));
+            finished += usize::from(part.is_none());
+            let part = match part {
+                Some(part) => compacted(&part).map_err(from_df)?,
+                None if keep && !has_matched => self.recipe.nulls()?,
+                None => continue,
+            };
+            bytes += long_bytes(&part);
+            rows.extend(std::iter::repeat_n(row as u32, part.num_rows()));
+            parts.push(renamed(&added_schema, &part)?);
         }
         let added = concat_batches(&added_schema, &parts).map_err(|e| from_df(e.into()))?;
-        let outer = super::unary::take(batch, rows)?;
-        glue(&self.schema, &outer, &added)
+        Ok((glue(&self.schema, &super::unary::take(batch, rows)?, &added)?, finished))
     }
+}
+
+fn row_of(readers: &[ColumnReader<'_>], row: usize) -> Result<Vec<Datum>> {
+    readers.iter().map(|reader| reader.get(row)).collect()
 }
 
 /// The batch under the names that the operator gives its columns.

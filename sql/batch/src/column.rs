@@ -25,17 +25,22 @@ use crate::{Oid, Result, SqlError};
 use datafusion::arrow::array::{
     Array, ArrayRef, ArrowPrimitiveType, AsArray, BinaryViewArray, BinaryViewBuilder, BooleanArray,
     BooleanBuilder, FixedSizeBinaryArray, FixedSizeBinaryBuilder, PrimitiveArray, PrimitiveBuilder,
-    StringViewArray, StringViewBuilder,
+    StringViewArray, StringViewBuilder, UInt32Array,
 };
+use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::{
     DataType, Float32Type, Float64Type, Int16Type, Int32Type, Int64Type, UInt32Type,
 };
 use datafusion::scalar::ScalarValue;
+use parking_lot::Mutex;
 use std::sync::Arc;
 
 /// Bytes that long values are gathered in. By themselves builders take more with each batch, up to 2 MiB for a column of a few
 /// thousand rows, and cached columns would hold on to it.
 const LONG_BYTES: u32 = 64 << 10;
+
+/// Consecutive rows share a value of at least this many bytes. A shorter one is cheaper to copy.
+const SHARED_BYTES: usize = 256;
 
 /// Bytes of a uuid.
 const UUID: i32 = 16;
@@ -202,6 +207,97 @@ impl ColumnBuilder {
     }
 }
 
+/// Builds a column of computed values. It counts their bytes, and stores a long value once for all rows that repeat it.
+pub(super) struct ValueBuilder {
+    values: ColumnBuilder,
+    count: u32,
+    bytes: usize,
+    last_long: Option<(Datum, u32)>,
+    /// Each row's position among the values. It is empty until a value is repeated.
+    positions: Vec<u32>,
+}
+
+impl ValueBuilder {
+    pub(super) fn new(ty: Oid, rows: usize) -> ValueBuilder {
+        ValueBuilder {
+            values: ColumnBuilder::new(ty, rows),
+            count: 0,
+            bytes: 0,
+            last_long: None,
+            positions: vec![],
+        }
+    }
+
+    /// Returns the bytes of the values of variable length.
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(super) fn push(&mut self, value: &Datum) -> Result<()> {
+        if let Some((last, position)) = &self.last_long
+            && is_clone(last, value)
+        {
+            if self.positions.is_empty() {
+                self.positions.extend(0..self.count);
+            }
+            self.positions.push(*position);
+            return Ok(());
+        }
+        self.values.push(value)?;
+        let bytes = match (value, &self.values) {
+            (Datum::Null, _) => 0,
+            (Datum::Text(text), _) => text.len(),
+            (Datum::Bytes(bytes), _) => bytes.len(),
+            (_, ColumnBuilder::Opaque(_, encoded)) => encoded.len(),
+            _ => 0,
+        };
+        if bytes >= SHARED_BYTES {
+            self.last_long = Some((value.clone(), self.count));
+        }
+        if !self.positions.is_empty() {
+            self.positions.push(self.count);
+        }
+        (self.count, self.bytes) = (self.count + 1, self.bytes + bytes);
+        Ok(())
+    }
+
+    pub(super) fn finish(mut self) -> Result<ArrayRef> {
+        let values = self.values.finish();
+        if self.positions.is_empty() {
+            return Ok(values);
+        }
+        take(&values, &UInt32Array::from(self.positions), None).map_err(|error| from_df(error.into()))
+    }
+}
+
+fn is_clone(a: &Datum, b: &Datum) -> bool {
+    match (a, b) {
+        (Datum::Text(a), Datum::Text(b)) => std::ptr::eq(a.as_str(), b.as_str()),
+        (Datum::Bytes(a), Datum::Bytes(b)) => std::ptr::eq(&a[..], &b[..]),
+        (Datum::Array(a), Datum::Array(b)) => Arc::ptr_eq(a, b),
+        (Datum::Record(a), Datum::Record(b)) => Arc::ptr_eq(a, b),
+        _ => false,
+    }
+}
+
+/// The long value that a reader has decoded last, with its address and length in the column.
+#[derive(Default)]
+pub(super) struct LastValue(Mutex<Option<((usize, usize), Datum)>>);
+
+impl LastValue {
+    #[inline]
+    fn get(&self, bytes: &[u8], decode: impl FnOnce(&[u8]) -> Result<Datum>) -> Result<Datum> {
+        if bytes.len() < SHARED_BYTES {
+            return decode(bytes);
+        }
+        let place = (bytes.as_ptr().addr(), bytes.len());
+        match &mut *self.0.lock() {
+            Some((known, value)) if *known == place => Ok(value.clone()),
+            last => Ok(last.insert((place, decode(bytes)?)).1.clone()),
+        }
+    }
+}
+
 /// Reads values of one column.
 pub(super) enum ColumnReader<'a> {
     Bool(&'a BooleanArray),
@@ -214,10 +310,10 @@ pub(super) enum ColumnReader<'a> {
     Float4(&'a PrimitiveArray<Float32Type>),
     Float8(&'a PrimitiveArray<Float64Type>),
     Oid(&'a PrimitiveArray<UInt32Type>),
-    Text(&'a StringViewArray),
-    Bytes(&'a BinaryViewArray),
+    Text(&'a StringViewArray, LastValue),
+    Bytes(&'a BinaryViewArray, LastValue),
     Uuid(&'a FixedSizeBinaryArray),
-    Opaque(&'a BinaryViewArray),
+    Opaque(&'a BinaryViewArray, LastValue),
 }
 
 impl<'a> ColumnReader<'a> {
@@ -234,10 +330,16 @@ impl<'a> ColumnReader<'a> {
             ColumnFormat::Float4 => primitive(array).map(ColumnReader::Float4),
             ColumnFormat::Float8 => primitive(array).map(ColumnReader::Float8),
             ColumnFormat::Oid => primitive(array).map(ColumnReader::Oid),
-            ColumnFormat::Text => array.as_string_view_opt().map(ColumnReader::Text),
-            ColumnFormat::Bytes => array.as_binary_view_opt().map(ColumnReader::Bytes),
+            ColumnFormat::Text => {
+                array.as_string_view_opt().map(|a| ColumnReader::Text(a, LastValue::default()))
+            }
+            ColumnFormat::Bytes => {
+                array.as_binary_view_opt().map(|a| ColumnReader::Bytes(a, LastValue::default()))
+            }
             ColumnFormat::Uuid => array.as_fixed_size_binary_opt().map(ColumnReader::Uuid),
-            ColumnFormat::Opaque => array.as_binary_view_opt().map(ColumnReader::Opaque),
+            ColumnFormat::Opaque => {
+                array.as_binary_view_opt().map(|a| ColumnReader::Opaque(a, LastValue::default()))
+            }
         };
         reader.ok_or_else(|| {
             SqlError::internal(format!("column of type {ty} came as Arrow type {}", array.data_type()))
@@ -268,14 +370,17 @@ impl<'a> ColumnReader<'a> {
             ColumnReader::Float4(a) if a.is_valid(row) => Datum::Float4(a.value(row)),
             ColumnReader::Float8(a) if a.is_valid(row) => Datum::Float8(a.value(row)),
             ColumnReader::Oid(a) if a.is_valid(row) => Datum::Oid(Oid(a.value(row))),
-            ColumnReader::Text(a) if a.is_valid(row) => Datum::text(a.value(row)),
-            ColumnReader::Bytes(a) if a.is_valid(row) => {
-                Datum::Bytes(bytes::Bytes::copy_from_slice(a.value(row)))
+            ColumnReader::Text(a, last) if a.is_valid(row) => {
+                let text = a.value(row);
+                last.get(text.as_bytes(), |_| Ok(Datum::text(text)))?
+            }
+            ColumnReader::Bytes(a, last) if a.is_valid(row) => {
+                last.get(a.value(row), |value| Ok(Datum::Bytes(bytes::Bytes::copy_from_slice(value))))?
             }
             ColumnReader::Uuid(a) if a.is_valid(row) => Datum::Uuid(
                 a.value(row).try_into().map_err(|_| SqlError::internal("uuid of another length"))?,
             ),
-            ColumnReader::Opaque(a) if a.is_valid(row) => opaque::decode(a.value(row))?,
+            ColumnReader::Opaque(a, last) if a.is_valid(row) => last.get(a.value(row), opaque::decode)?,
             _ => Datum::Null,
         })
     }

@@ -4,10 +4,12 @@
 //! and a LIMIT stops them. `Gather` makes larger batches again where many rows are sure to be wanted: below sorts, aggregates
 //! and joins, and for the client.
 
+use super::evaluate::Evaluate;
 use super::in_order::in_written_order;
 use super::leaf::adapt_df;
+use super::size::{BATCH_BYTES, long_bytes};
 use super::unary::{Recipe, UnaryExec, Work};
-use super::wrap::{Plan, Wrapping};
+use super::wrap::{Plan, WrapExec, Wrapping};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::compute::BatchCoalescer;
 use datafusion::common::tree_node::{Transformed, TreeNode};
@@ -90,10 +92,13 @@ pub(super) fn gathered(plan: Plan, demand: Option<Arc<Demand>>) -> Plan {
 /// The lazy operator whose rows come out of `plan` without meeting a side effect or a limit. It may emit as many at once as
 /// are wanted of `plan`.
 fn producer(plan: &Plan) -> Option<Arc<Recipe>> {
+    if let Some(WrapExec { wrapping, input, .. }) = plan.downcast_ref::<WrapExec<Evaluate>>() {
+        return producer(if wrapping.is_up_to_error { input.children()[0] } else { input });
+    }
     let is_transparent = match plan.downcast_ref::<UnaryExec>() {
         Some(unary) if unary.recipe.work.is_lazy() => return Some(unary.recipe.clone()),
         Some(unary) => matches!(*unary.recipe.work, Work::Barrier | Work::KeepOrder | Work::Number),
-        None => matches!(plan.name(), "ProjectionExec" | "CooperativeExec" | "UpToErrorExec"),
+        None => matches!(plan.name(), "ProjectionExec" | "CooperativeExec"),
     };
     plan.children().into_iter().next().filter(|_| is_transparent).and_then(producer)
 }
@@ -144,8 +149,8 @@ impl GatherRun {
             Some(demand) => demand.wait().await,
             None => GATHERED_ROWS,
         };
-        let mut batches = vec![];
-        while wanted > 0 && self.error.is_none() {
+        let (mut batches, mut bytes) = (vec![], 0);
+        while wanted > 0 && bytes < BATCH_BYTES && self.error.is_none() {
             if let Some(producer) = &self.producer {
                 producer.set_demand(wanted);
             }
@@ -153,6 +158,7 @@ impl GatherRun {
                 Some(Ok(batch)) if batch.num_rows() == 0 => {}
                 Some(Ok(batch)) => {
                     wanted = wanted.saturating_sub(batch.num_rows());
+                    bytes += long_bytes(&batch);
                     batches.push(batch);
                 }
                 Some(Err(error)) => self.error = Some(error),

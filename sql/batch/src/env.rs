@@ -1,6 +1,6 @@
 //! What every operator and function of one running query shares.
 
-use super::distribute::Scope;
+use super::distribute::{Attempt, Scope};
 use super::measure::Reruns;
 use super::requests::SessionRequests;
 use crate::access::{sequence, shown_writer};
@@ -10,8 +10,10 @@ use crate::expr::CallContext;
 use crate::expr::EvalContext;
 use crate::info::SessionInfo;
 use crate::ir::GivenSlot;
+use crate::resources::engine::Threads;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
+use datafusion::execution::TaskContext;
 use parking_lot::RwLock;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -33,6 +35,8 @@ pub(super) struct QueryEnv {
     pub(super) reruns: Arc<OnceLock<Reruns>>,
     /// Only if the query may use other nodes.
     pub(super) scope: OnceLock<Scope>,
+    /// Subqueries and the tasks of other nodes have none.
+    pub(super) attempt: OnceLock<Arc<Attempt>>,
     params: RwLock<Arc<[Datum]>>,
 }
 
@@ -72,8 +76,21 @@ impl QueryEnv {
             given,
             reruns: Arc::default(),
             scope: OnceLock::new(),
+            attempt: OnceLock::new(),
             params: RwLock::new(params),
         })
+    }
+
+    /// Returns what the operators run with, if their largest table has so many rows.
+    pub(super) fn context(&self, threads: Threads, max_rows: f64) -> Arc<TaskContext> {
+        let engine = &self.session.node.engine;
+        let config = engine.config(threads, max_rows);
+        let config = match self.attempt.get().map(|attempt| (attempt.batch_rows, &attempt.wide_rows)) {
+            Some((Some(rows), _)) => config.with_batch_size(rows),
+            Some((None, wide_rows)) => config.with_extension(wide_rows.clone()),
+            None => config,
+        };
+        engine.context(config, &self.info)
     }
 
     /// What `xmin` shows of a row in a view.
@@ -92,6 +109,7 @@ impl QueryEnv {
             given: self.given.clone(),
             reruns: self.reruns.clone(),
             scope: OnceLock::new(),
+            attempt: OnceLock::new(),
             params: RwLock::new(self.params()),
         })
     }

@@ -8,9 +8,11 @@ mod boundary;
 mod names;
 mod partition_tree;
 
+use super::aggregate::SpillingGroups;
 use super::apply::ApplyExec;
 use super::distribute::{Coordinator, with_stages};
 use super::env::{GivenRows, QueryEnv};
+use super::evaluate::Evaluate;
 use super::lower::{Lowerer, ThreadMode};
 use super::measure::Totals;
 use super::physical::Planned;
@@ -146,9 +148,13 @@ impl Printer<'_> {
             && let Some(sort) = external.input.downcast_ref::<SortExec>()
         {
             with_disk_usage(self.sort(sort)?, external.wrapping.spilled_bytes())
+        } else if let Some(groups) = plan.downcast_ref::<WrapExec<SpillingGroups>>()
+            && let Some(aggregate) = groups.input.downcast_ref::<AggregateExec>()
+        {
+            with_disk_usage(self.aggregate(aggregate)?, groups.wrapping.spilled_bytes())
         } else if let Some(input) = passed_over(plan) {
             return self.node(input);
-        } else if let Some(filter) = plan.downcast_ref::<FilterExec>() {
+        } else if let Some(filter) = filter_of(plan) {
             let mut node = self.node(filter.input())?;
             let text = self.names.expr(filter.predicate());
             match node.details.iter_mut().find(|(name, _)| name == "Filter") {
@@ -381,8 +387,19 @@ fn sorted(input: Estimate) -> Estimate {
     Estimate { startup: input.total, total: input.total + input.rows * OPERATOR_COST, ..input }
 }
 
+fn filter_of(plan: &Arc<dyn ExecutionPlan>) -> Option<&FilterExec> {
+    plan.downcast_ref::<WrapExec<Evaluate>>().map_or(plan, |wrapper| &wrapper.input).downcast_ref()
+}
+
 /// Operators that PostgreSQL's plans do not have.
 fn passed_over(plan: &Arc<dyn ExecutionPlan>) -> Option<&Arc<dyn ExecutionPlan>> {
+    // These count the rows of the operators that they wrap.
+    if filter_of(plan).is_some()
+        || plan.is::<WrapExec<SpillingGroups>>()
+        || plan.is::<WrapExec<ExternalSort>>()
+    {
+        return None;
+    }
     let passed = plan.is::<ProjectionExec>()
         || plan.is::<CoalescePartitionsExec>()
         || plan.is::<RepartitionExec>()

@@ -69,14 +69,16 @@ impl KeyFunction {
         }
         let reader = ColumnReader::new(array, self.ty)?;
         let mut builder = BinaryViewBuilder::with_capacity(array.len());
-        let mut key = vec![];
+        let (mut key, mut bytes) = (vec![], 0);
         for row in 0..array.len() {
+            super::slice::check_column(row, bytes)?;
             match reader.get(row)? {
                 Datum::Null => builder.append_null(),
                 value => {
                     key.clear();
                     push_value(&value, self.ty, &mut key)?;
                     builder.append_value(&key);
+                    bytes += key.len();
                 }
             }
         }

@@ -1,10 +1,11 @@
 //! Leaf operators: tables (run by `scan`), VALUES, functions, shared results, as tables of DataFusion.
 
-use super::column::{ColumnBuilder, arrow_type};
+use super::column::{ValueBuilder, arrow_type};
 use super::env::QueryEnv;
 use super::measure::OutputMetrics;
 use super::scan::{PartitionTree, ScanExec, ScanPlan};
 use super::shared::{Shared, SharedPlan, WorkTable};
+use super::size::BATCH_BYTES;
 use super::virtual_table::VirtualRead;
 use crate::expr::set_function::SideBySide;
 use crate::expr::{Compiled, SetFunction, side_by_side};
@@ -317,7 +318,7 @@ impl ExecutionPlan for LeafExec {
                 adapt(schema, stream::once(batches).try_flatten())
             }
             LeafSource::Rows { rows, projected, .. } => {
-                adapt(schema, stream::iter([rows_batch(rows, projected, builder)]))
+                adapt(schema, stream::iter(batches_of(rows.clone(), projected.clone(), builder)))
             }
             LeafSource::Virtual { read, projected } => {
                 let (read, projected) = (read.clone(), projected.clone());
@@ -325,7 +326,11 @@ impl ExecutionPlan for LeafExec {
                 adapt(schema, stream::once(batch))
             }
             LeafSource::WorkTable { table, projected } => {
-                adapt_df(schema, stream::iter(project(&table.batches(), projected)))
+                let projected = projected.clone();
+                adapt_df(
+                    schema,
+                    stream::iter(table.batches()).map(move |batch| Ok(batch?.project(&projected)?)),
+                )
             }
             LeafSource::Shared { shared, projected } => {
                 let projected = projected.clone();
@@ -365,27 +370,27 @@ where
     Box::pin(RecordBatchStreamAdapter::new(schema, stream.boxed()))
 }
 
-fn project(batches: &[RecordBatch], projected: &[usize]) -> Vec<DfResult<RecordBatch>> {
-    batches.iter().map(|batch| Ok(batch.project(projected)?)).collect()
-}
-
 /// Builds batches from rows of values.
 pub(super) struct BatchBuilder {
     schema: SchemaRef,
     types: Vec<Oid>,
-    columns: Vec<ColumnBuilder>,
+    columns: Vec<ValueBuilder>,
     rows: usize,
 }
 
 impl BatchBuilder {
     pub(super) fn new(columns: &[PlanColumn]) -> BatchBuilder {
         let types: Vec<Oid> = columns.iter().map(|c| c.ty.oid).collect();
-        let builders = types.iter().map(|ty| ColumnBuilder::new(*ty, 0)).collect();
+        let builders = types.iter().map(|ty| ValueBuilder::new(*ty, 0)).collect();
         BatchBuilder { schema: schema_of(columns), types, columns: builders, rows: 0 }
     }
 
     pub(super) fn rows(&self) -> usize {
         self.rows
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.rows >= BATCH_ROWS || self.columns.iter().map(ValueBuilder::bytes).sum::<usize>() >= BATCH_BYTES
     }
 
     pub(super) fn push<'d>(&mut self, values: impl Iterator<Item = &'d Datum>) -> Result<()> {
@@ -397,10 +402,10 @@ impl BatchBuilder {
     }
 
     pub(super) fn finish(&mut self) -> Result<RecordBatch> {
-        let arrays = self.columns.iter_mut().map(ColumnBuilder::finish).collect();
-        for (column, ty) in self.columns.iter_mut().zip(&self.types) {
-            *column = ColumnBuilder::new(*ty, 0);
-        }
+        let builders = self.columns.iter_mut().zip(&self.types);
+        let arrays =
+            builders.map(|(column, ty)| std::mem::replace(column, ValueBuilder::new(*ty, 0)).finish());
+        let arrays = arrays.collect::<Result<_>>()?;
         let options = RecordBatchOptions::new().with_row_count(Some(std::mem::take(&mut self.rows)));
         RecordBatch::try_new_with_options(self.schema.clone(), arrays, &options)
             .map_err(|e| from_df(e.into()))
@@ -422,11 +427,15 @@ fn values_batch(
     builder.finish()
 }
 
-fn rows_batch(rows: &[Vec<Datum>], projected: &[usize], mut builder: BatchBuilder) -> Result<RecordBatch> {
-    for row in rows {
-        builder.push(projected.iter().map(|i| &row[*i]))?;
-    }
-    builder.finish()
+fn batches_of(
+    rows: Arc<Vec<Vec<Datum>>>,
+    projected: Vec<usize>,
+    mut builder: BatchBuilder,
+) -> impl Iterator<Item = Result<RecordBatch>> {
+    (0..rows.len()).filter_map(move |at| match builder.push(projected.iter().map(|i| &rows[at][*i])) {
+        Ok(()) => (builder.is_full() || at + 1 == rows.len()).then(|| builder.finish()),
+        Err(error) => Some(Err(error)),
+    })
 }
 
 /// Running calls of functions in FROM.
@@ -440,7 +449,9 @@ struct FunctionScan {
 impl FunctionScan {
     fn next(mut self) -> Result<Option<(RecordBatch, FunctionScan)>> {
         self.env.cancel.check()?;
-        for row in self.rows.by_ref().take(BATCH_ROWS) {
+        while !self.builder.is_full()
+            && let Some(row) = self.rows.next()
+        {
             let row = row?;
             self.builder.push(self.projected.iter().map(|i| &row[*i]))?;
         }

@@ -11,7 +11,8 @@
 //!    `requests`: what a query requires of its transaction: row locks, calls of user-defined functions; `functions`: what these get.
 //!    `row_program`: volatile expressions; `demand`: side effects happen only for rows that are requested.
 //!    `init_plan`: uncorrelated subqueries, evaluated before planning.
-//!    `up_to_error`: the rows that go out before an error. `sort`, `spill`, `once`: sorts, hash joins and nested loops that lack memory.
+//!    `evaluate`: select lists and predicates, a `slice` at a time. `width`: smaller batches for wide rows.
+//!    `store`: the rows of windows and CTEs, which spill. `sort`, `spill`, `once`: sorts, hash joins and nested loops that lack memory.
 //!    `lookup`: hash joins whose keys choose the rows that a scan reads.
 //!    `barrier`: ordering barriers for DataFusion's optimizer. `wrap`: the operator that these share.
 //!    `distribute` moves large scans, and what can follow them, to all nodes.
@@ -34,6 +35,7 @@ mod decode;
 mod demand;
 mod distribute;
 mod env;
+mod evaluate;
 mod explain;
 mod functions;
 mod guarded;
@@ -58,13 +60,15 @@ mod scalar;
 mod scan;
 mod shared;
 mod size;
+mod slice;
 mod sort;
 mod spill;
+mod store;
 mod subplan;
 mod unary;
-mod up_to_error;
 mod vector;
 mod virtual_table;
+mod width;
 mod window;
 mod wrap;
 

@@ -199,6 +199,7 @@ impl Lowerer {
 
     /// Plans a query and everything in it.
     pub(super) fn query(&mut self, query: &Query) -> Result<Lowered> {
+        self.env.cancel.check()?;
         if self.depth.get() >= MAX_DEPTH {
             return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
         }

@@ -1,10 +1,12 @@
 //! From a plan of DataFusion to operators that can run, ours among them.
 
+use super::aggregate::with_spilling_groups;
 use super::apply::ApplyNode;
 use super::barrier::physical_rules;
 use super::demand::{Demand, gathered, without_prefetch};
 use super::distribute::Coordinator;
 use super::env::QueryEnv;
+use super::evaluate::{up_to_errors, with_evaluation};
 use super::in_order::{in_written_order, without_reordering};
 use super::once::without_second_tries;
 use super::recursive::RecursiveNode;
@@ -12,7 +14,7 @@ use super::scan::{max_rows, push_top_k};
 use super::sort::{with_external_sorts, without_large_heaps};
 use super::spill::with_spilling_joins;
 use super::unary::UnaryNode;
-use super::up_to_error::up_to_errors;
+use super::width::with_width_checks;
 use super::wrap::WrapExec;
 use crate::Result;
 use crate::resources::Engine;
@@ -27,6 +29,7 @@ use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext
 use datafusion::logical_expr::{LogicalPlan, UserDefinedLogicalNode};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, PhysicalPlanner};
+use datafusion::prelude::SessionConfig;
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -58,7 +61,7 @@ impl Planned {
             self.plan.clone(),
             self.threads,
             self.priority(env),
-            max_rows(&self.plan),
+            env.context(self.threads, max_rows(&self.plan)),
             &env.info,
         )
     }
@@ -115,12 +118,16 @@ impl Planner {
         if self.inner.is_some() {
             plan = without_reordering(plan)?;
         }
-        without_large_heaps(without_prefetch(plan)?, state.config()).and_then(with_memory_wrappers)
+        with_memory_wrappers(without_large_heaps(without_prefetch(plan)?, state.config())?, state.config())
     }
 }
 
 /// Wraps the operators that may lack memory.
-pub(super) fn with_memory_wrappers(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
+pub(super) fn with_memory_wrappers(
+    plan: Arc<dyn ExecutionPlan>,
+    config: &SessionConfig,
+) -> DfResult<Arc<dyn ExecutionPlan>> {
+    let plan = with_spilling_groups(plan, config).and_then(with_evaluation).and_then(with_width_checks)?;
     without_second_tries(plan).and_then(with_spilling_joins).and_then(with_external_sorts)
 }
 

@@ -6,6 +6,7 @@ use super::env::QueryEnv;
 use super::leaf::{PlanColumn, adapt_df, properties_of, schema_of};
 use super::measure::{OutputMetrics, rerun};
 use super::shared::WorkTable;
+use super::store::BatchStore;
 use crate::Result;
 use crate::plan::row_key;
 use crate::resources::error::{from_df, to_df};
@@ -169,7 +170,7 @@ impl ExecutionPlan for RecursiveExec {
             next: self.next.clone(),
             step: self.step.clone(),
             schema: self.schema(),
-            round: vec![],
+            round: BatchStore::new(&context),
             seen: FxHashSet::default(),
             memory: MemoryConsumer::new("WITH RECURSIVE").register(context.memory_pool()),
             context,
@@ -191,8 +192,9 @@ struct Rounds {
     schema: SchemaRef,
     context: Arc<TaskContext>,
     /// What the running round has given.
-    round: Vec<RecordBatch>,
+    round: BatchStore,
     seen: FxHashSet<Vec<u8>>,
+    /// It covers `seen`.
     memory: MemoryReservation,
 }
 
@@ -204,14 +206,13 @@ impl Rounds {
                 Some(batch) => {
                     let batch = self.fresh(batch.map_err(from_df)?)?;
                     if batch.num_rows() > 0 {
-                        self.memory.try_grow(batch.get_array_memory_size()).map_err(from_df)?;
-                        self.round.push(batch.clone());
+                        self.round.push(&batch).map_err(from_df)?;
                         return Ok(Some((batch, self)));
                     }
                 }
-                None if self.round.is_empty() => return Ok(None),
+                None if self.round.rows() == 0 => return Ok(None),
                 None => {
-                    self.step.table.set(std::mem::take(&mut self.round));
+                    self.step.table.set(std::mem::replace(&mut self.round, BatchStore::new(&self.context)));
                     let plan = rerun(&self.next, self.step.env.reruns.get()).map_err(from_df)?;
                     self.source = execute_stream(plan, self.context.clone()).map_err(from_df)?;
                 }
@@ -230,14 +231,18 @@ impl Rounds {
         }
         let columns = self.step.columns.iter().zip(batch.columns());
         let readers = columns.map(|(c, a)| ColumnReader::new(a, c.ty.oid)).collect::<Result<Vec<_>>>()?;
-        let mut selected = Vec::with_capacity(batch.num_rows());
+        let (mut selected, mut bytes) = (Vec::with_capacity(batch.num_rows()), 0);
         for row in 0..batch.num_rows() {
             let values = readers.iter().map(|r| r.get(row)).collect::<Result<Vec<_>>>()?;
             let typed: Vec<_> = self.step.columns.iter().map(|c| c.ty.oid).zip(&values).collect();
             let mut key = vec![];
             row_key(&typed, &mut key)?;
-            selected.push(self.seen.insert(key));
+            key.shrink_to_fit();
+            let (size, is_new) = (key.len() + 2 * size_of_val(&key), self.seen.insert(key));
+            bytes += if is_new { size } else { 0 };
+            selected.push(is_new);
         }
+        self.memory.try_grow(bytes).map_err(from_df)?;
         filter_record_batch(&batch, &BooleanArray::from(selected)).map_err(|e| from_df(e.into()))
     }
 }

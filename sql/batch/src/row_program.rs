@@ -126,7 +126,7 @@ impl ProgramRun {
         let readers = readers.collect::<Result<Vec<_>>>()?;
         let (mut added, mut selected) = (BatchBuilder::new(&recipe.added), vec![]);
         let (demand, params) = (recipe.demand(), recipe.env.params());
-        while *at < batch.num_rows() && selected.len() < demand && error.is_none() {
+        while *at < batch.num_rows() && selected.len() < demand && error.is_none() && !added.is_full() {
             recipe.env.cancel.check()?;
             row.slots.fill(Datum::Null);
             row.results.fill(None);

@@ -19,8 +19,10 @@ use crate::plan::Plan;
 use crate::resources::engine::Batches;
 use crate::types::Datum;
 use datafusion::arrow::array::RecordBatch;
+use sql_types::memory::{self, Account};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
+use std::task::Poll;
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use txn::Access;
@@ -91,7 +93,7 @@ pub async fn run(
     }
 }
 
-/// Up to the first batch. A query that loses a node or lacks memory by then starts again, at the same snapshot.
+/// Up to the first batch. A query that loses a node, lacks memory or meets wide rows by then starts again, at the same snapshot.
 async fn begin(
     state: &BatchState,
     query: (&Plan, &Query),
@@ -100,7 +102,12 @@ async fn begin(
     max_rows: Option<u64>,
 ) -> Result<Running> {
     let mut attempt = Arc::<Attempt>::default();
+    // A restart would repeat side effects.
+    let can_restart = query.1.properties(Some(&query.0.catalog)).allows(Rewrite::Prefetch);
     loop {
+        if can_restart {
+            attempt.wide_rows.start_watching();
+        }
         let noted = state.noted.as_ref().map(|_| OnceLock::new());
         let first = async {
             let mut running =
@@ -108,12 +115,17 @@ async fn begin(
             running.fetch(max_rows, noted.as_ref().and_then(OnceLock::get), cx).await.map(|()| running)
         };
         let first = first.await;
-        // A restart would repeat side effects, and the query around a function may hold a slot.
-        let can_queue =
-            || cx.depth == 0 && query.1.properties(Some(&query.0.catalog)).allows(Rewrite::Prefetch);
-        match first.as_ref().err().filter(|_| cx.cancel.check().is_ok()).and_then(|error| {
-            attempt.after(error).or_else(|| attempt.alone_after(error).filter(|_| can_queue()))
-        }) {
+        // The query around a function may hold a slot.
+        let can_queue = can_restart && cx.depth == 0 && !attempt.is_alone;
+        if can_queue && first.is_err() {
+            // The failed attempt is freeing its memory, for which it may have been cancelled.
+            cx.cancel.account().reset();
+        }
+        let next = attempt.after_wide_rows().or_else(|| {
+            let error = first.as_ref().err().filter(|_| cx.cancel.check().is_ok())?;
+            attempt.after(error).or_else(|| attempt.alone_after(error).filter(|_| can_queue))
+        });
+        match next {
             Some(next) => attempt = Arc::new(next),
             None => {
                 if let Some((wanted, run)) = state.noted.as_ref().zip(noted.and_then(OnceLock::into_inner)) {
@@ -141,8 +153,8 @@ async fn open(
     let mut query = query.clone();
     let mode = match cx.depth {
         0 if attempt.is_alone => ThreadMode::Alone,
-        0 => ThreadMode::Parallel,
-        _ => ThreadMode::Nested,
+        0 if attempt.batch_rows.is_none() => ThreadMode::Parallel,
+        _ => ThreadMode::Single,
     };
     let has_init_plans = serving(run_init_plans(&mut query, &env, mode), &mut requests, cx).await?;
     // The parameters behind the statement's own are results of subqueries too.
@@ -194,6 +206,7 @@ pub(super) fn environment(
     let (info, catalog) = (cx.info.clone(), plan.catalog.clone());
     let (cancel, guard) = cx.cancel.for_query();
     let env = QueryEnv::new(info, catalog, view, cancel, session, given, params.into());
+    env.attempt.get_or_init(|| attempt.clone());
     if let Some(scope) = Scope::of((plan, query), &env.view, attempt, cx) {
         env.scope.get_or_init(|| scope);
     }
@@ -228,6 +241,7 @@ impl Running {
                     cx.info.settle().await?;
                     return batch;
                 }
+                () = until_cancelled(cx.cancel.account()) => return Err(memory::cancelled()),
                 Some(request) = self.requests.recv() => request.serve(cx).await,
                 () = tokio::time::sleep(CANCEL_POLL) => cx.cancel.check()?,
             }
@@ -268,4 +282,9 @@ impl Running {
         self.batch = None;
         Ok(None)
     }
+}
+
+/// The session would end the statement at its next wait, but a query may start again. The account wakes the task.
+fn until_cancelled(account: &Account) -> impl Future<Output = ()> {
+    std::future::poll_fn(|_| if account.is_cancelled() { Poll::Ready(()) } else { Poll::Pending })
 }

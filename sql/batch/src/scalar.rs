@@ -1,10 +1,12 @@
 //! A compiled expression as a function of DataFusion: the whole tree runs a row at a time over the
 //! columns that it reads, so that every path gives the same values and errors.
 
-use super::column::{ColumnBuilder, ColumnReader, arrow_type};
+use super::column::{ColumnReader, ValueBuilder, arrow_type};
 use super::env::QueryEnv;
+use super::slice::check_column;
 use crate::expr::{Compiled, compile};
 use crate::ir::{ColumnRef, Expr};
+use crate::resources::bytes_of;
 use crate::resources::error::to_df;
 use crate::types::Datum;
 use crate::{Oid, Result};
@@ -49,6 +51,8 @@ struct Memo {
 
 /// The maximum number of results that an expression caches.
 const MEMO: usize = 10_000;
+/// A larger result is not cached.
+const MEMO_VALUE_BYTES: usize = 256;
 
 /// A number that no other function of a plan has.
 pub(super) fn next_id() -> u64 {
@@ -126,7 +130,7 @@ impl RowExpression {
         let params = self.env.params();
         let eval = self.env.eval(&params);
         let mut row = vec![Datum::Null; readers.len()];
-        let mut builder = ColumnBuilder::new(self.source.expr.ty.oid, rows);
+        let mut builder = ValueBuilder::new(self.source.expr.ty.oid, rows);
         if let ([reader], false) = (&readers[..], self.source.volatile)
             && let Some(mut memo) = self.memo.try_lock()
             && reader.integer(0).is_some()
@@ -134,19 +138,21 @@ impl RowExpression {
             memo.hold_for(&params);
             for at in 0..rows {
                 self.env.cancel.check()?;
+                check_column(at, builder.bytes())?;
                 let result = memo.result(reader, at, |value| self.compiled.eval(&eval, &[value]))?;
                 builder.push(&result)?;
             }
-            return Ok(builder.finish());
+            return builder.finish();
         }
         for at in 0..rows {
             self.env.cancel.check()?;
+            check_column(at, builder.bytes())?;
             for (slot, reader) in row.iter_mut().zip(&readers) {
                 *slot = reader.get(at)?;
             }
             builder.push(&self.compiled.eval(&eval, &row)?)?;
         }
-        Ok(builder.finish())
+        builder.finish()
     }
 }
 
@@ -170,7 +176,7 @@ impl Memo {
             return Ok(result.clone());
         }
         let result = compute(value)?;
-        if self.results.len() < MEMO {
+        if self.results.len() < MEMO && bytes_of(&result) <= MEMO_VALUE_BYTES {
             self.results.insert(key, result.clone());
         }
         Ok(result)

@@ -249,8 +249,7 @@ impl ExecutionPlan for ScanExec {
         let wanted = self.wanted.get().cloned().unwrap_or_default();
         let scan_filter = ScanFilter::new(&self.plan, self.schema(), wanted, shared.best.clone());
         let input = Input::new(self.plan(), &self.env, self.manner(), shared, scan_filter, memory);
-        let (rows, batch) = (self.schema(), context.session_config().batch_size());
-        let running = Running::new(self.env.clone(), input, rows, batch, &self.metrics, partition);
+        let running = Running::new(self.env.clone(), input, self.schema(), &self.metrics, partition);
         let next = |running: Running| async move { running.next().await.map_err(to_df) };
         Ok(adapt_df(self.schema(), stream::try_unfold(running, next)))
     }

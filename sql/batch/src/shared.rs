@@ -5,6 +5,8 @@ use super::demand::{GATHERED_ROWS, compact, gathered};
 use super::distribute::{Coordinator, with_stages};
 use super::env::QueryEnv;
 use super::physical::Planned;
+use super::size::{BATCH_BYTES, long_bytes};
+use super::store::BatchStore;
 use super::wrap::WrapExec;
 use crate::SqlError;
 use crate::ir::{Properties, Rewrite};
@@ -14,7 +16,6 @@ use crate::types::Datum;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::Session;
 use datafusion::common::Result as DfResult;
-use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
@@ -95,14 +96,13 @@ struct Computed {
     rounds: u64,
     /// `None`: all rows are there.
     input: Option<SendableRecordBatchStream>,
-    /// Each with the number of its first row.
+    store: BatchStore,
+    /// These small batches follow the stored rows. Each has the number of its first row.
     batches: Vec<(usize, RecordBatch)>,
+    unstored_bytes: usize,
     rows: usize,
-    /// So many batches are compacted and counted in `memory`.
-    sealed: usize,
     /// Every reader gets it.
     error: Option<SqlError>,
-    memory: MemoryReservation,
 }
 
 impl Shared {
@@ -128,7 +128,6 @@ impl Shared {
         let computed = match &mut *result {
             Some(computed) => computed,
             none => {
-                let memory = MemoryConsumer::new("CTE").register(context.memory_pool());
                 let is_distributed = self.plan.is::<WrapExec<Coordinator>>();
                 let plan =
                     if is_distributed { self.plan.clone() } else { reset_plan_states(self.plan.clone())? };
@@ -139,8 +138,8 @@ impl Shared {
                     input,
                     batches: vec![],
                     rows: 0,
-                    sealed: 0,
-                    memory,
+                    unstored_bytes: 0,
+                    store: BatchStore::new(context),
                     error: None,
                 })
             }
@@ -153,6 +152,9 @@ impl Shared {
         }
         if let Some(error) = &computed.error {
             return Err(to_df(error.clone()));
+        }
+        if row < computed.store.rows() {
+            return computed.store.batch_from(row);
         }
         let at = computed.batches.partition_point(|(first, batch)| first + batch.num_rows() <= row);
         Ok(computed
@@ -171,17 +173,18 @@ impl Computed {
             Some(batch) => {
                 let first = self.rows;
                 self.rows += batch.num_rows();
+                self.unstored_bytes += long_bytes(&batch);
                 self.batches.push((first, batch));
             }
             None => self.input = None,
         }
-        let first = self.batches.get(self.sealed).map_or(self.rows, |(first, _)| *first);
-        if (self.input.is_none() || self.rows - first >= GATHERED_ROWS)
-            && let Some(batch) = compact(self.batches.drain(self.sealed..).map(|(_, batch)| batch).collect())?
+        let is_full =
+            self.rows - self.store.rows() >= GATHERED_ROWS || self.unstored_bytes >= BATCH_BYTES / 2;
+        if (self.input.is_none() || is_full)
+            && let Some(batch) = compact(self.batches.drain(..).map(|(_, batch)| batch).collect())?
         {
-            self.memory.try_grow(batch.get_array_memory_size())?;
-            self.batches.push((first, batch));
-            self.sealed += 1;
+            self.store.push(&batch)?;
+            self.unstored_bytes = 0;
         }
         Ok(())
     }
@@ -196,17 +199,22 @@ impl fmt::Debug for Shared {
 /// The rows of a recursive CTE's last round.
 #[derive(Debug, Default)]
 pub(super) struct WorkTable {
-    batches: parking_lot::Mutex<Vec<RecordBatch>>,
+    rows: parking_lot::Mutex<Option<Arc<parking_lot::Mutex<BatchStore>>>>,
     rounds: AtomicU64,
 }
 
 impl WorkTable {
-    pub(super) fn batches(&self) -> Vec<RecordBatch> {
-        self.batches.lock().clone()
+    pub(super) fn batches(&self) -> impl Iterator<Item = DfResult<RecordBatch>> + use<> {
+        let (store, mut row) = (self.rows.lock().clone(), 0);
+        std::iter::from_fn(move || {
+            let batch = store.as_ref()?.lock().batch_from(row).transpose()?;
+            row = batch.as_ref().map_or(usize::MAX, |batch| row + batch.num_rows());
+            Some(batch)
+        })
     }
 
-    pub(super) fn set(&self, batches: Vec<RecordBatch>) {
-        *self.batches.lock() = batches;
+    pub(super) fn set(&self, rows: BatchStore) {
+        *self.rows.lock() = Some(Arc::new(rows.into()));
         self.rounds.fetch_add(1, Ordering::Relaxed);
     }
 }

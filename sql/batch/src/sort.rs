@@ -11,7 +11,7 @@ mod merge;
 #[cfg(test)]
 mod tests;
 
-use super::leaf::{BATCH_ROWS, adapt_df};
+use super::leaf::adapt_df;
 use super::measure::OutputMetrics;
 use super::wrap::{Plan, Wrapping};
 use crate::resources::engine::LowMemory;
@@ -25,10 +25,11 @@ use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricsSet};
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::prelude::SessionConfig;
-use external::Sorter;
 use futures::{TryStreamExt, stream};
 use merge::{OUTPUT_BYTES, in_batches_of, merge};
 use std::sync::Arc;
+
+pub(super) use external::Sorter;
 
 /// Rows that are kept in a heap at most.
 const MAX_FIRST: usize = 100_000;
@@ -121,7 +122,12 @@ impl Wrapping for Merge {
         }
         let inputs =
             (0..partitions).map(|at| Ok(spawn_buffered(merging.input().execute(at, context.clone())?, 1)));
-        let merge = merge(plan.schema(), inputs.collect::<DfResult<_>>()?, merging.expr(), BATCH_ROWS);
+        let merge = merge(
+            plan.schema(),
+            inputs.collect::<DfResult<_>>()?,
+            merging.expr(),
+            context.session_config().batch_size(),
+        );
         Ok(in_batches_of(OUTPUT_BYTES, merge.with_fetch(plan.fetch()).build()?))
     }
 }

@@ -26,6 +26,7 @@ use futures::{FutureExt, TryStreamExt, stream};
 use std::sync::{Arc, OnceLock};
 use table::Gathered;
 
+pub(super) use parts::streamed_in_order;
 pub(super) use table::Table;
 
 /// How often rows are split. Keys that are still too many then are mostly one and the same.

@@ -9,6 +9,7 @@ use super::measure::rerun;
 use crate::expr::Compiled;
 use crate::plan::row_key;
 use crate::registry::Registry;
+use crate::resources::bytes_of;
 use crate::resources::error::{from_df, to_df};
 use crate::types::order::integer;
 use crate::types::{Datum, opaque};
@@ -25,8 +26,8 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use sql_functions::aggregate::nest;
 use std::sync::{Arc, OnceLock};
 
-/// Results cached for outer values seen before.
-const MEMO: usize = 10_000;
+/// Results are cached for outer values seen before, until they take this many bytes.
+const MEMO_BYTES: usize = 4 << 20;
 
 /// What the rows of a subquery become.
 #[derive(Clone, Debug)]
@@ -83,6 +84,7 @@ pub(super) struct Runner {
     /// Parameters that come before the outer values.
     base: Arc<[Datum]>,
     memo: FxHashMap<Vec<u8>, Datum>,
+    memo_bytes: usize,
     rows: FxHashMap<Vec<u8>, Arc<Rows>>,
 }
 
@@ -103,7 +105,15 @@ impl Runner {
         context: Arc<TaskContext>,
         base: Arc<[Datum]>,
     ) -> Runner {
-        Runner { sub, plan, context, base, memo: FxHashMap::default(), rows: FxHashMap::default() }
+        Runner {
+            sub,
+            plan,
+            context,
+            base,
+            memo: FxHashMap::default(),
+            memo_bytes: 0,
+            rows: FxHashMap::default(),
+        }
     }
 
     /// The value of the subquery for the outer values; `left` is the left side of a quantified one.
@@ -135,7 +145,8 @@ impl Runner {
         let value = self.compute(outer).await?;
         if let Some(once) = &self.sub.once {
             once.get_or_init(|| value.clone());
-        } else if self.memo.len() < MEMO {
+        } else if self.memo_bytes < MEMO_BYTES {
+            self.memo_bytes += size_of_val(&key) + key.len() + bytes_of(&value);
             self.memo.insert(key, value.clone());
         }
         Ok(value)
@@ -201,17 +212,6 @@ impl Runner {
         columns.zip(batch.columns()).map(|(column, array)| ColumnReader::new(array, column.ty.oid)).collect()
     }
 
-    /// The batches of a lateral item for one outer row.
-    pub(super) async fn batches(&self, outer: &[Datum]) -> Result<Vec<RecordBatch>> {
-        tokio::task::coop::consume_budget().await;
-        let mut stream = self.start(outer)?;
-        let mut batches = vec![];
-        while let Some(batch) = stream.next().await {
-            batches.push(batch.map_err(from_df)?);
-        }
-        Ok(batches)
-    }
-
     /// Whether the last of the rows decides a quantified comparison.
     fn is_decided(&self, rows: &[Vec<Datum>], left: &[Datum]) -> Result<bool> {
         let (SubPlanKind::Quantified { all, comparison, .. }, Some(row)) = (&self.sub.kind, rows.last())
@@ -230,6 +230,7 @@ impl Runner {
         };
         let mut rows = Rows { values: vec![], keys: FxHashSet::default(), has_null: false };
         for row in &values {
+            self.sub.env.cancel.check()?;
             match self.key(row.iter())? {
                 Some(key) => drop(rows.keys.insert(key)),
                 None => rows.has_null = true,

@@ -19,8 +19,9 @@ mod pattern;
 mod tests;
 mod text;
 
-use super::column::{ColumnBuilder, ColumnReader, arrow_type};
+use super::column::{ColumnReader, ValueBuilder, arrow_type};
 use super::env::QueryEnv;
+use super::slice::check_column;
 use crate::catalog::CatalogSnapshot;
 use crate::registry::{ProcRow, Registry};
 use crate::resources::error::to_df;
@@ -147,9 +148,10 @@ impl VectorCall {
         let call = self.env.eval(&[]).call;
         let cx = call.kernel(&proc.args, proc.ret);
         let mut values = vec![Datum::Null; args.len()];
-        let mut builder = ColumnBuilder::new(proc.ret, rows);
+        let mut builder = ValueBuilder::new(proc.ret, rows);
         for row in 0..rows {
             self.env.cancel.check()?;
+            check_column(row, builder.bytes())?;
             for ((value, reader), arg) in values.iter_mut().zip(&readers).zip(args) {
                 *value = reader.get(arg.row(row))?;
             }
@@ -158,7 +160,7 @@ impl VectorCall {
                 false => builder.push(&scalar(&cx, &values)?)?,
             }
         }
-        Ok(builder.finish())
+        builder.finish()
     }
 }
 

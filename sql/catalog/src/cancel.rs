@@ -2,6 +2,7 @@
 
 use crate::{Result, SqlError, SqlState};
 use parking_lot::Mutex;
+use sql_types::memory::{self, Account, Charged};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, Ordering};
 use tokio::time::Instant;
@@ -44,6 +45,8 @@ struct Cancel {
     held: AtomicU32,
     /// When a procedure last ended its transaction, which restarts `transaction_timeout`.
     next_transaction: Mutex<Option<Instant>>,
+    /// The memory of the running statement.
+    account: Arc<Account>,
 }
 
 /// Defers cancellation while it exists: the client must learn the outcome of a commit in flight. PostgreSQL holds interrupts
@@ -83,6 +86,7 @@ impl CancelToken {
     /// Work begins that can be cancelled.
     pub fn begin(&self) {
         if self.0.reason.load(Ordering::Relaxed) == IDLE {
+            self.0.account.reset();
             // The end of the session may have come in between: it stays.
             let _ = self.0.reason.compare_exchange(IDLE, RUNNING, Ordering::AcqRel, Ordering::Relaxed);
         }
@@ -91,6 +95,16 @@ impl CancelToken {
     /// The session waits for its client. Forgets a request that came too late for the statement it meant.
     pub fn set_idle(&self) {
         self.0.reason.store(IDLE, Ordering::Release);
+        self.0.account.reset();
+    }
+
+    pub fn account(&self) -> &Arc<Account> {
+        &self.0.account
+    }
+
+    /// Makes what `work` allocates count for the statement, which is cancelled if the node runs out of memory.
+    pub fn charge<F>(&self, work: F) -> Charged<F> {
+        Charged::new(self.0.account.clone(), work)
     }
 
     /// Defers cancellation until the returned guard is dropped.
@@ -112,12 +126,13 @@ impl CancelToken {
         self.0.held.load(Ordering::Acquire) > 0
     }
 
-    /// 57014, 57P01 or 08006 when cancelled, unless that is deferred.
+    /// 57014, 57P01, 53200 or 08006 when cancelled, unless that is deferred.
     pub fn check(&self) -> Result<()> {
         if self.1.as_ref().is_some_and(|ended| ended.load(Ordering::Relaxed)) {
             return Err(SqlError::new(SqlState::QUERY_CANCELED, "the query has ended"));
         }
         match self.0.reason.load(Ordering::Relaxed) {
+            RUNNING if self.0.account.is_cancelled() && !self.is_held_off() => Err(memory::cancelled()),
             RUNNING | IDLE => Ok(()),
             _ if self.is_held_off() => Ok(()),
             2 => Err(SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to statement timeout")),

@@ -2,7 +2,7 @@
 //!
 //! - `sum`: sum, avg. `spread`: variance, stddev. `float`: all of these, min and max over floats. `regression`: corr,
 //!   covar, regr_….
-//! - `fold`: one value is kept (min, bool_and, bit_or). `list`: every row is (array_agg, string_agg, json_agg).
+//! - `fold`: one value is kept (min, bool_and, bit_or). `list`: every row is (array_agg, string_agg).
 //! - `vector`: sum, avg of vectors.
 //! - `ordered`: percentile_cont, percentile_disc, mode.
 //! - `transition`: their steps as ordinary functions.
@@ -18,6 +18,7 @@ pub(crate) mod transition;
 mod vector;
 
 use super::KernelContext;
+use crate::json::JsonAgg;
 use float::FloatState;
 pub use float::{FloatWork, Moments};
 use fold::{Extreme, fold, fold_bits, fold_bool};
@@ -46,6 +47,10 @@ pub trait AggregateKernel: Send + Sync {
 pub trait AggregateState: Send {
     /// Takes one row's arguments, nulls included. `count(*)` gets no arguments.
     fn accumulate(&mut self, cx: &KernelContext<'_>, args: &[Datum]) -> Result<()>;
+    /// Takes back the oldest row, which has left a window frame. After `false` the state is unusable, and has to be rebuilt.
+    fn retract(&mut self, _cx: &KernelContext<'_>, _args: &[Datum]) -> Result<bool> {
+        Ok(false)
+    }
     /// The group's value; the state stays usable (window frames grow).
     fn finish(&self, cx: &KernelContext<'_>) -> Result<Datum>;
     /// Bytes held beyond the state itself.
@@ -67,6 +72,11 @@ impl<S: AggregateState + 'static> AggregateKernel for Start<S> {
 struct Count(i64);
 
 impl AggregateState for Count {
+    fn retract(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
+        self.0 -= i64::from(!args.iter().any(Datum::is_null));
+        Ok(true)
+    }
+
     fn accumulate(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
         if !args.iter().any(Datum::is_null) {
             self.0 += 1;
@@ -124,8 +134,8 @@ fn build() -> Kernels {
     for oid in [2100, 2101, 2102] {
         add(k, oid, || integer_sum(IntegerResult::Average));
     }
-    add(k, 2114, || NumericSum { average: false, count: 0, sum: Numeric::zero(0) });
-    add(k, 2103, || NumericSum { average: true, count: 0, sum: Numeric::zero(0) });
+    add(k, 2114, || NumericSum::new(false));
+    add(k, 2103, || NumericSum::new(true));
     add(k, 2113, || IntervalSum { average: false, count: 0, sum: Interval::default() });
     add(k, 2106, || IntervalSum { average: true, count: 0, sum: Interval::default() });
     // bool_and, every, bool_or
@@ -145,8 +155,8 @@ fn build() -> Kernels {
     k.extend(regression::kernels().chain(ordered::kernels()).map(|(oid, kernel)| (Oid(oid), kernel)));
     add(k, 2335, || list(ListResult::Array));
     add(k, 2901, || list(ListResult::Xml));
-    add(k, 3175, || list(ListResult::Json));
-    add(k, 3267, || list(ListResult::Jsonb));
+    add(k, 3175, || JsonAgg::new(false));
+    add(k, 3267, || JsonAgg::new(true));
     add(k, 3197, || list(ListResult::JsonObject));
     add(k, 3270, || list(ListResult::JsonbObject));
     // The `_strict` and `_unique` variants, of json and of jsonb.

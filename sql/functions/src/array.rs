@@ -4,6 +4,7 @@ mod store;
 
 use super::args::{array, int4, text};
 use super::{KernelContext, Table};
+use sql_types::memory;
 use sql_types::types::array::{MAX_DIMS, check_bounds, check_made, too_large};
 use sql_types::types::{ArrayDim, ArrayValue, Datum, Io, compare};
 use sql_types::{Oid, Result, SqlError, SqlState};
@@ -115,6 +116,7 @@ fn cat(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
         }
     }
     check_bounds(&dims)?;
+    let _memory = memory::reserve((a.items.len() + b.items.len()) * size_of::<Datum>())?;
     let items = a.items.iter().chain(&b.items).cloned().collect();
     Ok(Datum::Array(Arc::new(ArrayValue { element: a.element, dims, items })))
 }
@@ -203,7 +205,7 @@ fn to_text(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let shown =
         |item: &Datum| io.to_text(io.base_of(array.element), item).or_else(|| null.map(str::to_owned));
     let parts: Vec<_> = array.items.iter().filter_map(shown).collect();
-    Ok(Datum::text(parts.join(delimiter)))
+    crate::text::joined(&parts, delimiter)
 }
 
 /// `string_to_array`: a null delimiter splits at every character.
@@ -213,16 +215,18 @@ pub(super) fn from_text(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> 
         None | Some(Datum::Null) => None,
         Some(null) => Some(text(null)?),
     };
-    let parts: Vec<String> = match &args[1] {
+    let item = |part: &str| {
+        memory::check().map(|()| if null == Some(part) { Datum::Null } else { Datum::text(part) })
+    };
+    let items = match &args[1] {
         _ if value.is_empty() => Vec::new(),
-        Datum::Null => value.chars().map(String::from).collect(),
+        Datum::Null => value.split_inclusive(|_| true).map(item).collect::<Result<_>>()?,
         delimiter => match text(delimiter)? {
-            "" => vec![value.to_string()],
-            delimiter => value.split(delimiter).map(str::to_owned).collect(),
+            "" => vec![item(value)?],
+            delimiter => value.split(delimiter).map(item).collect::<Result<_>>()?,
         },
     };
-    let item = |part: String| if null == Some(part.as_str()) { Datum::Null } else { Datum::text(part) };
-    Ok(Datum::array(Oid::TEXT, parts.into_iter().map(item).collect()))
+    Ok(Datum::array(Oid::TEXT, items))
 }
 
 /// The numbers of `array_fill`'s second and third argument.
@@ -271,6 +275,8 @@ fn fill(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let dim = |(len, lower): (&i32, &i32)| ArrayDim { len: *len, lower: *lower };
     let dims: Vec<ArrayDim> = lengths.iter().zip(&lowers).map(dim).collect();
     check_bounds(&dims)?;
+    // The items share one value only until the array is stored or sent.
+    let _memory = memory::reserve(total * memory::bytes_of(&args[0]))?;
     let items = vec![args[0].clone(); total];
     Ok(Datum::Array(Arc::new(ArrayValue { element, dims: dims.into(), items })))
 }

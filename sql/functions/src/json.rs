@@ -16,7 +16,7 @@ mod rows;
 pub mod standard;
 mod store;
 
-pub(super) use build::{iso, list, object};
+pub(super) use build::{JsonAgg, iso, object};
 pub(super) use rows::{SETS, populated};
 
 use super::Table;

@@ -12,6 +12,7 @@ pub(super) use quote::{quote_literal_any, quote_nullable_any};
 use super::args::{self, bytes, int4, integer_range, invalid, text};
 use super::{KernelContext, Table};
 use bytes::Bytes;
+use sql_types::memory::{reserve, reserve_text};
 use sql_types::types::{Datum, order};
 use sql_types::{Oid, Result, SqlError, SqlState};
 
@@ -136,6 +137,8 @@ fn pad(value: &str, length: i32, fill: &str, left: bool) -> Result<Datum> {
     if own >= length || fill.is_empty() {
         return Ok(Datum::text(slice(value, 0, length)));
     }
+    let _memory =
+        reserve_text(2 * (value.len() + (length - own).div_ceil(fill.chars().count()) * fill.len()))?;
     let padding: String = fill.chars().cycle().take(length - own).collect();
     Ok(Datum::text(if left { padding + value } else { value.to_owned() + &padding }))
 }
@@ -164,7 +167,11 @@ fn replace(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     if from.is_empty() {
         return Ok(args[0].clone());
     }
-    Ok(Datum::text(value.replace(from, text(&args[2])?)))
+    let to = text(&args[2])?;
+    let growth =
+        if to.len() > from.len() { value.matches(from).count() * (to.len() - from.len()) } else { 0 };
+    let _memory = reserve_text(value.len() + growth)?;
+    Ok(Datum::text(value.replace(from, to)))
 }
 
 pub(super) fn translate(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
@@ -215,6 +222,7 @@ fn repeat(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     if value.len().checked_mul(count).is_none_or(|bytes| bytes > MAX_BYTES) {
         return Err(too_large());
     }
+    let _memory = reserve_text(value.len() * count)?;
     Ok(Datum::text(value.repeat(count)))
 }
 
@@ -239,7 +247,18 @@ fn concat(cx: &KernelContext<'_>, args: &[Datum], from: usize, separator: &str) 
     for (at, value) in args.iter().enumerate().skip(from) {
         parts.extend(io.to_text(cx.arg_type(at), value));
     }
+    joined(&parts, separator)
+}
+
+pub(crate) fn joined<S: std::borrow::Borrow<str>>(parts: &[S], separator: &str) -> Result<Datum> {
+    let _memory = reserve_text(parts.iter().map(|part| part.borrow().len() + separator.len()).sum())?;
     Ok(Datum::text(parts.join(separator)))
+}
+
+fn concat_bytes(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (a, b) = (bytes(&args[0])?, bytes(&args[1])?);
+    let _memory = reserve(a.len() + b.len())?;
+    Ok(Datum::Bytes([a, b].concat().into()))
 }
 
 fn concat_ws(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
@@ -253,8 +272,8 @@ fn concat_ws(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 pub(super) const TABLES: &[Table] = &[TABLE, quote::TABLE, format::TABLE, encode::TABLE, unicode::TABLE];
 
 const TABLE: Table = &[
-    ("textcat", |_, args| Ok(Datum::text([text(&args[0])?, text(&args[1])?].concat()))),
-    ("byteacat", |_, args| Ok(Datum::Bytes([bytes(&args[0])?, bytes(&args[1])?].concat().into()))),
+    ("textcat", |_, args| joined(&[text(&args[0])?, text(&args[1])?], "")),
+    ("byteacat", concat_bytes),
     function!("textlen", |v| Datum::Int4(v.chars().count() as i32)),
     function!("bpcharlen", |v| Datum::Int4(order::trim_blanks(v).chars().count() as i32)),
     function!("textoctetlen", |v| Datum::Int4(v.len() as i32)),

@@ -18,6 +18,7 @@ mod session_memory;
 mod split;
 mod temporary;
 
+pub use balance::resident;
 pub use columnar::ColumnarWork;
 pub use followers::Followers;
 pub use followers::{ClosedSnapshot, FollowerConnection};

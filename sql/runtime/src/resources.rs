@@ -4,6 +4,7 @@
 //! - `slots`: the queue of large queries.
 //! - `memory`: the one pool; `columns`: what scans keep in it, with a `patch` for each changed segment; `held`: rows
 //!   that statements keep for later; `spool`: those that go to a file when they are many.
+//! - `temp_files`: the limits on what queries spill.
 //! - `blocking_task`: where work runs that may compute for long.
 
 pub mod blocking_task;
@@ -17,10 +18,12 @@ pub mod patch;
 mod push_down;
 mod slots;
 mod spool;
+mod temp_files;
 pub mod threads;
 
 pub use blocking_task::BlockingTask;
 pub use engine::Engine;
 pub use engine::STACK;
-pub use held::{HeldBytes, HeldRows, bytes_of};
+pub use held::{HeldBytes, HeldRows};
 pub use spool::Spool;
+pub use sql_types::memory::bytes_of;

@@ -129,7 +129,11 @@ impl QueryServer {
         let (node, cancel, (out, messages)) = (reader.node.clone(), CancelToken::default(), mpsc::channel(1));
         let execution =
             QueryExecution { shared: self.shared.clone(), reader, request, cancel: cancel.clone(), out };
-        Ok(Running { task: node.engine.spawn(execution.give(params, remembered))?, messages, cancel })
+        Ok(Running {
+            task: node.engine.spawn(cancel.charge(execution.give(params, remembered)))?,
+            messages,
+            cancel,
+        })
     }
 
     /// Waits until this node can read at a snapshot. `reach` is as for `serve`.

@@ -142,7 +142,7 @@ impl Run {
         loop {
             let served = match self.body.with(cx, |machine, env| machine.run(env)) {
                 Ok(Stop::Done(value)) => return self.release(0, cx).map(|()| value),
-                Ok(Stop::Next(value)) => self.results.push(&cx.node.engine, value).map(|()| None),
+                Ok(Stop::Next(value)) => self.results.push(&cx.node.engine, cx.info, value).map(|()| None),
                 // Boxed: a body that only computes does not pay for its size.
                 Ok(stop) => Box::pin(self.serve(stop, cx)).await,
                 Err(error) => Err(error),

@@ -188,7 +188,7 @@ impl DatabaseEnv {
             let handle = session.handle().clone();
             let done = match session.context(&info) {
                 Ok(mut cx) => {
-                    let body = pin!(self.body(&write, &mut cx));
+                    let body = pin!(handle.cancel.charge(self.body(&write, &mut cx)));
                     let body = pin!(handle.or_interrupt(body));
                     tokio::time::timeout(limit, body).await.unwrap_or_else(|_| {
                         let message = "canceling statement due to statement timeout";

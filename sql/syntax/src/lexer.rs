@@ -52,9 +52,11 @@ pub(super) fn first_tokens(text: &str, max: usize) -> Result<Vec<TokenWithSpan>>
 }
 
 fn read(text: &str, takes_names: bool, escapes: bool) -> Result<Vec<TokenWithSpan>> {
-    let out = Vec::with_capacity(text.len() / 4 + 4);
+    let out = Vec::with_capacity(text.len().min(u16::MAX.into()) / 4 + 4);
     let mut lexer = Lexer { text, bytes: text.as_bytes(), at: 0, out, takes_names, escapes };
-    while lexer.step()? {}
+    while lexer.step()? {
+        sql_types::memory::check()?;
+    }
     Ok(lexer.out)
 }
 

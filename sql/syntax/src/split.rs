@@ -192,6 +192,9 @@ pub(super) fn parse_part<T: Send>(
     end: usize,
     read: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError> + Send,
 ) -> Result<(T, usize)> {
+    /// The parser takes about this much for a copy of a token and its part of the tree, and cannot be cancelled.
+    const TOKEN_BYTES: usize = 400;
+    let _memory = sql_types::memory::reserve(tokens.len() * TOKEN_BYTES)?;
     with_deep_stack(nesting(tokens), move || {
         let dialect = PhantomDialect;
         let mut parser = Parser::new(&dialect)

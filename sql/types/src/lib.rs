@@ -2,9 +2,11 @@
 //!
 //! - `types`: values with their text format, binary format and order.
 //! - `registry`: the built-in types, functions, operators and casts, as rows of PostgreSQL's own catalogs.
+//! - `memory`: the size of values, and the memory limit of the process.
 //! - `error` with `sqlstate`; `oid`; `quote`: names and literals as SQL writes them; `regex`: PostgreSQL's regular expressions.
 
 pub mod error;
+pub mod memory;
 pub mod oid;
 pub mod quote;
 pub mod regex;

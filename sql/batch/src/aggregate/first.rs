@@ -119,7 +119,7 @@ impl GroupsAccumulator for Firsts {
         match emit_to {
             EmitTo::All => Ok(all),
             EmitTo::First(n) => {
-                self.push(all.slice(n, all.len() - n));
+                self.push(detached(all.slice(n, all.len() - n)));
                 Ok(all.slice(0, n))
             }
         }

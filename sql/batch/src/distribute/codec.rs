@@ -11,12 +11,14 @@ use super::shares::Shares;
 use crate::aggregate::Mergeable;
 use crate::barrier::Forget;
 use crate::env::QueryEnv;
+use crate::evaluate::Evaluate;
 use crate::in_order::InOrder;
 use crate::once::Once;
 use crate::resources::error::to_df;
 use crate::scan::{ScanExec, push_top_k};
 use crate::sort::{ExternalSort, Merge};
 use crate::spill::{Spill, Table};
+use crate::width::WidthCheck;
 use crate::wrap::{self, Plan, WrapExec, Wrapping};
 use crate::{SqlError, SqlState};
 use bytes::Bytes;
@@ -41,7 +43,9 @@ use std::sync::Arc;
 type Expr = Arc<dyn PhysicalExpr>;
 
 /// Each wrapper that may be in a task: its name, whether an operator is one, and how to make one.
-const WRAPPERS: [(&str, fn(&Plan) -> bool, fn(Plan) -> Plan); 9] = [
+const WRAPPERS: [(&str, fn(&Plan) -> bool, fn(Plan) -> Plan); 11] = [
+    ("evaluate", |it| it.is::<WrapExec<Evaluate>>(), |input| Evaluate::default().over(input)),
+    ("width", |it| it.is::<WrapExec<WidthCheck>>(), |input| WidthCheck.over(input)),
     ("sort", |it| it.is::<WrapExec<ExternalSort>>(), |input| ExternalSort::default().over(input)),
     ("merge", |it| it.is::<WrapExec<Merge>>(), |input| Merge.over(input)),
     ("spill", |it| it.is::<WrapExec<Spill>>(), |input| Spill::default().over(input)),

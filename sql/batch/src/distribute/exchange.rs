@@ -11,7 +11,7 @@ use crate::env::QueryEnv;
 use crate::info::effects::Effect;
 use crate::remote::{Workers, broken, decode_report};
 use crate::resources::error::{from_df, to_df};
-use crate::size::compacted;
+use crate::store::{from_ipc, to_ipc};
 use crate::wrap::Plan;
 use crate::{Result, SqlError, SqlState};
 use bytes::Bytes;
@@ -21,8 +21,6 @@ use cluster::proto::tasks::{
 use cluster::rpc::{Channel, Service};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::buffer::Buffer;
-use datafusion::arrow::ipc::reader::StreamDecoder;
-use datafusion::arrow::ipc::writer::StreamWriter;
 use datafusion::common::{Result as DfResult, internal_datafusion_err, internal_err};
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
@@ -279,10 +277,7 @@ impl Drop for RemotePartition {
 }
 
 pub(super) fn encode_batch(batch: &RecordBatch) -> DfResult<Bytes> {
-    let batch = compacted(batch)?;
-    let mut writer = StreamWriter::try_new(vec![], batch.schema_ref())?;
-    writer.write(&batch)?;
-    let bytes = writer.into_inner()?;
+    let bytes = to_ipc(batch)?;
     if bytes.len() > MAX_BATCH_BYTES {
         let error = SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory");
         return Err(to_df(error.with_detail(format!("A batch for another node has {} bytes.", bytes.len()))));
@@ -291,8 +286,7 @@ pub(super) fn encode_batch(batch: &RecordBatch) -> DfResult<Bytes> {
 }
 
 fn decode_batch(bytes: Bytes) -> DfResult<RecordBatch> {
-    let batch = StreamDecoder::new().decode(&mut Buffer::from(bytes))?;
-    batch.ok_or_else(|| internal_datafusion_err!("a message without a batch"))
+    from_ipc(Buffer::from(bytes))
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use crate::settings::ReadFrom;
 use crate::table::TableCodec;
 use crate::types::TypeRef;
 use crate::types::scalar::is_oid_like;
+use crate::width::WideRows;
 use crate::words::TableMethod;
 use crate::{Oid, Result, SqlError, SqlState};
 use bytes::Bytes;
@@ -34,6 +35,9 @@ pub(crate) struct Attempt {
     /// A broadcast may have been larger than estimated.
     lacked_memory: bool,
     pub(crate) is_alone: bool,
+    pub(crate) wide_rows: Arc<WideRows>,
+    /// An earlier attempt has found that batches can have only this many rows.
+    pub(crate) batch_rows: Option<usize>,
     /// Where tasks have been started.
     service: std::sync::OnceLock<Arc<TaskService>>,
 }
@@ -55,9 +59,23 @@ impl Attempt {
         })
     }
 
+    /// Returns the next one, on this node only, if this one has met wide rows. From here on, those do not fail it.
+    pub(crate) fn after_wide_rows(&self) -> Option<Attempt> {
+        let batch_rows = Some(self.wide_rows.stop_watching()?);
+        if let Some(service) = self.service.get() {
+            service.counters.retries.fetch_add(1, Ordering::Relaxed);
+        }
+        Some(Attempt { failures: MAX_ATTEMPTS, is_alone: self.is_alone, batch_rows, ..Attempt::default() })
+    }
+
     /// The last one, on this node only, if other queries or the query's own threads may have taken the memory that it lacked.
     pub(crate) fn alone_after(&self, error: &SqlError) -> Option<Attempt> {
-        let alone = Attempt { failures: MAX_ATTEMPTS, is_alone: true, ..Attempt::default() };
+        let alone = Attempt {
+            failures: MAX_ATTEMPTS,
+            is_alone: true,
+            batch_rows: self.batch_rows,
+            ..Attempt::default()
+        };
         (error.code() == SqlState::OUT_OF_MEMORY && !self.is_alone).then_some(alone)
     }
 }
@@ -122,6 +140,10 @@ impl Scope {
 
     /// From here on a failure restarts the query.
     pub(super) fn note_start(&self) {
+        if self.is_forced {
+            // Wide rows would bring the query back to one node.
+            self.attempt.wide_rows.stop_watching();
+        }
         self.attempt.service.get_or_init(|| self.service.clone());
         self.service.counters.queries.fetch_add(1, Ordering::Relaxed);
     }

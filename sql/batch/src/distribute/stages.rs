@@ -6,7 +6,9 @@ use super::place::{Placer, Rules};
 use super::scope::Scope;
 use super::shares::{Shares, TableScan};
 use crate::Result;
+use crate::aggregate::SpillingGroups;
 use crate::env::QueryEnv;
+use crate::evaluate::Evaluate;
 use crate::lookup::likely_lookups;
 use crate::once::Once;
 use crate::physical::{Planned, with_memory_wrappers};
@@ -18,10 +20,12 @@ use crate::scan::{ScanExec, max_rows};
 use crate::sort::{ExternalSort, Merge};
 use crate::spill::{Spill, Table};
 use crate::unary::UnaryExec;
+use crate::width::WidthCheck;
 use crate::wrap::{Plan, WrapExec, Wrapping};
 use cluster::proto::tasks::Open;
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::prelude::SessionConfig;
 use datafusion_distributed::{NetworkBoundaryExt, Stage};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -44,9 +48,10 @@ pub(crate) async fn with_stages(planned: Planned, env: &Arc<QueryEnv>, is_measur
         return Ok(planned);
     };
     let mut shares = Shares::divide(scans, &nodes, !is_parallel, scope, env).await?;
+    let config = env.session.node.engine.session(planned.threads).config();
     let rules = Rules::new(scope, env, nodes.len(), planned.threads);
     let Some(plan) =
-        cut(&planned.plan, Placer::new(rules, &Codec::new(env), &mut shares)).map_err(from_df)?
+        cut(&planned.plan, Placer::new(rules, &Codec::new(env), &mut shares), config).map_err(from_df)?
     else {
         return Ok(planned);
     };
@@ -103,7 +108,7 @@ fn nodes_for(scans: &[TableScan], own: u64, peers: &[Peer]) -> Vec<u64> {
 }
 
 /// `None`: no operator is worth moving.
-fn cut(plan: &Plan, placer: Placer<'_>) -> DfResult<Option<Plan>> {
+fn cut(plan: &Plan, placer: Placer<'_>, config: &SessionConfig) -> DfResult<Option<Plan>> {
     let mut stages = 0;
     let numbered = placer.place_all(&without_memory_wrappers(plan.clone())?)?.transform_up(|node| {
         let Some(boundary) = node.as_network_boundary() else { return Ok(Transformed::no(node)) };
@@ -114,7 +119,7 @@ fn cut(plan: &Plan, placer: Placer<'_>) -> DfResult<Option<Plan>> {
         stage.num = stages;
         Ok(Transformed::yes(boundary.with_input_stage(Stage::Local(stage))? as Plan))
     })?;
-    (stages > 0).then(|| with_memory_wrappers(numbered.data)).transpose()
+    (stages > 0).then(|| with_memory_wrappers(numbered.data, config)).transpose()
 }
 
 /// They have to stay next to their operators, so they are put back after the cut.
@@ -124,6 +129,9 @@ fn without_memory_wrappers(plan: Plan) -> DfResult<Plan> {
             || node.is::<WrapExec<Table>>()
             || node.is::<WrapExec<Once>>()
             || node.is::<WrapExec<ExternalSort>>()
+            || node.is::<WrapExec<SpillingGroups>>()
+            || node.is::<WrapExec<Evaluate>>()
+            || node.is::<WrapExec<WidthCheck>>()
             || node.is::<WrapExec<Merge>>();
         Ok(if is_wrapper { Transformed::yes(node.children()[0].clone()) } else { Transformed::no(node) })
     });

@@ -49,7 +49,7 @@ pub(super) struct OpenQuery {
 
 /// The settings and the memory that the operators of a query have on this node.
 pub(super) fn context_of(env: &QueryEnv, open: &Open) -> Arc<TaskContext> {
-    env.session.node.engine.context(if open.is_parallel { Threads::All } else { Threads::One }, open.max_rows)
+    env.context(if open.is_parallel { Threads::All } else { Threads::One }, open.max_rows)
 }
 
 impl OpenQuery {
@@ -89,8 +89,9 @@ impl OpenQuery {
     {
         let (node, priority, mut alive) =
             (self.codec.env.session.node.clone(), self.priority, self.alive.clone());
+        let cancel = self.codec.env.cancel.clone();
         let done = tokio::select! {
-            done = on_query_threads(&node, priority, work(self)) => done,
+            done = on_query_threads(&node, priority, cancel.charge(work(self))) => done,
             _ = alive.changed() => return Err(ended()),
         };
         alive.has_changed().map_err(|_| ended()).and(done)

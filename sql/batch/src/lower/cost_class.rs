@@ -20,8 +20,8 @@ pub(crate) struct CostClass {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ThreadMode {
     Parallel,
-    /// Inside a function: without a slot, since the calling query may have the last one.
-    Nested,
+    /// On one thread and without a slot: for wide rows, and inside a function, whose calling query may have the last slot.
+    Single,
     /// After it ran out of memory.
     Alone,
 }

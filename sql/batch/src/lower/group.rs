@@ -228,6 +228,7 @@ impl Lowerer {
             args: if types.is_empty() { vec![Oid::BOOL] } else { types },
             returns: ty,
             distinct: call.distinct,
+            keeps_rows: call.distinct || !order.is_empty() || super::input_order::lists(call.function),
             order: call
                 .order_by
                 .iter()

@@ -35,7 +35,7 @@ pub(super) fn counts(query: &Query, is_seen: bool) -> bool {
 }
 
 /// Whether an aggregate lists its values (`array_agg`, `xmlagg`, …), or may: it is a user-defined one.
-fn lists(aggregate: Oid) -> bool {
+pub(super) fn lists(aggregate: Oid) -> bool {
     Registry::get().proc(aggregate).is_none_or(|row| row.name.ends_with("agg") || row.name.contains("_agg_"))
 }
 

@@ -14,6 +14,7 @@ use crate::decode::{RowDecoder, shows_writers};
 use crate::env::QueryEnv;
 use crate::leaf::BATCH_ROWS;
 use crate::plan::{Access, TableRead};
+use crate::size::BATCH_BYTES;
 use crate::table::Columnar;
 use crate::types::Datum;
 use datafusion::arrow::array::{ArrayRef, RecordBatch};
@@ -294,7 +295,8 @@ async fn next_rows(
         *cursor = Some((Cursor::open(&part.read, env.view.clone(), &env.eval(&params)).await?, true));
     }
     let Some((cursor, new)) = cursor else { return Ok(None) };
-    while decoder.rows() < BATCH_ROWS {
+    let mut bytes = 0;
+    while decoder.rows() < BATCH_ROWS && bytes < BATCH_BYTES {
         if !std::mem::replace(new, false) && !cursor.refill(&part.read.codec).await? {
             break;
         }
@@ -307,6 +309,7 @@ async fn next_rows(
             }
             decoder.set_writers(writers);
         }
+        bytes += block.bytes();
         decoder.push(&part.read.codec, block, 0..block.len())?;
     }
     let rows = decoder.rows();

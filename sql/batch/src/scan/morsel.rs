@@ -1,13 +1,15 @@
 //! One morsel of rows, batch by batch: columns that are in memory, beside those that have to be read.
 //!
 //! What is read is cached as far as there is memory for it (`columns`), a batch at a time, so that a morsel that is not cached
-//! costs no more than the current batch. Batches end at the same rows in each scan: after `BATCH_ROWS` of them.
+//! costs no more than the current batch. Batches end at the same rows in each scan: after `BATCH_ROWS` of them, or
+//! after `BATCH_BYTES` of stored rows, whichever columns are read.
 
 use crate::decode::RowDecoder;
 use crate::env::QueryEnv;
 use crate::leaf::BATCH_ROWS;
 use crate::resources::columns::{Cached, Slot, Table};
 use crate::resources::memory::QueryMemory;
+use crate::size::BATCH_BYTES;
 use crate::table::TableCodec;
 use crate::{Result, SqlError, txn_error};
 use datafusion::arrow::array::ArrayRef;
@@ -18,7 +20,7 @@ use txn::{KvBlock, Scan};
 
 /// Rows and bytes that a block holds at most.
 const BLOCK_ROWS: usize = 2048;
-const BLOCK_BYTES: usize = 4 << 20;
+const BLOCK_BYTES: usize = BATCH_BYTES;
 
 pub(super) struct MorselReader {
     /// By wanted column; `None`: it is being read.
@@ -89,7 +91,10 @@ impl MorselReader {
         env: &QueryEnv,
     ) -> Result<Option<(Vec<ArrayRef>, usize)>> {
         let (read, count) = match &mut self.source {
-            MorselSource::Memory(rows) => (vec![], (*rows - self.rows).min(BATCH_ROWS)),
+            MorselSource::Memory(rows) => {
+                let cached = self.known.iter().flatten().find_map(|arrays| arrays.get(self.batches));
+                (vec![], cached.map_or((*rows - self.rows).min(BATCH_ROWS), |array| array.len()))
+            }
             MorselSource::Rows(rows) => rows.next(codec, env)?,
         };
         if count == 0 {
@@ -136,13 +141,17 @@ impl Rows {
 
     /// No rows: the end.
     fn next(&mut self, codec: &TableCodec, env: &QueryEnv) -> Result<(Vec<ArrayRef>, usize)> {
-        while self.decoder.rows() < BATCH_ROWS && !self.ended {
+        let mut bytes = 0;
+        while self.decoder.rows() < BATCH_ROWS && bytes < BATCH_BYTES && !self.ended {
             if self.at == self.block.len() {
                 env.cancel.check()?;
                 let more = self.scan.next_block_blocking(BLOCK_ROWS, BLOCK_BYTES, &mut self.block);
                 (self.at, self.ended) = (0, !more.map_err(txn_error)?);
             }
-            let to = self.block.len().min(self.at + BATCH_ROWS - self.decoder.rows());
+            let (mut to, end) = (self.at, self.block.len().min(self.at + BATCH_ROWS - self.decoder.rows()));
+            while to < end && bytes < BATCH_BYTES {
+                (to, bytes) = (to + 1, bytes + self.block.row(to).len());
+            }
             self.decoder.push(codec, &self.block, self.at..to)?;
             self.at = to;
         }

@@ -1,11 +1,12 @@
 //! A running scan: what has passed the filter goes out in full batches, and is counted.
 
 use super::input::{Filtered, Input, Origin};
-use super::scan_filter::of_arrow;
 use crate::Result;
 use crate::env::QueryEnv;
+use crate::leaf::BATCH_ROWS;
+use crate::resources::error::from_df;
+use crate::size::Coalescer;
 use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::compute::BatchCoalescer;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::physical_plan::metrics::{BaselineMetrics, Count, ExecutionPlanMetricsSet, MetricBuilder};
 use std::collections::VecDeque;
@@ -22,10 +23,9 @@ pub(super) struct Running {
     env: Arc<QueryEnv>,
     /// `None`: all is read.
     input: Option<Input>,
-    out: BatchCoalescer,
+    out: Coalescer,
     /// Batches of segments that are full enough as they are.
     ready: VecDeque<RecordBatch>,
-    batch_rows: usize,
     baseline: BaselineMetrics,
     /// As `COUNTS`.
     counts: [Count; 5],
@@ -36,14 +36,12 @@ impl Running {
         env: Arc<QueryEnv>,
         input: Input,
         schema: SchemaRef,
-        batch_rows: usize,
         metrics: &ExecutionPlanMetricsSet,
         partition: usize,
     ) -> Running {
         Running {
-            out: BatchCoalescer::new(schema, batch_rows),
+            out: Coalescer::new(schema, BATCH_ROWS),
             ready: VecDeque::new(),
-            batch_rows,
             baseline: BaselineMetrics::new(metrics, partition),
             counts: COUNTS.map(|name| MetricBuilder::new(metrics).counter(name, partition)),
             env,
@@ -53,7 +51,7 @@ impl Running {
 
     pub(super) async fn next(mut self) -> Result<Option<(RecordBatch, Running)>> {
         loop {
-            if let Some(batch) = self.out.next_completed_batch().or_else(|| self.ready.pop_front()) {
+            if let Some(batch) = self.out.pop().or_else(|| self.ready.pop_front()) {
                 self.baseline.record_output(batch.num_rows());
                 return Ok(Some((batch, self)));
             }
@@ -65,7 +63,7 @@ impl Running {
                 Some(sifted) => self.take(sifted)?,
                 None => {
                     self.input = None;
-                    self.out.finish_buffered_batch().map_err(of_arrow)?;
+                    self.out.flush().map_err(from_df)?;
                 }
             }
         }
@@ -77,13 +75,13 @@ impl Running {
         let may_pass_others = matches!(sifted.origin, Origin::Segment | Origin::CachedSegment)
             && !self.input.as_ref().is_some_and(Input::keeps_order);
         for batch in sifted.batches {
-            match may_pass_others && batch.num_rows() >= self.batch_rows / 2 {
+            match may_pass_others && batch.num_rows() >= BATCH_ROWS / 2 {
                 true => self.ready.push_back(batch),
-                false => self.out.push_batch(batch).map_err(of_arrow)?,
+                false => self.out.push(batch).map_err(from_df)?,
             }
         }
         if self.input.as_ref().is_some_and(Input::is_urgent) {
-            self.out.finish_buffered_batch().map_err(of_arrow)?;
+            self.out.flush().map_err(from_df)?;
         }
         Ok(())
     }

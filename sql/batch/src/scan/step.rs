@@ -6,11 +6,15 @@
 use super::scan_filter::{Fetch, batch, gathered, gatherer};
 use super::zone;
 use crate::resources::error::from_df;
+use crate::scalar::is_volatile;
+use crate::slice::Slicer;
 use crate::{Result, SqlError};
+use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanBufferBuilder, NullArray};
 use datafusion::arrow::buffer::BooleanBuffer;
-use datafusion::arrow::compute::FilterPredicate;
+use datafusion::arrow::compute::{FilterPredicate, concat};
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::expressions::{
     BinaryExpr, Column, InListExpr, IsNotNullExpr, IsNullExpr, Literal, NotExpr,
@@ -38,6 +42,8 @@ pub(super) struct Step {
     schema: SchemaRef,
     /// Of a dynamic filter, by operand of its AND: the batches for which that is not evaluated.
     skips: Mutex<Vec<u8>>,
+    /// A volatile predicate has none, since it must not see a row twice.
+    slicer: Option<Mutex<Slicer>>,
 }
 
 impl Step {
@@ -59,6 +65,7 @@ impl Step {
             inputs: (0..width).map(|at| read.contains(&at).then(|| decoded[at])).collect(),
             schema: Arc::new(Schema::new((0..width).map(field).collect::<Vec<_>>())),
             skips: Mutex::default(),
+            slicer: (!is_volatile(&predicate)).then(|| Mutex::new(Slicer::new(false))),
             predicate,
         }
     }
@@ -106,6 +113,17 @@ impl Step {
         Ok(())
     }
 
+    fn evaluate(&self, predicate: &Expr, batch: RecordBatch) -> DfResult<ArrayRef> {
+        let evaluate = |rows: &RecordBatch| predicate.evaluate(rows)?.into_array(rows.num_rows());
+        let Some(slicer) = &self.slicer else { return evaluate(&batch) };
+        let (mut results, mut rest) = slicer.lock().first(&batch, evaluate)?;
+        while let Some(batch) = rest {
+            let (more, left) = slicer.lock().first(&batch, evaluate)?;
+            (results, rest) = (concat(&[&*results, &*more])?, left);
+        }
+        Ok(results)
+    }
+
     fn truths(
         &self,
         predicate: &Expr,
@@ -119,8 +137,7 @@ impl Step {
             None => Ok(unread.clone()),
         });
         let batch = batch(&self.schema, columns.collect::<Result<_>>()?, rows)?;
-        let results =
-            predicate.evaluate(&batch).and_then(|results| results.into_array(rows)).map_err(from_df)?;
+        let results = self.evaluate(predicate, batch).map_err(from_df)?;
         let results = results.as_boolean_opt();
         let results = results.ok_or_else(|| SqlError::internal("a scan predicate is not boolean"))?;
         Ok(results.nulls().map_or_else(|| results.values().clone(), |known| results.values() & known.inner()))

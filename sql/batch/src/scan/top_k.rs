@@ -8,6 +8,8 @@ use super::ScanExec;
 use super::cut::Morsel;
 use super::input::Part;
 use crate::columnar::stored::PLAIN;
+use crate::evaluate::Evaluate;
+use crate::wrap::WrapExec;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::functions_aggregate::min_max::{Max, Min};
 use datafusion::physical_expr::PhysicalExpr;
@@ -83,6 +85,7 @@ fn extremes(plan: &Plan) -> Option<(&ScanExec, Wanted)> {
 /// The scan and its column that an expression over a plan's rows is, if all of the scan's rows come through.
 fn origin<'p>(plan: &'p Plan, expr: &Arc<dyn PhysicalExpr>) -> Option<(&'p ScanExec, usize)> {
     let column = expr.downcast_ref::<Column>()?.index();
+    let plan = plan.downcast_ref::<WrapExec<Evaluate>>().map_or(plan, |wrapper| &wrapper.input);
     if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
         return origin(projection.input(), &projection.expr().get(column)?.expr);
     }

@@ -4,7 +4,7 @@
 use super::merge::{OUTPUT_BYTES, in_batches_of, merge};
 use crate::demand::GATHERED_ROWS;
 use crate::leaf::{BATCH_ROWS, adapt_df};
-use crate::size::{bytes_of_rows, compacted};
+use crate::size::{bytes_of_rows, split};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::compute::concat_batches;
 use datafusion::arrow::datatypes::SchemaRef;
@@ -22,6 +22,8 @@ use std::task::Poll;
 
 /// A chunk is sorted within a CPU's cache.
 const CHUNK_BYTES: usize = 512 << 10;
+/// A batch whose rows share a long value is cut to this size, since each row gets its own copy in keys and files.
+const MAX_INPUT_BYTES: usize = 8 << 20;
 /// Memory for chunks that a sort takes even from a full pool.
 const MIN_MEMORY: usize = 4 << 20;
 /// Runs that are merged at once.
@@ -30,7 +32,7 @@ const FILE_BATCH_BYTES: usize = 128 << 10;
 /// For each run in a merge: a read buffer, a batch and its keys.
 const READER_BYTES: usize = 3 * FILE_BATCH_BYTES;
 
-pub(super) struct Sorter {
+pub(crate) struct Sorter {
     schema: SchemaRef,
     order: LexOrdering,
     files: SpillManager,
@@ -63,7 +65,7 @@ impl Size {
 }
 
 impl Sorter {
-    pub(super) fn new(
+    pub(crate) fn new(
         schema: SchemaRef,
         order: LexOrdering,
         spills: &ExecutionPlanMetricsSet,
@@ -81,16 +83,18 @@ impl Sorter {
         }
     }
 
-    pub(super) async fn sort(
+    pub(crate) async fn sort(
         mut self,
         mut input: SendableRecordBatchStream,
     ) -> DfResult<SendableRecordBatchStream> {
         while let Some(batch) = input.try_next().await? {
-            self.unsorted_size.add(&batch);
-            self.unsorted.push(compacted(&batch)?);
-            drop(batch);
-            if self.has_full_chunk() {
-                self.sort_chunk().await?;
+            for part in split(batch, MAX_INPUT_BYTES) {
+                let part = part?;
+                self.unsorted_size.add(&part);
+                self.unsorted.push(part);
+                if self.has_full_chunk() {
+                    self.sort_chunk().await?;
+                }
             }
         }
         drop(input);

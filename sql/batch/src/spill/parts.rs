@@ -2,6 +2,7 @@
 
 use super::{Plan, each, spilling};
 use crate::leaf::adapt_df;
+use crate::size::{BATCH_BYTES, bytes_of_rows, split_by};
 use datafusion::arrow::array::{RecordBatch, UInt32Array};
 use datafusion::arrow::buffer::NullBuffer;
 use datafusion::arrow::compute::take_record_batch;
@@ -9,8 +10,8 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::hash_utils::{QualityRandomState, create_hashes};
 use datafusion::common::{NullEquality, Result as DfResult, internal_datafusion_err};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::UnKnownColumn;
+use datafusion::physical_expr::{LexOrdering, PhysicalExpr};
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::limit::LocalLimitExec;
@@ -137,7 +138,7 @@ impl Splitter {
             let splitter = splitter.clone();
             let write = async move {
                 while let Some(batch) = rows.try_next().await? {
-                    splitter.write(&batch)?;
+                    split_by(batch, BATCH_BYTES, bytes_of_rows).try_for_each(|part| splitter.write(&part))?;
                     tokio::task::coop::consume_budget().await;
                 }
                 Ok(())
@@ -176,10 +177,18 @@ impl Splitter {
 
 /// A plan that can run once, with a partition for each stream.
 fn streamed(schema: SchemaRef, partitions: Vec<SendableRecordBatchStream>) -> DfResult<Plan> {
+    streamed_in_order(schema, partitions, None)
+}
+
+pub(crate) fn streamed_in_order(
+    schema: SchemaRef,
+    partitions: Vec<SendableRecordBatchStream>,
+    order: Option<LexOrdering>,
+) -> DfResult<Plan> {
     let partition =
         |rows| Arc::new(Unread(schema.clone(), Mutex::new(Some(rows)))) as Arc<dyn PartitionStream>;
     let partitions = partitions.into_iter().map(partition).collect();
-    Ok(Arc::new(StreamingTableExec::try_new(schema, partitions, None, [], false, None)?))
+    Ok(Arc::new(StreamingTableExec::try_new(schema, partitions, None, order, false, None)?))
 }
 
 struct Unread(SchemaRef, Mutex<Option<SendableRecordBatchStream>>);

@@ -2,6 +2,7 @@
 
 use super::{Recipe, SetCalls, Work, take};
 use crate::column::ColumnReader;
+use crate::expr::set_function::SideBySide;
 use crate::expr::side_by_side;
 use crate::leaf::{BATCH_ROWS, BatchBuilder};
 use crate::limit::LimitRun;
@@ -9,12 +10,11 @@ use crate::plan::row_key;
 use crate::resources::error::from_df;
 use crate::subplan::Runner;
 use crate::types::Datum;
-use crate::window::{WindowRun, WindowWork};
+use crate::window::{Done, WindowRun};
 use crate::{Result, SqlError, SqlState};
 use datafusion::arrow::array::{
     BooleanArray, Int32Array, Int64Array, RecordBatch, RecordBatchOptions, new_null_array,
 };
-use datafusion::arrow::compute::concat_batches;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::scalar::ScalarValue;
@@ -36,6 +36,23 @@ pub(super) struct Running {
     /// The query of a limit's counts, until it has run.
     counts: Option<Runner>,
     window: Option<WindowRun>,
+    expansion: Option<Expansion>,
+}
+
+/// A batch of the input that becomes several of the output.
+struct Expansion {
+    batch: RecordBatch,
+    /// The current row, or the current grouping set.
+    at: usize,
+    /// The current row has given this many rows.
+    given: usize,
+    calls: Option<SideBySide>,
+}
+
+impl Expansion {
+    fn next_row(&mut self) {
+        (self.at, self.given, self.calls) = (self.at + 1, 0, None);
+    }
 }
 
 impl Running {
@@ -46,7 +63,11 @@ impl Running {
         context: &Arc<TaskContext>,
     ) -> Running {
         Running {
-            window: matches!(*recipe.work, Work::Window(_)).then(|| WindowRun::new(input.schema(), context)),
+            window: match &*recipe.work {
+                Work::Window(work) => Some(WindowRun::new(work, &recipe, context)),
+                _ => None,
+            },
+            expansion: None,
             counts: recipe.runners(context).pop(),
             input: Some(input),
             recipe,
@@ -64,7 +85,12 @@ impl Running {
         {
             return Ok(None);
         }
-        while let Some(input) = &mut self.input {
+        loop {
+            if let Some(batch) = self.next_pending()? {
+                tokio::task::coop::consume_budget().await;
+                return Ok(Some((batch, self)));
+            }
+            let Some(input) = &mut self.input else { return Ok(None) };
             let batch = match input.next().await {
                 Some(batch) => Some(batch.map_err(from_df)?),
                 None => {
@@ -72,18 +98,21 @@ impl Running {
                     None
                 }
             };
-            self.recipe.env.cancel.check()?;
             let out = match (self.recipe.work.clone().as_ref(), batch) {
-                (Work::Window(work), batch) => self.window(work, batch)?,
+                (Work::Window(work), Some(batch)) => self.window(|run| run.push(work, &batch))?,
+                (Work::Window(_), None) => {
+                    self.window.iter_mut().for_each(WindowRun::finish);
+                    None
+                }
                 (Work::GroupingSets(sets), None) if !self.any => Some(self.groups_of_nothing(sets)?),
                 (_, None) => None,
-                (Work::GroupingSets(sets), Some(batch)) => {
+                (Work::GroupingSets(_) | Work::Repeat | Work::ProjectSet(_), Some(batch)) => {
                     self.any |= batch.num_rows() > 0;
-                    Some(self.repeat_for_sets(sets, &batch)?)
+                    self.expansion = Some(Expansion { batch, at: 0, given: 0, calls: None });
+                    None
                 }
                 (Work::FirstOfRun, Some(batch)) => Some(self.first_of_run(&batch)?),
                 (Work::KeepOrder | Work::Barrier, batch) => batch,
-                (Work::Repeat, Some(batch)) => Some(self.repeat(&batch)?),
                 (Work::Sample, Some(batch)) => Some(self.sample(&batch)?),
                 (Work::Limit(work), Some(batch)) => {
                     let recipe = &self.recipe;
@@ -94,7 +123,6 @@ impl Running {
                     Some(self.glue(&selected, None)?)
                 }
                 (Work::Number, Some(batch)) => Some(self.number(&batch)?),
-                (Work::ProjectSet(calls), Some(batch)) => Some(self.project_set(calls, &batch)?),
                 (Work::LockRows(_) | Work::PartitionRounds(_) | Work::RowProgram(_), Some(_)) => {
                     return Err(SqlError::internal("this operator has a run of its own"));
                 }
@@ -105,26 +133,39 @@ impl Running {
                 return Ok(Some((batch, self)));
             }
         }
-        Ok(None)
+    }
+
+    /// Returns more rows for the input that has been read.
+    fn next_pending(&mut self) -> Result<Option<RecordBatch>> {
+        self.recipe.env.cancel.check()?;
+        let batch = match (&*self.recipe.work.clone(), self.expansion.take()) {
+            (Work::Window(work), _) => return self.window(|run| run.next(work)),
+            (_, None) => return Ok(None),
+            (Work::GroupingSets(sets), Some(rest)) if rest.at == sets.len() => return Ok(None),
+            (work, Some(mut rest)) => {
+                let batch = match work {
+                    Work::GroupingSets(sets) => self.next_set(sets, &mut rest),
+                    Work::ProjectSet(calls) => self.project_set(calls, &mut rest),
+                    _ => self.repeat(&mut rest),
+                };
+                self.expansion = Some(rest);
+                batch?
+            }
+        };
+        if batch.num_rows() == 0 {
+            self.expansion = None;
+            return Ok(None);
+        }
+        Ok(Some(batch))
     }
 
     fn readers<'b>(&self, batch: &'b RecordBatch) -> Result<Vec<ColumnReader<'b>>> {
         self.recipe.reads.iter().map(|(at, ty)| ColumnReader::new(batch.column(*at), *ty)).collect()
     }
 
-    fn window(&mut self, work: &WindowWork, batch: Option<RecordBatch>) -> Result<Option<RecordBatch>> {
+    fn window(&mut self, step: impl FnOnce(&mut WindowRun) -> Result<Done>) -> Result<Option<RecordBatch>> {
         let Some(run) = &mut self.window else { return Err(SqlError::internal("window without a run")) };
-        let done = match batch {
-            Some(batch) => run.push(work, &self.recipe.reads, &self.recipe.env, batch)?,
-            None => run.finish(work, &self.recipe.reads, &self.recipe.env)?,
-        };
-        let Some((rows, values)) = done else { return Ok(None) };
-        let mut builder = BatchBuilder::new(&self.recipe.added);
-        for row in &values {
-            builder.push(row.iter())?;
-        }
-        let added = builder.finish()?;
-        self.glue(&rows, Some(&added)).map(Some)
+        step(run)?.map(|(rows, added)| self.glue(&rows, Some(&added))).transpose()
     }
 
     fn number(&mut self, batch: &RecordBatch) -> Result<RecordBatch> {
@@ -150,17 +191,19 @@ impl Running {
         self.glue(&take(batch, selected)?, None)
     }
 
-    fn repeat(&self, batch: &RecordBatch) -> Result<RecordBatch> {
-        let readers = self.readers(batch)?;
-        let mut rows = vec![];
-        for row in 0..batch.num_rows() {
-            let count = match readers.first().map(|r| r.get(row)).transpose()? {
-                Some(Datum::Int8(count)) => count,
-                _ => 0,
-            };
-            rows.extend((0..count).map(|_| row as u32));
+    fn repeat(&self, rest: &mut Expansion) -> Result<RecordBatch> {
+        let batch = rest.batch.clone();
+        let (readers, mut rows) = (self.readers(&batch)?, vec![]);
+        while rest.at < batch.num_rows() && rows.len() < BATCH_ROWS {
+            match readers.first().map(|r| r.get(rest.at)).transpose()? {
+                Some(Datum::Int8(count)) if count > rest.given as i64 => {
+                    rows.push(rest.at as u32);
+                    rest.given += 1;
+                }
+                _ => rest.next_row(),
+            }
         }
-        self.glue(&take(batch, rows)?, None)
+        self.glue(&take(&batch, rows)?, None)
     }
 
     fn sample(&self, batch: &RecordBatch) -> Result<RecordBatch> {
@@ -187,20 +230,16 @@ impl Running {
         self.glue(&take(batch, selected)?, None)
     }
 
-    fn repeat_for_sets(&self, sets: &[Vec<bool>], batch: &RecordBatch) -> Result<RecordBatch> {
-        let rows = batch.num_rows();
-        let parts = sets.iter().enumerate().map(|(number, selected)| {
-            let mut columns = batch.columns().to_vec();
-            for ((at, _), keep) in self.recipe.reads.iter().zip(selected) {
-                let key = batch.column(*at);
-                columns.push(if *keep { key.clone() } else { new_null_array(key.data_type(), rows) });
-            }
-            columns.push(Arc::new(Int32Array::from(vec![number as i32; rows])));
-            columns.push(Arc::new(BooleanArray::from(vec![true; rows])));
-            RecordBatch::try_new(self.schema.clone(), columns)
-        });
-        let parts = parts.collect::<std::result::Result<Vec<_>, _>>().map_err(|e| from_df(e.into()))?;
-        concat_batches(&self.schema, &parts).map_err(|e| from_df(e.into()))
+    fn next_set(&self, sets: &[Vec<bool>], rest: &mut Expansion) -> Result<RecordBatch> {
+        let (rows, mut columns) = (rest.batch.num_rows(), rest.batch.columns().to_vec());
+        for ((at, _), keep) in self.recipe.reads.iter().zip(&sets[rest.at]) {
+            let key = rest.batch.column(*at);
+            columns.push(if *keep { key.clone() } else { new_null_array(key.data_type(), rows) });
+        }
+        columns.push(Arc::new(Int32Array::from(vec![rest.at as i32; rows])));
+        columns.push(Arc::new(BooleanArray::from(vec![true; rows])));
+        rest.at += 1;
+        RecordBatch::try_new(self.schema.clone(), columns).map_err(|e| from_df(e.into()))
     }
 
     /// One row for each set without keys; what is in its other columns is not looked at.
@@ -226,29 +265,28 @@ impl Running {
         RecordBatch::try_new(self.schema.clone(), columns).map_err(|e| from_df(e.into()))
     }
 
-    fn project_set(&self, set: &SetCalls, batch: &RecordBatch) -> Result<RecordBatch> {
-        let readers = self.readers(batch)?;
-        let env = &self.recipe.env;
-        let params = env.params();
-        let mut builder = BatchBuilder::new(&self.recipe.added);
-        let mut rows = vec![];
-        for row in 0..batch.num_rows() {
-            let slots = readers.iter().map(|r| r.get(row)).collect::<Result<Vec<_>>>()?;
-            let before = rows.len();
-            for values in side_by_side(&set.calls, set.ordinality, &env.eval(&params), &slots)? {
+    fn project_set(&self, set: &SetCalls, rest: &mut Expansion) -> Result<RecordBatch> {
+        let (batch, env) = (rest.batch.clone(), &self.recipe.env);
+        let (readers, params) = (self.readers(&batch)?, env.params());
+        let (mut builder, mut rows) = (BatchBuilder::new(&self.recipe.added), vec![]);
+        while rest.at < batch.num_rows() && !builder.is_full() {
+            let row = rest.at;
+            if rest.calls.is_none() {
+                let slots = readers.iter().map(|r| r.get(row)).collect::<Result<Vec<_>>>()?;
+                rest.calls = Some(side_by_side(&set.calls, set.ordinality, &env.eval(&params), &slots)?);
+            }
+            if let Some(values) = rest.calls.as_mut().and_then(Iterator::next) {
                 builder.push(values?.iter())?;
-                rows.push(row as u32);
-                if rows.len().is_multiple_of(BATCH_ROWS) {
-                    env.cancel.check()?;
+                rest.given += 1;
+            } else {
+                if set.outer && rest.given == 0 {
+                    builder.push(std::iter::repeat(&Datum::Null))?;
                 }
+                rest.next_row();
             }
-            if set.outer && rows.len() == before {
-                builder.push(vec![Datum::Null; self.recipe.added.len()].iter())?;
-                rows.push(row as u32);
-            }
+            rows.resize(builder.rows(), row as u32);
         }
-        let added = builder.finish()?;
-        self.glue(&take(batch, rows)?, Some(&added))
+        self.glue(&take(&batch, rows)?, Some(&builder.finish()?))
     }
 
     fn glue(&self, left: &RecordBatch, right: Option<&RecordBatch>) -> Result<RecordBatch> {

@@ -2,6 +2,7 @@
 //! constants or errors inside.
 
 use crate::cancel::CancelToken;
+use crate::size::BATCH_BYTES;
 use datafusion::arrow::array::{
     Array, ArrayRef, ArrowPrimitiveType, AsArray, BinaryViewArray, BooleanArray, PrimitiveArray,
     StringViewArray, StringViewBuilder,
@@ -188,13 +189,18 @@ impl<'a> Input<'a> {
         (!failed).then_some(values)
     }
 
-    /// The texts that `write` appends, one for each row without nulls.
+    /// The texts that `write` appends, one for each row without nulls. Too many bytes are left to the scalar kernel, which
+    /// asks for fewer rows.
     pub(super) fn built(
         &self,
         mut write: impl FnMut(usize, &mut StringViewBuilder) -> Option<()>,
     ) -> Option<ArrayRef> {
         let mut builder = StringViewBuilder::with_capacity(self.rows).with_fixed_block_size(TEXT_BLOCK);
         for row in 0..self.rows {
+            if (row.is_power_of_two() || row.is_multiple_of(64)) && builder.allocated_size() > 4 * BATCH_BYTES
+            {
+                return None;
+            }
             match self.is_null(row) {
                 true => builder.append_null(),
                 false => write(row, &mut builder)?,

@@ -91,6 +91,10 @@ fn replace(input: &Input<'_>) -> Option<ArrayRef> {
         for at in finder.find_iter(text.as_bytes()) {
             out.extend([&text[from..at], new]);
             from = at + old.len();
+            // The scalar kernel checks whether there is memory for a long result.
+            if out.len() > crate::size::BATCH_BYTES {
+                return None;
+            }
         }
         out.push_str(&text[from..]);
         Some(())

@@ -31,7 +31,7 @@ const DEFAULTS: [(&str, &str); 17] = [
 
 /// PostgreSQL's settings that change what a session does here, in the order of the alphabet. Each has a reader: `Live`, or code
 /// that looks it up by name. The others are accepted, so that clients can set them, and do nothing.
-const ACTING: [&str; 55] = [
+const ACTING: [&str; 56] = [
     "admission_timeout",
     "application_name",
     "autovacuum",
@@ -79,6 +79,7 @@ const ACTING: [&str; 55] = [
     "tcp_keepalives_idle",
     "tcp_keepalives_interval",
     "tcp_user_timeout",
+    "temp_file_limit",
     "TimeZone",
     "track_counts",
     "transaction_deferrable",

@@ -53,6 +53,11 @@ impl SettingsSnapshot {
         self.chosen(name).or_else(|| self.defaults?.get(name))
     }
 
+    /// Returns an integer setting in its base unit.
+    pub fn integer(&self, name: &str) -> Option<i64> {
+        super::value::canonical(find(name)?.definition(), self.get(name)?).ok()?.parse().ok()
+    }
+
     fn chosen(&self, name: &str) -> Option<&String> {
         self.changed.get(name).or_else(|| {
             let at = self.session.binary_search_by(|(known, _)| known.as_str().cmp(name)).ok()?;

@@ -35,6 +35,8 @@ use txn::ReadView;
 /// Bytes of rows that a query holds without an account, and at most. The batch executor can spill them.
 const FREE_BYTES: usize = 1 << 20;
 const MAX_BYTES: usize = 64 << 20;
+/// One clause may compute this many bytes of keys and values, beside twice the size of the rows that are held.
+const COMPUTED_BYTES: usize = 16 << 20;
 
 /// What a row has so far: see `NestedQuery`.
 type Row = Vec<Datum>;
@@ -156,6 +158,16 @@ impl<'s> Search<'s, '_> {
         self.cx.cancel.check()?;
         self.budget -= work;
         if self.budget < 0.0 { Err(Stop::TooMany) } else { Ok(()) }
+    }
+
+    /// Returns the statement's memory by the allocator's count.
+    fn allocated(&self) -> usize {
+        self.cx.cancel.account().bytes()
+    }
+
+    /// Gives up if a clause has computed too much since `allocated` returned `before`.
+    fn check_growth(&self, before: usize) -> Found<()> {
+        if self.allocated() > before + COMPUTED_BYTES + 2 * self.bytes { Err(Stop::TooMany) } else { Ok(()) }
     }
 
     /// To be called for rows that are kept for later.

@@ -191,20 +191,25 @@ pub(crate) fn integer_of(ty: Oid, value: i64) -> Result<Datum> {
     }
 }
 
+/// An INSERT takes at most this many bytes of rows from its SELECT at once.
+const COLLECTED_BYTES: usize = 2 << 20;
+
 /// The rows that a SELECT gives to an INSERT.
 struct Collected {
     rows: Vec<Vec<Datum>>,
     max_rows: usize,
+    bytes: usize,
 }
 
 impl RowSink for Collected {
     fn row(&mut self, row: &[Datum]) -> Result<()> {
+        self.bytes += row.iter().map(crate::resources::bytes_of).sum::<usize>();
         self.rows.push(row.to_vec());
         Ok(())
     }
 
     fn is_full(&self) -> bool {
-        self.rows.len() >= self.max_rows
+        self.rows.len() >= self.max_rows || self.bytes >= COLLECTED_BYTES
     }
 }
 
@@ -256,7 +261,7 @@ impl ModifyExecutor<'_, '_> {
     }
 
     fn collector(&self) -> Collected {
-        Collected { rows: vec![], max_rows: self.batch_rows() }
+        Collected { rows: vec![], max_rows: self.batch_rows(), bytes: 0 }
     }
 
     async fn execute(&mut self) -> Result<()> {

@@ -13,12 +13,16 @@ pub(super) struct Extreme {
 }
 
 impl Extreme {
+    /// Enums order by the actual type.
+    fn ordered_as(&self, cx: &KernelContext<'_>) -> Oid {
+        if self.ty == Oid::ANYENUM { cx.arg_type(0) } else { self.ty }
+    }
+
     fn take(&mut self, cx: &KernelContext<'_>, value: &Datum) {
         if value.is_null() {
             return;
         }
-        // Enums and arrays order by the actual type.
-        let ty = if self.ty == Oid::ANYENUM { cx.arg_type(0) } else { self.ty };
+        let ty = self.ordered_as(cx);
         // Of equal values that look different the later one stays, of padded texts the earlier.
         let better = self.value.is_null() || {
             let order = compare(ty, value, &self.value);
@@ -32,6 +36,12 @@ impl Extreme {
 }
 
 impl AggregateState for Extreme {
+    fn retract(&mut self, cx: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
+        Ok(args
+            .iter()
+            .all(|value| value.is_null() || compare(self.ordered_as(cx), value, &self.value).is_ne()))
+    }
+
     fn accumulate(&mut self, cx: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
         args.first().into_iter().for_each(|value| self.take(cx, value));
         Ok(())

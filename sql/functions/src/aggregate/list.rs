@@ -1,7 +1,8 @@
-//! Aggregates that keep every row: string_agg, array_agg, json_agg and similar ones.
+//! Aggregates that keep every row: string_agg, array_agg, json_object_agg and similar ones.
 
 use super::AggregateState;
 use crate::{KernelContext, args, json, xml};
+use sql_types::memory::bytes_of;
 use sql_types::types::sql_json::{Keys, Nulls};
 use sql_types::types::{ArrayDim, ArrayValue, Datum, range};
 use sql_types::{Result, SqlError, SqlState};
@@ -57,7 +58,7 @@ impl AggregateState for StringAgg {
     }
 
     fn bytes(&self) -> usize {
-        self.all.as_ref().map_or(0, Vec::capacity)
+        self.all.as_ref().map_or(0, Vec::len)
     }
 }
 
@@ -68,8 +69,6 @@ pub(super) enum ListResult {
     /// Arrays become one with a dimension more.
     Nested,
     Multirange,
-    Json,
-    Jsonb,
     JsonObject,
     JsonbObject,
     /// An array of the result's type, `json` or `jsonb`, without nulls.
@@ -79,22 +78,11 @@ pub(super) enum ListResult {
     Xml,
 }
 
-/// array_agg, json_agg and similar aggregates: every row is kept.
+/// array_agg, json_object_agg and similar aggregates: every row is kept.
 pub(super) struct List {
     result: ListResult,
     rows: Vec<Datum>,
     bytes: usize,
-}
-
-fn size(value: &Datum) -> usize {
-    size_of::<Datum>()
-        + match value {
-            Datum::Text(text) => text.len(),
-            Datum::Bytes(bytes) => bytes.len(),
-            Datum::Numeric(number) => number.digits.len() * 2,
-            Datum::Array(array) => array.items.iter().map(size).sum(),
-            _ => 0,
-        }
 }
 
 /// Whether an array can appear beside the first one; 22004 or 2202E when it cannot.
@@ -151,7 +139,7 @@ impl AggregateState for List {
             fits(self.rows.first(), &args[0])?;
         }
         for value in args {
-            self.bytes += size(value);
+            self.bytes += bytes_of(value);
             self.rows.push(value.clone());
         }
         Ok(())
@@ -165,8 +153,6 @@ impl AggregateState for List {
             ListResult::Array => Ok(Datum::array(cx.arg_type(0), self.rows.clone())),
             ListResult::Nested => nested(&self.rows),
             ListResult::Multirange => Ok(multirange(cx, &self.rows)),
-            ListResult::Json => json::list(cx, &self.rows, false),
-            ListResult::Jsonb => json::list(cx, &self.rows, true),
             ListResult::JsonObject => json::object(cx, &self.rows, false),
             ListResult::JsonbObject => json::object(cx, &self.rows, true),
             ListResult::StrictJson => json::standard::array_aggregate(cx, &self.rows),

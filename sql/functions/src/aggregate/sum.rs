@@ -27,6 +27,14 @@ pub(super) struct IntegerSum {
 }
 
 impl AggregateState for IntegerSum {
+    fn retract(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
+        if let Some(value) = args.first().filter(|value| !value.is_null()) {
+            self.count -= 1;
+            self.sum -= i128::from(args::integer(value)?);
+        }
+        Ok(true)
+    }
+
     fn accumulate(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
         if let Some(value) = args.first().filter(|value| !value.is_null()) {
             self.count += 1;
@@ -52,18 +60,39 @@ impl AggregateState for IntegerSum {
 
 /// sum and avg of numeric.
 pub(super) struct NumericSum {
-    pub(super) average: bool,
-    pub(super) count: i64,
-    pub(super) sum: Numeric,
+    average: bool,
+    count: i64,
+    sum: Numeric,
+    /// The sum has the largest scale of its values, and this many of them have it.
+    with_max_scale: i64,
+}
+
+impl NumericSum {
+    pub(super) fn new(average: bool) -> NumericSum {
+        NumericSum { average, count: 0, sum: Numeric::zero(0), with_max_scale: 0 }
+    }
 }
 
 impl AggregateState for NumericSum {
     fn accumulate(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
-        if let Some(value) = args.first().filter(|value| !value.is_null()) {
-            self.count += 1;
-            self.sum = self.sum.add(args::numeric(value)?)?;
+        let Some(value) = args.first().filter(|value| !value.is_null()) else { return Ok(()) };
+        let value = args::numeric(value)?;
+        if value.scale > self.sum.scale {
+            self.with_max_scale = 0;
         }
+        self.with_max_scale += i64::from(value.scale >= self.sum.scale);
+        self.count += 1;
+        self.sum = self.sum.add(value)?;
         Ok(())
+    }
+
+    fn retract(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
+        let Some(value) = args.first().filter(|value| !value.is_null()) else { return Ok(true) };
+        let value = args::numeric(value)?;
+        self.with_max_scale -= i64::from(value.scale == self.sum.scale);
+        self.count -= 1;
+        self.sum = self.sum.sub(value)?;
+        Ok(value.is_finite() && (self.with_max_scale > 0 || !self.sum.is_finite()))
     }
 
     fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {

@@ -1,6 +1,7 @@
 //! SQL values as JSON: `to_json`, the builders, the aggregates' results.
 
 use super::{stored, text_of};
+use crate::AggregateState;
 use crate::args::{self, array, boolean, invalid, text};
 use crate::{KernelContext, Table, hstore};
 use sql_types::types::format::{DateStyle, OutputFormat};
@@ -141,24 +142,59 @@ fn write_nested(
     Ok(())
 }
 
-/// json_agg and jsonb_agg over collected rows of the first argument's type.
-pub(crate) fn list(cx: &KernelContext<'_>, rows: &[Datum], binary: bool) -> Result<Datum> {
-    let ty = cx.arg_type(0);
-    if binary {
-        let items = rows.iter().map(|row| to_tree(cx, ty, row)).collect::<Result<_>>()?;
-        return stored(&Json::Array(items));
+/// The state of json_agg and jsonb_agg, which is their result so far.
+pub(crate) struct JsonAgg {
+    is_binary: bool,
+    count: u32,
+    out: Vec<u8>,
+}
+
+impl JsonAgg {
+    pub(crate) fn new(is_binary: bool) -> JsonAgg {
+        JsonAgg { is_binary, count: 0, out: vec![] }
     }
-    let mut out = vec![b'['];
-    for (at, row) in rows.iter().enumerate() {
-        if at > 0 {
-            // Rows and arrays appear in lines of their own.
-            let structured = matches!(row, Datum::Array(_) | Datum::Record(_));
-            out.extend_from_slice(if structured { b", \n " } else { b", " });
+}
+
+impl AggregateState for JsonAgg {
+    fn accumulate(&mut self, cx: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
+        let (ty, row) = (cx.arg_type(0), &args[0]);
+        if self.is_binary {
+            jsonb::push_element(&mut self.out, self.count, &to_tree(cx, ty, row)?)?;
+        } else {
+            let separator = match row {
+                _ if self.count == 0 => "[",
+                // Rows and arrays appear in lines of their own.
+                Datum::Array(_) | Datum::Record(_) => ", \n ",
+                _ => ", ",
+            };
+            self.out.extend_from_slice(separator.as_bytes());
+            write(cx, ty, row, Layout::Plain, &mut self.out)?;
         }
-        write(cx, ty, row, Layout::Plain, &mut out)?;
+        self.count += 1;
+        Ok(())
     }
-    out.push(b']');
-    Ok(text_of(out))
+
+    fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
+        Ok(match self.count {
+            0 => Datum::Null,
+            _ if self.is_binary => Datum::Bytes(self.out.clone().into()),
+            _ => text_of([&self.out[..], b"]"].concat()),
+        })
+    }
+
+    fn bytes(&self) -> usize {
+        self.out.len()
+    }
+}
+
+/// Returns an array of rows of the first argument's type, as json_agg or jsonb_agg writes it.
+pub(super) fn list(cx: &KernelContext<'_>, rows: &[Datum], binary: bool) -> Result<Datum> {
+    if rows.is_empty() {
+        return if binary { stored(&Json::Array(vec![])) } else { Ok(Datum::text("[]")) };
+    }
+    let mut array = JsonAgg::new(binary);
+    rows.chunks(1).try_for_each(|row| array.accumulate(cx, row))?;
+    array.finish(cx)
 }
 
 /// json_object_agg and jsonb_object_agg over collected (key, value) pairs.
@@ -179,6 +215,7 @@ fn build_object(
     let mut out = open.as_bytes().to_vec();
     let mut members = Vec::new();
     for (at, pair) in values.chunks(2).enumerate() {
+        sql_types::memory::check()?;
         let [key, value] = pair else {
             return Err(invalid("argument list must have even number of elements"));
         };

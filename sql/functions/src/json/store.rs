@@ -75,6 +75,7 @@ fn fill(items: &mut Vec<Json>, place: usize) -> Result<()> {
         let message = format!("number of jsonb array elements exceeds the maximum allowed ({MAX_ELEMENTS})");
         return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
     }
+    let _memory = sql_types::memory::reserve(place * size_of::<Json>())?;
     items.resize(place, Json::Null);
     Ok(())
 }

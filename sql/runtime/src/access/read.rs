@@ -27,6 +27,9 @@ use txn::{Key, KvBlock, Lookup, ReadView, Scan};
 /// Rows and bytes that one block of a scan holds at most.
 const BLOCK_ROWS: usize = 1024;
 const BLOCK_BYTES: usize = 256 << 10;
+/// An index entry does not show the size of its row. So the first block fetches this many rows, and later ones about this many bytes.
+const FIRST_FETCH_ROWS: usize = 128;
+const FETCH_BYTES: usize = 2 << 20;
 /// A read of fewer rows does not yield its thread.
 const YIELD_ROWS: usize = 256;
 /// Rows of the first block of a scan that is wanted for few rows: some may not pass its filter.
@@ -46,6 +49,8 @@ pub struct Cursor {
     more: bool,
     /// Rows of the next block.
     ahead: usize,
+    /// The next block fetches at most this many rows by their index entries.
+    max_fetched: usize,
     /// All rows will be wanted.
     reads_all: bool,
     /// Rows since the last yield. A block counts for at least `MIN_ROWS`, and wide rows for several.
@@ -104,6 +109,7 @@ impl Cursor {
             at: 0,
             more: false,
             ahead: BLOCK_ROWS,
+            max_fetched: FIRST_FETCH_ROWS,
             reads_all: false,
             unyielded: 0,
             direction,
@@ -305,6 +311,7 @@ impl Cursor {
                 }
                 ReadSource::Index { scan, index, entries } => {
                     entries.clear();
+                    let rows = if self.is_covering { rows } else { rows.min(self.max_fetched) };
                     let more = scan.next_block(rows, BLOCK_BYTES, entries).await.map_err(txn_error)?;
                     if let Some(seen) = &mut self.seen {
                         *entries = seen.first_entries(&codec.indexes[*index], entries)?;
@@ -324,6 +331,7 @@ impl Cursor {
             };
             self.more = self.more || self.next_span();
             if !self.block.is_empty() {
+                self.max_fetched = 1 + FETCH_BYTES * self.block.len() / self.block.bytes().max(1);
                 codec.count_rows(self.counted, self.block.len());
                 return Ok(true);
             }
@@ -431,6 +439,7 @@ pub fn table_cursor(view: ReadView, span: Span) -> Cursor {
         at: 0,
         more: true,
         ahead: BLOCK_ROWS,
+        max_fetched: FIRST_FETCH_ROWS,
         reads_all: false,
         unyielded: 0,
         direction: Direction::Forward,

@@ -35,7 +35,7 @@ pub(super) fn start(node: &Arc<SqlNode>) {
 }
 
 /// Bytes of memory that the process has for itself, without the pages of files; 0 where the system does not report it.
-fn resident() -> usize {
+pub fn resident() -> usize {
     let text = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
     let mut pages = text.split(' ').skip(1).map_while(|pages| pages.parse::<usize>().ok());
     let (Some(all), Some(of_files)) = (pages.next(), pages.next()) else { return 0 };

@@ -72,7 +72,7 @@ impl Slot {
 /// What a slot holds of one morsel.
 #[derive(Clone)]
 pub enum Cached {
-    /// Of `BATCH_ROWS` rows each, and a rest.
+    /// The batches of all columns of a morsel end at the same rows.
     Batches(Arc<[ArrayRef]>),
     Patch(Arc<Patch>),
     Rows(usize),

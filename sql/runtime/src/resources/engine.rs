@@ -5,12 +5,14 @@ use super::error::from_df;
 use super::memory::QueryMemory;
 use super::push_down::PushDown;
 use super::slots::Slots;
+use super::temp_files::TempFiles;
 use super::threads::{Priority, ThreadSet, stopped};
 use crate::info::SessionInfo;
 use crate::shared::WaitEvent;
 use crate::{Result, SqlError, SqlState};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::Result as DfResult;
+use datafusion::common::runtime::{JoinSetTracer, set_join_set_tracer};
 use datafusion::execution::disk_manager::DiskManagerBuilder;
 use datafusion::execution::memory_pool::MemoryPool;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
@@ -21,6 +23,9 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::execution_plan::execute_stream;
 use datafusion::prelude::SessionConfig;
 use futures::StreamExt;
+use futures::future::BoxFuture;
+use sql_types::memory::Charged;
+use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,6 +70,7 @@ pub struct Engine {
     /// For queries over large tables.
     parallel: SessionState,
     slots: Arc<Slots>,
+    pub(super) temp_files: Arc<TempFiles>,
     calls: Semaphore,
     /// The maximum length of a join's array.
     array_places: usize,
@@ -106,10 +112,12 @@ impl Engine {
     /// `memory` bytes for queries, cached columns and what the store holds (`others_hold`). Half of it is for the operators of
     /// all running queries together; what does not fit spills to the system's temporary directory, or fails with 53200.
     pub fn new(memory: usize, planner: MakePlanner) -> Result<Engine> {
+        // It fails if an earlier engine of the process has set it.
+        let _ = set_join_set_tracer(&InheritAccount);
         let memory = memory.max(MIN_MEMORY);
         let runtime = RuntimeEnvBuilder::new()
-            .with_memory_pool(Arc::new(QueryMemory::new(memory, memory / 2)))
-            .with_disk_manager_builder(DiskManagerBuilder::default())
+            .with_memory_pool(QueryMemory::new(memory, memory / 2))
+            .with_disk_manager_builder(DiskManagerBuilder::default().with_max_temp_directory_size(u64::MAX))
             .build_arc()
             .map_err(from_df)?;
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -127,6 +135,7 @@ impl Engine {
             alone,
             parallel,
             slots: Arc::new(Slots::new(slots, SLOT_TIMEOUT)),
+            temp_files: TempFiles::new(runtime.disk_manager.clone()),
             calls: Semaphore::new(MAX_CALLS),
             array_places: memory / ARRAY_PART / size_of::<u32>(),
             normal: ThreadSet::new(Priority::Normal, cores, MAX_CALLS)?,
@@ -170,17 +179,16 @@ impl Engine {
         })
     }
 
-    /// Starts a query whose largest table has so many rows.
+    /// Starts a query, whose memory counts for the calling statement.
     pub fn start(
         &self,
         plan: Arc<dyn ExecutionPlan>,
         threads: Threads,
         priority: Priority,
-        max_rows: f64,
+        context: Arc<TaskContext>,
         info: &SessionInfo,
     ) -> Result<Batches> {
         let (sender, rows) = mpsc::channel(BATCHES_AHEAD);
-        let context = self.context(threads, max_rows);
         let slots = self.slots.clone();
         let wanted = match threads {
             Threads::Short | Threads::One => 0,
@@ -211,19 +219,24 @@ impl Engine {
                 place.send(batch);
             }
         };
-        Ok(Batches { rows, task: self.spawn_at(priority, run)? })
+        Ok(Batches { rows, task: self.spawn_at(priority, Charged::inherited(run))? })
     }
 
-    /// For a query whose largest table has so many rows.
-    pub fn context(&self, threads: Threads, max_rows: f64) -> Arc<TaskContext> {
-        let session = self.session(threads);
-        if threads != Threads::All {
-            return session.task_ctx();
+    /// Returns the configuration of a query whose largest table has so many rows.
+    pub fn config(&self, threads: Threads, max_rows: f64) -> SessionConfig {
+        let mut config = self.session(threads).config().clone();
+        if threads == Threads::All {
+            let places = &mut config.options_mut().execution.perfect_hash_join_small_build_threshold;
+            *places = self.array_places.min((2.0 * max_rows) as usize).max(*places);
         }
-        let mut config = session.config().clone();
-        let places = &mut config.options_mut().execution.perfect_hash_join_small_build_threshold;
-        *places = self.array_places.min((2.0 * max_rows) as usize).max(*places);
-        Arc::new(TaskContext::from(session).with_session_config(config))
+        config
+    }
+
+    /// Returns the memory and the temporary files of a session's query.
+    pub fn context(&self, config: SessionConfig, info: &SessionInfo) -> Arc<TaskContext> {
+        let mut runtime = RuntimeEnv::clone(self.single.runtime_env());
+        runtime.disk_manager = self.temp_files.of_session(info);
+        Arc::new(TaskContext::from(&self.single).with_session_config(config).with_runtime(Arc::new(runtime)))
     }
 
     /// Runs work that may compute for long on the threads of queries.
@@ -252,6 +265,24 @@ impl Engine {
         work: impl Future<Output = T> + Send + 'static,
     ) -> Result<JoinHandle<T>> {
         self.low.spawn(work)
+    }
+}
+
+/// Charges the tasks that DataFusion spawns to their statement.
+struct InheritAccount;
+
+type TaskOutput = Box<dyn Any + Send>;
+
+impl JoinSetTracer for InheritAccount {
+    fn trace_future(&self, task: BoxFuture<'static, TaskOutput>) -> BoxFuture<'static, TaskOutput> {
+        Box::pin(Charged::inherited(task))
+    }
+
+    fn trace_block(
+        &self,
+        work: Box<dyn FnOnce() -> TaskOutput + Send>,
+    ) -> Box<dyn FnOnce() -> TaskOutput + Send> {
+        work
     }
 }
 

@@ -53,6 +53,9 @@ fn of_arrow(error: &ArrowError) -> SqlError {
 
 /// Queries write no files but temporary ones.
 pub(super) fn of_file(error: &io::Error) -> SqlError {
+    if let Some(ours) = error.get_ref().and_then(|inner| inner.downcast_ref::<SqlError>()) {
+        return ours.clone();
+    }
     let is_full = error.kind() == io::ErrorKind::StorageFull;
     let code = if is_full { SqlState::DISK_FULL } else { SqlState::IO_ERROR };
     SqlError::new(code, format!("could not use a temporary file: {error}"))

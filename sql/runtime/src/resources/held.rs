@@ -1,6 +1,7 @@
 //! Rows that a statement keeps in memory for later: what RETURNING will send, what a cursor may go back to.
 //! They count against the node's memory for queries, like everything that queries hold themselves.
 
+use super::bytes_of;
 use super::engine::Engine;
 use super::error::from_df;
 use crate::Result;
@@ -41,16 +42,4 @@ impl HeldRows {
         self.bytes += size_of::<Vec<Datum>>() + row.iter().map(bytes_of).sum::<usize>();
         self.held.set(engine, self.bytes)
     }
-}
-
-/// About what a value takes, with what it points at.
-pub fn bytes_of(value: &Datum) -> usize {
-    let behind = match value {
-        Datum::Text(text) if text.is_heap_allocated() => text.len(),
-        Datum::Bytes(bytes) => bytes.len(),
-        Datum::Array(array) => array.items.iter().map(bytes_of).sum(),
-        Datum::Record(row) => row.iter().map(|(_, value)| bytes_of(value)).sum(),
-        _ => 0,
-    };
-    size_of::<Datum>() + behind
 }

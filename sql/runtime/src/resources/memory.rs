@@ -10,10 +10,28 @@ use datafusion::common::{DataFusionError, Result as DfResult};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation};
 use parking_lot::Mutex;
 use std::fmt;
+use std::sync::{Arc, Weak};
 
 /// An operator with up to this part of the operators' memory may overdraw it, and all of them together by the second part.
 const SMALL_PART: usize = 16;
 const OVERDRAFT_PART: usize = 8;
+
+/// A process gets a new pool whenever its node changes its role.
+static POOLS: Mutex<Vec<Weak<QueryMemory>>> = Mutex::new(Vec::new());
+
+/// Evicts that many bytes of the process's cached columns, as far as there are any. Returns the bytes that it has freed.
+pub fn evict_columns(bytes: usize) -> usize {
+    let (pools, mut freed) = (POOLS.lock().clone(), 0);
+    for pool in pools.iter().filter_map(Weak::upgrade) {
+        while freed < bytes
+            && let Some(column) = pool.columns.evict_oldest()
+        {
+            pool.give_up(column);
+            freed += column;
+        }
+    }
+    freed
+}
 
 #[derive(Debug)]
 pub struct QueryMemory {
@@ -44,8 +62,17 @@ enum Rejected {
 
 impl QueryMemory {
     /// A pool of `size` bytes, of which operators may have `operators`.
-    pub(super) fn new(size: usize, operators: usize) -> QueryMemory {
-        QueryMemory { size, operators, state: Mutex::default(), columns: ColumnStore::default() }
+    pub(super) fn new(size: usize, operators: usize) -> Arc<QueryMemory> {
+        let pool = Arc::new(QueryMemory {
+            size,
+            operators,
+            state: Mutex::default(),
+            columns: ColumnStore::default(),
+        });
+        let mut pools = POOLS.lock();
+        pools.retain(|known| known.strong_count() > 0);
+        pools.push(Arc::downgrade(&pool));
+        pool
     }
 
     /// Reserves memory to cache a column, evicting only columns that no scan has requested since `scan`. A quarter of the pool
@@ -141,6 +168,8 @@ impl MemoryPool for QueryMemory {
     }
 
     fn try_grow(&self, reservation: &MemoryReservation, additional: usize) -> DfResult<()> {
+        // DataFusion's operators do not check for a cancel while they spill or merge.
+        sql_types::memory::check().map_err(super::error::to_df)?;
         loop {
             let left = match self.take(reservation, additional) {
                 Ok(()) => return Ok(()),
@@ -179,11 +208,10 @@ impl fmt::Display for QueryMemory {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::Arc;
 
     #[test]
     fn operators_stay_within_their_part_and_the_store_counts() {
-        let memory = Arc::new(QueryMemory::new(1200, 600));
+        let memory = QueryMemory::new(1200, 600);
         let pool: Arc<dyn MemoryPool> = memory.clone();
         let one = MemoryConsumer::new("one").register(&pool);
         assert!(one.try_grow(500).is_ok() && one.try_grow(101).is_err() && one.try_grow(100).is_ok());
@@ -200,7 +228,7 @@ mod tests {
 
     #[test]
     fn a_sort_can_merge_after_the_pool_has_shrunk() {
-        let memory = Arc::new(QueryMemory::new(1600, 800));
+        let memory = QueryMemory::new(1600, 800);
         let pool: Arc<dyn MemoryPool> = memory.clone();
         let sort = MemoryConsumer::new("sort").with_can_spill(true).register(&pool);
         assert!(sort.try_grow(600).is_ok() && sort.try_grow(1).is_err());

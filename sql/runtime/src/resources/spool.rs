@@ -2,9 +2,9 @@
 //!
 //! In the file a value is its length, u64 little-endian, and its bytes as `types::opaque` has them.
 
-use super::engine::Threads;
 use super::error::{from_df, of_file};
 use super::{Engine, HeldRows, bytes_of};
+use crate::info::SessionInfo;
 use crate::types::{Datum, opaque};
 use crate::{Result, SqlError};
 use datafusion::execution::spill_file::{SpillFile, SpillWriter};
@@ -42,7 +42,7 @@ fn failed(error: std::io::Error) -> SqlError {
 }
 
 impl Spool {
-    pub fn push(&mut self, engine: &Engine, value: Datum) -> Result<()> {
+    pub fn push(&mut self, engine: &Engine, info: &SessionInfo, value: Datum) -> Result<()> {
         if self.bytes < IN_MEMORY {
             self.held.add(engine, std::slice::from_ref(&value))?;
             self.bytes += bytes_of(&value);
@@ -52,7 +52,7 @@ impl Spool {
         let rest = match &mut self.rest {
             Some(rest) => rest,
             none => {
-                let disk = &engine.session(Threads::One).runtime_env().disk_manager;
+                let disk = engine.temp_files.of_session(info);
                 let file = disk.create_tmp_file("the rows of a function").map_err(from_df)?;
                 let writer = BufWriter::new(file.open_writer().map_err(from_df)?);
                 none.insert(Spilled { file, writer, count: 0, encoded: vec![] })

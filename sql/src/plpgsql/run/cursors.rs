@@ -159,10 +159,10 @@ impl Run {
             // The rows before an error stay results, if a handler catches it.
             let fetched = self.fetch_into(&mut cursor, forward, &mut first, cx).await;
             let rows = first.rows;
-            let (read, results) = (rows.len(), &mut self.results);
+            let (read, results, info) = (rows.len(), &mut self.results, cx.info);
             self.body.with(cx, |_, env| {
                 rows.into_iter()
-                    .try_for_each(|row| results.push(&node.engine, env.row_as_result(&shape, row)?))
+                    .try_for_each(|row| results.push(&node.engine, info, env.row_as_result(&shape, row)?))
             })?;
             fetched?;
             count += read as u64;

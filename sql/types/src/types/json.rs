@@ -129,6 +129,7 @@ impl Parser<'_> {
     }
 
     fn value(&mut self, depth: usize) -> Result<Json> {
+        crate::memory::check()?;
         if depth > MAX_DEPTH {
             return Err(too_deep());
         }

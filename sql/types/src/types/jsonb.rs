@@ -102,6 +102,15 @@ pub fn encode(value: &Json) -> Result<Bytes> {
     Ok(Bytes::from(out))
 }
 
+/// Appends a canonical value to the bytes of an array that has `count` elements. Before the first one, these are empty.
+pub fn push_element(array: &mut Vec<u8>, count: u32, element: &Json) -> Result<()> {
+    if array.is_empty() {
+        array.extend([ARRAY, 0, 0, 0, 0]);
+    }
+    array[1..5].copy_from_slice(&(count + 1).to_be_bytes());
+    write(element, 1, array)
+}
+
 fn write(value: &Json, depth: usize, out: &mut Vec<u8>) -> Result<()> {
     if depth > json::MAX_DEPTH {
         return Err(json::too_deep());

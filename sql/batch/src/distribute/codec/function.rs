@@ -67,7 +67,7 @@ impl Codec {
         let chain = *CHAINS.get(guarded.chain as usize).ok_or_else(|| missing("chain"))?;
         let columns =
             guarded.column_names.into_iter().zip(guarded.column_types.into_iter().map(Oid)).collect();
-        let context = self.env.session.node.engine.context(Threads::One, 0.0);
+        let context = self.env.session.node.engine.session(Threads::One).task_ctx();
         Guarded::function(chain, columns, Oid(guarded.returns), |schema| {
             let decode = |operand| self.decode_expr(operand, schema, &context, &ExprsOnly(self));
             guarded.operands.into_iter().map(decode).collect()

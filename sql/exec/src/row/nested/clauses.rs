@@ -71,6 +71,7 @@ impl Search<'_, '_> {
             while run.wants_rows() && given.is_empty() && run.join.is_some() {
                 let part = self.next_part(run).await?;
                 let mut ready = self.arrange(query, part, &run.first).await?.into_iter();
+                let before = self.allocated();
                 while run.wants_rows()
                     && let Some(row) = ready.next()
                 {
@@ -93,6 +94,7 @@ impl Search<'_, '_> {
                         self.eval_subplans(&query.inner, std::slice::from_mut(&mut row)).await?;
                     }
                     given.push(self.targets(query, &row)?);
+                    self.check_growth(before)?;
                     if run.left == 1 && !query.ties.is_empty() {
                         run.last = Some(self.keys(&query.ties, &row)?);
                     }
@@ -161,9 +163,10 @@ impl Search<'_, '_> {
             since = search.measurements.now();
         };
         if let Some(plan) = &query.groups {
-            let mut groups = Groups::new(plan);
+            let (mut groups, before) = (Groups::new(plan), self.allocated());
             for row in &rows {
                 groups.add(row, self.call)?;
+                self.check_growth(before)?;
             }
             let none = if rows.is_empty() && plan.keys.is_empty() {
                 self.no_row(query, first).await?
@@ -201,7 +204,8 @@ impl Search<'_, '_> {
     }
 
     /// Of rows with the same values of `keys` the first.
-    fn each_once(&self, keys: &[(Compiled, Oid)], rows: Vec<Row>) -> Result<Vec<Row>> {
+    fn each_once(&self, keys: &[(Compiled, Oid)], rows: Vec<Row>) -> Found<Vec<Row>> {
+        let before = self.allocated();
         let mut seen = FxHashSet::with_capacity_and_hasher(rows.len(), Default::default());
         let (mut selected, mut key) = (Vec::with_capacity(rows.len()), vec![]);
         for row in rows {
@@ -210,6 +214,7 @@ impl Search<'_, '_> {
             for (value, ty) in keys {
                 row_key(&[(*ty, &value.eval(&eval, &[])?)], &mut key)?;
             }
+            self.check_growth(before)?;
             if seen.insert(key.clone()) {
                 selected.push(row);
             }
@@ -217,9 +222,11 @@ impl Search<'_, '_> {
         Ok(selected)
     }
 
-    fn sorted(&self, keys: &[(Compiled, CallOrder)], rows: Vec<Row>) -> Result<Vec<Row>> {
+    fn sorted(&self, keys: &[(Compiled, CallOrder)], rows: Vec<Row>) -> Found<Vec<Row>> {
+        let before = self.allocated();
         let mut values = Vec::with_capacity(rows.len() * keys.len());
         for row in &rows {
+            self.check_growth(before)?;
             for (key, _) in keys {
                 values.push(key.eval(&self.over(row), &[])?);
             }

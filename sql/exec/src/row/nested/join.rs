@@ -13,6 +13,8 @@ use std::time::Instant;
 
 /// Rows of a block at most.
 const MAX_BLOCK: u64 = 1024;
+/// A block of wide rows ends when it has taken this many bytes.
+const MAX_BLOCK_BYTES: usize = 4 << 20;
 
 pub(super) struct Join<'p> {
     query: &'p NestedQuery,
@@ -91,7 +93,8 @@ impl Search<'_, '_> {
         wanted: u64,
         out: &mut VecDeque<Row>,
     ) -> Found<()> {
-        while (out.len() as u64) < wanted.min(MAX_BLOCK) {
+        let full = self.allocated() + MAX_BLOCK_BYTES;
+        while (out.len() as u64) < wanted.min(MAX_BLOCK) && (out.is_empty() || self.allocated() < full) {
             let Some(probe) = &mut level.probe else {
                 let Some(row) = level.outer.pop_front() else { break };
                 let hashed = self.probe_hash(step, &row).await?;

@@ -152,6 +152,8 @@ impl Machine {
                 }
             }
             (Op::Repeat(to), _) => {
+                // The iterations between two pauses may fill variables with gigabytes.
+                sql_types::memory::check()?;
                 (self.next, self.iterations) = (*to, (self.iterations + 1) % ITERATIONS_AT_ONCE);
                 return Ok((self.iterations == 0).then_some(Stop::Pause));
             }

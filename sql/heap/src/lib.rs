@@ -1,0 +1,15 @@
+//! The heap memory of each statement, and the last resort that keeps the process within its limit.
+//!
+//! 1. While a thread works for a statement, it names the statement's `account`.
+//! 2. The `allocator` samples what that thread allocates, as a heap profiler does. A sample counts until its block is freed, by
+//!    whichever thread.
+//! 3. When the process exceeds its `limit`, the largest statements are cancelled. No allocation ever fails or waits.
+//!
+//! This crate is the global allocator of every program that links it, so all builds optimize it.
+
+mod account;
+mod allocator;
+mod limit;
+
+pub use account::{Account, Charged, current, is_cancelled};
+pub use limit::{Limit, Reservation, enforce, reserve};

@@ -1,0 +1,47 @@
+//! The size of values, and the memory limit of the process (`sql_heap`) as errors.
+
+use crate::types::Datum;
+use crate::{Result, SqlError, SqlState};
+
+pub use sql_heap::{Account, Charged, Reservation};
+
+/// Estimates what a value takes, with what it points at.
+pub fn bytes_of(value: &Datum) -> usize {
+    let behind = match value {
+        Datum::Text(text) if text.is_heap_allocated() => text.len(),
+        Datum::Bytes(bytes) => bytes.len(),
+        Datum::Numeric(number) => 2 * number.digits.len(),
+        Datum::Array(array) => array.items.iter().map(bytes_of).sum(),
+        Datum::Record(row) => row.iter().map(|(_, value)| bytes_of(value)).sum(),
+        _ => 0,
+    };
+    size_of::<Datum>() + behind
+}
+
+#[cold]
+pub fn out_of_memory(detail: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory").with_detail(detail.into())
+}
+
+/// Returns the error of a statement whose account is cancelled.
+pub fn cancelled() -> SqlError {
+    out_of_memory("The node has reached its memory limit, and this statement was among the largest.")
+}
+
+/// Fails with 53200 if the calling statement holds too much. It is for loops that allocate and have no cancel token.
+#[inline]
+pub fn check() -> Result<()> {
+    if sql_heap::is_cancelled() { Err(cancelled()) } else { Ok(()) }
+}
+
+/// Fails with 53200 if the node lacks that much memory. The caller keeps the reservation while it builds its value.
+#[inline]
+pub fn reserve(bytes: usize) -> Result<Reservation> {
+    sql_heap::reserve(bytes).ok_or_else(|| out_of_memory(format!("Failed on request of size {bytes}.")))
+}
+
+/// Reserves memory for a text of that length, which is built first and then copied into its `Datum`.
+#[inline]
+pub fn reserve_text(bytes: usize) -> Result<Reservation> {
+    reserve(bytes.saturating_mul(2))
+}
