@@ -425,7 +425,8 @@ sagas: build
 	$(BIN)/system-tests sagas --binary $(PHANTOMDB) --sagas $(SAGAS)
 
 query-memory: build
-	$(BIN)/system-tests query-memory --binary $(PHANTOMDB)
+	$(BIN)/system-tests query-memory --binary $(PHANTOMDB) kinds
+	$(BIN)/system-tests query-memory --binary $(PHANTOMDB) --memory-mib 1024 tpch
 
 sim: setup
 	PHANTOM_SEEDS=$(SEEDS) $(call RUN_CARGO,test) --test sim -- --nocapture

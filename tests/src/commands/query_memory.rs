@@ -1,42 +1,26 @@
-//! `system-tests query-memory`: many sessions sort, join and group more than fits into the node's memory, all at once. Every
-//! query gives the rows that it gives alone; the server stays within its limit and goes on.
+//! `system-tests query-memory`: large statements keep the server within its memory limit. `kinds` runs many kinds of them over few
+//! wide rows, and `tpch` sorts, joins and groups many narrow ones.
 
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+mod kinds;
+mod tpch;
 
-use bench::tpch::data::{Keys, Tools, load};
-use clap::Args;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
 use launcher::phantomdb::Phantomdb;
-use launcher::wire::{Target, Wire, WireError};
 
-/// Timeout of one query.
+/// One statement may take this long.
 const TIMEOUT: Duration = Duration::from_secs(1800);
 
-/// Each needs hundreds of megabytes at scale factor 1 if it keeps everything in memory.
-const QUERIES: [&str; 6] = [
-    "select l_comment, l_orderkey from lineitem order by l_comment, l_orderkey, l_linenumber offset 3000000 limit 3",
-    "select l_orderkey, l_extendedprice from lineitem order by l_extendedprice desc, l_orderkey, l_linenumber offset 5000000 limit 3",
-    "select count(*), sum(n), max(c) from (select l_orderkey, count(*) as n, max(l_comment) as c from lineitem group by l_orderkey) as o",
-    "select count(*), max(o_comment) from lineitem join orders on l_orderkey = o_orderkey where l_comment < o_comment",
-    "select count(*) from (select distinct l_partkey, l_suppkey, l_shipdate from lineitem) as d",
-    "select count(*), sum(a.ps_availqty) from partsupp a join partsupp b on a.ps_suppkey = b.ps_suppkey and a.ps_partkey < b.ps_partkey",
-];
-
-/// Queries beyond memory, many at once.
+/// Large statements, alone and many at once, within the server's memory.
 #[derive(Args)]
 pub(crate) struct Options {
     /// PhantomDB's binary.
     #[arg(long)]
     binary: PathBuf,
-    /// TPC-H's scale factor.
-    #[arg(long, default_value_t = 1.0)]
-    scale: f64,
-    /// Sessions; each runs every query once, beginning with another one.
-    #[arg(long, default_value_t = 20)]
-    sessions: usize,
     /// What `phantomdb start --memory` gets, in MiB.
-    #[arg(long, default_value_t = 1024)]
+    #[arg(long, default_value_t = 512)]
     memory_mib: u64,
     /// What the server may use beyond it, in MiB: code, stacks, the allocator's rest.
     #[arg(long, default_value_t = 256)]
@@ -44,93 +28,34 @@ pub(crate) struct Options {
     /// Where the data directory is made.
     #[arg(long, default_value = "/var/tmp")]
     work_dir: PathBuf,
-    /// Where generated files stay for the next time.
-    #[arg(long, default_value = "/var/tmp/phantomdb-tpch")]
-    cache_dir: PathBuf,
+    #[command(subcommand)]
+    part: Part,
 }
 
-type Rows = Vec<Vec<Option<String>>>;
+#[derive(Subcommand)]
+enum Part {
+    Kinds(kinds::Options),
+    Tpch(tpch::Options),
+}
 
-#[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 pub(crate) fn run(options: &Options) -> Result<(), String> {
-    let csv = Tools::install(&options.cache_dir.join("tools"))?.generate(
-        "csv",
-        options.scale,
-        &options.cache_dir,
-    )?;
     let dir = tempfile::Builder::new().prefix("phantomdb-memory-").tempdir_in(&options.work_dir);
     let dir = dir.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
     let mut node = Phantomdb::new(&options.binary, &dir.path().join("data"));
     node.arguments = vec!["--memory".into(), format!("{}MiB", options.memory_mib)];
-    let start = || -> Result<_, String> {
-        let mut server = node.start().map_err(|error| error.to_string())?;
-        server.wait_ready(Duration::from_secs(60)).map_err(|error| error.to_string())?;
-        Ok(server)
-    };
-    let mut server = start()?;
-    let loaded = load(&server.target, &csv, Keys::Last)?;
-    println!("loaded: {loaded}");
-    // Loading has a peak of its own.
-    server.stop(Duration::from_secs(120)).map_err(|error| error.to_string())?;
-    let server = start()?;
-
-    let mut alone = vec![];
-    for sql in QUERIES {
-        let began = Instant::now();
-        let rows = run_query(&server.target, sql)?;
-        println!("alone: {:.1} s, {:?}", began.elapsed().as_secs_f64(), rows.first());
-        alone.push(rows);
+    let limit_mib = options.memory_mib + options.beyond_mib;
+    match &options.part {
+        Part::Kinds(options) => kinds::run(options, &node, limit_mib),
+        Part::Tpch(options) => tpch::run(options, &node, limit_mib),
     }
-    let waits = together(&server.target, options.sessions, &alone)?;
-    let resident = peak_mib(server.pid());
-    println!(
-        "{} sessions: {} results, the slowest after {} s, resident {resident} MiB at most",
-        options.sessions,
-        waits.len(),
-        waits.iter().max().map_or(0, Duration::as_secs)
-    );
-    let limit = options.memory_mib + options.beyond_mib;
-    if resident > limit {
-        return Err(format!("{resident} MiB resident, the limit is {limit}"));
-    }
-    run_query(&server.target, "select count(*) from nation").map(drop)
 }
 
-/// Runs all queries on all sessions at once, up to the first failure. Returns how long each took.
-fn together(target: &Target, sessions: usize, alone: &[Rows]) -> Result<Vec<Duration>, String> {
-    let stop = AtomicBool::new(false);
-    let check = |query: usize| {
-        let began = Instant::now();
-        match run_query(target, QUERIES[query])? == alone[query] {
-            true => Ok(began.elapsed()),
-            false => Err(format!("other rows than alone: {}", QUERIES[query])),
-        }
-    };
-    let session = |first: usize| -> Vec<_> {
-        (first..first + QUERIES.len())
-            .take_while(|_| !stop.load(Ordering::Relaxed))
-            .map(|at| check(at % QUERIES.len()).inspect_err(|_| stop.store(true, Ordering::Relaxed)))
-            .collect()
-    };
-    std::thread::scope(|scope| {
-        let running: Vec<_> = (0..sessions).map(|first| scope.spawn(move || session(first))).collect();
-        running
-            .into_iter()
-            .flat_map(|thread| thread.join().expect("a session's thread does not panic"))
-            .collect()
-    })
-}
-
-fn run_query(target: &Target, sql: &str) -> Result<Rows, String> {
-    let run = || -> Result<_, WireError> { Wire::connect(target, TIMEOUT)?.simple(sql) };
-    Ok(run().map_err(|error| format!("{sql}: {error}"))?.pop().unwrap_or_default().rows)
-}
-
-/// The highest resident size of a process, from `VmHWM`.
-fn peak_mib(pid: u32) -> u64 {
-    let status = std::fs::read_to_string(Path::new("/proc").join(pid.to_string()).join("status"));
-    let status = status.unwrap_or_default();
+/// Returns the highest resident size of a process since the last call.
+fn take_peak_mib(pid: u32) -> Result<u64, String> {
+    let failed = |error: std::io::Error| format!("the memory of process {pid}: {error}");
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).map_err(failed)?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
     let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
-    kib.unwrap_or(0) / 1024
+    std::fs::write(format!("/proc/{pid}/clear_refs"), "5").map_err(failed)?;
+    kib.map(|kib| kib / 1024).ok_or_else(|| "the server has ended".to_owned())
 }
