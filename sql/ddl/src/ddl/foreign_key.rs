@@ -312,7 +312,8 @@ pub(super) fn reject_other_types(
             [&[Oid::INT2, Oid::INT4, Oid::INT8], &[Oid::NUMERIC], &[Oid::FLOAT4, Oid::FLOAT8]];
         let rank = |ty: Oid| NUMBERS.iter().position(|partition_tree| partition_tree.contains(&ty));
         let is_cast = rank(a_base).zip(rank(b_base)).is_some_and(|(a, b)| a <= b);
-        if a_base == b_base || is_cast || both(&[Oid::TEXT, Oid::VARCHAR, Oid::NAME]) {
+        let has_same_values = both(&[Oid::TEXT, Oid::VARCHAR, Oid::NAME]) || both(&[Oid::BIT, Oid::VARBIT]);
+        if a_base == b_base || is_cast || has_same_values {
             continue;
         }
         if both(&[Oid::TEXT, Oid::VARCHAR, Oid::BPCHAR, Oid::NAME])
