@@ -239,7 +239,10 @@ impl Binder<'_> {
     /// `expr::type`.
     pub(super) fn cast(&mut self, expr: Expr, target: TypeRef) -> Result<Expr> {
         if self.catalog.domain(target.oid).is_some() {
-            let value = self.cast(expr, self.base_type(target))?;
+            // A parameter that gets its type here is input of the domain, which rejects what a cast would cut.
+            let is_input = expr.ty.oid == Oid::UNKNOWN && matches!(expr.kind, ExprKind::Param(_));
+            let base = self.base_type(target);
+            let value = if is_input { self.assign(expr, base, None)? } else { self.cast(expr, base)? };
             let ty = self.under_collation(value.ty, self.base_type(target).collation);
             return Ok(Expr { ty, ..checked(value, target.oid, true) });
         }

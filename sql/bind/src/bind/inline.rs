@@ -91,6 +91,8 @@ impl Binder<'_> {
             return Ok(None);
         }
         let value = self.coerce(body, returns.oid, CastContext::Assignment)?.with_at(at);
+        let is_domain = returns.oid != function.returns.oid;
+        let value = if is_domain { self.apply_typmod(value, returns, false) } else { value };
         let value = if self.needs_domains { self.with_base_cast(value) } else { value };
         let value = self.in_domain(self.with_call_collation(value, args, returns), function.returns);
         if value.size().0 > MAX_LEVELS {

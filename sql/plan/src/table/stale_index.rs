@@ -4,7 +4,7 @@
 //! | `expression_version` | Expressions whose values differ from the version before |
 //! |---|---|
 //! | 1 | a linguistic collation in a regular expression, a function body or a domain; arrays of domains; `to_tsvector` |
-//! | 2 | a row with a field of inexact equality; a user-defined function beside another collation than the default one |
+//! | 2 | a row with a field of inexact equality; a user-defined function beside another collation than the default one, or beside a domain with a length or scale |
 
 use super::collated::InexactKey;
 use super::index::source_of;
@@ -13,7 +13,7 @@ use crate::bind::{bind_stored_expr, has_own_locale};
 use crate::catalog::feature::{Feature, INDEX_COLLATIONS, INDEX_EXPRESSIONS};
 use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
 use crate::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor};
-use crate::ir::{Expr, ExprKind, rewrite};
+use crate::ir::{CastKind, Expr, ExprKind, rewrite};
 use crate::registry::Registry;
 
 /// From this version on, entries follow the collations of fields, arguments and results.
@@ -34,7 +34,7 @@ pub fn required_version(
     if !index.has_entries() || table.partitioned.is_some() {
         return Ok(None);
     }
-    if has_declared_collations(index, table, catalog)? {
+    if differs_in_second_version(index, table, catalog)? {
         return Ok(Some((DECLARED_COLLATIONS, &INDEX_COLLATIONS)));
     }
     Ok(differs_in_first_version(index, table, catalog)?.then_some((1, &INDEX_EXPRESSIONS)))
@@ -44,7 +44,7 @@ fn expressions(index: &IndexDescriptor) -> impl Iterator<Item = &String> {
     index.columns.iter().flat_map(|column| &column.expr).chain(&index.predicate)
 }
 
-fn has_declared_collations(
+fn differs_in_second_version(
     index: &IndexDescriptor,
     table: &TableDescriptor,
     catalog: &CatalogSnapshot,
@@ -54,9 +54,12 @@ fn has_declared_collations(
             return Ok(true);
         }
     }
-    let has_other = |e: &Expr| catalog.other_collation(e.ty.collation).is_some();
+    let differs = |e: &Expr| {
+        let is_domain = matches!(e.kind, ExprKind::Cast { kind: CastKind::Domain(_), explicit: false, .. });
+        catalog.other_collation(e.ty.collation).is_some() || is_domain && e.ty.typmod >= 0
+    };
     for text in expressions(index).filter(|text| text.contains(FUNCTION_OID_PREFIX)) {
-        if rewrite::any(&bind_stored_expr(catalog, text, Some(table), None)?, &has_other) {
+        if rewrite::any(&bind_stored_expr(catalog, text, Some(table), None)?, &differs) {
             return Ok(true);
         }
     }
