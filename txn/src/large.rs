@@ -62,6 +62,8 @@ pub(crate) struct Large {
     /// The commit timestamp once the record is applied, else 0.
     committed: AtomicU64,
     contents: RwLock<Contents>,
+    /// Once the resolver has had to skip unavailable ranges, all writes outside these spans are in the data space.
+    skipped: RwLock<Option<Vec<Span>>>,
     /// Held while files for the spill area are proposed, and while it is aborted.
     pub(crate) loading: Mutex<()>,
     /// Entries of the spill area may lie below this position.
@@ -147,6 +149,7 @@ impl Large {
             fenced: AtomicBool::new(false),
             committed: AtomicU64::new(0),
             contents: RwLock::default(),
+            skipped: RwLock::default(),
             loading: Mutex::default(),
             reached: AtomicU64::new(0),
             given_back: Notify::new(),
@@ -175,6 +178,11 @@ impl Large {
 
     pub(crate) fn spans(&self) -> Vec<Span> {
         self.contents.read().extent.spans()
+    }
+
+    /// The spans with writes that may not have reached the data space.
+    pub(crate) fn unmoved_spans(&self) -> Vec<Span> {
+        self.skipped.read().clone().unwrap_or_else(|| self.spans())
     }
 
     pub(crate) fn extent(&self) -> Extent {

@@ -17,7 +17,6 @@ use storage::Ts;
 use storage::engine::{RangeId, Span};
 
 use crate::key::{index_prefix, prefix_end};
-use crate::large::Large;
 use crate::participant::inflight::CommitSlot;
 use crate::{Error, Key, Result, TxnDb};
 
@@ -46,22 +45,18 @@ impl TxnDb {
         leader.map(|leader| leader.unserved_ranges()).unwrap_or_default()
     }
 
+    pub(crate) fn unavailable_spans(&self) -> SpanSet {
+        let ranges = self.unavailable_ranges().into_iter().filter_map(|range| self.ranges().get(range));
+        ranges.flat_map(|range| range.spans.to_vec()).collect()
+    }
+
     /// At the meta leader: the whole indexes that an export or a feed has to leave out in order to need no unavailable range.
     pub fn unavailable_indexes(&self) -> SpanSet {
-        let ranges = self.unavailable_ranges();
-        let Some(leader) = self.backend.leader().filter(|_| !ranges.is_empty()) else {
+        let spans = self.unavailable_spans();
+        let Some(leader) = self.backend.leader().filter(|_| !spans.is_empty()) else {
             return SpanSet::default();
         };
-        let mut spans = leader.undecided_keys().to_vec();
-        for range in ranges.into_iter().filter_map(|range| self.ranges().get(range)) {
-            spans.extend(range.spans.iter().cloned());
-        }
-        for large in self.participant.large.unresolved(Ts::MAX) {
-            if self.range_awaited_by(&large).is_some() {
-                spans.extend(large.spans());
-            }
-        }
-        spans.iter().map(whole_indexes).collect()
+        leader.undecided_keys().iter().chain(spans.iter()).map(whole_indexes).collect()
     }
 
     /// Awaits `work`, but fails as soon as `needed` chooses one of the unavailable ranges.
@@ -114,21 +109,24 @@ impl TxnDb {
         self.unless_unavailable(&|ranges| self.range_among(ranges, &held()), Box::pin(released)).await
     }
 
-    /// Whether a large transaction up to `ts` has yet to move its rows of a span into their ranges, where exports and other nodes
-    /// see them. Fails if it waits for an unavailable range.
-    pub(crate) fn has_unresolved(&self, span: &Span, ts: Ts) -> Result<bool> {
-        let mut unresolved = self.participant.large.unresolved(ts);
-        unresolved.retain(|large| large.touches(span));
-        match unresolved.iter().find_map(|large| self.range_awaited_by(large)) {
-            Some(range) => Err(unavailable(range)),
-            None => Ok(!unresolved.is_empty()),
+    /// Where in a span large transactions up to `ts` have rows that they cannot move into their ranges, since those are unavailable.
+    /// Exports and other nodes see only rows that have been moved. `None`: some other rows are still on their way.
+    pub(crate) fn stuck_large_writes(&self, span: &Span, ts: Ts) -> Option<SpanSet> {
+        let unresolved = self.participant.large.unresolved(ts);
+        if unresolved.is_empty() {
+            return Some(SpanSet::default());
         }
+        let unmoved = SpanSet::from_iter(unresolved.iter().flat_map(|large| large.unmoved_spans()));
+        let unmoved = unmoved.intersection(&span.clone().into());
+        unmoved.difference(&self.unavailable_spans()).is_empty().then_some(unmoved)
     }
 
-    /// The unavailable range that keeps a large transaction from being resolved.
-    fn range_awaited_by(&self, large: &Large) -> Option<RangeId> {
-        self.unavailable_ranges().into_iter().find(|range| {
-            self.ranges().get(*range).is_some_and(|range| range.spans.iter().any(|span| large.touches(span)))
-        })
+    /// Whether a large transaction up to `ts` has yet to move rows of a span. Fails if they all wait for unavailable ranges.
+    pub(crate) fn has_unresolved(&self, span: &Span, ts: Ts) -> Result<bool> {
+        let Some(stuck) = self.stuck_large_writes(span, ts) else { return Ok(true) };
+        match stuck.first() {
+            Some(first) => Err(unavailable(self.backend.first_part(first)?.0.range)),
+            None => Ok(false),
+        }
     }
 }

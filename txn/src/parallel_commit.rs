@@ -25,7 +25,7 @@
 //!
 //! A commit in both global and placed ranges takes two rounds, so that no node needs a placed range to read the catalog. The placed
 //! parts go first. The primary is global, and its record names only the global intents: it is written when the others are there.
-//! A commit that meets an unavailable range does not wait for it (`abort`).
+//! A commit with placed parts is rolled back range by range, so that no range waits for an unavailable one (`abort`).
 //!
 //! Until a commit is decided its timestamp is pinned: old versions under its own may be needed again.
 
@@ -96,30 +96,33 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
     let metadata = loop {
         let mut prewrite = Prewrite::new(&db, parts);
         let metadata = metadata(&commit, &prewrite.parts);
-        match prewrite.run(&commit).await {
+        let error = match prewrite.run(&commit).await {
             Ok(()) => break metadata,
             Err(Rejected::Busy | Rejected::Moved) => {
                 // A range has split: its keys want another part, which the record does not name.
-                if let Err(error) = take_back(&db, &metadata, &commit.work.keys).await {
-                    take_back_later(commit, metadata, pin);
-                    return Err(error);
-                }
-                db.backend.pause(QUEUE_PAUSE).await;
-                parts = db.backend.parts(&commit.work.keys)?;
+                let keys = &commit.work.keys;
+                let undo = Box::pin(take_back(&db, &metadata, keys));
+                let undone = db.unless_unavailable(&|ranges| db.range_among(ranges, keys), undo).await;
+                let Err(error) = undone.flatten() else {
+                    db.backend.pause(QUEUE_PAUSE).await;
+                    parts = db.backend.parts(keys)?;
+                    continue;
+                };
+                error
             }
-            Err(Rejected::Not(error)) if error.is_unavailable() => {
-                return abort::abort(commit, prewrite, pin).await.and(Err(error));
-            }
-            Err(Rejected::Not(error)) => {
-                take_back_later(commit, metadata, pin);
-                return Err(error);
-            }
+            Err(Rejected::Not(error)) => error,
             // The next leaseholder recovers the commit from its record and intents.
             Err(Rejected::Unknown(error)) => {
                 abandon(&commit);
                 return Err(error);
             }
+        };
+        if error.is_unavailable() || error.passes() && prewrite.has_placed_part(&db) {
+            abort::abort(commit, prewrite, pin).await?;
+        } else {
+            take_back_later(commit, metadata, pin);
         }
+        return Err(error);
     };
     match db.participant.injected.has(Bug::CommittedLocksBlock) {
         true => db.backend.spawn(Box::pin(async move { publish(&commit) })),
@@ -154,6 +157,10 @@ impl Prewrite {
         let deciding = if parts.is_empty() { placed.len() } else { parts.len() };
         parts.extend(placed);
         Prewrite { parts, deciding, sent: BTreeMap::new() }
+    }
+
+    fn has_placed_part(&self, db: &TxnDb) -> bool {
+        self.parts.iter().any(|(route, _)| db.ranges().is_placed(route.range))
     }
 
     /// Step 1. When it returns, all outcomes are known except those in unavailable ranges.
@@ -226,13 +233,19 @@ async fn take_back(db: &Arc<TxnDb>, metadata: &CommitMetadata, keys: &[Key]) -> 
     if db.participant.injected.has(Bug::RecordGoesFirst) {
         remove_record(db, metadata).await?;
     }
-    let (undone, ts) = (Undone::read_all(db, keys, metadata.ts).await?, metadata.ts);
+    undo_writes(db, metadata.ts, &metadata.intents, keys).await?;
+    remove_record(db, metadata).await
+}
+
+/// Undoes the versions of some keys, and then removes the locks that name them. Both lists ascend.
+async fn undo_writes(db: &Arc<TxnDb>, ts: Ts, intents: &[Key], keys: &[Key]) -> Result<()> {
+    let undone = Undone::read_all(db, keys, ts).await?;
     let versions = db.backend.replicate_by_key(&undone, |undone| {
         let mut batch = WriteBatch::new();
         undone.iter().for_each(|write| write.put(&mut batch, ts));
         batch
     });
-    let locks = db.backend.replicate_by_key(&metadata.intents, |intents| {
+    let locks = db.backend.replicate_by_key(intents, |intents| {
         let mut batch = WriteBatch::new();
         intents.iter().for_each(|intent| record::delete_lock(&mut batch, intent, ts));
         batch
@@ -245,7 +258,7 @@ async fn take_back(db: &Arc<TxnDb>, metadata: &CommitMetadata, keys: &[Key]) -> 
         versions.await?;
         locks.await?;
     }
-    remove_record(db, metadata).await
+    Ok(())
 }
 
 /// A write that is rolled back, and what was there before it; nothing, if the write has not arrived.

@@ -365,7 +365,7 @@ async fn close_here(db: &TxnDb, span: &Span, ts: Ts) -> Result<ClosedIndex> {
         }
         let (_, index) = index_of(span);
         let (commits, _) = blockers(db, &index, ts);
-        if commits.is_empty() && db.has_unresolved(&index, ts)? {
+        if commits.is_empty() && db.stuck_large_writes(&index, ts).is_none() {
             db.await_leader().await?;
         }
         for commit in commits {
@@ -397,10 +397,14 @@ fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIndex> {
     let (prefix, index) = index_of(span);
     let coverage = key::coverage(&index);
     let (commits, stuck) = blockers(db, &index, ts);
-    if !commits.is_empty() || db.has_unresolved(&index, ts).unwrap_or(true) {
+    if !commits.is_empty() {
         return None;
     }
-    let closed = led_here(db, &index).into_iter().filter(|range| !stuck.contains(&range.range));
+    let unmoved = db.stuck_large_writes(&index, ts)?;
+    let is_stuck = |range: &Descriptor| {
+        stuck.contains(&range.range) || unmoved.iter().any(|span| range.spans.meets(span))
+    };
+    let closed = led_here(db, &index).into_iter().filter(|range| !is_stuck(range));
     let ranges = closed.filter_map(|range| db.applied_in(&range, &index)).collect();
     let last_change = db.participant.changes.newest(coverage).0;
     let gateway = db.peers.gateway_node().ok().map(|node| node.id().0);

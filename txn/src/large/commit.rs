@@ -98,7 +98,7 @@ async fn fence(db: &Arc<TxnDb>, large: &Large) -> Result<()> {
     Ok(())
 }
 
-/// Rows for an unavailable range could not be resolved, which would keep gateways and backups from all tables of the transaction.
+/// Rows for an unavailable range could not be resolved, which would hold up garbage collection and leader transfers.
 fn check_available(db: &TxnDb, large: &Large) -> Result<()> {
     for range in db.unavailable_ranges().into_iter().filter_map(|range| db.ranges().get(range)) {
         let (snapshot, written) = (db.backend.snapshot(), SpanSet::from_iter(large.spans()));

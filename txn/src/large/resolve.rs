@@ -1,9 +1,11 @@
 //! Ends large transactions in the background: moves what is committed to the data space, removes what
 //! is not. Each step waits for room on the disk: garbage collection and backups cannot pass a transaction that is not resolved.
+//! The writes for an unavailable range are moved last, so that gateways and backups can read all others meanwhile.
 
 use std::sync::Arc;
 use storage::cpu::Background;
 
+use cluster::SpanSet;
 use storage::Ts;
 use storage::engine::{
     AnySnapshot, Direction, Engine as _, Iter, ReadMode, Snapshot, Space, Span, WriteBatch,
@@ -16,8 +18,9 @@ use super::spill::Pipeline;
 use super::spill_area::SpillAreaCursor;
 use super::{Large, record, spill_area};
 use crate::injected::Bug;
+use crate::outage::{OUTAGE_POLL, RangeSet};
 use crate::participant::RANGE;
-use crate::{Result, TxnDb, key};
+use crate::{Error, Result, TxnDb, key};
 
 /// Puts the end of a transaction onto the background: called when its record has been decided, or when it is aborted.
 pub(crate) fn finish_later(db: &Arc<TxnDb>, large: &Arc<Large>) {
@@ -57,17 +60,45 @@ pub(crate) fn give_up(db: &TxnDb, large: &Large) {
 }
 
 async fn resolve(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<()> {
-    for span in large.spans() {
-        let mut rest = Some(span);
-        while let Some(span) = rest {
-            rest = db.backend.with_retries(|| move_some(db, large, span.clone(), ts)).await?;
+    let mut skipped = move_available(db, large, ts).await?;
+    while !skipped.is_empty() {
+        *large.skipped.write() = Some(skipped.clone());
+        let awaited = SpanSet::from_iter(skipped);
+        while awaited.difference(&db.unavailable_spans()).is_empty() && !db.backend.is_over() {
+            db.backend.pause(OUTAGE_POLL).await;
         }
+        if db.backend.is_over() {
+            return Err(Error::LeadershipLost);
+        }
+        skipped = move_available(db, large, ts).await?;
     }
     let mut batch = removal(large.id);
     batch.delete(Space::Data, &record::engine_key(RANGE, large.id));
     send(db, &batch).await?;
     db.participant.large.remove(large.id);
     reclaim(db, large.id)
+}
+
+/// Moves the remaining writes to the data space. Returns the spans that it has skipped, because their ranges are unavailable.
+async fn move_available(db: &Arc<TxnDb>, large: &Large, ts: Ts) -> Result<Vec<Span>> {
+    let mut skipped = vec![];
+    for span in large.unmoved_spans() {
+        let mut rest = Some(span);
+        while let Some(span) = rest {
+            let needed =
+                |ranges: &RangeSet| db.ranges().id_of(&span.lo).filter(|range| ranges.contains(range));
+            let step = Box::pin(db.backend.with_retries(|| move_some(db, large, span.clone(), ts)));
+            rest = match db.unless_unavailable(&needed, step).await {
+                Ok(moved) => moved?,
+                Err(_) => {
+                    let (_, part) = db.backend.first_part(&span)?;
+                    skipped.push(part.clone());
+                    key::rest(span.clone(), part.hi)
+                }
+            };
+        }
+    }
+    Ok(skipped)
 }
 
 /// Removes a spill area that means nothing.

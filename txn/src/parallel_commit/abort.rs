@@ -1,7 +1,8 @@
-//! Aborts a commit that has met an unavailable range, and frees its keys in all other ranges without waiting for that one.
+//! Aborts a commit with placed parts, and frees its keys in each range without waiting for the others, which may be unavailable.
 //!
-//! Each part is withdrawn by itself: one batch undoes its versions and removes its lock or the record. That batch is atomic, because
-//! only placed parts have been sent, and a placed range does not split while a commit holds latches in it.
+//! A placed part is withdrawn by one batch, which undoes its versions and removes its lock or the record. That batch is atomic,
+//! because a placed range does not split while a commit holds latches in it. A global part takes several batches. It is withdrawn
+//! only when another part has been refused, so a crash in between finds an incomplete commit.
 //!
 //! Once one part is missing for good, the commit has not happened, whatever becomes of the others. The client hears of the failure
 //! then. So it waits only if every part was sent to an unavailable range.
@@ -14,7 +15,7 @@ use futures::stream::FuturesUnordered;
 use storage::engine::{RangeId, WriteBatch};
 use tokio::sync::oneshot;
 
-use super::{Prewrite, Undone, abandon, keys_at, record};
+use super::{CommitMetadata, Prewrite, Undone, abandon, keys_at, record, take_back, undo_writes};
 use crate::backend::{Parts, Proposed, Rejected};
 use crate::commit::Stamped;
 use crate::detach::detach;
@@ -48,7 +49,7 @@ async fn withdraw_all(commit: &Stamped, mut prewrite: Prewrite, decide: oneshot:
     }
     while let Some(withdrawn) = withdrawals.next().await {
         if let Err(error) = withdrawn {
-            tracing::warn!(%error, "a commit in an unavailable range is left to the next leader");
+            tracing::warn!(%error, "an aborted commit is left to the next leader");
             return abandon(commit);
         }
         if let Some(decide) = decide.take() {
@@ -75,6 +76,13 @@ async fn withdraw(commit: &Stamped, part: Part, sent: Option<Proposed>) -> Resul
 
 async fn undo(commit: &Stamped, part: &Part) -> Result<()> {
     let (mut batch, ts) = (WriteBatch::new(), commit.ts);
+    if !commit.db.ranges().is_placed(part.range) {
+        let metadata = CommitMetadata { primary: part.range, ts, intents: vec![] };
+        return match part.is_primary {
+            true => take_back(&commit.db, &metadata, &part.keys).await,
+            false => undo_writes(&commit.db, ts, &part.keys[..1], &part.keys).await,
+        };
+    }
     match part.is_primary {
         true => record::delete(&mut batch, part.range, ts),
         false => record::delete_lock(&mut batch, &part.keys[0], ts),

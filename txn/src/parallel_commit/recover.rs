@@ -16,7 +16,7 @@ use storage::engine::{Op, RangeId, Space};
 use storage::{Ts, mvcc};
 
 use super::record::{self, Lock, Record};
-use super::{CommitMetadata, take_back};
+use super::{CommitMetadata, take_back, undo_writes};
 use crate::injected::Bug;
 use crate::key::span_of_prefix;
 use crate::{Error, Key, Result, TxnDb};
@@ -34,8 +34,8 @@ struct Found {
     record: Option<Record>,
     /// By intent.
     locks: BTreeMap<Key, Lock>,
-    /// The ranges in which these were found.
-    ranges: BTreeSet<RangeId>,
+    /// The ranges in which these were found, each with its intents.
+    ranges: BTreeMap<RangeId, BTreeSet<Key>>,
 }
 
 #[derive(Default)]
@@ -98,24 +98,20 @@ impl Recovery {
             before.keys().chain(closed().keys()).copied().filter(|it| !self.read.contains(it)),
         );
         let (mut held, mut failure) = (BTreeMap::<RangeId, Vec<Key>>::new(), None);
-        for (name, found) in std::mem::take(&mut self.commits) {
+        for (name, mut found) in std::mem::take(&mut self.commits) {
             let has_happened = found.has_happened(db, name.0, &unread);
-            let metadata = CommitMetadata {
-                primary: name.0,
-                ts: name.1,
-                intents: found.locks.keys().cloned().collect(),
-            };
             // Its ranges are not read again, so a commit must stay on the list whatever fails.
-            let is_undone = has_happened == Some(false)
-                && is_available(roll_back(db, &metadata, &found).await).unwrap_or_else(|error| {
-                    failure = Some(error);
-                    false
-                });
+            if has_happened == Some(false) {
+                failure = found.roll_back(db, name).await.err().or(failure);
+            }
             match has_happened {
-                Some(true) if unread.is_empty() => db.resolver.add(db, metadata),
-                Some(false) if is_undone => {}
+                Some(true) if unread.is_empty() => {
+                    let intents = found.locks.into_keys().collect();
+                    db.resolver.add(db, CommitMetadata { primary: name.0, ts: name.1, intents });
+                }
+                Some(false) if found.ranges.is_empty() => {}
                 _ => {
-                    for range in found.ranges.iter().filter(|_| has_happened != Some(true)) {
+                    for range in found.ranges.keys().filter(|_| has_happened != Some(true)) {
                         held.entry(*range).or_default().extend(found.keys());
                     }
                     self.commits.insert(name, found);
@@ -158,7 +154,7 @@ impl Recovery {
                 continue;
             }
             let found = self.commits.entry(name).or_default();
-            found.ranges.insert(range);
+            found.ranges.entry(range).or_default().extend(lock.is_some().then(|| Key::copy_from_slice(key)));
             match lock {
                 Some(lock) => drop(found.locks.insert(Key::copy_from_slice(key), lock)),
                 None => found.record = mvcc::read_version(value)?.row.map(record::read).transpose()?,
@@ -176,12 +172,39 @@ fn is_available(result: Result<()>) -> Result<bool> {
     }
 }
 
-async fn roll_back(db: &Arc<TxnDb>, metadata: &CommitMetadata, found: &Found) -> Result<()> {
-    tracing::info!(ts = metadata.ts.0, "an incomplete parallel commit is rolled back");
-    take_back(db, metadata, &found.keys()).await
-}
-
 impl Found {
+    /// Undoes and forgets the parts in the available ranges. What is left still shows that the commit has not happened.
+    async fn roll_back(&mut self, db: &Arc<TxnDb>, name: Name) -> Result<()> {
+        let mut ranges = Vec::from_iter(self.ranges.keys().copied());
+        ranges.sort_by_key(|range| *range == name.0);
+        for range in ranges {
+            if db.unavailable_ranges().contains(&range) {
+                continue;
+            }
+            let undo = Box::pin(self.undo_in(db, name, range));
+            let undone = db.unless_unavailable(&|ranges| ranges.get(&range).copied(), undo).await;
+            if is_available(undone.flatten())? {
+                let intents = self.ranges.remove(&range).unwrap_or_default();
+                self.locks.retain(|intent, _| !intents.contains(intent));
+                self.record.take_if(|_| range == name.0);
+            }
+        }
+        if self.ranges.is_empty() {
+            tracing::info!(ts = name.1.0, "an incomplete parallel commit is rolled back");
+        }
+        Ok(())
+    }
+
+    async fn undo_in(&self, db: &Arc<TxnDb>, (primary, ts): Name, range: RangeId) -> Result<()> {
+        let intents = Vec::from_iter(self.ranges[&range].iter().cloned());
+        let record = self.record.as_ref().filter(|_| range == primary);
+        let keys = written_keys(record, intents.iter().map(|intent| &self.locks[intent]));
+        match record {
+            Some(_) => take_back(db, &CommitMetadata { primary, ts, intents }, &keys).await,
+            None => undo_writes(db, ts, &intents, &keys).await,
+        }
+    }
+
     /// `None`: that depends on a range that is unread.
     fn has_happened(&self, db: &TxnDb, primary: RangeId, unread: &BTreeSet<RangeId>) -> Option<bool> {
         // A range that is unknown may have split off an unread one.
@@ -203,13 +226,22 @@ impl Found {
 
     /// All keys that the parts wrote which are there.
     fn keys(&self) -> Vec<Key> {
-        let own = match &self.record {
-            Some(Record::Staged { keys, .. }) => &keys[..],
-            _ => &[],
-        };
-        let others = self.locks.values().flat_map(|lock| &lock.keys);
-        own.iter().chain(others).cloned().collect::<BTreeSet<_>>().into_iter().collect()
+        written_keys(self.record.as_ref(), self.locks.values())
     }
+}
+
+/// The keys that a record and some locks name, ascending.
+fn written_keys<'f>(record: Option<&'f Record>, locks: impl Iterator<Item = &'f Lock>) -> Vec<Key> {
+    let own = match record {
+        Some(Record::Staged { keys, .. }) => &keys[..],
+        _ => &[],
+    };
+    own.iter()
+        .chain(locks.flat_map(|lock| &lock.keys))
+        .cloned()
+        .collect::<BTreeSet<_>>()
+        .into_iter()
+        .collect()
 }
 
 /// How many commits have left a record or a lock.

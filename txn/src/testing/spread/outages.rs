@@ -8,9 +8,11 @@ use cluster::NodeId;
 use cluster::driver::Change;
 use cluster::placement::Target;
 use simulator::host::Ending;
-use simulator::world::{MS, SECOND};
+use simulator::world::{MS, SECOND, World};
+use storage::Ts;
+use storage::engine::{Engine as _, ReadMode, Snapshot as _};
 
-use super::cluster::{Cluster, TIMEOUT, holds};
+use super::cluster::{Cluster, TIMEOUT, holds, split};
 use super::placed::{NODES, remote_row};
 use super::{key, passes_on, seeds, sleep, table};
 use crate::large::spill::spill;
@@ -27,6 +29,12 @@ struct Rows {
     lost: Key,
     /// This node has the only replica of `lost`.
     victim: NodeId,
+}
+
+impl Rows {
+    fn all(&self) -> Vec<Key> {
+        sorted(&[&self.global, &self.healthy, &self.lost])
+    }
 }
 
 fn rows(cluster: &mut Cluster) -> Rows {
@@ -95,11 +103,40 @@ fn fail_over(cluster: &mut Cluster, victim: NodeId) -> NodeId {
     let leader = cluster.meta_leader();
     holds(cluster.world.end(victim, Ending::Kill, OUTAGE));
     holds(cluster.world.end(leader, Ending::Kill, 100 * MS));
+    await_survivors(cluster, victim)
+}
+
+/// Returns the meta leader, once all survivors run sessions.
+fn await_survivors(cluster: &mut Cluster, victim: NodeId) -> NodeId {
     cluster.run_for(6 * SECOND);
     let (services, nodes) = (cluster.services.clone(), survivors(cluster, victim));
     let late = || nodes.iter().find(|node| services.of(**node).is_none());
     holds(cluster.world.wait(TIMEOUT, |_| late().map(|node| format!("node {} runs no sessions", node.0))));
     cluster.meta_leader()
+}
+
+/// Runs in steps that are shorter than a round trip.
+#[track_caller]
+fn run_until(cluster: &mut Cluster, is_reached: impl Fn(&World) -> bool) {
+    let until = cluster.world.now + TIMEOUT;
+    while !is_reached(&cluster.world) {
+        assert!(cluster.world.now < until, "the awaited step does not come");
+        cluster.run_for(MS / 20);
+    }
+}
+
+/// All survivors read the same value in the rows outside the lost range, and a backup can export them. Returns that value.
+#[track_caller]
+fn read_available(cluster: &mut Cluster, rows: &Rows) -> Bytes {
+    let (leader, keys) = (await_survivors(cluster, rows.victim), sorted(&[&rows.global, &rows.healthy]));
+    let (db, row) = (cluster.db(leader), cluster.read(leader, &keys).remove(0));
+    for node in survivors(cluster, rows.victim) {
+        assert_eq!(cluster.read(node, &keys), [row.clone(), row.clone()]);
+    }
+    let spans = Vec::from_iter(keys.iter().map(span_of));
+    cluster.on(leader, async { db.export(&spans, db.now().await?).await }).unwrap();
+    assert!(!db.unavailable_indexes().contains(&rows.global));
+    row
 }
 
 #[track_caller]
@@ -285,5 +322,87 @@ fn a_large_transaction_does_not_commit_into_a_range_that_can_only_be_read() {
         cluster.spawn(leader, small.commit());
         cluster.run_for(12 * SECOND);
         assert_unavailable(cluster.on(leader, large.commit()));
+    });
+}
+
+#[test]
+fn a_large_transaction_moves_its_other_rows_during_an_outage() {
+    passes_on(NODES, seeds(6), |cluster| {
+        let (rows, leader) = (rows(cluster), cluster.meta_leader());
+        let mut large = cluster.update(leader, &rows.all(), "new");
+        cluster.on(leader, spill(&mut large)).unwrap();
+        cluster.on(leader, large.commit()).unwrap();
+        cluster.world.pause(rows.victim, OUTAGE);
+        assert_eq!(read_available(cluster, &rows), "new");
+        let db = cluster.db(leader);
+        assert_unavailable(cluster.on(leader, async { db.export(&[table()], db.now().await?).await }));
+        fail_over(cluster, rows.victim);
+        assert_eq!(read_available(cluster, &rows), "new");
+        assert_healed(cluster, &rows.all(), "new");
+    });
+}
+
+#[test]
+fn a_rollback_after_a_split_frees_its_other_keys_when_it_meets_an_outage() {
+    passes_on(NODES, seeds(6), |cluster| {
+        let (rows, leader) = (rows(cluster), cluster.meta_leader());
+        let (txn, range) = (cluster.update(leader, &rows.all(), "new"), cluster.range_of(&rows.lost));
+        let (db, node) = (cluster.db(leader), cluster.service(leader).node);
+        let before = node.known_state(range);
+        // The global range splits during the first round, and so refuses the second.
+        cluster.world.pause(rows.victim, 200 * MS);
+        let commit = cluster.spawn(leader, txn.commit());
+        cluster.run_for(50 * MS);
+        cluster.on(leader, split(&db, &Key::from(storage::key::table_prefix(12, 0)))).unwrap();
+        run_until(cluster, |_| node.known_state(range) != before);
+        cluster.world.pause(rows.victim, OUTAGE);
+        assert_eq!(read_available(cluster, &rows), "old");
+        assert_unavailable(commit.try_recv().expect("the commit has ended"));
+        assert_healed(cluster, &rows.all(), "old");
+    });
+}
+
+#[test]
+fn a_new_meta_leader_serves_although_its_rollback_meets_an_outage() {
+    passes_on(NODES, seeds(6), |cluster| {
+        let (rows, leader) = (rows(cluster), cluster.meta_leader());
+        let (txn, victim) = (cluster.update(leader, &rows.all(), "new"), cluster.db(rows.victim));
+        let has_new_row = || {
+            let found = victim.backend.engine().snapshot().get_le_ts(&rows.lost, Ts::MAX, ReadMode::Block);
+            found.unwrap().is_some_and(|(_, version)| version.ends_with(b"new"))
+        };
+        cluster.spawn(leader, txn.commit());
+        run_until(cluster, |_| has_new_row());
+        holds(cluster.world.end(leader, Ending::Kill, 100 * MS));
+        // The version is undone, and its lock is still there.
+        run_until(cluster, |_| !has_new_row());
+        cluster.world.pause(rows.victim, OUTAGE);
+        assert_eq!(read_available(cluster, &rows), "old");
+        assert_healed(cluster, &rows.all(), "old");
+    });
+}
+
+#[test]
+fn an_outage_at_any_moment_of_a_commit_leaves_other_ranges_readable() {
+    passes_on(NODES, seeds(2), |cluster| {
+        let (rows, leader) = (rows(cluster), cluster.meta_leader());
+        let mut txn = cluster.update(leader, &rows.all(), "new");
+        if cluster.world.chance(30) {
+            cluster.on(leader, spill(&mut txn)).unwrap();
+        }
+        let commit = cluster.spawn(leader, txn.commit());
+        let delay = cluster.world.random(0..10 * MS);
+        cluster.run_for(delay);
+        cluster.world.pause(rows.victim, OUTAGE);
+        if cluster.world.chance(50) {
+            let delay = cluster.world.random(0..20 * MS);
+            cluster.run_for(delay);
+            fail_over(cluster, rows.victim);
+        }
+        let is_committed = read_available(cluster, &rows) == "new";
+        if let Ok(outcome) = commit.try_recv() {
+            assert_eq!(outcome.is_ok(), is_committed);
+        }
+        assert_healed(cluster, &rows.all(), if is_committed { "new" } else { "old" });
     });
 }
