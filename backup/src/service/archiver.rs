@@ -192,7 +192,12 @@ impl Archiver {
         let mut partial = match self.partial.take().filter(|it| it.omitted == omitted && it.feed.is_some()) {
             Some(partial) => partial,
             None => match self.complete_round().await {
-                Err(Error::Txn(error)) if error.is_unavailable() && !omitted.is_empty() => {
+                Err(Error::Txn(error)) if error.is_unavailable() => {
+                    // The round has waited for the range, which may not have counted as unavailable before.
+                    let omitted = self.service.db.unavailable_indexes();
+                    if omitted.is_empty() {
+                        return Err(Error::Txn(error));
+                    }
                     let parent =
                         self.service.state.get().scheduled(self.run.schedule.id).and_then(|it| it.archived);
                     EpochWriter::begin(&self.service, &self.run, parent, omitted).await?
