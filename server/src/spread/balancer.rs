@@ -2,6 +2,7 @@
 //! or load, and keeps table groups together.
 
 use super::log_position::LogPosition;
+use super::placement::PolicyCache;
 use super::planner::{Action, Candidates, Decision, NodeLoad, Picture, Planner};
 use super::{CpuMeter, Directory};
 use crate::role::{Role, node_rows, until};
@@ -67,7 +68,8 @@ pub(crate) struct Balancer {
     /// Held until the moves of a plan are done, so that they cannot undo an operator's.
     planner: tokio::sync::Mutex<Planner>,
     /// It holds the balancer in turn.
-    sql: Mutex<Weak<SqlNode>>,
+    pub(super) sql: Mutex<Weak<SqlNode>>,
+    pub(super) policies: PolicyCache,
     wants_gateways: AtomicBool,
     is_stepping_down: AtomicBool,
     order_changed: Notify,
@@ -95,6 +97,7 @@ impl Balancer {
             followers: Mutex::default(),
             planner: Default::default(),
             sql: Mutex::default(),
+            policies: Default::default(),
             wants_gateways: AtomicBool::new(false),
             is_stepping_down: AtomicBool::new(false),
             order_changed: Notify::new(),

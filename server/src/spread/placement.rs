@@ -1,12 +1,13 @@
 //! Runs the placer (`TxnDb::place_ranges`) at the meta leader, and reports on the placed ranges.
 
 use super::Balancer;
-use cluster::Leader;
 use cluster::health::{Availability, RangeHealth};
 use cluster::keys::{FIRST_DATA, user_tables};
 use cluster::net::RangeNote;
-use cluster::placement::{DEFAULT_REPLICAS, PARTIAL_REPLICAS};
+use cluster::placement::{DEFAULT_REPLICAS, PARTIAL_REPLICAS, Policy};
 use cluster::proto::server::status::Placed;
+use cluster::{Leader, SpanSet};
+use parking_lot::Mutex;
 use sql::catalog::SPAN_SETS;
 use sql::node::SqlNode;
 use std::collections::BTreeMap;
@@ -20,6 +21,21 @@ const BUSY_INTERVAL: Duration = Duration::from_millis(100);
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 
 const HEALTHY: &str = "ok";
+
+type Policies = Vec<(SpanSet, Arc<Policy>)>;
+
+/// Keeps `SqlNode::placements`, which reads every descriptor, until the catalog changes.
+#[derive(Default)]
+pub(super) struct PolicyCache(Mutex<Option<(u64, Policies)>>);
+
+impl PolicyCache {
+    fn of(&self, sql: &SqlNode) -> Policies {
+        let (mut cached, published) = (self.0.lock(), sql.catalog.last_published());
+        cached.take_if(|(at, _)| *at != published);
+        let read = || sql.placements().into_iter().map(|(spans, policy)| (spans, Arc::new(policy))).collect();
+        cached.get_or_insert_with(|| (published, read())).1.clone()
+    }
+}
 
 /// Whether a range with the default policy would leave out some node.
 pub(super) fn has_spare_nodes(leader: &Leader) -> bool {
@@ -38,8 +54,8 @@ impl Balancer {
             }
             let published = sql.catalog.last_published();
             if catalog.replace(published) != Some(published) {
-                let policies = sql.placements().into_iter().map(|(spans, policy)| (spans, Arc::new(policy)));
-                placements = Placements { policies: policies.collect(), live: sql.live_storage(), max_bytes };
+                placements =
+                    Placements { policies: self.policies.of(&sql), live: sql.live_storage(), max_bytes };
                 next_round = Instant::now();
             }
             if next_round <= Instant::now() {
@@ -76,9 +92,25 @@ impl Balancer {
     pub(super) fn placed(&self) -> BTreeMap<RangeId, Placed> {
         let (statuses, health) = (self.db().placed_ranges(), self.leader().health());
         let placed = health.iter().flat_map(|health| &health.ranges).filter(|(_, range)| range.is_placed);
-        placed
-            .map(|(id, range)| (*id, describe(statuses.get(id).cloned().unwrap_or_default(), range)))
-            .collect()
+        let sql = self.sql.lock().upgrade().filter(|_| !statuses.is_empty());
+        let policies = sql.map(|sql| self.policies.of(&sql)).unwrap_or_default();
+        let status_of = |id: RangeId| {
+            let mut status = statuses.get(&id).cloned().unwrap_or_default();
+            // A table may have asked for another policy since the placer's last round, or be waiting for a range of its own.
+            let is_pending = |(spans, policy): &(SpanSet, Arc<Policy>)| {
+                *policy != status.policy
+                    && self
+                        .db()
+                        .ranges()
+                        .get(id)
+                        .is_some_and(|range| range.spans.iter().any(|span| spans.meets(span)))
+            };
+            if policies.iter().any(is_pending) {
+                status.is_settled = false;
+            }
+            status
+        };
+        placed.map(|(id, range)| (*id, describe(status_of(*id), range))).collect()
     }
 
     /// For `phantomdb cluster status`: the placed ranges that are not as they should be.

@@ -186,6 +186,11 @@ async fn large_objects_marks_and_new_tables_do_not_share_the_fate_of_a_scratch_t
     becomes(&client, "SELECT bool_and(state = 'ok') FROM pg_ranges", "t").await;
     let weak = "SELECT string_agg(tables::text, ' ') FROM pg_ranges WHERE cardinality(voters) < 3";
     assert_eq!(value(&client, weak).await, "{t}");
+
+    // Three nodes cannot meet this policy, so the table must not seem to have it at any time.
+    let state = "SELECT bool_or(state = 'ok') FROM pg_ranges WHERE 'strong' = ANY (tables::text[])";
+    value(&client, "CREATE TABLE strong (k int) WITH (replicas = 5)").await;
+    assert_eq!(value(&client, state).await, "f");
 }
 
 #[tokio::test]
@@ -198,6 +203,11 @@ async fn recover_names_the_ranges_that_it_loses_and_keeps_the_others() {
         3,
     )
     .await;
+    let location = tempfile::tempdir().unwrap();
+    let location = location.path().to_str().unwrap();
+    value(&client, &format!("CREATE BACKUP SCHEDULE hourly TO '{location}'")).await;
+    becomes(&client, "SELECT last_backup IS NOT NULL FROM pg_backup_schedules", "t").await;
+    let lost_at = value(&client, "SELECT now()").await;
     // After a crash the node could have its old replicas again.
     nodes.running.remove(&1).unwrap().stop();
     nodes.running.clear();
@@ -210,6 +220,11 @@ async fn recover_names_the_ranges_that_it_loses_and_keeps_the_others() {
     assert_eq!(value(&client, "TABLE kept").await, "1");
     value(&client, "INSERT INTO t VALUES (1, 7)").await;
     assert_eq!(value(&client, ROWS).await, "1 7");
+
+    // The archive has not seen the lost rows go, so its history must begin again.
+    becomes(&client, &format!("SELECT last_full_backup > '{lost_at}' FROM pg_backup_schedules"), "t").await;
+    value(&client, &format!("RESTORE TABLE t AS restored FROM '{location}'")).await;
+    assert_eq!(value(&client, "SELECT count(*) FROM restored WHERE k > 1").await, "0");
 }
 
 #[tokio::test]
