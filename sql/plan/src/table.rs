@@ -55,4 +55,6 @@ pub use shadow_table::ShadowTable;
 pub use stats::Through;
 pub use system::system_value;
 pub use value::{push_key, storable};
-pub use violation::{check_violated, contains_nulls, could_not_create, duplicate_key, with_texts_of_row};
+pub use violation::{
+    check_violated, contains_nulls, could_not_create, duplicate_key, unfolded_key, with_unfolded_key,
+};

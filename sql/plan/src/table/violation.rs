@@ -61,22 +61,27 @@ pub fn duplicate_key(catalog: &CatalogSnapshot, role: Oid, index: Oid, key: &[u8
     Some(error.with_detail(format!("Key {values} already exists.")))
 }
 
-/// Puts the row's own texts in the detail of its `duplicate_key` error, where the index has folded them.
-pub fn with_texts_of_row(
-    error: SqlError,
-    catalog: &CatalogSnapshot,
-    (table, index): (&TableCodec, &IndexCodec),
-    row: &[Datum],
-) -> SqlError {
-    let is_folded = index.parts.iter().any(|part| part.inexact.is_some() || part.ty.oid == Oid::CITEXT);
-    if !is_folded || error.code() != SqlState::UNIQUE_VIOLATION || error.fields().detail.is_none() {
-        return error;
+/// The row's own texts of its key in an index that folds them, so that an error cannot take them from the entry.
+pub fn unfolded_key(table: &TableCodec, index: &IndexCodec, row: &[Datum]) -> Option<String> {
+    if !index.parts.iter().any(|part| part.inexact.is_some() || part.ty.oid == Oid::CITEXT) {
+        return None;
     }
     let texts =
         index.parts.iter().map(|part| part.column().map(|at| text_of(table.column_type(at).oid, &row[at])));
-    let Some(texts) = texts.collect::<Option<Vec<_>>>() else { return error };
-    let columns = index_columns(catalog, &SessionInfo::neutral(), index.oid);
-    error.with_detail(format!("Key ({columns})=({}) already exists.", texts.join(", ")))
+    Some(texts.collect::<Option<Vec<_>>>()?.join(", "))
+}
+
+/// Puts an `unfolded_key` in the detail of a `duplicate_key` error.
+pub fn with_unfolded_key(
+    error: SqlError,
+    catalog: &CatalogSnapshot,
+    index: Oid,
+    key: Option<&str>,
+) -> SqlError {
+    let shows_key = error.code() == SqlState::UNIQUE_VIOLATION && error.fields().detail.is_some();
+    let Some(key) = key.filter(|_| shows_key) else { return error };
+    let columns = index_columns(catalog, &SessionInfo::neutral(), index);
+    error.with_detail(format!("Key ({columns})=({key}) already exists."))
 }
 
 /// `(a, b)=(1, x)`: the columns and values of an index key, for error details.

@@ -3,7 +3,7 @@
 use super::ModifyExecutor;
 use crate::access::lock::{Known, lock_target};
 use crate::catalog::IndexState;
-use crate::table::{Entries, Entry, duplicate_key, with_texts_of_row};
+use crate::table::{Entries, Entry, duplicate_key, unfolded_key, with_unfolded_key};
 use crate::types::Datum;
 use crate::write::shared_key;
 use crate::{Oid, Result, SqlError, txn_error};
@@ -13,8 +13,14 @@ use txn::{Key, Latest, LockMode, WaitPolicy};
 /// The lock of a unique key that the statement inserts or deletes.
 pub(super) struct UniqueLock {
     pub(super) key: Key,
-    /// The index in which no committed row may have the key.
-    pub(super) new_in: Option<Oid>,
+    pub(super) new_in: Option<NewIn>,
+}
+
+/// The index in which no committed row may have a key.
+pub(super) struct NewIn {
+    index: Oid,
+    /// It is kept for the error, since a deferred lock is taken when its row is gone.
+    unfolded_key: Option<String>,
 }
 
 impl ModifyExecutor<'_, '_> {
@@ -25,11 +31,12 @@ impl ModifyExecutor<'_, '_> {
         if self.codec().has_row_id() {
             self.cx.txn.open(self.cx.node).put_own(key.clone(), row.into());
         } else {
-            self.insert_unique(key.clone(), row, self.codec().table.primary_key).await?;
+            let new_in = NewIn { index: self.codec().table.primary_key, unfolded_key: None };
+            self.insert_unique(key.clone(), row, new_in).await?;
         }
         for at in 0..self.codec().indexes.len() {
             for entry in self.entries(at, values, key)? {
-                self.write_entry(at, entry).await.map_err(|error| self.of_row(error, at, values))?;
+                self.write_entry(at, entry, values).await?;
                 self.admit(at, key, values).await?;
             }
             self.spill_terms(at).await?;
@@ -51,17 +58,21 @@ impl ModifyExecutor<'_, '_> {
         Box::pin(self.cx.txn.open(self.cx.node).spill_if_needed()).await.map_err(txn_error)
     }
 
-    async fn write_entry(&mut self, index: usize, entry: Entry) -> Result<()> {
-        if entry.exclusive && self.codec().indexes[index].is_shared() {
-            let codec = &self.modify.codec;
-            return Box::pin(shared_key::write(self.cx, codec.table.oid, &codec.indexes[index], entry)).await;
+    async fn write_entry(&mut self, index: usize, entry: Entry, values: &[Datum]) -> Result<()> {
+        if !entry.exclusive {
+            self.cx.txn.open(self.cx.node).put_own(entry.key.into(), entry.value.into());
+            return Ok(());
         }
-        if entry.exclusive {
-            let tag = self.codec().indexes[index].oid;
-            return self.insert_unique(entry.key.into(), entry.value, tag).await;
+        let (codec, index) = (&self.modify.codec, &self.modify.codec.indexes[index]);
+        let unfolded_key = unfolded_key(codec, index, values);
+        if index.is_shared() {
+            let written = Box::pin(shared_key::write(self.cx, codec.table.oid, index, entry)).await;
+            let catalog = self.eval.call.catalog;
+            return written
+                .map_err(|error| with_unfolded_key(error, catalog, index.oid, unfolded_key.as_deref()));
         }
-        self.cx.txn.open(self.cx.node).put_own(entry.key.into(), entry.value.into());
-        Ok(())
+        let new_in = NewIn { index: index.oid, unfolded_key };
+        self.insert_unique(entry.key.into(), entry.value, new_in).await
     }
 
     /// Removes an index entry. An inserter of its unique key waits: this transaction may roll back.
@@ -93,16 +104,17 @@ impl ModifyExecutor<'_, '_> {
 
     /// Buffers a key that must be new. It is locked first, so that a concurrent inserter of the same
     /// key is waited for and a taken key is reported here, not at COMMIT.
-    async fn insert_unique(&mut self, key: Key, row: Vec<u8>, index: Oid) -> Result<()> {
-        self.lock_unique(&key, Some(index)).await?;
+    async fn insert_unique(&mut self, key: Key, row: Vec<u8>, new_in: NewIn) -> Result<()> {
+        let index = new_in.index;
+        self.lock_unique(&key, Some(new_in)).await?;
         self.cx.txn.open(self.cx.node).insert(key, row.into(), index.0);
         Ok(())
     }
 
     /// Locks a unique key that is about to be written. If it has to be new in an index, 23505 when it is taken.
-    async fn lock_unique(&mut self, key: &Key, new_in: Option<Oid>) -> Result<()> {
+    async fn lock_unique(&mut self, key: &Key, new_in: Option<NewIn>) -> Result<()> {
         let own = self.cx.txn.open(self.cx.node).written(key).await.map_err(txn_error)?;
-        if let (Some(index), Some(Latest { row: Some(_), .. })) = (new_in, &own) {
+        if let (Some(index), Some(Latest { row: Some(_), .. })) = (&new_in, &own) {
             self.take_deferred_locks().await?;
             return Err(self.duplicate(index, key));
         }
@@ -121,23 +133,17 @@ impl ModifyExecutor<'_, '_> {
             false => txn.lock_unique(key, timeout).await,
         };
         match (new_in, committed.map_err(txn_error)?) {
-            (Some(index), Some(_)) => Err(self.duplicate(*index, key)),
+            (Some(index), Some(_)) => Err(self.duplicate(index, key)),
             _ => Ok(()),
         }
     }
 
-    /// While locks are batched, the duplicate may be an earlier row's.
     #[cold]
-    fn of_row(&mut self, error: SqlError, index: usize, values: &[Datum]) -> SqlError {
-        if self.batches_locks() {
-            return error;
-        }
-        with_texts_of_row(error, self.eval.call.catalog, (self.codec(), &self.codec().indexes[index]), values)
-    }
-
-    fn duplicate(&self, index: Oid, key: &Key) -> SqlError {
-        let error = duplicate_key(self.eval.call.catalog, self.cx.info.role, index, key);
-        error.unwrap_or_else(|| SqlError::internal("duplicate key of an unknown index"))
+    fn duplicate(&self, NewIn { index, unfolded_key }: &NewIn, key: &Key) -> SqlError {
+        let catalog = self.eval.call.catalog;
+        let error = duplicate_key(catalog, self.cx.info.role, *index, key);
+        let error = error.unwrap_or_else(|| SqlError::internal("duplicate key of an unknown index"));
+        with_unfolded_key(error, catalog, *index, unfolded_key.as_deref())
     }
 
     pub(super) async fn lock(&mut self, key: &Key, mode: LockMode) -> Result<txn::Locked> {
@@ -206,7 +212,7 @@ impl ModifyExecutor<'_, '_> {
                 self.free_entry(at, entry).await?;
             }
             for entry in new {
-                self.write_entry(at, entry).await.map_err(|error| self.of_row(error, at, values))?;
+                self.write_entry(at, entry, values).await?;
             }
             if is_indexed && (!stays || self.changes_excluded(at, old, values)?) {
                 self.admit(at, key, values).await?;
