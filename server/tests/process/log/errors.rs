@@ -155,3 +155,12 @@ async fn what_users_write_stays_one_line_of_bounded_length() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_word_that_the_greek_stemmer_fails_on_logs_no_panic() {
+    let (server, _dir) = start(&["--insecure"]);
+    let client = server.client().await;
+    client.batch_execute("SELECT to_tsvector('greek', 'αντίθετε ίσαισα')").await.unwrap();
+    all_lines(&server, &client).await;
+    assert!(!server.log().contains("panicked"));
+}

@@ -6,7 +6,10 @@
 
 use rust_stemmers::{Algorithm, Stemmer};
 use rustc_hash::FxHashSet;
-use std::sync::OnceLock;
+use std::borrow::Cow;
+use std::cell::Cell;
+use std::panic;
+use std::sync::{Once, OnceLock};
 
 /// PostgreSQL does not stem longer words, on which some stemmers are slow or recurse deeply.
 const MAX_STEMMED_BYTES: usize = 1000;
@@ -88,10 +91,7 @@ impl Language {
         // PostgreSQL's newer Snowball treats the two Russian spellings as one.
         let folded = (is_stemmed && self.algorithm == Algorithm::Russian).then(|| word.replace('ё', "е"));
         let word = folded.as_deref().unwrap_or(word);
-        // The Greek stemmer of rust-stemmers 1.2 slices out of bounds on a few words. Such a word stays unstemmed, in
-        // documents and queries alike, so that it can still be stored and found.
-        let stemmer = Stemmer::create(self.algorithm);
-        let stem = if is_stemmed { std::panic::catch_unwind(|| stemmer.stem(word)).ok() } else { None };
+        let stem = if is_stemmed { try_stem(self.algorithm, word) } else { None };
         stem.filter(|stem| !stem.is_empty()).map_or_else(|| word.to_owned(), Into::into)
     }
 
@@ -103,6 +103,27 @@ impl Language {
             nltk.filter(|word| !word.contains('\'') && !removed.split(' ').any(|other| other == *word));
         common.chain(added.split_whitespace()).collect()
     }
+}
+
+/// The Greek stemmer of rust-stemmers 1.2 slices out of bounds on a few words. Such a word stays unstemmed, in documents and
+/// queries alike, so that it can still be stored and found. The panic is not printed: it would alarm an operator, and show the word.
+fn try_stem(algorithm: Algorithm, word: &str) -> Option<Cow<'_, str>> {
+    thread_local!(static EXPECTS_PANIC: Cell<bool> = const { Cell::new(false) });
+    static HOOK: Once = Once::new();
+    if algorithm == Algorithm::Greek {
+        HOOK.call_once(|| {
+            let report = panic::take_hook();
+            panic::set_hook(Box::new(move |info| {
+                if !EXPECTS_PANIC.get() {
+                    report(info);
+                }
+            }));
+        });
+        EXPECTS_PANIC.set(true);
+    }
+    let stem = panic::catch_unwind(|| Stemmer::create(algorithm).stem(word)).ok();
+    EXPECTS_PANIC.set(false);
+    stem
 }
 
 #[cfg(test)]
