@@ -7,8 +7,8 @@ export CARGO_TARGET_DIR ?= $(CACHE)/target
 # For `phantomdb --version`.
 export PHANTOMDB_BUILD_COMMIT ?= $(shell test -e .git && git rev-parse --short=7 HEAD)
 export CARGO_TERM_COLOR ?= never
-# RocksDB, compiled by scripts/rocksdb.sh in 3 minutes; its crate's own build, that other systems than Linux take,
-# needs half an hour.
+# RocksDB, compiled by scripts/rocksdb.sh. Its crate's own build, which other systems than Linux take,
+# needs several times as long.
 ifeq ($(shell uname -s),Linux)
 export ROCKSDB_LIB_DIR ?= $(CARGO_TARGET_DIR)/rocksdb-$(shell grep -A1 '"librocksdb-sys"' Cargo.lock | sed -n 's/^version = "\(.*\)"/\1/p')-$(firstword $(shell cksum scripts/rocksdb.sh))
 export ROCKSDB_STATIC  ?= 1
@@ -108,7 +108,7 @@ help:
 	@echo "make demo       start a temporary server with sample data (make cluster: three nodes)"
 	@echo "make test       everything that CI runs (make test-full: on the release build, with the slow variants)"
 	@echo "make server     the optimized server (make build: with the test and benchmark programs)"
-	@echo "make pgo        the server with profile-guided optimization, as in the packages"
+	@echo "make pgo        the server with profile-guided optimization, as in the packages and the image"
 	@echo "make package    a .deb, a tar.gz and the client libraries in $(DIST)"
 	@echo "make bench      pgbench and TPC-H on PhantomDB and its peers"
 	@echo "While you edit (CONTRIBUTING.md):"
@@ -157,10 +157,16 @@ sql: setup
 env: setup
 	@echo 'export CARGO_TARGET_DIR="$(CARGO_TARGET_DIR)" ROCKSDB_LIB_DIR="$(ROCKSDB_LIB_DIR)" ROCKSDB_STATIC=$(ROCKSDB_STATIC)'
 
-demo: server
+# The ci build, which `make test` then reuses.
+demo-build: setup
+	@echo "Building the server with little optimization. To measure its speed, use make pgo."
+	@$(TEST_ENV) $(call cargo,ci,build) --workspace --bin phantomdb
+
+demo cluster: BIN = $(call target_dir,ci)/release
+demo: demo-build
 	$(PHANTOMDB) demo
 
-cluster: server
+cluster: demo-build
 	$(PHANTOMDB) demo --nodes 3
 
 console:

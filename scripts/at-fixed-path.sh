@@ -6,7 +6,11 @@
 set -eu
 copy=$1
 shift
-scripts/setup.sh rsync
+if ! command -v flock >/dev/null; then
+    echo "There is no flock here, so the build runs in the checkout." >&2
+    exec "$@"
+fi
+"$(dirname "$0")/setup.sh" rsync
 mkdir -p "$copy"
 exec 9>"$copy.lock"
 flock 9
