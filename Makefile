@@ -201,8 +201,8 @@ fmt-check:
 
 test: setup
 	@scripts/setup.sh rsync nextest lint postgres clients deploy sdk console
-	@scripts/test.sh $(JOBS) "lint-rust lint-scripts lint-sdk lint-console" test-build test-unit "$(NODE_PARTS)" "$(CLUSTER_PARTS)" \
-	  test-console
+	@scripts/test.sh $(JOBS) "lint-rust lint-scripts lint-sdk lint-console test-build-cache" test-build test-unit \
+	  "$(NODE_PARTS)" "$(CLUSTER_PARTS)" test-console
 
 test-full:
 	@$(MAKE) --no-print-directory test TEST_BUILD=release PROTOCOL=both DOCS_ARGS=--all-drivers
@@ -215,6 +215,9 @@ $(NODE_PARTS) $(CLUSTER_PARTS) test-console: BIN = $(call target_dir,$(TEST_BUIL
 ifeq ($(TEST_BUILD),quick)
 export $(LARGE_STACK)
 endif
+
+test-build-cache:
+	scripts/test-build-cache.sh
 
 test-unit:
 	@scripts/setup.sh nextest

@@ -6,6 +6,9 @@
 set -eu
 logs=target/test-logs
 
+# The CPU time of child processes, from files with the output of `times`.
+cpu_seconds() { awk -F '[ms ]+' 'FNR == 2 { sum += 60 * ($1 + $3) + $2 + $4 } END { printf "%d", sum }' "$@"; }
+
 # Runs one part and prints its result and its time.
 if [ "$1" = --part ]; then
     part=$2 began=$(date +%s) result=FAIL built=--assume-old=test-build
@@ -14,7 +17,8 @@ if [ "$1" = --part ]; then
         result=ok
         touch "$logs/$part.passed"
     fi
-    printf '%-4s  %-14s %5d s\n' "$result" "$part" $(($(date +%s) - began))
+    times >"$logs/$part.times"
+    printf '%-4s  %-16s %5d s, %5d s of CPU\n' "$result" "$part" $(($(date +%s) - began)) "$(cpu_seconds "$logs/$part.times")"
     sed -En 's/^ *((SLOW \[ |--share |Summary \[).*)/        \1/p' "$logs/$part.log"
     exit
 fi
@@ -31,7 +35,7 @@ for group; do
     for part in $group; do
         [ -e "$logs/$part.passed" ] || failed="$failed $part"
     done
-    case $failed in *test-build*) break ;; esac
+    case "$failed " in *" test-build "*) break ;; esac
 done
 
 for part in $failed; do
@@ -39,6 +43,6 @@ for part in $failed; do
     sed -E '/^(ok  | *(PASS \[|Compiling |Checking ))/d' "$logs/$part.log"
 done
 seconds=$(($(date +%s) - began))
-elapsed="$((seconds / 60)) min $((seconds % 60)) s"
+elapsed="$((seconds / 60)) min $((seconds % 60)) s ($(($(cpu_seconds "$logs"/*.times) / 60)) min of CPU)"
 [ -z "$failed" ] || { echo "make test: FAILED after $elapsed:$failed"; exit 1; }
 echo "make test: passed in $elapsed"

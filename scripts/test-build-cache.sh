@@ -1,0 +1,43 @@
+#!/bin/sh
+# `make test-build-cache`: at-fixed-path.sh reuses a build of identical sources, and never one of other sources.
+set -eu
+here=$(cd "$(dirname "$0")" && pwd)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+export CARGO_TARGET_DIR="$work/target" CARGO_BUILD_BUILD_DIR="$work/target"
+
+# expect WHAT PATTERN: builds and runs the program. The files look old, as those of an unpacked archive do.
+expect() {
+    find . -exec touch -t 200001010000 {} +
+    output=$("$here/at-fixed-path.sh" "$work/copy" cargo run --verbose --offline 2>&1) || true
+    echo "$output" | grep -q "$2" || { printf 'FAIL  %s\n%s\n' "$1" "$output"; exit 1; }
+    echo "ok    $1"
+}
+
+mkdir -p "$work/first/src" "$work/first/assets" "$work/first/scripts"
+cd "$work/first"
+touch scripts/direct-calls.sh scripts/test-rustc.sh
+printf '[package]\nname = "sample"\nedition = "2024"\n' >Cargo.toml
+echo 'mod value; fn main() { println!("value {}, assets {}", value::VALUE, env!("ASSETS")); }' >src/main.rs
+echo 'pub const VALUE: u8 = 1;' >src/value.rs
+cat >build.rs <<'END'
+fn main() {
+    println!("cargo::rerun-if-changed=assets");
+    println!("cargo::rustc-env=ASSETS={}", std::fs::read_dir("assets").unwrap().count());
+}
+END
+expect "a first build" "value 1, assets 0"
+
+cp -R "$work/first" "$work/second"
+cd "$work/second"
+expect "another checkout reuses it" "Fresh sample"
+echo 'pub const VALUE: u8 = 2;' >src/value.rs
+expect "a changed file of the same size and time" "value 2, assets 0"
+touch assets/new
+expect "an added file" "value 2, assets 1"
+rm assets/new
+expect "a deleted file" "value 2, assets 0"
+echo changed >scripts/test-rustc.sh
+expect "a changed compiler wrapper" "Compiling sample"
+rm src/value.rs
+expect "a deleted module" "file not found for module"
