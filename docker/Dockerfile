@@ -4,14 +4,14 @@ FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
 ARG PHANTOMDB_BUILD_COMMIT
-RUN CARGO_TARGET_DIR=/target make server
+RUN CARGO_TARGET_DIR=/target make pgo
 
 FROM debian:bookworm-slim
 # The C++ runtime is RocksDB's; curl is for the health check, the certificates for object stores.
 RUN apt-get update && apt-get install -y --no-install-recommends libstdc++6 curl ca-certificates \
     && rm -rf /var/lib/apt/lists/* \
     && useradd --system --uid 10001 --home-dir /data phantomdb && install -d -o phantomdb -m 0700 /data
-COPY --from=build /target/release/phantomdb /usr/local/bin/phantomdb
+COPY --from=build /target/pgo/release/phantomdb /usr/local/bin/phantomdb
 USER 10001
 VOLUME /data
 # SQL, other nodes, HTTP.

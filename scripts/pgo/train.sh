@@ -1,5 +1,6 @@
 #!/bin/sh
 # train.sh PHANTOMDB: the workload whose profile guides the compiler. What takes most of its time is optimized most.
+# TPC-C, TPC-H and sysbench stay out of it, so that their results hold for other workloads.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 dir=$(mktemp -d)
@@ -21,10 +22,12 @@ done
 
 run() { pgbench --no-vacuum --client=8 "$@" >>log; }
 pgbench --initialize --quiet --scale=4 --foreign-keys
-psql -Xq -v ON_ERROR_STOP=1 -o /dev/null -f "$here/load.sql"
+psql -Xq -v ON_ERROR_STOP=1 -o /dev/null -f "$here/load.sql" -f "$here/forum.sql"
 for protocol in prepared prepared prepared extended simple; do
     run --protocol=$protocol --builtin=select-only --transactions=6000
     run --protocol=$protocol --builtin=tpcb-like --transactions=1000
     run --protocol=$protocol --file="$here/orders.sql" --transactions=250
+    run --protocol=$protocol --file="$here/pages.sql" --transactions=150 --username=forum
 done
+pg_dump --schema-only >/dev/null
 for _ in 1 2 3; do psql -Xq -v ON_ERROR_STOP=1 -o /dev/null -f "$here/reports.sql"; done
