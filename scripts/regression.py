@@ -110,6 +110,7 @@ def page(total: Counts, files: dict[str, Counts], kinds: dict[str, Counts], diff
         "",
         f"{len(files)} scripts of PostgreSQL 15's `src/test/regress` ran here and on PostgreSQL 15, statement by statement.",
         "A statement is equal if both give the same rows, or fail with the same SQLSTATE.",
+        "The program that runs and compares the scripts is not in this repository; `scripts/regression.py` describes its output.",
         "",
         "| | Statements | Equal |",
         "|---|---:|---:|",
