@@ -21,6 +21,7 @@ type Collection[T any] struct {
 
 // Document is a stored document.
 type Document[T any] struct {
+	// ID is the _id if that is a string. Otherwise it is the result of [IntID] or [UUID.ID].
 	ID string `json:"id"`
 	// Version is 1 after the insert, and one more after each update.
 	Version int64 `json:"version"`
@@ -62,6 +63,8 @@ type FindOptions struct {
 	Limit int
 	// Include returns only these fields, and _id. Exclude returns all others.
 	Include, Exclude []Field
+	// Skip drops this many documents before the limit applies.
+	Skip int
 }
 
 // ModifyOptions configure [Collection.FindAndModify].
@@ -127,10 +130,12 @@ func (c *Collection[T]) Get(ctx context.Context, id string) (Document[T], error)
 
 // Find returns the documents that match.
 func (c *Collection[T]) Find(ctx context.Context, filter Filter, options FindOptions) ([]Document[T], error) {
-	return collect(ctx, c.query(filter, options, false, nil), func(row pgx.CollectableRow) (d Document[T], err error) {
-		err = row.Scan(&d.ID, exact{&d.Value}, &d.Version)
-		return d, err
-	})
+	return collect(ctx, c.query(filter, options, false, nil), scanDocument[T])
+}
+
+func scanDocument[T any](row pgx.CollectableRow) (d Document[T], err error) {
+	err = row.Scan(&d.ID, exact{&d.Value}, &d.Version)
+	return d, err
 }
 
 // FindOne returns the first match, or [pgx.ErrNoRows].
@@ -169,12 +174,12 @@ func (c *Collection[T]) Count(ctx context.Context, filter Filter) (int64, error)
 
 // UpdateOne reports whether a document matched.
 func (c *Collection[T]) UpdateOne(ctx context.Context, filter Filter, update Update) (bool, error) {
-	return c.execOne(ctx, c.update(update), filter)
+	return c.execOne(ctx, c.update(filter, update), filter)
 }
 
 // UpdateMany returns the number of documents that matched.
 func (c *Collection[T]) UpdateMany(ctx context.Context, filter Filter, update Update) (int64, error) {
-	return c.execMany(ctx, c.update(update), filter)
+	return c.execMany(ctx, c.update(filter, update), filter)
 }
 
 // Replace returns the new version, or [pgx.ErrNoRows] without such a document.
@@ -199,7 +204,7 @@ func (c *Collection[T]) Upsert(ctx context.Context, filter Filter, update Update
 
 // FindAndModify updates the first match atomically, or returns [pgx.ErrNoRows].
 func (c *Collection[T]) FindAndModify(ctx context.Context, filter Filter, update Update, options ModifyOptions) (Change[T], error) {
-	s := c.write(`SELECT before, after ->> '_id', after, version
+	s := c.write(`SELECT before, after -> '_id', after, version
 		FROM doc_modify($1::text::regclass, $3::jsonb, $4::jsonb, $5::json, $2::boolean)`, c.table, options.Upsert)
 	s.bindJSON(syntaxOf(filter).MarshalJSON())
 	s.bindJSON(update.syntax())
@@ -209,9 +214,16 @@ func (c *Collection[T]) FindAndModify(ctx context.Context, filter Filter, update
 		s.bind(nil)
 	}
 	return one(collect(ctx, s, func(row pgx.CollectableRow) (change Change[T], err error) {
-		err = row.Scan(exact{&change.Before}, &change.After.ID, exact{&change.After.Value}, &change.After.Version)
+		err = row.Scan(exact{&change.Before}, exact{(*documentID)(&change.After.ID)}, exact{&change.After.Value}, &change.After.Version)
 		return change, err
 	}))
+}
+
+// FindAndDelete deletes the first match atomically and returns it, or returns [pgx.ErrNoRows].
+func (c *Collection[T]) FindAndDelete(ctx context.Context, filter Filter, sort ...Key) (Document[T], error) {
+	s := c.write("DELETE FROM " + c.table)
+	s.sql += c.firstMatch(s, filter, sort) + " RETURNING _id, doc, version"
+	return one(collect(ctx, s, scanDocument[T]))
 }
 
 // DeleteOne reports whether a document matched.
@@ -232,9 +244,13 @@ func (c *Collection[T]) read(sql string, args ...any) *statement {
 	return &statement{client: c.client, sql: sql, args: args, err: c.err, readOnly: true}
 }
 
-func (c *Collection[T]) update(update Update) *statement {
-	s := c.write("UPDATE " + c.table + " SET doc = doc_update(doc, $1::jsonb)")
-	s.bindJSON(update.syntax())
+func (c *Collection[T]) update(filter Filter, update Update) *statement {
+	s := c.write("UPDATE " + c.table)
+	args := s.bindJSON(update.syntax()) + "::jsonb"
+	if update.needsContext() {
+		args += ", " + s.bindJSON(syntaxOf(filter).MarshalJSON()) + "::jsonb, statement_timestamp()"
+	}
+	s.sql += " SET doc = doc_update(doc, " + args + ")"
 	return s
 }
 
@@ -245,8 +261,16 @@ func (c *Collection[T]) replace(ctx context.Context, id string, document T, vers
 	return one(collect(ctx, s, pgx.RowTo[int64]))
 }
 
+func (c *Collection[T]) firstMatch(s *statement, filter Filter, sort []Key) string {
+	query := "SELECT _id FROM " + c.table + " WHERE " + s.matches(filter)
+	if len(sort) > 0 {
+		query += " ORDER BY doc_sort_key(doc, " + s.bindJSON(keysSyntax(sort)) + "::json)"
+	}
+	return " WHERE _id = (" + query + " LIMIT 1 FOR UPDATE)"
+}
+
 func (c *Collection[T]) execOne(ctx context.Context, s *statement, filter Filter) (bool, error) {
-	s.sql += " WHERE _id = (SELECT _id FROM " + c.table + " WHERE " + s.matches(filter) + " LIMIT 1 FOR UPDATE)"
+	s.sql += c.firstMatch(s, filter, nil)
 	count, err := s.exec(ctx)
 	return count > 0, err
 }
@@ -280,6 +304,9 @@ func (c *Collection[T]) query(filter Filter, options FindOptions, isPaged bool, 
 	}
 	if options.Limit != 0 {
 		s.sql += " LIMIT " + s.bind(options.Limit) + "::bigint"
+	}
+	if options.Skip != 0 {
+		s.sql += " OFFSET " + s.bind(options.Skip) + "::bigint"
 	}
 	return s
 }

@@ -118,6 +118,20 @@ func (f Field) Rename(to Field) Update {
 	return update
 }
 
+// CurrentDate sets the field to the server's time, as a [Date].
+func (f Field) CurrentDate() Update { return f.update("$currentDate", true) }
+
+// UpdateMatched updates the element that the filter has matched ($). Paths start at the element, which itself is Field("").
+func (f Field) UpdateMatched(update Update) Update { return f.within("$", update) }
+
+// UpdateEach is UpdateMatched for all elements ($[]).
+func (f Field) UpdateEach(update Update) Update { return f.within("$[]", update) }
+
+// UpdateWhere is UpdateMatched for the elements that match ($[name]). In the filter, the element is the field name.
+func (f Field) UpdateWhere(name string, filter Filter, update Update) Update {
+	return f.within("$["+name+"]", update).And(Field(name).update("$arrayFilters", syntaxOf(filter)))
+}
+
 // Asc is an ascending key.
 func (f Field) Asc() Key { return Key{f, 1} }
 
@@ -131,6 +145,17 @@ func (f Field) filter(operator string, operand any) Filter {
 func (f Field) update(operator string, operand any) Update {
 	text, err := json.Marshal(operand)
 	return Update{[]operation{{operator, string(f), text}}, errors.Join(f.check(), err)}
+}
+
+func (f Field) within(step string, update Update) Update {
+	moved := Update{err: errors.Join(f.check(), update.err)}
+	for _, o := range update.operations {
+		if o.operator != "$arrayFilters" {
+			o.path = strings.TrimSuffix(string(f)+"."+step+"."+o.path, ".")
+		}
+		moved.operations = append(moved.operations, o)
+	}
+	return moved
 }
 
 func (f Field) check() error {

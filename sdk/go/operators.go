@@ -96,6 +96,13 @@ func (u Update) And(other Update) Update {
 	return Update{slices.Concat(u.operations, other.operations), errors.Join(u.err, other.err)}
 }
 
+// needsContext reports whether the server needs the filter or the time for it.
+func (u Update) needsContext() bool {
+	return slices.ContainsFunc(u.operations, func(o operation) bool {
+		return o.operator == "$currentDate" || strings.Contains(o.path, ".$")
+	})
+}
+
 func (u Update) syntax() ([]byte, error) {
 	if u.err != nil {
 		return nil, u.err

@@ -28,12 +28,14 @@ Requests and responses are lines of JSON with an `id`. The agent serves requests
 | `{"late": steps}` | starts a branch that keeps the function's handle and context, and waits for a `join` |
 | `{"join": true}` | runs the waiting branches, and ignores their errors |
 | `{"group": steps}` | runs steps, and groups their error with another, as concurrent branches do |
+| `{"branches": steps}` | runs steps at once, and fails without waiting for the others |
 | `{"own": "commit" or "rollback"}` | calls that method of the handle |
 | `{"objects": true}` | with objects from before the call: changes item -1 to 11, deletes item -2, and adds 30 if it has no ID |
 | `{"mistake": name}` | makes a mistake that is specific to the language |
 
 A filter, an operation of an update and a sort key are `[method, field, arguments…]`, or `["and" | "or" | "not", filters…]`, or
 `["trusted", value]`. A filter may also be an object of fields and values. Numbers must not be rounded on the way.
+The call `round_trip` writes and reads the documents of `document_types` through a typed model, and says which came back equal.
 
 A failure has `error` (`deadline`, `unknown`, `aborted`, `application`, `canceled`, `invalid`, `version`, a SQLSTATE or `other`),
 `message` with all its causes, and `key` for `unknown`.

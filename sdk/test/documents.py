@@ -10,6 +10,8 @@ from scenarios import Context, Scenario, expect, fails, succeeds
 
 NAME = 'a "b".c %s $1; --'
 TABLE = '"a ""b"".c %s $1; --"'
+DYNAMIC = {"python", "python-async", "js"}
+"""These libraries have plain filters, and choose the type of a number by its digits."""
 EVERYTHING = ["and"]
 PEOPLE = [
     {"_id": "a", "age": 30, "name": "Ann", "tags": ["x", "y"], "pets": [{"kind": "cat", "age": 2}, {"kind": "dog", "age": 9}]},
@@ -155,14 +157,26 @@ def document_values(cx: Context) -> None:
     change = values.result("find_and_modify", filter={"_id": "n"}, update=[["mul", "huge", 10**4000]])
     expect(change["after"]["value"]["huge"], Decimal("1E+8000"))
 
-    filters = [{"word": attack}, ["eq", "word", attack], ["in", "word", [attack]], ["all", "list", [{"$elemMatch": attack}]]]
-    expect([values.ids(filter) for filter in filters], [""] * 4)
+    if cx.agent.name in DYNAMIC:
+        for plain in ({"word": attack}, ["elem_match", "list", {"word": attack}]):
+            response = values.call("delete_many", filter=plain)
+            fails(response, "invalid")
+            expect([").gt(" in response["message"], ").eq(" in response["message"]], [True, True])
+        values.result("update_one", filter={"_id": "n"}, update=[["set", "owner", {"$oid": "ab"}]])
+        expect(values.result("count", filter={"owner": {"$oid": "ab"}}), 1)
+        values.result("update_one", filter={"_id": "n"}, update=[["set", "double", 0.1 + 0.2]])
+        values.result("update_one", filter={"_id": "n"}, update=[["inc", "double", 1234], ["inc", "fraction", 1]])
+        exact = Decimal("1." + "1234567891" * 3)
+        expect([values.stored("n")[name] for name in ("double", "fraction")], [Decimal("1234.3"), exact])
+
+    filters = [["eq", "word", attack], ["in", "word", [attack]], ["all", "list", [{"$elemMatch": attack}]]]
+    expect([values.ids(filter) for filter in filters], [""] * 3)
     expect(values.ids(["trusted", {"word": attack}]), "v")
     each = {"$each": [3, 4]}
     update = [["set", "word", attack], ["pull", "list", attack], ["push", "p", [each]], ["add_to_set", "s", [each]]]
     values.result("update_one", filter={"_id": "v"}, update=update)
     expect(values.stored("v"), {"word": attack, "list": [1, 2], "p": [each], "s": [each]})
-    expect([values.ids(filter) for filter in filters], ["v", "v", "v", ""])
+    expect([values.ids(filter) for filter in filters], ["v", "v", ""])
 
     refused: list[object] = [{"$or": [{}]}, ["not", ["eq", "$and", [{}]]], ["elem_match", "list", ["eq", "$ne", None]]]
     for filter in refused:
@@ -171,6 +185,66 @@ def document_values(cx: Context) -> None:
         fails(values.call("update_many", filter=EVERYTHING, update=[operation]), "invalid")
     fails(values.call("find", filter=EVERYTHING, sort=[["asc", "$natural"]]), "invalid")
     fails(values.call("find", filter=EVERYTHING, include=["list.$"]), "invalid")
+
+
+def document_types(cx: Context) -> None:
+    """All libraries store a date, bytes, and integer and UUID IDs alike. Python's clients share their conversions."""
+    if cx.agent.name == "python-async":
+        return
+    cx.agent.open(cx.cluster.url())
+    expect(Collection(cx).result("round_trip"), [True] * 3)
+    fields = [{"$date": "2024-02-29T12:00:00.123000Z"}, {"$bytes": "00ff"}]
+    stored = cx.cluster.sql(f"SELECT doc -> '_id', doc -> 'at', doc -> 'data' FROM {TABLE} ORDER BY _id")
+    expect(stored, [(id, *fields) for id in (-7, 2**63 - 1, {"$uuid": "abababab-abab-abab-abab-abababababab"})])
+
+
+def document_pipelines(cx: Context) -> None:
+    cx.agent.open(cx.cluster.url())
+    people = Collection(cx, *PEOPLE)
+    expect([each["id"] for each in people.result("find", filter=EVERYTHING, sort=[["asc", "age"]], skip=1, limit=2)], ["a", "c"])
+    expect(people.result("distinct", path="pets.kind", filter=EVERYTHING), ["cat", "dog"])
+    expect(people.result("distinct", path="name", filter={"age": 30}), [None, "Ann"])
+    fails(people.call("distinct", path="$name", filter=EVERYTHING), "invalid")
+    pipeline = [
+        {"$match": ["gt", "age", 7]},
+        {"$unwind": "$pets"},
+        {"$sort": [["desc", "pets.age"], ["asc", "age"]]},
+        {"$skip": 1},
+        {"$limit": 1},
+        {"$lookup": {"from": NAME, "localField": "tags", "foreignField": "tags", "as": "peers"}},
+        {"$group": {"_id": "$name", "peers": {"$first": "$peers._id"}}},
+    ]
+    expect(people.result("aggregate", pipeline=pipeline), [{"_id": "bob", "peers": ["a", "b"]}])
+    fails(people.call("aggregate", pipeline=[{"$out": "other"}]), "0A000")
+
+
+def document_changes(cx: Context) -> None:
+    """These are positional updates, bulk writes and find-and-delete."""
+    cx.agent.open(cx.cluster.url())
+    people = Collection(cx, *PEOPLE)
+    update = [["update_matched", "pets", [["inc", "age", 1]]], ["update_each", "tags", [["set", "", "z"]]]]
+    people.result("update_many", filter={"pets.kind": "dog"}, update=update)
+    young = ["update_where", "pets", "pet", ["lt", "pet.age", 5], [["unset", "kind"]]]
+    after = people.result("find_and_modify", filter={"_id": "a"}, update=[young])["after"]["value"]
+    expect([after["pets"], after["tags"]], [[{"age": 2}, {"kind": "dog", "age": 10}], ["z", "z"]])
+    people.result("update_one", filter={"_id": "d"}, update=[["current_date", "seen"]])
+    expect(people.result("count", filter=["type", "seen", "date"]), 1)
+
+    deleted = people.result("find_and_delete", filter=EVERYTHING, sort=[["desc", "age"]])
+    expect(deleted, {"id": "b", "version": 1, "value": PEOPLE[1]})
+    expect(people.result("find_and_delete", filter={"_id": "b"}), None)
+
+    writes = [
+        {"call": "insert_one", "document": {"_id": "e", "age": 30}},
+        {"call": "update_many", "filter": {"age": 30}, "update": [["inc", "age", 1]]},
+        {"call": "update_one", "filter": {"age": 31}, "update": [["inc", "n", 1]]},
+        {"call": "update_one", "filter": {"_id": "f"}, "update": [["inc", "age", 1]], "upsert": True},
+        {"call": "replace_one", "filter": {"_id": "g"}, "document": {"age": 1}, "upsert": True},
+        {"call": "delete_one", "filter": {"age": 31}},
+        {"call": "delete_many", "filter": {"age": 1}},
+    ]
+    fails(people.call("bulk_write", writes=[*writes, {"call": "insert_one", "document": {"_id": "d"}}]), "23505")
+    expect(people.result("bulk_write", writes=writes), {"inserted": 1, "matched": 4, "upserted": 2, "deleted": 3})
 
 
 def document_cuts(cx: Context) -> None:
@@ -186,4 +260,12 @@ def document_cuts(cx: Context) -> None:
         expect((counters.result("get", id="no such document"), proxy.next_cut), (None, None))
 
 
-SCENARIOS: list[Scenario] = [document_queries, document_writes, document_values, document_cuts]
+SCENARIOS: list[Scenario] = [
+    document_queries,
+    document_writes,
+    document_values,
+    document_types,
+    document_pipelines,
+    document_changes,
+    document_cuts,
+]

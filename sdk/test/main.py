@@ -23,7 +23,7 @@ from cluster import Cluster
 
 C = TypeVar("C")
 
-ORMS = {"django", "sqlalchemy", "sequelize", "gorm", "diesel"}
+ORMS = {"django", "sqlalchemy", "sqlalchemy-async", "sequelize", "gorm", "diesel"}
 MISUSE: list[scenarios.Scenario] = [misuse.misuse, misuse.misuse_with_faults]
 OF_ORMS = MISUSE + scenarios.OF_ORMS
 OF_LIBRARIES = MISUSE + documents.SCENARIOS + scenarios.OF_LIBRARIES + scenarios.SLOW
@@ -35,7 +35,7 @@ def commands(cache: Path, rust_profile: str) -> dict[str, list[str]]:
     """How to start each agent."""
     python = [sys.executable, "-B", str(Path(__file__).with_name("agents") / "python_agent.py")]
     programs = {
-        ("python", "python-async", "django", "sqlalchemy"): python,
+        ("python", "python-async", "django", "sqlalchemy", "sqlalchemy-async"): python,
         ("js", "sequelize"): ["node", str(cache / "js" / "agent.mjs")],
         ("go", "gorm"): [str(cache / "go-agent")],
         ("rust", "diesel"): [str(cache / "rust" / rust_profile / "examples" / "agent")],
@@ -56,7 +56,7 @@ def run(name: str, scenario: Callable[[C], str | None], context: C, cluster: Clu
         summary = scenario(context)
     except Exception:
         sys.exit(f"FAIL  {name} {scenario.__name__}\n{traceback.format_exc()}")
-    print(f"ok    {name:13}{scenario.__name__:20}{time.monotonic() - began:5.1f} s{summary or ''}", flush=True)
+    print(f"ok    {name:17}{scenario.__name__:20}{time.monotonic() - began:5.1f} s{summary or ''}", flush=True)
 
 
 def run_all(cluster: Cluster, programs: dict[str, list[str]], args: argparse.Namespace) -> None:

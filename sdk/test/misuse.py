@@ -29,11 +29,12 @@ CONFLICT_AT_COMMIT = sql("WITH _ AS (INSERT INTO doomed SELECT 1 WHERE nextval('
 FAIL, JOIN, OBJECTS = {"fail": True}, {"join": True}, {"objects": True}
 DOCUMENT = {"collection": "late", "call": "insert_one", "args": {"document": {"n": 0}}}
 
-PYTHON, JS, GO = {"python", "python-async", "django", "sqlalchemy"}, {"js", "sequelize"}, {"go", "gorm"}
+SQLALCHEMY = {"sqlalchemy", "sqlalchemy-async"}
+PYTHON, JS, GO = {"python", "python-async", "django", *SQLALCHEMY}, {"js", "sequelize"}, {"go", "gorm"}
 ALL = PYTHON | JS | GO | {"rust", "diesel"}
 WITH_HANDLES = (PYTHON | JS | GO) - {"django"}
 """Rust's handles cannot outlive their function, and Django has none."""
-WITH_OBJECTS = {"django", "sqlalchemy", "sequelize", "gorm"}
+WITH_OBJECTS = {"django", *SQLALCHEMY, "sequelize", "gorm"}
 """Diesel never changes a struct."""
 
 
@@ -71,6 +72,7 @@ CASES = [
     Case("late collection", [JOIN, {"late": [DOCUMENT]}, add(1), CONFLICT], ONCE, WITH_HANDLES - {"gorm"}),
     Case("late nested call", [{"late": [{"nested": [add(2)]}]}, FAIL], "application", WITH_HANDLES | {"django"}),
     Case("late for a savepoint", [{"nested": [{"late": [add(2)]}, FAIL]}, JOIN, add(1)], ONCE, WITH_HANDLES - WITH_OBJECTS | JS),
+    Case("queued", [{"branches": [CONFLICT, *[add(1)] * 5]}], [1] * 5 + BEFORE, {"python-async", "sqlalchemy-async"}),
     # The function ends its transaction.
     Case("COMMIT", [add(1), ignore("COMMIT")], "aborted", always_faulted=True),
     Case("ROLLBACK", [add(1), ignore("ROLLBACK"), add(2)], ""),
@@ -79,7 +81,7 @@ CASES = [
     Case("rollback method", [add(1), {"own": "rollback"}, add(2)], "", ALL - {"js", "rust"}),
     mistake("open savepoint", "savepoint open", {"diesel"}),
     mistake("release", "must not", {"js", "python", "python-async"}),
-    mistake("release", "aborted", {"sqlalchemy"}),
+    mistake("release", "aborted", SQLALCHEMY),
     # The ORM's objects are older than the attempt.
     Case("objects", [OBJECTS], [11, 30], WITH_OBJECTS, always_faulted=True),
     # The commit mark must not change the transaction. The isolation level can be set only before the snapshot is taken.

@@ -103,12 +103,13 @@ export class Client {
   }
 
   /**
-   * @template {object} [T=Record<string, any>] The type of the documents, which is not checked at run time.
+   * @template {object} [T=Record<string, any>] The type of the documents, which only a model checks at run time.
    * @param {string} name
+   * @param {import('./collection.js').CollectionOptions<T>} [options]
    * @returns {Collection<T>}
    */
-  collection(name) {
-    return new Collection(this, this.#cluster, name);
+  collection(name, options) {
+    return new Collection(this, this.#cluster, name, options);
   }
 
   /**

@@ -1,22 +1,35 @@
+import { writeJson } from './bulk.js';
 import { VersionConflict } from './errors.js';
 import { parse, stringify } from './json.js';
-import { filterJson, keysJson, projectionJson, sortJson, updateJson } from './operators.js';
+import { validated } from './model.js';
+import { checked, filterJson, keysJson, needsContext, pipelineJson, projectionJson, sortJson, updateJson } from './operators.js';
 import { checkOptions } from './options.js';
 import { Scope } from './scope.js';
 import { isTransient } from './transaction.js';
+import { fromKey, spell, toKey } from './values.js';
 
 /** @import pg from 'pg' */
 /** @import { Client } from './client.js' */
 /** @import { Cluster } from './cluster.js' */
-/** @import { Key, Update, Where } from './operators.js' */
+/** @import { BulkResult, Write } from './bulk.js' */
+/** @import { Model } from './model.js' */
+/** @import { Key, Stage, Update, Where } from './operators.js' */
+/** @import { Id } from './values.js' */
 
-const FIND_OPTIONS = ['sort', 'include', 'exclude'];
+const FIND_OPTIONS = ['sort', 'skip', 'include', 'exclude'];
 const MATCHES = 'doc_match(doc, $1::jsonb)';
+/** A server without `doc_double` would refuse that option of an update. */
+const FOR_OLDER_SERVERS = " - CASE WHEN to_regproc('doc_double') IS NULL THEN '$asDouble' ELSE '' END";
+
+/**
+ * @template T
+ * @typedef {0 extends 1 & T ? any : T extends { _id: infer I } ? I : string} IdOf
+ */
 
 /**
  * A stored document. Its version is 1 after the insert, and one more after each update.
  * @template T
- * @typedef {{ id: string, version: number, value: T }} Document
+ * @typedef {{ id: IdOf<T>, version: number, value: T }} Document
  */
 
 /**
@@ -34,17 +47,17 @@ const MATCHES = 'doc_match(doc, $1::jsonb)';
 /**
  * @typedef {object} FindOptions
  * @property {readonly Key[]} [sort]
+ * @property {number} [skip]
  * @property {readonly string[]} [include] Returns only these fields, and `_id`.
  * @property {readonly string[]} [exclude]
  */
 
 /**
- * @param {any} row
- * @returns {Document<any>}
+ * @template T
+ * @typedef {object} CollectionOptions
+ * @property {boolean} [nativeTypes] Stores a `Date` as a date and a `Uint8Array` as bytes, and reads them back as such.
+ * @property {Model<T>} [model] A Standard Schema, which checks each whole document that is written or read.
  */
-function toDocument(row, id = row._id) {
-  return { id, version: Number(row.version), value: parse(row.value) };
-}
 
 /**
  * A call joins the transaction that it is made in. Outside one, a write is applied exactly once.
@@ -54,26 +67,31 @@ export class Collection {
   #client;
   #cluster;
   #table;
-  #get;
+  #nativeTypes;
+  #model;
 
   /**
    * @param {Client} client
    * @param {Cluster} cluster
    * @param {string} name
+   * @param {CollectionOptions<T>} [options]
    */
-  constructor(client, cluster, name) {
+  constructor(client, cluster, name, options = {}) {
+    checkOptions('collection', options, ['nativeTypes', 'model']);
+    if (options.model && !options.model['~standard']) throw new TypeError('a model must be a Standard Schema');
     if (!name || name.includes('\0')) throw new RangeError("a collection's name must not be empty or contain NUL");
     this.#client = client;
     this.#cluster = cluster;
     this.#table = `"${name.replaceAll('"', '""')}"`;
-    this.#get = `SELECT doc::text AS value, version FROM ${this.#table} WHERE _id = $1`;
+    this.#nativeTypes = options.nativeTypes ?? false;
+    this.#model = options.model;
   }
 
   /** @param {{ schema?: object, ifNotExists?: boolean }} [options] `schema` is a JSON Schema that all documents must satisfy. */
   async create(options = {}) {
     checkOptions('create', options, ['schema', 'ifNotExists']);
     const { schema, ifNotExists = false } = options;
-    await this.#write('SELECT doc_create($1::text, $2::jsonb, $3::boolean)', [this.#table, schema && stringify(schema), ifNotExists]);
+    await this.#write('SELECT doc_create($1::text, $2::jsonb, $3::boolean)', [this.#table, schema && this.#spell(stringify(schema)), ifNotExists]);
   }
 
   /**
@@ -101,34 +119,37 @@ export class Collection {
    * Returns its `_id`, which is generated if it has none.
    * @param {T} document
    * @param {never} [options]
-   * @returns {Promise<string>}
+   * @returns {Promise<IdOf<T>>}
    */
   async insertOne(document, options) {
     checkOptions('insertOne', options);
-    return (await this.#write(`INSERT INTO ${this.#table} (doc) VALUES ($1::jsonb) RETURNING _id`, [stringify(document)])).rows[0]._id;
+    if (this.#model) document = await this.#validate(document);
+    const text = `INSERT INTO ${this.#table} (doc) VALUES ($1::jsonb) RETURNING _id`;
+    return fromKey((await this.#write(text, [this.#spell(stringify(document))])).rows[0]._id);
   }
 
   /**
    * Inserts all or none, and returns their IDs in order.
    * @param {readonly T[]} documents
    * @param {never} [options]
-   * @returns {Promise<string[]>}
+   * @returns {Promise<IdOf<T>[]>}
    */
   async insertMany(documents, options) {
     checkOptions('insertMany', options);
+    if (this.#model) documents = await Promise.all(documents.map((document) => this.#validate(document)));
     const text = `INSERT INTO ${this.#table} (doc) SELECT value FROM jsonb_array_elements($1::jsonb) RETURNING _id`;
-    return (await this.#write(text, [stringify(documents)])).rows.map((row) => row._id);
+    return (await this.#write(text, [this.#spell(stringify(documents))])).rows.map((row) => fromKey(row._id));
   }
 
   /**
-   * @param {string} id
+   * @param {Id} id
    * @param {never} [options]
    * @returns {Promise<Document<T> | undefined>}
    */
   async get(id, options) {
     checkOptions('get', options);
-    const [row] = (await this.#read(this.#get, [id])).rows;
-    return row && toDocument(row, id);
+    const text = `SELECT _id, doc::text AS value, version FROM ${this.#table} WHERE ${this.#hasId(id)}`;
+    return (await this.#documents((await this.#read(text, [toKey(id)])).rows))[0];
   }
 
   /**
@@ -138,7 +159,7 @@ export class Collection {
    */
   async find(where = {}, options = {}) {
     checkOptions('find', options, [...FIND_OPTIONS, 'limit']);
-    return (await this.#select(where, options)).map((row) => toDocument(row));
+    return this.#documents(await this.#select(where, options), options);
   }
 
   /**
@@ -162,7 +183,7 @@ export class Collection {
     if (typeof (after ?? '') !== 'string') throw new TypeError("after must be the previous page's next");
     if (!Number.isInteger(limit) || limit < 1) throw new RangeError("a page's limit must be a positive integer");
     const rows = await this.#select(where, { ...options, limit: limit + 1, isPaged: true });
-    return { documents: rows.slice(0, limit).map((row) => toDocument(row)), next: rows.length > limit ? rows[limit - 1].key : undefined };
+    return { documents: await this.#documents(rows.slice(0, limit), options), next: rows.length > limit ? rows[limit - 1].key : undefined };
   }
 
   /**
@@ -171,7 +192,7 @@ export class Collection {
    */
   async count(where = {}, options) {
     checkOptions('count', options);
-    return Number((await this.#read(`SELECT count(*) FROM ${this.#table} WHERE ${MATCHES}`, [filterJson(where)])).rows[0].count);
+    return Number((await this.#read(`SELECT count(*) FROM ${this.#table} WHERE ${MATCHES}`, [this.#spell(filterJson(where))])).rows[0].count);
   }
 
   /**
@@ -198,7 +219,7 @@ export class Collection {
 
   /**
    * Returns the new version, or undefined without such a document. Throws `VersionConflict` unless it has a given `version`.
-   * @param {string} id
+   * @param {Id} id
    * @param {T} document
    * @param {{ version?: number }} [options]
    * @returns {Promise<number | undefined>}
@@ -206,8 +227,10 @@ export class Collection {
   async replace(id, document, options = {}) {
     checkOptions('replace', options, ['version']);
     const { version } = options;
-    const text = `UPDATE ${this.#table} SET doc = $2::jsonb WHERE _id = $1 AND version = coalesce($3::bigint, version) RETURNING version`;
-    const [row] = (await this.#write(text, [id, stringify(document), version])).rows;
+    if (this.#model) document = await this.#validate(document);
+    const text = `UPDATE ${this.#table} SET doc = $2::jsonb
+      WHERE ${this.#hasId(id)} AND version = coalesce($3::bigint, version) RETURNING version`;
+    const [row] = (await this.#write(text, [toKey(id), this.#spell(stringify(document)), version])).rows;
     if (!row && version !== undefined) throw new VersionConflict();
     return row && Number(row.version);
   }
@@ -234,11 +257,31 @@ export class Collection {
   async findAndModify(where, update, options = {}) {
     checkOptions('findAndModify', options, ['sort', 'upsert']);
     const { sort, upsert = false } = options;
-    const text = `SELECT before::text, after ->> '_id' AS _id, after::text AS value, version
-      FROM doc_modify($1::regclass, $2::jsonb, $3::jsonb, $4::json, $5::boolean)`;
-    const values = [this.#table, filterJson(where), updateJson(update), sortJson(sort), upsert];
-    const [row] = (await this.#write(text, values)).rows;
-    return row && { before: row.before === null ? undefined : parse(row.before), after: toDocument(row) };
+    const text = `SELECT before::text, after::text AS value, version
+      FROM doc_modify($1::regclass, $2::jsonb, $3::jsonb${FOR_OLDER_SERVERS}, $4::json, $5::boolean)`;
+    const values = [this.#table, this.#spell(filterJson(where)), this.#spell(updateJson(update)), sortJson(sort), upsert];
+    return this.#run(async (connection) => {
+      const [row] = (await connection.query(text, values)).rows;
+      if (!row) return undefined;
+      const before = row.before === null ? undefined : await this.#validate(this.#parse(row.before));
+      const after = this.#parse(row.value);
+      return { before, after: { id: after._id, version: Number(row.version), value: await this.#validate(after) } };
+    });
+  }
+
+  /**
+   * Deletes the first match atomically, and returns it.
+   * @param {Where} where
+   * @param {{ sort?: readonly Key[] }} [options]
+   * @returns {Promise<Document<T> | undefined>}
+   */
+  async findAndDelete(where, options = {}) {
+    checkOptions('findAndDelete', options, ['sort']);
+    const keys = sortJson(options.sort);
+    const condition = this.#firstMatch(keys && ' ORDER BY doc_sort_key(doc, $2::json)');
+    const text = `DELETE FROM ${this.#table} WHERE ${condition} RETURNING _id, doc::text AS value, version`;
+    const values = [this.#spell(filterJson(where)), ...(keys ? [keys] : [])];
+    return (await this.#run(async (connection) => this.#documents((await connection.query(text, values)).rows)))[0];
   }
 
   /**
@@ -261,8 +304,88 @@ export class Collection {
     return this.#delete(MATCHES, where);
   }
 
-  #firstMatch() {
-    return `_id = (SELECT _id FROM ${this.#table} WHERE ${MATCHES} LIMIT 1 FOR UPDATE)`;
+  /**
+   * Applies all in order, or none.
+   * @param {readonly Write<T>[]} writes
+   * @param {never} [options]
+   * @returns {Promise<BulkResult>}
+   */
+  async bulkWrite(writes, options) {
+    checkOptions('bulkWrite', options);
+    const operations = await Promise.all(writes.map((write) => writeJson(write, (document) => this.#validate(document))));
+    const text = 'SELECT to_json(counts)::text AS counts FROM doc_bulk_write($1::regclass, $2::jsonb) AS counts';
+    return JSON.parse((await this.#write(text, [this.#table, this.#spell(`[${operations.join()}]`)])).rows[0].counts);
+  }
+
+  /**
+   * The values of a field in ascending order. An array counts as its elements.
+   * @param {string} path
+   * @param {Where} [where]
+   * @param {never} [options]
+   * @returns {Promise<any[]>}
+   */
+  async distinct(path, where = {}, options) {
+    checkOptions('distinct', options);
+    const text = 'SELECT value::text FROM doc_distinct($1::regclass, $2::text, $3::jsonb) AS value';
+    return (await this.#read(text, [this.#table, checked(path), this.#spell(filterJson(where))])).rows.map((row) => this.#parse(row.value));
+  }
+
+  /**
+   * Runs an aggregation pipeline in MongoDB's syntax. Only `$match`, which takes a `Where`, may have values from a user.
+   * @template [R=Record<string, any>]
+   * @param {readonly Stage[]} pipeline
+   * @param {never} [options]
+   * @returns {Promise<R[]>}
+   */
+  async aggregate(pipeline, options) {
+    checkOptions('aggregate', options);
+    const text = 'SELECT value::text FROM doc_aggregate($1::regclass, $2::json) AS value';
+    return (await this.#read(text, [this.#table, this.#spell(pipelineJson(pipeline))])).rows.map((row) => this.#parse(row.value));
+  }
+
+  /** @param {string} json */
+  #spell(json) {
+    return spell(json, this.#nativeTypes);
+  }
+
+  /** @param {string} json */
+  #parse(json) {
+    return parse(json, this.#nativeTypes);
+  }
+
+  /**
+   * @param {any} document
+   * @returns {T | Promise<T>}
+   */
+  #validate(document) {
+    return this.#model ? validated(this.#model, document) : document;
+  }
+
+  /**
+   * The model does not check a projection, which may lack required fields.
+   * @param {any[]} rows
+   * @param {FindOptions} [options]
+   * @returns {Promise<Document<T>[]>}
+   */
+  async #documents(rows, options) {
+    const documents = rows.map((row) => ({ id: fromKey(row._id), version: Number(row.version), value: this.#parse(row.value) }));
+    if (this.#model && !options?.include?.length && !options?.exclude?.length) {
+      for (const document of documents) document.value = await this.#validate(document.value);
+    }
+    return documents;
+  }
+
+  /**
+   * The key of the ID is `$1`. Without `nativeTypes`, an integer also stands for the string of its digits.
+   * @param {Id} id
+   */
+  #hasId(id) {
+    if (this.#nativeTypes || !(typeof id === 'bigint' || Number.isInteger(id))) return '_id = $1';
+    return `_id = (SELECT min(_id) FROM ${this.#table} WHERE _id IN ($1, '${id}'))`;
+  }
+
+  #firstMatch(order = '') {
+    return `_id = (SELECT _id FROM ${this.#table} WHERE ${MATCHES}${order} LIMIT 1 FOR UPDATE)`;
   }
 
   /**
@@ -271,8 +394,11 @@ export class Collection {
    * @param {Update | readonly Update[]} update
    */
   async #update(condition, where, update) {
-    const text = `UPDATE ${this.#table} SET doc = doc_update(doc, $2::jsonb) WHERE ${condition}`;
-    return Number((await this.#write(text, [filterJson(where), updateJson(update)])).rowCount);
+    const json = this.#spell(updateJson(update));
+    const changes = `$2::jsonb${json.includes('"$asDouble"') ? FOR_OLDER_SERVERS : ''}`;
+    const context = needsContext(update) ? ', $1::jsonb, statement_timestamp()' : '';
+    const text = `UPDATE ${this.#table} SET doc = doc_update(doc, ${changes}${context}) WHERE ${condition}`;
+    return Number((await this.#write(text, [this.#spell(filterJson(where)), json])).rowCount);
   }
 
   /**
@@ -280,7 +406,7 @@ export class Collection {
    * @param {Where} where
    */
   async #delete(condition, where) {
-    return Number((await this.#write(`DELETE FROM ${this.#table} WHERE ${condition}`, [filterJson(where)])).rowCount);
+    return Number((await this.#write(`DELETE FROM ${this.#table} WHERE ${condition}`, [this.#spell(filterJson(where))])).rowCount);
   }
 
   /**
@@ -288,9 +414,9 @@ export class Collection {
    * @param {Where} where
    * @param {FindOptions & { limit?: number, after?: string, isPaged?: boolean }} options
    */
-  async #select(where, { sort, include, exclude, limit, after, isPaged }) {
+  async #select(where, { sort, skip, include, exclude, limit, after, isPaged }) {
     /** @type {unknown[]} */
-    const values = [filterJson(where)];
+    const values = [this.#spell(filterJson(where))];
     const bind = (/** @type {unknown} */ value, /** @type {string} */ type) => `$${values.push(value)}::${type}`;
     const [keys, projection] = [sortJson(sort), projectionJson(include, exclude)];
     const isSorted = keys !== undefined;
@@ -302,6 +428,7 @@ export class Collection {
     if (typeof after === 'string') text += ` AND ${key} > ${isSorted ? `decode(${bind(after, 'text')}, 'hex')` : bind(after, 'text')}`;
     if (isSorted || isPaged) text += ` ORDER BY ${key}`;
     if (limit !== undefined) text += ` LIMIT ${bind(limit, 'bigint')}`;
+    if (skip !== undefined) text += ` OFFSET ${bind(skip, 'bigint')}`;
     return (await this.#read(text, values)).rows;
   }
 
@@ -325,8 +452,17 @@ export class Collection {
    * @returns {Promise<pg.QueryResult>}
    */
   #write(text, values) {
+    return this.#run((connection) => connection.query(text, values));
+  }
+
+  /**
+   * The work ends before the commit, so a result that the model refuses leaves nothing behind.
+   * @template R
+   * @param {(connection: pg.ClientBase) => Promise<R>} work
+   * @returns {Promise<R>}
+   */
+  #run(work) {
     const scope = Scope.enclosing(this.#cluster);
-    if (scope) return scope.inTurn(() => scope.connection.query(text, values));
-    return this.#client.transaction((connection) => connection.query(text, values));
+    return scope ? scope.inTurn(() => work(scope.connection)) : this.#client.transaction(work);
   }
 }

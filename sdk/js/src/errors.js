@@ -51,3 +51,15 @@ export class VersionConflict extends Error {
     super('the document does not have the expected version');
   }
 }
+
+/** A document does not satisfy the model of its collection. */
+export class InvalidDocument extends Error {
+  name = 'InvalidDocument';
+
+  /** @param {readonly { message: string }[]} issues */
+  constructor(issues) {
+    super(`the document does not satisfy the model: ${issues.map((issue) => issue.message).join('; ')}`);
+    /** These are the issues as the model has reported them. */
+    this.issues = issues;
+  }
+}

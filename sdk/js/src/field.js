@@ -1,8 +1,8 @@
 import { object, stringify } from './json.js';
-import { and, checked, equals, filterJson, newFilter, newUpdate } from './operators.js';
+import { allOperations, and, checked, equals, filterJson, newFilter, newUpdate } from './operators.js';
 
 /** @import { Decimal } from './json.js' */
-/** @import { Key, Where } from './operators.js' */
+/** @import { Key, Update, Where } from './operators.js' */
 
 /**
  * Makes filters, updates and sort keys for a field.
@@ -121,12 +121,12 @@ export class Field {
 
   /** @param {number | bigint | Decimal} amount */
   inc(amount) {
-    return this.#update('$inc', stringify(amount));
+    return this.#update('$inc', stringify(amount), typeof amount === 'number');
   }
 
   /** @param {number | bigint | Decimal} factor */
   mul(factor) {
-    return this.#update('$mul', stringify(factor));
+    return this.#update('$mul', stringify(factor), typeof factor === 'number');
   }
 
   /** @param {unknown} value */
@@ -175,6 +175,36 @@ export class Field {
     return this.#update('$pop', '1');
   }
 
+  currentDate() {
+    return this.#update('$currentDate', 'true');
+  }
+
+  /**
+   * Updates the element that the filter has matched (`$`). Paths start at the element, which itself is `field('')`.
+   * @param {Update | readonly Update[]} update
+   */
+  updateMatched(update) {
+    return newUpdate(this.#within('$', update));
+  }
+
+  /**
+   * As `updateMatched`, for all elements (`$[]`).
+   * @param {Update | readonly Update[]} update
+   */
+  updateEach(update) {
+    return newUpdate(this.#within('$[]', update));
+  }
+
+  /**
+   * As `updateMatched`, for the elements that match (`$[name]`).
+   * @param {string} name
+   * @param {Where} where In it, the element is the field `name`.
+   * @param {Update | readonly Update[]} update
+   */
+  updateWhere(name, where, update) {
+    return newUpdate([...this.#within(`$[${name}]`, update), { operator: '$arrayFilters', path: name, json: filterJson(where) }]);
+  }
+
   /** @returns {Key} */
   asc() {
     return { path: this.#path, direction: 1 };
@@ -197,7 +227,16 @@ export class Field {
    * @param {string} operator
    * @param {string} json
    */
-  #update(operator, json) {
-    return newUpdate([{ operator, path: this.#path, json }]);
+  #update(operator, json, isDouble = false) {
+    return newUpdate([{ operator, path: this.#path, json, isDouble }]);
+  }
+
+  /**
+   * @param {string} step
+   * @param {Update | readonly Update[]} update
+   */
+  #within(step, update) {
+    const moved = (/** @type {string} */ path) => `${this.#path}.${step}${path && `.${path}`}`;
+    return allOperations(update).map((each) => (each.operator === '$arrayFilters' ? each : { ...each, path: moved(each.path) }));
   }
 }

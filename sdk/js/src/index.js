@@ -6,11 +6,12 @@
 
 export { Client, connect } from './client.js';
 export { Collection } from './collection.js';
-export { DeadlineExceeded, OutcomeUnknown, TransactionAborted, TransactionEnded, VersionConflict } from './errors.js';
+export { DeadlineExceeded, InvalidDocument, OutcomeUnknown, TransactionAborted, TransactionEnded, VersionConflict } from './errors.js';
 export { Field, field } from './field.js';
 export { Decimal } from './json.js';
 export { Filter, Update, and, not, or } from './operators.js';
 export { Sagas } from './sagas.js';
+export { UUID } from './values.js';
 
 /** @typedef {import('./client.js').ClientOptions} ClientOptions */
 /** @typedef {import('./transaction.js').TransactionOptions} TransactionOptions */
@@ -21,6 +22,12 @@ export { Sagas } from './sagas.js';
 /** @typedef {import('./operators.js').Where} Where */
 /** @typedef {import('./operators.js').Key} Key */
 /** @typedef {import('./collection.js').FindOptions} FindOptions */
+/** @typedef {import('./operators.js').Stage} Stage */
+/** @typedef {import('./bulk.js').BulkResult} BulkResult */
+/**
+ * @template T
+ * @typedef {import('./bulk.js').Write<T>} Write
+ */
 /**
  * @template T
  * @typedef {import('./collection.js').Document<T>} Document

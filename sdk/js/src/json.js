@@ -1,5 +1,7 @@
 // JSON that rounds no number.
 
+import { UUID, placeholder, revive } from './values.js';
+
 /** A number with fewer digits always survives as a double. */
 const LONG_NUMBER = /[\d.]{16}/;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.]*/g;
@@ -26,14 +28,16 @@ export class Decimal {
 
 /**
  * As `JSON.stringify`, but it takes `bigint` and `Decimal`, and throws where that would write something else than the value.
+ * The result has a `placeholder` for each date and for bytes.
  * @param {any} value
  * @param {'document' | 'condition'} [use] A condition that lost an undefined member would match more documents.
  * @returns {string}
  */
 export function stringify(value, use = 'document') {
   if (typeof value === 'bigint' || value instanceof Decimal) return String(value);
-  if (value instanceof Date) value = value.toISOString();
-  else if (typeof value?.toJSON === 'function') value = value.toJSON();
+  if (value instanceof UUID) return `{"$uuid":"${value}"}`;
+  if (value instanceof Date || value instanceof Uint8Array) return placeholder(value);
+  if (typeof value?.toJSON === 'function') value = value.toJSON();
   if (value === null || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value)) return JSON.stringify(value);
   if (Array.isArray(value)) return `[${Array.from(value, (element) => stringify(element, use)).join()}]`;
   const kind = Object.prototype.toString.call(value).slice(8, -1);
@@ -64,12 +68,14 @@ export function object(members) {
 /**
  * Reads the text of a jsonb, which has neither exponents nor NUL. So NUL can mark the numbers that pass the parser as strings.
  * @param {string} text
+ * @param {boolean} nativeTypes
  * @returns {any}
  */
-export function parse(text) {
-  if (!LONG_NUMBER.test(text)) return JSON.parse(text);
+export function parse(text, nativeTypes) {
+  if (!LONG_NUMBER.test(text) && !text.includes('{"$')) return JSON.parse(text);
   const marked = text.replace(STRING_OR_NUMBER, (token) => (token[0] === '"' || isExact(token) ? token : `"\\u0000${token}"`));
   return JSON.parse(marked, (_, value) => {
+    if (typeof value === 'object' && value !== null) return revive(value, nativeTypes);
     if (typeof value !== 'string' || value[0] !== '\0') return value;
     return value.includes('.') ? new Decimal(value.slice(1)) : BigInt(value.slice(1));
   });

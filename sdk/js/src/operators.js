@@ -4,7 +4,11 @@ import { checkCondition, object, stringify } from './json.js';
 
 /** @typedef {Filter | { [path: string]: unknown }} Where A filter, or the values that fields must equal. */
 /** @typedef {{ path: string, direction: 1 | -1 }} Key A key of a sort or an index. `field` makes one. */
-/** @typedef {{ operator: string, path: string, json: string }} Operation */
+/** @typedef {{ operator: string, path: string, json: string, isDouble?: boolean }} Operation */
+/** @typedef {{ $match: Where } | { [stage: string]: unknown }} Stage Only `$match` may have values from a user. */
+
+// These are MongoDB's filter operators. Other keys, such as `$oid` and `$ref`, occur in stored values.
+const OPERATOR = /^\$(eq|ne|gte?|lte?|n?in|and|n?or|not|exists|type|regex|options|mod|all|size|elemMatch|expr|where|text|search|(bits|geo|near)\w*)$/;
 
 /** @type {(json: string) => Filter} */
 export let newFilter;
@@ -62,8 +66,8 @@ export class Update {
    */
   static trusted(syntax) {
     const operations = Object.entries(syntax).flatMap(([operator, operands]) => {
-      const use = operator === '$pull' ? 'condition' : 'document';
-      return entries(operands).map(([path, operand]) => ({ operator, path, json: stringify(operand, use) }));
+      const use = ['$pull', '$arrayFilters'].includes(operator) ? 'condition' : 'document';
+      return entries(operands).map(([path, operand]) => ({ operator, path, json: stringify(operand, use), isDouble: typeof operand === 'number' }));
     });
     return newUpdate(operations);
   }
@@ -102,22 +106,62 @@ export function equals(value) {
 
 /** @param {Where} where */
 export function filterJson(where) {
-  return where instanceof Filter ? jsonOf(where) : object(entries(where).map(([path, value]) => [checked(path), equals(value)]));
+  if (where instanceof Filter) return jsonOf(where);
+  return object(entries(where).map(([path, value]) => [checked(path), equals(withoutOperator(path, value))]));
+}
+
+/**
+ * Taken as a value, MongoDB's syntax would silently match nothing.
+ * @param {string} path
+ * @param {unknown} value
+ */
+function withoutOperator(path, value) {
+  const operator = isPlain(value) && Object.keys(value).find((key) => OPERATOR.test(key));
+  if (!operator) return value;
+  const name = JSON.stringify(path);
+  throw new RangeError(
+    `a plain filter takes no operator, but ${name} has ${JSON.stringify(operator)}: ` +
+      `use a method such as field(${name}).gt(…) for an operator, or field(${name}).eq(…) to match the object as a value`,
+  );
+}
+
+/** @param {Update | readonly Update[]} updates */
+export function allOperations(updates) {
+  return [updates].flat().flatMap((update) => {
+    if (!(update instanceof Update)) throw new TypeError('an update comes from field(…) or Update.trusted');
+    return operationsOf(update);
+  });
 }
 
 /** @param {Update | readonly Update[]} updates */
 export function updateJson(updates) {
   /** @type {Map<string, Map<string, string>>} */
   const operators = new Map();
-  for (const update of [updates].flat()) {
-    if (!(update instanceof Update)) throw new TypeError('an update comes from field(…) or Update.trusted');
-    for (const { operator, path, json } of operationsOf(update)) {
-      const operands = operators.get(operator) ?? new Map();
-      if (operands.has(path)) throw new RangeError(`the update has ${operator} twice for the field ${JSON.stringify(path)}`);
-      operators.set(operator, operands.set(path, json));
-    }
+  const operandsOf = (/** @type {string} */ operator) => operators.get(operator) ?? new Map();
+  for (const { operator, path, json, isDouble } of allOperations(updates)) {
+    if (operandsOf(operator).has(path)) throw new RangeError(`the update has ${operator} twice for the field ${JSON.stringify(path)}`);
+    operators.set(operator, operandsOf(operator).set(path, json));
+    if (isDouble && ['$inc', '$mul'].includes(operator)) operators.set('$asDouble', operandsOf('$asDouble').set(path, 'true'));
   }
   return object(Array.from(operators, ([operator, operands]) => [operator, object(operands)]));
+}
+
+/**
+ * Whether the server needs the filter or the time for it.
+ * @param {Update | readonly Update[]} updates
+ */
+export function needsContext(updates) {
+  return allOperations(updates).some(({ operator, path }) => operator === '$currentDate' || path.includes('.$'));
+}
+
+/** @param {readonly Stage[]} pipeline */
+export function pipelineJson(pipeline) {
+  /** @type {(name: string, operand: any) => string} */
+  const operandJson = (name, operand) => {
+    if (name === '$match') return filterJson(operand);
+    return name === '$sort' && Array.isArray(operand) ? keysJson(operand) : stringify(operand, 'condition');
+  };
+  return `[${pipeline.map((stage) => object(entries(stage).map(([name, operand]) => [name, operandJson(name, operand)]))).join()}]`;
 }
 
 /**
@@ -159,8 +203,15 @@ export function checked(path) {
  * @param {object} value
  */
 function entries(value) {
-  const isPlain = typeof value === 'object' && value !== null && [Object.prototype, null].includes(Object.getPrototypeOf(value));
-  if (!isPlain) throw new TypeError('expected a plain object of fields and values');
+  if (!isPlain(value)) throw new TypeError('expected a plain object of fields and values');
   checkCondition(value);
   return Object.entries(value);
+}
+
+/**
+ * @param {unknown} value
+ * @returns {value is object}
+ */
+function isPlain(value) {
+  return typeof value === 'object' && value !== null && [Object.prototype, null].includes(Object.getPrototypeOf(value));
 }

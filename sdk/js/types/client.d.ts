@@ -30,11 +30,12 @@ export class Client {
      */
     transaction<T>(run: (connection: pg.ClientBase) => T | Promise<T>, options?: TransactionOptions): Promise<T>;
     /**
-     * @template {object} [T=Record<string, any>] The type of the documents, which is not checked at run time.
+     * @template {object} [T=Record<string, any>] The type of the documents, which only a model checks at run time.
      * @param {string} name
+     * @param {import('./collection.js').CollectionOptions<T>} [options]
      * @returns {Collection<T>}
      */
-    collection<T extends object = Record<string, any>>(name: string): Collection<T>;
+    collection<T extends object = Record<string, any>>(name: string, options?: import("./collection.js").CollectionOptions<T>): Collection<T>;
     /**
      * Whether the transaction behind an `OutcomeUnknown` has committed. After false it never will.
      * @param {string} key

@@ -1,4 +1,36 @@
 /**
+ * @template T
+ * @typedef {0 extends 1 & T ? any : T extends { _id: infer I } ? I : string} IdOf
+ */
+/**
+ * A stored document. Its version is 1 after the insert, and one more after each update.
+ * @template T
+ * @typedef {{ id: IdOf<T>, version: number, value: T }} Document
+ */
+/**
+ * `next` is the `after` of the next page, or undefined on the last.
+ * @template T
+ * @typedef {{ documents: Document<T>[], next: string | undefined }} Page
+ */
+/**
+ * `before` is undefined if the document was inserted.
+ * @template T
+ * @typedef {{ before: T | undefined, after: Document<T> }} Change
+ */
+/**
+ * @typedef {object} FindOptions
+ * @property {readonly Key[]} [sort]
+ * @property {number} [skip]
+ * @property {readonly string[]} [include] Returns only these fields, and `_id`.
+ * @property {readonly string[]} [exclude]
+ */
+/**
+ * @template T
+ * @typedef {object} CollectionOptions
+ * @property {boolean} [nativeTypes] Stores a `Date` as a date and a `Uint8Array` as bytes, and reads them back as such.
+ * @property {Model<T>} [model] A Standard Schema, which checks each whole document that is written or read.
+ */
+/**
  * A call joins the transaction that it is made in. Outside one, a write is applied exactly once.
  * @template {object} T
  */
@@ -7,8 +39,9 @@ export class Collection<T extends object> {
      * @param {Client} client
      * @param {Cluster} cluster
      * @param {string} name
+     * @param {CollectionOptions<T>} [options]
      */
-    constructor(client: Client, cluster: Cluster, name: string);
+    constructor(client: Client, cluster: Cluster, name: string, options?: CollectionOptions<T>);
     /** @param {{ schema?: object, ifNotExists?: boolean }} [options] `schema` is a JSON Schema that all documents must satisfy. */
     create(options?: {
         schema?: object;
@@ -32,22 +65,22 @@ export class Collection<T extends object> {
      * Returns its `_id`, which is generated if it has none.
      * @param {T} document
      * @param {never} [options]
-     * @returns {Promise<string>}
+     * @returns {Promise<IdOf<T>>}
      */
-    insertOne(document: T, options?: never): Promise<string>;
+    insertOne(document: T, options?: never): Promise<IdOf<T>>;
     /**
      * Inserts all or none, and returns their IDs in order.
      * @param {readonly T[]} documents
      * @param {never} [options]
-     * @returns {Promise<string[]>}
+     * @returns {Promise<IdOf<T>[]>}
      */
-    insertMany(documents: readonly T[], options?: never): Promise<string[]>;
+    insertMany(documents: readonly T[], options?: never): Promise<IdOf<T>[]>;
     /**
-     * @param {string} id
+     * @param {Id} id
      * @param {never} [options]
      * @returns {Promise<Document<T> | undefined>}
      */
-    get(id: string, options?: never): Promise<Document<T> | undefined>;
+    get(id: Id, options?: never): Promise<Document<T> | undefined>;
     /**
      * @param {Where} [where]
      * @param {FindOptions & { limit?: number }} [options]
@@ -92,12 +125,12 @@ export class Collection<T extends object> {
     updateMany(where: Where, update: Update | readonly Update[], options?: never): Promise<number>;
     /**
      * Returns the new version, or undefined without such a document. Throws `VersionConflict` unless it has a given `version`.
-     * @param {string} id
+     * @param {Id} id
      * @param {T} document
      * @param {{ version?: number }} [options]
      * @returns {Promise<number | undefined>}
      */
-    replace(id: string, document: T, options?: {
+    replace(id: Id, document: T, options?: {
         version?: number;
     }): Promise<number | undefined>;
     /**
@@ -120,6 +153,15 @@ export class Collection<T extends object> {
         upsert?: boolean;
     }): Promise<Change<T> | undefined>;
     /**
+     * Deletes the first match atomically, and returns it.
+     * @param {Where} where
+     * @param {{ sort?: readonly Key[] }} [options]
+     * @returns {Promise<Document<T> | undefined>}
+     */
+    findAndDelete(where: Where, options?: {
+        sort?: readonly Key[];
+    }): Promise<Document<T> | undefined>;
+    /**
      * Whether a document matched.
      * @param {Where} where
      * @param {never} [options]
@@ -131,13 +173,39 @@ export class Collection<T extends object> {
      * @param {never} [options]
      */
     deleteMany(where: Where, options?: never): Promise<number>;
+    /**
+     * Applies all in order, or none.
+     * @param {readonly Write<T>[]} writes
+     * @param {never} [options]
+     * @returns {Promise<BulkResult>}
+     */
+    bulkWrite(writes: readonly Write<T>[], options?: never): Promise<BulkResult>;
+    /**
+     * The values of a field in ascending order. An array counts as its elements.
+     * @param {string} path
+     * @param {Where} [where]
+     * @param {never} [options]
+     * @returns {Promise<any[]>}
+     */
+    distinct(path: string, where?: Where, options?: never): Promise<any[]>;
+    /**
+     * Runs an aggregation pipeline in MongoDB's syntax. Only `$match`, which takes a `Where`, may have values from a user.
+     * @template [R=Record<string, any>]
+     * @param {readonly Stage[]} pipeline
+     * @param {never} [options]
+     * @returns {Promise<R[]>}
+     */
+    aggregate<R = Record<string, any>>(pipeline: readonly Stage[], options?: never): Promise<R[]>;
     #private;
 }
+export type IdOf<T> = 0 extends 1 & T ? any : T extends {
+    _id: infer I;
+} ? I : string;
 /**
  * A stored document. Its version is 1 after the insert, and one more after each update.
  */
 export type Document<T> = {
-    id: string;
+    id: IdOf<T>;
     version: number;
     value: T;
 };
@@ -157,14 +225,30 @@ export type Change<T> = {
 };
 export type FindOptions = {
     sort?: readonly Key[] | undefined;
+    skip?: number | undefined;
     /**
      * Returns only these fields, and `_id`.
      */
     include?: readonly string[] | undefined;
     exclude?: readonly string[] | undefined;
 };
+export type CollectionOptions<T> = {
+    /**
+     * Stores a `Date` as a date and a `Uint8Array` as bytes, and reads them back as such.
+     */
+    nativeTypes?: boolean | undefined;
+    /**
+     * A Standard Schema, which checks each whole document that is written or read.
+     */
+    model?: Model<T> | undefined;
+};
 import type { Key } from './operators.js';
+import type { Id } from './values.js';
 import type { Where } from './operators.js';
 import type { Update } from './operators.js';
+import type { Write } from './bulk.js';
+import type { BulkResult } from './bulk.js';
+import type { Stage } from './operators.js';
 import type { Client } from './client.js';
 import type { Cluster } from './cluster.js';
+import type { Model } from './model.js';

@@ -25,3 +25,14 @@ export class TransactionEnded extends Error {
 export class VersionConflict extends Error {
     constructor();
 }
+/** A document does not satisfy the model of its collection. */
+export class InvalidDocument extends Error {
+    /** @param {readonly { message: string }[]} issues */
+    constructor(issues: readonly {
+        message: string;
+    }[]);
+    /** These are the issues as the model has reported them. */
+    issues: readonly {
+        message: string;
+    }[];
+}

@@ -1,5 +1,5 @@
 /** @import { Decimal } from './json.js' */
-/** @import { Key, Where } from './operators.js' */
+/** @import { Key, Update, Where } from './operators.js' */
 /**
  * Makes filters, updates and sort keys for a field.
  * @param {string} path Such as `customer.id`.
@@ -48,33 +48,51 @@ export class Field {
      */
     elemMatch(where: Where): import("./operators.js").Filter;
     /** @param {unknown} value */
-    set(value: unknown): import("./operators.js").Update;
+    set(value: unknown): Update;
     /** @param {unknown} value */
-    setOnInsert(value: unknown): import("./operators.js").Update;
-    unset(): import("./operators.js").Update;
+    setOnInsert(value: unknown): Update;
+    unset(): Update;
     /** @param {number | bigint | Decimal} amount */
-    inc(amount: number | bigint | Decimal): import("./operators.js").Update;
+    inc(amount: number | bigint | Decimal): Update;
     /** @param {number | bigint | Decimal} factor */
-    mul(factor: number | bigint | Decimal): import("./operators.js").Update;
+    mul(factor: number | bigint | Decimal): Update;
     /** @param {unknown} value */
-    min(value: unknown): import("./operators.js").Update;
+    min(value: unknown): Update;
     /** @param {unknown} value */
-    max(value: unknown): import("./operators.js").Update;
+    max(value: unknown): Update;
     /** @param {string} path */
-    rename(path: string): import("./operators.js").Update;
+    rename(path: string): Update;
     /** @param {...unknown} values */
-    push(...values: unknown[]): import("./operators.js").Update;
+    push(...values: unknown[]): Update;
     /** @param {...unknown} values */
-    addToSet(...values: unknown[]): import("./operators.js").Update;
+    addToSet(...values: unknown[]): Update;
     /** @param {unknown} value */
-    pull(value: unknown): import("./operators.js").Update;
+    pull(value: unknown): Update;
     /**
      * Removes the array's objects that match.
      * @param {Where} where
      */
-    pullWhere(where: Where): import("./operators.js").Update;
-    popFirst(): import("./operators.js").Update;
-    popLast(): import("./operators.js").Update;
+    pullWhere(where: Where): Update;
+    popFirst(): Update;
+    popLast(): Update;
+    currentDate(): Update;
+    /**
+     * Updates the element that the filter has matched (`$`). Paths start at the element, which itself is `field('')`.
+     * @param {Update | readonly Update[]} update
+     */
+    updateMatched(update: Update | readonly Update[]): Update;
+    /**
+     * As `updateMatched`, for all elements (`$[]`).
+     * @param {Update | readonly Update[]} update
+     */
+    updateEach(update: Update | readonly Update[]): Update;
+    /**
+     * As `updateMatched`, for the elements that match (`$[name]`).
+     * @param {string} name
+     * @param {Where} where In it, the element is the field `name`.
+     * @param {Update | readonly Update[]} update
+     */
+    updateWhere(name: string, where: Where, update: Update | readonly Update[]): Update;
     /** @returns {Key} */
     asc(): Key;
     /** @returns {Key} */
@@ -82,5 +100,6 @@ export class Field {
     #private;
 }
 import type { Where } from './operators.js';
+import type { Update } from './operators.js';
 import type { Decimal } from './json.js';
 import type { Key } from './operators.js';

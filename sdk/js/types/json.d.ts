@@ -1,5 +1,6 @@
 /**
  * As `JSON.stringify`, but it takes `bigint` and `Decimal`, and throws where that would write something else than the value.
+ * The result has a `placeholder` for each date and for bytes.
  * @param {any} value
  * @param {'document' | 'condition'} [use] A condition that lost an undefined member would match more documents.
  * @returns {string}
@@ -18,9 +19,10 @@ export function object(members: Iterable<[string, string]>): string;
 /**
  * Reads the text of a jsonb, which has neither exponents nor NUL. So NUL can mark the numbers that pass the parser as strings.
  * @param {string} text
+ * @param {boolean} nativeTypes
  * @returns {any}
  */
-export function parse(text: string): any;
+export function parse(text: string, nativeTypes: boolean): any;
 /** A number with a fraction that a double cannot hold, as its digits. */
 export class Decimal {
     /** @param {string} text A number in JSON's syntax. */

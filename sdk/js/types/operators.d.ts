@@ -15,7 +15,16 @@ export function equals(value: unknown): string;
 /** @param {Where} where */
 export function filterJson(where: Where): string;
 /** @param {Update | readonly Update[]} updates */
+export function allOperations(updates: Update | readonly Update[]): Operation[];
+/** @param {Update | readonly Update[]} updates */
 export function updateJson(updates: Update | readonly Update[]): string;
+/**
+ * Whether the server needs the filter or the time for it.
+ * @param {Update | readonly Update[]} updates
+ */
+export function needsContext(updates: Update | readonly Update[]): boolean;
+/** @param {readonly Stage[]} pipeline */
+export function pipelineJson(pipeline: readonly Stage[]): string;
 /**
  * Undefined for an empty sort.
  * @param {readonly Key[]} [sort]
@@ -33,7 +42,8 @@ export function projectionJson(include?: readonly string[], exclude?: readonly s
 export function checked(path: string): string;
 /** @typedef {Filter | { [path: string]: unknown }} Where A filter, or the values that fields must equal. */
 /** @typedef {{ path: string, direction: 1 | -1 }} Key A key of a sort or an index. `field` makes one. */
-/** @typedef {{ operator: string, path: string, json: string }} Operation */
+/** @typedef {{ operator: string, path: string, json: string, isDouble?: boolean }} Operation */
+/** @typedef {{ $match: Where } | { [stage: string]: unknown }} Stage Only `$match` may have values from a user. */
 /** @type {(json: string) => Filter} */
 export let newFilter: (json: string) => Filter;
 /** @type {(operations: Operation[]) => Update} */
@@ -79,4 +89,13 @@ export type Operation = {
     operator: string;
     path: string;
     json: string;
+    isDouble?: boolean;
+};
+/**
+ * Only `$match` may have values from a user.
+ */
+export type Stage = {
+    $match: Where;
+} | {
+    [stage: string]: unknown;
 };

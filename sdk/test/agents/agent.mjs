@@ -74,7 +74,7 @@ const mistakes = {
   isolationLevel: () => nest(() => {}, { isolationLevel: 'SERIALIZABLE' }),
   projection: () => client.collection('late').findOne({}, { projection: { n: 0 } }),
   sort: () => client.collection('late').find({}, { sort: { n: -1 } }),
-  skip: () => client.collection('late').find({}, { skip: 1 }),
+  skip: () => client.collection('late').count({}, { skip: 1 }),
   upsert: () => client.collection('late').updateOne({}, field('n').set(1), { upsert: true }),
   undefined: () => client.collection('late').deleteMany(Filter.trusted({ $or: [{ team: undefined }] })),
   symbol: () => client.collection('late').deleteMany({ [Op.or]: [{ n: 1 }] }),

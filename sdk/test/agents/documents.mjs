@@ -1,5 +1,7 @@
 // The collection steps of the JavaScript agent.
-import { Decimal, Filter, Update, and, field, not, or } from 'phantomdb';
+import assert from 'node:assert/strict';
+import { Decimal, Filter, InvalidDocument, UUID, Update, and, field, not, or } from 'phantomdb';
+import * as v from 'valibot';
 
 const camelCase = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
 
@@ -25,12 +27,47 @@ function build(spec, kind = Filter) {
   let [path, ...args] = rest;
   if (['elem_match', 'pull_where'].includes(method)) args = [build(args[0])];
   if (['push', 'add_to_set'].includes(method)) args = args[0];
+  if (method === 'update_where') args = [args[0], build(args[1]), buildAll(args[2])];
+  else if (method.startsWith('update_')) args = [buildAll(args[0])];
   return field(path)[camelCase(method)](...args);
 }
 
+const buildAll = (specs) => specs?.map((spec) => build(spec, Update));
+
+function buildStage(stage) {
+  if (stage.$match) return { $match: build(stage.$match) };
+  return stage.$sort ? { $sort: buildAll(stage.$sort) } : stage;
+}
+
+function buildWrite({ call, document, filter, update, upsert }) {
+  return { [camelCase(call)]: { [filter ? 'replacement' : 'document']: document, filter: build(filter), update: buildAll(update), upsert } };
+}
+
+async function roundTrip(client, name) {
+  const [at, data] = [new Date(1_709_208_000_123), Buffer.from([0, 255])];
+  // Without nativeTypes, the values are what their toJSON returns, and a number finds the ID with its digits.
+  const plain = client.collection(name);
+  await plain.insertOne({ _id: '1', at, data });
+  assert.deepEqual((await plain.get(1)).value, { _id: '1', at: at.toJSON(), data: data.toJSON() });
+  const events = client.collection(name, { nativeTypes: true, model: v.object({ at: v.date(), data: v.instance(Buffer) }) });
+  await assert.rejects(events.findAndDelete({}), InvalidDocument);
+  await assert.rejects(events.insertOne({ at: 'today', data }), InvalidDocument);
+  assert.equal(await plain.deleteMany(field('at').gte(at)), 1);
+
+  const ids = [-7, 2n ** 63n - 1n, new UUID('ABABABAB-abab-abab-abab-abababababab')];
+  for (const _id of ids) {
+    const inserted = await events.insertOne({ _id, at, data });
+    const changed = await events.upsert(and({ _id, data }, field('at').gte(at)), field('at').max(at));
+    await plain.replace(_id, (await plain.get(_id)).value);
+    assert.deepEqual([inserted, changed.id, (await events.get(_id)).value], [_id, _id, { _id, at, data }]);
+  }
+  return ids.map(() => true);
+}
+
 export function callCollection(client, { collection, call, args }) {
-  const { id, document, documents, filter, update, keys, sort, if_not_exists: ifNotExists, ...options } = args;
-  const buildAll = (specs) => specs?.map((spec) => build(spec, Update));
-  const positional = [id, document, documents, build(filter), buildAll(update), buildAll(keys)].filter((arg) => arg !== undefined);
+  if (call === 'round_trip') return roundTrip(client, collection);
+  const { id, path, document, documents, filter, update, keys, sort, pipeline, writes, if_not_exists: ifNotExists, ...options } = args;
+  const built = [build(filter), buildAll(update), buildAll(keys), pipeline?.map(buildStage), writes?.map(buildWrite)];
+  const positional = [id, path, document, documents, ...built].filter((arg) => arg !== undefined);
   return client.collection(collection)[camelCase(call)](...positional, { ...options, ifNotExists, sort: buildAll(sort) });
 }

@@ -195,7 +195,7 @@ class Async(Blocking):
         self.client = await phantomdb.connect_async(request["url"], pool_size=POOL_SIZE, **client_options(request))
 
     async def transaction(self, steps, **options):
-        return await self.client.transaction(lambda connection: self.run(connection, steps), **options)
+        return await self.call(lambda connection: self.run(connection, steps), **options)
 
     async def run(self, connection, steps):
         result = None
@@ -211,12 +211,12 @@ class Async(Blocking):
                 case {"nested": inner}:
                     with contextlib.suppress(Exception):
                         await self.transaction(inner)
-                case {"transfer": [number, source, target]}:
-                    for account, change in ((source, -1), (target, 1)):
-                        await connection.execute(
-                            SET_BALANCE, [await self.value(connection, BALANCE, [account]) + change, account]
-                        )
-                    await connection.execute(NOTE, [number])
+                case {"transfer": transfer}:
+                    await self.transfer(connection, *transfer)
+                case {"objects": True}:
+                    await connection.run_sync(self.write_objects, *self.objects)
+                case {"branches": inner}:
+                    await asyncio.gather(*(self.run(connection, [branch]) for branch in inner))
                 case {"saga": name, "args": args, "key": key}:
                     result = str(await self.client.sagas.start(name, *args, key=key))
                 case {"collection": _}:
@@ -245,6 +245,11 @@ class Async(Blocking):
 
     async def value(self, connection, text, params=None):
         return (await (await connection.execute(text, params)).fetchone())[0]
+
+    async def transfer(self, connection: Any, number: int, source: int, target: int) -> None:
+        for account, change in ((source, -1), (target, 1)):
+            await connection.execute(SET_BALANCE, [await self.value(connection, BALANCE, [account]) + change, account])
+        await connection.execute(NOTE, [number])
 
     async def cancel(self, _):
         self.sleeping.cancel()
@@ -285,8 +290,9 @@ class Async(Blocking):
         return nanoseconds
 
 
-def sqlalchemy_agent():
+def sqlalchemy_agent(is_async: bool = False) -> Blocking:
     import phantomdb.sqlalchemy
+    import phantomdb.sqlalchemy_asyncio
     from sqlalchemy import event, orm, text
 
     class Base(orm.DeclarativeBase):
@@ -307,6 +313,20 @@ def sqlalchemy_agent():
         id: orm.Mapped[int] = orm.mapped_column(primary_key=True)
         n: orm.Mapped[int]
 
+    @contextlib.contextmanager
+    def older_objects(agent: Any, steps: list[object]) -> Iterator[Callable[[orm.Session], None]]:
+        """Makes the objects of the step `objects`, and gives a function that counts the commits of a session."""
+        if {"objects": True} not in steps:
+            yield lambda _: None
+            return
+        agent.objects, commits = [Item(id=-1, n=10), Item(id=-2, n=20), Item(n=30)], []
+        for stored in agent.objects[:2]:
+            orm.make_transient_to_detached(stored)
+        agent.objects[0].n += 1
+        yield lambda session: event.listen(session, "after_commit", lambda _: commits.append(1))
+        assert len(commits) == 1, f"after_commit has fired {len(commits)} times"
+        assert agent.objects[2].id, "the new object has lost its key"
+
     class Agent(Blocking):
         def open(self, request):
             if self.client:
@@ -315,22 +335,13 @@ def sqlalchemy_agent():
             self.engine = phantomdb.sqlalchemy.create_engine(self.client, pool_size=POOL_SIZE, max_overflow=0)
 
         def transaction(self, steps, **options):
-            if {"objects": True} not in steps:
-                return super().transaction(steps, **options)
-            self.objects, commits = [Item(id=-1, n=10), Item(id=-2, n=20), Item(n=30)], []
-            for stored in self.objects[:2]:
-                orm.make_transient_to_detached(stored)
-            self.objects[0].n += 1
-
             def function(session: orm.Session) -> object:
                 result = self.run(session, steps)
-                event.listen(session, "after_commit", lambda _: commits.append(1))
+                watch(session)
                 return result
 
-            result = self.call(function, **options)
-            assert len(commits) == 1, f"after_commit has fired {len(commits)} times"
-            assert self.objects[2].id, "the new object has lost its key"
-            return result
+            with older_objects(self, steps) as watch:
+                return self.call(function, **options)
 
         def call(self, function: Callable[..., Any], **options: Any) -> Any:
             return phantomdb.sqlalchemy.transaction(self.engine, function, **options)
@@ -350,7 +361,34 @@ def sqlalchemy_agent():
             session.get_one(Account, target).balance += 1
             session.add(Entry(transfer=number))
 
-    return Agent()
+    class AsyncAgent(Async):
+        write_objects = Agent.write_objects
+
+        async def open(self, request: dict[str, Any]) -> None:
+            if self.client:
+                await self.engine.dispose()
+            await super().open(request)
+            self.engine = phantomdb.sqlalchemy_asyncio.create_engine(self.client, pool_size=POOL_SIZE, max_overflow=0)
+
+        async def transaction(self, steps: list[object], **options: Any) -> object:
+            async def function(session: Any) -> object:
+                result = await self.run(session, steps)
+                watch(session.sync_session)
+                return result
+
+            with older_objects(self, steps) as watch:
+                return await self.call(function, **options)
+
+        def call(self, function: Callable[..., Any], **options: Any) -> Any:
+            return phantomdb.sqlalchemy_asyncio.transaction(self.engine, function, **options)
+
+        async def value(self, session: Any, statement: str) -> object:
+            return await session.scalar(text(statement))
+
+        async def transfer(self, session: Any, *transfer: int) -> None:
+            await session.run_sync(Agent().transfer, *transfer)
+
+    return AsyncAgent() if is_async else Agent()
 
 
 def django_agent():
@@ -474,4 +512,5 @@ if __name__ == "__main__":
     # Every broken connection would be a warning.
     logging.disable(logging.WARNING)
     agents = {"python": Blocking, "python-async": Async, "django": django_agent, "sqlalchemy": sqlalchemy_agent}
+    agents["sqlalchemy-async"] = lambda: sqlalchemy_agent(is_async=True)
     asyncio.run(main(agents[sys.argv[1]]()))

@@ -1,11 +1,16 @@
 """The collection steps of the Python agent."""
 
 import dataclasses
+import enum
 import functools
 import json
 import operator
 import re
+from datetime import datetime
+from typing import Any
+from uuid import UUID
 
+import phantomdb
 from phantomdb import Field, Filter, Update
 
 
@@ -34,17 +39,59 @@ def build(spec, kind=Filter):
             return getattr(Field(path), method)(build(inner))
         case ["push" | "add_to_set" as method, path, values]:
             return getattr(Field(path), method)(*values)
+        case ["update_matched" | "update_each" as method, path, inner]:
+            return getattr(Field(path), method)(build_update(inner))
+        case ["update_where", path, name, where, inner]:
+            return Field(path).update_where(name, build(where), build_update(inner))
         case [method, path, *args]:
             return getattr(Field(path), "in_" if method == "in" else method)(*args)
 
 
+def build_update(specs: list[Any]) -> Update:
+    return functools.reduce(operator.and_, (build(spec, Update) for spec in specs))
+
+
+def build_write(call: str, **args: Any) -> object:
+    return getattr(phantomdb, call.title().replace("_", ""))(**build_all(args))
+
+
+def build_all(args: dict[str, Any]) -> dict[str, Any]:
+    """Takes the arguments of a call, or a stage."""
+    builders = {
+        **dict.fromkeys(["filter", "$match"], build),
+        **dict.fromkeys(["sort", "$sort", "keys"], lambda specs: list(map(build, specs))),
+        "update": build_update,
+        "pipeline": lambda stages: list(map(build_all, stages)),
+        "writes": lambda writes: [build_write(**write) for write in writes],
+    }
+    return {name.replace("filter", "where"): builders[name](arg) if name in builders else arg for name, arg in args.items()}
+
+
+def round_trip(client: phantomdb.Client, name: str) -> list[bool]:
+    import pydantic
+
+    class Kind(enum.Enum):
+        SALE = "sale"
+
+    class Event(pydantic.BaseModel):
+        id: int | UUID = pydantic.Field(alias="_id")
+        at: datetime = pydantic.Field(strict=True)
+        data: bytes
+        kinds: set[Kind]
+        token: pydantic.SecretStr
+
+    events, at, results = client.collection(name, Event), datetime.fromisoformat("2024-02-29T13:00:00.123+01:00"), []
+    for id in (-7, 2**63 - 1, UUID("ab" * 16)):
+        event = Event(_id=id, at=at, data=b"\0\xff", kinds={Kind.SALE}, token="t")
+        inserted = events.insert_one(event)
+        changed = events.upsert(Field("at").gte(at) & {"_id": id}, Field("at").max(at))
+        events.replace(id, changed.value)
+        results.append(inserted == changed.id == id and events.get(id) == phantomdb.Document(id, 3, event))
+    return results
+
+
 def call(client, step):
-    options = dict(step["args"])
-    if "filter" in options:
-        options["where"] = build(options.pop("filter"))
-    if "update" in options:
-        options["update"] = functools.reduce(operator.and_, (build(spec, Update) for spec in options["update"]))
-    if "sort" in options:
-        options["sort"] = list(map(build, options["sort"]))
-    keys = map(build, options.pop("keys", []))
-    return getattr(client.collection(step["collection"]), step["call"])(*keys, **options)
+    if step["call"] == "round_trip":
+        return round_trip(client, step["collection"])
+    options = build_all(step["args"])
+    return getattr(client.collection(step["collection"]), step["call"])(*options.pop("keys", []), **options)

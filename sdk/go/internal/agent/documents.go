@@ -5,8 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"math"
 	"reflect"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -22,7 +24,12 @@ type collectionArgs struct {
 	Filter, Schema     json.RawMessage
 	Update, Keys, Sort []json.RawMessage
 	Include, Exclude   []phantomdb.Field
-	Limit              int
+	Limit, Skip        int
+	Path               phantomdb.Field
+	Pipeline           []json.RawMessage
+	Writes             []collectionArgs
+	Call               string
+	Upsert             bool
 	After              *string
 	Version            *int64
 	Unique             bool
@@ -54,6 +61,8 @@ func callField[R any](spec json.RawMessage) R {
 		switch target := arg.Interface().(type) {
 		case *phantomdb.Filter:
 			*target = buildFilter(text)
+		case *phantomdb.Update:
+			*target = buildUpdate(decode[[]json.RawMessage](text))
 		case *any:
 			*target = decode[any](text)
 		case *[]any:
@@ -107,6 +116,62 @@ func buildUpdate(specs []json.RawMessage) (update phantomdb.Update) {
 	return update
 }
 
+func buildStage(spec json.RawMessage) phantomdb.Stage {
+	switch stage := decode[map[string]json.RawMessage](spec); {
+	case stage["$match"] != nil:
+		return phantomdb.Match(buildFilter(stage["$match"]))
+	case stage["$sort"] != nil:
+		return phantomdb.Sort(each(decode[[]json.RawMessage](stage["$sort"]), callField[phantomdb.Key])...)
+	case stage["$skip"] != nil:
+		return phantomdb.Skip(decode[int](stage["$skip"]))
+	case stage["$limit"] != nil:
+		return phantomdb.Limit(decode[int](stage["$limit"]))
+	}
+	return phantomdb.TrustedStage(string(spec))
+}
+
+func buildBulk(writes []collectionArgs) (bulk phantomdb.Bulk[document]) {
+	for _, w := range writes {
+		filter, update, options := buildFilter(w.Filter), buildUpdate(w.Update), phantomdb.WriteOptions{Upsert: w.Upsert}
+		switch w.Call {
+		case "insert_one":
+			bulk.InsertOne(w.Document)
+		case "replace_one":
+			bulk.ReplaceOne(filter, w.Document, options)
+		case "update_one":
+			bulk.UpdateOne(filter, update, options)
+		case "update_many":
+			bulk.UpdateMany(filter, update, options)
+		case "delete_one":
+			bulk.DeleteOne(filter)
+		case "delete_many":
+			bulk.DeleteMany(filter)
+		}
+	}
+	return bulk
+}
+
+type event[I any] struct {
+	ID   I               `json:"_id"`
+	At   phantomdb.Date  `json:"at"`
+	Data phantomdb.Bytes `json:"data"`
+}
+
+// roundTrip returns a boolean, or the text of an error.
+func roundTrip[I comparable](ctx context.Context, name string, id I, key string) any {
+	const at phantomdb.Field = "at"
+	date := phantomdb.Date{Time: time.UnixMilli(1_709_208_000_123).In(time.FixedZone("", 3600))}
+	events, sent := phantomdb.NewCollection[event[I]](client, name), event[I]{id, date, phantomdb.Bytes{0, 255}}
+	inserted, insertErr := events.InsertOne(ctx, sent)
+	changed, upsertErr := events.Upsert(ctx, phantomdb.And(phantomdb.Field("_id").Eq(id), at.Gte(date)), at.Max(date))
+	found, getErr := events.Get(ctx, key)
+	if err := errors.Join(insertErr, upsertErr, getErr); err != nil {
+		return err.Error()
+	}
+	sent.At.Time = date.UTC()
+	return inserted == key && changed.ID == key && reflect.DeepEqual(found.Value, sent)
+}
+
 func each[R any](specs []json.RawMessage, build func(json.RawMessage) R) (results []R) {
 	for _, spec := range specs {
 		results = append(results, build(spec))
@@ -124,7 +189,7 @@ func orNil(result any, err error) (any, error) {
 func callCollection(ctx context.Context, s step) (any, error) {
 	c, args := phantomdb.NewCollection[document](client, s.Collection), decode[collectionArgs](s.Args)
 	filter, update, sort := buildFilter(args.Filter), buildUpdate(args.Update), each(args.Sort, callField[phantomdb.Key])
-	options := phantomdb.FindOptions{Sort: sort, Limit: args.Limit, Include: args.Include, Exclude: args.Exclude}
+	options := phantomdb.FindOptions{Sort: sort, Limit: args.Limit, Skip: args.Skip, Include: args.Include, Exclude: args.Exclude}
 	switch s.Call {
 	case "create":
 		if string(args.Schema) == "null" {
@@ -166,6 +231,21 @@ func callCollection(ctx context.Context, s step) (any, error) {
 		return c.DeleteOne(ctx, filter)
 	case "delete_many":
 		return c.DeleteMany(ctx, filter)
+	case "find_and_delete":
+		return orNil(c.FindAndDelete(ctx, filter, sort...))
+	case "distinct":
+		return phantomdb.Distinct[any](ctx, c, args.Path, filter)
+	case "aggregate":
+		return phantomdb.Aggregate[document](ctx, c, each(args.Pipeline, buildStage)...)
+	case "bulk_write":
+		return c.BulkWrite(ctx, buildBulk(args.Writes))
+	case "round_trip":
+		uuid := phantomdb.UUID(bytes.Repeat([]byte{0xab}, 16))
+		return []any{
+			roundTrip(ctx, s.Collection, -7, phantomdb.IntID(-7)),
+			roundTrip(ctx, s.Collection, int64(math.MaxInt64), phantomdb.IntID(math.MaxInt64)),
+			roundTrip(ctx, s.Collection, uuid, uuid.ID()),
+		}, nil
 	}
 	panic(s.Call)
 }

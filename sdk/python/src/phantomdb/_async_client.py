@@ -104,7 +104,7 @@ class AsyncClient:
     def collection(
         self, name: str, type: Callable[..., Any] = dict, *, parse_float: ParseFloat = float_or_decimal
     ) -> AsyncCollection[Any]:
-        """`type`, such as a `TypedDict` or a dataclass, is called with a document's members as keyword arguments."""
+        """`type`, such as a dataclass or a Pydantic model, is called with a document's members as keyword arguments."""
         return AsyncCollection(Statements(name, type, parse_float), AsyncRunner(self._cluster, self.pool, self.transaction))
 
     async def resolve(self, key: str, timeout: float = TIMEOUT) -> bool:

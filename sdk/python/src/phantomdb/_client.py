@@ -92,7 +92,7 @@ class Client:
     def collection(
         self, name: str, type: Callable[..., Any] = dict, *, parse_float: ParseFloat = float_or_decimal
     ) -> Collection[Any]:
-        """`type`, such as a `TypedDict` or a dataclass, is called with a document's members as keyword arguments."""
+        """`type`, such as a dataclass or a Pydantic model, is called with a document's members as keyword arguments."""
         return Collection(Statements(name, type, parse_float), Runner(self._cluster, self.pool, self.transaction))
 
     def resolve(self, key: str, timeout: float = TIMEOUT) -> bool:

@@ -1,11 +1,13 @@
 """Collections of documents. `_statements` has their SQL, and `_runner` decides in which transaction it runs."""
 
 from collections.abc import Iterable, Sequence
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from typing_extensions import Unpack
 
-from ._operators import Filter, Key, Update, Where
+from ._bulk import BulkResult, Write
+from ._ids import Id
+from ._operators import Filter, Key, Stage, Update, Where
 from ._runner import AsyncRunner, Runner
 from ._statements import Change, Document, FindOptions, Page, Statements
 
@@ -35,15 +37,15 @@ class Collection(Generic[T]):
         """Does nothing if the collection does not exist."""
         self._runner.run(self._statements.drop())
 
-    def insert_one(self, document: T) -> str:
+    def insert_one(self, document: T) -> Any:
         """Returns its `_id`, which is generated if it has none."""
         return self._runner.run(self._statements.insert_one(document))
 
-    def insert_many(self, documents: Iterable[T]) -> list[str]:
+    def insert_many(self, documents: Iterable[T]) -> list[Any]:
         """Inserts all or none, and returns their IDs in order."""
         return self._runner.run(self._statements.insert_many(documents))
 
-    def get(self, id: str) -> Document[T] | None:
+    def get(self, id: Id) -> Document[T] | None:
         return self._runner.run(self._statements.get(id))
 
     def find(self, where: Where = ALL, *, limit: int | None = None, **options: Unpack[FindOptions]) -> list[Document[T]]:
@@ -69,7 +71,7 @@ class Collection(Generic[T]):
         """Returns the number of documents that matched."""
         return self._runner.run(self._statements.update(where, update, many=True))
 
-    def replace(self, id: str, document: T, *, version: int | None = None) -> int | None:
+    def replace(self, id: Id, document: T, *, version: int | None = None) -> int | None:
         """Returns the new version, or None without such a document. Raises `VersionConflict` unless it has a given `version`."""
         return self._runner.run(self._statements.replace(id, document, version))
 
@@ -92,6 +94,22 @@ class Collection(Generic[T]):
         """Returns the number of deleted documents."""
         return self._runner.run(self._statements.delete(where, many=True))
 
+    def find_and_delete(self, where: Where, *, sort: Sequence[Key] = ()) -> Document[T] | None:
+        """Deletes the first match atomically, and returns it."""
+        return first(self._runner.run(self._statements.find_and_delete(where, sort)))
+
+    def bulk_write(self, writes: Iterable[Write[T]]) -> BulkResult:
+        """Applies all in order, or none."""
+        return self._runner.run(self._statements.bulk_write(writes))
+
+    def distinct(self, path: str, where: Where = ALL) -> list[Any]:
+        """The values of a field in ascending order. An array counts as its elements."""
+        return self._runner.run(self._statements.distinct(path, where))
+
+    def aggregate(self, pipeline: Iterable[Stage]) -> list[dict[str, Any]]:
+        """Runs an aggregation pipeline. Only its `$match` stages may have values from a user."""
+        return self._runner.run(self._statements.aggregate(pipeline))
+
 
 class AsyncCollection(Generic[T]):
     """`AsyncClient.collection`. It mirrors `Collection`."""
@@ -111,15 +129,15 @@ class AsyncCollection(Generic[T]):
         """Does nothing if the collection does not exist."""
         await self._runner.run(self._statements.drop())
 
-    async def insert_one(self, document: T) -> str:
+    async def insert_one(self, document: T) -> Any:
         """Returns its `_id`, which is generated if it has none."""
         return await self._runner.run(self._statements.insert_one(document))
 
-    async def insert_many(self, documents: Iterable[T]) -> list[str]:
+    async def insert_many(self, documents: Iterable[T]) -> list[Any]:
         """Inserts all or none, and returns their IDs in order."""
         return await self._runner.run(self._statements.insert_many(documents))
 
-    async def get(self, id: str) -> Document[T] | None:
+    async def get(self, id: Id) -> Document[T] | None:
         return await self._runner.run(self._statements.get(id))
 
     async def find(self, where: Where = ALL, *, limit: int | None = None, **options: Unpack[FindOptions]) -> list[Document[T]]:
@@ -145,7 +163,7 @@ class AsyncCollection(Generic[T]):
         """Returns the number of documents that matched."""
         return await self._runner.run(self._statements.update(where, update, many=True))
 
-    async def replace(self, id: str, document: T, *, version: int | None = None) -> int | None:
+    async def replace(self, id: Id, document: T, *, version: int | None = None) -> int | None:
         """Returns the new version, or None without such a document. Raises `VersionConflict` unless it has a given `version`."""
         return await self._runner.run(self._statements.replace(id, document, version))
 
@@ -167,3 +185,19 @@ class AsyncCollection(Generic[T]):
     async def delete_many(self, where: Where) -> int:
         """Returns the number of deleted documents."""
         return await self._runner.run(self._statements.delete(where, many=True))
+
+    async def find_and_delete(self, where: Where, *, sort: Sequence[Key] = ()) -> Document[T] | None:
+        """Deletes the first match atomically, and returns it."""
+        return first(await self._runner.run(self._statements.find_and_delete(where, sort)))
+
+    async def bulk_write(self, writes: Iterable[Write[T]]) -> BulkResult:
+        """Applies all in order, or none."""
+        return await self._runner.run(self._statements.bulk_write(writes))
+
+    async def distinct(self, path: str, where: Where = ALL) -> list[Any]:
+        """The values of a field in ascending order. An array counts as its elements."""
+        return await self._runner.run(self._statements.distinct(path, where))
+
+    async def aggregate(self, pipeline: Iterable[Stage]) -> list[dict[str, Any]]:
+        """Runs an aggregation pipeline. Only its `$match` stages may have values from a user."""
+        return await self._runner.run(self._statements.aggregate(pipeline))

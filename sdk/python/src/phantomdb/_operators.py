@@ -1,9 +1,17 @@
 """Filters, updates, sort keys and projections. Operators come only from here, so a user's value never becomes one."""
 
+import re
 from collections.abc import Iterable, Mapping
+from decimal import Decimal
 from typing import Any, NamedTuple, NoReturn, TypeVar
 
 T = TypeVar("T")
+
+_OPERATOR = re.compile(
+    r"\$(eq|ne|gte?|lte?|n?in|and|n?or|not|exists|type|regex|options|mod|all|size|elemMatch"
+    r"|expr|where|text|search|(bits|geo|near)\w*)"
+)
+"""These are MongoDB's filter operators. Other keys, such as `$oid` and `$ref`, occur in stored values."""
 
 
 class Filter:
@@ -43,6 +51,12 @@ Where = Filter | Mapping[str, object]
 def filter_syntax(where: Where) -> Mapping[str, Any]:
     if isinstance(where, Filter):
         return where._syntax
+    for path, value in where.items():
+        if isinstance(value, Mapping) and (operators := [key for key in value if _OPERATOR.fullmatch(str(key))]):
+            raise ValueError(
+                f"a plain filter takes no operator, but {path!r} has {operators[0]!r}: use a method such as"
+                f" Field({path!r}).gt(…) for an operator, or Field({path!r}).eq(…) to match the mapping as a value"
+            )
     return {checked(path): {"$eq": value} for path, value in where.items()}
 
 
@@ -76,6 +90,18 @@ def update_syntax(update: Update) -> Mapping[str, Mapping[str, object]]:
     return update._syntax
 
 
+def needs_context(update: Update) -> bool:
+    """Whether the server needs the filter or the time for it."""
+    syntax = update_syntax(update)
+    return "$currentDate" in syntax or any(".$" in path for operands in syntax.values() for path in operands)
+
+
+def double_paths(update: Update) -> dict[str, bool]:
+    """The fields that must stay floats if they are, because their operands are no `Decimal`."""
+    operands = [item for operator in ("$inc", "$mul") for item in update_syntax(update).get(operator, {}).items()]
+    return {path: True for path, operand in operands if not isinstance(operand, Decimal)}
+
+
 class Key(NamedTuple):
     """A key of a sort or an index. `Field` makes one."""
 
@@ -92,6 +118,18 @@ def keys_syntax(keys: Iterable[Key]) -> dict[str, int]:
 
 def projection_syntax(include: Iterable[str], exclude: Iterable[str]) -> dict[str, int]:
     return {checked(path): flag for paths, flag in ((include, 1), (exclude, 0)) for path in listed(paths)}
+
+
+Stage = Mapping[str, Any]
+"""A stage in MongoDB's syntax. Only `$match`, which takes a `Where`, may have values from a user. `$sort` also takes keys."""
+
+
+def stage_syntax(stage: Stage) -> Stage:
+    if "$match" in stage:
+        return {**stage, "$match": filter_syntax(stage["$match"])}
+    if "$sort" in stage and not isinstance(stage["$sort"], Mapping):
+        return {**stage, "$sort": keys_syntax(stage["$sort"])}
+    return stage
 
 
 def checked(path: str) -> str:
@@ -204,6 +242,21 @@ class Field:
     def pop_last(self) -> Update:
         return self._update("$pop", 1)
 
+    def current_date(self) -> Update:
+        return self._update("$currentDate", True)
+
+    def update_matched(self, update: Update) -> Update:
+        """Updates the element that the filter has matched (`$`). Paths start at the element, which itself is `Field("")`."""
+        return self._within("$", update)
+
+    def update_each(self, update: Update) -> Update:
+        """As `update_matched`, for all elements (`$[]`)."""
+        return self._within("$[]", update)
+
+    def update_where(self, name: str, where: Where, update: Update) -> Update:
+        """As `update_matched`, for the elements that match (`$[name]`). In `where`, the element is the field `name`."""
+        return self._within(f"$[{name}]", update) & Update.trusted({"$arrayFilters": {name: filter_syntax(where)}})
+
     def asc(self) -> Key:
         return Key(self._path, 1)
 
@@ -215,3 +268,9 @@ class Field:
 
     def _update(self, operator: str, operand: object) -> Update:
         return Update.trusted({operator: {self._path: operand}})
+
+    def _within(self, step: str, update: Update) -> Update:
+        syntax, element = dict(update_syntax(update)), f"{self._path}.{step}"
+        for operator in syntax.keys() - {"$arrayFilters"}:
+            syntax[operator] = {f"{element}.{path}" if path else element: value for path, value in syntax[operator].items()}
+        return Update.trusted(syntax)

@@ -5,20 +5,40 @@ import json
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Generic, TypedDict, TypeVar
 
+from ._bulk import BulkResult, DeleteMany, DeleteOne, InsertOne, ReplaceOne, UpdateMany, UpdateOne, Write
 from ._errors import VersionConflict
-from ._json import ParseFloat, encode, int_or_decimal, members
-from ._operators import Key, Update, Where, filter_syntax, keys_syntax, listed, projection_syntax, update_syntax
+from ._ids import Id, from_key, to_key
+from ._json import ParseFloat, encode, float_or_decimal, int_or_decimal, members, revive
+from ._operators import (
+    Key,
+    Stage,
+    Update,
+    Where,
+    checked,
+    double_paths,
+    filter_syntax,
+    keys_syntax,
+    listed,
+    needs_context,
+    projection_syntax,
+    stage_syntax,
+    update_syntax,
+)
 
 T = TypeVar("T")
 R = TypeVar("R")
 Rows = list[tuple[Any, ...]]
+
+FOR_OLDER_SERVERS = " - CASE WHEN to_regproc('doc_double') IS NULL THEN '$asDouble' ELSE '' END"
+"""A server without `doc_double` would refuse that option of an update."""
 
 
 @dataclasses.dataclass(slots=True)
 class Document(Generic[T]):
     """A stored document."""
 
-    id: str
+    id: Any
+    """This is its `_id`: a `str`, an `int` or a `UUID`."""
     version: int
     """1 after the insert, and one more after each update."""
     value: T
@@ -42,6 +62,7 @@ class FindOptions(TypedDict, total=False):
     """The keyword arguments of the `find` methods."""
 
     sort: Sequence[Key]
+    skip: int
     include: Sequence[str]
     """Returns only these fields, and `_id`."""
     exclude: Sequence[str]
@@ -60,9 +81,13 @@ def nothing(rows: Rows, count: int) -> None:
     return None
 
 
-def encode_document(document: object) -> str:
+def document_syntax(document: object) -> dict[str, object]:
     """The server generates a missing `_id`, and rejects a null."""
-    return encode({key: value for key, value in members(document).items() if key != "_id" or value is not None})
+    return {key: value for key, value in members(document).items() if key != "_id" or value is not None}
+
+
+def encode_document(document: object) -> str:
+    return encode(document_syntax(document))
 
 
 class Statements(Generic[T]):
@@ -71,7 +96,9 @@ class Statements(Generic[T]):
             raise ValueError("a collection's name must not be empty or contain NUL")
         self._table = '"' + name.replace('"', '""') + '"'
         self._factory = factory
-        self._decode = json.JSONDecoder(parse_float=parse_float, parse_int=int_or_decimal).raw_decode
+        self._reads_floats = parse_float in (float_or_decimal, float)
+        self._plain = json.JSONDecoder(parse_float=parse_float, parse_int=int_or_decimal)
+        self._typed = json.JSONDecoder(parse_float=parse_float, parse_int=int_or_decimal, object_hook=revive)
         self._get = f"SELECT doc::text, version FROM {self._table} WHERE _id = $1"
 
     def create(self, schema: object, if_not_exists: bool) -> Statement[None]:
@@ -85,17 +112,18 @@ class Statements(Generic[T]):
     def drop(self) -> Statement[None]:
         return Statement(f"DROP TABLE IF EXISTS {self._table}", [], nothing)
 
-    def insert_one(self, document: T) -> Statement[str]:
+    def insert_one(self, document: T) -> Statement[Any]:
         text = f"INSERT INTO {self._table} (doc) VALUES ($1::jsonb) RETURNING _id"
-        return Statement(text, [encode_document(document)], lambda rows, _: str(rows[0][0]))
+        return Statement(text, [encode_document(document)], lambda rows, _: from_key(rows[0][0]))
 
-    def insert_many(self, documents: Iterable[T]) -> Statement[list[str]]:
+    def insert_many(self, documents: Iterable[T]) -> Statement[list[Any]]:
         text = f"INSERT INTO {self._table} (doc) SELECT value FROM jsonb_array_elements($1::jsonb) RETURNING _id"
         array = f"[{','.join(map(encode_document, listed(documents)))}]"
-        return Statement(text, [array], lambda rows, _: [id for (id,) in rows])
+        return Statement(text, [array], lambda rows, _: [from_key(key) for (key,) in rows])
 
-    def get(self, id: str) -> Statement[Document[T] | None]:
-        return Statement(self._get, [id], lambda rows, _: self._document(id, *rows[0]) if rows else None, True)
+    def get(self, id: Id) -> Statement[Document[T] | None]:
+        key = to_key(id)
+        return Statement(self._get, [key], lambda rows, _: self._document(key, *rows[0]) if rows else None, True)
 
     def find(self, where: Where, limit: int | None, options: FindOptions) -> Statement[list[Document[T]]]:
         text, params = self._select(where, limit, options)
@@ -114,35 +142,78 @@ class Statements(Generic[T]):
         text = f"SELECT count(*) FROM {self._table} WHERE doc_match(doc, $1::jsonb)"
         return Statement(text, [encode(filter_syntax(where))], lambda rows, _: int(rows[0][0]), True)
 
-    def update(self, where: Where, update: Update, *, many: bool) -> Statement[int]:
-        text = f"UPDATE {self._table} SET doc = doc_update(doc, $2::jsonb) WHERE {self._matching(many)}"
-        return Statement(text, [encode(filter_syntax(where)), encode(update_syntax(update))], lambda _, count: count)
+    def distinct(self, path: str, where: Where) -> Statement[list[Any]]:
+        text = "SELECT value::text FROM doc_distinct($1::regclass, $2::text, $3::jsonb) AS value"
+        params = [self._table, checked(path), encode(filter_syntax(where))]
+        return Statement(text, params, lambda rows, _: [self._decode(value) for (value,) in rows], True)
 
-    def replace(self, id: str, document: T, version: int | None) -> Statement[int | None]:
+    def aggregate(self, pipeline: Iterable[Stage]) -> Statement[list[dict[str, Any]]]:
+        text = "SELECT value::text FROM doc_aggregate($1::regclass, $2::json) AS value"
+        params = [self._table, encode(list(map(stage_syntax, listed(pipeline))))]
+        return Statement(text, params, lambda rows, _: [self._decode(value) for (value,) in rows], True)
+
+    def update(self, where: Where, update: Update, *, many: bool) -> Statement[int]:
+        syntax = self._update_syntax(update)
+        arguments = "$2::jsonb" + (FOR_OLDER_SERVERS if "$asDouble" in syntax else "")
+        arguments += ", $1::jsonb, statement_timestamp()" if needs_context(update) else ""
+        text = f"UPDATE {self._table} SET doc = doc_update(doc, {arguments}) WHERE {self._matching(many)}"
+        return Statement(text, [encode(filter_syntax(where)), encode(syntax)], lambda _, count: count)
+
+    def replace(self, id: Id, document: T, version: int | None) -> Statement[int | None]:
         def new_version(rows: Rows, _: int) -> int | None:
             if not rows and version is not None:
                 raise VersionConflict
             return int(rows[0][0]) if rows else None
 
         text = f"UPDATE {self._table} SET doc = $2::jsonb WHERE _id = $1 AND version = coalesce($3::bigint, version)"
-        return Statement(f"{text} RETURNING version", [id, encode_document(document), version], new_version)
+        return Statement(f"{text} RETURNING version", [to_key(id), encode_document(document), version], new_version)
 
     def modify(self, where: Where, update: Update, sort: Sequence[Key], *, upsert: bool) -> Statement[list[Change[T]]]:
-        def changes(rows: Rows, _: int) -> list[Change[T]]:
-            return [Change(None if before is None else self._value(before), self._document(*after)) for before, *after in rows]
+        def change(before: str | None, id: str, after: str, version: int) -> Change[T]:
+            document = Document(self._decode(id), version, self._value(after))
+            return Change(None if before is None else self._value(before), document)
 
-        text = "SELECT before::text, after ->> '_id', after::text, version"
-        text += " FROM doc_modify($1::regclass, $2::jsonb, $3::jsonb, $4::json, $5::boolean)"
+        text = "SELECT before::text, (after -> '_id')::text, after::text, version"
+        text += f" FROM doc_modify($1::regclass, $2::jsonb, $3::jsonb{FOR_OLDER_SERVERS}, $4::json, $5::boolean)"
         keys = encode(keys_syntax(sort)) if sort else None
-        return Statement(text, [self._table, encode(filter_syntax(where)), encode(update_syntax(update)), keys, upsert], changes)
+        params = [self._table, encode(filter_syntax(where)), encode(self._update_syntax(update)), keys, upsert]
+        return Statement(text, params, lambda rows, _: [change(*row) for row in rows])
 
     def delete(self, where: Where, *, many: bool) -> Statement[int]:
         text = f"DELETE FROM {self._table} WHERE {self._matching(many)}"
         return Statement(text, [encode(filter_syntax(where))], lambda _, count: count)
 
-    def _matching(self, many: bool) -> str:
+    def find_and_delete(self, where: Where, sort: Sequence[Key]) -> Statement[list[Document[T]]]:
+        condition = self._matching(many=False, order=" ORDER BY doc_sort_key(doc, $2::json)" if sort else "")
+        text = f"DELETE FROM {self._table} WHERE {condition} RETURNING _id, doc::text, version"
+        params = [encode(filter_syntax(where)), *([encode(keys_syntax(sort))] if sort else [])]
+        return Statement(text, params, lambda rows, _: [self._document(*row) for row in rows])
+
+    def bulk_write(self, writes: Iterable[Write[T]]) -> Statement[BulkResult]:
+        text = "SELECT inserted, matched, upserted, deleted FROM doc_bulk_write($1::regclass, $2::jsonb)"
+        operations = encode(list(map(self._write_syntax, listed(writes))))
+        return Statement(text, [self._table, operations], lambda rows, _: BulkResult(*rows[0]))
+
+    def _write_syntax(self, write: Write[T]) -> dict[str, object]:
+        match write:
+            case InsertOne(document):
+                return {"insertOne": {"document": document_syntax(document)}}
+            case ReplaceOne(where, new, upsert):
+                return {"replaceOne": {"filter": filter_syntax(where), "replacement": document_syntax(new), "upsert": upsert}}
+            case UpdateOne(where, update, upsert) | UpdateMany(where, update, upsert):
+                name = "updateOne" if isinstance(write, UpdateOne) else "updateMany"
+                return {name: {"filter": filter_syntax(where), "update": self._update_syntax(update), "upsert": upsert}}
+            case DeleteOne(where) | DeleteMany(where):
+                return {"deleteOne" if isinstance(write, DeleteOne) else "deleteMany": {"filter": filter_syntax(where)}}
+        raise TypeError(f"bulk_write takes operations such as InsertOne, not a {type(write).__name__}")
+
+    def _update_syntax(self, update: Update) -> dict[str, object]:
+        doubles = double_paths(update) if self._reads_floats else {}
+        return {**update_syntax(update), **({"$asDouble": doubles} if doubles else {})}
+
+    def _matching(self, many: bool, order: str = "") -> str:
         condition = "doc_match(doc, $1::jsonb)"
-        return condition if many else f"_id = (SELECT _id FROM {self._table} WHERE {condition} LIMIT 1 FOR UPDATE)"
+        return condition if many else f"_id = (SELECT _id FROM {self._table} WHERE {condition}{order} LIMIT 1 FOR UPDATE)"
 
     def _select(
         self, where: Where, limit: int | None, options: FindOptions, is_paged: bool = False, after: str | None = None
@@ -170,10 +241,15 @@ class Statements(Generic[T]):
             text += f" ORDER BY {key}"
         if limit is not None:
             text += f" LIMIT {bind(limit, 'bigint')}"
+        if skip := options.get("skip"):
+            text += f" OFFSET {bind(skip, 'bigint')}"
         return text, params
 
-    def _document(self, id: str, text: str, version: int) -> Document[T]:
-        return Document(id, version, self._value(text))
+    def _document(self, key: str, text: str, version: int) -> Document[T]:
+        return Document(from_key(key), version, self._value(text))
 
     def _value(self, text: str) -> T:
-        return self._factory(**self._decode(text)[0])
+        return self._factory(**self._decode(text))
+
+    def _decode(self, text: str) -> Any:
+        return (self._typed if '{"$' in text else self._plain).raw_decode(text)[0]

@@ -66,8 +66,8 @@ class _Connection(psycopg.Connection[Any]):
 class _Session(Session):
     """The session of one attempt. Once it is closed, it refuses every call."""
 
-    def __init__(self, connection: sqlalchemy.Connection) -> None:
-        super().__init__(connection, expire_on_commit=False, close_resets_only=False)
+    def __init__(self, bind: sqlalchemy.Connection, **options: Any) -> None:
+        super().__init__(bind, expire_on_commit=False, close_resets_only=False, **options)
         self.snapshots: weakref.WeakKeyDictionary[InstanceState[Any], Snapshot] = weakref.WeakKeyDictionary()
 
     def restore_objects(self) -> None:

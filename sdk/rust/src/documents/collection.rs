@@ -1,5 +1,7 @@
-use super::operators::{Filter, Key, Update, encode, keys_syntax, projection_syntax};
+use super::bulk::{BulkResult, Write};
+use super::operators::{Filter, Key, Stage, Update, array, check, encode, keys_syntax, projection_syntax};
 use super::statement::{Executor, Params, Statement, try_read};
+use super::values::id_of;
 use crate::{BoxError, Error};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -13,7 +15,7 @@ const MATCHES: &str = "doc_match(doc, $1::jsonb)";
 /// A stored document.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Document<T> {
-    /// Its `_id`.
+    /// Its `_id` if that is a string. Otherwise it is the result of [`int_id`](super::int_id) or [`Uuid::id`](super::Uuid::id).
     pub id: String,
     /// 1 after the insert, and one more after each update.
     pub version: i64,
@@ -179,7 +181,22 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Collection<T> {
         filter: Filter,
         options: FindOptions,
     ) -> Result<Vec<Document<T>>, Error> {
-        self.select(filter, &options, None)?.read(db, document).await
+        self.find_skipping(db, filter, options, 0).await
+    }
+
+    /// As [`Collection::find`], without the first `skip` documents.
+    pub async fn find_skipping(
+        &self,
+        db: &impl Executor,
+        filter: Filter,
+        options: FindOptions,
+        skip: u64,
+    ) -> Result<Vec<Document<T>>, Error> {
+        let mut statement = self.select(filter, &options, None)?;
+        if skip > 0 {
+            statement.text += &format!(" OFFSET ${}", statement.params.bind(Some(skip), Type::INT8));
+        }
+        statement.read(db, document).await
     }
 
     /// The first match.
@@ -224,7 +241,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Collection<T> {
         filter: Filter,
         update: Update,
     ) -> Result<bool, Error> {
-        Ok(self.update(&self.first_match(), filter, &update)?.execute(db).await? > 0)
+        Ok(self.update(&self.first_match(""), filter, &update)?.execute(db).await? > 0)
     }
 
     /// Returns the number of documents that matched.
@@ -282,18 +299,18 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Collection<T> {
         params.bind(Some(options.upsert), Type::BOOL);
         params.bind(Some(&self.table), Type::REGCLASS);
         let text =
-            "SELECT after ->> '_id', after::text, version, before::text FROM doc_modify($5, $1, $2, $3, $4)"
+            "SELECT (after -> '_id')::text, after::text, version, before::text FROM doc_modify($5, $1, $2, $3, $4)"
                 .into();
         let change = |row: &Row| {
             let before = row.try_get::<_, Option<&str>>(3)?.map(serde_json::from_str).transpose()?;
-            Ok(Change { before, after: document(row)? })
+            Ok(Change { before, after: Document { id: id_of(row.try_get(0)?)?, ..document(row)? } })
         };
         Ok(Statement { text, params }.write(db, change).await?.pop())
     }
 
     /// Whether a document matched.
     pub async fn delete_one(&self, db: &impl Executor, filter: Filter) -> Result<bool, Error> {
-        Ok(self.delete(&self.first_match(), filter)?.execute(db).await? > 0)
+        Ok(self.delete(&self.first_match(""), filter)?.execute(db).await? > 0)
     }
 
     /// Returns the number of deleted documents.
@@ -301,14 +318,77 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Collection<T> {
         self.delete(MATCHES, filter)?.execute(db).await
     }
 
-    fn first_match(&self) -> String {
-        format!("_id = (SELECT _id FROM {} WHERE {MATCHES} LIMIT 1 FOR UPDATE)", self.table)
+    /// Deletes the first match atomically, and returns it.
+    pub async fn find_and_delete(
+        &self,
+        db: &impl Executor,
+        filter: Filter,
+        sort: &[Key],
+    ) -> Result<Option<Document<T>>, Error> {
+        let order = if sort.is_empty() { "" } else { " ORDER BY doc_sort_key(doc, $2)" };
+        let mut statement = self.delete(&self.first_match(order), filter)?;
+        if !sort.is_empty() {
+            statement.params.bind_json(keys_syntax(sort), Type::JSON)?;
+        }
+        statement.text += " RETURNING _id, doc::text, version";
+        Ok(statement.write(db, document).await?.pop())
+    }
+
+    /// Applies all in order, or none.
+    pub async fn bulk_write(&self, db: &impl Executor, writes: Vec<Write<T>>) -> Result<BulkResult, Error> {
+        let mut params = Params::default();
+        params.bind(Some(&self.table), Type::REGCLASS);
+        params.bind_json(array(writes.into_iter().map(Write::syntax)), Type::JSONB)?;
+        let text = "SELECT inserted, matched, upserted, deleted FROM doc_bulk_write($1, $2)".into();
+        let convert = |row: &Row| {
+            let count = |at: usize| row.try_get(at).map(i64::unsigned_abs);
+            Ok(BulkResult {
+                inserted: count(0)?,
+                matched: count(1)?,
+                upserted: count(2)?,
+                deleted: count(3)?,
+            })
+        };
+        required(Statement { text, params }.write(db, convert).await?.pop())
+    }
+
+    /// The values of a field in ascending order. An array counts as its elements.
+    pub async fn distinct<V: DeserializeOwned + Send + 'static>(
+        &self,
+        db: &impl Executor,
+        path: &str,
+        filter: Filter,
+    ) -> Result<Vec<V>, Error> {
+        check(path).map_err(Error::Invalid)?;
+        let mut params = with_filter(filter)?;
+        params.bind(Some(&self.table), Type::REGCLASS);
+        params.bind(Some(path), Type::TEXT);
+        let text = "SELECT value::text FROM doc_distinct($2, $3, $1) AS value".into();
+        Statement { text, params }.read(db, value).await
+    }
+
+    /// Runs an aggregation pipeline.
+    pub async fn aggregate<R: DeserializeOwned + Send + 'static>(
+        &self,
+        db: &impl Executor,
+        pipeline: &[Stage],
+    ) -> Result<Vec<R>, Error> {
+        let mut params = Params::default();
+        params.bind(Some(&self.table), Type::REGCLASS);
+        params.bind_json(array(pipeline.iter().map(|stage| stage.0.clone())), Type::JSON)?;
+        let text = "SELECT value::text FROM doc_aggregate($1, $2) AS value".into();
+        Statement { text, params }.read(db, value).await
+    }
+
+    fn first_match(&self, order: &str) -> String {
+        format!("_id = (SELECT _id FROM {} WHERE {MATCHES}{order} LIMIT 1 FOR UPDATE)", self.table)
     }
 
     fn update(&self, condition: &str, filter: Filter, update: &Update) -> Result<Statement, Error> {
         let mut params = with_filter(filter)?;
         params.bind_json(update.syntax(), Type::JSONB)?;
-        let text = format!("UPDATE {} SET doc = doc_update(doc, $2) WHERE {condition}", self.table);
+        let context = if update.needs_context() { ", $1, statement_timestamp()" } else { "" };
+        let text = format!("UPDATE {} SET doc = doc_update(doc, $2{context}) WHERE {condition}", self.table);
         Ok(Statement { text, params })
     }
 
@@ -380,6 +460,10 @@ fn document<T: DeserializeOwned>(row: &Row) -> Result<Document<T>, BoxError> {
         value: serde_json::from_str(row.try_get(1)?)?,
         version: row.try_get(2)?,
     })
+}
+
+fn value<V: DeserializeOwned>(row: &Row) -> Result<V, BoxError> {
+    Ok(serde_json::from_str(row.try_get(0)?)?)
 }
 
 /// A user's trigger can suppress a row.

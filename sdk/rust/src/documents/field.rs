@@ -159,6 +159,26 @@ impl Field<'_> {
         self.update("$pop", encode(1))
     }
 
+    /// Sets the field to the server's time, as a [`Date`](super::Date).
+    pub fn current_date(self) -> Update {
+        self.update("$currentDate", encode(true))
+    }
+
+    /// Updates the element that the filter has matched (`$`). Paths start at the element, which itself is `field("")`.
+    pub fn update_matched(self, update: Update) -> Update {
+        update.within(self.0, "$")
+    }
+
+    /// As [`Field::update_matched`], for all elements (`$[]`).
+    pub fn update_each(self, update: Update) -> Update {
+        update.within(self.0, "$[]")
+    }
+
+    /// As [`Field::update_matched`], for the elements that match (`$[name]`). In the filter, the element is the field `name`.
+    pub fn update_where(self, name: &str, filter: Filter, update: Update) -> Update {
+        update.within(self.0, &format!("$[{name}]")).and(Update::new("$arrayFilters", name, filter.0))
+    }
+
     /// An ascending key.
     pub fn asc(self) -> Key {
         Key { path: self.0.to_owned(), direction: 1 }

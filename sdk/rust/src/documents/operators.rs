@@ -123,6 +123,23 @@ impl Update {
         Update(vec![Operation { operator: operator.to_owned(), path: path.to_owned(), operand }])
     }
 
+    /// Moves the changes to the elements of an array that a positional operator selects.
+    pub(super) fn within(mut self, array: &str, step: &str) -> Update {
+        for Operation { path, operand, .. } in self.0.iter_mut().filter(|it| it.operator != "$arrayFilters") {
+            *path =
+                if path.is_empty() { format!("{array}.{step}") } else { format!("{array}.{step}.{path}") };
+            if let Err(problem) = check(array) {
+                *operand = Err(problem);
+            }
+        }
+        self
+    }
+
+    /// Whether the server needs the filter or the time for it.
+    pub(super) fn needs_context(&self) -> bool {
+        self.0.iter().any(|it| it.operator == "$currentDate" || it.path.contains(".$"))
+    }
+
     pub(super) fn syntax(&self) -> Json {
         let mut operators = BTreeMap::<&str, BTreeMap<&str, Json>>::new();
         for Operation { operator, path, operand } in &self.0 {
@@ -131,6 +148,38 @@ impl Update {
             }
         }
         object(operators.into_iter().map(|(operator, operands)| (operator, object(operands))))
+    }
+}
+
+/// A stage of an aggregation pipeline.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Stage(pub(super) Json);
+
+impl Stage {
+    /// Takes MongoDB's syntax unchecked, such as a `$group`. No part of it may come from a user.
+    pub fn trusted(syntax: impl Serialize) -> Stage {
+        Stage(encode(syntax))
+    }
+
+    /// Keeps the documents that match.
+    pub fn filter(filter: Filter) -> Stage {
+        Stage(object([("$match", filter.0)]))
+    }
+
+    /// Orders the documents. A `json!` value would lose the order of the keys.
+    pub fn sort(keys: &[Key]) -> Stage {
+        Stage(object([("$sort", keys_syntax(keys))]))
+    }
+
+    /// Drops the first documents.
+    pub fn skip(count: u64) -> Stage {
+        Stage(object([("$skip", encode(count))]))
+    }
+
+    /// Keeps the first documents.
+    pub fn limit(count: u64) -> Stage {
+        Stage(object([("$limit", encode(count))]))
     }
 }
 

@@ -3,10 +3,11 @@
 use crate::text;
 use phantomdb_client::Error;
 use phantomdb_client::documents::{
-    Collection, CreateOptions, Document, Executor, Filter, FindOptions, IndexOptions, Key, ModifyOptions,
-    Update, field,
+    Bytes, Collection, CreateOptions, Date, Document, Executor, Filter, FindOptions, IndexOptions, Key,
+    ModifyOptions, Stage, Update, Uuid, Write, field, int_id,
 };
 use serde_json::{Value, json};
+use std::time::{Duration, UNIX_EPOCH};
 
 fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
@@ -61,8 +62,61 @@ fn update(spec: &Value) -> Update {
         "pull_where" => field.pull_where(filter(arg)),
         "pop_first" => field.pop_first(),
         "pop_last" => field.pop_last(),
+        "current_date" => field.current_date(),
+        "update_matched" => field.update_matched(updates(arg)),
+        "update_each" => field.update_each(updates(arg)),
+        "update_where" => field.update_where(text(arg), filter(&spec[3]), updates(&spec[4])),
         _ => panic!("unknown update {spec}"),
     }
+}
+
+fn updates(specs: &Value) -> Update {
+    list(specs).iter().map(update).fold(Update::default(), Update::and)
+}
+
+fn stage(spec: &Value) -> Stage {
+    let (name, operand) = spec.as_object().unwrap().iter().next().unwrap();
+    match name.as_str() {
+        "$match" => Stage::filter(filter(operand)),
+        "$sort" => Stage::sort(&keys(operand)),
+        "$skip" => Stage::skip(operand.as_u64().unwrap()),
+        "$limit" => Stage::limit(operand.as_u64().unwrap()),
+        _ => Stage::trusted(spec),
+    }
+}
+
+fn write(spec: &Value) -> Write<Value> {
+    let (filter, update) = (filter(&spec["filter"]), updates(&spec["update"]));
+    let (document, upsert) = (spec["document"].clone(), spec["upsert"] == true);
+    match text(&spec["call"]) {
+        "insert_one" => Write::InsertOne(document),
+        "replace_one" => Write::ReplaceOne { filter, document, upsert },
+        "update_one" => Write::UpdateOne { filter, update, upsert },
+        "update_many" => Write::UpdateMany { filter, update, upsert },
+        "delete_one" => Write::DeleteOne(filter),
+        _ => Write::DeleteMany(filter),
+    }
+}
+
+#[derive(Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+struct Event<I> {
+    #[serde(rename = "_id")]
+    id: I,
+    at: Date,
+    data: Bytes,
+}
+
+async fn round_trip<I>(db: &impl Executor, name: &str, id: I, key: String) -> Result<bool, Error>
+where
+    I: PartialEq + serde::Serialize + serde::de::DeserializeOwned + Send + Sync + 'static,
+{
+    let (events, at) = (Collection::new(name)?, Date(UNIX_EPOCH + Duration::from_millis(1_709_208_000_123)));
+    let event = Event { id, at, data: Bytes(vec![0, 255]) };
+    let inserted = events.insert_one(db, &event).await?;
+    let changed =
+        events.upsert(db, field("_id").eq(&event.id).and(field("at").gte(at)), field("at").max(at)).await?;
+    let found = events.get(db, &key).await?.map(|found| found.value);
+    Ok(inserted == key && changed.id == key && found == Some(event))
 }
 
 fn keys(specs: &Value) -> Vec<Key> {
@@ -79,7 +133,7 @@ fn show(document: Document<Value>) -> Value {
 pub async fn call(db: &impl Executor, step: &Value) -> Result<Value, Error> {
     let (c, args) = (Collection::<Value>::new(text(&step["collection"]))?, &step["args"]);
     let filter = filter(&args["filter"]);
-    let update = list(&args["update"]).iter().map(update).fold(Update::default(), Update::and);
+    let update = updates(&args["update"]);
     let [include, exclude] = ["include", "exclude"]
         .map(|name| list(&args[name]).iter().map(|path| text(path).to_owned()).collect());
     let limit = args["limit"].as_u64().map(|limit| limit as u32);
@@ -97,6 +151,12 @@ pub async fn call(db: &impl Executor, step: &Value) -> Result<Value, Error> {
         "insert_one" => c.insert_one(db, &args["document"]).await?.into(),
         "insert_many" => c.insert_many(db, list(&args["documents"])).await?.into(),
         "get" => c.get(db, text(&args["id"])).await?.map(show).into(),
+        "find" if args["skip"].is_u64() => c
+            .find_skipping(db, filter, options, args["skip"].as_u64().unwrap())
+            .await?
+            .into_iter()
+            .map(show)
+            .collect(),
         "find" => c.find(db, filter, options).await?.into_iter().map(show).collect(),
         "find_one" => c.find_one(db, filter, options).await?.map(show).into(),
         "find_page" => {
@@ -118,6 +178,22 @@ pub async fn call(db: &impl Executor, step: &Value) -> Result<Value, Error> {
         }
         "delete_one" => c.delete_one(db, filter).await?.into(),
         "delete_many" => c.delete_many(db, filter).await?.into(),
+        "find_and_delete" => c.find_and_delete(db, filter, &options.sort).await?.map(show).into(),
+        "distinct" => c.distinct::<Value>(db, text(&args["path"]), filter).await?.into(),
+        "aggregate" => {
+            let pipeline: Vec<Stage> = list(&args["pipeline"]).iter().map(stage).collect();
+            c.aggregate::<Value>(db, &pipeline).await?.into()
+        }
+        "bulk_write" => {
+            let it = c.bulk_write(db, list(&args["writes"]).iter().map(write).collect()).await?;
+            json!({ "inserted": it.inserted, "matched": it.matched, "upserted": it.upserted, "deleted": it.deleted })
+        }
+        "round_trip" => {
+            let (name, uuid) = (text(&step["collection"]), Uuid([0xab; 16]));
+            let low = round_trip(db, name, -7, int_id(-7)).await?;
+            let high = round_trip(db, name, i64::MAX, int_id(i64::MAX)).await?;
+            vec![low, high, round_trip(db, name, uuid, uuid.id()).await?].into()
+        }
         other => panic!("unknown call {other}"),
     })
 }
