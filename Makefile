@@ -291,6 +291,7 @@ DOCUMENT_DIFF = $(WITH) -- python3 -B tests/documents/diff.py
 test-diff:
 	@scripts/setup.sh postgres
 	$(DOCUMENT_DIFF) --cases 2000
+	$(DOCUMENT_DIFF) --typed --cases 300
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --cases 300 --seed 1
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested --cases 500 --seed 1
 	$(BIN)/system-tests plan-diff --binary $(PHANTOMDB) --cases 1000 --seed 1 --excessive 10 --steps 20
@@ -342,6 +343,13 @@ bench-collections: build
 
 document-diff: build
 	$(DOCUMENT_DIFF) $(DOCUMENT_DIFF_ARGS)
+	$(DOCUMENT_DIFF) --typed --cases 16000 $(DOCUMENT_DIFF_ARGS)
+
+MONGODB_DIFF = $(WITH) -- $(CACHE)/mongodb/bin/python -B tests/documents/diff.py --mongod $(CACHE)/mongodb/bin/mongod
+mongodb-diff: build
+	@scripts/setup.sh mongodb
+	$(MONGODB_DIFF) $(DOCUMENT_DIFF_ARGS)
+	$(MONGODB_DIFF) --typed $(DOCUMENT_DIFF_ARGS)
 
 columnar-diff: build
 	$(BIN)/system-tests columnar-diff --binary $(PHANTOMDB) $(COLUMNAR_ARGS)

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
-# Each argument adds the tools of one job: rsync, nextest, lint, postgres, clients, sdk, console, deploy, package, test-package, backups, guard, sysbench, pgbouncer, pgo.
+# Each argument adds the tools of one job: rsync, nextest, lint, postgres, clients, sdk, console, deploy, package, test-package, backups, guard, sysbench, pgbouncer, mongodb, pgo.
 set -eu
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
@@ -70,6 +70,10 @@ if wants sdk && ! go version 2>/dev/null | grep -Eq 'go1\.(2[2-9]|[3-9][0-9])' &
     else
         missing="$missing golang-go"
     fi
+fi
+if wants mongodb && [ ! -x "$cache/mongodb/bin/mongod" ]; then
+    command -v micromamba >/dev/null 2>&1 || { echo "setup: MongoDB comes from conda-forge; install micromamba" >&2; exit 1; }
+    micromamba create -q -y -p "$cache/mongodb" --override-channels -c conda-forge mongodb=8.3 'pymongo>=4.12'
 fi
 if wants console; then
     [ -n "${CHROMIUM:-}" ] || command -v chromium >/dev/null 2>&1 || missing="$missing chromium"

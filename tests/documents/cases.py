@@ -7,6 +7,8 @@ SCALARS = [None, True, False, "", "a", "ab", "B", "a\nb", *NUMBERS, *NUMBERS]
 PATTERNS = ["^a", "^ab?", "b$", "^b", "a.b", "^$", "^a|B", r"\w\w"]
 TYPES = ["number", "string", "object", "array", "bool", "null", 2, 10]
 DOCUMENTS = 40
+COLLECTIONS = ["plain", "indexed"]
+REFUSED = "refused"
 
 
 def canonical(value):
@@ -25,6 +27,11 @@ def held(value, steps):
     if not steps:
         return [value]
     return held(value[steps[0]], steps[1:]) if isinstance(value, dict) and steps[0] in value else []
+
+
+def method_of(case: dict[str, object]) -> str:
+    """The method of a server that answers a case."""
+    return next((key for key in ("update", "pipeline", "distinct", "delete", "stamp", "writes") if key in case), "find")
 
 
 class Round:

@@ -151,16 +151,25 @@ fn below<'a>(mut value: Value<'a>, steps: &[Step], leaves: Leaves, visit: Visito
     visit(Some(value))
 }
 
+/// A date, bytes or a UUID is a scalar, unless a filter asks for the member that spells it, as in `ids.$uuid`.
+fn has_fields(item: Value<'_>, steps: &[Step]) -> bool {
+    is_object(item)
+        || (matches!(item, Value::Object(_)) && steps.first().is_some_and(|step| step.key.starts_with('$')))
+}
+
 /// The steps go on in every object of an array, and in the element that the first of them names.
 fn through<'a>(items: Array<'a>, steps: &[Step], leaves: Leaves, visit: Visitor<'_, 'a>) -> Result<bool> {
     for (at, item) in items.iter().enumerate() {
-        if is_object(item) && below(item, steps, leaves, visit)? {
+        if has_fields(item, steps) && below(item, steps, leaves, visit)? {
             return Ok(true);
         }
         let is_found = match &steps[1..] {
             _ if steps[0].position != Some(at) => false,
             [] => visit(Some(item))?,
-            rest => (is_object(item) || matches!(item, Value::Array(_))) && below(item, rest, leaves, visit)?,
+            rest => {
+                (has_fields(item, rest) || matches!(item, Value::Array(_)))
+                    && below(item, rest, leaves, visit)?
+            }
         };
         if is_found {
             return Ok(true);

@@ -118,3 +118,9 @@ pub(super) fn to_double(number: &Numeric) -> Result<Numeric> {
 pub(super) fn is_double(number: &Numeric) -> bool {
     to_double(number).is_ok_and(|double| double.compare(number).is_eq())
 }
+
+/// Unlike `is_double`, this is false for an integer that has more digits than a double.
+pub(super) fn fits_double(number: &Numeric) -> bool {
+    let nearest = number.to_f64().and_then(|double| Numeric::parse(&double.to_string()).ok());
+    nearest.is_some_and(|nearest| nearest.compare(number).is_eq())
+}

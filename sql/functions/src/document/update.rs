@@ -92,7 +92,7 @@ impl Update {
 
 impl Precision {
     fn round(self, before: &Numeric, exact: Numeric) -> Result<Numeric> {
-        match self == Precision::Double && !typed::is_double(&exact) && typed::is_double(before) {
+        match self == Precision::Double && !typed::is_double(&exact) && typed::fits_double(before) {
             true => typed::to_double(&exact),
             false => Ok(exact),
         }

@@ -196,6 +196,8 @@ BEGIN
             IF kind <> 'replaceOne' THEN
                 -- A malformed update fails even without a match.
                 EXECUTE format('SELECT %s.doc_update(''{}'', $1, ''{"_id": 0}'', now())', own) USING args -> 'update';
+            ELSIF EXISTS (SELECT FROM jsonb_object_keys(args -> 'replacement') AS key WHERE key LIKE '$%') THEN
+                RAISE invalid_parameter_value USING MESSAGE = 'replaceOne takes a document, not update operators';
             END IF;
             -- As in doc_modify, an upsert that conflicts with another looks for its document again.
             FOR attempt IN 1..3 LOOP
