@@ -294,7 +294,8 @@ test-diff:
 	$(DOCUMENT_DIFF) --typed --cases 300
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --cases 300 --seed 1
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested --cases 500 --seed 1
-	$(BIN)/system-tests plan-diff --binary $(PHANTOMDB) --cases 1000 --seed 1 --excessive 10 --steps 20
+	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds routes --cases 6 --seed 1
+	$(BIN)/system-tests plan-diff --binary $(PHANTOMDB) --cases 1000 --seed 1 --excessive 10 --steps 20 --tables 3
 
 test-deploy:
 	@scripts/setup.sh deploy
