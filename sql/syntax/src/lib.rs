@@ -5,6 +5,7 @@
 //! - `rewrite`: clauses that `sqlparser` does not read, in a form that it does; `only`: ONLY; `locking`: FOR UPDATE and
 //!   its relatives among them.
 //! - `xml`: the same for the functions of SQL/XML; `traversal`: for SEARCH and CYCLE. `json`: the forms of SQL/JSON.
+//! - `verbatim`: the parts of DDL that are kept as written, because their trees do not print as SQL.
 //! - `as_of`: AS OF SYSTEM TIME. `tablespace`: that of an index. `keys`: what it does not read of indexes and keys.
 //! - `shape`: rejects what only `sqlparser` takes; `form`: what PostgreSQL requires of its own forms.
 //! - `dialect`: precedence, reserved words and expression forms for `sqlparser`.
@@ -48,6 +49,7 @@ mod shape;
 mod split;
 pub mod tablespace;
 pub mod traversal;
+pub mod verbatim;
 pub mod words;
 pub mod xml;
 

@@ -1,4 +1,4 @@
-//! The token pass over one statement: rewrites syntax that `sqlparser` cannot parse or represent.
+//! The token pass before every run of `sqlparser`: rewrites syntax that it cannot parse or represent.
 //!
 //! Some clauses leave a marker in a place that `sqlparser` does read: an identifier quoted by `MARK`, which no text can write.
 //! The binder calls `mark_of`.
@@ -127,6 +127,8 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
             }
             _ => {}
         }
+        // Any expression may have a subquery.
+        let in_query = is_query || !open.is_empty();
         let word = |n: usize| word_at(&tokens, i + n);
         match (word(0), word(1), word(2)) {
             ("where", "current", "of") if is_query => {
@@ -178,9 +180,9 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
             {
                 super::sample::rewrite(&mut tokens, i + 1)
             }
-            ("fetch", "first" | "next", _) if is_query => move_count(&mut tokens, i),
+            ("fetch", "first" | "next", _) if in_query => move_count(&mut tokens, i),
             ("using", _, _) if is_paren(&tokens, i + 1) => name_join(&mut tokens, i + 1),
-            ("table", _, _) if is_query && begins_query(&tokens, i) => {
+            ("table", _, _) if in_query && begins_query(&tokens, i) => {
                 let span = tokens[i].span;
                 let select = [
                     keyword("select", Keyword::SELECT, span),
@@ -189,7 +191,7 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
                 ];
                 tokens.splice(i..=i, select);
             }
-            ("select", _, _) if is_query && ends_list(&tokens, i + 1) => {
+            ("select", _, _) if in_query && ends_list(&tokens, i + 1) => {
                 tokens.insert(i + 1, mark(NO_COLUMNS, tokens[i].span));
             }
             // ALL is the default; without keys it stays, to cause a syntax error.
@@ -204,7 +206,8 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
                 let keys = [mark(DISTINCT_SETS, span), TokenWithSpan::new(Token::Comma, span)];
                 tokens.splice(i + 1..i + 2, keys);
             }
-            ("national", "character" | "char", _) => {
+            // A column definition may begin with these words.
+            ("national", "character" | "char", _) if i > 0 => {
                 tokens.remove(i);
                 continue;
             }
@@ -240,12 +243,7 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
             ("nfc" | "nfd" | "nfkc" | "nfkd", _, _) if is_normal_form(&tokens, i) => {
                 tokens[i].token = Token::SingleQuotedString(word(0).to_owned());
             }
-            (
-                "xmlelement" | "xmlforest" | "xmlattributes" | "xmlpi" | "xmlparse" | "xmlserialize"
-                | "xmlroot" | "xmlconcat",
-                _,
-                _,
-            ) => xml::rewrite(&mut tokens, i),
+            (name, _, _) if xml::is_function(name) => xml::rewrite(&mut tokens, i),
             ("is", "document", _) | ("is", "not", "document") => xml::rewrite_test(&mut tokens, i),
             ("trim", _, _) if is_trim_from(&tokens, i) => drop(tokens.remove(i + 3)),
             ("trim", _, _) if is_paren(&tokens, i + 1) && word_at(&tokens, i + 2) == "from" => {

@@ -4,9 +4,11 @@ use super::cursor::Cursor;
 use super::dialect::PhantomDialect;
 use super::errors::{from_parser, syntax, too_deep};
 use super::lexer::{end_of, offset_of, tokens};
-use super::rewrite::rewritten;
+use super::rewrite::{rewritten, word_at};
 use super::shape::check_shape;
-use super::{Body, Statement, access, as_of, backup, copy, ddl, explain, json, session, tablespace};
+use super::{
+    Body, Statement, access, as_of, backup, copy, ddl, explain, json, session, tablespace, verbatim,
+};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
@@ -163,7 +165,9 @@ fn body(text: &Arc<str>, mut tokens: Vec<TokenWithSpan>, end: usize) -> Result<B
         _ => return Err(syntax(text, tokens.first(), end)),
     }
     check_shape(text, &tokens, end)?;
-    let tokens = rewritten(text, tokens);
+    if word_at(&tokens, 0) == "create" {
+        tokens = verbatim::keep_xml(text, &tokens);
+    }
     let parsed = with_parser(text, tokens, end, |p| p.parse_statement())?;
     use sqlparser::ast::Statement as S;
     Ok(match parsed {
@@ -181,13 +185,26 @@ pub(super) fn with_parser<T: Send>(
     end: usize,
     read: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError> + Send,
 ) -> Result<T> {
-    let (parsed, used) = parse_part(text, &tokens, end, read)?;
+    let tokens = rewritten(text, tokens);
+    let (parsed, used) = run_parser(text, &tokens, &tokens, end, read)?;
     if used < tokens.len() { Err(syntax(text, tokens.get(used), end)) } else { Ok(parsed) }
 }
 
-/// Runs the `sqlparser` crate from the first token on; says how many it used.
+/// Runs the `sqlparser` crate from the first token on; says how many it used. The tree is one to print, not to bind: see
+/// `verbatim`.
 pub(super) fn parse_part<T: Send>(
     text: &Arc<str>,
+    tokens: &[TokenWithSpan],
+    end: usize,
+    read: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError> + Send,
+) -> Result<(T, usize)> {
+    run_parser(text, &rewritten(text, verbatim::keep_xml(text, tokens)), tokens, end, read)
+}
+
+/// Parses `input`, and reports positions among `tokens`, which cover the same text.
+fn run_parser<T: Send>(
+    text: &Arc<str>,
+    input: &[TokenWithSpan],
     tokens: &[TokenWithSpan],
     end: usize,
     read: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError> + Send,
@@ -195,11 +212,11 @@ pub(super) fn parse_part<T: Send>(
     /// The parser takes about this much for a copy of a token and its part of the tree, and cannot be cancelled.
     const TOKEN_BYTES: usize = 400;
     let _memory = sql_types::memory::reserve(tokens.len() * TOKEN_BYTES)?;
-    with_deep_stack(nesting(tokens), move || {
+    with_deep_stack(nesting(input), move || {
         let dialect = PhantomDialect;
         let mut parser = Parser::new(&dialect)
             .with_recursion_limit(4 * MAX_NESTING)
-            .with_tokens_with_locations(json::with_markers(tokens));
+            .with_tokens_with_locations(json::with_markers(input));
         let parsed = read(&mut parser);
         let current = next_of(&parser, tokens);
         match parsed {

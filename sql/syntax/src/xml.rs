@@ -17,10 +17,17 @@ use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
 /// The marker after IS [NOT] DISTINCT FROM.
 pub const DOCUMENT: &str = "document";
 
+pub(super) fn is_function(word: &str) -> bool {
+    matches!(
+        word.strip_prefix("xml"),
+        Some("element" | "forest" | "attributes" | "pi" | "parse" | "serialize" | "root" | "concat")
+    )
+}
+
 /// Rewrites what is at this position, if it is one of these.
 pub(super) fn rewrite(tokens: &mut Vec<TokenWithSpan>, at: usize) {
     let function = word_at(tokens, at).to_owned();
-    if !function.starts_with("xml") || !is_paren(tokens, at + 1) {
+    if !is_paren(tokens, at + 1) {
         return;
     }
     let (first, span) = (at + 2, tokens[at].span);

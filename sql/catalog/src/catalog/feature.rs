@@ -243,6 +243,11 @@ pub const FEATURES: &[Feature] = &[
         },
     },
     Feature {
+        // Such an expression could not be parsed, or ONLY would be taken for a table.
+        name: "verbatim-expressions",
+        is_in: |object, _| object.any_expression(crate::syntax::verbatim::is_needed),
+    },
+    Feature {
         // Rows would be stored in any region, with any number of replicas.
         name: "tablespaces",
         is_in: |object, _| {

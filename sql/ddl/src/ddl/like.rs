@@ -68,7 +68,7 @@ pub(super) async fn columns(
         let text = if Bindings::of(&text).is_empty() { text } else { spelling(cx, table, &text) };
         definition.constraints.push(TableConstraint::Check(CheckConstraint {
             name: Some(Ident::with_quote('"', &check.name)),
-            expr: Box::new(crate::syntax::expression(&text)?),
+            expr: Box::new(crate::syntax::verbatim::printable_expression(&text)?),
             no_inherit: check.no_inherit,
             enforced: None,
         }));

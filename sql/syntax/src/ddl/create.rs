@@ -366,7 +366,9 @@ fn domain(c: &mut Cursor<'_>) -> Result<DdlStatement> {
 /// `( expression )`.
 pub(super) fn condition(c: &mut Cursor<'_>) -> Result<sqlparser::ast::Expr> {
     c.expect_token(&Token::LParen)?;
-    let expr = c.part(|p| p.parse_expr())?;
+    let start = c.at;
+    let tree = c.part(|p| p.parse_expr())?;
+    let expr = crate::verbatim::printable(c.text, &c.tokens[start..c.at], tree);
     c.expect_token(&Token::RParen)?;
     Ok(expr)
 }

@@ -3,7 +3,6 @@
 use super::partition::{ForValues, PartitionBy, for_values, partition_by};
 use super::{DdlStatement, create, options, tablespace};
 use crate::cursor::Cursor;
-use crate::rewrite::rewritten;
 use crate::shape::check_shape;
 use crate::words::{OnCommit, TableMethod};
 use sql_types::{Result, SqlError, SqlState};
@@ -77,12 +76,7 @@ impl LikePart {
 /// Reads all that follows CREATE TABLE.
 pub(super) fn table(c: &mut Cursor<'_>, temporary: bool, unlogged: bool) -> Result<DdlStatement> {
     check_shape(c.text, c.tokens, c.end)?;
-    let tokens = rewritten(c.text, c.tokens.to_vec());
-    let mut rest = Cursor { text: c.text, tokens: &tokens, at: c.at, end: c.end };
-    let table = CreateTable { temporary, unlogged, ..clauses(&mut rest)? };
-    rest.finish()?;
-    c.at = c.tokens.len();
-    Ok(DdlStatement::CreateTable(table))
+    Ok(DdlStatement::CreateTable(CreateTable { temporary, unlogged, ..clauses(c)? }))
 }
 
 fn clauses(c: &mut Cursor<'_>) -> Result<CreateTable> {
