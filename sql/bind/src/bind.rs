@@ -5,6 +5,7 @@
 //! - `names`: names of objects under a search path, in and out of the `reg…` types.
 //! - `expr` and `special`: expressions; `membership`, `row`, `subquery`: those of several values.
 //! - `call`: functions, `user_call`, `inline`, `body`: user-defined ones; `volatility`: which are immutable; `procedure`: CALL; `aggregate` and `window`: calls over many rows.
+//! - `cast_call`: casts that are written as calls.
 //! - `mention`: the positions of literals and of names in stored expressions; `bindings`: what those names are bound to.
 //! - `support`: support functions of user-defined aggregates and range types.
 //! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types, `ancestor`: casts to a parent's row type; `collation` and
@@ -25,6 +26,7 @@ mod bindings;
 pub mod body;
 mod budget;
 mod call;
+mod cast_call;
 mod coerce;
 mod collation;
 mod column_name;

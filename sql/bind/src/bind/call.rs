@@ -10,7 +10,7 @@ use super::stored::Naming;
 use crate::catalog::{BuiltinClass, FunctionDescriptor};
 use crate::ir::{CastKind, Expr, ExprKind, Offset, SPREAD};
 use crate::privilege::builtin::require_builtin;
-use crate::registry::{CastContext, ProcKind, ProcRow, Registry, extension};
+use crate::registry::{ProcKind, ProcRow, Registry, extension};
 use crate::syntax::lexer::offset_of;
 use crate::syntax::rewrite::mark_of;
 use crate::types::{Datum, TypeRef};
@@ -89,24 +89,7 @@ impl Binder<'_> {
             let given = given.ok_or_else(|| self.no_function(&name.value, &args.values, at))?;
             return self.user_call_as_written(function, given, &args.names, at);
         }
-        let known = |s: &str| s == "pg_catalog" || self.schema_named(s).is_some();
-        if let Some(missing) = schema.filter(|s| !known(s)) {
-            let message = format!("schema \"{missing}\" does not exist");
-            return Err(place(SqlError::new(SqlState::INVALID_SCHEMA_NAME, message), at));
-        }
-        if let Some(schema) = schema.filter(|s| !matches!(*s, "pg_catalog" | "information_schema")) {
-            self.require_usage(schema).map_err(|e| place(e, at))?;
-            let schemas: Vec<Oid> = self.schema_named(schema).into_iter().collect();
-            let shown = format!("{schema}.{}", name.value);
-            if args.names.iter().any(Option::is_some) {
-                return self.named_call(&schemas, &name.value, &shown, args, at);
-            }
-            let types: Vec<Oid> = args.values.iter().map(|a| a.ty.oid).collect();
-            let candidates = self.routines_in(&schemas, &name.value, types.len(), args.variadic);
-            let found = self.overload_by_domain(self.best(&types, candidates), &args.values);
-            return self.found_call(&shown, found, args, call, at);
-        }
-        self.resolved_call(&name.value, args, call, at)
+        self.resolved_call(schema, &name.value, args, call, at)
     }
 
     /// COALESCE and the like: keywords, not functions.
@@ -227,24 +210,54 @@ impl Binder<'_> {
         }
     }
 
+    /// The schemas in which a call looks for its function; `None`: `pg_catalog` and the search path.
+    fn schemas_of_call(&self, schema: Option<&str>, name: &str) -> Result<Option<Vec<Oid>>> {
+        let Some(schema) = schema.filter(|s| !matches!(*s, "pg_catalog" | "information_schema")) else {
+            return Ok(None);
+        };
+        let schemas: Vec<Oid> = self.schema_named(schema).into_iter().collect();
+        if schemas.is_empty() && self.stored_type(&format!("{schema}.{name}")).is_none() {
+            let message = format!("schema \"{schema}\" does not exist");
+            return Err(SqlError::new(SqlState::INVALID_SCHEMA_NAME, message));
+        }
+        self.require_usage(schema)?;
+        Ok(Some(schemas))
+    }
+
     fn resolved_call(
         &mut self,
+        schema: Option<&str>,
         name: &str,
         mut args: Arguments,
         call: &Function,
         at: Offset,
     ) -> Result<Expr> {
+        let schemas = self.schemas_of_call(schema, name).map_err(|e| place(e, at))?;
+        let qualified = schema.filter(|_| schemas.is_some()).map(|schema| format!("{schema}.{name}"));
+        let (schemas, shown) = (schemas.as_deref(), qualified.as_deref().unwrap_or(name));
         if args.names.iter().any(Option::is_some) {
-            return self.named_call(self.search_path, name, name, args, at);
+            return self.named_call(schemas.unwrap_or(self.search_path), name, shown, args, at);
         }
         // Ordered-set aggregates take their sort columns as further arguments.
-        for key in &call.within_group {
+        for key in call.within_group.iter().filter(|_| schemas.is_none()) {
             let value = self.expr_in(Clause::Aggregate, &key.expr)?;
             args.values.push(value);
         }
         let types: Vec<Oid> = args.values.iter().map(|a| a.ty.oid).collect();
-        let found = self.overload_by_domain(self.find_routine(name, &types, args.variadic), &args.values);
-        self.found_call(name, found, args, call, at)
+        let found = match schemas {
+            Some(schemas) => self.best(&types, self.routines_in(schemas, name, types.len(), args.variadic)),
+            None => self.find_routine(name, &types, args.variadic),
+        };
+        // `pg_catalog.f(x)` never means a user's type.
+        let type_schemas = schema.map(|_| schemas.unwrap_or_default());
+        if let [value] = &args.values[..]
+            && let Some(other) = self.call_without_function(type_schemas, (name, shown), &found, value)?
+        {
+            reject_misuse(shown, &args.order_by, args.distinct, args.star, call, at)?;
+            return Ok(other);
+        }
+        let found = self.overload_by_domain(found, &args.values);
+        self.found_call(shown, found, args, call, at)
     }
 
     /// Binds the call of a resolved name, which may be schema-qualified.
@@ -278,12 +291,7 @@ impl Binder<'_> {
                 return self.found_user_call(function, (&types, variadic), values, at);
             }
             Found::Ambiguous => return Err(self.not_unique(name, &values, at)),
-            Found::None => {
-                if let Some(cast) = self.type_call(name, &mut values)? {
-                    return Ok(cast);
-                }
-                return Err(self.no_function(name, &values, at));
-            }
+            Found::None => return Err(self.no_function(name, &values, at)),
         };
         match found.row.kind {
             ProcKind::Aggregate => {
@@ -341,34 +349,6 @@ impl Binder<'_> {
             return Some(Err(SqlError::not_built("row.function in a stored expression")));
         }
         Some(self.user_call(function, [Some(row.clone())], at))
-    }
-
-    /// `type(value)` and `field(row)`, where no function has that name.
-    fn type_call(&mut self, name: &str, values: &mut Vec<Expr>) -> Result<Option<Expr>> {
-        if let [row] = &values[..]
-            && (row.ty.oid == Oid::RECORD || self.catalog.is_row_type(row.ty.oid))
-            && let Some((_, field)) = self.fields_of(row).into_iter().flatten().find(|(n, _)| n == name)
-        {
-            return Ok(Some(field.with_at(row.at)));
-        }
-        let Some(row) = Registry::get().type_by_name(name) else { return Ok(None) };
-        if values.len() != 1 || self.is_row(&values[0]) && !self.is_stored() {
-            return Ok(None);
-        }
-        let from = values[0].ty.oid;
-        let fits = from == Oid::UNKNOWN
-            || matches!(
-                self.pathway(from, row.oid, CastContext::Explicit),
-                Some(crate::ir::CastKind::Relabel | crate::ir::CastKind::InOut)
-            );
-        match values.pop() {
-            Some(value) if fits => self.cast(value, TypeRef { ..self.ty(row.oid) }).map(Some),
-            Some(value) => {
-                values.push(value);
-                Ok(None)
-            }
-            None => Ok(None),
-        }
     }
 
     /// A call with `name => value` arguments, of a function of PostgreSQL's own or in one of the schemas.

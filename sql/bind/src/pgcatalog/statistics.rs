@@ -234,6 +234,6 @@ pub(super) fn of_databases(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Ve
 }
 
 /// The views of one row about the whole server.
-pub(super) fn of_server(view: &VirtualTable, _: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    Ok(vec![counted(view, &[])])
+pub(super) fn of_server(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    Ok(vec![counted(view, &[("stats_reset", Datum::Timestamp(cx.session.sessions.started()))])])
 }

@@ -1,0 +1,61 @@
+//! Casts and fields that are written as calls (PostgreSQL 15, section 10.3, step 3).
+
+use super::Binder;
+use super::resolve::{Found, Routine};
+use super::stored::Naming;
+use crate::ir::{CastKind, Expr, ExprKind};
+use crate::registry::{CastContext, Registry};
+use crate::{Oid, Result};
+
+impl Binder<'_> {
+    /// Binds `field(row)` if no function fits, and `type(value)` if none fits exactly. `schemas` are those that qualify the name,
+    /// and `key` is the name with its qualifier.
+    pub(super) fn call_without_function(
+        &mut self,
+        schemas: Option<&[Oid]>,
+        (name, key): (&str, &str),
+        found: &Found<Routine<'_>>,
+        value: &Expr,
+    ) -> Result<Option<Expr>> {
+        let (from, has_function) = (value.ty.oid, !matches!(found, Found::None));
+        if matches!(found, Found::Function(function) if function.args == [from]) {
+            return Ok(None);
+        }
+        if !has_function
+            && (from == Oid::RECORD || self.catalog.is_row_type(from))
+            && let Some((_, field)) = self.fields_of(value).into_iter().flatten().find(|(own, _)| own == key)
+        {
+            return Ok(Some(field.with_at(value.at)));
+        }
+        let builtin = Registry::get().type_by_name(key).map(|row| row.oid);
+        let ty =
+            builtin.or_else(|| self.stored_type(key)).or_else(|| self.unbound_type(schemas, name, found));
+        let Some(ty) = ty.filter(|ty| self.category(*ty).0 != 'C') else { return Ok(None) };
+        let is_cast = if from == Oid::UNKNOWN {
+            matches!(value.kind, ExprKind::Const(_)) || !has_function
+        } else if self.is_row(value) && (has_function || !self.is_stored()) {
+            false
+        } else {
+            let path = self.pathway(from, self.base_type(self.ty(ty)).oid, CastContext::Explicit);
+            matches!(path, Some(CastKind::Relabel | CastKind::InOut))
+        };
+        if !is_cast {
+            return Ok(None);
+        }
+        if builtin.is_none() {
+            self.note_type(key, ty);
+        }
+        self.cast(value.clone(), self.ty(ty)).map(Some)
+    }
+
+    /// Looks up a type by name. A later type must not capture a call in a stored definition, nor a temporary type any call.
+    fn unbound_type(&self, schemas: Option<&[Oid]>, name: &str, found: &Found<Routine<'_>>) -> Option<Oid> {
+        if self.is_stored()
+            && !matches!(self.names, Naming::Traced(..))
+            && matches!(found, Found::Function(_))
+        {
+            return None;
+        }
+        schemas.unwrap_or(self.search_path).iter().find_map(|schema| self.catalog.type_named(*schema, name))
+    }
+}
