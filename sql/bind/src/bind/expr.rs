@@ -43,7 +43,7 @@ impl Binder<'_> {
             ast::Expr::Function(call) => self.function(call),
             ast::Expr::Cast { expr, data_type, .. } => self.cast_to(expr, data_type),
             ast::Expr::TypedString(literal) => {
-                let target = self.type_name(&literal.data_type)?;
+                let target = self.literal_type(&literal.data_type)?;
                 let value = self.value(&literal.value.value, false, offset_of(literal.value.span))?;
                 self.cast(value, target)
             }

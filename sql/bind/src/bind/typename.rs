@@ -77,6 +77,13 @@ impl Binder<'_> {
         }
     }
 
+    /// The type of `name 'literal'`, where plain `char` and `bit` imply no length.
+    pub(super) fn literal_type(&self, name: &DataType) -> Result<TypeRef> {
+        let ty = self.type_name(name)?;
+        let is_plain = matches!(name, DataType::Char(None) | DataType::Character(None) | DataType::Bit(None));
+        Ok(if is_plain { ty.with_typmod(-1) } else { ty })
+    }
+
     /// `int[][]` is `int[]`.
     fn array_type(&self, element: &DataType) -> Result<TypeRef> {
         let element = self.type_name(element).map_err(|error| {

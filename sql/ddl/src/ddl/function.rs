@@ -292,12 +292,17 @@ fn reject_same_names(args: &[Argument]) -> Result<()> {
     Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message))
 }
 
+/// The type of an argument or a result. As in PostgreSQL, its length or scale is discarded.
+fn signature_type(cx: &ExecContext<'_>, ty: &DataType) -> Result<TypeRef> {
+    Ok(usable_type(cx, ty)?.with_typmod(-1))
+}
+
 /// The named columns of the result.
 fn columns(create: &CreateFunction, cx: &ExecContext<'_>) -> Result<Vec<FunctionColumn>> {
     let mut columns: Vec<FunctionColumn> = vec![];
     let mut behind = 0;
     let mut add = |arg: &Argument, mode, behind| {
-        let ty = usable_type(cx, &arg.ty)?;
+        let ty = signature_type(cx, &arg.ty)?;
         let name = arg.name.as_ref().map_or_else(|| format!("column{}", columns.len() + 1), fold);
         columns.push(FunctionColumn { name, ty, mode, behind });
         Ok::<_, SqlError>(())
@@ -325,7 +330,7 @@ fn returned(create: &CreateFunction, columns: &[FunctionColumn], cx: &ExecContex
     let wrong = |message: String| SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message);
     let declared = match &create.returns {
         Some(Returned::Void) => Some(TypeRef::of(Oid::VOID)),
-        Some(Returned::Value(ty) | Returned::SetOf(ty)) => Some(usable_type(cx, ty)?),
+        Some(Returned::Value(ty) | Returned::SetOf(ty)) => Some(signature_type(cx, ty)?),
         Some(Returned::Table(_)) | None => None,
     };
     let of_columns = match columns {
@@ -342,7 +347,7 @@ fn returned(create: &CreateFunction, columns: &[FunctionColumn], cx: &ExecContex
 }
 
 pub(super) fn argument(arg: &Argument, cx: &ExecContext<'_>) -> Result<FunctionArg> {
-    let (name, ty) = (arg.name.as_ref().map(fold).unwrap_or_default(), usable_type(cx, &arg.ty)?);
+    let (name, ty) = (arg.name.as_ref().map(fold).unwrap_or_default(), signature_type(cx, &arg.ty)?);
     let default = arg
         .default
         .as_ref()

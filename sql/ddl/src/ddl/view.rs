@@ -33,7 +33,14 @@ pub(super) async fn create(create: &CreateView, cx: &mut ExecContext<'_>) -> Res
         };
         change::require_owner(cx, "view", &name, old.owner)?;
         change::exclude_users(cx, &old.as_table()).await?;
-        reject_other_columns(cx, &old.columns, &columns)?;
+        // An older build may have derived a modifier from the same query where this one derives none.
+        let mut expected = old.columns.clone();
+        for (column, before) in columns.iter().zip(&mut expected) {
+            if stored.text == old.query.text && column.ty == before.ty.with_typmod(-1) {
+                before.ty = column.ty;
+            }
+        }
+        reject_other_columns(cx, &expected, &columns)?;
         for (column, old) in columns.iter_mut().zip(&old.columns) {
             (column.acl, column.comment) = (old.acl.clone(), old.comment.clone());
             column.default.clone_from(&old.default);

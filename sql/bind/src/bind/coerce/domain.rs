@@ -152,14 +152,21 @@ impl<'a> Binder<'a> {
         name == "pg_typeof" || args.any(|arg| self.catalog.domain(arg.ty.oid).is_some())
     }
 
-    /// Marks an output or an argument that was cast from its domain to the base type, which ends the trace.
+    /// Marks an output or an argument that was cast from its domain to the base type, which ends the trace, or to its own type
+    /// without the modifier.
     pub(in crate::bind) fn with_base_cast(&self, value: Expr) -> Expr {
         let is_traced =
             self.needs_domains || matches!(self.clause, Clause::Select | Clause::Returning | Clause::Values);
-        if !is_traced || self.is_stored() && !self.as_written || self.domain_of(&value).is_none() {
+        if !is_traced || self.is_stored() && !self.as_written {
             return value;
         }
-        let (ty, at) = (value.ty, value.at);
+        // The modifier of a row stands for the names of its fields.
+        let has_rows =
+            matches!(value.ty.oid, Oid::RECORD | Oid::RECORD_ARRAY) || value.ty.oid >= Oid::FIRST_USER;
+        let (ty, at) = (if has_rows { value.ty } else { value.ty.with_typmod(-1) }, value.at);
+        if ty == value.ty && self.domain_of(&value).is_none() {
+            return value;
+        }
         Expr::new(ExprKind::Cast { kind: CastKind::Relabel, arg: Box::new(value), explicit: true }, ty)
             .with_at(at)
     }
@@ -194,7 +201,11 @@ impl<'a> Binder<'a> {
 /// The value below the marker of `with_base_cast`.
 pub(in crate::bind) fn without_base_cast(value: &Expr) -> &Expr {
     match &value.kind {
-        ExprKind::Cast { kind: CastKind::Relabel, arg, explicit: true } if arg.ty == value.ty => arg,
+        ExprKind::Cast { kind: CastKind::Relabel, arg, explicit: true }
+            if arg.ty.with_typmod(value.ty.typmod) == value.ty =>
+        {
+            arg
+        }
         _ => value,
     }
 }
