@@ -76,6 +76,7 @@ mod with;
 mod written;
 mod xml;
 
+pub use cast_call::assignment_text;
 pub use coerce::{declared_type, is_polymorphic};
 pub use collation::{collated, no_collation, output_type};
 pub use conflict::no_arbiter;

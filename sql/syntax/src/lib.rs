@@ -202,7 +202,8 @@ pub enum SessionStatement {
     },
     Execute {
         name: String,
-        args: Vec<sqlparser::ast::Expr>,
+        /// The expressions as they are written.
+        args: Vec<String>,
     },
     Deallocate {
         name: Option<String>,

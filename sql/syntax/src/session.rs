@@ -401,14 +401,15 @@ fn prepare(c: &mut Cursor<'_>) -> Result<SessionStatement> {
 fn execute(c: &mut Cursor<'_>) -> Result<SessionStatement> {
     c.expect(&["execute"])?;
     let name = c.name()?;
-    let mut args = Vec::new();
-    if c.take_token(&Token::LParen) {
-        let (inner, end) = in_parentheses(c)?;
-        args = with_parser(c.text, inner, end, |p| {
-            p.parse_comma_separated(sqlparser::parser::Parser::parse_expr)
-        })?;
-    }
+    let has_args = c.peek() == Some(&Token::LParen);
+    let args = if has_args { c.list_in_parentheses(|c| c.item(expression_text))? } else { vec![] };
     Ok(SessionStatement::Execute { name, args })
+}
+
+fn expression_text(c: &mut Cursor<'_>) -> Result<String> {
+    let start = c.offset();
+    c.part(|p| p.parse_expr())?;
+    Ok(c.text[start..c.offset()].to_owned())
 }
 
 /// The tokens up to the parenthesis that closes the one just taken, and that one's offset.

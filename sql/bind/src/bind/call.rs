@@ -2,6 +2,7 @@
 
 use super::Binder;
 use super::aggregate::{AggregateShape, Callee};
+use super::cast_call::ASSIGNMENT;
 use super::coerce::place;
 use super::resolve::{Candidate, Found, Routine};
 use super::row::row_fields;
@@ -67,6 +68,9 @@ impl Binder<'_> {
             && let Some(form) = self.json_call(name, call)?
         {
             return Ok(form);
+        }
+        if schema == Some("pg_catalog") && name.value == ASSIGNMENT {
+            return self.assignment_call(call);
         }
         let needs_domains = self.depends_on_domains(schema, &name.value);
         let outer = std::mem::replace(&mut self.needs_domains, needs_domains);

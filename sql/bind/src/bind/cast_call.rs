@@ -1,13 +1,59 @@
-//! Casts and fields that are written as calls (PostgreSQL 15, section 10.3, step 3).
+//! Casts and fields that are written as calls (PostgreSQL 15, section 10.3, step 3), and the call that stands for an
+//! assignment cast in the statements that the server writes itself.
 
 use super::Binder;
 use super::resolve::{Found, Routine};
+use super::scope::Clause;
 use super::stored::Naming;
 use crate::ir::{CastKind, Expr, ExprKind};
 use crate::registry::{CastContext, Registry};
-use crate::{Oid, Result};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, SqlState};
+use sqlparser::ast::Function;
+
+/// SQL has no syntax for an assignment cast, and CAST would truncate where an assignment fails.
+pub(super) const ASSIGNMENT: &str = "assignment cast";
+
+/// Returns SQL that assigns an expression to a type. `parameter` is its number if it is an argument of EXECUTE.
+pub fn assignment_text(value: &str, to: Oid, parameter: Option<usize>) -> String {
+    let number = parameter.map(|number| format!(", {number}")).unwrap_or_default();
+    format!("(pg_catalog.\"{ASSIGNMENT}\"(({value}), '{to}'::pg_catalog.oid{number}))")
+}
 
 impl Binder<'_> {
+    /// Binds what `assignment_text` has written.
+    pub(super) fn assignment_call(&mut self, call: &Function) -> Result<Expr> {
+        let around = self.clause;
+        if around != Clause::Default {
+            self.clause = Clause::Execute;
+        }
+        let args = self.arguments(call);
+        self.clause = around;
+        let args = args?.values;
+        let exists = |ty: Oid| {
+            Registry::get().type_by_oid(ty).is_some()
+                || self.catalog.type_descriptor(ty).is_some()
+                || self.catalog.is_row_type(ty)
+                || self.element_of(ty).is_some()
+        };
+        let (value, to, number) = match &args[..] {
+            [value, Expr { kind: ExprKind::Const(Datum::Oid(to)), .. }, number @ ..] if exists(*to) => {
+                (value, self.ty(*to), number)
+            }
+            _ => return Err(self.no_function(ASSIGNMENT, &args, None)),
+        };
+        if let [Expr { kind: ExprKind::Const(Datum::Int4(number)), .. }] = number
+            && !self.can_coerce(value.ty.oid, self.base_type(to).oid, CastContext::Assignment)
+        {
+            let [from, to] = [value.ty.oid, to.oid].map(|ty| self.type_label(ty));
+            let message =
+                format!("parameter ${number} of type {from} cannot be coerced to the expected type {to}");
+            return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message)
+                .with_hint("You will need to rewrite or cast the expression."));
+        }
+        self.assign(value.clone(), to, None)
+    }
+
     /// Binds `field(row)` if no function fits, and `type(value)` if none fits exactly. `schemas` are those that qualify the name,
     /// and `key` is the name with its qualifier.
     pub(super) fn call_without_function(

@@ -40,6 +40,7 @@ pub(super) enum Clause {
     Aggregate,
     MergeWhen,
     TriggerWhen,
+    Execute,
 }
 
 impl Clause {
@@ -62,6 +63,7 @@ impl Clause {
             Clause::Filter => "FILTER",
             Clause::MergeWhen => "MERGE WHEN conditions",
             Clause::TriggerWhen => "trigger WHEN conditions",
+            Clause::Execute => "EXECUTE parameters",
             Clause::Aggregate => return None,
         })
     }

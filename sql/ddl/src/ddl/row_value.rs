@@ -81,10 +81,8 @@ fn query(cx: &ExecContext<'_>, text: &str, table: &TableDescriptor, to: TypeRef)
     let row = param(&table.name, None, whole, Oid::RECORD);
     let fields = columns.iter().map(|column| param(&table.name, Some(&column.name), whole, column.ty));
     let params = ParamTypes::named(own.chain([row]).chain(fields).collect());
-    let names = Names { catalog, session: cx.info };
-    let ty = names.format_type(catalog.base_type(to).oid, -1);
     RowValue::Statement(RowStatement {
-        text: format!("SELECT CAST(({text}) AS {ty})").into(),
+        text: format!("SELECT {}", bind::assignment_text(text, catalog.base_type(to).oid, None)).into(),
         params,
         columns,
         plans: Plans::default(),

@@ -2,7 +2,7 @@
 
 use super::{Outcome, done};
 use crate::access::{Progress, RowSink};
-use crate::bind::{Names, bind_assignment};
+use crate::bind::assignment_text;
 use crate::expr::CallContext;
 use crate::info::SessionInfo;
 use crate::plan::prepare::resolve_type;
@@ -13,9 +13,9 @@ use crate::session::statements::Prepared;
 use crate::session::{run, statements};
 use crate::syntax::lexer::{end_of, offset_of, tokens};
 use crate::syntax::{self, Body, DdlStatement, Explain, SessionStatement, Statement};
-use crate::types::{Datum, TypeRef};
+use crate::types::format::OutputFormat;
+use crate::types::{Datum, Io};
 use crate::{Oid, Result, SqlError, SqlState, dispatch};
-use sqlparser::ast::Value;
 use sqlparser::tokenizer::Token;
 use std::sync::Arc;
 
@@ -40,11 +40,7 @@ impl Session {
         done("PREPARE")
     }
 
-    pub(super) async fn execute_prepared(
-        &mut self,
-        name: &str,
-        args: &[sqlparser::ast::Expr],
-    ) -> Result<Outcome> {
+    pub(super) async fn execute_prepared(&mut self, name: &str, args: &[String]) -> Result<Outcome> {
         let prepared = self.replanned_statement(name)?;
         if prepared.plan.is_none() {
             return Err(SqlError::not_built("EXECUTE of this kind of statement"));
@@ -55,12 +51,17 @@ impl Session {
         Ok(Outcome::Next(PortalState::Ready { prepared, params }))
     }
 
-    /// The values of EXECUTE's arguments: they are planned as a query of their own.
-    async fn evaluate(&mut self, args: &[sqlparser::ast::Expr], target: &Prepared) -> Result<Vec<Datum>> {
-        let info = self.info()?;
-        let text = format!("SELECT {}", argument_texts(args, &target.params, &info)?.join(", "));
-        let statement = syntax::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?;
-        let mut query = Arc::new(self.analyse(Some(statement), Vec::new())?);
+    /// Plans the arguments of EXECUTE as a query of their own.
+    fn plan_arguments(&mut self, args: &[String], target: &Prepared) -> Result<Prepared> {
+        let text = format!("SELECT {}", argument_texts(args, &target.params).join(", "));
+        syntax::parse(&text)
+            .and_then(|mut all| self.analyse(all.pop(), Vec::new()))
+            .map_err(SqlError::unplaced)
+    }
+
+    /// The values of EXECUTE's arguments.
+    async fn evaluate(&mut self, args: &[String], target: &Prepared) -> Result<Vec<Datum>> {
+        let mut query = Arc::new(self.plan_arguments(args, target)?);
         // Arguments that read nothing leave the transaction's first snapshot to the statement, which locks its tables before.
         let may_read = query.runs()?.footprint().is_none_or(|footprint| !footprint.reads.is_empty());
         if may_read && target.statement.as_ref().is_some_and(|statement| statement.as_of.is_some()) {
@@ -99,7 +100,9 @@ impl Session {
                 let prepared = self.replanned_statement(name)?;
                 check_count(name, args.len(), prepared.params.len())?;
                 let Some(statement) = &prepared.statement else { return Ok(None) };
-                let values = argument_texts(args, &prepared.params, info)?;
+                // Inside the statement, an argument could read its columns.
+                self.plan_arguments(args, &prepared)?;
+                let values = argument_texts(args, &prepared.params);
                 let text = with_values(&statement.text[statement.range.clone()], &values)?;
                 syntax::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?
             }
@@ -126,12 +129,14 @@ impl Session {
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "prepared statement is not a SELECT"));
         };
         let literal = |(arg, ty): (&String, &Oid)| -> Result<String> {
-            let (base, value) = run::constant(&info.catalog, info, arg)?;
-            let text = CallContext::new(info, &info.catalog).io().to_text(base, &value);
+            let (base, value) = run::constant(&info.catalog, info, arg).map_err(SqlError::unplaced)?;
+            // The session's format may lose digits and time zones.
+            let call = CallContext::new(info, &info.catalog);
+            let text = Io { fmt: &OutputFormat::default(), ..call.io() }.to_text(base, &value);
             let text = text.map_or_else(|| "NULL".to_owned(), |text| quote_literal(&text));
-            Ok(cast_text(&text, *ty, info))
+            Ok(assignment_text(&text, *ty, None))
         };
-        let args = argument_texts(args, &prepared.params, info)?;
+        let args = argument_texts(args, &prepared.params);
         let values = args.iter().zip(&prepared.params).map(literal).collect::<Result<Vec<_>>>()?;
         let text = with_values(&query.text[query.range.clone()], &values)?;
         let mut create = create.clone();
@@ -169,52 +174,9 @@ fn check_count(name: &str, given: usize, wanted: usize) -> Result<()> {
 }
 
 /// Returns the arguments of EXECUTE as expressions of their parameters' types.
-fn argument_texts(
-    args: &[sqlparser::ast::Expr],
-    types: &[Oid],
-    info: &Arc<SessionInfo>,
-) -> Result<Vec<String>> {
-    let mut texts = vec![];
-    for (number, (arg, ty)) in (1..).zip(args.iter().zip(types)) {
-        let text = arg.to_string();
-        if !is_untyped(arg) {
-            check_assignable(number, &text, *ty, info)?;
-        }
-        texts.push(cast_text(&text, *ty, info));
-    }
-    Ok(texts)
-}
-
-/// Whether an argument is a string or NULL, which takes any type.
-fn is_untyped(arg: &sqlparser::ast::Expr) -> bool {
-    match arg {
-        sqlparser::ast::Expr::Nested(inner) => is_untyped(inner),
-        sqlparser::ast::Expr::Value(literal) => {
-            !matches!(literal.value, Value::Number(..) | Value::Boolean(_))
-        }
-        _ => false,
-    }
-}
-
-/// Fails with 42804 unless an assignment cast leads from an argument to the type of its parameter.
-fn check_assignable(number: usize, arg: &str, to: Oid, info: &Arc<SessionInfo>) -> Result<()> {
-    let query =
-        syntax::parse(&format!("SELECT ({arg})"))?.pop().ok_or_else(|| SqlError::internal("no statement"))?;
-    let plan = run::prepare(info.catalog.clone(), info.clone(), &query, &[]).map_err(SqlError::unplaced)?;
-    let column = plan.columns.iter().flatten().next().ok_or_else(|| SqlError::internal("no column"))?;
-    if bind_assignment(&info.catalog, info, column.ty.oid, TypeRef::of(to))?.is_some() {
-        return Ok(());
-    }
-    let names = Names { catalog: &info.catalog, session: info };
-    let [from, to] = [column.ty.oid, to].map(|ty| names.type_shown(ty));
-    let message = format!("parameter ${number} of type {from} cannot be coerced to the expected type {to}");
-    Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message)
-        .with_hint("You will need to rewrite or cast the expression."))
-}
-
-/// The type is named without a length: plain `character` and `bit` would imply one of 1.
-fn cast_text(value: &str, ty: Oid, info: &SessionInfo) -> String {
-    format!("CAST(({value}) AS {})", Names { catalog: &info.catalog, session: info }.format_type(ty, -1))
+fn argument_texts(args: &[String], types: &[Oid]) -> Vec<String> {
+    let numbered = (1..).zip(args.iter().zip(types));
+    numbered.map(|(number, (arg, ty))| assignment_text(arg, *ty, Some(number))).collect()
 }
 
 /// A statement's text with values in the places of `$n`.
