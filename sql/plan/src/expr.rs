@@ -6,10 +6,11 @@
 //! Subqueries, aggregates and window calls never reach it: planning replaces them with columns.
 //!
 //! `call`: what functions know of their statement; `builtin`: how they are found. `set_function`: those that return rows.
-//! `json`: the forms of SQL/JSON.
+//! `json`: the forms of SQL/JSON. `assign`: modifiers and domains of types that are known only at run time.
 //! `sorted_list`: long IN lists. `domain`: the checks of domains. `routine`: the bodies of user-defined functions.
 //! `stored_calls`: privileges on what checks of domains and partition keys call.
 
+mod assign;
 mod builtin;
 mod call;
 mod compile;
@@ -22,6 +23,7 @@ mod sorted_list;
 mod special;
 mod stored_calls;
 
+pub use assign::constrain;
 pub use builtin::is_built;
 pub use call::{CallContext, UserFunctions};
 pub use compile::row_comparison;

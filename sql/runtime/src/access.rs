@@ -41,7 +41,6 @@ pub mod variables;
 
 pub use catalog::{CatalogReads, CatalogSource};
 pub use context::ExecContext;
-pub use context::check_domain;
 pub use counters::RowChange;
 pub use cursor::Cursor;
 pub use deferred::{ConstraintState, Timing};

@@ -99,7 +99,7 @@ impl Binder<'_> {
         if let (Some(from), Some(to)) = (self.element_of(from), self.element_of(to))
             && !is_vector
         {
-            // Such arrays are read from their text, which checks each element.
+            // These casts are no relabelings, because they check each element.
             let [from, to] = [from, to].map(|element| self.base_type(TypeRef::of(element)).oid);
             if from == to || from == Oid::RECORD && self.catalog.is_row_type(to) {
                 return Some(CastKind::ArrayElements(ArrayElementCast::InOut));
@@ -239,6 +239,9 @@ impl Binder<'_> {
     /// `expr::type`.
     pub(super) fn cast(&mut self, expr: Expr, target: TypeRef) -> Result<Expr> {
         if self.catalog.domain(target.oid).is_some() {
+            if self.is_column_of(&expr, target.oid) {
+                return Ok(expr);
+            }
             // A parameter that gets its type here is input of the domain, which rejects what a cast would cut.
             let is_input = expr.ty.oid == Oid::UNKNOWN && matches!(expr.kind, ExprKind::Param(_));
             let base = self.base_type(target);

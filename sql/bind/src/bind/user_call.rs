@@ -253,7 +253,7 @@ impl<'a> Binder<'a> {
             return Ok(value);
         }
         let value = self.coerce(value, base.oid, CastContext::Implicit)?;
-        if base.oid == ty.oid {
+        if base.oid == ty.oid || self.is_column_of(&value, ty.oid) {
             return Ok(value);
         }
         let value = self.in_domain(self.apply_typmod(value, base, false), ty);

@@ -2,11 +2,11 @@
 //! bodies are statements: then the value is that of a query, with the row's columns as parameters that it finds by name.
 
 use super::binding::with_binder;
-use crate::access::{ExecContext, check_domain, run_inner};
+use crate::access::{ExecContext, run_inner};
 use crate::bind::{self, NamedParam, Names, ParamTypes};
 use crate::catalog::TableDescriptor;
 use crate::exec::write::source::column_value;
-use crate::expr::EvalContext;
+use crate::expr::{EvalContext, constrain};
 use crate::pgcatalog::expression::{StoredExprKind, Style, shown};
 use crate::plan::{ColumnSource, Plans};
 use crate::syntax::Fragment;
@@ -112,10 +112,6 @@ impl RowValue {
                 .await;
         cx.txn.resume(outer);
         let value = result?.rows.pop().and_then(|mut row| row.pop()).unwrap_or(Datum::Null);
-        let catalog = cx.txn.catalog().snapshot();
-        let domain = catalog.domain(statement.to.oid).map(|_| statement.to.oid);
-        let value = types::apply_typmod(catalog.base_type(statement.to), value, Coercion::Assignment)?;
-        check_domain(domain, &value, cx)?;
-        Ok(value)
+        constrain(&cx.call(), statement.to, value, Coercion::Assignment)
     }
 }

@@ -320,7 +320,7 @@ fn moves_below_key(catalog: &CatalogSnapshot, referenced: Oid, target: &TableDes
 }
 
 /// Whether a key is written as it was. One that is equal, and no more, has changed: 1.5 to 1.50.
-fn is_identical(columns: &[usize], old: &[Datum], new: &[Datum]) -> bool {
+pub(super) fn is_identical(columns: &[usize], old: &[Datum], new: &[Datum]) -> bool {
     let packed = |row: &[Datum]| {
         let mut bytes = vec![];
         push_values(&columns.iter().map(|at| &row[*at]).collect::<Vec<_>>(), &mut bytes);

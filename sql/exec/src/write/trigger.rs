@@ -1,15 +1,17 @@
 //! Triggers: user-defined functions that run before or after rows change, or once per statement.
 
 use super::modify::ModifyExecutor;
+use super::referential::is_identical;
 use crate::access::deferred::triggers::WaitingTrigger;
 use crate::access::{ExecContext, MayEnd, Record, Returned, Variables, deferred};
 use crate::bind::Names;
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor, Trigger, schema_name};
+use crate::expr::constrain;
 use crate::oid::derived::row_type;
 use crate::plan::{ConflictUpdate, MergeStep, MergeStepAction, ModifyAction, TriggerPlan, trigger_plans};
 use crate::privilege::need::require_execute;
 use crate::table::TableCodec;
-use crate::types::{ArrayDim, ArrayValue, Datum, TypeRef};
+use crate::types::{ArrayDim, ArrayValue, Coercion, Datum, TypeRef};
 use crate::words::{TriggerEvent as Event, TriggerTiming as Timing};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -38,12 +40,12 @@ impl ModifyExecutor<'_, '_> {
             match self.fire(&trigger, event, old, row.as_deref()).await? {
                 Returned::Nothing | Returned::Value(Datum::Null) => return Ok(None),
                 Returned::Record(record) if record.is_null => return Ok(None),
-                Returned::Record(record) if row.is_some() => {
+                Returned::Record(record) if let Some(before) = &row => {
                     let fields = record.fields.iter().map(|(_, ty)| ty.oid);
-                    row = Some(self.row_of(fields.zip(record.values).collect())?);
+                    row = Some(self.row_of(fields.zip(record.values).collect(), before)?);
                 }
-                Returned::Value(Datum::Record(record)) if row.is_some() => {
-                    row = Some(self.row_of(record.fields.clone())?);
+                Returned::Value(Datum::Record(record)) if let Some(before) = &row => {
+                    row = Some(self.row_of(record.fields.clone(), before)?);
                 }
                 Returned::Record(_) | Returned::Value(Datum::Record(_)) => {}
                 Returned::Value(_) | Returned::Set(_) => {
@@ -166,8 +168,9 @@ impl ModifyExecutor<'_, '_> {
         run(plan, variables, self.cx).await
     }
 
-    /// A row of the table from the fields that a function gave back.
-    fn row_of(&self, given: Vec<(Oid, Datum)>) -> Result<Vec<Datum>> {
+    /// A row of the table from the fields that a function gave back. It may return any record, so the values that differ from
+    /// those `before` are assigned to their columns.
+    fn row_of(&self, given: Vec<(Oid, Datum)>, before: &[Datum]) -> Result<Vec<Datum>> {
         let codec = &self.modify.codec;
         let wrong = |detail: String| {
             let message = "returned row structure does not match the structure of the triggering table";
@@ -192,6 +195,10 @@ impl ModifyExecutor<'_, '_> {
                 ));
             }
             row[at] = value;
+            let is_constrained = column.ty.typmod >= 0 || column.ty.oid != want;
+            if is_constrained && !is_identical(&[at], before, &row) {
+                row[at] = constrain(&self.eval.call, column.ty, row[at].clone(), Coercion::Assignment)?;
+            }
         }
         Ok(row)
     }

@@ -1,5 +1,6 @@
 //! The binder's tree compiled for evaluation.
 
+use super::assign::UserArrayCast;
 use super::builtin::{self, Builtin};
 use super::eval::{Callee, Compiled, Node};
 use super::json::JsonCall;
@@ -170,9 +171,19 @@ impl Compiler<'_> {
         if to.oid == Oid::RECORD_ARRAY && kind == ArrayElementCast::Relabel {
             return Ok(array);
         }
-        // Arrays of user-defined types go through text, whatever their elements are.
         if from.oid >= Oid::FIRST_USER || to.oid >= Oid::FIRST_USER {
-            return Ok(Node::InOut { from: from.oid, to, arg: Box::new(array) });
+            let item = match kind {
+                ArrayElementCast::Function(function) => {
+                    let row = Registry::get().proc(function);
+                    let types = row.and_then(|row| Some((*row.args.first()?, TypeRef::of(row.ret))));
+                    let (from, to) =
+                        types.ok_or_else(|| SqlError::internal("a cast without its function"))?;
+                    cast_call(function, Node::CaseOperand, from, to, explicit)?
+                }
+                _ => Node::CaseOperand,
+            };
+            let cast = UserArrayCast { kind, from: from.oid, to: to.oid, coercion: coercion(explicit) };
+            return Ok(Node::UserArrayCast { cast, item: Box::new(item), arg: Box::new(array) });
         }
         let element_of = |ty: TypeRef| {
             let row = Registry::get().type_by_oid(ty.oid);

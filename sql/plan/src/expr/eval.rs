@@ -1,5 +1,6 @@
 //! Evaluation of compiled expressions, a row at a time.
 
+use super::assign::UserArrayCast;
 use super::builtin::Builtin;
 use super::call::CallContext;
 use super::json::JsonCall;
@@ -102,6 +103,12 @@ pub(super) enum Node {
     /// Element-wise cast of an array; `item` reads the element from `Node::CaseOperand`.
     ArrayCast {
         element: Oid,
+        item: Box<Node>,
+        arg: Box<Node>,
+    },
+    /// As `ArrayCast`, where only the catalog knows an element type.
+    UserArrayCast {
+        cast: UserArrayCast,
         item: Box<Node>,
         arg: Box<Node>,
     },
@@ -297,6 +304,9 @@ impl Evaluation<'_, '_> {
                 Datum::Null => Ok(Datum::Null),
                 array => special::map_array(&array, *element, |value| self.node(item, value)),
             },
+            Node::UserArrayCast { cast, item, arg } => {
+                cast.apply(&self.cx.call, &self.node(arg, operand)?, &|value| self.node(item, value))
+            }
             Node::And(items) => self.junction(items, operand, false),
             Node::Or(items) => self.junction(items, operand, true),
             Node::Not(arg) => Ok(match self.node(arg, operand)? {

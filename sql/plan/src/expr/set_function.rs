@@ -159,11 +159,10 @@ impl SetFunction {
         if self.result != Oid::RECORD || self.columns.is_empty() || is_declared {
             return Ok(values);
         }
-        let wanted: Vec<TypeRef> =
-            self.columns.iter().map(|(_, ty)| eval.call.catalog.base_type(*ty)).collect();
+        let declared: Vec<TypeRef> = self.columns.iter().map(|(_, ty)| *ty).collect();
         let message = match function {
             Some(function) if function.language == FunctionLanguage::Sql => {
-                return assigned(values, &wanted, eval);
+                return assigned(values, &declared, eval);
             }
             Some(function) if function.returns_set => {
                 Some("structure of query does not match function result type")
@@ -171,7 +170,7 @@ impl SetFunction {
             Some(_) => Some("returned record type does not match expected record type"),
             None => None,
         };
-        let wanted: Vec<Oid> = wanted.iter().map(|ty| ty.oid).collect();
+        let wanted: Vec<Oid> = declared.iter().map(|ty| eval.call.catalog.base_type(*ty).oid).collect();
         let mut values = values.peekable();
         if let Some(Ok(Datum::Record(first))) = values.peek() {
             let given: Vec<Oid> = first.iter().map(|(ty, _)| *ty).collect();
@@ -181,12 +180,13 @@ impl SetFunction {
             }
         }
         // Later rows may be of yet other types.
-        Ok(Box::new(values.map(move |value| match value? {
+        let checked = values.map(move |value| match value? {
             Datum::Record(row) if !row.iter().map(|(ty, _)| ty).eq(&wanted) => {
                 Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message.unwrap_or(NOT_AS_DEFINED)))
             }
             value => Ok(value),
-        })))
+        });
+        assigned(Box::new(checked), &declared, eval)
     }
 }
 
@@ -211,8 +211,13 @@ fn check_defined(cx: &CallContext<'_>, given: &[Oid], wanted: &[Oid]) -> Result<
 /// The rows of one query with their values assigned to other types.
 fn assigned(values: Values, wanted: &[TypeRef], eval: &EvalContext<'_>) -> Result<Values> {
     let mut values = values.peekable();
-    let Some(Ok(Datum::Record(first))) = values.peek() else { return Ok(Box::new(values)) };
-    let given: Vec<Oid> = first.iter().map(|(ty, _)| *ty).collect();
+    let nulls: Vec<_> = std::iter::from_fn(|| values.next_if(|row| matches!(row, Ok(Datum::Null)))).collect();
+    let given: Option<Vec<Oid>> = match values.peek() {
+        Some(Ok(Datum::Record(first))) => Some(first.iter().map(|(ty, _)| *ty).collect()),
+        _ => None,
+    };
+    let values = nulls.into_iter().chain(values);
+    let Some(given) = given else { return Ok(Box::new(values)) };
     if given.iter().copied().eq(wanted.iter().map(|ty| ty.oid)) && wanted.iter().all(|ty| ty.typmod < 0) {
         return Ok(Box::new(values));
     }
@@ -236,7 +241,7 @@ fn assigned(values: Values, wanted: &[TypeRef], eval: &EvalContext<'_>) -> Resul
         let mut fields = vec![];
         for (((_, value), cast), ty) in row.iter().zip(&casts).zip(wanted) {
             fields.push((
-                ty.oid,
+                eval.call.catalog.base_type(*ty).oid,
                 cast.eval(&EvalContext { params: std::slice::from_ref(value), ..*eval }, &[])?,
             ));
         }

@@ -2,13 +2,12 @@
 
 use super::Runner;
 use super::transaction::TxnHandle;
+use crate::SqlError;
 use crate::cancel::CancelToken;
 use crate::error::Notice;
-use crate::expr::{CallContext, DomainRules, EvalContext};
+use crate::expr::CallContext;
 use crate::info::SessionInfo;
 use crate::node::SqlNode;
-use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 /// Everything one statement's execution may use.
@@ -41,11 +40,4 @@ impl ExecContext<'_> {
     pub fn warning(&mut self, error: SqlError) {
         self.notices.push(Notice { severity: "WARNING", error });
     }
-}
-
-/// Reports 23502 or 23514 for a value that a domain does not have.
-pub fn check_domain(domain: Option<Oid>, value: &Datum, cx: &ExecContext<'_>) -> Result<()> {
-    let Some(domain) = domain else { return Ok(()) };
-    let rules = DomainRules::of(cx.txn.catalog().snapshot(), domain)?;
-    rules.check(&EvalContext { call: cx.call(), params: &[] }, value)
 }

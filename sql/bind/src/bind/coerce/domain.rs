@@ -139,6 +139,11 @@ impl<'a> Binder<'a> {
         DomainTrace { catalog: self.catalog, queries, params, outputs: &RefCell::default() }.of(value)
     }
 
+    /// Whether a value is a column that has a domain already. It is not checked again: an outer join may have made it null.
+    pub(in crate::bind) fn is_column_of(&self, value: &Expr, domain: Oid) -> bool {
+        matches!(value.kind, ExprKind::Column(_)) && self.domain_of(value) == Some(domain)
+    }
+
     pub(in crate::bind) fn common_domain(&self, values: &[Expr]) -> Option<Oid> {
         common(values.iter().map(|value| self.domain_of(value)))
     }
