@@ -123,12 +123,27 @@ pub(super) async fn succeed(cx: &mut ExecContext<'_>, mut shadow_table: ShadowTa
     start(cx, &table, JobRecord { id, command, kind: JobKind::ShadowTable, ..JobRecord::default() })
 }
 
+/// The settings to store with a job. Those of an application may hold secrets, and are left out unless a definition names them.
+fn job_settings(cx: &ExecContext<'_>) -> Vec<(String, String)> {
+    let is_named = |name: &str| {
+        let names = |text: &str| text.to_lowercase().contains(name);
+        cx.txn.catalog().snapshot().objects().any(|object| match &**object {
+            Descriptor::Function(function) => names(&function.source()),
+            other => other.any_expression(names),
+        })
+    };
+    let chosen = cx.info.settings.all_chosen();
+    let needed = chosen.filter(|(name, _)| crate::settings::find(name).is_some() || is_named(name));
+    needed.map(|(name, value)| (name.clone(), value.clone())).collect()
+}
+
 /// Leaves a job to be done after the transaction's commit.
 pub(super) fn start(cx: &mut ExecContext<'_>, table: &TableDescriptor, job: JobRecord) -> Result<()> {
     let record = JobRecord {
         database: table.database,
         table: table.oid,
         owner: cx.info.role,
+        settings: job_settings(cx),
         began: cx.info.statement_start,
         ..job
     };

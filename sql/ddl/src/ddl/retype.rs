@@ -8,12 +8,13 @@ use super::names::fold;
 use super::partition_tree::{self, Inheritable, rejected};
 use super::row_value::{self, RowValue};
 use super::table::set_layout;
+use super::volatility::stored_may_change;
 use super::{
     change, check, composite, exclusion, foreign_key, index, online, partition, rewrite, sequence, stored,
 };
 use crate::access::{ExecContext, Steps};
-use crate::bind::{Names, bind_stored_expr};
-use crate::catalog::{Bindings, Descriptor, ShadowTableDescriptor, TableDescriptor};
+use crate::bind::{Names, TextKind, bind_stored_expr, stored_mentions};
+use crate::catalog::{Bindings, CheckConstraint, Descriptor, ShadowTableDescriptor, TableDescriptor};
 use crate::expr::compile;
 use crate::ir::Expr;
 use crate::ir::expand::expand_own_row;
@@ -152,6 +153,7 @@ async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[ColumnChange<'
     index::add_collation_keys(cx, &old.table, &table).await?;
     if let [Conversion { at, text, value: Ok(expr), is_wider }] = &conversions[..]
         && may_succeed(cx, &old.table, *at, expr, *is_wider)
+        && has_immutable_checks(cx, &table, *at)
         && online::is_busy(cx, &old.table).await?
     {
         let (column, value, merges) = (Some(*at as i16 + 1), text.clone(), !is_wider);
@@ -258,10 +260,35 @@ fn convert(
     Ok(Some(Conversion { at, text, value, is_wider: using.is_none() && widens(from, to) }))
 }
 
+/// The valid checks that read one of some columns, or the whole row.
+fn checks_over<'t>(
+    cx: &ExecContext<'_>,
+    table: &'t TableDescriptor,
+    columns: &[usize],
+) -> Vec<&'t CheckConstraint> {
+    let reads = |check: &CheckConstraint| {
+        let found =
+            stored_mentions(cx.txn.catalog().snapshot(), &check.expr, TextKind::Value(Some(table), None));
+        let is_changed =
+            |number: i16| number == 0 || columns.iter().any(|at| table.columns[*at].number == number);
+        // A check that no longer binds reports that when it is run.
+        !found.is_whole || found.columns.iter().any(|used| is_changed(used.column))
+    };
+    table.checks.iter().filter(|check| !check.not_valid && reads(check)).collect()
+}
+
+/// Whether the checks of a column give the same answer to the job and to every writer.
+fn has_immutable_checks(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize) -> bool {
+    checks_over(cx, table, &[at]).into_iter().all(|check| {
+        let bound = bind_stored_expr(cx.txn.catalog().snapshot(), &check.expr, Some(table), None);
+        matches!(bound.and_then(|bound| stored_may_change(cx, table, &check.expr, &bound)), Ok(false))
+    })
+}
+
 /// Checks the table's constraints on rows that have new values in some columns.
 async fn recheck_rows(cx: &mut ExecContext<'_>, oid: Oid, columns: &[usize]) -> Result<()> {
     let table = index::current(cx, oid)?;
-    for check in table.checks.iter().filter(|check| !check.not_valid) {
+    for check in checks_over(cx, &table, columns) {
         check::check_rows(cx, &table, check).await?;
     }
     for at in columns {

@@ -68,7 +68,7 @@ pub(super) async fn step(
     if built.is_empty() {
         return Err(SqlError::internal("a job that builds nothing"));
     }
-    let info = SessionInfo::of_absent_owner(&catalog, table.owner);
+    let info = SessionInfo::of_absent_owner(&catalog, table.owner, &record.settings);
     if record.rows == 0 {
         estimate(node, job)?;
     }

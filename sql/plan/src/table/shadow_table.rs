@@ -10,6 +10,7 @@ use super::index::{Entries, Entry, IndexCodec, IndexExpr, IndexSource};
 use super::violation::{check_violated, contains_nulls};
 use crate::catalog::{CatalogSnapshot, IndexState, ShadowTableDescriptor, TableDescriptor};
 use crate::expr::{Compiled, EvalContext};
+use crate::ir::{Expr, ExprKind, rewrite};
 use crate::types::{Datum, TypeRef};
 use crate::words::Deferral;
 use crate::{Oid, Result, SqlError};
@@ -34,7 +35,7 @@ struct ColumnChange {
     column: usize,
     /// Its value, over a row as it is.
     value: Compiled,
-    /// What the next row must not fail, and how that is said.
+    /// The checks that read the column, each with its error.
     checks: Vec<(Compiled, SqlError)>,
     merges: bool,
 }
@@ -47,12 +48,16 @@ impl ColumnChange {
         catalog: &CatalogSnapshot,
     ) -> Result<ColumnChange> {
         let (next, boolean) = (&shadow_table.table, Some(TypeRef::of(Oid::BOOL)));
-        let checks = next.checks.iter().filter(|check| !check.not_valid).map(|check| {
-            let compiled = IndexExpr::new(&check.expr, boolean, next, catalog)?.into_compiled();
-            Ok((compiled, check_violated(catalog, next, check)))
-        });
+        let is_changed =
+            |e: &Expr| matches!(e.kind, ExprKind::Column(c) if c.column == next.columns[column].number);
+        let mut checks = vec![];
+        for check in next.checks.iter().filter(|check| !check.not_valid) {
+            let IndexExpr { bound, compiled } = IndexExpr::new(&check.expr, boolean, next, catalog)?;
+            if rewrite::any(&bound, &is_changed) {
+                checks.push((compiled, check_violated(catalog, next, check)));
+            }
+        }
         let value = IndexExpr::new(&shadow_table.value, Some(next.columns[column].ty), table, catalog)?;
-        let checks = checks.collect::<Result<_>>()?;
         Ok(ColumnChange { column, value: value.into_compiled(), checks, merges: shadow_table.merges })
     }
 }

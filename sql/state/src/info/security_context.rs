@@ -10,10 +10,22 @@ use crate::{Oid, Result};
 use std::sync::Arc;
 
 impl SessionInfo {
-    /// The context of a table's owner, for work without a client session.
-    pub fn of_absent_owner(catalog: &CatalogSnapshot, owner: Oid) -> SessionInfo {
-        let nobody = SessionInfo::neutral();
-        SessionInfo { search_path: nobody.search_path.clone(), ..nobody.of_owner(catalog, owner) }
+    /// The context of a table's owner for a job, which may outlive the session whose settings it has.
+    pub fn of_absent_owner(
+        catalog: &CatalogSnapshot,
+        owner: Oid,
+        settings: &[(String, String)],
+    ) -> SessionInfo {
+        let now = crate::types::now();
+        let nobody = SessionInfo {
+            settings: Settings::default().picture(),
+            transaction_start: now,
+            statement_start: now,
+            ..SessionInfo::neutral()
+        };
+        let changes =
+            settings.iter().cloned().map(|(name, value)| SettingChange { name, value, local: true });
+        nobody.of_owner(catalog, owner).changed(&changes.collect::<Vec<_>>(), catalog)
     }
 
     /// The context of a relation's owner during maintenance of the relation.

@@ -25,6 +25,9 @@ pub struct JobRecord {
     pub replaces: Oid,
     /// The first words of its statement.
     pub command: String,
+    /// The settings of the session that started the job, under which its expressions are evaluated.
+    #[serde(default)]
+    pub settings: Vec<(String, String)>,
     pub state: JobState,
     /// Microseconds since 2000-01-01 UTC.
     pub began: i64,
