@@ -141,3 +141,29 @@ async fn the_columns_must_fit_the_response() {
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_taken_key_may_be_deferred_or_left_over() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    client
+        .batch_execute("create table t (id int unique deferrable initially deferred, note text); begin")
+        .await
+        .unwrap();
+    assert_eq!(copy_in(&client, "1\ta\n1\tb\n").await.unwrap(), 2);
+    client.batch_execute("delete from t where note = 'a'; commit; begin").await.unwrap();
+    assert_eq!(copy_in(&client, "1\tc\n").await.unwrap(), 1);
+    assert_eq!(client.batch_execute("commit").await.unwrap_err().code().unwrap().code(), "23505");
+
+    let orphan = "alter table t drop constraint t_id_key;
+        create function f(text) returns text language sql immutable as 'select upper($1)';
+        create unique index on t (f(note));
+        create or replace function f(text) returns text language sql immutable as 'select btrim($1)';
+        delete from t";
+    client.batch_execute(orphan).await.unwrap();
+    assert_eq!(copy_in(&client, "2\tB\n").await.unwrap(), 1);
+    assert_eq!(copy_in(&client, "3\tB\n").await.unwrap_err().code().unwrap().code(), "23505");
+    drop(client);
+    server.shutdown().await.unwrap();
+}

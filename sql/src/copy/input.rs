@@ -82,6 +82,7 @@ impl CopyIn {
         }
         cx.txn.write_table(cx.node, &modify_of(&self.plan)?.codec.table, "COPY FROM")?;
         constraint::pin_schema(&self.plan.plan, modify_of(&self.plan)?, cx).await?;
+        self.rows.insert.choose_path(cx)?;
         self.begun = true;
         Ok(())
     }
@@ -146,7 +147,7 @@ impl CopyIn {
             FormatReader::Binary(tuples) => return pass.binary(cx, tuples).await,
         };
         // Triggers take far longer than parsing, and may change its settings.
-        let is_parallel = storage::cpu::load_threads() > 1 && !modify.takes_rows_singly();
+        let is_parallel = storage::cpu::load_threads() > 1 && !pass.rows.insert.takes_rows_singly;
         let cut = loop {
             match text.next_line(plan) {
                 Ok(Some(line)) if is_parallel && line.number >= PARALLEL_FROM_LINE => {

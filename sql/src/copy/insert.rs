@@ -32,7 +32,8 @@ pub(super) struct BulkInsert {
     values: Vec<Datum>,
     /// From the first row on.
     rows: Option<BulkRows>,
-    /// Used instead when triggers must fire for each row.
+    /// Whether triggers or constraints need the rows one at a time. `heard` then takes the place of `rows`.
+    pub(super) takes_rows_singly: bool,
     heard: CopiedRows,
     router: Router,
     written: PostgresBatches,
@@ -82,11 +83,21 @@ impl BulkInsert {
             values,
             stored,
             rows: None,
+            takes_rows_singly: modify.takes_rows_singly(),
             heard: CopiedRows::default(),
             router: Router::default(),
             written: PostgresBatches::default(),
             plan,
         })
+    }
+
+    /// Gives up the bulk path if it cannot check the table's unique keys in this transaction. Call it before the first row.
+    pub(super) fn choose_path(&mut self, cx: &ExecContext<'_>) -> Result<()> {
+        if !BulkRows::can_check(&modify_of(&self.plan)?.codec, cx) {
+            self.takes_rows_singly = true;
+            self.stored.fill(None);
+        }
+        Ok(())
     }
 
     /// Completes, filters, checks and gathers one row; `false`: WHERE keeps it out. `bytes` is the length of
@@ -122,7 +133,7 @@ impl BulkInsert {
         {
             return Ok(false);
         }
-        if modify.takes_rows_singly() {
+        if self.takes_rows_singly {
             let values = self.values.clone();
             return self.heard.add(&self.plan.plan, modify, eval, values, cx).await;
         }
@@ -192,7 +203,7 @@ impl BulkInsert {
     /// After the last row: everything is written, and what it refers to is there.
     pub(super) async fn finish(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
         let (plan, modify) = (&self.plan.plan, modify_of(&self.plan)?);
-        if modify.takes_rows_singly() {
+        if self.takes_rows_singly {
             let info = cx.info.clone();
             let eval = EvalContext { call: CallContext::new(&info, &plan.catalog), params: &[] };
             return self.heard.finish(plan, modify, &eval, cx).await;

@@ -93,6 +93,18 @@ pub fn bind_calling_text(
     }
 }
 
+/// As `bind_stored_expr`, but the functions are called if one of them cannot be inlined.
+pub fn bind_stored_calling(
+    catalog: &CatalogSnapshot,
+    text: &str,
+    table: &TableDescriptor,
+    want: Option<TypeRef>,
+) -> Result<Expr> {
+    bind_stored_expr(catalog, text, Some(table), want).or_else(|_| {
+        super::neutrally(catalog, Some(table), |cx| bind_with_calls(cx, text, Some(table), want))
+    })
+}
+
 /// Whether a call may be possible though its body cannot be bound in its place. A restore creates a table before the objects
 /// that the bodies of its functions name; if they stay missing, the call fails.
 pub fn prevents_inlining(error: &SqlError) -> bool {

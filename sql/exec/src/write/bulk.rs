@@ -51,6 +51,12 @@ impl BulkRows {
         BulkRows { load: Load::new(db, 0), tables, places, last: 0, watched, row: vec![] }
     }
 
+    /// Whether each key that is found taken is a violation. Under a deferred constraint it may yet be freed, and an orphan
+    /// only has to be removed.
+    pub fn can_check(codec: &TableCodec, cx: &ExecContext<'_>) -> bool {
+        !codec.indexes.iter().any(|index| index.unique && (index.may_have_orphans || is_deferred(index, cx)))
+    }
+
     /// Makes a table the one that `gather` gives rows to.
     pub fn switch_to(&mut self, db: &TxnDb, modify: &ModifyPlan) {
         let table = modify.codec.table.oid;
@@ -166,12 +172,15 @@ impl BulkRows {
         let taken = first_taken(&view, self.load.run(), upto, |_| true).await?;
         Ok(taken.map(|write| {
             let index = Oid(write.unique.unwrap_or_default());
-            let is_deferred = |of: &IndexCodec| {
-                let timing = cx.txn.constraints.timing(of.constraint, of.deferral);
-                of.oid == index && timing == Timing::Deferred
-            };
-            if self.tables.iter().flat_map(|table| &table.codec.indexes).any(is_deferred) {
-                let error = SqlError::not_built("COPY of keys that are taken under a deferred constraint");
+            if self
+                .tables
+                .iter()
+                .flat_map(|table| &table.codec.indexes)
+                .any(|of| of.oid == index && is_deferred(of, cx))
+            {
+                let error = SqlError::not_built(
+                    "a bulk load of taken keys under a deferred constraint of a partition",
+                );
                 return Taken { mark: write.mark, error };
             }
             let error = duplicate_key(catalog, cx.info.role, index, write.key);
@@ -225,6 +234,10 @@ impl BulkRows {
         }
         Ok(None)
     }
+}
+
+fn is_deferred(index: &IndexCodec, cx: &ExecContext<'_>) -> bool {
+    index.is_shared() && cx.txn.constraints.timing(index.constraint, index.deferral) == Timing::Deferred
 }
 
 /// Of a sorted run the write with the lowest row number, up to `upto`, whose key came before, or is in the view.

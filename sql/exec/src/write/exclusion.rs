@@ -7,6 +7,7 @@
 //! are equal to its own, so that no transaction fails because of a neighbouring row.
 
 use crate::access::deferred::Excluded;
+use crate::access::orphan::Orphans;
 use crate::access::{ExecContext, Timing};
 use crate::catalog::schema_name;
 use crate::expr::CallContext;
@@ -115,6 +116,10 @@ impl<'c> Candidate<'c> {
             entries = MORE_ENTRIES;
             for (key, value) in block.iter() {
                 if next_decides {
+                    let orphans = Orphans { codec: self.codec, index: self.index, eval: *eval };
+                    if self.index.may_have_orphans && Box::pin(orphans.contains(view, key, value)).await? {
+                        continue;
+                    }
                     let begin = self.index.first_parts(key, self.exclusion.equal + 1)?;
                     if nearest.get_or_insert_with(|| begin.to_vec()) != begin {
                         return Ok((None, nearest));

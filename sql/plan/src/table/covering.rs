@@ -59,6 +59,10 @@ impl Included {
 impl TableCodec {
     /// Whether the entries of an index give these columns exactly. Those of the primary key are in each entry.
     pub fn is_covered(&self, index: usize, wanted: &[usize]) -> bool {
+        // Only its row tells whether such an entry counts.
+        if self.indexes[index].may_have_orphans {
+            return false;
+        }
         let is_indexed = |column: usize| {
             let mut parts = self.indexes[index].parts.iter();
             parts.any(|part| matches!(part.source, IndexSource::Column(own) if own == column))

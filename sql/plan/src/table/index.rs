@@ -10,8 +10,12 @@ use super::shadow_table::{Part, ShadowTable};
 use super::stale_index::{DECLARED_COLLATIONS, is_stale};
 use super::value::push_key;
 use crate::bind::bind_stored_expr;
+use crate::bind::body::bind_stored_calling;
 use crate::catalog::keys::{entries_prefix, key_kind_of};
-use crate::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor, IndexState, TableDescriptor};
+use crate::catalog::{
+    Bindings, CatalogSnapshot, Descriptor, IndexColumn, IndexDescriptor, IndexState, TableDescriptor,
+    stored_functions,
+};
 use crate::expr::{Compiled, EvalContext, compile};
 use crate::ir::Expr;
 use crate::types::{Datum, TypeRef};
@@ -67,6 +71,9 @@ pub struct IndexCodec {
     pub paths: Option<PathIndex>,
     /// Rows that do not meet it have no entry.
     pub predicate: Option<IndexExpr>,
+    /// Its expressions depend on user-defined objects, so a row may not yield the entries that were stored for it. Those
+    /// outlive the row (`access::orphan`).
+    pub may_have_orphans: bool,
     pub(super) included: Option<Arc<Included>>,
     pub(super) nulls_not_distinct: bool,
     pub(super) prefix: Vec<u8>,
@@ -98,6 +105,19 @@ impl IndexExpr {
         catalog: &CatalogSnapshot,
     ) -> Result<IndexExpr> {
         let mut bound = bind_stored_expr(catalog, text, Some(table), want)?;
+        crate::ir::expand::expand_own_row(&mut bound, table, catalog)?;
+        IndexExpr::of_bound(bound, table)
+    }
+
+    /// As `new`, for an existing index. A function body that no longer binds fails when it is called, so that the table stays
+    /// readable.
+    fn of_index(
+        text: &str,
+        want: Option<TypeRef>,
+        table: &TableDescriptor,
+        catalog: &CatalogSnapshot,
+    ) -> Result<IndexExpr> {
+        let mut bound = bind_stored_calling(catalog, text, table, want)?;
         crate::ir::expand::expand_own_row(&mut bound, table, catalog)?;
         IndexExpr::of_bound(bound, table)
     }
@@ -135,7 +155,7 @@ impl IndexCodec {
             columns.iter().map(|column| part(column, index, table, catalog)).collect::<Result<Vec<_>>>()?;
         let paths = if exclusion.is_none() { PathIndex::of(&parts)? } else { None };
         let compile_predicate =
-            |text: &String| IndexExpr::new(text, Some(TypeRef::of(Oid::BOOL)), table, catalog);
+            |text: &String| IndexExpr::of_index(text, Some(TypeRef::of(Oid::BOOL)), table, catalog);
         let predicate = index.predicate.as_ref().map(compile_predicate).transpose()?;
         let prefix = entries_prefix(table, index);
         let inverted = || Inverted::new(index, table, catalog, predicate.as_ref(), prefix.clone());
@@ -148,6 +168,7 @@ impl IndexCodec {
             constraint: index.constraint,
             deferral: index.deferral,
             exclusion,
+            may_have_orphans: may_have_orphans(index, catalog),
             included: Included::of(index, table, catalog).filter(|_| !index.unique && paths.is_none()),
             parts,
             inverted,
@@ -298,6 +319,21 @@ impl IndexCodec {
     }
 }
 
+/// A function can be replaced, or read settings though it is declared immutable. A text search configuration can be altered.
+fn may_have_orphans(index: &IndexDescriptor, catalog: &CatalogSnapshot) -> bool {
+    let can_change = |oid: Oid| match catalog.get(oid).map(|found| &**found) {
+        Some(Descriptor::Function(function)) => function.constructor_of.is_none(),
+        Some(
+            Descriptor::Operator(_)
+            | Descriptor::TextSearchConfiguration(_)
+            | Descriptor::TextSearchDictionary(_),
+        ) => true,
+        _ => false,
+    };
+    let mut texts = index.columns.iter().flat_map(|column| &column.expr).chain(&index.predicate);
+    texts.any(|text| stored_functions(text).chain(Bindings::of(text).oids()).any(can_change))
+}
+
 /// Where the values of an index column come from, and their type.
 pub(super) fn source_of(
     column: &IndexColumn,
@@ -306,7 +342,7 @@ pub(super) fn source_of(
 ) -> Result<(IndexSource, TypeRef)> {
     Ok(match &column.expr {
         Some(text) => {
-            let expr = IndexExpr::new(text, None, table, catalog)?;
+            let expr = IndexExpr::of_index(text, None, table, catalog)?;
             let ty = expr.bound.ty;
             (IndexSource::Expression(Box::new(expr)), ty)
         }

@@ -93,6 +93,7 @@ impl ShadowTable {
             let own = index.map(|at| &self.next.indexes[at]);
             IndexCodec {
                 included: None,
+                may_have_orphans: false,
                 oid: own.map_or(self.next.table.primary_key, |own| own.oid),
                 name: own.map_or(&self.next.table.name, |own| &own.name).clone(),
                 unique: false,

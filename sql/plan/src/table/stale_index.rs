@@ -9,7 +9,8 @@
 use super::collated::InexactKey;
 use super::index::source_of;
 use crate::Result;
-use crate::bind::{bind_stored_expr, has_own_locale};
+use crate::bind::body::bind_stored_calling;
+use crate::bind::has_own_locale;
 use crate::catalog::feature::{Feature, INDEX_COLLATIONS, INDEX_EXPRESSIONS};
 use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
 use crate::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor};
@@ -59,7 +60,7 @@ fn differs_in_second_version(
         catalog.other_collation(e.ty.collation).is_some() || is_domain && e.ty.typmod >= 0
     };
     for text in expressions(index).filter(|text| text.contains(FUNCTION_OID_PREFIX)) {
-        if rewrite::any(&bind_stored_expr(catalog, text, Some(table), None)?, &differs) {
+        if rewrite::any(&bind_stored_calling(catalog, text, table, None)?, &differs) {
             return Ok(true);
         }
     }
@@ -86,7 +87,7 @@ fn differs_in_first_version(
         _ => false,
     };
     for text in expressions(index) {
-        if rewrite::any(&bind_stored_expr(catalog, text, Some(table), None)?, &differs) {
+        if rewrite::any(&bind_stored_calling(catalog, text, table, None)?, &differs) {
             return Ok(true);
         }
     }

@@ -103,7 +103,10 @@ impl Candidates {
                 Some(beside) => beside.find(&key).await?,
                 None => lookup(&self.view, &key).await?,
             };
-            out.push(&key, &row.ok_or_else(|| missing_row(&codec.indexes[self.index]))?);
+            match row {
+                Some(row) => out.push(&key, &row),
+                None => missing_row(&codec.indexes[self.index])?,
+            }
             self.place.push(0);
             self.found += 1;
             if self.found == SINGLES {

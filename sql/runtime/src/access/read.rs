@@ -11,7 +11,9 @@ pub(super) use span::{push_value, span_of};
 
 use super::candidates::Candidates;
 use super::multikey::{self, SeenRows};
-use crate::expr::EvalContext;
+use super::orphan::Orphans;
+use crate::expr::{CallContext, EvalContext};
+use crate::info::SessionInfo;
 use crate::plan::{Access, TableRead};
 use crate::resources::blocking_task::yield_on_network_thread;
 use crate::table::{IndexCodec, TableCodec, Through};
@@ -64,6 +66,8 @@ pub struct Cursor {
     is_covering: bool,
     /// Of an index that may have several entries for a row.
     seen: Option<Box<SeenRows>>,
+    /// The session that computes entries, if the index may have orphans.
+    session: Option<Box<SessionInfo>>,
 }
 
 enum ReadSource {
@@ -117,6 +121,10 @@ impl Cursor {
             counted: None,
             is_covering: false,
             seen: None,
+            session: access
+                .index()
+                .filter(|at| codec.indexes[*at].may_have_orphans)
+                .map(|_| Box::new(eval.call.session.clone())),
         };
         if access.arms().is_some() {
             match combined_keys(codec, access, &cursor.view, eval).await? {
@@ -319,8 +327,8 @@ impl Cursor {
                     match self.is_covering {
                         true => codec.rows_of_entries(*index, entries, &mut self.block)?,
                         false => {
-                            fetch_rows(&self.view, codec, &codec.indexes[*index], entries, &mut self.block)
-                                .await?
+                            let (index, session) = (&codec.indexes[*index], self.session.as_deref());
+                            fetch_rows(&self.view, codec, index, session, entries, &mut self.block).await?
                         }
                     }
                     more
@@ -400,10 +408,13 @@ async fn fill_by_keys(
     Ok(keys.len() > 0)
 }
 
-/// An entry and its row have the same snapshot, so a missing row means that index and table disagree.
-pub(super) fn missing_row(index: &IndexCodec) -> SqlError {
+/// An entry and its row have the same snapshot, so a missing row means an orphan, or else corruption.
+pub(super) fn missing_row(index: &IndexCodec) -> Result<()> {
+    if index.may_have_orphans {
+        return Ok(());
+    }
     let message = format!("index \"{}\" points at a row that does not exist", index.name);
-    SqlError::new(crate::SqlState::INDEX_CORRUPTED, message)
+    Err(SqlError::new(crate::SqlState::INDEX_CORRUPTED, message))
 }
 
 fn row_keys(codec: &TableCodec, index: &IndexCodec, entries: &KvBlock) -> Result<Vec<Key>> {
@@ -418,13 +429,25 @@ async fn fetch_rows(
     view: &ReadView,
     codec: &TableCodec,
     index: &IndexCodec,
+    session: Option<&SessionInfo>,
     entries: &KvBlock,
     out: &mut KvBlock,
 ) -> Result<()> {
     let keys = row_keys(codec, index, entries)?;
     let rows = view.get_many(&keys).await.map_err(txn_error)?;
-    for (key, row) in keys.iter().zip(rows) {
-        out.push(key, &row.ok_or_else(|| missing_row(index))?);
+    for (at, (key, row)) in keys.iter().zip(rows).enumerate() {
+        let Some(row) = row else {
+            missing_row(index)?;
+            continue;
+        };
+        if let Some(session) = session {
+            let eval = EvalContext { call: CallContext::new(session, &session.catalog), params: &[] };
+            let orphans = Orphans { codec, index, eval };
+            if Box::pin(orphans.is_superseded(view, entries.key(at), key, &row)).await? {
+                continue;
+            }
+        }
+        out.push(key, &row);
     }
     Ok(())
 }
@@ -447,6 +470,7 @@ pub fn table_cursor(view: ReadView, span: Span) -> Cursor {
         counted: None,
         is_covering: false,
         seen: None,
+        session: None,
     }
 }
 

@@ -20,14 +20,14 @@ const SOME_TRANSACTION: Oid = Oid(1);
 enum UniqueKey {
     /// The key of the row itself.
     Primary(Key),
-    /// That of an index entry, whose value leads to the row.
-    Entry(Key),
+    /// That of an entry of the index at this position, whose value leads to the row.
+    Entry(usize, Key),
 }
 
 impl UniqueKey {
     fn key(&self) -> &Key {
         match self {
-            UniqueKey::Primary(key) | UniqueKey::Entry(key) => key,
+            UniqueKey::Primary(key) | UniqueKey::Entry(_, key) => key,
         }
     }
 }
@@ -61,8 +61,12 @@ impl ModifyExecutor<'_, '_> {
                 // Only DO NOTHING comes this far, and looks at no values.
                 return Ok(Some((conflict.row, vec![])));
             }
-            let entries = self.entries(at, values, key)?.into_iter().filter(|entry| entry.exclusive);
-            unique.extend(entries.map(|entry| UniqueKey::Entry(entry.key.into())));
+            for entry in self.entries(at, values, key)? {
+                if entry.exclusive && codec.indexes[at].may_have_orphans {
+                    Box::pin(self.reclaim(at, &entry.key, None)).await?;
+                }
+                unique.extend(entry.exclusive.then(|| UniqueKey::Entry(at, entry.key.into())));
+            }
         }
         if matches!(on_conflict.action, ConflictUpdate::Nothing) {
             return Ok(Box::pin(self.first_taken(&mut unique)).await?.map(|key| (key, vec![])));
@@ -88,7 +92,7 @@ impl ModifyExecutor<'_, '_> {
             let Some(value) = self.lock_if_absent(unique.key()).await? else { continue };
             let key = match unique {
                 UniqueKey::Primary(key) => key.clone(),
-                UniqueKey::Entry(_) => self.codec().key_from_suffix(&value).into(),
+                UniqueKey::Entry(..) => self.codec().key_from_suffix(&value).into(),
             };
             self.require_visible(&key).await?;
             return Ok(Some(key));
@@ -124,7 +128,7 @@ impl ModifyExecutor<'_, '_> {
             return Ok(None);
         }
         match unique {
-            UniqueKey::Entry(entry) => self.row_with(entry).await,
+            UniqueKey::Entry(index, entry) => self.row_with(*index, entry).await,
             UniqueKey::Primary(key) => {
                 let Some(row) = self.lock_latest(key).await? else { return Ok(None) };
                 Ok(Some((key.clone(), self.decode(key, &row)?)))
@@ -150,7 +154,7 @@ impl ModifyExecutor<'_, '_> {
     /// The row that has a unique key, locked. If there is none the key is locked, for the new row.
     ///
     /// Lock the row first, as every writer does: only then is it certain that the row still has the key.
-    async fn row_with(&mut self, unique: &Key) -> Result<Option<(Key, Vec<Datum>)>> {
+    async fn row_with(&mut self, index: usize, unique: &Key) -> Result<Option<(Key, Vec<Datum>)>> {
         loop {
             let Some(suffix) = self.latest(unique).await? else {
                 match self.lock_latest(unique).await? {
@@ -160,6 +164,12 @@ impl ModifyExecutor<'_, '_> {
             };
             let key = Key::from(self.codec().key_from_suffix(&suffix));
             let row = self.lock_latest(&key).await?;
+            // The transaction that held the row may have left an orphan.
+            if self.codec().indexes[index].may_have_orphans
+                && Box::pin(self.reclaim(index, unique, None)).await?
+            {
+                return Ok(None);
+            }
             if self.latest(unique).await? == Some(suffix) {
                 let row = row.ok_or_else(|| SqlError::internal("unique entry without row"))?;
                 let values = self.decode(&key, &row)?;

@@ -2,22 +2,11 @@
 
 use super::ModifyExecutor;
 use crate::Result;
-use crate::access::Timing;
-use crate::table::IndexCodec;
 use crate::types::Datum;
 use crate::write::exclusion;
 use txn::Key;
 
 impl ModifyExecutor<'_, '_> {
-    /// Whether rows may have keys of others until the transaction ends.
-    pub(super) fn shares_keys(&self) -> bool {
-        let constraints = &self.cx.txn.constraints;
-        let deferred = |index: &IndexCodec| {
-            index.is_shared() && constraints.timing(index.constraint, index.deferral) == Timing::Deferred
-        };
-        self.modify.codec.indexes.iter().any(deferred)
-    }
-
     /// An exclusion constraint looks at a row's new values.
     pub(super) async fn admit(&mut self, index: usize, key: &Key, values: &[Datum]) -> Result<()> {
         if self.modify.codec.indexes[index].exclusion.is_none() {

@@ -127,7 +127,11 @@ impl ModifyExecutor<'_, '_> {
         }
         let unheard =
             self.modify.returning.is_none() && !self.statement.takes_rows_singly() && !self.checks_written();
-        if self.affected >= FEW_ROWS && on_conflict.is_none() && unheard && !self.shares_keys() {
+        if self.affected >= FEW_ROWS
+            && on_conflict.is_none()
+            && unheard
+            && BulkRows::can_check(&self.modify.codec, self.cx)
+        {
             self.bulk = Some(BulkRows::new(&self.cx.node.db));
         }
         Ok(())

@@ -2,6 +2,7 @@
 
 use super::ModifyExecutor;
 use crate::access::lock::{Known, lock_target};
+use crate::access::orphan::Orphans;
 use crate::catalog::IndexState;
 use crate::table::{Entries, Entry, duplicate_key, unfolded_key, with_unfolded_key};
 use crate::types::Datum;
@@ -58,10 +59,25 @@ impl ModifyExecutor<'_, '_> {
         Box::pin(self.cx.txn.open(self.cx.node).spill_if_needed()).await.map_err(txn_error)
     }
 
+    /// See `Orphans::reclaim`.
+    pub(super) async fn reclaim(
+        &mut self,
+        index: usize,
+        entry: &[u8],
+        writer: Option<&[u8]>,
+    ) -> Result<bool> {
+        let codec = &*self.modify.codec;
+        let orphans = Orphans { codec, index: &codec.indexes[index], eval: self.eval };
+        orphans.reclaim(self.cx, &Key::copy_from_slice(entry), writer).await
+    }
+
     async fn write_entry(&mut self, index: usize, entry: Entry, values: &[Datum]) -> Result<()> {
         if !entry.exclusive {
             self.cx.txn.open(self.cx.node).put_own(entry.key.into(), entry.value.into());
             return Ok(());
+        }
+        if self.codec().indexes[index].may_have_orphans {
+            Box::pin(self.reclaim(index, &entry.key, Some(&entry.value))).await?;
         }
         let (codec, index) = (&self.modify.codec, &self.modify.codec.indexes[index]);
         let unfolded_key = unfolded_key(codec, index, values);
@@ -84,7 +100,9 @@ impl ModifyExecutor<'_, '_> {
         if entry.exclusive {
             self.lock_unique(&key, None).await?;
             let index = &self.codec().indexes[index];
-            let is_incomplete = index.state == IndexState::WriteOnly || index.shadow_table().is_some();
+            let is_incomplete = index.may_have_orphans
+                || index.state == IndexState::WriteOnly
+                || index.shadow_table().is_some();
             if is_incomplete && Box::pin(self.is_of_another_row(&key, &entry.value)).await? {
                 return Ok(());
             }
@@ -94,7 +112,7 @@ impl ModifyExecutor<'_, '_> {
         Ok(())
     }
 
-    /// Until the backfill reaches a row, another one can take its unique key.
+    /// Another row can take the unique key of one that the backfill has not reached, or whose indexed function has changed.
     async fn is_of_another_row(&mut self, key: &Key, own: &[u8]) -> Result<bool> {
         let (timeout, txn) = (self.cx.info.lock_timeout(), self.cx.txn.open(self.cx.node));
         let committed = txn.lock_unique(key, timeout).await.map_err(txn_error)?;
