@@ -79,8 +79,12 @@ pub(super) fn oid_in(text: &str, ty: &str) -> Result<Oid> {
     if fits { Ok(Oid(value as u32)) } else { Err(out_of_range(ty, text)) }
 }
 
-/// C's strtoul() without checks: decimal, `0x…` or octal; what is no number reads as 0.
 pub(super) fn xid_in(text: &str) -> Oid {
+    Oid(unsigned_in(text) as u32)
+}
+
+/// C's strtoul() without checks: decimal, `0x…` or octal; what is no number reads as 0.
+pub(super) fn unsigned_in(text: &str) -> u64 {
     let word = text.trim_start_matches(is_space);
     let unsigned = word.strip_prefix(['-', '+']).unwrap_or(word);
     let hex = unsigned.strip_prefix("0x").or_else(|| unsigned.strip_prefix("0X"));
@@ -94,7 +98,7 @@ pub(super) fn xid_in(text: &str) -> Oid {
         digits.fold(0u64, |value, digit| value.saturating_mul(radix.into()).saturating_add(digit.into()));
     // The largest number stands for every one beyond it, whatever its sign.
     let wraps = word.starts_with('-') && value != u64::MAX;
-    Oid(if wraps { value.wrapping_neg() } else { value } as u32)
+    if wraps { value.wrapping_neg() } else { value }
 }
 
 /// A `reg…` type's text: a number, `-` for none, or a name.

@@ -10,7 +10,7 @@ use num_bigint::BigUint;
 
 pub(super) const XID8_FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::XID8],
-    input: |_, _, text| xid8_in(text),
+    input: |_, _, text| Ok(Datum::Int8(super::scalar::unsigned_in(text) as i64)),
     output: |_, _, value, out| {
         if let Datum::Int8(xid) = value {
             out.extend_from_slice((*xid as u64).to_string().as_bytes());
@@ -70,13 +70,6 @@ pub(super) const SNAPSHOT_FAMILY: TypeFamily = TypeFamily {
         }
     },
 };
-
-/// As `strtoull` reads it: what follows the digits does not count.
-fn xid8_in(text: &str) -> Result<Datum> {
-    let text = text.trim_start_matches(is_space);
-    let digits = text.len() - text.trim_start_matches(|c: char| c.is_ascii_digit()).len();
-    Ok(Datum::Int8(text[..digits].parse::<u64>().unwrap_or_default() as i64))
-}
 
 /// A row's place as a value: 48 bits.
 pub fn tid(at: u64) -> Datum {
