@@ -41,7 +41,7 @@ mod tablespaces;
 mod text_search;
 mod unmigrated;
 
-pub use bindings::{Bindings, CALL_KEY, OPERATOR_KEY, SCHEMA_KEY, literal_key};
+pub use bindings::{Bindings, CALL_KEY, EXTENSION_KEY, OPERATOR_KEY, SCHEMA_KEY, literal_key};
 pub use builtin::definition::{
     VirtualColumn, VirtualTable, virtual_named, virtual_table, virtual_table_by_oid, virtual_tables,
 };

@@ -15,7 +15,7 @@
 //! - `online` starts changes that continue as a job when the statement's transaction is over (see `jobs`).
 //! - `rewrite` makes new storage and new indexes of existing rows, `fill` writes them in bulk, `row_value`: new
 //!   values for them; `stored`:
-//!   expressions stored as text, which `volatility` looks at; `respell` and `renamed_type` keep their meaning.
+//!   expressions stored as text, which `volatility` looks at; `respell`, `renamed_type` and `enum_literal` keep their meaning.
 //! - `large_object`: what these statements do to large objects.
 //! - `template`: copies of databases; `restore`: databases and tables from backups; `duplicate`: what the two share.
 //! - `migrate`: partitioned tables of older builds get the current storage layout.
@@ -40,6 +40,7 @@ mod database;
 mod dependency;
 mod drop;
 mod duplicate;
+mod enum_literal;
 pub mod event_trigger;
 mod exclusion;
 mod extension;

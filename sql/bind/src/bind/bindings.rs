@@ -3,10 +3,11 @@
 use super::Binder;
 use super::stored::Naming;
 use crate::catalog::{
-    Bindings, CALL_KEY, CatalogSnapshot, Descriptor, StoredQuery, StoredRowType, TableDescriptor,
+    Bindings, CALL_KEY, CatalogSnapshot, Descriptor, EXTENSION_KEY, StoredQuery, StoredRowType,
+    TableDescriptor,
 };
 use crate::ir::{ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromKind, Offset, Query};
-use crate::types::TypeRef;
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
 use std::sync::Arc;
 
@@ -33,6 +34,15 @@ impl Binder<'_> {
             Some(query) => &query.types,
             None => self.bindings().map_or(&[], |bindings| &bindings.objects),
         }
+    }
+
+    /// The schemas that the qualifier of a function or an operator means: its own, and those to which extensions have moved
+    /// from it since the text was stored.
+    pub(super) fn qualified_schemas(&self, name: &str) -> Vec<Oid> {
+        let moved =
+            self.stored_objects().iter().filter(|(key, _)| key.strip_prefix(EXTENSION_KEY) == Some(name));
+        let moved = moved.filter_map(|(_, object)| self.catalog.schema_by_extension(*object));
+        self.schema_named(name).into_iter().chain(moved).collect()
     }
 
     pub(super) fn note_type(&self, key: &str, oid: Oid) {
@@ -86,6 +96,21 @@ impl Binder<'_> {
             }
         });
         self.row_columns(ty)
+    }
+
+    /// The values of `ROW(…)::ty` for the current fields of the type. A definition was written for those that it had then.
+    pub(super) fn for_current_fields(&self, ty: Oid, items: Vec<Expr>) -> Vec<Expr> {
+        let stored = self.stored_row_type(ty).filter(|stored| stored.fields.len() == items.len());
+        let Some((stored, shape)) = stored.zip(self.catalog.row_shape(ty)) else {
+            // A new definition records them.
+            self.bound_fields(ty);
+            return items;
+        };
+        let current = shape.fields.iter().map(|field| {
+            let at = stored.fields.iter().position(|(number, _)| *number == field.number);
+            at.map_or_else(|| Expr::constant(Datum::Null, field.base), |at| items[at].clone())
+        });
+        current.collect()
     }
 
     /// Records that a definition assigns to a field, which no expression of it may read.

@@ -219,7 +219,7 @@ impl Binder<'_> {
         let Some(schema) = schema.filter(|s| !matches!(*s, "pg_catalog" | "information_schema")) else {
             return Ok(None);
         };
-        let schemas: Vec<Oid> = self.schema_named(schema).into_iter().collect();
+        let schemas = self.qualified_schemas(schema);
         if schemas.is_empty() && self.stored_type(&format!("{schema}.{name}")).is_none() {
             let message = format!("schema \"{schema}\" does not exist");
             return Err(SqlError::new(SqlState::INVALID_SCHEMA_NAME, message));

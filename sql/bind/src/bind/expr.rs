@@ -191,7 +191,7 @@ impl Binder<'_> {
             [.., schema, _] if !self.recorded_operators(&format!("{schema}.{name}")).is_empty() => {
                 Ok(format!("{schema}.{name}"))
             }
-            [.., schema, _] if self.schema_named(schema).is_none() => {
+            [.., schema, _] if self.qualified_schemas(schema).is_empty() => {
                 let message = format!("schema \"{schema}\" does not exist");
                 Err(SqlError::new(SqlState::INVALID_SCHEMA_NAME, message))
             }

@@ -101,13 +101,15 @@ impl<'a> Binder<'a> {
     fn operators(&self, name: &str) -> impl Iterator<Item = &'static OperatorRow> {
         let (schema, name) = match name.rsplit_once('.') {
             Some(("pg_catalog", name)) => (None, name),
-            Some((schema, name)) => (Some(self.schema_named(schema)), name),
+            Some((schema, name)) => (Some(self.qualified_schemas(schema)), name),
             None => (None, name),
         };
         let own = if schema.is_none() { Registry::get().operators_named(name) } else { &[] };
         let brought =
-            Registry::get().extension_operators_named(name).iter().filter(move |row| match schema {
-                Some(schema) => schema.is_some() && self.catalog.schema_by_extension(row.oid) == schema,
+            Registry::get().extension_operators_named(name).iter().filter(move |row| match &schema {
+                Some(schemas) => {
+                    self.catalog.schema_by_extension(row.oid).is_some_and(|own| schemas.contains(&own))
+                }
                 None => self.finds(row.oid),
             });
         own.iter().chain(brought).copied()

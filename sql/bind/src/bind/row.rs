@@ -105,7 +105,7 @@ impl Binder<'_> {
             return Err(self.cannot_cast(Oid::RECORD, to, at));
         };
         let items: Vec<Expr> = match row.kind {
-            ExprKind::Row(items) => items,
+            ExprKind::Row(items) => self.for_current_fields(to, items),
             _ => fields.into_iter().map(|(_, field)| field).collect(),
         };
         let rejected =

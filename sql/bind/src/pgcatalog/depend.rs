@@ -19,9 +19,9 @@ use crate::bind::{TextKind, keys_relied_on, stored_mentions};
 use crate::catalog::builtin::value::{letter, oid};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
-    Bindings, Column, Descriptor, ExpressionOwner, ExtensionDescriptor, StoredQuery, StoredRowType,
-    TableDescriptor, Trigger, TypeDefinition, UserCastMethod, ViewDescriptor, domain_row, stored_functions,
-    virtual_table,
+    Bindings, Column, Descriptor, EXTENSION_KEY, ExpressionOwner, ExtensionDescriptor, StoredQuery,
+    StoredRowType, TableDescriptor, Trigger, TypeDefinition, UserCastMethod, ViewDescriptor, domain_row,
+    stored_functions, virtual_table,
 };
 use crate::oid::derived;
 use crate::privilege::need::relations_read;
@@ -215,7 +215,8 @@ fn bound_to(cx: &CatalogCx<'_>, objects: &[(String, Oid)], row_types: &[StoredRo
         None if cx.catalog.casts().iter().any(|cast| cast.oid == oid) => PG_CAST,
         None => PG_TYPE,
     };
-    let mut all = BTreeSet::from_iter(objects.iter().map(|(_, oid)| (class(*oid), *oid, 0)));
+    let objects = objects.iter().filter(|(key, _)| !key.starts_with(EXTENSION_KEY));
+    let mut all = BTreeSet::from_iter(objects.map(|(_, oid)| (class(*oid), *oid, 0)));
     for row in row_types {
         all.extend(row.used.iter().map(|field| (PG_CLASS, cx.catalog.defining_object(row.oid), *field)));
     }

@@ -13,6 +13,7 @@
 //! | `CALL name` | a function whose call gives its name to a column or to an item of FROM |
 //! | `OPERATOR name`, `OPERATOR schema.name` | a user-defined operator; there may be several |
 //! | `SCHEMA name` | a renamed schema, which qualifies the functions and operators of an extension |
+//! | `EXTENSION name` | the first object of an extension that has left that schema; there may be several |
 //! | `REG type literal` | the object in a literal of the `reg…` type with that OID |
 //!
 //! The JSON has every `*` escaped. An expression that names no object has no comment, nor has one that an older build
@@ -24,6 +25,7 @@ use crate::oid::derived;
 use serde::{Deserialize, Serialize};
 
 pub const CALL_KEY: &str = "CALL ";
+pub const EXTENSION_KEY: &str = "EXTENSION ";
 pub const OPERATOR_KEY: &str = "OPERATOR ";
 pub const SCHEMA_KEY: &str = "SCHEMA ";
 

@@ -1,7 +1,7 @@
 //! Writing descriptors: the row, the name's row, the transaction's own catalog.
 
 use super::renamed_type::Renamed;
-use super::{index, names, partition_tree};
+use super::{enum_literal, index, names, partition_tree};
 use crate::access::{ExecContext, sequence};
 use crate::catalog::store::{descriptor_key, encode, name_key, relation_name_key};
 use crate::catalog::{Descriptor, SequenceDescriptor, TableDescriptor};
@@ -37,8 +37,9 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Res
     }
     txn.insert(name, descriptor.oid().0.to_le_bytes().to_vec().into(), 0);
     txn.insert(key, encode(&descriptor)?.into(), 0);
+    let oid = descriptor.oid();
     cx.txn.catalog_mut().put(descriptor);
-    Ok(())
+    Box::pin(enum_literal::pin(cx, oid, None)).await
 }
 
 /// Writes a changed object, and what has to change with it: the texts that name a type.
@@ -126,12 +127,13 @@ async fn write_under(cx: &mut ExecContext<'_>, descriptor: Descriptor, mode: Tab
     let key = Key::from(descriptor_key(descriptor.database(), descriptor.oid()));
     lock_object(cx, &key).await?;
     let old = cx.txn.catalog().snapshot().get(descriptor.oid()).cloned();
-    if let Some(old) = old.filter(|old| name_key(old).ok() != name_key(&descriptor).ok()) {
-        rename(cx, &old, &descriptor).await?;
+    if let Some(old) = old.as_deref().filter(|old| name_key(old).ok() != name_key(&descriptor).ok()) {
+        rename(cx, old, &descriptor).await?;
     }
     cx.txn.write(cx.node, "ALTER")?.put(key, encode(&descriptor)?.into());
+    let oid = descriptor.oid();
     cx.txn.catalog_mut().put(descriptor);
-    Ok(())
+    Box::pin(enum_literal::pin(cx, oid, old.as_deref())).await
 }
 
 async fn rename(cx: &mut ExecContext<'_>, old: &Descriptor, new: &Descriptor) -> Result<()> {
@@ -334,7 +336,7 @@ async fn lock_object(cx: &mut ExecContext<'_>, key: &Key) -> Result<()> {
     require_seen(cx, key).await
 }
 
-async fn require_seen(cx: &mut ExecContext<'_>, key: &Key) -> Result<()> {
+pub(super) async fn require_seen(cx: &mut ExecContext<'_>, key: &Key) -> Result<()> {
     let seen = cx.txn.catalog().snapshot().version;
     match cx.txn.write(cx.node, "DDL")?.latest(key).await.map_err(txn_error)?.source {
         LatestSource::Committed(newest) if newest > seen => Err(SqlError::schema_changed()),
@@ -342,7 +344,7 @@ async fn require_seen(cx: &mut ExecContext<'_>, key: &Key) -> Result<()> {
     }
 }
 
-async fn lock(cx: &mut ExecContext<'_>, key: &Key, mode: LockMode) -> Result<()> {
+pub(super) async fn lock(cx: &mut ExecContext<'_>, key: &Key, mode: LockMode) -> Result<()> {
     let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
     let txn = cx.txn.write(cx.node, "DDL")?;
     txn.lock(std::slice::from_ref(key), mode, wait).await.map_err(txn_error)?;

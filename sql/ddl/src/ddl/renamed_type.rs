@@ -1,19 +1,26 @@
 //! Updates stored expressions and queries after a rename. Those that name the object are bound in the catalog as it was: they
 //! get the bindings that they lack because an older build stored them, and a flag that keeps such builds from reading them. An
-//! enum's label is a part of values: literals and partition bounds get the new one.
+//! enum's label is a part of values: literals and partition bounds get the new one. Row literals follow their type's
+//! attributes in the same way, and qualified calls follow an extension to its new schema.
 
+use super::composite::holds;
 use super::respell::{Edits, attach};
-use crate::bind::{Mentions, TextKind, mentions};
+use crate::bind::{Mentions, TextKind, mentions, stored_mentions};
 use crate::catalog::store::encode;
 use crate::catalog::{
-    CatalogSnapshot, Column, Descriptor, FunctionDescriptor, Partition, PartitionBound, RangeEdge,
-    SCHEMA_KEY, StoredQuery, TableDescriptor, TypeDefinition, TypeDescriptor, domain_row,
+    Bindings, CatalogSnapshot, Column, Descriptor, EXTENSION_KEY, FunctionDescriptor, Partition,
+    PartitionBound, RangeEdge, SCHEMA_KEY, StoredQuery, TableDescriptor, TypeDefinition, TypeDescriptor,
+    domain_row, schema_name,
 };
 use crate::info::SessionInfo;
+use crate::oid::derived;
+use crate::registry::extension;
 use crate::syntax::lexer::tokens;
 use crate::types::{Datum, Io, TypeRef};
 use crate::{Oid, Result};
 use sqlparser::tokenizer::Token;
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// What gets another name.
@@ -27,6 +34,28 @@ pub(super) enum Renamed {
         oid: Oid,
         to: String,
     },
+    /// A row type gains or loses attributes.
+    Attributes {
+        row_type: Oid,
+    },
+    /// An extension, identified by its first object, leaves a schema.
+    Extension {
+        object: Oid,
+        schema: Oid,
+    },
+}
+
+/// The types of the literals in an object's definition.
+pub(super) fn literal_types(
+    object: &Descriptor,
+    catalog: &CatalogSnapshot,
+    session: &SessionInfo,
+) -> BTreeSet<Oid> {
+    // No value has this label, so the pass only visits them.
+    let nothing = Renamed::Label { oid: Oid::NONE, to: String::new() };
+    let renaming = Renaming::new(nothing, catalog, catalog, session);
+    renaming.object(&mut object.clone());
+    renaming.literal_types.into_inner()
 }
 
 impl Renamed {
@@ -38,6 +67,17 @@ impl Renamed {
         let mut columns = attributes(old).iter().zip(attributes(new));
         if let Some((old, _)) = columns.find(|(old, new)| old.name != new.name && !new.dropped) {
             return object(&old.name);
+        }
+        let dropped =
+            |object: &Descriptor| attributes(object).iter().map(|it| it.dropped).collect::<Vec<_>>();
+        if dropped(old) != dropped(new) {
+            return Some(Renamed::Attributes { row_type: derived::row_type(old.oid()) });
+        }
+        if let (Descriptor::Extension(old), Descriptor::Extension(new)) = (old, new)
+            && old.schema != new.schema
+        {
+            let object = extension::named(&old.name)?.objects()?.start;
+            return Some(Renamed::Extension { object, schema: old.schema });
         }
         let (Descriptor::Type(old), Descriptor::Type(new)) = (old, new) else { return None };
         let (old, new) = (old.enum_labels()?, new.enum_labels()?);
@@ -53,9 +93,7 @@ impl Renamed {
         after: &CatalogSnapshot,
         session: &SessionInfo,
     ) -> Result<Vec<Descriptor>> {
-        // Nothing is run, and no text may be missed for lack of privileges.
-        let session = SessionInfo { role: Oid::BOOTSTRAP_ROLE, superuser: true, ..session.clone() };
-        let renaming = Renaming { what: self, before, session };
+        let renaming = Renaming::new(self, before, after, session);
         let mut changed = vec![];
         for old in after.objects().filter(|object| renaming.may_concern(object)) {
             let mut new = Descriptor::clone(old);
@@ -82,19 +120,51 @@ fn attributes(object: &Descriptor) -> &[Column] {
 struct Renaming<'c> {
     what: Renamed,
     before: &'c CatalogSnapshot,
+    after: &'c CatalogSnapshot,
     session: SessionInfo,
+    /// The types of the literals that it has visited.
+    literal_types: RefCell<BTreeSet<Oid>>,
 }
 
-impl Renaming<'_> {
+impl<'c> Renaming<'c> {
+    fn new(
+        what: Renamed,
+        before: &'c CatalogSnapshot,
+        after: &'c CatalogSnapshot,
+        session: &SessionInfo,
+    ) -> Renaming<'c> {
+        // Nothing is run, and no text may be missed for lack of privileges.
+        let session = SessionInfo { role: Oid::BOOTSTRAP_ROLE, superuser: true, ..session.clone() };
+        Renaming { what, before, after, session, literal_types: RefCell::default() }
+    }
+
     /// Spares binding most texts.
     fn may_name(&self, text: &str) -> bool {
-        let Renamed::Object { name, .. } = &self.what else { return true };
+        let name = match &self.what {
+            Renamed::Object { name, .. } => name,
+            Renamed::Label { .. } => return text.contains(['\'', '$']),
+            Renamed::Attributes { .. } => {
+                return text
+                    .split('(')
+                    .rev()
+                    .skip(1)
+                    .any(|before| before.trim_end().ends_with(['\'', '"', '{', '$']));
+            }
+            Renamed::Extension { .. } => return text.contains('.'),
+        };
         let text = text.to_ascii_lowercase();
         name.to_ascii_lowercase().split(['"', '\'']).all(|part| text.contains(part))
     }
 
     fn may_concern(&self, object: &Descriptor) -> bool {
-        matches!(self.what, Renamed::Label { .. })
+        let has_values = match (&self.what, object) {
+            (Renamed::Label { .. }, _) => true,
+            (Renamed::Attributes { row_type }, Descriptor::Table(table)) => {
+                table.columns.iter().any(|column| holds(self.before, column.ty.oid, *row_type))
+            }
+            _ => false,
+        };
+        has_values
             || object.any_expression(|text| self.may_name(text))
             || object.stored_queries().iter().any(|query| self.may_name(&query.text))
     }
@@ -185,7 +255,14 @@ impl Renaming<'_> {
     fn query(&self, query: &mut StoredQuery, home: Oid, function: Option<&FunctionDescriptor>) {
         let found = self.mentions(&query.text, home, TextKind::Query(query, function));
         match self.what {
-            Renamed::Label { .. } => self.new_labels(&query.text, &found).apply_to_query(query),
+            Renamed::Label { .. } | Renamed::Attributes { .. } => {
+                self.new_literals(&query.text, &found).apply_to_query(query)
+            }
+            Renamed::Extension { .. } => {
+                if let Some(bindings) = self.moved(&query.text, TextKind::Query(query, function), found) {
+                    query.types = bindings.objects;
+                }
+            }
             Renamed::Object { oid, .. } if self.refers_to(&found, oid) => {
                 (query.types, query.row_types) = (found.bindings.objects, found.bindings.row_types);
             }
@@ -197,7 +274,10 @@ impl Renaming<'_> {
         for text in texts.into_iter().filter(|text| self.may_name(text)) {
             let mut found = self.mentions(text, home, kind);
             let Renamed::Object { oid, name } = &self.what else {
-                self.new_labels(text, &found).apply(text);
+                self.new_literals(text, &found).apply(text);
+                if let Some(bindings) = self.moved(text, kind, found) {
+                    attach(bindings, text);
+                }
                 continue;
             };
             let own = kind.table().filter(|table| table.oid == *oid && table.name == *name);
@@ -220,8 +300,22 @@ impl Renaming<'_> {
         found.is_whole && objects.any(|oid| oid == renamed || schema(oid) == Some(renamed))
     }
 
-    fn new_labels(&self, text: &str, found: &Mentions) -> Edits {
-        Edits::of_literals(text, found, |ty, old| self.relabelled(ty, old))
+    /// The new bindings of a text that no longer binds because an extension has moved.
+    fn moved(&self, text: &str, kind: TextKind<'_>, found: Mentions) -> Option<Bindings> {
+        let Renamed::Extension { object, schema } = self.what else { return None };
+        if !found.is_whole || stored_mentions(self.after, text, kind).is_whole {
+            return None;
+        }
+        let mut bindings = Bindings { renamed: true, ..found.bindings };
+        let bound = bindings.objects.iter().filter(|(_, oid)| *oid == schema);
+        let former = bound.filter_map(|(key, _)| key.strip_prefix(SCHEMA_KEY)).map(str::to_owned);
+        let names: Vec<String> = former.chain([schema_name(self.before, schema)]).collect();
+        bindings.objects.extend(names.iter().map(|name| (format!("{EXTENSION_KEY}{name}"), object)));
+        Some(bindings)
+    }
+
+    fn new_literals(&self, text: &str, found: &Mentions) -> Edits {
+        Edits::of_literals(text, found, |ty, old| self.respelled(ty, old))
     }
 
     /// `home`: the schema of the object that keeps the text.
@@ -245,17 +339,50 @@ impl Renaming<'_> {
     }
 
     fn value(&self, ty: TypeRef, text: &mut String) {
-        if let Some(new) = self.relabelled(self.before.base_type(ty).oid, text) {
+        if let Some(new) = self.respelled(self.before.base_type(ty).oid, text) {
             *text = new;
         }
     }
 
-    /// The new text of a value that has the label in it.
-    fn relabelled(&self, ty: Oid, text: &str) -> Option<String> {
-        let Renamed::Label { oid, to } = &self.what else { return None };
+    /// The new text of a value that has the label or a row of the type in it.
+    fn respelled(&self, ty: Oid, text: &str) -> Option<String> {
+        self.literal_types.borrow_mut().insert(ty);
         let io = Io { fmt: &Default::default(), lookup: self.before, now: None };
         let mut value = io.input(TypeRef::of(ty), text).ok()?;
-        (relabel(&mut value, *oid, to) > 0).then(|| io.to_text(ty, &value))?
+        match &self.what {
+            Renamed::Label { oid, to } => {
+                (relabel(&mut value, *oid, to) > 0).then(|| io.to_text(ty, &value))?
+            }
+            Renamed::Attributes { row_type } if holds(self.before, ty, *row_type) => {
+                io.to_text(ty, &self.reshaped(ty, &value)?)
+            }
+            _ => None,
+        }
+    }
+
+    /// A value whose rows have the attributes that their types have afterwards.
+    fn reshaped(&self, ty: Oid, value: &Datum) -> Option<Datum> {
+        let ty = self.before.base_type(TypeRef::of(ty)).oid;
+        match (value, self.before.user_array_element(ty)) {
+            (Datum::Array(array), Some(element)) => {
+                let mut array = array.clone();
+                for item in &mut Arc::make_mut(&mut array).items {
+                    *item = self.reshaped(element, item)?;
+                }
+                Some(Datum::Array(array))
+            }
+            (Datum::Record(row), _) => {
+                let (old, new) = (self.before.row_shape(ty)?, self.after.row_shape(ty)?);
+                let fields = new.fields.iter().map(|field| {
+                    match old.fields.iter().position(|it| it.number == field.number) {
+                        Some(at) => self.reshaped(field.ty.oid, &row.fields.get(at)?.1),
+                        None => Some(Datum::Null),
+                    }
+                });
+                Some(new.row(fields.collect::<Option<Vec<_>>>()?))
+            }
+            _ => Some(value.clone()),
+        }
     }
 }
 

@@ -228,6 +228,7 @@ async fn alter_labels(
             if labels.contains(to) {
                 return Err(taken(to));
             }
+            super::enum_literal::exclude(cx, ty.oid, label).await?;
             volatility::reject_stored_labels(cx.txn.catalog().snapshot(), ty.oid)?;
             labels[at].clone_from(to);
         }

@@ -1,0 +1,79 @@
+//! Orders RENAME VALUE and concurrent definitions with literals of its enum.
+//!
+//! The rename rewrites the literals that it sees (`renamed_type`). So a new definition holds a shared lock on the enums of its
+//! literals, and the rename takes an exclusive one. Whichever has waited restarts with the other's catalog.
+
+use super::change;
+use super::renamed_type::literal_types;
+use crate::access::ExecContext;
+use crate::catalog::store::{decode_row, descriptor_key, descriptors_span};
+use crate::catalog::{CatalogSnapshot, Descriptor};
+use crate::{Oid, Result, SqlError, txn_error};
+use std::collections::BTreeSet;
+use storage::engine::Direction;
+use txn::{Key, KvBlock, LockMode};
+
+const BLOCK_ROWS: usize = 256;
+const BLOCK_BYTES: usize = 1 << 20;
+
+/// Locks the enums in the literals of an object that has just been written. `old` is what it was before.
+pub(super) async fn pin(cx: &mut ExecContext<'_>, object: Oid, old: Option<&Descriptor>) -> Result<()> {
+    let (catalog, mut enums) = (cx.txn.catalog().snapshot(), BTreeSet::new());
+    if let Some(new) = catalog.get(object)
+        && !texts(new).is_subset(&old.map(texts).unwrap_or_default())
+    {
+        literal_types(new, catalog, cx.info).into_iter().for_each(|ty| add_enums(catalog, ty, &mut enums));
+    }
+    for ty in enums {
+        let key = Key::from(descriptor_key(cx.info.database, ty));
+        change::lock(cx, &key, LockMode::KeyShare).await?;
+        change::require_seen(cx, &key).await?;
+    }
+    Ok(())
+}
+
+/// Waits for the transactions that have pinned an enum. The statement restarts if its catalog lacks a definition that may have
+/// the label.
+pub(super) async fn exclude(cx: &mut ExecContext<'_>, ty: Oid, label: &str) -> Result<()> {
+    let database = cx.info.database;
+    change::lock(cx, &Key::from(descriptor_key(database, ty)), LockMode::Update).await?;
+    let view = cx.txn.fresh_view(cx.node).await?;
+    let (mut scan, mut block) =
+        (view.scan(descriptors_span(database), Direction::Forward), KvBlock::default());
+    // Other characters may be escaped.
+    let has_label =
+        |text: &String| label.split(|c: char| !c.is_ascii_alphanumeric()).all(|part| text.contains(part));
+    while scan.next_block(BLOCK_ROWS, BLOCK_BYTES, &mut block).await.map_err(txn_error)? {
+        for (_, row) in block.iter() {
+            let newest = decode_row(row)?;
+            let seen = cx.txn.catalog().snapshot().get(newest.oid()).map(|seen| texts(seen));
+            if texts(&newest).difference(&seen.unwrap_or_default()).any(has_label) {
+                return Err(SqlError::schema_changed());
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The parts of a definition that may have literals.
+fn texts(object: &Descriptor) -> BTreeSet<String> {
+    let mut all = BTreeSet::from_iter(object.stored_queries().iter().map(|query| query.text.clone()));
+    object.for_each_expression(&mut |_, text| all.extend([text.to_owned()]));
+    all.retain(|text| text.contains(['\'', '$']));
+    if let Descriptor::Table(table) = object {
+        all.extend(table.columns.iter().filter_map(|column| column.missing.clone()));
+        all.extend(table.partition.iter().map(|partition| format!("{:?}", partition.bound)));
+    }
+    all
+}
+
+/// Collects the enums that the values of a type are or contain.
+fn add_enums(catalog: &CatalogSnapshot, ty: Oid, enums: &mut BTreeSet<Oid>) {
+    if let Some(inner) = catalog.user_array_element(ty).or_else(|| Some(catalog.domain(ty)?.base.oid)) {
+        add_enums(catalog, inner, enums);
+    } else if let Some(shape) = catalog.row_shape(ty) {
+        shape.fields.iter().for_each(|field| add_enums(catalog, field.ty.oid, enums));
+    } else if catalog.type_by_oid(ty).is_some_and(|found| found.enum_labels().is_some()) {
+        enums.insert(ty);
+    }
+}
