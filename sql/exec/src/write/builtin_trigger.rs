@@ -24,6 +24,12 @@ pub fn exists(function: Oid) -> bool {
     )
 }
 
+/// The text columns of a trigger that maintains a `tsvector`. It acts on an UPDATE only if that sets one of them.
+pub(super) fn text_columns(trigger: &Trigger) -> Option<&[String]> {
+    let has_vector = matches!(trigger.function, TSVECTOR_UPDATE | TSVECTOR_UPDATE_COLUMN);
+    trigger.args.get(2..).filter(|names| has_vector && !names.is_empty())
+}
+
 pub(super) fn run(trigger: &Trigger, variables: Variables, cx: &ExecContext<'_>) -> Result<Returned> {
     let call = &cx.call();
     let mut rows = variables.records.into_iter().filter(|(_, row)| !row.is_null).collect::<Vec<_>>();
@@ -44,7 +50,7 @@ pub(super) fn run(trigger: &Trigger, variables: Variables, cx: &ExecContext<'_>)
             let message = "doc_stamp: must be called before insert or update of each row";
             Err(SqlError::new(SqlState::TRIGGER_PROTOCOL_VIOLATED, message))
         }
-        (_, old, Some(new)) => update_vector(trigger, old.as_ref(), new, call).map(Returned::Record),
+        (_, _, Some(new)) => update_vector(trigger, new, call).map(Returned::Record),
         _ => Err(SqlError::internal(
             "tsvector_update_trigger: must be fired BEFORE INSERT or UPDATE of each row",
         )),
@@ -105,12 +111,7 @@ fn stamp(old: Option<&Record>, mut new: Record, cx: &ExecContext<'_>) -> Result<
     Ok(new)
 }
 
-fn update_vector(
-    trigger: &Trigger,
-    old: Option<&Record>,
-    mut new: Record,
-    call: &CallContext<'_>,
-) -> Result<Record> {
+fn update_vector(trigger: &Trigger, mut new: Record, call: &CallContext<'_>) -> Result<Record> {
     let [vector, config, sources @ ..] = &trigger.args[..] else { return Err(wrong_arguments()) };
     let vector = column(&new, vector, ("tsvector column", "tsvector"), &[Oid::TSVECTOR], call)?;
     let config = configuration(trigger, config, &new, call)?;
@@ -120,11 +121,6 @@ fn update_vector(
     let sources = sources.iter().map(source).collect::<Result<Vec<_>>>()?;
     if sources.is_empty() {
         return Err(wrong_arguments());
-    }
-    // An UPDATE that changes the vector and none of the texts has its way.
-    if old.is_some_and(|old| !is_same(old, &new, vector) && sources.iter().all(|at| is_same(old, &new, *at)))
-    {
-        return Ok(new);
     }
     let texts: Vec<String> =
         sources.iter().filter_map(|at| call.io().to_text(Oid::TEXT, &new.values[*at])).collect();

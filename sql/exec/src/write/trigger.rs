@@ -161,7 +161,13 @@ impl ModifyExecutor<'_, '_> {
         new: Option<&[Datum]>,
     ) -> Result<Returned> {
         let codec = &self.modify.codec;
-        if !self.concerns(plan, old, new).await? {
+        let is_kept = |name: &String| {
+            codec.table.column_named(name).is_some_and(|it| !self.updates(it.number as usize - 1))
+        };
+        let is_idle = event == Event::Update
+            && super::builtin_trigger::text_columns(&plan.trigger)
+                .is_some_and(|names| names.iter().all(is_kept));
+        if is_idle || !self.concerns(plan, old, new).await? {
             return Ok(Returned::Record(record(codec, new.or(old))));
         }
         let variables = variables(&plan.trigger, codec, self.eval.call.catalog, event, old, new);
