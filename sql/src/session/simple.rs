@@ -6,14 +6,17 @@ use super::portals::{Formats, Portal};
 use super::run;
 use super::statements::Prepared;
 use crate::error::Notice;
+use crate::info::SessionInfo;
 use crate::plan::{PlanContext, has_failing_constant};
+use crate::registry::Registry;
 use crate::shared::Phase;
 use crate::syntax::escapes::with_marks;
 use crate::syntax::fingerprint::{Fingerprint, Literal, fingerprint};
 use crate::syntax::normal::Parameters;
 use crate::syntax::{self, Statement};
-use crate::types::Datum;
+use crate::types::{Datum, TypeRef};
 use crate::{Result, SqlError, SqlState};
+use sqlparser::tokenizer::Token;
 use std::sync::Arc;
 
 impl Session {
@@ -86,6 +89,10 @@ impl Session {
     }
 
     fn prepare_alike(&mut self, found: &Fingerprint) -> Option<Arc<Prepared>> {
+        let info = self.info().ok()?;
+        if casts_string(found, &info) {
+            return None;
+        }
         let mut statements = syntax::parse(&found.text).ok()?;
         let statement = statements.pop().filter(|s| statements.is_empty() && s.as_of.is_none())?;
         let types = found.literals.iter().map(Literal::declared).collect();
@@ -154,6 +161,36 @@ impl Session {
             _ => false,
         }
     }
+}
+
+/// Whether a statement may have a cast that treats a string literal unlike a parameter. `date('…')` is a cast where `date($1)`
+/// calls a function, and a cast to a domain with a length, also in a row, cuts a literal but rejects a parameter.
+fn casts_string(found: &Fingerprint, info: &SessionInfo) -> bool {
+    if !found.literals.iter().any(|literal| matches!(literal, Literal::Text(_))) {
+        return false;
+    }
+    let catalog = &*info.catalog;
+    let all = syntax::lexer::tokens(&found.text).unwrap_or_default();
+    let tokens: Vec<&Token> = all.iter().map(|it| &it.token).collect();
+    (0..tokens.len()).any(|at| {
+        let Token::Word(name) = tokens[at] else { return false };
+        let (before, schema) = match &tokens[..at] {
+            [before @ .., Token::Word(schema), Token::Period] => (before, catalog.schema(&schema.value)),
+            before => (before, None),
+        };
+        let user_type = || {
+            let mut schemas = schema.into_iter().chain(info.searched(&info.search_path, catalog));
+            schemas.find_map(|schema| catalog.type_named(schema, &name.value))
+        };
+        if let [.., Token::DoubleColon] = before {
+            let base = user_type().map(|ty| catalog.base_type(TypeRef::of(ty)));
+            return base.is_some_and(|base| base.typmod >= 0 || catalog.is_row_type(base.oid));
+        }
+        let open = tokens[at + 1..].iter().take_while(|it| matches!(it, Token::LParen)).count();
+        open > 0
+            && matches!(&tokens[at + 1 + open..], [Token::Placeholder(_), Token::RParen, ..])
+            && (Registry::get().type_by_name(&name.value).is_some() || user_type().is_some())
+    })
 }
 
 /// Whether nothing but the statement is in its query string.
