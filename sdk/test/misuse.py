@@ -87,7 +87,7 @@ CASES = [
     # The commit mark must not change the transaction. The isolation level can be set only before the snapshot is taken.
     Case("no snapshot yet", [ignore("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ"), add(1)], ONCE),
     Case("read-only", [ignore("SET TRANSACTION READ ONLY")], BEFORE),
-    Case("read-only after a write", [add(1), ignore("SET TRANSACTION READ ONLY")], "25006"),
+    Case("read-only after a write", [add(1), ignore("SET TRANSACTION READ ONLY")], ONCE),
     # An argument is honored or refused by its name.
     mistake("coroutine", "coroutine", PYTHON),
     mistake("generator", "generator", PYTHON | JS),

@@ -23,7 +23,7 @@ use crate::types::{Datum, now};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
 use storage::key::{ColumnOrder, KeyWriter};
-use txn::{Key, TxnOptions, Uncancellable};
+use txn::{Access, Key, TxnOptions, Uncancellable};
 
 pub(crate) const MARK: Oid = Oid(15_026);
 pub(crate) const RESOLVE: Oid = Oid(15_027);
@@ -63,7 +63,16 @@ pub(crate) async fn mark(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Dat
 }
 
 async fn mark_row(key: Key, cx: &mut ExecContext<'_>) -> Result<()> {
-    let txn = cx.txn.write(cx.node, "pg_commit_mark()")?;
+    // The mark comes last, so it can follow a SET TRANSACTION READ ONLY that has followed writes.
+    let is_read_only = cx.txn.options().access == Access::ReadOnly;
+    let txn = if is_read_only && cx.info.locks.identity.assigned_xid().is_some() {
+        cx.txn.open(cx.node)
+    } else {
+        cx.txn.write(cx.node, "pg_commit_mark()")?
+    };
+    if is_read_only && !txn.has_writes() {
+        return Ok(());
+    }
     cx.node.options.requirements.require(&COMMIT_MARKS)?;
     if txn.lock_if_absent(&key, cx.info.lock_timeout()).await.map_err(txn_error)?.is_some() {
         let error = SqlError::new(SqlState::UNIQUE_VIOLATION, "the key of the commit mark has been used");
