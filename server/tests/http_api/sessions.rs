@@ -92,6 +92,8 @@ async fn a_dry_run_cannot_commit() {
     for (last, expected) in [
         ("DO $$BEGIN COMMIT; END$$", "2D000 failed"),
         ("CREATE INDEX CONCURRENTLY ON t (id)", "25001 failed"),
+        ("SELECT pg_drain_node(1)", "25001 failed"),
+        ("DO $$BEGIN PERFORM pg_cancel_job(1); END$$", "25001 failed"),
         // The session reads three statements here, and the check one.
         (r"SELECT '\''; COMMIT; SELECT 1 --'", "42601 failed"),
     ] {

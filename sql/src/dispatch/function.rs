@@ -41,6 +41,7 @@ pub(crate) async fn call_function(
 ) -> Result<Values> {
     // An advisory lock that an earlier call has requested may be what protects this one.
     cx.info.settle().await?;
+    check_dry_run(function, cx)?;
     if function == Oid::PG_SEQUENCE_LAST_VALUE {
         return last_value(&args, cx).await.map(one);
     }
@@ -104,6 +105,20 @@ pub(crate) async fn call_function(
         Returned::Nothing => Ok(one(Datum::Null)),
         Returned::Record(_) => Err(SqlError::internal("a record instead of a value")),
     }
+}
+
+/// A dry run of the HTTP API refuses the functions whose changes a rollback does not undo.
+fn check_dry_run(function: Oid, cx: &ExecContext<'_>) -> Result<()> {
+    let outlasts_rollback = (function.administers_cluster() && function != Oid::PG_CLUSTER_STATUS)
+        || function.controls_jobs()
+        || function.splits_range()
+        || function == commit_mark::RESOLVE;
+    if outlasts_rollback && cx.info.settings.get("phantomdb.dry_run").is_some_and(|value| value == "on") {
+        let name = Registry::get().proc(function).map_or("", |row| row.name);
+        let message = format!("{name}() cannot run in a dry run, because a rollback does not undo it");
+        return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+    }
+    Ok(())
 }
 
 fn one(value: Datum) -> Values {

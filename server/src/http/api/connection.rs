@@ -1,8 +1,8 @@
 //! The client side of the wire protocol, over a pipe. Dropping a connection cancels its statement and rolls back its transaction.
 
-use super::ApiError;
 use super::event::{Diagnostic, Event, Transaction};
 use super::scram::{self, Exchange, Secret};
+use super::{ApiError, dry_run};
 use crate::pgwire::pipe::Pipe;
 use crate::pgwire::{Listener, PREVIEW_PORTAL, md5};
 use crate::proxy::tunnel::Origin;
@@ -75,6 +75,8 @@ pub(super) struct Connection {
     preview: Option<Preview>,
     /// The open transaction has run a statement of a dry run.
     pub(super) is_dry_run: bool,
+    /// The next command tag is that of `dry_run::SETUP`, which the client has not sent.
+    awaits_setup: bool,
     pub(super) key: BackendKey,
 }
 
@@ -103,6 +105,7 @@ impl Connection {
             state,
             preview: None,
             is_dry_run: false,
+            awaits_setup: false,
             key: BackendKey::default(),
         };
         let secret = connection.authenticate(credentials).await?;
@@ -176,6 +179,11 @@ impl Connection {
         if self.preview.is_some() {
             frontend::close(b'P', PREVIEW_PORTAL, &mut messages)?;
         }
+        self.awaits_setup = query.dry_run && self.state == State::Ready(Transaction::Open);
+        if self.awaits_setup {
+            parse_and_bind(dry_run::SETUP, &[], "", &mut messages)?;
+            frontend::execute("", 0, &mut messages)?;
+        }
         let preview =
             query.limit.filter(|limit| *limit > 0).map(|limit| Preview { limit: limit.into(), rows: 0 });
         let portal = if preview.is_some() { PREVIEW_PORTAL } else { "" };
@@ -217,6 +225,7 @@ impl Connection {
                 }
             }
             match message {
+                Message::CommandComplete(_) if self.awaits_setup => self.awaits_setup = false,
                 Message::CopyInResponse(_) => {
                     frontend::copy_fail("the HTTP API does not support COPY FROM STDIN", &mut self.output)?;
                     // The server has ignored the first Sync, which arrived during COPY.
@@ -267,18 +276,22 @@ impl BackendKey {
     }
 }
 
-fn encode(query: &Query, portal: &str, out: &mut BytesMut) -> io::Result<Protocol> {
-    if query.params.is_none() && query.limit.is_none() && !query.dry_run {
-        return frontend::query(&query.sql, out).map(|()| Protocol::Simple);
-    }
+fn parse_and_bind(text: &str, params: &[Option<String>], portal: &str, out: &mut BytesMut) -> io::Result<()> {
     let write = |value: &Option<String>, out: &mut BytesMut| {
         let Some(text) = value else { return Ok(IsNull::Yes) };
         out.extend_from_slice(text.as_bytes());
         Ok(IsNull::No)
     };
-    frontend::parse("", &query.sql, [], out)?;
-    frontend::bind(portal, "", [], query.params.iter().flatten(), write, [], out)
-        .map_err(|_| io::Error::other("too many parameters"))?;
+    frontend::parse("", text, [], out)?;
+    frontend::bind(portal, "", [], params, write, [], out)
+        .map_err(|_| io::Error::other("too many parameters"))
+}
+
+fn encode(query: &Query, portal: &str, out: &mut BytesMut) -> io::Result<Protocol> {
+    if query.params.is_none() && query.limit.is_none() && !query.dry_run {
+        return frontend::query(&query.sql, out).map(|()| Protocol::Simple);
+    }
+    parse_and_bind(&query.sql, query.params.as_deref().unwrap_or_default(), portal, out)?;
     frontend::describe(b'P', portal, out)?;
     let limit =
         i32::try_from(query.limit.unwrap_or(0)).map_err(|_| io::Error::other("limit is too large"))?;

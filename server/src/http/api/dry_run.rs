@@ -9,6 +9,9 @@ use axum::http::StatusCode;
 use sql::SqlState;
 use sql::syntax::{self, Body, SessionStatement};
 
+/// Makes the session refuse functions such as `pg_drain_node`. It precedes each statement, because the last may have undone it.
+pub(super) const SETUP: &str = "SET LOCAL phantomdb.dry_run = 'on'";
+
 /// Checks a query before it is sent. Parsing takes long for a large text.
 pub(super) fn check(text: &str, transaction: Transaction) -> Result<(), ApiError> {
     let refuse = |code: SqlState, message: &str| Err(ApiError::new(StatusCode::BAD_REQUEST, code, message));
