@@ -262,11 +262,13 @@ func (c *Collection[T]) replace(ctx context.Context, id string, document T, vers
 }
 
 func (c *Collection[T]) firstMatch(s *statement, filter Filter, sort []Key) string {
-	query := "SELECT _id FROM " + c.table + " WHERE " + s.matches(filter)
+	matches := s.matches(filter)
+	query := "SELECT _id FROM " + c.table + " WHERE " + matches
 	if len(sort) > 0 {
 		query += " ORDER BY doc_sort_key(doc, " + s.bindJSON(keysSyntax(sort)) + "::json)"
 	}
-	return " WHERE _id = (" + query + " LIMIT 1 FOR UPDATE)"
+	// The repeated filter selects an index under row security, and spares other rows with the same _id.
+	return " WHERE _id = (" + query + " LIMIT 1 FOR UPDATE) AND " + matches
 }
 
 func (c *Collection[T]) execOne(ctx context.Context, s *statement, filter Filter) (bool, error) {

@@ -246,6 +246,13 @@ def document_changes(cx: Context) -> None:
     fails(people.call("bulk_write", writes=[*writes, {"call": "insert_one", "document": {"_id": "d"}}]), "23505")
     expect(people.result("bulk_write", writes=writes), {"inserted": 1, "matched": 4, "upserted": 2, "deleted": 3})
 
+    twins = Collection(cx)
+    key = TABLE[:-1] + '_pkey"'
+    cx.cluster.sql(f"ALTER TABLE {TABLE} DROP CONSTRAINT {key}")
+    twins.result("insert_many", documents=[{"_id": "a", "tenant": 1}, {"_id": "a", "tenant": 2}])
+    twins.result("delete_one", filter={"tenant": 1})
+    expect(twins.ids(EVERYTHING), "a")
+
 
 def document_cuts(cx: Context) -> None:
     """A write outside a transaction is applied once, and a read survives a lost connection."""

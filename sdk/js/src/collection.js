@@ -385,7 +385,8 @@ export class Collection {
   }
 
   #firstMatch(order = '') {
-    return `_id = (SELECT _id FROM ${this.#table} WHERE ${MATCHES}${order} LIMIT 1 FOR UPDATE)`;
+    // The repeated filter selects an index under row security, and spares other rows with the same _id.
+    return `_id = (SELECT _id FROM ${this.#table} WHERE ${MATCHES}${order} LIMIT 1 FOR UPDATE) AND ${MATCHES}`;
   }
 
   /**

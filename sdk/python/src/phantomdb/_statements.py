@@ -213,7 +213,9 @@ class Statements(Generic[T]):
 
     def _matching(self, many: bool, order: str = "") -> str:
         condition = "doc_match(doc, $1::jsonb)"
-        return condition if many else f"_id = (SELECT _id FROM {self._table} WHERE {condition}{order} LIMIT 1 FOR UPDATE)"
+        first = f"SELECT _id FROM {self._table} WHERE {condition}{order} LIMIT 1 FOR UPDATE"
+        # The repeated filter selects an index under row security, and spares other rows with the same _id.
+        return condition if many else f"_id = ({first}) AND {condition}"
 
     def _select(
         self, where: Where, limit: int | None, options: FindOptions, is_paged: bool = False, after: str | None = None

@@ -380,8 +380,12 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Collection<T> {
         Statement { text, params }.read(db, value).await
     }
 
+    /// The repeated filter selects an index under row security, and spares other rows with the same `_id`.
     fn first_match(&self, order: &str) -> String {
-        format!("_id = (SELECT _id FROM {} WHERE {MATCHES}{order} LIMIT 1 FOR UPDATE)", self.table)
+        format!(
+            "_id = (SELECT _id FROM {} WHERE {MATCHES}{order} LIMIT 1 FOR UPDATE) AND {MATCHES}",
+            self.table
+        )
     }
 
     fn update(&self, condition: &str, filter: Filter, update: &Update) -> Result<Statement, Error> {
