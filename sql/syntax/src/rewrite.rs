@@ -245,11 +245,13 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
             }
             (name, _, _) if xml::is_function(name) => xml::rewrite(&mut tokens, i),
             ("is", "document", _) | ("is", "not", "document") => xml::rewrite_test(&mut tokens, i),
-            ("trim", _, _) if is_trim_from(&tokens, i) => drop(tokens.remove(i + 3)),
             ("trim", _, _) if is_paren(&tokens, i + 1) && word_at(&tokens, i + 2) == "from" => {
                 tokens.remove(i + 2);
             }
             ("trim", _, _) if is_paren(&tokens, i + 1) => {
+                if is_trim_from(&tokens, i) {
+                    tokens.remove(i + 3);
+                }
                 let function = match word_at(&tokens, i + 2) {
                     "both" => "btrim",
                     "leading" => "ltrim",
