@@ -200,6 +200,34 @@ async fn nothing_else_changes_a_table_whose_column_does() {
     server.shutdown().await.unwrap();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_concurrent_reindex_skips_the_unfinished_index_of_another_one() {
+    const REINDEX: &str = "reindex table concurrently t";
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let (client, other) = (connect(&server).await, connect(&server).await);
+    let count = async |sql: &str| client.query(sql, &[]).await.unwrap().len();
+    client.batch_execute("create table t (id int primary key, v text unique)").await.unwrap();
+    let first = Change::begin(&server, REINDEX).await;
+    first.writer.batch_execute("select pg_pause_job(jobid) from pg_jobs; commit").await.unwrap();
+    while count("select from pg_jobs where state = 'paused'").await == 0 {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    first.writer.batch_execute("begin; insert into t values (2, '2')").await.unwrap();
+    let second = tokio::spawn(async move { other.batch_execute(REINDEX).await });
+    let unfinished = "select from pg_index where not indisvalid";
+    while count(unfinished).await == 1 && !second.is_finished() {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    assert_eq!(count(unfinished).await, 2);
+    first.writer.batch_execute("select pg_resume_job(jobid) from pg_jobs; commit").await.unwrap();
+    second.await.unwrap().unwrap();
+    assert_eq!(first.end().await, None);
+    assert_eq!(count("select from t where v in ('-1', '2')").await, 2);
+    drop(client);
+    server.shutdown().await.unwrap();
+}
+
 /// A row's referencing rows are looked up in the table as long as the index for that has not all of them.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_index_that_is_being_built_serves_no_foreign_key() {

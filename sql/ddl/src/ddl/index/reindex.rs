@@ -2,7 +2,7 @@
 
 use super::{current, for_build};
 use crate::access::{ExecContext, Steps};
-use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
+use crate::catalog::{Descriptor, IndexDescriptor, IndexState, TableDescriptor, schema_name};
 use crate::ddl::names::{self, parts};
 use crate::ddl::tablespace::assign;
 use crate::ddl::{change, online, rewrite, truncate};
@@ -39,6 +39,13 @@ pub(in crate::ddl) async fn run(
     }
     for oid in indexes {
         let Some(index) = cx.txn.catalog().snapshot().index(oid).cloned() else { continue };
+        // Another job is building it. If that is a REINDEX too, this index is gone when it ends.
+        if concurrently && what != Reindexed::Index && index.state == IndexState::WriteOnly {
+            let (schema, name) = (schema_name(cx.txn.catalog().snapshot(), index.schema), &index.name);
+            let message = format!("cannot reindex invalid index \"{schema}.{name}\" concurrently, skipping");
+            cx.warning(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+            continue;
+        }
         let table = current(cx, index.table)?;
         let index = index.rebuilt(&table, cx.txn.catalog().snapshot());
         if concurrently && what == Reindexed::Index && !index.exclusion.is_empty() {
