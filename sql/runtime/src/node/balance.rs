@@ -36,11 +36,26 @@ pub(super) fn start(node: &Arc<SqlNode>) {
 
 /// Bytes of memory that the process has for itself, without the pages of files; 0 where the system does not report it.
 pub fn resident() -> usize {
-    let text = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    let mut pages = text.split(' ').skip(1).map_while(|pages| pages.parse::<usize>().ok());
-    let (Some(all), Some(of_files)) = (pages.next(), pages.next()) else { return 0 };
-    all.saturating_sub(of_files) * PAGE
+    let text = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    anonymous_bytes(&text).unwrap_or(0)
 }
 
-/// Bytes of a page, as `statm` counts them on the systems that are built for.
-const PAGE: usize = 4096;
+/// `status` counts in KiB, whatever the size of a page is.
+fn anonymous_bytes(status: &str) -> Option<usize> {
+    let size = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;
+    size.strip_suffix("kB")?.trim().parse::<usize>().ok()?.checked_mul(1024)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn resident_memory_leaves_out_files() {
+        assert_eq!(
+            anonymous_bytes("VmRSS:\t  900 kB\nRssAnon:\t  640 kB\nRssFile:\t  260 kB\n"),
+            Some(640 << 10)
+        );
+        assert_eq!(resident() > 0, cfg!(target_os = "linux"));
+    }
+}
