@@ -65,3 +65,17 @@ async fn a_statement_that_expands_too_far_is_refused() {
         assert_eq!(error.code().unwrap().code(), "54001", "{statement}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_operand_of_any_is_parsed_once() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = support::start(support::options(dir.path())).await;
+    let client = support::connect(&server).await;
+    let query = format!("select {}", nested("true = any ((select array[@])::bool[])", "true"));
+    assert_eq!(one(&client, &query).await, "t");
+    for values in
+        ["((select 1))", "(select 2) union (select 1)", "((values (1)) offset 0)", "((select array[2]) || 1)"]
+    {
+        assert_eq!(one(&client, &format!("select 1 = any ({values})")).await, "t", "{values}");
+    }
+}

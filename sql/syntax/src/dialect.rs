@@ -619,25 +619,34 @@ fn quantified(parser: &mut Parser, left: &Expr) -> Option<Parsed> {
 
 /// What is in the parentheses of ANY and ALL: a query, or an array.
 fn quantified_values(parser: &mut Parser) -> Result<Box<Expr>, ParserError> {
-    let query = |parser: &mut Parser| {
-        let query = parser.parse_query()?;
-        parser.expect_token(&Token::RParen)?;
-        Ok(Expr::Subquery(query))
-    };
-    let token = &parser.peek_token_ref().token;
-    let is_query = matches!(token, Token::Word(word) if word.quote_style.is_none()
-        && matches!(word.value.as_str(), "select" | "with" | "values" | "table"));
-    if is_query {
-        return query(parser).map(Box::new);
-    }
-    if *token == Token::LParen
-        && let Some(query) = parser.maybe_parse(query)?
-    {
-        return Ok(Box::new(query));
-    }
-    let values = parser.parse_expr()?;
+    let values =
+        if is_whole_query(parser) { Expr::Subquery(parser.parse_query()?) } else { parser.parse_expr()? };
     parser.expect_token(&Token::RParen)?;
     Ok(Box::new(values))
+}
+
+/// Whether a query follows, and not an expression that only begins with one. Parsing it both ways would double the time at each
+/// level of nesting.
+fn is_whole_query(parser: &Parser) -> bool {
+    const CLAUSES: [&str; 8] = ["union", "intersect", "except", "order", "limit", "offset", "fetch", "for"];
+    let token = |n: usize| &parser.token_at(parser.index() + n).token;
+    let is_among = |n: usize, words: &[&str]| matches!(token(n), Token::Word(word) if word.quote_style.is_none() && words.contains(&word.value.as_str()));
+    let mut at = (0..).find(|n| *token(*n) != Token::LParen).unwrap_or(0);
+    if !is_among(at, &["select", "with", "table"]) && !begins_values(parser, at) {
+        return false;
+    }
+    let (mut leading, mut inner) = (at, 0_usize);
+    while leading > 0 {
+        at += 1;
+        match token(at) {
+            Token::LParen => inner += 1,
+            Token::RParen if inner > 0 => inner -= 1,
+            Token::RParen if *token(at + 1) == Token::RParen || is_among(at + 1, &CLAUSES) => leading -= 1,
+            Token::RParen | Token::EOF => return false,
+            _ => {}
+        }
+    }
+    true
 }
 
 /// `[NOT] BETWEEN SYMMETRIC`, as both ranges joined.
