@@ -52,7 +52,7 @@ async fn a_statement_that_expands_too_far_is_refused() {
         "(@ between false and true)",
         "(@ between symmetric false and true)",
         "(@ in (b, not b))",
-        "(select @ order by 1)",
+        "(select @ group by 1)",
         "((true, 1) = (select @, 1))",
     ];
     let queries = levels.map(|level| format!("select {} from (values (true)) v (b)", nested(level, "b")));
@@ -77,5 +77,21 @@ async fn the_operand_of_any_is_parsed_once() {
         ["((select 1))", "(select 2) union (select 1)", "((values (1)) offset 0)", "((select array[2]) || 1)"]
     {
         assert_eq!(one(&client, &format!("select 1 = any ({values})")).await, "t", "{values}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nested_subqueries_sort_by_their_outputs() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = support::start(support::options(dir.path())).await;
+    let client = support::connect(&server).await;
+    let inner = nested("(select @ order by 1)", "7");
+    let query = format!(
+        "select array(with w (n) as (values (1), (3), (2)) select {inner} + n * k from w order by 1 desc, -n limit 2)
+         from (values (10)) v (k)"
+    );
+    for executor in ["auto", "batch"] {
+        client.batch_execute(&format!("set phantom.executor = {executor}")).await.unwrap();
+        assert_eq!(one(&client, &query).await, "{37,27}", "{executor}");
     }
 }

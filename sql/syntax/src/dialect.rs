@@ -684,7 +684,7 @@ fn symmetric_bounds(parser: &mut Parser, left: &Expr, negated: bool, symmetric: 
         return Ok(between(&low, &high));
     }
     // The operands are copied, so each level of nesting doubles the ranges inside them.
-    const MAX_NESTED_RANGES: usize = 64;
+    const MAX_NESTED_RANGES: usize = 256;
     if format!("{left} {low} {high}").matches(" BETWEEN ").count() > MAX_NESTED_RANGES {
         return Err(ParserError::RecursionLimitExceeded);
     }

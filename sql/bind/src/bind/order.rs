@@ -2,14 +2,17 @@
 
 use super::Binder;
 use super::coerce::place;
+use super::collation::output_type;
+use super::group::split::over_subquery;
 use super::scope::Clause;
 use super::walk::{has_subquery, own_column, same};
-use crate::ir::{Expr, SortKey};
+use crate::ir::{Distinct, Expr, FromIndex, MAX_COPIED_NODES, Query, Rewrite, SortKey, Target};
 use crate::registry::{CastContext, Registry};
 use crate::syntax::lexer::offset_of;
 use crate::syntax::rewrite::is_counted;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, LimitClause, OrderByKind, OrderByOptions, OrderBySort, Spanned};
+use std::mem::take;
 
 impl Binder<'_> {
     pub(super) fn sort_key(&mut self, expr: Expr, options: &OrderByOptions) -> Result<SortKey> {
@@ -78,6 +81,47 @@ impl Binder<'_> {
         }
         self.level().query.order_by = bound;
         Ok(())
+    }
+
+    /// A sort key is a copy of the output that it names, so nested subqueries would double at each level. If that output is large,
+    /// `SELECT x FROM t ORDER BY 1` becomes `SELECT c FROM (SELECT x AS c FROM t) ORDER BY c`.
+    pub(super) fn share_large_sort_keys(&mut self, query: &mut Query) -> Result<()> {
+        if !self.has_large_sort_key(query) {
+            return Ok(());
+        }
+        self.finish_unknown_targets(query);
+        let mut inner = take(query);
+        (query.ctes, query.distinct) = (take(&mut inner.ctes), take(&mut inner.distinct));
+        (query.order_by, query.with_ties) = (take(&mut inner.order_by), take(&mut inner.with_ties));
+        (query.limit, query.offset) = (inner.limit.take(), inner.offset.take());
+        let column = |at: usize, value: &Expr| Expr::column(FromIndex(0), at as i16 + 1, output_type(value));
+        for (at, target) in inner.targets.iter_mut().enumerate() {
+            let (expr, name) = (column(at, &target.expr), target.name.clone());
+            query.targets.push(Target { expr, name, origin: target.origin, junk: take(&mut target.junk) });
+        }
+        for value in query.order_by.iter_mut().map(SortKey::value_mut) {
+            let known = inner.targets.iter().position(|target| same(&target.expr, value));
+            let reference = column(known.unwrap_or(inner.targets.len()), value);
+            let value = std::mem::replace(value, reference);
+            if known.is_none() {
+                inner.targets.push(Target::of(value));
+            }
+        }
+        over_subquery(query, inner, "*SELECT*")
+    }
+
+    /// Whether a subquery sorts by a large output, and its other outputs may be computed before the sort too.
+    fn has_large_sort_key(&self, query: &Query) -> bool {
+        let is_key = |e: &Expr| query.order_by.iter().any(|key| same(e, key.value()));
+        let can_move = |e: &Expr| !e.returns_set() && e.properties(Some(self.catalog)).allows(Rewrite::Move);
+        let outputs = || query.targets.iter().map(|target| &target.expr);
+        !query.order_by.is_empty()
+            && !self.as_written
+            && self.levels.iter().any(|level| level.subquery_clause.is_some())
+            && query.locking.is_empty()
+            && !matches!(query.distinct, Distinct::On(_))
+            && outputs().any(|e| has_subquery(e) && e.nodes() > MAX_COPIED_NODES + 1 && is_key(e))
+            && outputs().all(|e| is_key(e) || can_move(e))
     }
 
     /// A key of ORDER BY, GROUP BY or DISTINCT ON over the input. If it repeats an output or a sort key, the two share

@@ -32,9 +32,11 @@ impl Binder<'_> {
         let spent = self.budget.spent();
         self.push_level();
         let outcome = bind(self).and_then(|()| self.finish_grouping());
-        let query = self.pop_level();
+        let mut query = self.pop_level();
         self.clause = around;
-        outcome.and_then(|()| self.budget.add_query(spent, &query)).map(|()| query)
+        outcome?;
+        self.share_large_sort_keys(&mut query)?;
+        self.budget.add_query(spent, &query).map(|()| query)
     }
 
     /// A query into the level at the top of the stack.

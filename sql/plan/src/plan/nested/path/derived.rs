@@ -5,6 +5,7 @@ use crate::Result;
 use crate::functions::document;
 use crate::ir::{
     CteBody, Distinct, Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Rewrite, SetOpKind, SortKey,
+    can_substitute,
 };
 use crate::plan::cost::ROW;
 use crate::plan::nested::from::{Predicate, add_reads};
@@ -171,7 +172,8 @@ fn is_document_order(key: &Expr, query: &Query) -> bool {
         && is_secured_table(query)
 }
 
-/// The query with its rows in the order of keys over its outputs; `None`: its own order decides which rows it has.
+/// The query with its rows in the order of keys over its outputs; `None`: its own order decides which rows it has, or a
+/// key is too large to copy.
 fn sorted(query: &Query, keys: &[SortKey]) -> Option<Query> {
     let gives_sets = query.targets.iter().any(|target| target.expr.returns_set());
     if gives_sets
@@ -189,7 +191,7 @@ fn sorted(query: &Query, keys: &[SortKey]) -> Option<Query> {
         };
         let ExprKind::Column(column) = output.kind else { return None };
         *output = query.targets.get(column.column as usize - 1)?.expr.clone();
-        Some(key)
+        can_substitute([(&key.expr, 2)]).then_some(key)
     };
     let order_by =
         keys.iter().map(inside).chain(query.order_by.iter().cloned().map(Some)).collect::<Option<_>>()?;
