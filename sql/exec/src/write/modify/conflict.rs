@@ -136,10 +136,19 @@ impl ModifyExecutor<'_, '_> {
         }
     }
 
-    /// The arbiter indexes of the current table; `None`: all of its unique indexes.
+    /// The arbiter indexes of the current table; `None`: all of its unique indexes. A deferrable one cannot arbitrate, so it is left
+    /// out if another one matches.
     fn arbiters_here(&self, on_conflict: &ConflictPlan) -> Result<Option<SmallVec<[Oid; 2]>>> {
-        let arbiters = on_conflict.arbiters(&self.eval)?;
-        arbiters.map(|all| all.iter().map(|arbiter| self.arbiter_here(*arbiter)).collect()).transpose()
+        let Some(all) = on_conflict.arbiters(&self.eval)? else { return Ok(None) };
+        let mut here: SmallVec<[Oid; 2]> =
+            all.iter().map(|arbiter| self.arbiter_here(*arbiter)).collect::<Result<_>>()?;
+        let indexes = &self.modify.codec.indexes;
+        let is_deferrable =
+            |oid: Oid| indexes.iter().any(|index| index.oid == oid && index.deferral.is_deferrable());
+        if here.len() > 1 && !here.iter().copied().all(is_deferrable) {
+            here.retain(|oid| !is_deferrable(*oid));
+        }
+        Ok(Some(here))
     }
 
     /// The index that represents one of the target's in the current table.
