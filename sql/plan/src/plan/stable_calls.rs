@@ -12,7 +12,7 @@ use super::select::is_scalar;
 use crate::bind::same_expr;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::EvalContext;
-use crate::ir::{CteBody, Expr, ExprKind, FromItem, FromKind, Query, Rewrite, rewrite};
+use crate::ir::{CteBody, Distinct, Expr, ExprKind, FromItem, FromKind, Query, Rewrite, rewrite};
 use crate::{Oid, Result};
 
 /// A query has at most this many such calls. Further ones stay in their places.
@@ -83,6 +83,9 @@ impl CallFinder<'_> {
         }
         query.from.iter_mut().try_for_each(|item| self.join(item))?;
         query.filter.iter_mut().try_for_each(|filter| self.predicate(filter))?;
+        if has_subquery_in_key(query) {
+            return Ok(());
+        }
         query.targets.iter_mut().try_for_each(|target| self.subqueries(&mut target.expr))
     }
 
@@ -144,6 +147,15 @@ impl CallFinder<'_> {
         e.kind = parameter(self.params + at)?;
         Ok(())
     }
+}
+
+/// An output is matched with a grouping or sort key by its expression, so it cannot change alone.
+fn has_subquery_in_key(query: &Query) -> bool {
+    let distinct: &[Expr] = if let Distinct::On(keys) = &query.distinct { keys } else { &[] };
+    let sorted = query.order_by.iter().chain(query.windows.iter().flat_map(|window| &window.order_by));
+    let partitions = query.windows.iter().flat_map(|window| &window.partition_by);
+    let mut keys = sorted.map(|key| &key.expr).chain(partitions).chain(distinct).chain(&query.group_by);
+    keys.any(|key| rewrite::any(key, &|e| matches!(e.kind, ExprKind::Subquery(_))))
 }
 
 /// Visits the operands that are evaluated whenever the expression is.
