@@ -78,11 +78,14 @@ pub fn run<'r>(
 ) -> BoxFuture<'r, Result<Progress>> {
     Box::pin(async move {
         let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
-        let calls = query.stable_calls(&eval)?;
+        let mut calls_first = query.stable_calls(&eval)?;
         loop {
             match state {
-                QueryState::Start(given) if let Some(calls) = calls => {
-                    let params = Box::pin(call_first(calls, plan, params, cx)).await?;
+                QueryState::Start(given) if let Some(calls) = calls_first => {
+                    let Some(params) = Box::pin(call_first(calls, plan, params, cx)).await? else {
+                        calls_first = None;
+                        continue;
+                    };
                     if let Some(noted) = noted(query, cx) {
                         noted.params = Some(params.clone());
                     }
@@ -90,7 +93,7 @@ pub fn run<'r>(
                 }
                 QueryState::Called(called) => {
                     let (state, params) = &mut **called;
-                    let rest = &calls.expect("only a query with stable calls has this state").rest;
+                    let rest = &calls_first.expect("only a query with stable calls has this state").rest;
                     return run(state, (plan, rest), params, cx, max_rows, sink).await;
                 }
                 QueryState::Start(given) => {
@@ -107,8 +110,62 @@ pub fn run<'r>(
     })
 }
 
-/// Runs the stable calls of a query, and returns the parameters of its rest.
+/// A call that fails runs again in its place, which doubles the work for each function around it. Inside this many functions,
+/// calls run only in their places.
+const MAX_CALL_DEPTH: u16 = 6;
+
+/// Runs the stable calls of a query, and returns the parameters of its rest. `None`: the query has to run as it is written, since
+/// the error of a call counts only if a row reaches it.
 pub async fn call_first(
+    calls: &StableCalls,
+    plan: &Plan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Option<Vec<Datum>>> {
+    if cx.depth >= MAX_CALL_DEPTH {
+        return Ok(None);
+    }
+    cx.take_notices();
+    let (effects, opened, notices) =
+        (cx.info.effects.mark(), cx.info.objects.opened_mark(), cx.notices.len());
+    // The calls and the query share a snapshot, even if the savepoint opens the store's transaction.
+    cx.txn.view(cx.node);
+    let statement = cx.txn.outer_statement();
+    let savepoint = cx.txn.savepoint(cx.node);
+    cx.txn.keep_snapshot(statement);
+    let params = match call_all(calls, plan, params, cx).await {
+        Ok(params) => Some(params),
+        Err(error) if ends_statement(&error) => return Err(error),
+        Err(_) => {
+            let statement = cx.txn.outer_statement();
+            cx.txn.rollback_to(&savepoint)?;
+            cx.txn.resume(statement);
+            cx.info.effects.back_to(effects);
+            cx.info.objects.close_since(opened);
+            cx.take_notices();
+            cx.notices.truncate(notices);
+            None
+        }
+    };
+    cx.txn.release(savepoint)?;
+    Ok(params)
+}
+
+/// Whether an error comes from the transaction or the server, and not from what the function computes.
+fn ends_statement(error: &SqlError) -> bool {
+    let classes = [
+        SqlState::CONNECTION_FAILURE,
+        SqlState::SERIALIZATION_FAILURE,
+        SqlState::OUT_OF_MEMORY,
+        SqlState::QUERY_CANCELED,
+        SqlState::IO_ERROR,
+        SqlState::INTERNAL_ERROR,
+    ];
+    error.code() == SqlState::LOCK_NOT_AVAILABLE
+        || classes.map(SqlState::class).contains(&error.code().class())
+}
+
+async fn call_all(
     calls: &StableCalls,
     plan: &Plan,
     params: &[Datum],

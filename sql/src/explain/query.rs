@@ -23,13 +23,15 @@ pub(super) async fn query(
         return steps(explain, query, params, cx).await;
     };
     let run: Option<&QueryRun> = explain.instrument.and_then(|it| it.query(query));
-    let params = match run.and_then(|run| run.params.clone()) {
-        Some(params) => params,
-        // A call has failed, or the statement has not reached this query.
-        None if explain.instrument.is_some() => return steps(explain, query, params, cx).await,
-        None => call_first(calls, &explain.plan, params, cx).await?,
+    let with_results = match run.and_then(|run| run.params.clone()) {
+        None if explain.instrument.is_none() => call_first(calls, &explain.plan, params, cx).await?,
+        known => known,
     };
-    steps(explain, &calls.rest, &params, cx).await
+    match with_results {
+        Some(params) => steps(explain, &calls.rest, &params, cx).await,
+        // A call has failed, or the statement has not reached this query.
+        None => steps(explain, query, params, cx).await,
+    }
 }
 
 async fn steps(

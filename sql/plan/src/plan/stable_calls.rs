@@ -1,8 +1,8 @@
 //! Calls of user-defined functions that run once, before their query: `WHERE tenant = current_tenant()`. Their results are
 //! parameters behind the statement's own, so they bound indexes and prune partitions in either executor.
 //!
-//! A call is taken if it is not volatile, reads no row, and a predicate compares a column with it. PostgreSQL evaluates the
-//! same calls to estimate the predicate, so there too they run, and may fail, even if no row reaches them.
+//! A call is taken if it is not volatile, reads no row, and a predicate compares a column with it. If one fails, the query
+//! runs as it is written, and so fails only if a row reaches the call.
 
 use super::call::CallPlan;
 use super::key_subquery::readers;
@@ -99,7 +99,7 @@ impl CallFinder<'_> {
     fn predicate(&mut self, e: &mut Expr) -> Result<()> {
         match &mut e.kind {
             ExprKind::And(parts) | ExprKind::Or(parts) => {
-                // PostgreSQL folds `$1 IS NULL OR a = f($1)` before it estimates anything.
+                // The constant in `$1 IS NULL OR a = f($1)` may make the call needless.
                 let is_constant = |e: &Expr| !reads_rows(e) && !e.properties(Some(self.catalog)).is_stable;
                 if parts.iter().any(is_constant) {
                     return Ok(());
