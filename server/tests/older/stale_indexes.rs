@@ -41,3 +41,14 @@ async fn a_label_whose_text_is_stored_keeps_its_name() {
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_index_is_stale_if_its_function_calls_one_that_has_changed() {
+    let dir = tempfile::tempdir().unwrap();
+    super::unpack("indirect_calls/fixture", dir.path());
+    let server = start(options(&dir.path().join("data"))).await;
+    let client = connect(&server).await;
+    assert!(query_rows(&client, "insert into score values (1.26)").await.unwrap_err().starts_with("23505"));
+    drop(client);
+    server.shutdown().await.unwrap();
+}

@@ -8,14 +8,15 @@
 
 use super::collated::InexactKey;
 use super::index::source_of;
-use crate::Result;
 use crate::bind::body::bind_stored_calling;
 use crate::bind::has_own_locale;
 use crate::catalog::feature::{Feature, INDEX_COLLATIONS, INDEX_EXPRESSIONS};
 use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
-use crate::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor};
+use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor, IndexDescriptor, TableDescriptor};
 use crate::ir::{CastKind, Expr, ExprKind, rewrite};
 use crate::registry::Registry;
+use crate::{Oid, Result};
+use std::collections::BTreeSet;
 
 /// From this version on, entries follow the collations of fields, arguments and results.
 pub(super) const DECLARED_COLLATIONS: u8 = 2;
@@ -57,7 +58,9 @@ fn differs_in_second_version(
     }
     let differs = |e: &Expr| {
         let is_domain = matches!(e.kind, ExprKind::Cast { kind: CastKind::Domain(_), explicit: false, .. });
-        catalog.other_collation(e.ty.collation).is_some() || is_domain && e.ty.typmod >= 0
+        catalog.other_collation(e.ty.collation).is_some()
+            || is_domain && e.ty.typmod >= 0
+            || matches!(e.kind, ExprKind::Call { function, .. } if calls_changed_function(function, catalog))
     };
     for text in expressions(index).filter(|text| text.contains(FUNCTION_OID_PREFIX)) {
         if rewrite::any(&bind_stored_calling(catalog, text, table, None)?, &differs) {
@@ -65,6 +68,48 @@ fn differs_in_second_version(
         }
     }
     Ok(false)
+}
+
+/// Whether the body of a function that is not inlined may reach one whose signature version 2 applies differently.
+fn calls_changed_function(function: Oid, catalog: &CatalogSnapshot) -> bool {
+    let has_changed = |function: &FunctionDescriptor| {
+        let mut types = function.args.iter().map(|arg| arg.ty).chain([function.returns]);
+        let returns_domain = catalog.domain(function.returns.oid).is_some();
+        returns_domain && catalog.base_type(function.returns).typmod >= 0
+            || types.any(|ty| catalog.other_collation(catalog.base_type(ty).collation).is_some())
+    };
+    let (mut callers, mut seen) = (Vec::from_iter(catalog.function(function)), BTreeSet::new());
+    while let Some(caller) = callers.pop() {
+        for callee in possible_callees(caller, catalog).into_iter().filter(|callee| seen.insert(callee.oid)) {
+            if has_changed(callee) {
+                return true;
+            }
+            callers.push(callee);
+        }
+    }
+    false
+}
+
+/// A quoted body resolves its names only when it runs, so every function counts whose name is a word in it.
+fn possible_callees<'c>(
+    caller: &FunctionDescriptor,
+    catalog: &'c CatalogSnapshot,
+) -> Vec<&'c FunctionDescriptor> {
+    let body = caller.body.to_ascii_lowercase();
+    let is_letter = |c: char| c.is_alphanumeric() || c == '_';
+    let is_word = |(at, name): (usize, &str)| {
+        !body[..at].ends_with(is_letter) && !body[at + name.len()..].starts_with(is_letter)
+    };
+    let named = catalog.objects().filter_map(|object| match &**object {
+        Descriptor::Function(function)
+            if body.match_indices(&function.name.to_ascii_lowercase()).any(is_word) =>
+        {
+            Some(function)
+        }
+        _ => None,
+    });
+    let bound = caller.stored_queries().iter().flat_map(|query| &query.functions);
+    named.chain(bound.filter_map(|(_, oid)| catalog.function(*oid))).collect()
 }
 
 fn differs_in_first_version(
