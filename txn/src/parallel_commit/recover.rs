@@ -57,12 +57,18 @@ pub(crate) async fn recover(db: &Arc<TxnDb>) -> Result<()> {
     let (floor, began) = (db.snapshot_ts(), now());
     // The versions under those that are rolled back are needed.
     let (mut recovery, pin) = (Recovery { floor, ..Recovery::default() }, db.pins.pin(db.gc_safe_point()));
+    let mut has_warned = false;
     loop {
+        let is_late = began + START_TIMEOUT <= now();
         match recovery.advance(db).await? {
             Progress::Done => return Ok(()),
-            Progress::PlacedRangesLeft if began + START_TIMEOUT <= now() => break,
-            Progress::PlacedRangesLeft | Progress::GlobalRangesLeft => db.backend.pause(START_POLL).await,
+            Progress::PlacedRangesLeft if is_late => break,
+            Progress::GlobalRangesLeft if is_late && !std::mem::replace(&mut has_warned, true) => {
+                tracing::warn!("the recovery of a commit waits for disk space, or for an unavailable range");
+            }
+            Progress::PlacedRangesLeft | Progress::GlobalRangesLeft => {}
         }
+        db.backend.pause(if is_late { LATER_POLL } else { START_POLL }).await;
     }
     let db = db.clone();
     db.backend.clone().spawn(Box::pin(async move {
@@ -90,7 +96,7 @@ impl Recovery {
         let fenced = before.iter().filter(|(_, is_fenced)| **is_fenced).map(|(range, _)| *range);
         let global = if self.read.is_empty() { db.ranges().global() } else { Default::default() };
         for range in global.into_keys().filter(|range| *range != META).chain(fenced) {
-            if !self.read.contains(&range) && is_available(self.read_range(db, range))? {
+            if !self.read.contains(&range) && has_succeeded(self.read_range(db, range))? {
                 self.read.insert(range);
             }
         }
@@ -164,10 +170,10 @@ impl Recovery {
     }
 }
 
-/// `false`: a placed range has not taken it, and it is to be tried again.
-fn is_available(result: Result<()>) -> Result<bool> {
+/// Returns `false` if the range is unavailable or its disks are full, so that the step is to be tried again.
+fn has_succeeded(result: Result<()>) -> Result<bool> {
     match result {
-        Err(error) if error.is_unavailable() => Ok(false),
+        Err(error) if error.passes() => Ok(false),
         result => result.map(|()| true),
     }
 }
@@ -183,7 +189,7 @@ impl Found {
             }
             let undo = Box::pin(self.undo_in(db, name, range));
             let undone = db.unless_unavailable(&|ranges| ranges.get(&range).copied(), undo).await;
-            if is_available(undone.flatten())? {
+            if has_succeeded(undone.flatten())? {
                 let intents = self.ranges.remove(&range).unwrap_or_default();
                 self.locks.retain(|intent, _| !intents.contains(intent));
                 self.record.take_if(|_| range == name.0);

@@ -160,6 +160,26 @@ fn a_commit_is_resolved_whichever_step_meets_a_full_disk() {
     }
 }
 
+#[test]
+fn recovery_waits_for_a_full_disk() {
+    let (node, db) = start(MemEngine::new(), Ts(100));
+    node.hold(true);
+    let mut commit = Box::pin(write(&db, "new"));
+    assert!((&mut commit).now_or_never().is_none());
+    assert!(node.apply_next() && node.reject_next());
+    node.hold(false);
+    assert!(matches!(commit.now_or_never(), Some(Err(Error::DiskFull))));
+    assert_eq!(left_behind(&db), 1, "the commit's own rollback has not run");
+
+    node.hold(true);
+    let mut recovery = Box::pin(crate::parallel_commit::recover(&db));
+    assert!((&mut recovery).now_or_never().is_none());
+    assert!(node.reject_next());
+    node.hold(false);
+    block_on(recovery).unwrap();
+    assert_eq!(left_behind(&db), 0);
+}
+
 /// Rolls back a commit of which one part has split since it was written, while only `survive` proposals get through, and starts
 /// again. Returns the rows, and whether the rollback had ended.
 fn crash_in_rollback(survive: u64, bug: Option<Bug>) -> (Vec<Option<bytes::Bytes>>, bool) {
