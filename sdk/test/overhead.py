@@ -64,7 +64,7 @@ def report(cluster: Cluster, commands: dict[str, list[str]]) -> None:
     for name, command in commands.items():
         with contextlib.closing(Agent(command)) as agent:
             for query, title in QUERIES.items():
-                pairs, line = compare(cluster, agent, query), f"{name:13}{title:18}"
+                pairs, line = compare(cluster, agent, query), f"{name:17}{title:18}"
                 for column in range(len(Block._fields)):
                     line += "".join(f"{statistics.median(pair[side][column] for pair in pairs):9.1f}" for side in (0, 1))
                     line += f"{statistics.median(library[column] / driver[column] for driver, library in pairs):8.3f}"

@@ -70,7 +70,7 @@ class Load:
         return {number: counts[number] for number, _, _ in self._plan if counts[number] != 1}
 
     def summary(self, kills: int) -> str:
-        return f"\n      {self.name:13}{len(self._plan)} transfers, {kills} leader kills, {sum(self.retries)} retries, "
+        return f"\n      {self.name:17}{len(self._plan)} transfers, {kills} leader kills, {sum(self.retries)} retries, "
 
 
 def kill_leader(cluster: Cluster, stall: bool) -> None:
