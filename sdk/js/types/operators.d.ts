@@ -40,10 +40,6 @@ export function keysJson(keys: readonly Key[]): string;
 export function projectionJson(include?: readonly string[], exclude?: readonly string[]): string | undefined;
 /** @param {string} path */
 export function checked(path: string): string;
-/** @typedef {Filter | { [path: string]: unknown }} Where A filter, or the values that fields must equal. */
-/** @typedef {{ path: string, direction: 1 | -1 }} Key A key of a sort or an index. `field` makes one. */
-/** @typedef {{ operator: string, path: string, json: string, isDouble?: boolean }} Operation */
-/** @typedef {{ $match: Where } | { [stage: string]: unknown }} Stage Only `$match` may have values from a user. */
 /** @type {(json: string) => Filter} */
 export let newFilter: (json: string) => Filter;
 /** @type {(operations: Operation[]) => Update} */
