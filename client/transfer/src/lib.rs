@@ -1,0 +1,1 @@
+//! Imports files into tables, and exports the results of queries.
