@@ -102,7 +102,7 @@ pub use placer::{Placements, RangeStatus};
 pub use replica::{ClosedTimestamp, Replica};
 pub use samples::CommitSample;
 pub use scan::Scan;
-pub use session::{Holders, LockScope, LockSession};
+pub use session::{CommitLeader, Holders, LockScope, LockSession};
 pub use storage::engine::{Direction, Span};
 pub use transaction::{Latest, LatestSource, Locked, MAX_PREFETCH, SavepointId, Statement, Transaction};
 pub use view::{ReadView, Writer};

@@ -46,6 +46,16 @@ pub struct Holders {
     pub current: Option<u64>,
 }
 
+/// Where the keys of a commit were led.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CommitLeader {
+    One(NodeId),
+    Several,
+}
+
+/// `CommitLeader::Several` in place of a node's id.
+const SEVERAL_LEADERS: u64 = u64::MAX;
+
 /// What a session's transactions leave for it.
 #[derive(Default)]
 pub(crate) struct SessionState {
@@ -57,8 +67,9 @@ pub(crate) struct SessionState {
 }
 
 impl SessionState {
+    /// `leader` is the node that led all keys, if one did.
     pub(crate) fn note_commit(&self, leader: Option<NodeId>) {
-        self.commit_leader.store(leader.map_or(0, |node| node.0), Relaxed);
+        self.commit_leader.store(leader.map_or(SEVERAL_LEADERS, |node| node.0), Relaxed);
     }
 
     pub(crate) fn take_commit_leader(&self) -> Option<NodeId> {
@@ -102,9 +113,12 @@ impl LockSession {
         &self.state.waits
     }
 
-    /// The node that led most keys of the session's last commit, once for each commit. `None` without gateways.
-    pub fn take_commit_leader(&self) -> Option<NodeId> {
-        self.state.take_commit_leader()
+    /// Where the keys of the session's last commit were led, once for each commit. `None` without gateways.
+    pub fn take_commit_leader(&self) -> Option<CommitLeader> {
+        Some(match self.state.take_commit_leader()? {
+            NodeId(SEVERAL_LEADERS) => CommitLeader::Several,
+            node => CommitLeader::One(node),
+        })
     }
 
     /// Whether other nodes may still hold locks that the session has released.

@@ -110,7 +110,7 @@ impl Connection {
             return;
         }
         if let Some(leader) = self.session.take_commit_leader() {
-            self.idle_state.commit_leaders.push(NodeId(leader));
+            self.idle_state.commit_leaders.push(leader);
         }
         // A relay can send again only what this node has not read.
         let has_read_ahead = self.socket.is_relayed() && !self.input.is_empty();

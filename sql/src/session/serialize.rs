@@ -223,9 +223,9 @@ impl Session {
         Some(SerializedSession { transient: Some(transient), ..serialized })
     }
 
-    /// The node that led most keys of the last commit, once for each commit. `None` while one node runs all sessions.
-    pub fn take_commit_leader(&self) -> Option<u64> {
-        Some(self.locks().table().ok()?.take_commit_leader()?.0)
+    /// Where the keys of the last commit were led, once for each commit. `None` while one node runs all sessions.
+    pub fn take_commit_leader(&self) -> Option<txn::CommitLeader> {
+        self.locks().table().ok()?.take_commit_leader()
     }
 
     /// The same number means the same `serialized_state`. It is 0 while the session is in a transaction or holds something, and
