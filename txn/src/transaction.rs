@@ -86,6 +86,8 @@ pub struct Transaction {
     pub(crate) options: TxnOptions,
     pub(crate) buffer: Arc<RwLock<Buffer>>,
     pub(crate) locks: Vec<HeldLock>,
+    /// Some lock may have the version of its row (`locked_version`).
+    has_kept_versions: bool,
     prefetch: Option<Box<prefetch::Prefetch>>,
     /// Required reads beside the locks: they survive a rollback to a savepoint, since the client has seen what they represent.
     pub(crate) required: Vec<(Key, Require)>,
@@ -135,6 +137,7 @@ impl Transaction {
             options,
             buffer: Arc::default(),
             locks: Vec::new(),
+            has_kept_versions: false,
             prefetch: None,
             required: Vec::new(),
             required_spans: Vec::new(),
@@ -182,7 +185,7 @@ impl Transaction {
     /// Begins a statement: READ COMMITTED takes a new snapshot, the levels above their only one at the
     /// first call. Writes of earlier statements become visible to `view`.
     pub fn start_statement(&mut self) -> Ts {
-        self.end_prefetch();
+        self.end_earlier_prefetch();
         let limit = self.freeze();
         let ts = match (&self.statement, self.options.isolation) {
             (Some(statement), level) if level.keeps_snapshot() && !self.injected(Bug::SnapshotMoves) => {
@@ -246,7 +249,17 @@ impl Transaction {
         if let Some(reads) = &self.reads {
             reads.add_key(key);
         }
-        self.db.read_cached(key, self.statement_ts(), read)
+        match self.db.read_cached(key, self.statement_ts(), &mut read) {
+            Lookup::Wait => {
+                match self.stable_version(key).filter(|newest| newest.ts <= self.statement_ts()) {
+                    Some(newest) => {
+                        newest.row.as_deref().map_or(Lookup::Absent, |row| Lookup::Found(read(row)))
+                    }
+                    None => Lookup::Wait,
+                }
+            }
+            found => found,
+        }
     }
 
     /// The running statement's snapshot with every own write up to this call.
@@ -308,7 +321,7 @@ impl Transaction {
         if let Some(own) = self.written(key).await? {
             return Ok(own);
         }
-        let newest = match self.prefetched(key) {
+        let newest = match self.prefetched(key).or_else(|| self.stable_version(key)) {
             Some(newest) => newest.clone(),
             None => self.db.read_newest(key).await?,
         };

@@ -154,7 +154,7 @@ impl Session {
             let refresh = self
                 .txn
                 .handle
-                .as_ref()
+                .as_mut()
                 .expect("`is_fresh_for` has made one")
                 .refresh_for(&self.node, statement);
             self.entry.handle.or_interrupt(pin!(refresh)).await??;

@@ -17,6 +17,10 @@ use crate::lock::observed::{LockWaits, observed};
 use crate::participant::cache::Newest;
 use crate::{Error, LockMode, Result, TableMode, Transaction, TxnDb, WaitPolicy};
 
+/// So many of a transaction's first locks keep the version that another node has sent, if its row has at most so many bytes.
+const MAX_KEPT_VERSIONS: usize = 64;
+const MAX_KEPT_ROW_BYTES: usize = 4096;
+
 /// A lock that was taken, in the order of taking.
 pub(crate) struct HeldLock {
     pub(crate) key: Key,
@@ -24,12 +28,14 @@ pub(crate) struct HeldLock {
     pub(crate) require: Option<Require>,
     /// What this transaction held on the key before.
     pub(super) before: Modes,
+    /// The mode, and the version that the row's leader has sent. Nobody else can change the row under that mode.
+    kept: Option<Box<(LockMode, Newest)>>,
     _exclusion: Option<Exclusion>,
 }
 
 impl HeldLock {
     pub(super) fn of_row(key: &Key, before: Modes) -> HeldLock {
-        HeldLock { key: key.clone(), require: None, before, _exclusion: None }
+        HeldLock { key: key.clone(), require: None, before, kept: None, _exclusion: None }
     }
 }
 
@@ -177,16 +183,46 @@ impl Transaction {
         wait: WaitPolicy,
     ) -> Result<Option<Option<Newest>>> {
         self.gc_pin();
+        if let Some(newest) = self.locked_version(key, mode).cloned() {
+            self.locks.push(HeldLock::of_row(key, self.db.participant.locks.held(self.id, key)));
+            return Ok(Some(Some(newest)));
+        }
         if self.has_prefetched()
             && let Some(sent) = Box::pin(self.claim(key, mode.into())).await?
         {
+            self.keep_version(mode, sent.as_ref());
             return Ok(Some(sent));
         }
         let granted =
             observed(self.waits(), key, pin!(self.db.acquire(self.id, key, mode.into(), wait))).await?;
         let Some(Grant { before, newest }) = granted else { return Ok(None) };
         self.locks.push(HeldLock::of_row(key, before));
+        self.keep_version(mode, newest.as_ref());
         Ok(Some(newest))
+    }
+
+    /// Keeps the version that has come with the last lock, so that the row needs no further message.
+    fn keep_version(&mut self, mode: LockMode, sent: Option<&Newest>) {
+        if let Some(sent) = sent
+            && mode > LockMode::KeyShare
+            && self.locks.len() <= MAX_KEPT_VERSIONS
+            && sent.row.as_ref().is_none_or(|row| row.len() <= MAX_KEPT_ROW_BYTES)
+        {
+            self.locks.last_mut().expect("just taken").kept = Some(Box::new((mode, sent.clone())));
+            self.has_kept_versions = true;
+        }
+    }
+
+    /// The newest committed version of another node's row that is locked in this mode or a stronger one, if it was kept.
+    #[inline]
+    pub(super) fn locked_version(&self, key: &[u8], mode: LockMode) -> Option<&Newest> {
+        if !self.has_kept_versions {
+            return None;
+        }
+        self.locks.iter().take(MAX_KEPT_VERSIONS).find_map(|held| {
+            let (locked, newest) = held.kept.as_deref()?;
+            (*locked >= mode && &held.key[..] == key).then_some(newest)
+        })
     }
 
     fn waits(&self) -> Option<&LockWaits> {
@@ -209,7 +245,7 @@ impl Transaction {
         if let Some(Grant { before, .. }) = granted
             && !before.contains(mode.into())
         {
-            self.locks.push(HeldLock { key, require: None, before, _exclusion: exclusion });
+            self.locks.push(HeldLock { key, require: None, before, kept: None, _exclusion: exclusion });
         }
         Ok(())
     }
@@ -220,7 +256,7 @@ impl Transaction {
         let exclusion = (mode == TableMode::AccessExclusive).then(|| Exclusion::new(&self.db));
         let Some(before) = self.db.try_acquire(self.id, table, &key, mode.into()) else { return false };
         if !before.contains(mode.into()) {
-            self.locks.push(HeldLock { key, require: None, before, _exclusion: exclusion });
+            self.locks.push(HeldLock { key, require: None, before, kept: None, _exclusion: exclusion });
         }
         true
     }
@@ -240,7 +276,7 @@ impl Transaction {
         let exclusive = modes.contains(TableMode::AccessExclusive.into());
         let exclusion = exclusive.then(|| Exclusion::new(&self.db));
         self.db.participant.locks.force(self.id, &key, modes);
-        self.locks.push(HeldLock { key, require, before: Modes::NONE, _exclusion: exclusion });
+        self.locks.push(HeldLock { key, require, before: Modes::NONE, kept: None, _exclusion: exclusion });
     }
 
     /// Takes a lock again that was held before a restart. `false`: another holder conflicts.
@@ -249,7 +285,7 @@ impl Transaction {
         let exclusion = exclusive.then(|| Exclusion::new(&self.db));
         let granted = self.db.participant.locks.try_acquire(self.id, &key, modes);
         let Some(before) = granted.map(|granted| granted.before) else { return false };
-        self.locks.push(HeldLock { key, require, before, _exclusion: exclusion });
+        self.locks.push(HeldLock { key, require, before, kept: None, _exclusion: exclusion });
         true
     }
 }

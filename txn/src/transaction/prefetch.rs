@@ -3,6 +3,8 @@
 //! A prefetched lock is held on every node, but is not one of the transaction's locks until the loop *claims* it by locking the
 //! row as usual. Whatever is unclaimed goes before the transaction waits for any lock. So transactions wait for each other in the
 //! order of their loops, and a prefetch causes no deadlock.
+//!
+//! A statement that changes one row by its key prefetches that lock before it takes its snapshot (`lock_ahead`).
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -21,6 +23,9 @@ const MIN_PREFETCH: usize = 8;
 pub(super) struct Prefetch {
     locks: FxHashMap<Key, PrefetchedLock>,
     modes: Modes,
+    strongest: Option<LockMode>,
+    /// It belongs to a statement that has not started yet.
+    is_ahead: bool,
     /// How many keys were asked for, and how far among them the loop has come.
     asked: usize,
     reached: usize,
@@ -41,6 +46,8 @@ impl Default for Prefetch {
         Prefetch {
             locks: FxHashMap::default(),
             modes: Modes::NONE,
+            strongest: None,
+            is_ahead: false,
             asked: 0,
             reached: 0,
             window: MAX_PREFETCH,
@@ -61,6 +68,7 @@ impl Transaction {
         match &self.prefetch {
             _ if self.db.leads_key(key) => None,
             Some(prefetch) if prefetch.locks.contains_key(key) => None,
+            Some(prefetch) if self.has_locked(key, prefetch.strongest) => None,
             Some(prefetch) if prefetch.asked > 0 => Some(prefetch.next_window()),
             Some(prefetch) => Some(prefetch.window),
             None => Some(MAX_PREFETCH),
@@ -74,16 +82,52 @@ impl Transaction {
         self.gc_pin();
         let mut distinct = FxHashSet::default();
         keys.retain(|key| distinct.insert(key.clone()));
+        let (asked, strongest) = (keys.len(), modes.iter().copied().max());
+        keys.retain(|key| !self.has_locked(key, strongest));
         let modes = modes.iter().fold(Modes::NONE, |all, mode| all.and((*mode).into()));
         let grants = lock_batch::acquire(&self.db, self.id, &keys, modes).await?;
         let prefetch = self.prefetch.get_or_insert_default();
-        (prefetch.modes, prefetch.asked) = (modes, keys.len());
+        (prefetch.modes, prefetch.strongest, prefetch.asked) = (modes, strongest, asked);
+        prefetch.reached = asked - keys.len();
         for (position, (key, grant)) in keys.into_iter().zip(grants).enumerate() {
             if let Some(Grant { before, newest }) = grant {
                 prefetch.locks.insert(key, PrefetchedLock { position, claimed: before, newest });
             }
         }
         Ok(())
+    }
+
+    fn has_locked(&self, key: &[u8], mode: Option<LockMode>) -> bool {
+        mode.is_some_and(|mode| self.locked_version(key, mode).is_some())
+    }
+
+    /// Prefetches the lock of the only row that the next statement reads. Returns whether the row has come with the lock: that
+    /// statement's snapshot is then fresh for it without a `refresh`, and `read_cached` finds it.
+    pub async fn lock_ahead(&mut self, key: &Key, mode: LockMode) -> Result<bool> {
+        self.prefetch_locks(vec![key.clone()], &[mode]).await?;
+        let Some(newest) = self.stable_version(key) else {
+            self.end_prefetch();
+            return Ok(false);
+        };
+        self.db.observe(newest.ts);
+        self.prefetch.get_or_insert_default().is_ahead = true;
+        Ok(true)
+    }
+
+    /// Ends the prefetch, unless it was made for the statement that starts now.
+    pub(super) fn end_earlier_prefetch(&mut self) {
+        if self.prefetch.as_mut().is_some_and(|prefetch| !std::mem::take(&mut prefetch.is_ahead)) {
+            self.end_prefetch();
+        }
+    }
+
+    /// The newest committed version of another node's row, if a lock or a prefetched one keeps the row from changing.
+    pub(super) fn stable_version(&self, key: &[u8]) -> Option<&Newest> {
+        let excludes_writers =
+            self.prefetch.as_ref().is_some_and(|it| it.strongest > Some(LockMode::KeyShare));
+        self.prefetched(key)
+            .filter(|_| excludes_writers)
+            .or_else(|| self.locked_version(key, LockMode::Share))
     }
 
     /// Prefetches the next window of some keys, if the lock of the first one would take a message.

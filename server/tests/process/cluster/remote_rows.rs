@@ -29,6 +29,48 @@ impl Cluster {
     fn count(&self, name: &str) -> f64 {
         metric(&self.nodes.running[&self.near], name)
     }
+
+    /// Runs a statement on `near`. Returns the number of its rows, and of its requests to other nodes.
+    async fn cost(&self, client: &Client, statement: &str) -> (u64, u64) {
+        let before = self.count("phantomdb_txn_remote_requests_total ");
+        let rows = client.execute(statement, &[]).await.unwrap();
+        (rows, (self.count("phantomdb_txn_remote_requests_total ") - before) as u64)
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_by_key_takes_one_request_and_locks_only_a_row_that_it_changes() {
+    let cluster = Cluster::start().await;
+    let (client, other) =
+        (local_client(&cluster.nodes, cluster.near).await, local_client(&cluster.nodes, cluster.far).await);
+    value(&other, "CREATE TABLE posts (k int PRIMARY KEY, n int); SET lock_timeout = '10s'").await;
+    let range = value(&cluster.admin, "SELECT pg_split_range('posts', 0)").await;
+    move_leader(&cluster.admin, &range, cluster.far).await;
+    value(&client, "INSERT INTO posts VALUES (0, 0)").await;
+    value(&client, "BEGIN; UPDATE posts SET n = 0 WHERE k = 0").await;
+    value(&other, "INSERT INTO posts SELECT generate_series(1, 6), 0").await;
+    for (statement, rows, requests) in [
+        ("UPDATE posts SET n = n + 1 WHERE k = 1", 1, 1),
+        ("UPDATE posts SET n = n + 1 WHERE k = 1", 1, 0),
+        ("UPDATE posts SET n = 1 WHERE k = 2 AND n = 0", 1, 1),
+        ("DELETE FROM posts WHERE k = 3", 1, 1),
+        ("UPDATE posts SET n = 1 WHERE k = 3", 0, 0),
+        ("UPDATE posts SET n = 1 WHERE k = 4 AND n = 9", 0, 1),
+    ] {
+        assert_eq!(cluster.cost(&client, statement).await, (rows, requests), "{statement}");
+    }
+    value(&other, "SELECT k FROM posts WHERE k = 4 FOR UPDATE NOWAIT").await;
+    assert_eq!(cluster.cost(&client, "DELETE FROM posts WHERE k = 7").await, (0, 1));
+
+    // A row that is not committed is not waited for.
+    value(&other, "BEGIN; INSERT INTO posts VALUES (7, 0)").await;
+    assert_eq!(cluster.cost(&client, "DELETE FROM posts WHERE k = 7").await.0, 0);
+
+    // A rollback forgets the row along with its lock.
+    value(&client, "SAVEPOINT s; UPDATE posts SET n = 1 WHERE k = 5; ROLLBACK TO s").await;
+    value(&other, "UPDATE posts SET n = 10 WHERE k = 5; COMMIT").await;
+    value(&client, "UPDATE posts SET n = n + 1 WHERE k = 5; COMMIT").await;
+    assert_eq!(value(&other, "SELECT array_agg(n ORDER BY k) FROM posts").await, "{0,2,1,0,11,0,0}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,21 +2,21 @@
 //!
 //! This node's snapshot does for the ranges that it leads, and for indexes under a read lease. At any snapshot, all ranges and so all indexes agree. So it is enough
 //! that the *primary keys* of all rows that a statement may find are led here, whichever index it reads. Otherwise the node first
-//! asks for a newer snapshot.
+//! asks for a newer snapshot. An UPDATE or DELETE by key asks for the row's lock instead, which brings the row along.
 
 use super::TxnHandle;
-use super::read::{push_value, span_of};
+use super::read::{push_value, span_of, whole_key};
 use crate::expr::{CallContext, EvalContext};
 use crate::info::SessionInfo;
 use crate::node::SqlNode;
-use crate::plan::{Access, Bound, Derivation, KeyItems, Plan, TableRead};
+use crate::plan::{Access, Bound, Derivation, KeyItems, ModifyAction, Plan, PlanKind, TableRead};
 use crate::table::{IndexSource, TableCodec};
 use crate::types::Datum;
 use crate::{Result, txn_error};
 use futures::future::BoxFuture;
 use storage::engine::Span;
 use storage::key::{ColumnOrder, prefix_end};
-use txn::ReadView;
+use txn::{Key, LockMode, ReadView};
 
 /// A statement that is about to take its snapshot.
 #[derive(Clone, Copy)]
@@ -40,12 +40,20 @@ impl TxnHandle {
 
     /// To be called when a statement has its table locks. `None`: it may read anything.
     pub fn refresh_for<'n>(
-        &self,
+        &'n mut self,
         node: &'n SqlNode,
         statement: Option<Upcoming<'_>>,
     ) -> BoxFuture<'n, Result<()>> {
         let spans = statement.and_then(|statement| self.spans_of(statement));
+        let may_lock = spans.is_some() && self.options().access == txn::Access::ReadWrite;
+        let target = statement.filter(|_| may_lock).and_then(target_by_key);
         Box::pin(async move {
+            if let Some((key, mode)) = target
+                && !spans.iter().flatten().all(|span| node.db.is_fresh(span))
+                && self.begin(node).lock_ahead(&key, mode).await.map_err(txn_error)?
+            {
+                return Ok(());
+            }
             match spans {
                 Some(spans) => node.db.refresh_for(&spans).await.map_err(txn_error),
                 None => node.refresh().await,
@@ -81,6 +89,21 @@ impl TxnHandle {
         let eval = EvalContext { call: CallContext::new(info, &plan.catalog), params };
         Some(footprint.reads.iter().map(|read| span_of_rows(read, &eval)).collect())
     }
+}
+
+/// The row that an UPDATE or DELETE names by its whole key, and the mode in which it will be locked.
+fn target_by_key(Upcoming { plan, params, info }: Upcoming<'_>) -> Option<(Key, LockMode)> {
+    let PlanKind::Modify(modify) = &plan.kind else { return None };
+    let mode = match modify.action {
+        ModifyAction::Update { .. } => LockMode::NoKeyUpdate,
+        ModifyAction::Delete { .. } => LockMode::Update,
+        _ => return None,
+    };
+    let read = modify.action.read()?;
+    let Access::Key(bounds) = &read.access else { return None };
+    let eval = EvalContext { call: CallContext::new(info, &plan.catalog), params };
+    // A value that fails here fails the statement.
+    Some((whole_key(&read.codec, bounds, &eval).ok()??, mode))
 }
 
 /// A span of primary keys that holds all rows of a read.

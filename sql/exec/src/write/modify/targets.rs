@@ -136,7 +136,12 @@ impl Targets {
             }
             Targets::Key(key) => {
                 let Some(key) = key.take() else { return Ok(None) };
-                change.found_by_key(read, key, mode).await?.map_or_else(Vec::new, |found| vec![found])
+                let found = change.found_by_key(read, key, mode).await?;
+                if found.is_none() && !change.sees_latest {
+                    // The key may have been locked ahead of the snapshot.
+                    change.cx.txn.open(change.cx.node).end_prefetch();
+                }
+                Vec::from_iter(found)
             }
             Targets::Cursor(cursor, path) => change.found_by_cursor(read.by(path), cursor).await?,
         };
@@ -253,7 +258,11 @@ impl ModifyExecutor<'_, '_> {
 
     /// A row that the statement's snapshot has.
     async fn seen_row(&mut self, key: &Key) -> Result<Vec<Datum>> {
-        let row = lookup(&self.cx.txn.view(self.cx.node), key).await?;
+        let row = match self.cx.txn.read_cached(self.cx.node, key, bytes::Bytes::copy_from_slice) {
+            Lookup::Found(row) => Some(row),
+            Lookup::Absent => None,
+            Lookup::Wait => lookup(&self.cx.txn.view(self.cx.node), key).await?,
+        };
         self.decode(key, &row.ok_or_else(|| SqlError::internal("a row that was found is not there"))?)
     }
 
