@@ -55,15 +55,6 @@ impl LeaderClient {
     pub(super) fn notify(&self, kind: Kind) {
         notify_leader(&self.channel, kind);
     }
-
-    fn ask_of_sequence<M: Message + Default + 'static>(
-        &self,
-        sequence: &SequenceDescriptor,
-        kind: impl FnOnce(Bytes) -> Kind,
-    ) -> Pending<M> {
-        numbers::put_sequence(sequence)
-            .map_or_else(|error| ready(Err(error)).boxed(), |put| self.ask(kind(put)))
-    }
 }
 
 impl MetaLeader for LeaderClient {
@@ -112,35 +103,34 @@ impl MetaLeader for LeaderClient {
     }
 
     fn take_sequence(&self, sequence: &SequenceDescriptor, count: usize) -> Pending<Vec<i64>> {
-        let take = |descriptor| Kind::TakeSequence(proto::TakeSequence { descriptor, count: count as u64 });
+        let take =
+            proto::TakeSequence { sequence: Some(numbers::put_sequence(sequence)), count: count as u64 };
         let values = |sent: proto::SequenceValues| Some(sent.values).filter(|values| !values.is_empty());
-        self.ask_of_sequence(sequence, take)
-            .map(move |sent| values(sent?).ok_or_else(wire::malformed))
-            .boxed()
+        self.ask(Kind::TakeSequence(take)).map(move |sent| values(sent?).ok_or_else(wire::malformed)).boxed()
     }
 
     fn return_sequence(&self, sequence: &SequenceDescriptor, (first, last): (i64, i64), count: usize) {
-        if let (Ok(descriptor), Ok(count)) = (numbers::put_sequence(sequence), u32::try_from(count)) {
-            self.notify(Kind::ReturnSequence(proto::ReturnSequence { descriptor, first, last, count }));
+        if let Ok(count) = u32::try_from(count) {
+            let sequence = Some(numbers::put_sequence(sequence));
+            self.notify(Kind::ReturnSequence(proto::ReturnSequence { sequence, first, last, count }));
         }
     }
 
     fn set_sequence(&self, sequence: &SequenceDescriptor, state: SequenceState) -> Pending<()> {
         let state = Some(proto::SequenceState { last: state.last, called: state.called });
-        self.ask_of_sequence(sequence, |descriptor| {
-            Kind::SetSequence(proto::SetSequence { descriptor, state })
-        })
+        self.ask(Kind::SetSequence(proto::SetSequence {
+            sequence: Some(numbers::put_sequence(sequence)),
+            state,
+        }))
     }
 
     fn sequence_state(&self, sequence: &SequenceDescriptor) -> Pending<SequenceState> {
         let state = |sent: proto::SequenceState| SequenceState { last: sent.last, called: sent.called };
-        self.ask_of_sequence(sequence, Kind::SequenceState).map_ok(state).boxed()
+        self.ask(Kind::SequenceState(numbers::put_sequence(sequence))).map_ok(state).boxed()
     }
 
     fn forget_sequence(&self, sequence: &SequenceDescriptor) {
-        if let Ok(descriptor) = numbers::put_sequence(sequence) {
-            self.notify(Kind::ForgetSequence(descriptor));
-        }
+        self.notify(Kind::ForgetSequence(numbers::put_sequence(sequence)));
     }
 
     fn pending_rows(&self, query: &PendingQuery) -> Pending<PendingAnswer> {

@@ -82,11 +82,11 @@ impl LeaderService {
             }
             Kind::NextOid(_) => reply(numbers::next_oid(node)),
             Kind::TakeSequence(take) => reply(numbers::take_sequence(node, take)),
-            Kind::ReturnSequence(unused) => replied(numbers::take_back(&node, &unused)),
+            Kind::ReturnSequence(unused) => replied(numbers::take_back(&node, unused)),
             Kind::SetSequence(set) => reply(numbers::set_sequence(node, set)),
-            Kind::SequenceState(descriptor) => reply(numbers::sequence_state(node, descriptor)),
+            Kind::SequenceState(sent) => reply(numbers::sequence_state(node, sent)),
             Kind::ForgetSequence(sent) => {
-                replied(numbers::sequence(&sent).map(|it| node.sequences.forget(&it)))
+                replied(numbers::sequence(Some(sent)).map(|it| node.sequences.forget(&it)))
             }
             Kind::PendingRows(query) => replied(gateway.pending_rows.answer(&node, query)),
             Kind::WithdrawRows(owner) => {

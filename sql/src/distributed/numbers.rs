@@ -2,13 +2,12 @@
 
 use super::proto::gateway_request::Kind as ToGateway;
 use super::{proto, wire};
-use crate::catalog::{Descriptor, SequenceDescriptor};
+use crate::catalog::{SequenceDescriptor, SequencePosition};
 use crate::node::SqlNode;
 use crate::shared::peers::Pending;
 use crate::shared::{ExportedSnapshot, SequenceState, XidStatus};
 use crate::syntax::Isolation;
 use crate::{Oid, Result, SqlError, SqlState};
-use bytes::Bytes;
 use cluster::rpc::Service;
 use futures::FutureExt;
 use std::sync::Arc;
@@ -29,16 +28,29 @@ pub(super) async fn count_beyond(node: Arc<SqlNode>, counter: proto::CountBeyond
     Ok(())
 }
 
-/// The sequence may belong to an open transaction, so its OID would not do.
-pub(super) fn put_sequence(sequence: &SequenceDescriptor) -> Result<Bytes> {
-    Ok(crate::catalog::store::encode(&Descriptor::Sequence(sequence.clone()))?.into())
+pub(super) fn put_sequence(sequence: &SequenceDescriptor) -> proto::Sequence {
+    let SequenceDescriptor { increment, min, max, cache, cycle, .. } = *sequence;
+    let SequenceState { last, called } = SequenceState::initial(sequence);
+    let (state, initial) = (sequence.state().0, Some(proto::SequenceState { last, called }));
+    proto::Sequence { state, initial, increment, min, max, cache, cycle, name: sequence.name.clone() }
 }
 
-pub(super) fn sequence(sent: &[u8]) -> Result<SequenceDescriptor> {
-    match crate::catalog::store::decode_row(sent)? {
-        Descriptor::Sequence(sequence) if sequence.increment != 0 => Ok(sequence),
-        _ => Err(wire::malformed()),
-    }
+/// The result has only the fields that `Sequences` reads.
+pub(super) fn sequence(sent: Option<proto::Sequence>) -> Result<SequenceDescriptor> {
+    let proto::Sequence { state, initial, increment, min, max, cache, cycle, name } =
+        sent.filter(|sent| sent.increment != 0).ok_or_else(wire::malformed)?;
+    let proto::SequenceState { last, called } = initial.ok_or_else(wire::malformed)?;
+    let position = Some(SequencePosition { state: Oid(state), last, called });
+    Ok(SequenceDescriptor {
+        name,
+        increment,
+        min,
+        max,
+        cache,
+        cycle,
+        position,
+        ..SequenceDescriptor::default()
+    })
 }
 
 pub(super) async fn take_sequence(
@@ -47,22 +59,18 @@ pub(super) async fn take_sequence(
 ) -> Result<proto::SequenceValues> {
     let count = take.count.clamp(1, MAX_VALUES) as usize;
     Ok(proto::SequenceValues {
-        values: node.sequences.lend(&node.db, &sequence(&take.descriptor)?, count).await?,
+        values: node.sequences.lend(&node.db, &sequence(take.sequence)?, count).await?,
     })
 }
 
-pub(super) fn take_back(node: &SqlNode, unused: &proto::ReturnSequence) -> Result<()> {
-    node.sequences.take_back(
-        &sequence(&unused.descriptor)?,
-        (unused.first, unused.last),
-        unused.count.into(),
-    );
+pub(super) fn take_back(node: &SqlNode, unused: proto::ReturnSequence) -> Result<()> {
+    node.sequences.take_back(&sequence(unused.sequence)?, (unused.first, unused.last), unused.count.into());
     Ok(())
 }
 
 pub(super) async fn set_sequence(node: Arc<SqlNode>, set: proto::SetSequence) -> Result<()> {
     let proto::SequenceState { last, called } = set.state.ok_or_else(wire::malformed)?;
-    node.set_sequence(&sequence(&set.descriptor)?, SequenceState { last, called }).await
+    node.set_sequence(&sequence(set.sequence)?, SequenceState { last, called }).await
 }
 
 pub(super) fn discard_sequence(node: &SqlNode, sequence: &SequenceDescriptor) -> Pending<()> {
@@ -73,9 +81,12 @@ pub(super) fn discard_sequence(node: &SqlNode, sequence: &SequenceDescriptor) ->
     node.db.call_gateways(Service::Sql, &request).map(|_| Ok(())).boxed()
 }
 
-pub(super) async fn sequence_state(node: Arc<SqlNode>, descriptor: Bytes) -> Result<proto::SequenceState> {
+pub(super) async fn sequence_state(
+    node: Arc<SqlNode>,
+    sent: proto::Sequence,
+) -> Result<proto::SequenceState> {
     let view = node.db.view(node.db.snapshot_ts());
-    let SequenceState { last, called } = node.sequences.state(&view, &sequence(&descriptor)?).await?;
+    let SequenceState { last, called } = node.sequences.state(&view, &sequence(Some(sent))?).await?;
     Ok(proto::SequenceState { last, called })
 }
 

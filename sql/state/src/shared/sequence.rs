@@ -11,11 +11,17 @@ use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use parking_lot::Mutex;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 use tokio::sync::Mutex as AsyncMutex;
 use txn::{LockMode, ReadView, TxnDb, TxnOptions, Uncancellable, WaitPolicy};
 
 /// Values a node reserves at once, as PostgreSQL logs 32 ahead.
 const AHEAD: i64 = 32;
+/// While other nodes lead ranges, a reservation grows to about this much use: each is a commit that every node has to apply.
+const RESERVED_TIME: Duration = Duration::from_secs(1);
+const MAX_AHEAD: i64 = 65_536;
+/// A failover skips the reserved values, so a reservation grows only to one in so many of the values that are left.
+const MIN_RESERVATIONS_LEFT: i128 = 4096;
 
 /// Values that a gateway caches at most, whatever `CACHE` says.
 const MAX_BORROWED: usize = 65_536;
@@ -27,6 +33,8 @@ struct Cached {
     left: i64,
     /// The last value that this node returned since it started or the sequence was set.
     last: Option<i64>,
+    /// The time and the size of the last reservation.
+    reserved: Option<(Instant, i64)>,
 }
 
 /// The stored state of a sequence.
@@ -136,7 +144,7 @@ impl Sequences {
         let previous =
             first.checked_sub(sequence.increment).filter(|it| (sequence.min..=sequence.max).contains(it));
         if cached.last == Some(last) && is_one_run && previous.is_some() {
-            *cached = Cached { next: first, left: cached.left + count, last: previous };
+            *cached = Cached { next: first, left: cached.left + count, last: previous, ..*cached };
         }
     }
 
@@ -171,9 +179,7 @@ impl Sequences {
         let mut cached = cached.lock().await;
         while values.len() < count {
             if cached.left == 0 {
-                let (next, left) =
-                    Box::pin(self.reserve(db, sequence, (count - values.len()) as i64)).await?;
-                *cached = Cached { next, left, ..*cached };
+                Box::pin(cached.reserve(db, sequence, (count - values.len()) as i64)).await?;
             }
             values.push(cached.next);
             cached.last = Some(cached.next);
@@ -196,7 +202,7 @@ impl Sequences {
         let cached = self.cached.lock().entry(sequence.state()).or_default().clone();
         let mut cached = cached.lock().await;
         if cached.left == 0 {
-            (cached.next, cached.left) = Box::pin(self.reserve(db, sequence, expected)).await?;
+            Box::pin(cached.reserve(db, sequence, expected)).await?;
         }
         Ok(())
     }
@@ -247,18 +253,29 @@ impl Sequences {
             meta_leader.forget_sequence(sequence);
         }
     }
+}
 
-    /// Takes a block of about `want` values or more; its first value and how many there are.
-    async fn reserve(&self, db: &Arc<TxnDb>, sequence: &SequenceDescriptor, want: i64) -> Result<(i64, i64)> {
-        update(db, sequence, |state| {
+impl Cached {
+    /// Takes a block of about `want` values or more.
+    async fn reserve(&mut self, db: &Arc<TxnDb>, sequence: &SequenceDescriptor, want: i64) -> Result<()> {
+        let previous = self.reserved.filter(|_| db.needs_refresh());
+        let expected = previous.map_or(0, |(at, size)| expected_use(size, at.elapsed()));
+        (self.next, self.left) = update(db, sequence, |state| {
             let state = state.unwrap_or(SequenceState::initial(sequence));
             let first = first_value(sequence, state)?;
-            let count = block_size(sequence, first, want);
+            let count = block_size(sequence, first, want, expected);
             let last = first + (count - 1) * sequence.increment;
             Ok((SequenceState { last, called: true }, (first, count)))
         })
-        .await
+        .await?;
+        self.reserved = Some((Instant::now(), self.left));
+        Ok(())
     }
+}
+
+/// How many values to expect within `RESERVED_TIME`, after a reservation of `size` has lasted so long. It at most doubles.
+fn expected_use(size: i64, lasted: Duration) -> i64 {
+    ((size as f64 * RESERVED_TIME.div_duration_f64(lasted).min(2.0)) as i64).min(MAX_AHEAD)
 }
 
 /// 22003 for a value that `setval` may not set.
@@ -297,14 +314,15 @@ fn first_value(sequence: &SequenceDescriptor, state: SequenceState) -> Result<i6
 }
 
 /// How many values from `first` on stay inside the bounds, up to what is worth reserving.
-fn block_size(sequence: &SequenceDescriptor, first: i64, want: i64) -> i64 {
+fn block_size(sequence: &SequenceDescriptor, first: i64, want: i64, expected: i64) -> i64 {
     let room = if sequence.increment > 0 {
         i128::from(sequence.max) - i128::from(first)
     } else {
         i128::from(first) - i128::from(sequence.min)
     };
     let steps = room / i128::from(sequence.increment.unsigned_abs()) + 1;
-    steps.min(i128::from(sequence.cache.max(AHEAD).max(want))) as i64
+    let grown = i128::from(expected).min(steps / MIN_RESERVATIONS_LEFT);
+    steps.min(i128::from(sequence.cache.max(AHEAD).max(want)).max(grown)) as i64
 }
 
 /// Changes a sequence's row in a transaction of its own.
@@ -325,4 +343,23 @@ async fn update<T>(
     txn.put(key, state.encode().into());
     txn.commit().await.map_err(txn_error)?;
     Ok(result)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reservation_follows_the_rate_and_spares_a_short_sequence() {
+        let next = |max, size, millis| {
+            let sequence = SequenceDescriptor { increment: 1, max, ..SequenceDescriptor::default() };
+            block_size(&sequence, 1, 1, expected_use(size, Duration::from_millis(millis)))
+        };
+        assert_eq!(
+            [0, 10, 1000, 4000, 60_000].map(|millis| next(i64::MAX, 1000, millis)),
+            [2000, 2000, 1000, 250, AHEAD]
+        );
+        assert_eq!(next(i64::MAX, MAX_AHEAD, 10), MAX_AHEAD);
+        assert_eq!([32_767, 5].map(|max| next(max, 1000, 10)), [AHEAD, 5]);
+    }
 }
