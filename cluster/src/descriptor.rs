@@ -132,6 +132,18 @@ impl Descriptor {
         self.placed.is_some()
     }
 
+    /// Its keys, without those of mark slots.
+    pub fn spans_without_marks(&self) -> SpanSet {
+        self.spans.difference(&keys::mark_slots().into())
+    }
+
+    /// The range that this one is to be merged into, if it holds nothing but the start of that range's mark slot.
+    pub fn mark_slot_for(&self) -> Option<RangeId> {
+        let owner = keys::mark_slot_owner(&self.spans.first()?.lo).filter(|owner| *owner != self.range)?;
+        let slot = keys::mark_slot(owner);
+        (self.contains(&slot.lo) && self.spans.difference(&slot.into()).is_empty()).then_some(owner)
+    }
+
     pub fn frozen_for(&self) -> Option<RangeId> {
         self.placed?.frozen_for
     }

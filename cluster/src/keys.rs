@@ -18,7 +18,7 @@
 use std::ops::Range;
 
 use storage::engine::{AnySnapshot, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch};
-use storage::key::{BTREE_SIDS, UNLOGGED_SIDS, table_prefix};
+use storage::key::{BTREE_SIDS, UNLOGGED_SIDS, prefix_span, table_prefix};
 use storage::mvcc::{TxnTag, Version, push_suffix, push_version, read_version};
 use storage::{Result, Ts};
 
@@ -33,6 +33,8 @@ pub const FIRST_DATA: RangeId = RangeId(2);
 pub(crate) const MAX_SYSTEM_SID: u64 = 16;
 /// Storage ids from here on belong to tables.
 const FIRST_USER_SID: u64 = 64;
+/// The storage id of the commit marks that lie with the rows of their commits. No table has it.
+const MARK_SLOTS_SID: u64 = FIRST_USER_SID;
 
 const STORE_LOCAL: u8 = 0x01;
 const RANGE_LOCAL: u8 = 0x02;
@@ -90,6 +92,23 @@ pub fn user_tables() -> Span {
 /// The keys of clients' data that belongs to no table, such as large objects and commit marks. Version 0.2.0 has placed them.
 pub fn data_outside_tables() -> Span {
     storage_ids(MAX_SYSTEM_SID + 1..FIRST_USER_SID)
+}
+
+/// The keys of all mark slots. They take the placement policy of the range that holds them.
+pub fn mark_slots() -> Span {
+    prefix_span(&table_prefix(MARK_SLOTS_SID, 0))
+}
+
+/// The keys that are set aside for the commit marks of one range. They lie in another range until they are moved there.
+pub fn mark_slot(range: RangeId) -> Span {
+    let start = |range: u64| [&table_prefix(MARK_SLOTS_SID, 0)[..], &range.to_be_bytes()].concat();
+    Span { lo: start(range.0), hi: start(range.0 + 1) }
+}
+
+/// The range in whose mark slot a key lies.
+pub fn mark_slot_owner(key: &[u8]) -> Option<RangeId> {
+    let rest = key.strip_prefix(&table_prefix(MARK_SLOTS_SID, 0)[..])?;
+    Some(RangeId(u64::from_be_bytes(*rest.first_chunk()?)))
 }
 
 /// The last storage id of each engine. Ids rise, so a range with one of these is where new tables begin.

@@ -4,31 +4,42 @@
 //! it. If there is none, it inserts one that says "aborted", so that the transaction can never commit later. `expiry` removes
 //! old rows.
 //!
+//! That row lies in a global range. A `local` mark lies in a range that its transaction writes anyway, in that range's mark slot
+//! (`slots`).
+//!
 //! | key | value |
 //! |---|---|
 //! | `table prefix (sid 18, index 0) · role u32 · key bytes` | format byte 1, committed u8, time written i64 little-endian |
+//! | local mark: `table prefix (sid 64, index 0) · range u64 BE · generation u32 BE · role u32 · key bytes` | the same |
+//! | fence of a local mark: `table prefix (sid 18, index 1) · role u32 · key bytes` | the same |
 //!
 //! The role is the authenticated one, because the connection that resolves need not have repeated a `SET ROLE` or a
 //! `SET SESSION AUTHORIZATION`. After the latter, a mark has a second row for the session role, which is all that an older node
 //! writes and reads.
 
 mod expiry;
+mod local;
+mod slots;
 
 pub use expiry::remove_older;
 pub(crate) use expiry::start;
+pub(crate) use local::lock_fences;
+pub use slots::{assign_slots, samples_without_marks};
 
 use crate::access::ExecContext;
 use crate::catalog::feature::COMMIT_MARKS;
 use crate::types::{Datum, now};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
-use storage::key::{ColumnOrder, KeyWriter};
+use storage::key::{ColumnOrder, KeyWriter, table_prefix};
 use txn::{Access, Key, TxnOptions, Uncancellable};
 
-pub(crate) const MARK: Oid = Oid(15_026);
 pub(crate) const RESOLVE: Oid = Oid(15_027);
 
 const SID: u64 = 18;
+/// The indexes of `SID`.
+const GLOBAL_MARKS: u32 = 0;
+const FENCES: u32 = 1;
 const FORMAT: u8 = 1;
 /// Room for a UUID and an application's prefix.
 const MAX_KEY_BYTES: usize = 200;
@@ -57,12 +68,12 @@ impl CommitMark {
 /// `pg_commit_mark(key)`.
 pub(crate) async fn mark(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
     for role in roles(cx) {
-        mark_row(row_key(args, role)?, cx).await?;
+        mark_row(&MarkKey::new(args, role)?, cx).await?;
     }
     Ok(Datum::text(""))
 }
 
-async fn mark_row(key: Key, cx: &mut ExecContext<'_>) -> Result<()> {
+async fn mark_row(mark: &MarkKey, cx: &mut ExecContext<'_>) -> Result<()> {
     // The mark comes last, so it can follow a SET TRANSACTION READ ONLY that has followed writes.
     let is_read_only = cx.txn.options().access == Access::ReadOnly;
     let txn = if is_read_only && cx.info.locks.identity.assigned_xid().is_some() {
@@ -74,19 +85,32 @@ async fn mark_row(key: Key, cx: &mut ExecContext<'_>) -> Result<()> {
         return Ok(());
     }
     cx.node.options.requirements.require(&COMMIT_MARKS)?;
+    if mark.is_local
+        && let Some(slot) = slots::choose(cx.node, txn)?
+    {
+        return local::mark(txn, &slot, mark).await;
+    }
+    let key = mark.in_index(GLOBAL_MARKS);
     if txn.lock_if_absent(&key, cx.info.lock_timeout()).await.map_err(txn_error)?.is_some() {
-        let error = SqlError::new(SqlState::UNIQUE_VIOLATION, "the key of the commit mark has been used");
-        return Err(error.with_hint("Each attempt of a transaction needs a new key."));
+        return Err(key_used());
     }
     txn.insert(key, CommitMark { is_committed: true, written: now() }.encode(), Oid::NONE.0);
     Ok(())
+}
+
+fn key_used() -> SqlError {
+    SqlError::new(SqlState::UNIQUE_VIOLATION, "the key of the commit mark has been used")
+        .with_hint("Each attempt of a transaction needs a new key.")
 }
 
 /// `pg_commit_resolve(key)`. It commits a transaction of its own, so its result depends neither on the caller's snapshot nor on
 /// how the caller's transaction ends.
 pub(crate) async fn resolve(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
     for role in roles(cx) {
-        if resolve_row(row_key(args, role)?, cx).await? {
+        let mark = MarkKey::new(args, role)?;
+        if resolve_row(mark.in_index(GLOBAL_MARKS), cx).await?
+            || mark.is_local && local::resolve(&mark, cx).await?
+        {
             return Ok(Datum::Bool(true));
         }
     }
@@ -129,17 +153,34 @@ fn roles(cx: &ExecContext<'_>) -> Vec<Oid> {
     roles
 }
 
-fn row_key(args: &[Datum], role: Oid) -> Result<Key> {
-    let [Datum::Text(name)] = args else {
-        let message = "the key of a commit mark must not be null";
-        return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
-    };
-    if !(1..=MAX_KEY_BYTES).contains(&name.len()) {
-        let message = format!("the key of a commit mark must have 1 to {MAX_KEY_BYTES} bytes");
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+/// The role and the client's key.
+struct MarkKey {
+    /// They end the key of each row of the mark.
+    columns: Vec<u8>,
+    is_local: bool,
+}
+
+impl MarkKey {
+    fn new(args: &[Datum], role: Oid) -> Result<MarkKey> {
+        let [Datum::Text(name)] = args else {
+            let message = "the key of a commit mark must not be null";
+            return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+        };
+        if !(1..=MAX_KEY_BYTES).contains(&name.len()) {
+            let message = format!("the key of a commit mark must have 1 to {MAX_KEY_BYTES} bytes");
+            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        }
+        let mut key = KeyWriter::new();
+        key.push_u32(role.0, ColumnOrder::KEY);
+        key.push_bytes(name.as_bytes(), ColumnOrder::KEY);
+        Ok(MarkKey { columns: key.finish(), is_local: name.as_bytes().starts_with(local::PREFIX) })
     }
-    let mut key = KeyWriter::table(SID, 0);
-    key.push_u32(role.0, ColumnOrder::KEY);
-    key.push_bytes(name.as_bytes(), ColumnOrder::KEY);
-    Ok(key.finish().into())
+
+    fn after(&self, prefix: &[u8]) -> Key {
+        [prefix, &self.columns[..]].concat().into()
+    }
+
+    fn in_index(&self, index: u32) -> Key {
+        self.after(&table_prefix(SID, index))
+    }
 }

@@ -1,14 +1,16 @@
 //! What the SQL suites cannot show of commit marks: their owners, their expiry and their feature gate.
 
 use crate::support::{Client, options, sessions, start, store};
+use cluster::keys::{mark_slot, mark_slots};
 use sql::catalog::{Feature, Requirements};
-use sql::commit_mark::remove_older;
-use sql::node::SqlOptions;
+use sql::commit_mark::{assign_slots, remove_older};
+use sql::node::{SqlNode, SqlOptions};
 use sql::shared::SingleNode;
 use sql::types::now;
 use std::sync::Arc;
+use storage::engine::RangeId;
 use storage::vfs::SimVfs;
-use txn::{Limits, TxnDb};
+use txn::{Direction, KvBlock, Limits, Span, SplitAt, TxnDb};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_marks_from_before_the_cutoff_are_removed() {
@@ -43,14 +45,14 @@ async fn another_login_sees_only_the_marks_of_its_role() {
     assert_eq!(admin.rows("SELECT pg_commit_resolve('by app')").await, "t");
 }
 
-/// A cluster with a member that lacks commit marks.
+/// A cluster with a member that lacks a feature.
 #[derive(Debug)]
-struct OlderMember;
+struct OlderMember(&'static str);
 
 impl Requirements for OlderMember {
     fn require(&self, feature: &'static Feature) -> storage::Result<()> {
         match feature.name {
-            "commit-marks" => Err(storage::Error::NewerThanNode { feature: feature.name, node: 2 }),
+            name if name == self.0 => Err(storage::Error::NewerThanNode { feature: feature.name, node: 2 }),
             _ => Ok(()),
         }
     }
@@ -59,10 +61,97 @@ impl Requirements for OlderMember {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_mark_is_written_before_all_nodes_know_them() {
     let db = TxnDb::new(store(SimVfs::new(1)), Limits::default()).unwrap();
-    let options = SqlOptions { requirements: Arc::new(OlderMember), ..options(Arc::new(SingleNode)) };
+    let options =
+        SqlOptions { requirements: Arc::new(OlderMember("commit-marks")), ..options(Arc::new(SingleNode)) };
     let node = sql::start(db, options).await.unwrap();
     let mut client = Client::new(&node, &sessions(), "postgres");
     assert_eq!(client.error("SELECT pg_commit_mark('a')").await, "55000");
     assert_eq!(client.error("SELECT pg_commit_resolve('a')").await, "55000");
     assert_eq!(remove_older(&node.db, i64::MAX).await.unwrap(), 0);
+}
+
+/// Writes a row and a local mark, and leaves the transaction open.
+fn marked(key: &str) -> String {
+    format!("BEGIN; UPDATE t SET n = n + 1; SELECT pg_commit_mark('pg_local:{key}') WHERE now() IS NOT NULL")
+}
+
+fn resolve(key: &str) -> String {
+    format!("SELECT pg_commit_resolve('pg_local:{key}')")
+}
+
+/// Gives the row of a table `t` a range of its own, and asks for that range's slot.
+async fn split_table(node: &SqlNode, client: &mut Client) -> RangeId {
+    client.rows("CREATE TABLE t (k int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)").await;
+    let range = RangeId(client.rows("SELECT pg_split_range('t', 1)").await.parse().unwrap());
+    node.db.take_commit_samples();
+    for attempt in 0.. {
+        client.rows(&format!("{}; COMMIT", marked(&attempt.to_string()))).await;
+        if node.db.range_loads().contains_key(&range) {
+            break;
+        }
+    }
+    assign_slots(node).await.unwrap();
+    range
+}
+
+async fn local_marks(node: &SqlNode) -> Vec<Vec<u8>> {
+    let (view, mut block) = (node.db.view(node.db.snapshot_ts()), KvBlock::default());
+    view.scan(mark_slots(), Direction::Forward).next_block(100, 1 << 20, &mut block).await.unwrap();
+    block.iter().map(|(key, _)| key.to_vec()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_local_mark_lies_with_its_rows_and_outlives_them() {
+    let node = start(SimVfs::new(1)).await;
+    let mut client = Client::new(&node, &sessions(), "postgres");
+    let range = split_table(&node, &mut client).await;
+    client.rows(&format!("{}; COMMIT", marked("a"))).await;
+    let first = local_marks(&node).await.remove(0);
+    assert_eq!(node.db.ranges().id_of(&first), Some(range));
+
+    // As a split by size does, this one takes the end of the slot away.
+    let end = SplitAt::Spans(Span { lo: first, ..mark_slot(range) }.into());
+    while !node.db.split_range(&node.db.ranges().get(range).unwrap(), end.clone()).await.unwrap() {}
+    client.rows(&format!("{}; COMMIT", marked("b"))).await;
+    let is_with_rows = |key: &Vec<u8>| node.db.ranges().id_of(key) == Some(range);
+    assert_eq!(Vec::from_iter(local_marks(&node).await.iter().map(is_with_rows)), [true, false]);
+
+    client.rows("DROP TABLE t").await;
+    for (key, outcome) in [("0", "t"), ("a", "t"), ("b", "t"), ("c", "f")].repeat(2) {
+        assert_eq!(client.rows(&resolve(key)).await, outcome, "{key}");
+    }
+    remove_older(&node.db, i64::MAX).await.unwrap();
+    assert!(local_marks(&node).await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_local_mark_that_has_resolved_to_false_never_commits() {
+    let (node, sessions) = (start(SimVfs::new(1)).await, sessions());
+    let [mut client, mut resolver] = [(); 2].map(|()| Client::new(&node, &sessions, "postgres"));
+    split_table(&node, &mut client).await;
+    for (key, ending) in [("a", "COMMIT"), ("b", "PREPARE TRANSACTION 'b'")] {
+        client.rows(&marked(key)).await;
+        assert_eq!(resolver.rows(&resolve(key)).await, "f");
+        assert_eq!(client.error(ending).await, "40001");
+        assert_eq!(client.error(&marked(key)).await, "23505");
+        client.rows("ROLLBACK").await;
+    }
+
+    client.rows(&format!("{}; PREPARE TRANSACTION 'c'", marked("c"))).await;
+    resolver.rows("SET lock_timeout = '10ms'").await;
+    assert_eq!(resolver.error(&resolve("c")).await, "55P03");
+    client.rows("COMMIT PREPARED 'c'").await;
+    assert_eq!(client.rows(&resolve("c")).await, "t");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn marks_stay_global_until_all_nodes_know_local_ones() {
+    let db = TxnDb::new(store(SimVfs::new(1)), Limits::default()).unwrap();
+    let requirements = Arc::new(OlderMember("local-commit-marks"));
+    let node = sql::start(db, SqlOptions { requirements, ..options(Arc::new(SingleNode)) }).await.unwrap();
+    let mut client = Client::new(&node, &sessions(), "postgres");
+    split_table(&node, &mut client).await;
+    client.rows(&format!("{}; COMMIT", marked("a"))).await;
+    assert!(local_marks(&node).await.is_empty());
+    assert_eq!(client.rows(&resolve("a")).await, "t");
 }

@@ -62,6 +62,17 @@ impl Samples {
 }
 
 impl TxnDb {
+    /// The ranges of some keys, each once and in the order of the keys. Temporary tables do not count.
+    pub fn ranges_of<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) -> Vec<Arc<cluster::Descriptor>> {
+        let mut ranges: Vec<Arc<cluster::Descriptor>> = vec![];
+        for key in keys.filter(|key| !storage::key::is_unlogged(key)) {
+            if !ranges.iter().any(|range| range.contains(key)) {
+                ranges.extend(self.ranges().find(key));
+            }
+        }
+        ranges
+    }
+
     /// At a gateway: its samples since the last call, which belong to the meta leader's.
     pub fn take_commit_samples(&self) -> Vec<(Ts, CommitSample)> {
         self.samples.0.lock().drain(..).collect()

@@ -452,6 +452,12 @@ impl Transaction {
     /// Rolls the transaction back.
     pub fn rollback(self) {}
 
+    /// The ranges of the first `max_keys` keys in the write buffer, each once. Temporary tables do not count.
+    pub fn written_ranges(&self, max_keys: usize) -> Vec<Arc<cluster::Descriptor>> {
+        let buffer = self.buffer.read();
+        self.db.ranges_of(buffer.iter().take(max_keys).map(|(key, _)| &key[..]))
+    }
+
     /// Bytes of the write buffer.
     pub fn buffered_bytes(&self) -> usize {
         self.buffer.read().bytes()

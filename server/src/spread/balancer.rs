@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use sql::node::SqlNode;
 use sql::settings::{SpreadMode, SpreadSettings};
 use sql::shared::{NodeRole, NodeRow, Sessions};
-use sql::{SqlError, SqlState};
+use sql::{SqlError, SqlState, commit_mark};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
@@ -396,7 +396,7 @@ impl Balancer {
         let ranges = self.leader.ranges();
         let written =
             |keys: txn::CommitSample| keys.iter().filter_map(|key| Some(ranges.find(key)?.range)).collect();
-        self.db.commit_samples().into_iter().map(written).collect()
+        commit_mark::samples_without_marks(&self.db).into_iter().map(written).collect()
     }
 
     /// From now on the cluster rejects older nodes.
@@ -423,6 +423,9 @@ impl Balancer {
         let mut aligned = Ts::ZERO;
         loop {
             sleep(ALIGN_INTERVAL).await;
+            if let Err(error) = commit_mark::assign_slots(&sql).await {
+                tracing::debug!(%error, "a range has not got its slot for commit marks yet");
+            }
             let catalog = Ts(sql.catalog.last_published());
             if aligned == catalog {
                 continue;

@@ -16,7 +16,8 @@ use std::time::{Duration, Instant};
 use storage::engine::RangeId;
 use txn::{Placements, RangeStatus, TxnDb};
 
-/// Between two rounds, while something is under way and otherwise. A change of the catalog or of a node is noticed after the first.
+/// Between two rounds, while something is under way and otherwise. A change of the catalog, of a node or of the number of ranges
+/// is noticed after the first.
 const BUSY_INTERVAL: Duration = Duration::from_millis(100);
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -46,10 +47,10 @@ impl Balancer {
     /// `max_bytes`: at which ranges split.
     pub(super) async fn place(self: Arc<Self>, sql: Arc<SqlNode>, max_bytes: u64) {
         let (mut placements, mut catalog, mut next_round) = (Placements::default(), None, Instant::now());
-        let mut conditions = vec![];
+        let mut seen = (vec![], 0);
         loop {
             let now = Vec::from_iter(self.leader().node_views().into_iter().map(|node| node.condition));
-            if std::mem::replace(&mut conditions, now) != conditions {
+            if std::mem::replace(&mut seen, (now, sql.db.ranges().count())) != seen {
                 next_round = Instant::now();
             }
             let published = sql.catalog.last_published();

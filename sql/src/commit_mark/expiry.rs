@@ -1,13 +1,13 @@
 //! Removes commit marks after a day. An hourly scan costs less than an index by time, which every commit would write.
 
-use super::{CommitMark, SID};
+use super::{CommitMark, FENCES, GLOBAL_MARKS, SID, slots};
 use crate::node::SqlNode;
 use crate::types::now;
 use crate::{Result, txn_error};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use storage::key::{prefix_span, table_prefix};
-use txn::{Direction, Isolation, Key, KvBlock, TxnDb, TxnOptions};
+use txn::{Direction, Isolation, Key, KvBlock, Span, TxnDb, TxnOptions};
 
 const RETENTION: Duration = Duration::from_hours(24);
 const INTERVAL: Duration = Duration::from_hours(1);
@@ -42,7 +42,17 @@ async fn run(node: Weak<SqlNode>) {
 
 /// Removes the marks that were written before a `timestamptz`, and returns their number.
 pub async fn remove_older(db: &Arc<TxnDb>, cutoff: i64) -> Result<usize> {
-    let (mut rest, mut block, mut removed) = (prefix_span(&table_prefix(SID, 0)), KvBlock::default(), 0);
+    let global = [GLOBAL_MARKS, FENCES].map(|index| prefix_span(&table_prefix(SID, index)));
+    // An unavailable range must not keep the marks of the others.
+    let mut outcomes = vec![];
+    for span in global.into_iter().chain(slots::parts(db)) {
+        outcomes.push(remove_from(db, span, cutoff).await);
+    }
+    outcomes.into_iter().sum()
+}
+
+async fn remove_from(db: &Arc<TxnDb>, mut rest: Span, cutoff: i64) -> Result<usize> {
+    let (mut block, mut removed) = (KvBlock::default(), 0);
     loop {
         // At this level the commit fails if a key has been used again since it was read.
         let mut txn = db.begin(TxnOptions { isolation: Isolation::RepeatableRead, ..TxnOptions::default() });

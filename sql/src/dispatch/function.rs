@@ -22,6 +22,11 @@ pub(super) async fn run(
 ) -> Result<Progress> {
     let info = cx.info.clone();
     let eval = EvalContext { call: CallContext::new(&info, &plan.catalog), params };
+    if let Some(filter) = &call.filter
+        && !matches!(filter.eval(&eval, &[])?, Datum::Bool(true))
+    {
+        return Ok(Progress::Done("SELECT 0".to_owned()));
+    }
     let args = call.args.iter().map(|arg| arg.eval(&eval, &[])).collect::<Result<Vec<_>>>()?;
     let since = cx.now_if_measured();
     for value in call_function(call.function, &call.types, args, cx).await? {
@@ -49,7 +54,7 @@ pub(crate) async fn call_function(
         let [Datum::Text(query)] = &args[..] else { return Err(SqlError::internal("no query to run")) };
         return Box::pin(inner::queried(query, cx)).await.map(all);
     }
-    if function == commit_mark::MARK {
+    if function == Oid::PG_COMMIT_MARK {
         return Box::pin(commit_mark::mark(&args, cx)).await.map(one);
     }
     if function == commit_mark::RESOLVE {

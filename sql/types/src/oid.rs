@@ -22,6 +22,7 @@ impl Oid {
     pub const FIRST_USER: Oid = Oid(16384);
     /// The server's own functions that run statements: those of sagas and commit marks.
     const RUNNING: std::ops::Range<u32> = 15_020..15_030;
+    pub const PG_COMMIT_MARK: Oid = Oid(15_026);
 
     /// Functions of the extension `tablefunc` that run the queries in their arguments.
     const QUERYING: std::ops::Range<u32> = 15_947..15_957;

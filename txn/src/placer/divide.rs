@@ -28,7 +28,8 @@ impl Round<'_> {
     }
 
     fn part_to_split(&self, range: &Descriptor, tables: &SpanSet) -> Option<SpanSet> {
-        let is_part = |part: &SpanSet| !part.is_empty() && *part != range.spans;
+        let whole = if range.is_placed() { range.spans_without_marks() } else { range.spans.clone() };
+        let is_part = |part: &SpanSet| !part.is_empty() && *part != whole;
         if !range.is_placed() {
             return Some(tables.clone()).filter(is_part);
         }

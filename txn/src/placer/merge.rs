@@ -49,13 +49,14 @@ impl Merges {
 
 impl TxnDb {
     /// At the meta leader: whether two ranges are placed, and by the same policy. An empty range without a table may also join
-    /// one with the default policy. A table that is empty may get a row at any time.
+    /// one with the default policy. A table that is empty may get a row at any time. A mark slot joins its range under any policy.
     pub fn may_merge(&self, source: RangeId, target: RangeId) -> bool {
+        let is_slot = self.ranges().get(source).is_some_and(|it| it.mark_slot_for() == Some(target));
         let ranges = self.placer.ranges.lock();
         let both = ranges.get(&source).zip(ranges.get(&target)).filter(|_| source != target);
         both.is_some_and(|(source, target)| {
             let is_unused = source.bytes == Some(0) && source.unused_since.is_some();
-            source.policy == target.policy || is_unused && *target.policy == Policy::default()
+            is_slot || source.policy == target.policy || is_unused && *target.policy == Policy::default()
         })
     }
 
@@ -95,6 +96,9 @@ impl Round<'_> {
             let wanted = Placed { frozen_for: None, was_large: marks.was_large || own >= max / LARGE_PART };
             if marks != wanted {
                 self.change(&range, Change::Mark(wanted)).await?;
+            }
+            if let Some(owner) = range.mark_slot_for() {
+                self.db.request_merge(range.range, owner);
             }
             if let Some(target) = self.successor(&range, &sizes) {
                 self.db.placer.merges.add(range.range, target);

@@ -106,6 +106,11 @@ impl Transaction {
         });
     }
 
+    /// The keys of a span that `require` has been called for.
+    pub fn required_in(&self, span: &Span) -> Vec<Key> {
+        self.required.iter().map(|(key, _)| key).filter(|key| span.contains(key)).cloned().collect()
+    }
+
     /// What `require` has demanded of the keys of a span becomes what `require_alive` demands.
     pub fn require_only_alive(&mut self, span: &Span) {
         for (_, require) in self.required.iter_mut().filter(|(key, _)| span.contains(key)) {

@@ -178,3 +178,42 @@ async fn a_table_at_rest_is_read_without_a_message_until_it_changes() {
         assert_eq!(value(&reader, read).await, rate);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_local_commit_mark_stays_in_its_range_and_resolves_as_its_commit_ends() {
+    let cluster = Cluster::start().await;
+    let (resolver, writer) =
+        (local_client(&cluster.nodes, cluster.near).await, local_client(&cluster.nodes, cluster.far).await);
+    value(&writer, "INSERT INTO items VALUES (1, 0, 1)").await;
+    let mark = async || {
+        value(&writer, "BEGIN; UPDATE items SET n = n + 1 WHERE k = 1").await;
+        let key = value(&writer, "SELECT 'pg_local:' || gen_random_uuid()").await;
+        value(&writer, &format!("SELECT pg_commit_mark('{key}') WHERE now() IS NOT NULL")).await;
+        format!("SELECT pg_commit_resolve('{key}')")
+    };
+    let total = |name: &str| cluster.nodes.running.values().map(|node| metric(node, name)).sum::<f64>();
+    let costs =
+        || ["phantomdb_txn_range_spanning_commits_total ", "phantomdb_txn_remote_requests_total "].map(total);
+    let committed = comes("a mark that costs nothing", async || {
+        let (before, resolve) = (costs(), mark().await);
+        value(&writer, "COMMIT").await;
+        (costs() == before).then_some(resolve)
+    })
+    .await;
+
+    // The fence has to reach a gateway that holds a read lease.
+    let open = mark().await;
+    assert_eq!(value(&resolver, &open).await, "f");
+    assert_eq!(error(&writer, "COMMIT").await, "40001");
+    assert_eq!(value(&resolver, &committed).await, "t");
+
+    for head_start in 0..20 {
+        let resolve = mark().await;
+        let (resolved, commit) = tokio::join!(value(&resolver, &resolve), async {
+            tokio::time::sleep(std::time::Duration::from_millis(head_start)).await;
+            writer.simple_query("COMMIT").await
+        });
+        let outcome = commit.map(drop).map_err(|error| code(&error));
+        assert_eq!(outcome, if resolved == "t" { Ok(()) } else { Err("40001".to_owned()) });
+    }
+}

@@ -259,6 +259,7 @@ pub const FEATURES: &[Feature] = &[
     // These are not catalog records, so the code that first writes one registers the feature.
     LARGE_OBJECTS_FEATURE,
     COMMIT_MARKS,
+    LOCAL_COMMIT_MARKS,
     TYPED_DOCUMENT_IDS,
     INDEX_EXPRESSIONS,
     INDEX_COLLATIONS,
@@ -327,6 +328,9 @@ pub const LARGE_OBJECTS_FEATURE: Feature = Feature { name: "large-objects", is_i
 
 /// A build that does not know them could not resolve a commit after a failover, and would never remove them.
 pub const COMMIT_MARKS: Feature = Feature { name: "commit-marks", is_in: |_, _| false };
+
+/// A build that does not know them would resolve their commits to false.
+pub const LOCAL_COMMIT_MARKS: Feature = Feature { name: "local-commit-marks", is_in: |_, _| false };
 
 #[cfg(test)]
 mod tests {

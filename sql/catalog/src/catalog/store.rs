@@ -13,7 +13,7 @@
 //! | of the whole cluster | `table prefix (sid 8, index 0) · name bytes` | see `shared::system`, `shared::secret` |
 //! | job | `table prefix (sid 16, index 0) · id u32` | see `jobs::record` |
 //! | large object | `table prefix (sid 17) · …` | see `large_object::store` |
-//! | commit mark | `table prefix (sid 18) · …` | see `commit_mark` |
+//! | commit mark | `table prefix (sid 18 or 64) · …` | see `commit_mark` |
 //! | abandoned storage | `table prefix (sid 4, index 0) · first key bytes` | end of the span |
 //! | unfinished storage, which a running `RESTORE` fills | the same with index 1 | the same |
 //!

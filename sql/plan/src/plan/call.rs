@@ -18,13 +18,15 @@ pub struct CallPlan {
     pub function: Oid,
     pub args: Vec<Compiled>,
     pub types: Vec<Oid>,
+    /// The query's WHERE. Only `pg_commit_mark` has one here: the client libraries send that query with every commit.
+    pub filter: Option<Compiled>,
 }
 
 impl CallPlan {
     pub(super) fn new(function: Oid, args: &[Expr]) -> Result<CallPlan> {
         let types = bind::call_types(args);
         let args = args.iter().map(|arg| compile(arg, &|_| None)).collect::<Result<_>>()?;
-        Ok(CallPlan { function, args, types })
+        Ok(CallPlan { function, args, types, filter: None })
     }
 }
 
@@ -68,12 +70,13 @@ pub(super) fn lone_call(query: &Query) -> Result<Option<CallPlan>> {
     let [target] = &query.targets[..] else { return Ok(None) };
     let ExprKind::Call { function, args, .. } = &target.expr.kind else { return Ok(None) };
     let is_lone = query.from.is_empty()
-        && query.filter.is_none()
+        && query.filter.as_ref().is_none_or(|filter| *function == Oid::PG_COMMIT_MARK && is_scalar(filter))
         && query.limit.is_none()
         && query.offset.is_none()
         && is_one_select(query);
     if !function.runs_statements() || !is_lone || !args.iter().all(is_scalar) {
         return Ok(None);
     }
-    CallPlan::new(*function, args).map(Some)
+    let filter = query.filter.as_ref().map(|filter| compile(filter, &|_| None)).transpose()?;
+    Ok(Some(CallPlan { filter, ..CallPlan::new(*function, args)? }))
 }

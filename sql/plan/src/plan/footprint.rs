@@ -8,6 +8,7 @@ use super::{
     ColumnSource, ConflictUpdate, InsertRows, ModifyAction, ModifyPlan, NestedSource, Plan, PlanKind,
     RowExprs, TableRead, TargetRows,
 };
+use crate::Oid;
 use crate::ir::{Bound, Expr, ExprKind};
 use crate::registry::Registry;
 use smallvec::SmallVec;
@@ -38,6 +39,7 @@ impl Plan {
             _ if self.shows_snapshot => None,
             PlanKind::Select(select) => of(select.read.iter().collect()),
             PlanKind::Modify(modify) if is_plain(modify) => of(modify.action.read().into_iter().collect()),
+            PlanKind::Call(call) if call.function == Oid::PG_COMMIT_MARK => of(SmallVec::new()),
             PlanKind::Query(query) => {
                 let (shape, mut reads, mut is_known) = (query.shape()?, SmallVec::new(), true);
                 shape.for_each_query(&mut |query| {

@@ -26,8 +26,7 @@ impl Session {
             }
         }
         // As for a COMMIT that fails, nothing is left of the transaction.
-        let checked = self.check_deferred().await;
-        if let Err(error) = checked.and_then(|()| self.check_preparable()) {
+        if let Err(error) = self.make_preparable().await {
             self.rollback();
             return Err(error);
         }
@@ -60,6 +59,15 @@ impl Session {
         }
         outcome?;
         done("PREPARE TRANSACTION")
+    }
+
+    async fn make_preparable(&mut self) -> Result<()> {
+        self.check_deferred().await?;
+        self.check_preparable()?;
+        match &mut self.txn.handle {
+            Some(handle) => crate::commit_mark::lock_fences(handle.begin(&self.node)).await,
+            None => Ok(()),
+        }
     }
 
     /// What a prepared transaction cannot keep.

@@ -78,11 +78,12 @@ impl Bank {
     /// Resolves the mark of the previous transfer first, whatever its outcome was.
     fn transfer_with_mark(&self, session: &mut Session, unresolved: &mut Option<usize>) -> Attempt {
         if let Some(key) = *unresolved {
-            let is_committed = session.is_true(&format!("SELECT pg_commit_resolve('transfer {key}')"))?;
+            let is_committed =
+                session.is_true(&format!("SELECT pg_commit_resolve('pg_local:transfer {key}')"))?;
             self.transfers.resolve(key, is_committed)?;
         }
         let key = *unresolved.insert(self.begin_transfer(session)?);
-        session.execute(&format!("SELECT pg_commit_mark('transfer {key}')"))?;
+        session.execute(&format!("SELECT pg_commit_mark('pg_local:transfer {key}')"))?;
         self.transfers.commit(session, key, "COMMIT")
     }
 
