@@ -48,7 +48,7 @@ func newAttempt(options TxOptions) (*Attempt, error) {
 	}
 	random := make([]byte, 16)
 	_, err := rand.Read(random)
-	return &Attempt{options: options, key: fmt.Sprintf("%d.%x", time.Now().Unix(), random)}, err
+	return &Attempt{options: options, key: fmt.Sprintf("pg_local:%d.%x", time.Now().Unix(), random)}, err
 }
 
 // Use closes conn when ctx ends, which releases its locks. Call the result before conn returns to its pool.

@@ -23,8 +23,8 @@ const (
 	maxKeyAge = 23 * time.Hour
 )
 
-// The key of an attempt begins with its time.
-var datedKey = regexp.MustCompile(`^(\d{10})\.[0-9a-f]{32}$`)
+// The key of an attempt contains its time.
+var datedKey = regexp.MustCompile(`^(?:pg_local:)?(\d{10})\.[0-9a-f]{32}$`)
 
 // TxOptions configure a transaction. The zero value has the defaults.
 type TxOptions struct {

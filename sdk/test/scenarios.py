@@ -185,9 +185,10 @@ def unknown_at_deadline(cx: Context) -> None:
         expect(cx.ledger(), [1] if is_committed else [])
         expect(cx.agent.result("resolve", key="never used"), False)
 
-        seconds, rest = response["key"].split(".")
-        expect(cx.agent.result("resolve", key=f"{int(seconds) - 3600}.{rest}"), False)
-        fails(cx.agent.call("resolve", key=f"{int(seconds) - 24 * 3600}.{rest}"), "unknown")
+        seconds, rest = response["key"].removeprefix("pg_local:").split(".")
+        for form in "pg_local:", "":
+            expect(cx.agent.result("resolve", key=f"{form}{int(seconds) - 3600}.{rest}"), False)
+            fails(cx.agent.call("resolve", key=f"{form}{int(seconds) - 24 * 3600}.{rest}"), "unknown")
 
 
 def errors(cx: Context) -> None:

@@ -119,7 +119,7 @@ class Attempt {
     this.cluster = cluster;
     this.options = options;
     const isMarked = options.resolve !== false && !options.readOnly;
-    this.key = isMarked ? `${Math.floor(Date.now() / 1000)}.${randomUUID().replaceAll('-', '')}` : undefined;
+    this.key = isMarked ? `pg_local:${Math.floor(Date.now() / 1000)}.${randomUUID().replaceAll('-', '')}` : undefined;
   }
 
   /** The first statements of the transaction, for one round trip. */
@@ -258,11 +258,12 @@ export async function runTransaction(cluster, acquire, run, options) {
 }
 
 /**
- * The key of an attempt begins with its time.
+ * The key of an attempt contains its time.
  * @param {string} key
  */
 function mayHaveExpired(key) {
-  return /^\d{10}\.[0-9a-f]{32}$/.test(key) && Date.now() - 1000 * parseInt(key, 10) > MAX_KEY_AGE_MS;
+  const dated = /^(?:pg_local:)?(\d{10})\.[0-9a-f]{32}$/.exec(key);
+  return dated !== null && Date.now() - 1000 * Number(dated[1]) > MAX_KEY_AGE_MS;
 }
 
 /**

@@ -156,8 +156,8 @@ impl<'c> Attempts<'c> {
 
     pub(crate) fn begin<T>(&self) -> Attempt<T> {
         let TransactionOptions { isolation, read_only, resolve, .. } = self.options;
-        let key =
-            (resolve && !read_only).then(|| format!("{}.{:032x}", unix_seconds(), rand::random::<u128>()));
+        let key = (resolve && !read_only)
+            .then(|| format!("pg_local:{}.{:032x}", unix_seconds(), rand::random::<u128>()));
         let statements = [
             isolation.map(|isolation| match isolation {
                 Isolation::ReadCommitted => "SET TRANSACTION ISOLATION LEVEL READ COMMITTED",
@@ -229,9 +229,10 @@ fn unix_seconds() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
 }
 
-/// The key of an attempt begins with its time.
+/// The key of an attempt contains its time.
 fn may_have_expired(key: &str) -> bool {
-    key.split_once('.')
+    key.trim_start_matches("pg_local:")
+        .split_once('.')
         .filter(|(time, random)| time.len() == 10 && random.len() == 32)
         .and_then(|(time, _)| time.parse().ok())
         .is_some_and(|time| unix_seconds().saturating_sub(time) > MAX_KEY_AGE.as_secs())

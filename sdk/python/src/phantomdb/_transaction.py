@@ -155,7 +155,7 @@ class Attempt(Generic[T]):
         self.phase = Phase.CONNECTING
         self.connection: AnyConnection | None = None
         is_marked = options.get("resolve", True) and not options.get("read_only")
-        self.key = f"{int(time.time())}.{uuid.uuid4().hex}" if is_marked else None
+        self.key = f"pg_local:{int(time.time())}.{uuid.uuid4().hex}" if is_marked else None
         self.has_rolled_back = self.has_released = False
         self.undo: list[Callable[[], object]] = []
         """These restore an ORM's objects, last first, once the attempt is known not to have committed."""
@@ -319,8 +319,8 @@ class Transaction:
 
 
 def outcome(key: str, has_mark: bool) -> bool:
-    """A missing mark proves nothing if it may have expired. The key of an attempt begins with its time."""
-    dated = re.fullmatch(r"(\d{10})\.[0-9a-f]{32}", key)
+    """A missing mark proves nothing if it may have expired. The key of an attempt contains its time."""
+    dated = re.fullmatch(r"(?:pg_local:)?(\d{10})\.[0-9a-f]{32}", key)
     if not has_mark and dated and time.time() - int(dated[1]) > MAX_KEY_AGE:
         raise OutcomeUnknown(key)
     return has_mark
