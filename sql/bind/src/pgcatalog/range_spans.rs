@@ -47,7 +47,8 @@ pub(super) fn tables_by_range(cx: &CatalogCx<'_>) -> BTreeMap<u64, Vec<Oid>> {
 }
 
 pub(super) fn rows(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let (seen, groups) = (reads_all(cx), TableGroup::all(cx.catalog));
+    let (seen, groups) =
+        (reads_all(cx), [TableGroup::all(cx.catalog), TableGroup::of_lone_indexes(cx.catalog)].concat());
     let members: HashMap<_, _> = groups
         .iter()
         .flat_map(TableGroup::members)

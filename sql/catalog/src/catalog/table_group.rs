@@ -4,6 +4,8 @@
 //!   one is a partition of the other.
 //! - A table without a primary key joins the group of its first foreign key that refers to such a column.
 //! - An index is a `member` if it begins with its table's column of the group.
+//! - An index that begins with another foreign key column joins the group of the referenced table, whose row its writers lock anyway.
+//! - Any other index can split by load, as a group of its own.
 //!
 //! Groups follow from the catalog alone, and nothing of them is stored. `row_ids` places rows that have no key, and `align`
 //! storage that is newer than the group's splits.
@@ -29,7 +31,7 @@ use txn::SpanSet;
 
 #[derive(Clone, Debug)]
 pub struct TableGroup {
-    /// Never empty. The first one is the rows of the table with the oldest storage.
+    /// Never empty. The first one is the rows of the table with the oldest storage, or a lone index.
     members: Vec<GroupMember>,
     /// The tables whose rows lie under row ids.
     keyless: Vec<KeylessTable>,
@@ -87,7 +89,26 @@ impl TableGroup {
                     .extend(order.map(|order| member(Some(index.oid), entries_prefix(table, index), order)));
             }
         }
+        let referencing: BTreeSet<Oid> =
+            tables.iter().flat_map(|(table, _)| catalog.referencing(table.oid)).map(|it| it.oid).collect();
+        for table in referencing.into_iter().filter_map(|oid| catalog.table(oid)) {
+            let refers_here = |parent: Oid| tables.iter().any(|(table, _)| table.oid == parent);
+            let joining = other_indexes(catalog, table).filter(|(_, parent)| parent.is_some_and(refers_here));
+            group.members.extend(joining.map(|(member, _)| member));
+        }
         Some(group)
+    }
+
+    /// A group for each index of a database that is in none of `all`.
+    pub fn of_lone_indexes(catalog: &CatalogSnapshot) -> Vec<TableGroup> {
+        let tables = catalog.objects().filter_map(|object| match &**object {
+            Descriptor::Table(table) => Some(table),
+            _ => None,
+        });
+        let lone =
+            tables.flat_map(|table| other_indexes(catalog, table)).filter(|(_, parent)| parent.is_none());
+        lone.map(|(member, _)| TableGroup { members: vec![member], keyless: vec![], predecessors: vec![] })
+            .collect()
     }
 
     pub fn members(&self) -> &[GroupMember] {
@@ -161,8 +182,29 @@ fn linked_tables<'c>(catalog: &'c CatalogSnapshot, table: &'c TableDescriptor) -
     found
 }
 
+fn may_split(catalog: &CatalogSnapshot, table: &TableDescriptor) -> bool {
+    table.storage_id < UNLOGGED_SIDS && Some(table.schema) != catalog.schema(SAGA_SCHEMA)
+}
+
+/// The indexes that begin with another column than that of their table's group, each with the table that the column refers to.
+fn other_indexes<'c>(
+    catalog: &'c CatalogSnapshot,
+    table: &'c TableDescriptor,
+) -> impl Iterator<Item = (GroupMember, Option<Oid>)> {
+    let (own, is_stored) =
+        (group_column(catalog, table), table.partitioned.is_none() && may_split(catalog, table));
+    catalog.indexes_of(table.oid).filter_map(move |index| {
+        let column = index.columns.first().filter(|first| is_stored && Some(first.column) != own)?.column;
+        let (order, ty) = (leading_order(index, column)?, type_of(catalog, table, column)?);
+        let (kind, prefix) = (key_kind_of(ty.oid, catalog)?, entries_prefix(table, index));
+        let parent =
+            references(catalog, table).find(|(from, _)| *from == column).map(|(_, parent)| parent.oid);
+        Some((GroupMember { table: table.oid, index: Some(index.oid), ty, kind, prefix, order }, parent))
+    })
+}
+
 fn group_column(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Option<i16> {
-    if table.storage_id >= UNLOGGED_SIDS || Some(table.schema) == catalog.schema(SAGA_SCHEMA) {
+    if !may_split(catalog, table) {
         return None;
     }
     table.key_columns.first().copied().or_else(|| Some(references(catalog, table).next()?.0))

@@ -48,6 +48,7 @@ fn catalog() -> CatalogSnapshot {
         index(7, 3, 1, false),
         index(8, 3, 1, true),
         index(9, 3, 2, false),
+        index(10, 1, 2, false),
     ];
     CatalogSnapshot::of(Oid(5), objects.into_iter())
 }
@@ -67,7 +68,8 @@ fn numbers(group: &TableGroup) -> Vec<u32> {
 fn foreign_keys_between_first_key_columns_make_a_group() {
     let catalog = catalog();
     let all: Vec<_> = TableGroup::all(&catalog).iter().map(numbers).collect();
-    assert_eq!(all, [&[1, 3, 7, 8, 4][..], &[2], &[5]]);
+    assert_eq!(all, [&[1, 3, 7, 8, 4][..], &[2, 9], &[5]]);
+    assert_eq!(Vec::from_iter(TableGroup::of_lone_indexes(&catalog).iter().map(numbers)), [[10]]);
     for table in [1, 3, 4] {
         assert_eq!(numbers(&TableGroup::of(&catalog, Oid(FIRST + table)).unwrap()), all[0]);
     }
