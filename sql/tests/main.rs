@@ -11,6 +11,7 @@ mod layers;
 mod lost_notifications;
 mod reference;
 mod session_migration;
+mod splits;
 mod support;
 mod terms;
 mod unused_copies;

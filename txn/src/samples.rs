@@ -88,6 +88,12 @@ impl TxnDb {
         self.samples.recent(self.backend.clock()).0
     }
 
+    /// The commits per second, as the samples estimate them.
+    pub fn commit_rate(&self) -> f64 {
+        let (samples, rate) = self.samples.recent(self.backend.clock());
+        samples.len() as f64 * rate
+    }
+
     /// The commits per second that write to each range, as the samples estimate them. Idle ranges are missing.
     pub fn range_loads(&self) -> BTreeMap<RangeId, f64> {
         let ((samples, rate), mut loads) = (self.samples.recent(self.backend.clock()), BTreeMap::new());

@@ -351,7 +351,8 @@ impl Balancer {
                 .await;
             drop(planner);
             if let Some(parts) = plan.split_into
-                && let Err(error) = sql.split_by_load(parts).await
+                && let Err(error) =
+                    sql.split_by_load(&commit_mark::samples_without_marks(&self.db), parts).await
             {
                 tracing::warn!(%error, "ranges were not split by load");
             }
@@ -382,6 +383,7 @@ impl Balancer {
         Picture {
             now: self.began.elapsed(),
             settings: settings(sql),
+            commit_rate: self.db.commit_rate(),
             meta_leader,
             older_member: self.leader.members().present().into_iter().find(is_older).map(|member| member.id),
             nodes,

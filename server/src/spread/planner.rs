@@ -4,8 +4,9 @@
 //! return to their nodes after a split or a large transaction has gathered them, and sessions need not move.
 //!
 //! `even_out` chooses the assignment. With `auto`, this module decides when:
-//! - It spreads when the meta leader has been busy and another node idle for `spread_delay`, if most commits stay on one node.
-//! - It gathers when all work has fitted on one node for `gather_delay`, or most commits have crossed nodes for `spread_delay`.
+//! - It spreads when the meta leader has been busy and another node idle for `spread_delay`, if the sampled commits predict a gain.
+//! - It gathers when all work has fitted on one node for `gather_delay`, or a loss has been predicted for `spread_delay`.
+//! - Reads are not sampled, so it also gathers when a loss is measured soon after spreading.
 
 mod even_out;
 #[cfg(test)]
@@ -13,15 +14,18 @@ mod tests;
 
 use cluster::NodeId;
 use cluster::keys::FIRST_DATA;
+use cluster::placement::MIN_GAIN;
 use even_out::Layout;
 use sql::settings::{SpreadMode, SpreadSettings};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use storage::engine::RangeId;
 
-/// The share of commits that must stay on one node for leaders to spread, and to remain spread.
-const SPREAD_LOCAL_SHARE: f64 = 0.8;
-const MIN_LOCAL_SHARE: f64 = 0.5;
+/// Leaders gather when their predicted or measured capacity is below this, in units of one leader's.
+const MIN_CAPACITY: f64 = 0.9;
+/// The time after spreading in which the throughput is compared with that before. Earlier samples are mixed, and later ones may
+/// be of another workload.
+const TRIAL: std::ops::Range<Duration> = Duration::from_secs(60)..Duration::from_secs(300);
 /// Fewer sampled commits say nothing about the load.
 const MIN_SAMPLES: usize = 50;
 /// A leader that was moved for its load stays for so many times `spread_delay`. By default that outlasts the samples.
@@ -32,6 +36,8 @@ const REVIEWS_PER_DELAY: u32 = 6;
 pub(super) struct Picture {
     pub(super) now: Duration,
     pub(super) settings: SpreadSettings,
+    /// The commits per second of all nodes.
+    pub(super) commit_rate: f64,
     pub(super) meta_leader: NodeId,
     /// A member whose version knows no gateways.
     pub(super) older_member: Option<NodeId>,
@@ -53,7 +59,30 @@ pub(super) struct Candidates {
     pub(super) is_read_mostly: bool,
 }
 
+/// What the cluster has achieved at some time.
+#[derive(Clone, Copy)]
+struct Throughput {
+    at: Duration,
+    commit_rate: f64,
+    busiest_cpu: f64,
+}
+
+impl Throughput {
+    /// Whether there are fewer commits than before spreading, and not just because clients ask for fewer.
+    fn fails_trial(self, before: Throughput, busy_cpu: f64) -> bool {
+        let expected = before.commit_rate * (self.busiest_cpu / before.busiest_cpu).min(1.0);
+        TRIAL.contains(&(self.at - before.at))
+            && self.busiest_cpu > busy_cpu
+            && self.commit_rate < expected * MIN_CAPACITY
+    }
+}
+
 impl Picture {
+    fn throughput(&self) -> Throughput {
+        let busiest_cpu = self.nodes.values().map(|node| node.cpu).fold(0.0, f64::max);
+        Throughput { at: self.now, commit_rate: self.commit_rate, busiest_cpu }
+    }
+
     fn may_lead(&self, node: NodeId, range: RangeId) -> bool {
         self.candidates.get(&range).is_none_or(|it| it.nodes.contains(&node))
     }
@@ -138,7 +167,8 @@ pub(super) struct Planner {
     assignment: BTreeMap<RangeId, Placement>,
     busy: Streak,
     quiet: Streak,
-    crossing: Streak,
+    losing: Streak,
+    before_spread: Option<Throughput>,
     /// The last plan has asked for a split.
     has_split: bool,
     next_review: Duration,
@@ -250,7 +280,8 @@ impl Planner {
             return None;
         }
         (self.busy, self.has_split) = (Streak::default(), true);
-        Some(picture.nodes.values().filter(|node| node.can_lead).count())
+        // A node that is no voter yet gets replicas of the new ranges.
+        Some(picture.nodes.len())
     }
 
     /// Whether a node that leads is busy, and another one could take some of that.
@@ -266,19 +297,20 @@ impl Planner {
             return self.refuse("samples", "the meta leader is busy, but with few commits".to_owned());
         }
         let mut layout = self.layout(picture, Duration::ZERO);
-        let (moved, percent) = (layout.by_load(commits), layout.local_share(commits) * 100.0);
+        let (moved, gain) = (layout.by_load(commits), layout.capacity(commits));
         if moved.is_empty() {
             self.refuse(
                 "indivisible",
                 "the meta leader is busy, but no ranges divide its commits".to_owned(),
             );
-        } else if percent < SPREAD_LOCAL_SHARE * 100.0 {
-            self.refuse("crossing", format!("only {percent:.0} % of commits would stay on one node"));
+        } else if gain < MIN_GAIN {
+            self.refuse("cost", format!("spreading would give only {gain:.2} times the capacity"));
         } else {
             let cpu = picture.nodes.get(&picture.meta_leader).map_or(0.0, |node| node.cpu * 100.0);
             self.spread(format!(
-                "the meta leader uses {cpu:.0} % of its processors, and {percent:.0} % of commits stay on one node"
+                "the meta leader uses {cpu:.0} % of its processors, and spreading should give {gain:.2} times the capacity"
             ));
+            self.before_spread = Some(picture.throughput());
             self.assign(picture, moved, "it has the least load");
         }
     }
@@ -286,16 +318,40 @@ impl Planner {
     fn review(&mut self, picture: &Picture, commits: &[Commit]) {
         let (now, settings) = (picture.now, &picture.settings);
         self.next_review = now + settings.spread_delay / REVIEWS_PER_DELAY;
-        let mut layout = self.layout(picture, settings.spread_delay * COOLDOWN_DELAYS);
-        let (is_known, local) = (commits.len() >= MIN_SAMPLES, layout.local_share(commits));
-        if self.crossing.lasts(is_known && local < MIN_LOCAL_SHARE, now, settings.spread_delay) {
+        let is_known = commits.len() >= MIN_SAMPLES;
+        let loss = if is_known { self.loss(picture, commits) } else { None };
+        if self.losing.lasts(loss.is_some(), now, settings.spread_delay)
+            && let Some(reason) = loss
+        {
             self.next_attempt = now + settings.gather_delay;
-            return self.gather(format!("only {:.0} % of commits stay on one node", local * 100.0));
+            return self.gather(reason);
         }
+        let mut layout = self.layout(picture, settings.spread_delay * COOLDOWN_DELAYS);
+        let before = layout.capacity(commits);
         let moved = if is_known { layout.by_load(commits) } else { vec![] };
-        if layout.local_share(commits) >= local.min(SPREAD_LOCAL_SHARE) {
+        // A move between two nodes that are not the busiest shows no gain.
+        if layout.capacity(commits) >= before * MIN_CAPACITY {
             self.assign(picture, moved, "that evens out the load");
         }
+    }
+
+    /// Why one leader would do better, if it would.
+    fn loss(&self, picture: &Picture, commits: &[Commit]) -> Option<String> {
+        let now = picture.throughput();
+        if let Some(before) =
+            self.before_spread.filter(|before| now.fails_trial(*before, picture.settings.busy_cpu))
+        {
+            return Some(format!(
+                "commits have fallen from {:.0} to {:.0} a second",
+                before.commit_rate, now.commit_rate
+            ));
+        }
+        let mut layout = self.layout(picture, Duration::ZERO);
+        let present = Some(layout.capacity(commits)).filter(|present| *present < MIN_CAPACITY)?;
+        layout.by_load(commits);
+        let best = present.max(layout.capacity(commits));
+        (best < MIN_CAPACITY)
+            .then(|| format!("spreading gives only {best:.2} times the capacity of one leader"))
     }
 
     /// Ranges that have moved within `cooldown` are fixed.
@@ -323,7 +379,7 @@ impl Planner {
 
     fn spread(&mut self, reason: String) {
         (self.is_spread, self.last_refusal) = (true, None);
-        (self.quiet, self.crossing) = Default::default();
+        (self.quiet, self.losing, self.before_spread) = Default::default();
         self.decide(Action::Spread, reason);
     }
 

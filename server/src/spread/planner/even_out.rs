@@ -2,6 +2,7 @@
 
 use super::Commit;
 use cluster::NodeId;
+use cluster::placement::capacity;
 use std::collections::{BTreeMap, BTreeSet};
 use storage::engine::RangeId;
 
@@ -11,6 +12,7 @@ const MIN_GAP_PERCENT: usize = 30;
 const AFFINITY_PERCENT: usize = 30;
 
 /// An assignment that is being improved.
+#[derive(Clone)]
 pub(super) struct Layout {
     pub(super) leaders: BTreeMap<RangeId, NodeId>,
     /// Ranges that must not move.
@@ -59,20 +61,25 @@ impl Layout {
         self.allowed.get(range).is_none_or(|allowed| allowed.contains(&node))
     }
 
-    /// Returns the moves.
+    /// Returns the moves. Ranges that commit together stay together, unless they have more capacity apart.
     pub(super) fn by_load(&mut self, commits: &[Commit]) -> Vec<(RangeId, NodeId)> {
-        let units = units(commits);
-        self.changes(|layout| {
+        let [together, apart] = [Some(AFFINITY_PERCENT), None].map(|affinity| {
+            let (mut layout, units) = (self.clone(), units(commits, affinity));
             layout.bring_to_replicas(|range| units.iter().any(|unit| unit.ranges.contains(&range)));
             units.iter().for_each(|unit| layout.unite(unit));
             layout.even_out(&units, MIN_GAP_PERCENT);
-        })
+            layout
+        });
+        let best = if apart.capacity(commits) > together.capacity(commits) { apart } else { together };
+        self.changes(|layout| *layout = best)
     }
 
-    /// The share of the commits whose ranges are all led by one node.
-    pub(super) fn local_share(&self, commits: &[Commit]) -> f64 {
-        let is_local = |commit: &&Commit| self.leader_of(commit.iter()).is_some() || commit.is_empty();
-        commits.iter().filter(is_local).count() as f64 / commits.len().max(1) as f64
+    /// The predicted throughput over that of one leader.
+    pub(super) fn capacity(&self, commits: &[Commit]) -> f64 {
+        let leaders = |commit: &Commit| {
+            Vec::from_iter(commit.iter().filter_map(|range| self.leaders.get(range).copied()))
+        };
+        capacity(commits.iter().map(leaders), self.targets.len())
     }
 
     fn changes(&mut self, change: impl FnOnce(&mut Layout)) -> Vec<(RangeId, NodeId)> {
@@ -80,13 +87,6 @@ impl Layout {
         change(self);
         let changed = self.leaders.iter().filter(|(range, node)| before.get(range) != Some(node));
         changed.map(|(range, node)| (*range, *node)).collect()
-    }
-
-    /// `None`: they have several leaders.
-    fn leader_of<'r>(&self, ranges: impl Iterator<Item = &'r RangeId>) -> Option<NodeId> {
-        let mut leaders = ranges.filter_map(|range| self.leaders.get(range));
-        let first = leaders.next()?;
-        leaders.all(|other| other == first).then_some(*first)
     }
 
     /// Brings a unit to the node of its fixed ranges, or of its first one.
@@ -142,7 +142,7 @@ impl Layout {
 }
 
 /// The connected components of the ranges that have affinity. A commit's load counts once in each unit that it writes.
-fn units(commits: &[Commit]) -> Vec<Unit> {
+fn units(commits: &[Commit], affinity_percent: Option<usize>) -> Vec<Unit> {
     let (mut loads, mut shared) = (BTreeMap::<RangeId, usize>::new(), BTreeMap::<_, usize>::new());
     for commit in commits {
         for range in commit {
@@ -154,7 +154,9 @@ fn units(commits: &[Commit]) -> Vec<Unit> {
     let mut roots: BTreeMap<RangeId, RangeId> = loads.keys().map(|range| (*range, *range)).collect();
     for ((a, b), count) in shared {
         let (low, high) = (roots[&a].min(roots[&b]), roots[&a].max(roots[&b]));
-        if low != high && count * 100 >= loads[&a].min(loads[&b]) * AFFINITY_PERCENT {
+        if low != high
+            && affinity_percent.is_some_and(|percent| count * 100 >= loads[&a].min(loads[&b]) * percent)
+        {
             roots.values_mut().filter(|root| **root == high).for_each(|root| *root = low);
         }
     }

@@ -18,6 +18,7 @@ impl World {
         let picture = Picture {
             now: Duration::ZERO,
             settings: SpreadSettings { mode, busy_cpu: 0.7, idle_cpu: 0.4, spread_delay, gather_delay },
+            commit_rate: 1000.0,
             meta_leader: M,
             older_member: None,
             candidates: BTreeMap::new(),
@@ -153,6 +154,30 @@ fn auto_gathers_when_it_is_quiet_or_commits_cross_nodes() {
     world.load([0.9, 0.1, 0.1], &[(100, &[2]), (100, &[3]), (100, &[4])]);
     assert_eq!(world.run(590), [], "no new attempt at once");
     assert!(world.run(60).contains(&Action::Spread));
+}
+
+#[test]
+fn commits_across_two_ranges_spread_over_six_nodes_but_not_over_three() {
+    for (nodes, leaders) in [(3, 1), (6, 6)] {
+        let mut world = World::new(SpreadMode::Auto, nodes);
+        let idle = world.picture.nodes[&M];
+        world.picture.nodes.extend((4..=nodes).map(|id| (NodeId(id), idle)));
+        world.load([0.9, 0.1, 0.1], &[]);
+        world.commits = (0..360).map(|n| [n, n / nodes].map(|n| RangeId(2 + n % nodes)).into()).collect();
+        world.run(100);
+        assert_eq!(BTreeSet::from_iter(world.leaders()).len(), leaders);
+    }
+}
+
+#[test]
+fn auto_gathers_when_spreading_has_lowered_the_throughput() {
+    for (cpu, commit_rate, counts) in [(0.9, 600.0, [3, 0, 0]), (0.9, 1000.0, [1; 3]), (0.5, 300.0, [1; 3])] {
+        let mut world = World::spread();
+        world.picture.nodes.values_mut().for_each(|node| node.cpu = cpu);
+        world.picture.commit_rate = commit_rate;
+        world.run(120);
+        assert_eq!(world.counts(), counts);
+    }
 }
 
 #[test]

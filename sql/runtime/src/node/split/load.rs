@@ -1,32 +1,30 @@
-//! Splits the busiest table group into parts of about equal load, as a sample of recent commits shows it.
+//! Splits the busiest table groups and indexes into parts of about equal load, if a sample of recent commits predicts a gain.
 
 use super::SqlNode;
 use crate::Result;
 use crate::catalog::{GroupValue, TableGroup};
-use std::collections::BTreeMap;
-use storage::engine::RangeId;
-use txn::CommitSample;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use txn::placement::{MIN_GAIN, capacity};
+use txn::{CommitSample, SpanSet};
 
 /// With so many samples, a third of the load is known to within about 7 %. They stand for 8 times as many commits.
 const MIN_SAMPLES: usize = 400;
-/// The percentage of commits that must stay within one part: a commit across ranges costs more than it spreads.
-const MIN_LOCAL_PERCENT: usize = 80;
-/// The percentage of commits that the busiest part may keep.
+/// Only the busiest groups split.
+const MAX_GROUPS: usize = 16;
+/// The percentage of a group's commits that its busiest part may keep.
 const MAX_BUSIEST_PERCENT: usize = 75;
 /// A part's load in the older and the newer half of the samples may differ by this factor.
 const MAX_DRIFT: usize = 4;
-/// Ranges never merge, so the busiest one must have this percentage of the busiest part's load to be split again.
-const MIN_GAIN_PERCENT: usize = 125;
+/// These ranges do not merge, so a group's busiest one must have this percentage of the busiest part's load to be split again.
+const MIN_UNEVEN_PERCENT: usize = 125;
+/// For the same reason, further groups split only if they raise the capacity by this factor.
+const MIN_FURTHER_GAIN: f64 = 1.05;
 
 /// What `split_by_load` has done.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LoadSplit {
-    Split {
-        /// The range of each part but the lowest, which stays where it was.
-        ranges: Vec<RangeId>,
-        /// The percentage of sampled commits that write to one part only.
-        local_percent: usize,
-    },
+    Split { groups: usize },
     Skipped(NoSplit),
 }
 
@@ -34,167 +32,190 @@ pub enum LoadSplit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoSplit {
     FewCommits,
-    /// One value, such as that of a hot row, or tables outside the group have most of the load.
+    /// One value, such as that of a hot row, or tables outside all groups have most of the load.
     Indivisible,
     /// As with a monotonically rising key.
     MovingLoad,
-    SpanningCommits {
-        local_percent: usize,
-    },
+    /// Commits across nodes would cost more than the nodes add.
+    NoGain,
     AlreadyEven,
 }
 
 impl std::fmt::Display for NoSplit {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            NoSplit::FewCommits => f.write_str("too few commits in the last minute"),
-            NoSplit::Indivisible => f.write_str("no value of a table group divides the load"),
-            NoSplit::MovingLoad => f.write_str("the load moves from one part to another"),
-            NoSplit::SpanningCommits { local_percent } => {
-                write!(f, "only {local_percent} % of commits would stay within one part")
-            }
-            NoSplit::AlreadyEven => f.write_str("the ranges already divide the load"),
-        }
+        f.write_str(match self {
+            NoSplit::FewCommits => "too few commits in the last minute",
+            NoSplit::Indivisible => "no value of a table group divides the load",
+            NoSplit::MovingLoad => "the load moves from one part to another",
+            NoSplit::NoGain => "the parts would not add capacity",
+            NoSplit::AlreadyEven => "the ranges already divide the load",
+        })
     }
 }
 
-/// What a sampled commit wrote, as one group sees it.
-#[derive(Clone, Debug)]
-struct Footprint<V> {
-    /// Ascending, one for each key of a member.
-    values: Vec<V>,
-    /// Whether it wrote keys outside the group. They stay with the lowest part.
-    has_others: bool,
-}
+/// For each key of a sampled commit, in ascending order: the position of its group and its value. `None`: it is in no group.
+type Footprint<V> = Vec<Option<(usize, V)>>;
 
-#[derive(Debug, PartialEq, Eq)]
-struct Proposal<V> {
-    /// The lowest value of each part but the first, ascending.
-    values: Vec<V>,
-    local_percent: usize,
-    /// The commits of the busiest part.
-    busiest: usize,
-}
+/// By group, the lowest value of each part but the first, ascending.
+type Cuts<V> = BTreeMap<usize, Vec<V>>;
 
 impl SqlNode {
-    /// Splits so that recent commits divide evenly over at most `parts` ranges, if that keeps them within one range each.
-    /// Logs the decision. Repeating it under the same load changes nothing.
-    pub async fn split_by_load(&self, parts: usize) -> Result<LoadSplit> {
-        let (samples, groups) = (self.db.commit_samples(), self.table_groups());
-        let (group, proposal) = match self.choose_by_load(&samples, &groups, parts) {
-            Ok(chosen) => chosen,
+    /// Splits so that the sampled commits, oldest first, divide evenly over so many nodes. Logs the decision. Repeating it under
+    /// the same load changes nothing.
+    pub async fn split_by_load(&self, samples: &[CommitSample], nodes: usize) -> Result<LoadSplit> {
+        let groups = self.busiest_groups(samples);
+        let cuts = match self.choose_by_load(samples, &groups, nodes) {
+            Ok(cuts) => cuts,
             Err(reason) => {
-                tracing::info!(parts, samples = samples.len(), %reason, "ranges are not split by load");
+                tracing::info!(nodes, samples = samples.len(), %reason, "ranges are not split by load");
                 return Ok(LoadSplit::Skipped(reason));
             }
         };
-        let mut ranges = vec![];
-        for value in &proposal.values {
-            // The first table may have a narrower type than the one that the value came from.
-            let mut members = group.members().iter().filter(|member| member.index.is_none());
-            let member = members.find(|member| member.key_of(value).is_some()).unwrap_or(group.first());
-            ranges.push(self.split_group(group, member, value).await?);
+        for (at, values) in &cuts {
+            let group = &groups[*at];
+            for value in values {
+                // The first table may have a narrower type than the one that the value came from.
+                let member = group.members().iter().find(|member| member.key_of(value).is_some());
+                self.split_group(group, member.unwrap_or(group.first()), value).await?;
+            }
+            let (table, index) = (group.first().table.0, group.first().index.map(|index| index.0));
+            tracing::info!(table, index, parts = values.len() + 1, "a table group has split by load");
         }
-        let (table, local_percent) = (group.first().table.0, proposal.local_percent);
-        tracing::info!(table, parts = ranges.len() + 1, local_percent, "a table group has split by load");
-        Ok(LoadSplit::Split { ranges, local_percent })
+        Ok(LoadSplit::Split { groups: cuts.len() })
     }
 
-    fn choose_by_load<'g>(
+    /// The groups that have most of the sampled keys, the busiest first.
+    fn busiest_groups(&self, samples: &[CommitSample]) -> Vec<TableGroup> {
+        let mut keys: Vec<&Vec<u8>> = samples.iter().flat_map(|sample| sample.iter()).collect();
+        keys.sort_unstable();
+        let below = |bound: &Vec<u8>| keys.partition_point(|key| *key < bound);
+        let mut groups = self.table_groups();
+        groups.extend(self.catalog.all().iter().flat_map(|catalog| TableGroup::of_lone_indexes(catalog)));
+        groups.sort_by_cached_key(|group| {
+            Reverse(group.spans().iter().map(|span| below(&span.hi) - below(&span.lo)).sum::<usize>())
+        });
+        groups.truncate(MAX_GROUPS);
+        groups
+    }
+
+    fn choose_by_load(
         &self,
         samples: &[CommitSample],
-        groups: &'g [TableGroup],
-        parts: usize,
-    ) -> Result<(&'g TableGroup, Proposal<GroupValue>), NoSplit> {
+        groups: &[TableGroup],
+        nodes: usize,
+    ) -> Result<Cuts<GroupValue>, NoSplit> {
         if samples.len() < MIN_SAMPLES {
             return Err(NoSplit::FewCommits);
         }
-        let group = busiest_group(samples, groups).ok_or(NoSplit::Indivisible)?;
-        let commits = footprints(samples, group);
-        let proposal = propose(&commits, parts)?;
-        let mut loads: BTreeMap<_, usize> = BTreeMap::new();
-        for commit in &commits {
-            let key = commit.home().and_then(|value| group.first().key_of(value));
-            let range = self.db.ranges().find(&key.unwrap_or_else(|| group.first().span().lo));
-            *loads.entry(range.map(|range| range.range)).or_default() += 1;
+        let commits = footprints(samples, groups);
+        let mut cuts = propose(&commits, groups.len(), nodes)?;
+        cuts.retain(|at, values| self.is_uneven(&groups[*at], &homes(&commits, *at), values));
+        if cuts.is_empty() { Err(NoSplit::AlreadyEven) } else { Ok(cuts) }
+    }
+
+    /// Whether a group's present ranges divide its commits much worse than the cuts would.
+    fn is_uneven(&self, group: &TableGroup, homes: &[&GroupValue], cuts: &[GroupValue]) -> bool {
+        let mut by_range: BTreeMap<_, usize> = BTreeMap::new();
+        for home in homes {
+            *by_range
+                .entry(group.first().key_of(home).and_then(|key| self.db.ranges().id_of(&key)))
+                .or_default() += 1;
         }
-        match loads.into_values().any(|load| load * 100 >= proposal.busiest * MIN_GAIN_PERCENT) {
-            true => Ok((group, proposal)),
-            false => Err(NoSplit::AlreadyEven),
-        }
+        let busiest = loads(homes, cuts).into_iter().max().unwrap_or(0);
+        by_range.into_values().any(|load| load * 100 >= busiest * MIN_UNEVEN_PERCENT)
     }
 }
 
-/// The group that has most of the sampled keys.
-fn busiest_group<'g>(samples: &[CommitSample], groups: &'g [TableGroup]) -> Option<&'g TableGroup> {
-    let mut keys: Vec<&Vec<u8>> = samples.iter().flat_map(|sample| sample.iter()).collect();
-    keys.sort_unstable();
-    let below = |bound: &Vec<u8>| keys.partition_point(|key| *key < bound);
-    groups
-        .iter()
-        .max_by_key(|group| group.spans().iter().map(|span| below(&span.hi) - below(&span.lo)).sum::<usize>())
-}
-
-fn footprints(samples: &[CommitSample], group: &TableGroup) -> Vec<Footprint<GroupValue>> {
+fn footprints(samples: &[CommitSample], groups: &[TableGroup]) -> Vec<Footprint<GroupValue>> {
     // These rows follow the ones that they refer to.
-    let keyless = group.keyless_spans();
+    let keyless: SpanSet = groups.iter().flat_map(|group| group.keyless_spans().to_vec()).collect();
+    let locate =
+        |key: &Vec<u8>| groups.iter().enumerate().find_map(|(at, group)| Some((at, group.value_of(key)?)));
     let footprint = |sample: &CommitSample| {
-        let keys: Vec<_> = sample.iter().filter(|key| !keyless.contains(key)).collect();
-        let mut values: Vec<_> = keys.iter().filter_map(|key| group.value_of(key)).collect();
-        values.sort_unstable();
-        Footprint { has_others: values.len() < keys.len(), values }
+        let mut keys = Vec::from_iter(sample.iter().filter(|key| !keyless.contains(key)).map(locate));
+        keys.sort_unstable();
+        keys
     };
     samples.iter().map(footprint).collect()
 }
 
-impl<V: Ord> Footprint<V> {
-    /// The value whose part bears the commit's load. `None` sorts first: the lowest part.
-    fn home(&self) -> Option<&V> {
-        self.values.get(self.values.len() / 2)
+/// Divides as many of the busiest groups as give the highest capacity.
+fn propose<V: Ord + Clone>(
+    commits: &[Footprint<V>],
+    groups: usize,
+    nodes: usize,
+) -> Result<Cuts<V>, NoSplit> {
+    let (mut cuts, mut best, mut needed, mut refusal) = (Cuts::new(), None, MIN_GAIN, None);
+    for group in 0..groups {
+        match divide(&homes(commits, group), nodes) {
+            Ok(values) => {
+                cuts.insert(group, values);
+                let gain = capacity(commits.iter().map(|commit| leaders(commit, &cuts)), nodes);
+                if gain >= needed {
+                    (best, needed) = (Some(cuts.clone()), gain * MIN_FURTHER_GAIN);
+                }
+                refusal = Some(NoSplit::NoGain);
+            }
+            Err(reason) => refusal = refusal.or(Some(reason)),
+        }
     }
-
-    fn is_local(&self, cuts: &[V]) -> bool {
-        let lowest = self.values.first().filter(|_| !self.has_others);
-        part_of(cuts, lowest) == part_of(cuts, self.values.last())
-    }
+    best.ok_or(refusal.unwrap_or(NoSplit::Indivisible))
 }
 
-fn part_of<V: Ord>(cuts: &[V], value: Option<&V>) -> usize {
-    cuts.partition_point(|cut| Some(cut) <= value)
-}
-
-/// Where to split so that `commits`, oldest first, divide evenly over at most `parts` parts.
-fn propose<V: Ord + Clone>(commits: &[Footprint<V>], parts: usize) -> Result<Proposal<V>, NoSplit> {
-    let values = quantiles(commits, parts);
-    let loads = |commits: &[Footprint<V>]| {
-        let mut loads = vec![0; values.len() + 1];
-        commits.iter().for_each(|commit| loads[part_of(&values, commit.home())] += 1);
-        loads
+/// The leader of each range of a commit, if node n leads part n of each group. The lowest parts stay in one range with all else.
+fn leaders<V: Ord>(commit: &Footprint<V>, cuts: &Cuts<V>) -> Vec<usize> {
+    let range_of = |key: &Option<(usize, V)>| {
+        let (group, value) = key.as_ref()?;
+        Some((*group, part_of(cuts.get(group)?, value))).filter(|(_, part)| *part > 0)
     };
-    let busiest: usize = loads(commits).into_iter().max().unwrap_or(0);
-    if values.is_empty() || busiest * 100 > commits.len() * MAX_BUSIEST_PERCENT {
+    let ranges = BTreeSet::from_iter(commit.iter().map(range_of));
+    ranges.into_iter().map(|range| range.map_or(0, |(_, part)| part)).collect()
+}
+
+/// For each commit that writes to a group, the value whose part bears its load.
+fn homes<V>(commits: &[Footprint<V>], group: usize) -> Vec<&V> {
+    let of_group =
+        commits.iter().map(|commit| Vec::from_iter(commit.iter().flatten().filter(|(of, _)| *of == group)));
+    of_group.filter_map(|keys| keys.get(keys.len() / 2).copied()).map(|(_, value)| value).collect()
+}
+
+fn part_of<V: Ord>(cuts: &[V], value: &V) -> usize {
+    cuts.partition_point(|cut| cut <= value)
+}
+
+/// The number of commits in each part.
+fn loads<V: Ord>(homes: &[&V], cuts: &[V]) -> Vec<usize> {
+    let mut loads = vec![0; cuts.len() + 1];
+    homes.iter().for_each(|home| loads[part_of(cuts, *home)] += 1);
+    loads
+}
+
+/// Where to split so that a group's commits, oldest first, divide evenly over at most `parts` parts.
+fn divide<V: Ord + Clone>(homes: &[&V], parts: usize) -> Result<Vec<V>, NoSplit> {
+    let cuts = quantiles(homes.to_vec(), parts);
+    if cuts.is_empty()
+        || loads(homes, &cuts).into_iter().any(|load| load * 100 > homes.len() * MAX_BUSIEST_PERCENT)
+    {
         return Err(NoSplit::Indivisible);
     }
-    let (older, newer) = commits.split_at(commits.len() / 2);
-    if loads(older).into_iter().zip(loads(newer)).any(|(a, b)| a.max(b) > (a.min(b) + 1) * MAX_DRIFT) {
+    let (older, newer) = homes.split_at(homes.len() / 2);
+    if loads(older, &cuts)
+        .into_iter()
+        .zip(loads(newer, &cuts))
+        .any(|(a, b)| a.max(b) > (a.min(b) + 1) * MAX_DRIFT)
+    {
         return Err(NoSplit::MovingLoad);
     }
-    let local_percent =
-        commits.iter().filter(|commit| commit.is_local(&values)).count() * 100 / commits.len();
-    if local_percent < MIN_LOCAL_PERCENT {
-        return Err(NoSplit::SpanningCommits { local_percent });
-    }
-    Ok(Proposal { values, local_percent, busiest })
+    Ok(cuts)
 }
 
 /// The distinct values nearest to the quantiles of the load.
-fn quantiles<V: Ord + Clone>(commits: &[Footprint<V>], parts: usize) -> Vec<V> {
-    let mut homes: Vec<Option<&V>> = commits.iter().map(Footprint::home).collect();
+fn quantiles<V: Ord + Clone>(mut homes: Vec<&V>, parts: usize) -> Vec<V> {
     homes.sort_unstable();
     let changes: Vec<usize> = (1..homes.len()).filter(|at| homes[at - 1] != homes[*at]).collect();
     let parts = parts.min(homes.len());
     let nearest = |part: usize| changes.iter().min_by_key(|at| at.abs_diff(part * homes.len() / parts));
-    let mut values: Vec<V> = (1..parts).filter_map(|part| homes[*nearest(part)?].cloned()).collect();
+    let mut values: Vec<V> = (1..parts).filter_map(nearest).map(|at| homes[*at].clone()).collect();
     values.dedup();
     values
 }
@@ -203,23 +224,21 @@ fn quantiles<V: Ord + Clone>(commits: &[Footprint<V>], parts: usize) -> Vec<V> {
 mod tests {
     use super::*;
 
-    /// 1,200 commits, which write the values that `values` makes of their number.
-    fn proposed(
-        parts: usize,
-        has_others: bool,
-        values: fn(u32) -> Vec<u32>,
-    ) -> Result<(Vec<u32>, usize), NoSplit> {
-        let commits: Vec<_> = (0..1200).map(|n| Footprint { values: values(n), has_others }).collect();
-        propose(&commits, parts).map(|proposal| (proposal.values, proposal.local_percent))
+    /// 1,200 commits, which write the values of one group that `values` makes of their number.
+    fn proposed(nodes: usize, has_others: bool, values: fn(u32) -> Vec<u32>) -> Result<Vec<u32>, NoSplit> {
+        let keys =
+            |n| has_others.then_some(None).into_iter().chain(values(n).into_iter().map(|it| Some((0, it))));
+        let commits: Vec<Footprint<u32>> = (0..1200).map(|n| keys(n).collect()).collect();
+        propose(&commits, 1, nodes).map(|cuts| cuts[&0].clone())
     }
 
     #[test]
     fn tenants_divide_by_their_load() {
-        assert_eq!(proposed(3, false, |n| vec![n % 12]), Ok((vec![4, 8], 100)));
-        assert_eq!(proposed(2, false, |n| vec![(n % 12).min(6)]), Ok((vec![6], 100)), "one has half of it");
-        assert_eq!(proposed(usize::MAX, false, |n| vec![n % 3]), Ok((vec![1, 2], 100)));
-        let some_remote = |n| if n % 10 == 0 { vec![0, 0, 9] } else { vec![n % 10] };
-        assert_eq!(proposed(2, false, some_remote), Ok((vec![5], 90)));
+        assert_eq!(proposed(3, false, |n| vec![n % 12]), Ok(vec![4, 8]));
+        assert_eq!(proposed(2, false, |n| vec![(n % 12).min(6)]), Ok(vec![6]), "one has half of it");
+        assert_eq!(proposed(usize::MAX, false, |n| vec![n % 3]), Ok(vec![1, 2]));
+        let some_remote = |n| if n % 12 == 0 { vec![0, 0, 9] } else { vec![n % 12] };
+        assert_eq!(proposed(3, false, some_remote), Ok(vec![4, 8]));
     }
 
     #[test]
@@ -230,14 +249,13 @@ mod tests {
             Err(NoSplit::Indivisible)
         );
         assert_eq!(proposed(3, true, |_| vec![]), Err(NoSplit::Indivisible));
-        for parts in [0, 1] {
-            assert_eq!(proposed(parts, false, |n| vec![n % 12]), Err(NoSplit::Indivisible));
+        for nodes in [0, 1] {
+            assert_eq!(proposed(nodes, false, |n| vec![n % 12]), Err(NoSplit::Indivisible));
         }
-        for parts in [2, 3, 32] {
-            assert_eq!(proposed(parts, false, |n| vec![n]), Err(NoSplit::MovingLoad));
+        for nodes in [2, 3, 32] {
+            assert_eq!(proposed(nodes, false, |n| vec![n]), Err(NoSplit::MovingLoad));
+            assert_eq!(proposed(nodes, true, |n| vec![n % 12]), Err(NoSplit::NoGain));
+            assert_eq!(proposed(nodes, false, |n| vec![0, n % 12]), Err(NoSplit::NoGain));
         }
-        let spanning = |local_percent| Err(NoSplit::SpanningCommits { local_percent });
-        assert_eq!(proposed(2, true, |n| vec![n % 12]), spanning(50));
-        assert_eq!(proposed(2, false, |n| vec![0, n % 12]), spanning(50));
     }
 }
