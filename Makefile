@@ -21,7 +21,7 @@ target_dir  = $(CARGO_TARGET_DIR)$(if $(filter-out release,$(1)),/$(1))
 # The ci build compiles a copy of the sources at a fixed path, so that a clean checkout reuses our own crates too.
 # $(call cargo,BUILD,SUBCOMMAND)
 cargo       = CARGO_BUILD_BUILD_DIR=$(CARGO_TARGET_DIR) CARGO_TARGET_DIR=$(call target_dir,$(1)) \
-  $(if $(filter ci,$(1)),scripts/at-fixed-path.sh $(CACHE)/ci-source) \
+  $(if $(filter ci,$(1)),PHANTOMDB_CI_BUILD=1 scripts/at-fixed-path.sh $(CACHE)/ci-source) \
   $(CARGO) $(2) --release $(if $(filter-out release,$(1)),--config scripts/$(1).toml)
 RUN_CARGO   = $(call cargo,release,$(1)) --workspace
 # Unoptimized code needs more stack for the same nesting.
@@ -159,6 +159,7 @@ env: setup
 
 # The ci build, which `make test` then reuses.
 demo-build: setup
+	@scripts/setup.sh clippy
 	@echo "Building the server with little optimization. To measure its speed, use make pgo."
 	@$(TEST_ENV) $(call cargo,ci,build) --workspace --bin phantomdb
 
@@ -182,7 +183,12 @@ bench-console: console server
 lint: lint-rust lint-scripts lint-sdk lint-console
 
 lint-rust: setup fmt-check
-	$(call cargo,ci,clippy) --workspace --all-targets -- -D warnings
+	$(call cargo,quick,clippy) --workspace --all-targets -- -D warnings
+
+# The ci build runs clippy's lints while it compiles (scripts/test-rustc.sh).
+lint-build: override TEST_BUILD = ci
+lint-build: setup fmt-check
+	scripts/deny-warnings.sh env $(BUILD_TESTS)
 
 lint-scripts:
 	@scripts/setup.sh lint
@@ -200,15 +206,16 @@ fmt-check:
 	$(CARGO) fmt --all -- --check
 
 test: setup
-	@scripts/setup.sh rsync nextest lint postgres clients deploy sdk console
-	@scripts/test.sh $(JOBS) "lint-rust lint-scripts lint-sdk lint-console test-build-cache" test-build test-unit \
-	  "$(NODE_PARTS)" "$(CLUSTER_PARTS)" test-console
+	@scripts/setup.sh rsync clippy nextest lint postgres clients deploy sdk console
+	@scripts/test.sh $(JOBS) "test-build lint-scripts lint-sdk lint-console test-build-cache" \
+	  $(if $(filter ci,$(TEST_BUILD)),lint-build,lint-rust) test-unit "$(NODE_PARTS)" "$(CLUSTER_PARTS)" test-console
 
 test-full:
 	@$(MAKE) --no-print-directory test TEST_BUILD=release PROTOCOL=both DOCS_ARGS=--all-drivers
 
+BUILD_TESTS = $(TEST_ENV) $(call cargo,$(TEST_BUILD),build) --workspace --bins --tests --examples
 test-build: setup
-	$(TEST_ENV) $(call cargo,$(TEST_BUILD),build) --workspace --bins --tests
+	$(BUILD_TESTS)
 
 test-unit $(NODE_PARTS) $(CLUSTER_PARTS) test-console: test-build
 $(NODE_PARTS) $(CLUSTER_PARTS) test-console: BIN = $(call target_dir,$(TEST_BUILD))/release

@@ -16,11 +16,10 @@ exec 9>"$copy.lock"
 flock 9
 
 # Cargo does not notice a change of the compiler's wrappers.
-options=--checksum
-for wrapper in scripts/direct-calls.sh scripts/test-rustc.sh; do
-    cmp -s "$wrapper" "$copy/$wrapper" || options=--ignore-times
-done
+options=--checksum wrappers=$(cksum scripts/direct-calls.sh scripts/test-rustc.sh)
+[ "$wrappers" = "$(cat "$copy.wrappers" 2>/dev/null)" ] || options=--ignore-times
 rsync --recursive --links --perms "$options" --delete --delete-excluded --exclude=/.git --filter=':- .gitignore' ./ "$copy/"
+echo "$wrappers" >"$copy.wrappers"
 cd "$copy"
 # A server that a failed test leaves behind must not inherit the lock.
 "$@" 9>&-

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
-# Each argument adds the tools of one job: rsync, nextest, lint, postgres, clients, sdk, console, deploy, package, test-package, backups, guard, sysbench, pgbouncer, mongodb, pgo.
+# Each argument adds the tools of one job: rsync, clippy, nextest, lint, postgres, clients, sdk, console, deploy, package, test-package, backups, guard, sysbench, pgbouncer, mongodb, pgo.
 set -eu
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
@@ -108,6 +108,10 @@ if wants backups; then
         fi
     fi
 fi
+if wants clippy && ! clippy-driver --version >/dev/null 2>&1; then
+    rustup component add clippy rustfmt
+fi
+
 if wants nextest && [ ! -x "$cache/nextest/bin/cargo-nextest" ]; then
     # Pinned: it must support Cargo's separate build directory.
     version=0.9.132

@@ -1,5 +1,6 @@
 #!/bin/sh
 # `make test-build-cache`: at-fixed-path.sh reuses a build of identical sources, and never one of other sources.
+# Lints are reported whether or not a crate is compiled again.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 work=$(mktemp -d)
@@ -41,3 +42,21 @@ echo changed >scripts/test-rustc.sh
 expect "a changed compiler wrapper" "Compiling sample"
 rm src/value.rs
 expect "a deleted module" "file not found for module"
+
+# expect_lints WHAT STATUS: builds the tests as `make lint-build` does.
+expect_lints() {
+    status=0
+    output=$(PHANTOMDB_CI_BUILD=1 RUSTC_WRAPPER="$here/test-rustc.sh" RUSTC_WORKSPACE_WRAPPER="$here/direct-calls.sh" \
+        "$here/deny-warnings.sh" cargo build --offline --lib --tests) || status=$?
+    [ $status = "$2" ] && echo "$output" | grep -q Finished || { printf 'FAIL  %s\n%s\n' "$1" "$output"; exit 1; }
+    echo "ok    $1"
+}
+
+rm build.rs src/main.rs
+echo 'pub fn one() -> u8 { 1 }' >src/lib.rs
+expect_lints "a library without a lint" 0
+echo 'pub fn one() -> u8 { return 1; }' >src/lib.rs
+expect_lints "a lint in a library" 1
+expect_lints "a lint in a library that is up to date" 1
+printf '[lib]\nname = "untested"\ntest = false\n' >>Cargo.toml
+expect_lints "a lint in a library without unit tests" 1

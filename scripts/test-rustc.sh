@@ -1,13 +1,29 @@
 #!/bin/sh
-# Cargo's RUSTC_WRAPPER for `make test`. It compiles test programs without optimization, while the libraries that they link
-# keep their settings; no Cargo profile can express that. Optimizing these programs takes far longer than running them.
-case ${CARGO_PKG_NAME:-} in
-    # Their tests are simulations and model checks, which do need the speed.
+# Cargo's RUSTC_WRAPPER for `make test`: test-rustc.sh WORKSPACE-WRAPPER RUSTC ARGUMENT... It sets what no Cargo profile can express.
+
+# Only our own crates have a workspace wrapper. Dependencies are shared with the release build, and keep its settings.
+[ "${1##*/}" = direct-calls.sh ] && [ -n "${CARGO_PKG_NAME:-}" ] || exec "$@"
+
+has_unit_tests() { ! sed -n '/^\[lib\]/,/^\[/p' "$CARGO_MANIFEST_PATH" | grep -q '^test = false'; }
+
+# Clippy's driver is rustc with more lints. Compiling with it saves the second pass that `cargo clippy` makes over all crates and
+# dependencies. It optimizes less, so a library is linted as part of its unit test program.
+if [ -n "${PHANTOMDB_CI_BUILD:-}" ]; then
+    wrapper=$1 linter=clippy-driver
+    shift
+    case " $* " in *" --crate-type lib "*) has_unit_tests && linter= ;; esac
+    # Each further unit repeats inlined functions, and rustc runs ThinLTO within a crate at every level of optimization.
+    set -- "$wrapper" $linter "$@" -C codegen-units=2 -C lto=off
+fi
+
+case $CARGO_PKG_NAME in
+    # Their tests are simulations and model checks, which need the speed.
     storage | cluster | txn | schedules | backup | sql-saga) exec "$@" ;;
 esac
 case " $* " in
+    # Optimizing a test program takes far longer than running it. The libraries that it links keep their settings.
     *" --test "*) exec "$@" -C opt-level=0 -C debuginfo=0 ;;
-    # rustc runs ThinLTO within a crate even at this level. Dependencies are shared with the release build, and keep it.
-    *" opt-level=1 "*) [ -z "${CARGO_PRIMARY_PACKAGE:-}" ] || exec "$@" -C lto=off ;;
+    # LLVM inlines as much at this level as at level 2, which takes most of its time.
+    *" opt-level=1 "*) exec "$@" -C llvm-args=-inline-threshold=25 -C llvm-args=-inlinehint-threshold=100 ;;
 esac
 exec "$@"
