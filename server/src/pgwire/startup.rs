@@ -135,7 +135,7 @@ fn parse(version: u32, body: &[u8]) -> Result<Startup, SqlError> {
     if major != 3 {
         return Err(SqlError::new(
             SqlState::FEATURE_NOT_SUPPORTED,
-            format!("unsupported frontend protocol {major}.{minor}: server supports 3.0 to 3.0"),
+            format!("unsupported frontend protocol {major}.{minor}: server supports 3.0 to 3.2"),
         ));
     }
     let mut startup = Startup::default();
@@ -173,7 +173,8 @@ fn parse(version: u32, body: &[u8]) -> Result<Startup, SqlError> {
     if startup.database.is_empty() {
         startup.database.clone_from(&startup.user);
     }
-    if minor > 0 || !unknown.is_empty() {
+    // Version 3.2 only allows cancel keys of more than four bytes, so the messages of 3.0 are valid in it.
+    if !matches!(minor, 0 | 2) || !unknown.is_empty() {
         startup.unknown_options = Some(unknown);
     }
     Ok(startup)
@@ -229,6 +230,8 @@ mod tests {
         let pairs: Vec<_> = startup.settings.iter().map(|(n, v)| (n.as_str(), v.as_str())).collect();
         assert_eq!(pairs, [("work_mem", "8MB"), ("search_path", "a b"), ("application_name", "x")]);
         assert_eq!(startup.unknown_options, None);
+        assert_eq!(parse(V3 + 2, body).unwrap().unknown_options, None);
+        assert_eq!(parse(V3 + 3, body).unwrap().unknown_options, Some(vec![]));
         let newer = parse(V3 + 2, b"user\0a\0_pq_.x\0y\0\0").unwrap();
         assert_eq!(newer.unknown_options, Some(vec!["_pq_.x".to_owned()]));
     }

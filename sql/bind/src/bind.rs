@@ -68,6 +68,7 @@ mod traversal;
 mod typename;
 mod updatable;
 mod user_call;
+mod versions;
 mod view_update;
 mod volatility;
 mod walk;

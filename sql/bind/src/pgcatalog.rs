@@ -1,4 +1,4 @@
-//! `pg_catalog` and `information_schema`: PostgreSQL 15's relations as virtual tables over the
+//! `pg_catalog` and `information_schema`: PostgreSQL's relations as virtual tables over the
 //! catalog snapshot of a statement.
 //!
 //! The path of `SELECT … FROM pg_class`: the binder finds the relation with `virtual_table` and binds its OID
@@ -9,6 +9,7 @@
 //!   `aggregate`, `cast`, `collation`, `operator`, `operator_family`, `rewrite`, `changed_builtins`,
 //!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `event_trigger`, `policy`, `extension`, `partition`, `database`, `sequence`, `text_search` with `token_type`, `comment`; the
 //!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `cluster`.
+//! - `versions`: the columns that came after PostgreSQL 15.
 //! - `address`: the objects that a descriptor holds.
 //! - `information_schema`: the views of the SQL standard.
 //! - `privilege`: who may do what; `updatable`: which changes a view takes; `deparse`, `expression` and `query`: definitions as SQL text.
@@ -59,6 +60,7 @@ pub mod token_type;
 pub mod trigger;
 pub mod types;
 pub(crate) mod updatable;
+mod versions;
 pub mod views;
 
 #[cfg(test)]
@@ -75,7 +77,7 @@ pub(crate) use views::{builtin_index_definition, view_definition};
 
 use crate::Oid;
 use crate::bind::Names;
-use crate::catalog::{CatalogSnapshot, Descriptor, VirtualTable, virtual_tables};
+use crate::catalog::{CatalogSnapshot, Descriptor, VirtualTable, virtual_tables_in};
 use crate::info::SessionInfo;
 use crate::shared::SequenceState;
 use crate::statistics::StatisticsStore;
@@ -108,7 +110,7 @@ impl<'a> CatalogCx<'a> {
 
     /// The wanted ones of the built-in relations.
     fn virtual_tables(&self) -> impl Iterator<Item = &'static VirtualTable> {
-        virtual_tables().iter().filter(|table| self.wants(table.name))
+        virtual_tables_in(self.session.postgres_version()).iter().filter(|table| self.wants(table.name))
     }
 
     /// What `pick` takes of the wanted objects, by OID.

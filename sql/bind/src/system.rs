@@ -18,6 +18,7 @@ mod definitions;
 mod event_trigger;
 pub mod history;
 mod identify;
+mod input;
 mod lock;
 mod lookup;
 mod objects;

@@ -41,9 +41,12 @@ mod tablespaces;
 mod text_search;
 mod unmigrated;
 
-pub use bindings::{Bindings, CALL_KEY, EXTENSION_KEY, OPERATOR_KEY, SCHEMA_KEY, literal_key};
+pub use bindings::{
+    Bindings, CALL_KEY, CATALOG_18_KEY, EXTENSION_KEY, OPERATOR_KEY, SCHEMA_KEY, SQL_18_KEY, literal_key,
+};
 pub use builtin::definition::{
-    VirtualColumn, VirtualTable, virtual_named, virtual_table, virtual_table_by_oid, virtual_tables,
+    VirtualColumn, VirtualTable, virtual_named, virtual_named_in, virtual_table, virtual_table_by_oid,
+    virtual_table_in, virtual_tables, virtual_tables_in,
 };
 pub use changed_builtins::{PLPGSQL_EXTENSION, PLPGSQL_LANGUAGE};
 pub use descriptor::*;

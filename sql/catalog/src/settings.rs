@@ -39,6 +39,7 @@ pub use log::{ErrorLevel, Logging, Statements};
 pub use serialized::{Named, SerializedSettings};
 pub use snapshot::SettingsSnapshot;
 pub use spread::{SpreadMode, SpreadSettings};
+use sql_types::version::PostgresVersion;
 pub use tracking::{Track, Tracking};
 
 /// Applies a validated value to both views of the settings: the typed one and the one by lower-case name.
@@ -250,7 +251,7 @@ impl Settings {
 
     fn base_value(&self, id: SettingId) -> &str {
         let chosen = self.base.known.get(&id).or_else(|| self.defaults.known(id));
-        chosen.map_or(id.definition().default, String::as_str)
+        chosen.map_or(id.definition().default_in(self.live.format.postgres_version), String::as_str)
     }
 
     /// Handles to put back later.
@@ -304,6 +305,9 @@ impl Settings {
         if REPORTED.contains(&id.definition().name) && !self.changed.contains(&id) {
             self.changed.push(id);
         }
+        if id.definition().name == PostgresVersion::SETTING {
+            self.refresh(find("server_version"));
+        }
     }
 
     /// Settings to report to the client (name, value), once each: those that changed since the last report.
@@ -350,7 +354,7 @@ impl Settings {
     pub fn all(&self) -> Vec<(String, String)> {
         let hidden = definition::HIDDEN.map(|hidden| hidden.name);
         let mut rows: Vec<(String, String)> = definitions()
-            .filter(|(_, d)| !hidden.contains(&d.name))
+            .filter(|(_, d)| !hidden.contains(&d.name) && d.is_listed_in(self.live.format.postgres_version))
             .map(|(id, d)| (d.name.to_owned(), d.display(self.value(id))))
             .collect();
         let mut custom: BTreeMap<&String, &String> = BTreeMap::new();

@@ -166,6 +166,8 @@ fn build() -> Kernels {
         add(k, first + 2, || list(ListResult::CheckedObject(Nulls::Kept, Keys::Unique)));
         add(k, first + 3, || list(ListResult::CheckedObject(Nulls::Absent, Keys::Unique)));
     }
+    // `any_value` keeps the first value that is not null.
+    k.insert(Oid(6291), Box::new(StartFold(|_, args| Ok(args[0].clone()))));
     // Those of the extension vector.
     add(k, 16067, || VectorSum::<f32>::new(true));
     add(k, 16068, || VectorSum::<f32>::new(false));
@@ -179,7 +181,11 @@ fn build() -> Kernels {
 fn by_name(kernels: &mut Kernels) {
     let registry = Registry::get();
     for (name, greatest) in [("min", false), ("max", true), ("collated_min", false), ("collated_max", true)] {
-        let named = registry.procs_named(name).iter().chain(registry.extension_procs_named(name));
+        let named = registry
+            .procs_named(name)
+            .iter()
+            .chain(registry.newer_procs_named(name))
+            .chain(registry.extension_procs_named(name));
         for row in named {
             let ty = row.args[0];
             kernels.insert(row.oid, Box::new(StartExtreme { ty, greatest }));

@@ -1,5 +1,6 @@
-//! Array functions; `store` replaces a part of an array.
+//! Array functions; `store` replaces a part of an array, and `order` reorders one.
 
+pub(crate) mod order;
 mod store;
 
 use super::args::{array, int4, text};

@@ -7,6 +7,8 @@
 
 mod nested;
 
+pub(crate) use nested::keyed as sort_key;
+
 use super::args::{array, bytes, oid, text};
 use super::locale::Language;
 use super::pattern::like;
@@ -19,6 +21,18 @@ use sql_types::types::{ArrayValue, Datum, order};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use unicode_segmentation::UnicodeSegmentation;
+
+/// Only ICU folds case; under other providers this is `lower`.
+fn casefold(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let collation = cx.collation.map_or_else(|| Ok(cx.default_collation()), |own| definition(cx, own))?;
+    cased(
+        &args[0],
+        collation.ctype,
+        |text, _| CaseMapper::new().fold_string(text).to_string(),
+        Ctype::lowercase,
+    )
+    .map(Datum::text)
+}
 
 /// 42704 when there is no such collation.
 fn definition<'c>(cx: &KernelContext<'c>, collation: Oid) -> Result<Collation<'c>> {
@@ -160,6 +174,7 @@ pub(super) fn matches(args: &[Datum], locale: Locale<'_>) -> Result<bool> {
 }
 
 pub(crate) const TABLE: Table = &[
+    ("casefold", casefold),
     ("collation_key", key),
     ("row_collation_key", nested::row_key),
     ("collation_key_text", text_of_key),

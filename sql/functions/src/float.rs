@@ -13,6 +13,29 @@ fn underflow() -> SqlError {
     SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "value out of range: underflow")
 }
 
+// SAFETY: these are the signatures in the C library, which `std` links, and each function is defined for all arguments.
+unsafe extern "C" {
+    safe fn erf(x: f64) -> f64;
+    safe fn erfc(x: f64) -> f64;
+    safe fn tgamma(x: f64) -> f64;
+    safe fn lgamma_r(x: f64, sign: &mut std::ffi::c_int) -> f64;
+}
+
+fn gamma(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let x = args::float8(&args[0])?;
+    match tgamma(x) {
+        0.0 => Err(underflow()),
+        value if value.is_finite() || x.is_nan() || x == f64::INFINITY => Ok(Datum::Float8(value)),
+        _ => Err(overflow()),
+    }
+}
+
+fn log_gamma(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let x = args::float8(&args[0])?;
+    let value = lgamma_r(x, &mut 0);
+    if value.is_infinite() && x.is_finite() { Err(overflow()) } else { Ok(Datum::Float8(value)) }
+}
+
 /// The value of either float type.
 fn float(value: &Datum) -> Result<f64> {
     match value {
@@ -188,6 +211,10 @@ pub const TABLE: Table = &[
     function!("dlog10", |v| logarithm(v, f64::log10)),
     ("dpow", power),
     ("dpi", |_, _| Ok(Datum::Float8(std::f64::consts::PI))),
+    ("derf", |_, args| Ok(Datum::Float8(erf(float(&args[0])?)))),
+    ("derfc", |_, args| Ok(Datum::Float8(erfc(float(&args[0])?)))),
+    ("dgamma", gamma),
+    ("dlgamma", log_gamma),
     ("drandom", |cx, _| Ok(Datum::Float8(cx.caller.random().next()))),
     ("setseed", set_seed),
 ];

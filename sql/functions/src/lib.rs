@@ -25,6 +25,7 @@ mod citext;
 mod collation;
 pub mod compare;
 mod context;
+mod crc;
 mod crypto;
 mod cube;
 pub mod datetime;

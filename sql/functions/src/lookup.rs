@@ -32,6 +32,7 @@ const FUNCTION_GROUPS: &[&[Table]] = &[
         any::TABLE,
         uuid::TABLE,
     ],
+    &[array::order::TABLE, crate::crc::TABLE, crate::random::TABLE],
     crypto::TABLES,
     // Of extensions.
     &[citext::TABLE, cube::TABLE, document::TABLE, hstore::TABLE, ltree::TABLE],

@@ -4,6 +4,7 @@
 
 use super::args::{array, boolean, int4, invalid, numeric, text, timestamp};
 use super::{KernelContext, datetime};
+use sql_types::types::datetime::zone;
 use sql_types::types::{Datum, Interval, Numeric, compare};
 use sql_types::{Oid, Result, SqlError};
 
@@ -81,7 +82,10 @@ fn timestamps(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Rows> {
     if order.is_eq() {
         return Err(no_step());
     }
-    let zone = (cx.arg_type(0) == Oid::TIMESTAMPTZ).then(|| cx.fmt.time_zone.clone());
+    let zone = match args.get(3) {
+        Some(name) => Some(zone::named(text(name)?)?),
+        None => (cx.arg_type(0) == Oid::TIMESTAMPTZ).then(|| cx.fmt.time_zone.clone()),
+    };
     let next = move |at: i64| datetime::add_interval(zone.as_ref(), at, step);
     let values = std::iter::successors(Some(Ok(start)), move |last: &Result<i64>| {
         last.as_ref().ok().map(|at| next(*at))
@@ -138,6 +142,7 @@ pub(super) const SETS: SetTable = &[
     ("generate_series_step_numeric", numerics),
     ("generate_series_timestamp", timestamps),
     ("generate_series_timestamptz", timestamps),
+    ("generate_series_timestamptz_at_zone", timestamps),
     ("generate_subscripts", subscripts),
     ("generate_subscripts_nodir", subscripts),
     ("array_unnest", unnest),

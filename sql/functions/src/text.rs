@@ -9,7 +9,7 @@ mod unicode;
 
 pub(super) use quote::{quote_literal_any, quote_nullable_any};
 
-use super::args::{self, bytes, int4, integer_range, invalid, text};
+use super::args::{self, bytes, int4, int8, integer_range, invalid, text};
 use super::{KernelContext, Table};
 use bytes::Bytes;
 use sql_types::memory::{reserve, reserve_text};
@@ -306,6 +306,11 @@ const TABLE: Table = &[
     ("repeat", repeat),
     function!("ascii", |v| Datum::Int4(v.chars().next().map_or(0, |c| c as i32))),
     ("chr", chr),
+    ("to_bin32", |_, args| Ok(Datum::text(format!("{:b}", int4(&args[0])?)))),
+    ("to_bin64", |_, args| Ok(Datum::text(format!("{:b}", int8(&args[0])?)))),
+    ("to_oct32", |_, args| Ok(Datum::text(format!("{:o}", int4(&args[0])?)))),
+    ("to_oct64", |_, args| Ok(Datum::text(format!("{:o}", int8(&args[0])?)))),
+    ("bytea_reverse", |_, args| Ok(Datum::Bytes(bytes(&args[0])?.iter().rev().copied().collect()))),
     ("to_hex32", |_, args| Ok(Datum::text(format!("{:x}", int4(&args[0])?)))),
     ("to_hex64", |_, args| Ok(Datum::text(format!("{:x}", args::int8(&args[0])?)))),
     ("text_concat", |cx, args| concat(cx, args, 0, "")),

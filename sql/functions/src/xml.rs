@@ -24,6 +24,9 @@ pub(crate) const TABLE: Table = &[
     ("xml_forest", forest),
     ("xml_parse", parse),
     ("xml_text", as_text),
+    ("xmltext", |_, args| {
+        Ok(Datum::text(escaped(text(&args[0])?).replace('"', "&quot;").replace("&#x0d;", "&#13;")))
+    }),
     ("xml_root", root),
     ("xml_instruction", instruction),
     ("xml_concat", |_, args| concat(args)),

@@ -36,6 +36,7 @@ use effects::{CurrentCache, Effects};
 use locks::SessionLocks;
 use objects::SessionObjects;
 use sequences::SessionSequences;
+use sql_types::version::{Behavior, PostgresVersion};
 use std::sync::Arc;
 
 /// Shared by every part of one statement's execution.
@@ -103,14 +104,27 @@ pub struct PlanSettings {
     pub is_replica: bool,
     /// `phantom.read_from`: the plan has to record whether it can run elsewhere.
     pub may_travel: bool,
+    /// It decides what the names of functions and of catalog columns mean.
+    pub postgres_version: PostgresVersion,
 }
 
 impl SessionInfo {
+    /// `phantom.postgres_version`.
+    pub fn postgres_version(&self) -> PostgresVersion {
+        self.format.postgres_version
+    }
+
+    /// What depends on that version.
+    pub fn behavior(&self) -> &'static Behavior {
+        self.postgres_version().behavior()
+    }
+
     pub fn plan_settings(&self) -> PlanSettings {
         PlanSettings {
             hides_rows: self.settings.has_row_security(),
             is_replica: self.settings.is_replica(),
             may_travel: self.read_from != ReadFrom::Leader,
+            postgres_version: self.postgres_version(),
         }
     }
 

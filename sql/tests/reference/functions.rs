@@ -77,7 +77,7 @@ fn page() -> String {
     let some_form: BTreeSet<&str> = built.iter().map(|row| row.name).collect();
     let missing: BTreeSet<&str> = missing.iter().map(|row| row.name).collect();
     let missing = missing.difference(&some_form).map(|name| format!("`{name}`"));
-    section(&mut out, "Functions of PostgreSQL 15 that fail with 0A000", &[listed(missing, "")]);
+    section(&mut out, "Functions of PostgreSQL that fail with 0A000", &[listed(missing, "")]);
     out
 }
 
@@ -117,7 +117,7 @@ fn is_built(row: &ProcRow) -> bool {
 fn descriptions() -> HashMap<Oid, String> {
     const PG_PROC: &str = "1255";
     let table = catalog("pg_description").expect("the registry holds it");
-    let rows = table.rows().filter_map(|row| {
+    let rows = table.versioned_rows().filter_map(|(_, row)| {
         let [object, class, _, text] = [row.get(0)?, row.get(1)?, row.get(2)?, row.get(3)?];
         let is_part = PARTS.iter().any(|part| text.starts_with(part));
         (class == PG_PROC && !is_part).then_some((Oid(object.parse().ok()?), text.into_owned()))

@@ -200,6 +200,19 @@ impl SqlError {
         self.0.code
     }
 
+    /// Whether an input function has rejected its text, which `pg_input_is_valid` and COPY's ON_ERROR tolerate.
+    pub fn is_of_input(&self) -> bool {
+        [
+            SqlState::DATA_EXCEPTION,
+            SqlState::CHECK_VIOLATION,
+            SqlState::SYNTAX_ERROR,
+            SqlState::INVALID_SCHEMA_NAME,
+        ]
+        .iter()
+        .any(|code| code.class() == self.code().class())
+            && self.code() != SqlState::INSUFFICIENT_PRIVILEGE
+    }
+
     /// Whether a value is at fault: with other rows, or without this one, the statement might succeed.
     pub fn is_of_data(&self) -> bool {
         self.code().class() == SqlState::DATA_EXCEPTION.class()

@@ -2,6 +2,7 @@
 //!
 //! - `types`: values with their text format, binary format and order.
 //! - `registry`: the built-in types, functions, operators and casts, as rows of PostgreSQL's own catalogs.
+//! - `version`: the PostgreSQL versions that a session can have.
 //! - `memory`: the size of values, and the memory limit of the process.
 //! - `error` with `sqlstate`; `oid`; `quote`: names and literals as SQL writes them; `regex`: PostgreSQL's regular expressions.
 
@@ -13,6 +14,7 @@ pub mod regex;
 pub mod registry;
 pub mod sqlstate;
 pub mod types;
+pub mod version;
 
 pub use error::{Result, SqlError};
 pub use oid::Oid;

@@ -28,6 +28,12 @@ impl Oid {
     const QUERYING: std::ops::Range<u32> = 15_947..15_957;
     /// `ts_stat`, which does the same.
     const TS_STAT: [u32; 2] = [3689, 3690];
+    const PG_GET_SEQUENCE_DATA: Oid = Oid(6427);
+    /// In RETURNING, these evaluate their argument over the row before and after its change. The planner replaces their calls.
+    pub const RETURNING_OLD: Oid = Oid(15_177);
+    pub const RETURNING_NEW: Oid = Oid(15_178);
+    /// The planner replaces `merge_action()` too.
+    pub const MERGE_ACTION: Oid = Oid(15_179);
     /// The first of `tablefunc`'s. Called by another one, it gives the rows of a query.
     pub const RUN_QUERY: Oid = Oid(Oid::QUERYING.start);
 
@@ -52,6 +58,7 @@ impl Oid {
             || Oid::QUERYING.contains(&self.0)
             || Oid::TS_STAT.contains(&self.0)
             || self == Oid::PG_SEQUENCE_LAST_VALUE
+            || self == Oid::PG_GET_SEQUENCE_DATA
             || self.is_of_large_objects()
             || self.controls_jobs()
             || self.administers_cluster()

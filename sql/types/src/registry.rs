@@ -23,6 +23,7 @@ pub use rows::{
 };
 
 use crate::Oid;
+use crate::version::PostgresVersion;
 use rustc_hash::FxHashMap;
 use std::sync::OnceLock;
 
@@ -35,6 +36,7 @@ pub struct Registry {
     procs: &'static [ProcRow],
     procs_by_oid: FxHashMap<Oid, &'static ProcRow>,
     procs_by_name: FxHashMap<&'static str, Vec<&'static ProcRow>>,
+    newer_procs: FxHashMap<&'static str, Vec<&'static ProcRow>>,
     operators: &'static [OperatorRow],
     operators_by_oid: FxHashMap<Oid, &'static OperatorRow>,
     operators_by_name: FxHashMap<&'static str, Vec<&'static OperatorRow>>,
@@ -62,7 +64,8 @@ impl Registry {
         let operators = leak(rows::operators(), |row| row.oid);
         let cast_rows: &'static [CastRow] = Vec::leak(rows::casts());
         let aggregates: &'static [AggregateRow] = Vec::leak(rows::aggregates());
-        let own_procs = procs.iter().filter(|row| row.namespace != Oid::NONE);
+        let own_procs =
+            procs.iter().filter(|row| row.namespace != Oid::NONE && row.since == PostgresVersion::V15);
         let own_operators = operators.iter().filter(|row| row.namespace != Oid::NONE);
         let extension_procs = procs.iter().filter(|row| row.namespace == Oid::NONE);
         let extension_operators = operators.iter().filter(|row| row.namespace == Oid::NONE);
@@ -78,6 +81,7 @@ impl Registry {
             procs_by_oid: procs.iter().map(|row| (row.oid, row)).collect(),
             // Those of information_schema have names of their own.
             procs_by_name: by_name(own_procs, |row| row.name),
+            newer_procs: by_name(procs.iter().filter(|row| row.since > PostgresVersion::V15), |row| row.name),
             operators,
             operators_by_oid: operators.iter().map(|row| (row.oid, row)).collect(),
             operators_by_name: by_name(own_operators, |row| row.name),
@@ -108,9 +112,26 @@ impl Registry {
         self.types
     }
 
-    /// The functions, procedures, aggregates and window functions of `pg_catalog` of that name.
+    /// The functions, procedures, aggregates and window functions of that name that `pg_catalog` has in every version.
     pub fn procs_named(&self, name: &str) -> &[&'static ProcRow] {
         self.procs_by_name.get(name).map_or(&[], Vec::as_slice)
+    }
+
+    /// Those that came after PostgreSQL 15.
+    pub fn newer_procs_named(&self, name: &str) -> &[&'static ProcRow] {
+        self.newer_procs.get(name).map_or(&[], Vec::as_slice)
+    }
+
+    /// Those that a version has.
+    pub fn procs_named_in(
+        &self,
+        version: PostgresVersion,
+        name: &str,
+    ) -> impl Iterator<Item = &&'static ProcRow> {
+        self.procs_named(name)
+            .iter()
+            .chain(self.newer_procs_named(name))
+            .filter(move |row| row.since <= version)
     }
 
     /// The functions and aggregates of that name that extensions bring.
@@ -259,7 +280,10 @@ mod tests {
         const OWN: Oid = Oid(15_000);
         let registry = Registry::get();
         assert_eq!(registry.types().iter().filter(|row| row.oid < OWN).count(), 611);
-        assert_eq!(registry.procs().iter().filter(|row| row.oid < OWN).count(), 3244);
+        assert_eq!(
+            registry.procs().iter().filter(|row| row.oid < OWN && row.since == PostgresVersion::V15).count(),
+            3244
+        );
         assert_eq!(registry.operators().iter().filter(|row| row.oid < OWN).count(), 799);
         assert_eq!(registry.casts().iter().filter(|row| row.source < OWN && row.target < OWN).count(), 229);
     }

@@ -32,6 +32,7 @@ pub mod locale;
 pub mod ltree;
 pub mod money;
 pub mod network;
+pub mod nondecimal;
 pub mod numeric;
 pub mod opaque;
 pub mod order;

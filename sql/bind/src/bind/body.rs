@@ -12,6 +12,7 @@ use crate::syntax::plpgsql::program::{Command, Header, Op, Program, QuerySource,
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;
 use crate::{Oid, Result, SqlError, SqlState};
+use sql_types::version::PostgresVersion;
 use sqlparser::tokenizer::Token;
 
 /// The implicit variables of a trigger function.
@@ -141,7 +142,10 @@ pub(super) fn only_computes(catalog: &CatalogSnapshot, function: &FunctionDescri
     while let Some(function) = seen.get(next) {
         let Some(called) = names_called(function) else { return false };
         for name in called {
-            if Registry::get().procs_named(&name).iter().any(|row| leaves_trace(row) || row.returns_set) {
+            if Registry::get()
+                .procs_named_in(PostgresVersion::LATEST, &name)
+                .any(|row| leaves_trace(row) || row.returns_set)
+            {
                 return false;
             }
             for other in

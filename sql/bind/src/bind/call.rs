@@ -250,7 +250,15 @@ impl Binder<'_> {
         let types: Vec<Oid> = args.values.iter().map(|a| a.ty.oid).collect();
         let found = match schemas {
             Some(schemas) => self.best(&types, self.routines_in(schemas, name, types.len(), args.variadic)),
-            None => self.find_routine(name, &types, args.variadic),
+            None => match self.find_routine(name, &types, args.variadic) {
+                Found::Function(Candidate { row: Routine::User(_), .. })
+                    if schema.is_some()
+                        && let newer @ Found::Function(_) = self.find_newer(name, &types, args.variadic) =>
+                {
+                    newer
+                }
+                found => found,
+            },
         };
         // `pg_catalog.f(x)` never means a user's type.
         let type_schemas = schema.map(|_| schemas.unwrap_or_default());
@@ -304,6 +312,7 @@ impl Binder<'_> {
                 }
                 let order = if within.is_empty() { &args.order_by } else { within };
                 let shape = AggregateShape { star: args.star, distinct: args.distinct, order, direct };
+                self.note_version(found.row.since);
                 self.aggregate_by_collation(found, values, shape, call, at)
             }
             ProcKind::Window => self.window_function(found, values, call, at),
@@ -377,8 +386,10 @@ impl Binder<'_> {
             self.catalog.schema_by_extension(row.oid).is_some_and(|schema| schemas.contains(&schema))
         });
         let own = Registry::get().procs_named(shown).iter().chain(brought).find(fits);
-        let Some(row) = own.copied() else {
-            let user = self.named_user_call(schemas, name, &args.values, &args.names);
+        let user = self.named_user_call(schemas, name, &args.values, &args.names);
+        let newer =
+            self.newer_function_taking(shown, &args).filter(|row| user.is_none() || self.competes(row));
+        let Some(row) = own.copied().or(newer) else {
             let (function, given) = user.ok_or_else(|| {
                 self.no_function_called(shown, &self.called(shown, &args), &args.values, at)
             })?;
@@ -459,6 +470,7 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let row = found.row;
         self.require_builtin(row.oid)?;
+        self.note_version(row.since);
         let mut declared = found.args.clone();
         if found.defaulted > 0 {
             let mut slots: Vec<Option<Expr>> = values.into_iter().map(Some).collect();

@@ -6,7 +6,7 @@ use super::scope::{Clause, Item, ItemColumn};
 use super::select::output_columns;
 use super::special::session_word;
 use super::stored::Naming;
-use crate::catalog::{Descriptor, TableDescriptor, VirtualTable, sagas, virtual_named};
+use crate::catalog::{Descriptor, TableDescriptor, VirtualTable, sagas, virtual_named_in};
 use crate::ir::{
     ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Offset,
     TableFunction,
@@ -17,6 +17,7 @@ use crate::syntax::only::follows_only;
 use crate::syntax::rewrite::join_alias;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
+use sql_types::version::PostgresVersion;
 use sqlparser::ast::{
     self, JoinConstraint, JoinOperator, TableAlias, TableFactor, TableSampleKind, TableWithJoins,
 };
@@ -112,14 +113,10 @@ impl Binder<'_> {
         if parts.len() == 1 && self.params.finds_changed_rows(name) {
             return self.from_changed_rows(name, &shown, alias);
         }
-        let table = virtual_named(parts);
+        let table = virtual_named_in(self.catalog_version(), parts);
         let view = table.and_then(|table| sagas::view(self.catalog, table.name));
         if let Some(table) = table.filter(|_| view.is_none()) {
-            let columns = table
-                .columns
-                .iter()
-                .map(|c| FromColumn { name: c.name.to_string(), ty: c.ty, number: c.number })
-                .collect();
+            let columns = self.catalog_columns(table);
             let kind = history_call(table).unwrap_or(FromKind::Virtual(table.oid));
             return self.named_range(FromEntry { kind, alias: shown, columns }, None, alias);
         }

@@ -246,7 +246,7 @@ impl Binder<'_> {
         self.check_function(row, args)?;
         let Some((_, by_collation)) = BY_COLLATION.iter().find(|(function, _)| *function == row.oid) else {
             self.reject_bytes(row, args)?;
-            if takes_pattern(row) {
+            if takes_pattern(row) || matches!(row.name, "array_sort" | "casefold") {
                 self.pass_collation(args);
             }
             return Ok(row.oid);
@@ -273,7 +273,7 @@ fn compares(function: Oid) -> bool {
         function.0,
         360 | 458 | 459 | 740..=743 | 1049..=1052 | 1063 | 1064 | 1078 // texts
             | 382 | 391..=393 | 396 | 515 | 516 | 2050 | 2051 | 3218 // arrays
-            | 2983..=2987 // rows
+            | 2983..=2987 | 6373 | 6374 // rows
     )
 }
 

@@ -9,7 +9,7 @@ mod saga;
 mod text_search;
 
 use crate::catalog::builtin::definition::File;
-use crate::catalog::{CatalogSnapshot, Descriptor, virtual_table, virtual_table_by_oid};
+use crate::catalog::{CatalogSnapshot, Descriptor, virtual_table_by_oid, virtual_table_in};
 use crate::info::SessionInfo;
 use crate::oid::derived;
 use crate::privilege::item::{item_text, read_item};
@@ -112,12 +112,14 @@ impl Names<'_> {
     pub fn relation_in(&self, schema: Oid, name: &str) -> Option<Oid> {
         let own = || self.catalog.relation(schema, name).map(|found| found.oid());
         match self.schema(schema)? {
-            builtin @ ("pg_catalog" | "information_schema") => virtual_table(builtin, name)
-                .map(|table| table.oid)
-                .or_else(|| {
-                    builtin_indexes().iter().find(|i| i.schema == schema && i.name == name).map(|i| i.oid)
-                })
-                .or_else(own),
+            builtin @ ("pg_catalog" | "information_schema") => {
+                virtual_table_in(self.session.postgres_version(), builtin, name)
+                    .map(|table| table.oid)
+                    .or_else(|| {
+                        builtin_indexes().iter().find(|i| i.schema == schema && i.name == name).map(|i| i.oid)
+                    })
+                    .or_else(own)
+            }
             _ => own(),
         }
     }
@@ -250,7 +252,8 @@ impl Names<'_> {
 
     /// The same functions, restricted to those available in the database.
     pub fn procs(&self) -> impl Iterator<Item = &'static ProcRow> {
-        let procs = Registry::get().procs().iter();
+        let procs =
+            Registry::get().procs().iter().filter(move |row| row.since <= self.session.postgres_version());
         procs.filter(move |row| {
             row.namespace != Oid::NONE || self.catalog.schema_by_extension(row.oid).is_some()
         })

@@ -5,6 +5,7 @@ mod operator;
 
 use super::Binder;
 use super::coerce::{is_any_family, is_compatible_family, is_polymorphic, place};
+use super::versions::newer_functions;
 use crate::catalog::FunctionDescriptor;
 use crate::ir::{Expr, Offset};
 use crate::registry::{CastContext, OperatorKind, OperatorRow, ProcRow, RangeRow, Registry};
@@ -57,7 +58,16 @@ impl<'a> Binder<'a> {
         }
         let own = self.own_functions(name, types.len(), variadic_array).map(|c| c.of(Routine::Own));
         let users = self.user_functions(self.search_path, name, types.len(), variadic_array);
-        self.best(types, own.chain(users.into_iter().map(|c| c.of(Routine::User))).collect())
+        match self.best(types, own.chain(users.into_iter().map(|c| c.of(Routine::User))).collect()) {
+            Found::None => self.find_newer(name, types, variadic_array),
+            found => found,
+        }
+    }
+
+    /// The same, among the functions that came after PostgreSQL 15.
+    pub(super) fn find_newer(&self, name: &str, types: &[Oid], variadic_array: bool) -> Found<Routine<'a>> {
+        let newer = newer_functions(name, types.len(), variadic_array).into_iter();
+        self.best(types, newer.map(|c| c.of(Routine::Own)).collect())
     }
 
     /// PostgreSQL's own functions of a name that take `count` arguments, and those of extensions that are in the path.
@@ -69,7 +79,8 @@ impl<'a> Binder<'a> {
     ) -> impl Iterator<Item = Candidate<&'static ProcRow>> {
         let brought =
             Registry::get().extension_procs_named(name).iter().filter(move |row| self.finds(row.oid));
-        let all = Registry::get().procs_named(name).iter().chain(brought);
+        let newer = Registry::get().newer_procs_named(name).iter().filter(move |row| self.competes(row));
+        let all = Registry::get().procs_named(name).iter().chain(newer).chain(brought);
         all.filter_map(move |row| fit_arguments(row, count, variadic_array))
     }
 
@@ -451,7 +462,7 @@ impl<T: Clone> Candidate<T> {
 }
 
 /// A function as called with `count` arguments.
-fn fit_arguments(
+pub(super) fn fit_arguments(
     row: &'static ProcRow,
     count: usize,
     variadic_array: bool,

@@ -8,7 +8,7 @@ use crate::types::Datum;
 use crate::{Oid, Result};
 
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let mut rows = builtin::rows("pg_aggregate").to_vec();
+    let mut rows = builtin::rows_in(cx.session.postgres_version(), "pg_aggregate").to_vec();
     rows.extend(builtin::brought("pg_aggregate", cx.catalog));
     rows.extend(routine::all(cx).into_iter().filter_map(|own| Some(row(own.oid, own.aggregate.as_ref()?))));
     Ok(rows)

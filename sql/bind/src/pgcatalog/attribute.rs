@@ -13,9 +13,11 @@ use crate::catalog::{
 };
 use crate::oid::derived;
 use crate::registry::Registry;
+use crate::registry::table;
 use crate::types::{Datum, TypeLookup, TypeRef};
 use crate::{Oid, Result};
 use rustc_hash::FxHashMap;
+use sql_types::version::PostgresVersion;
 use std::sync::OnceLock;
 
 /// PostgreSQL's system columns: name, type, number.
@@ -113,19 +115,19 @@ const OPTIONS: usize = 23;
 
 /// The columns of all relations, or of one.
 pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
-    let names = cx.names();
+    let (names, builtin) = (cx.names(), builtin(cx.session.postgres_version()));
     let mut rows = Vec::new();
     if only != Oid::NONE {
         if let Some(descriptor) = cx.catalog.get(only) {
             own(&names, descriptor, &mut rows);
         } else {
-            rows.extend(builtin().get(&only).into_iter().flatten().cloned());
+            rows.extend(builtin.get(&only).into_iter().flatten().cloned());
         }
         return Ok(rows);
     }
-    let mut relations: Vec<Oid> = builtin().keys().copied().collect();
+    let mut relations: Vec<Oid> = builtin.keys().copied().collect();
     relations.sort_unstable();
-    rows.extend(relations.iter().filter_map(|relation| builtin().get(relation)).flatten().cloned());
+    rows.extend(relations.iter().filter_map(|relation| builtin.get(relation)).flatten().cloned());
     let mut objects: Vec<_> = cx.catalog.objects().collect();
     objects.sort_unstable_by_key(|d| d.oid());
     for descriptor in objects {
@@ -228,13 +230,15 @@ fn index(names: &Names<'_>, index: &IndexDescriptor, rows: &mut Vec<Row>) {
 }
 
 /// The columns of the built-in relations, their indexes included.
-fn builtin() -> &'static FxHashMap<Oid, Vec<Row>> {
-    static ROWS: OnceLock<FxHashMap<Oid, Vec<Row>>> = OnceLock::new();
-    ROWS.get_or_init(|| {
+fn builtin(version: PostgresVersion) -> &'static FxHashMap<Oid, Vec<Row>> {
+    static ROWS: [OnceLock<FxHashMap<Oid, Vec<Row>>>; 2] = [const { OnceLock::new() }; 2];
+    ROWS[version as usize].get_or_init(|| {
         let mut all: FxHashMap<Oid, Vec<Row>> = FxHashMap::default();
         let file = File::open("pg_attribute");
         let number = |row: &_, column| file.text(row, column).parse::<i32>().unwrap_or(0);
-        for row in file.rows() {
+        let replaced: Vec<Oid> = file.added_rows(version).map(|row| file.oid(&row, "attrelid")).collect();
+        let is_kept = |row: &table::Row| !replaced.contains(&file.oid(row, "attrelid"));
+        for row in file.rows().filter(is_kept).chain(file.added_rows(version)) {
             let relation = file.oid(&row, "attrelid");
             let one = |column| letter(file.text(&row, column).chars().next().unwrap_or('\0'));
             let yes = |column| flag(file.text(&row, column) == "t");
@@ -278,7 +282,8 @@ fn builtin() -> &'static FxHashMap<Oid, Vec<Row>> {
             let columns = all.get(&table.oid).cloned().unwrap_or_default();
             for (at, key) in (1..).zip(&keys.items) {
                 let Datum::Int2(key) = key else { continue };
-                let found = columns.iter().find(|c| matches!(c.get(5), Some(Datum::Int2(n)) if n == key));
+                let Some(key) = table.columns.iter().find(|column| column.number == *key) else { continue };
+                let found = columns.iter().find(|c| matches!(&c[1], Datum::Text(name) if name == key.name));
                 let Some(mut row) = found.cloned() else { continue };
                 row[0] = oid(*index);
                 row[5] = Datum::Int2(at);

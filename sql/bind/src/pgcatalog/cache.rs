@@ -4,13 +4,14 @@
 //! depend on the session (its settings, its role's privileges) are computed for each query. A query that names one
 //! object gets only its rows, unless all are cached.
 
-use super::{CatalogCx, source};
+use super::{CatalogCx, source, versions};
 use crate::catalog::builtin::Row;
 use crate::catalog::{VirtualColumn, VirtualTable};
 use crate::types::{self, Datum};
 use crate::{Oid, Result};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_types::version::PostgresVersion;
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -142,6 +143,7 @@ struct CacheKey {
     local_version: u32,
     path: Vec<Oid>,
     statistics: u64,
+    postgres_version: PostgresVersion,
 }
 
 impl CacheKey {
@@ -151,6 +153,7 @@ impl CacheKey {
             version: cx.catalog.version,
             local_version: cx.catalog.local_version,
             path: cx.names().path(),
+            postgres_version: cx.session.postgres_version(),
             statistics: cx.statistics.map_or(0, |statistics| statistics.version()),
         }
     }
@@ -174,6 +177,8 @@ impl CatalogCache {
         cx: &CatalogCx<'_>,
         keys: &[KeyValues],
     ) -> Result<Arc<CatalogRows>> {
+        versions::warn_of_incomplete_dump(table, cx);
+        let complete = |rows: Vec<Row>| CatalogRows::new(versions::complete(table, rows), &table.row_columns);
         let builtin = source::builtin_rows(table, cx.catalog);
         let of_schema = source::is_builtin(table) || SCHEMA_CATALOGS.contains(&table.name);
         let is_cached = table.schema == Oid::PG_CATALOG && of_schema;
@@ -189,11 +194,11 @@ impl CatalogCache {
             _ => None,
         });
         if let Some(rows) = of_one_object {
-            return Ok(Arc::new(CatalogRows { whole: false, ..CatalogRows::new(rows?, &table.columns) }));
+            return Ok(Arc::new(CatalogRows { whole: false, ..complete(rows?) }));
         }
         let rows = Arc::new(match builtin {
             Some(rows) => CatalogRows::new(rows, &table.columns),
-            None => CatalogRows::new(source::rows(table, cx)?, &table.columns),
+            None => complete(source::rows(table, cx)?),
         });
         if let Some(seen) = seen {
             self.keep(CacheEntry { relation: table.oid, seen, rows: rows.clone() });

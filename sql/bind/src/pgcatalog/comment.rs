@@ -28,7 +28,7 @@ pub(crate) const PG_TRIGGER: Oid = Oid(2620);
 /// All comments, or those of the object of that OID.
 pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     let mut rows = match only {
-        Oid::NONE => builtin::rows("pg_description").to_vec(),
+        Oid::NONE => builtin::rows_in(cx.session.postgres_version(), "pg_description").to_vec(),
         only => builtin::rows_of("pg_description", 0, only),
     };
     // The database's own comments on these two take the place of those that ship.

@@ -215,7 +215,7 @@ fn bound_to(cx: &CatalogCx<'_>, objects: &[(String, Oid)], row_types: &[StoredRo
         None if cx.catalog.casts().iter().any(|cast| cast.oid == oid) => PG_CAST,
         None => PG_TYPE,
     };
-    let objects = objects.iter().filter(|(key, _)| !key.starts_with(EXTENSION_KEY));
+    let objects = objects.iter().filter(|(key, oid)| *oid != Oid::NONE && !key.starts_with(EXTENSION_KEY));
     let mut all = BTreeSet::from_iter(objects.map(|(_, oid)| (class(*oid), *oid, 0)));
     for row in row_types {
         all.extend(row.used.iter().map(|field| (PG_CLASS, cx.catalog.defining_object(row.oid), *field)));

@@ -147,14 +147,22 @@ pub(super) fn trigger_condition(
     };
     let query = Query { ranges: vec![range("old"), range("new")], ..Query::default() };
     let scopes = vec![Scope::Query(&query, vec!["old".to_owned(), "new".to_owned()], ColumnNames::default())];
-    let mut printer = Printer { names, then: &[], scopes, style, out: String::new(), indent: 0 };
+    let mut printer =
+        Printer { output_names: &[], names, then: &[], scopes, style, out: String::new(), indent: 0 };
     printer.expr(&expr, false);
     printer.out
 }
 
 fn print_domain(names: &Names<'_>, expr: &Expr, style: Style) -> String {
-    let mut printer =
-        Printer { names, then: &[], scopes: vec![Scope::Value], style, out: String::new(), indent: 0 };
+    let mut printer = Printer {
+        output_names: &[],
+        names,
+        then: &[],
+        scopes: vec![Scope::Value],
+        style,
+        out: String::new(),
+        indent: 0,
+    };
     printer.expr(expr, false);
     printer.out
 }
@@ -196,7 +204,8 @@ fn print_over(
     style: Style,
 ) -> String {
     let scopes = vec![Scope::Table(table, None)];
-    let mut printer = Printer { names, then, scopes, style, out: String::new(), indent: 0 };
+    let mut printer =
+        Printer { output_names: &[], names, then, scopes, style, out: String::new(), indent: 0 };
     printer.expr(expr, false);
     printer.out
 }
@@ -211,8 +220,15 @@ pub fn predicate_text(
 ) -> String {
     let names = &Names { catalog, session };
     let scopes = vec![Scope::Table(table, prefix)];
-    let mut printer =
-        Printer { names, then: &[], scopes, style: Style::Plain, out: String::new(), indent: 0 };
+    let mut printer = Printer {
+        output_names: &[],
+        names,
+        then: &[],
+        scopes,
+        style: Style::Plain,
+        out: String::new(),
+        indent: 0,
+    };
     printer.expr(expr, false);
     printer.out
 }
@@ -237,8 +253,15 @@ pub fn query_expression(
         || Scope::Query(query, aliases(), ColumnNames::default()),
         |table| Scope::Table(table, None),
     );
-    let mut printer =
-        Printer { names, then: &[], scopes: vec![scope], style: Style::Plain, out: String::new(), indent: 0 };
+    let mut printer = Printer {
+        output_names: &[],
+        names,
+        then: &[],
+        scopes: vec![scope],
+        style: Style::Plain,
+        out: String::new(),
+        indent: 0,
+    };
     printer.expr(expr, false);
     printer.out
 }
@@ -271,6 +294,8 @@ pub(super) struct Printer<'a> {
     pub(super) names: &'a Names<'a>,
     /// The relations that a stored query reads, as they were when it was written.
     pub(super) then: &'a [StoredRelation],
+    /// The names that a view gives to the columns of its query.
+    pub(super) output_names: &'a [String],
     /// What columns are named by: a query's ranges, innermost last.
     pub(super) scopes: Vec<Scope<'a>>,
     pub(super) style: Style,

@@ -46,7 +46,8 @@ pub(super) fn query(
     then: &[StoredRelation],
     style: Style,
 ) -> String {
-    let mut printer = Printer { names, then, scopes: vec![], style, out: String::new(), indent: 0 };
+    let mut printer =
+        Printer { names, then, output_names: columns, scopes: vec![], style, out: String::new(), indent: 0 };
     printer.query(query, Some(columns));
     printer.out
 }
@@ -165,7 +166,9 @@ impl<'a> Printer<'a> {
             Some(Scope::Query(query, names, columns)) => {
                 let column = columns.resolved(query, column);
                 let shown = columns.name(query, column.range, column.column);
-                if let Some(shown) = shown.filter(|_| columns.is_unnamed(query, column.range)) {
+                if let Some(shown) =
+                    shown.filter(|_| columns.is_unnamed(query, column.range) || self.omits_prefix(query))
+                {
                     return quote_identifier(shown);
                 }
                 let name = names
@@ -178,6 +181,27 @@ impl<'a> Printer<'a> {
                 }
             }
             Some(Scope::Function(_)) | None => String::new(),
+        }
+    }
+
+    /// Whether a query is the outermost one, reads a single relation, and prints its columns without a prefix.
+    fn omits_prefix(&self, query: &Query) -> bool {
+        !self.names.session.behavior().qualifies_all_columns
+            && self.scopes.len() == 1
+            && query.ranges.len() == 1
+    }
+
+    /// Prints the omitted prefix of a sort key whose name is that of another output column.
+    fn disambiguate(&mut self, column: &ColumnRef) {
+        let Some(Scope::Query(query, ranges, _)) = self.scopes.last() else { return };
+        let name = self.own_name(column);
+        let is_other = |(at, target): (usize, &Target)| {
+            Some(self.output_names.get(at).unwrap_or(&target.name)) == name.as_ref()
+                && !matches!(&target.expr.kind, ExprKind::Column(own) if own == column)
+        };
+        if column.column > 0 && self.omits_prefix(query) && query.targets.iter().enumerate().any(is_other) {
+            let prefix = format!("{}.", quote_identifier(&ranges[0]));
+            self.text(&prefix);
         }
     }
 
@@ -298,7 +322,10 @@ impl<'a> Printer<'a> {
 
     fn key(&mut self, key: &'a Expr) {
         let calls = match &key.kind {
-            ExprKind::Column(_) => return self.expr(key, true),
+            ExprKind::Column(column) => {
+                self.disambiguate(column);
+                return self.expr(key, true);
+            }
             // A bare constant would be read as a position in the select list.
             ExprKind::Const(_) => {
                 let cast = format!("::{}", self.names.format_type(key.ty.oid, key.ty.typmod));

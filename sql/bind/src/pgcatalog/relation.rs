@@ -115,7 +115,7 @@ const TUPLES: usize = 10;
 /// `pg_init_privs`.
 pub(super) fn first_privileges(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let mut all = vec![];
-    for known in builtin::rows("pg_init_privs") {
+    for known in builtin::rows_in(cx.session.postgres_version(), "pg_init_privs") {
         let mut row = known.clone();
         if let (Datum::Oid(relation), Datum::Oid(PG_CLASS)) = (&known[0], &known[1]) {
             let (Some(table), Datum::Int4(0)) = (virtual_table_by_oid(*relation), &known[2]) else {
@@ -204,7 +204,7 @@ fn builtin<'a>(table: &'a VirtualTable, names: &Names<'_>) -> Class<'a> {
         has_index: table.has_index,
         shared: table.shared,
         kind: table.kind,
-        columns: table.columns.len(),
+        columns: table.columns_in(names.session.postgres_version()).len(),
         rules: table.kind == 'v',
         acl: privilege::acl(names, Some(&builtin_acl(names.catalog, table).to_vec())),
         ..plain(table.oid, table.name, table.schema)

@@ -48,22 +48,24 @@ fn in_base_unit(shown: &str, unit: &str) -> String {
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let file = File::open("pg_settings");
     let mut rows = Vec::new();
-    for row in file.rows() {
+    let version = cx.session.postgres_version();
+    for row in file.rows().chain(file.added_rows(version)) {
         let field = |column| file.column(column).and_then(|at| row.get(at));
         let text = |column| optional(field(column));
         let setting = file.text(&row, "name");
         let Some(shown) = cx.session.settings.get(&setting.to_lowercase()) else { continue };
         let of_transaction = cx.session.locks.identity.setting(setting).map(str::to_owned);
         let shown = of_transaction.as_ref().unwrap_or(shown);
-        if !cx.session.viewer(cx.catalog).may_see(Source::Setting(setting)) {
+        let is_listed = find(setting).is_some_and(|id| id.definition().is_listed_in(version));
+        if !is_listed || !cx.session.viewer(cx.catalog).may_see(Source::Setting(setting)) {
             continue;
         }
         let value = match field("unit") {
             Some(unit) => in_base_unit(shown, &unit),
             None => shown.clone(),
         };
-        let boot = find(setting).map_or("", |id| id.definition().default);
-        let reset = find(setting).map_or("", |id| cx.session.origins.reset_value(id));
+        let boot = find(setting).map_or("", |id| id.definition().default_in(version));
+        let reset = find(setting).map_or("", |id| cx.session.origins.reset_value(id, version));
         let source = cx.session.origins.chosen_by(setting).unwrap_or(if boot == value {
             "default"
         } else {

@@ -37,6 +37,7 @@ pub enum VirtualSource {
 const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_activity_history", VirtualSource::History),
     ("pg_aggregate", VirtualSource::Computed(aggregate::rows)),
+    ("pg_aios", VirtualSource::Empty),
     ("pg_am", VirtualSource::Builtin),
     ("pg_amop", VirtualSource::Shared(super::operator_family::rows)),
     ("pg_amproc", VirtualSource::Shared(super::operator_family::rows)),
@@ -123,15 +124,18 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_shdescription", VirtualSource::Computed(comment::shared)),
     // Nobody shares memory with this process.
     ("pg_shmem_allocations", VirtualSource::Empty),
+    ("pg_shmem_allocations_numa", VirtualSource::Empty),
     ("pg_shseclabel", VirtualSource::Empty),
     ("pg_stat_activity", VirtualSource::Computed(activity::rows)),
     ("pg_stat_all_indexes", VirtualSource::Shared(statistics::of_indexes)),
     ("pg_stat_all_tables", VirtualSource::Shared(statistics::of_tables)),
     ("pg_stat_archiver", VirtualSource::Shared(statistics::of_server)),
     ("pg_stat_bgwriter", VirtualSource::Shared(statistics::of_server)),
+    ("pg_stat_checkpointer", VirtualSource::Shared(statistics::of_server)),
     ("pg_stat_database", VirtualSource::Shared(statistics::of_databases)),
     ("pg_stat_database_conflicts", VirtualSource::Shared(statistics::of_databases)),
     ("pg_stat_gssapi", VirtualSource::Computed(activity::gssapi)),
+    ("pg_stat_io", VirtualSource::Empty),
     ("pg_stat_pools", VirtualSource::Shared(activity::pools)),
     ("pg_stat_progress_analyze", VirtualSource::Empty),
     ("pg_stat_progress_backup", VirtualSource::Shared(backups::progress)),
@@ -340,7 +344,15 @@ mod tests {
     fn every_line_names_a_relation() {
         for (schema, lines) in [("pg_catalog", PG_CATALOG), ("information_schema", INFORMATION_SCHEMA)] {
             for (name, _) in lines {
-                assert!(crate::catalog::virtual_table(schema, name).is_some(), "{schema}.{name}");
+                assert!(
+                    crate::catalog::virtual_table_in(
+                        sql_types::version::PostgresVersion::LATEST,
+                        schema,
+                        name
+                    )
+                    .is_some(),
+                    "{schema}.{name}"
+                );
             }
         }
     }

@@ -1,9 +1,9 @@
 //! From a function's OID to the system function that computes it.
 
 use super::{
-    SetTable, SystemFn, SystemSetFn, Table, acl, backend, definitions, event_trigger, history, lock, objects,
-    partition, privileges, properties, saga, server, session, sets, size, standard, stats, transaction,
-    visibility,
+    SetTable, SystemFn, SystemSetFn, Table, acl, backend, definitions, event_trigger, history, input, lock,
+    objects, partition, privileges, properties, saga, server, session, sets, size, standard, stats,
+    transaction, visibility,
 };
 use crate::Oid;
 use crate::functions::by_oid;
@@ -18,6 +18,7 @@ const FUNCTION_GROUPS: &[Table] = &[
     lock::TABLE,
     objects::TABLE,
     history::TABLE,
+    input::TABLE,
     partition::TABLE,
     privileges::TABLE,
     properties::TABLE,

@@ -46,7 +46,7 @@ pub(super) const TABLE: Table = &[
     ("pg_tablespace_location", |cx, args| {
         Ok(Datum::text(cx.catalog.tablespace(oid(args, 0)?).map_or("", |found| &found.location[..])))
     }),
-    ("pgsql_version", |_, _| Ok(Datum::text(VERSION))),
+    ("pgsql_version", |cx, _| Ok(Datum::text(cx.session.behavior().banner))),
 ];
 
 pub(super) const BY_OID: &[(u32, SystemFn)] = &[
@@ -56,9 +56,6 @@ pub(super) const BY_OID: &[(u32, SystemFn)] = &[
     (1216, |cx, args| comment::find(&cx.catalog_cx(), oid(args, 0)?, None, int4(args, 1)?)),
     (1993, shared_description),
 ];
-
-/// What clients read the dialect's version from.
-const VERSION: &str = concat!("PostgreSQL 15.0 (PhantomDB ", env!("CARGO_PKG_VERSION"), ")");
 
 fn log_position(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
     Ok(cx.session.node.as_ref().map_or(Datum::Null, |node| lsn(node.cluster.log_position())))

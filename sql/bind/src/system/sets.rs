@@ -7,8 +7,10 @@ use crate::catalog::{TextSearchKind, virtual_table};
 use crate::functions::set::Rows;
 use crate::pgcatalog::partition;
 use crate::pgcatalog::{source, token_type};
+use crate::privilege::Object;
 use crate::syntax::keywords::{self, KeywordClass};
 use crate::types::Datum;
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError};
 
 pub(crate) const SETS: SetTable = &[
@@ -40,12 +42,35 @@ pub(crate) const SETS: SetTable = &[
     ("pg_timezone_abbrevs", |cx, _| of_view(cx, "pg_timezone_abbrevs", 3)),
     ("pg_timezone_names", |cx, _| of_view(cx, "pg_timezone_names", 4)),
     ("show_all_settings", |cx, _| of_view(cx, "pg_settings", 17)),
+    ("pg_get_sequence_data", sequence_data),
     ("pg_get_keywords", |_, _| Ok(Box::new(keywords::all().into_iter().map(keyword).map(Ok)))),
     ("pg_listening_channels", |cx, _| {
         let channels = cx.session.sessions.channels(cx.session.pid);
         Ok(Box::new(channels.into_iter().map(|channel| Ok(Datum::text(&*channel)))))
     }),
 ];
+
+/// `last_value` and `is_called`, which are null unless the role may read the sequence.
+fn sequence_data(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Rows> {
+    let (role, sequence) = (cx.session.role, oid(args, 0)?);
+    let holds = |object: Oid, privilege: Privileges| {
+        let object = cx.catalog.get(object).and_then(|found| Object::of(found));
+        object.is_some_and(|it| it.effective_privileges(cx.catalog, role).held.contains(privilege))
+    };
+    let is_readable = cx.catalog.sequence(sequence).is_some_and(|it| match it.temporary {
+        true => cx.session.temporary_schema(cx.catalog) == Some(it.schema),
+        false => holds(it.schema, Privileges::USAGE),
+    });
+    let rows = match cx
+        .names()
+        .relation_shown(sequence)
+        .filter(|_| is_readable && holds(sequence, Privileges::SELECT))
+    {
+        Some(name) => cx.caller.query(&format!("SELECT last_value, is_called FROM {name}"))?,
+        None => vec![Datum::record(vec![(Oid::INT8, Datum::Null), (Oid::BOOL, Datum::Null)])],
+    };
+    Ok(Box::new(rows.into_iter().map(Ok)))
+}
 
 /// The first columns of a view's rows.
 fn of_view(cx: &SystemContext<'_>, name: &str, columns: usize) -> Result<Rows> {

@@ -5,6 +5,7 @@ use crate::Result;
 use crate::catalog::{builtin, virtual_table};
 use crate::pgcatalog::information_schema::columns::{datetime, interval_fields, lengths, numeric};
 use crate::types::{Datum, TypeRef};
+use sql_types::version::PostgresVersion;
 
 pub(super) const BY_OID: &[(u32, SystemFn)] = &[
     // _pg_index_position, _pg_truetypid, _pg_truetypmod
@@ -61,7 +62,13 @@ fn of_column(args: &[Datum], own: &str, of_domain: &str) -> Result<Datum> {
         else {
             return Err(wrong("row of a catalog"));
         };
-        let value = table.column(name).and_then(|at| row.get(at)).map(|(_, value)| value.clone());
+        let mut shapes = PostgresVersion::ALL.into_iter().map(|version| table.columns_in(version));
+        let columns = shapes.find(|columns| columns.len() == row.len()).unwrap_or(&table.columns);
+        let value = columns
+            .iter()
+            .position(|column| column.name == name)
+            .and_then(|at| row.get(at))
+            .map(|(_, value)| value.clone());
         Ok(value.unwrap_or(Datum::Null))
     };
     let is_domain = matches!(field(1, "pg_type", "typtype")?, Datum::Text(kind) if kind == "d");

@@ -15,6 +15,8 @@
 //! | `SCHEMA name` | a renamed schema, which qualifies the functions and operators of an extension |
 //! | `EXTENSION name` | the first object of an extension that has left that schema; there may be several |
 //! | `REG type literal` | the object in a literal of the `reg…` type with that OID |
+//! | `SQL 18` | nothing: the text has syntax or a function that came after PostgreSQL 15 |
+//! | `CATALOG 18` | nothing: its system catalogs have the columns of PostgreSQL 18 |
 //!
 //! The JSON has every `*` escaped. An expression that names no object has no comment, nor has one that an older build
 //! stored. Views keep the same lists in `StoredQuery`.
@@ -28,6 +30,8 @@ pub const CALL_KEY: &str = "CALL ";
 pub const EXTENSION_KEY: &str = "EXTENSION ";
 pub const OPERATOR_KEY: &str = "OPERATOR ";
 pub const SCHEMA_KEY: &str = "SCHEMA ";
+pub const SQL_18_KEY: &str = "SQL 18";
+pub const CATALOG_18_KEY: &str = "CATALOG 18";
 
 const COMMENT_START: &str = " /*bindings ";
 const COMMENT_END: &str = "*/";

@@ -15,6 +15,7 @@ use crate::types::Datum;
 use definition::{File, VirtualTable, virtual_table};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use sql_types::version::PostgresVersion;
 use std::sync::{Arc, OnceLock};
 
 pub const PG_CLASS: Oid = Oid(1259);
@@ -23,8 +24,8 @@ pub const PG_CLASS: Oid = Oid(1259);
 #[derive(Clone, Copy, Default)]
 struct Rows {
     all: &'static [Row],
-    /// How many of them every database has.
-    own: usize,
+    /// How many of them every database has, under each version.
+    own: [usize; 2],
 }
 
 fn file(name: &'static str) -> Rows {
@@ -39,8 +40,13 @@ fn file(name: &'static str) -> Rows {
 
 /// The rows of a catalog of `pg_catalog` as initdb leaves them; nothing for one without a file.
 pub fn rows(name: &'static str) -> &'static [Row] {
+    rows_in(PostgresVersion::V15, name)
+}
+
+/// The same with the objects that a version has added.
+pub fn rows_in(version: PostgresVersion, name: &'static str) -> &'static [Row] {
     let Rows { all, own } = file(name);
-    &all[..own]
+    &all[..own[version as usize]]
 }
 
 /// The same with the rows of all extensions, as the registry has them.
@@ -51,7 +57,7 @@ pub fn all_rows(name: &'static str) -> &'static [Row] {
 /// The rows that the extensions of a database bring to a catalog.
 pub fn brought(name: &'static str, catalog: &CatalogSnapshot) -> impl Iterator<Item = Row> {
     let Rows { all, own } = file(name);
-    all[own..].iter().filter_map(move |row| placed(name, row, catalog))
+    all[own[PostgresVersion::LATEST as usize]..].iter().filter_map(move |row| placed(name, row, catalog))
 }
 
 /// A row as a database has it: that of an extension's object in the extension's schema, if the extension is there.
@@ -103,5 +109,7 @@ fn read(table: &VirtualTable) -> Rows {
         text.map_or(Datum::Null, |text| value::builtin(*ty, &text))
     };
     let all = file.all_rows().map(|row| positions.iter().map(|position| field(&row, position)).collect());
-    Rows { all: all.collect::<Vec<Row>>().leak(), own: file.rows().count() }
+    let shared = file.rows().count();
+    let own = PostgresVersion::ALL.map(|version| shared + file.added_rows(version).count());
+    Rows { all: all.collect::<Vec<Row>>().leak(), own }
 }

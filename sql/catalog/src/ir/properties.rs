@@ -11,7 +11,8 @@ use crate::registry::{ProcRow, Registry, Volatility};
 
 // Prefixes of the volatile built-in functions that change nothing. All others count as having side effects.
 const CLOCKS: [&str; 2] = ["clock_timestamp", "timeofday"];
-const GENERATORS: [&str; 3] = ["gen_random_", "random", "uuid_generate_"];
+const GENERATORS: [&str; 6] =
+    ["array_sample", "array_shuffle", "gen_random_", "random", "uuid_generate_", "uuidv"];
 const SEQUENCE_READERS: [&str; 2] = ["currval", "lastval"];
 const MONITORS: [&str; 7] = [
     "pg_blocking_pids",

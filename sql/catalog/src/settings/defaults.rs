@@ -3,6 +3,7 @@
 
 use super::{Context, Definition, Layers, Named, SettingId, SettingSource, Settings, Values, find};
 use crate::{Result, SqlError, SqlState};
+use sql_types::version::PostgresVersion;
 use std::sync::Arc;
 
 /// Settings that an option of `phantomdb start` decides, with that option.
@@ -147,9 +148,9 @@ pub struct Origins {
 
 impl Origins {
     /// What RESET gives.
-    pub fn reset_value(&self, id: SettingId) -> &str {
+    pub fn reset_value(&self, id: SettingId, version: PostgresVersion) -> &str {
         let chosen = self.base.known.get(&id).or_else(|| self.defaults.known(id));
-        chosen.map_or(id.definition().default, String::as_str)
+        chosen.map_or(id.definition().default_in(version), String::as_str)
     }
 
     /// PostgreSQL's word for the operator's choice, if that is in force.

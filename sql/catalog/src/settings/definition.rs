@@ -1,15 +1,16 @@
-//! The table of settings, read once from the registry's `pg_settings`: PostgreSQL 15's, and the server's own.
+//! The table of settings, read once from the registry's `pg_settings`: those of PostgreSQL 15 and 18, and the server's own.
 //!
 //! `DEFAULTS` are those that differ from PostgreSQL's; `ACTING` names the settings that change something here.
 
 use super::SettingSource;
 use crate::registry::table::{self, Row, Table as File};
 use crate::{Result, SqlError, SqlState};
+use sql_types::version::PostgresVersion;
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-const DEFAULTS: [(&str, &str); 17] = [
+const DEFAULTS: [(&str, &str); 16] = [
     ("archive_command", "(disabled)"),
     ("client_encoding", "UTF8"),
     ("data_checksums", "on"),
@@ -20,7 +21,6 @@ const DEFAULTS: [(&str, &str); 17] = [
     ("max_connections", "1000"),
     ("max_prepared_transactions", "1000"),
     ("server_encoding", "UTF8"),
-    ("server_version", concat!("15.18 (PhantomDB ", env!("CARGO_PKG_VERSION"), ")")),
     ("ssl_cert_file", ""),
     ("ssl_key_file", ""),
     ("ssl_library", "rustls"),
@@ -137,6 +137,8 @@ pub struct Definition {
     pub default: &'static str,
     /// What it is for, in a sentence.
     pub description: &'static str,
+    /// The first version that lists it. It can be set under any.
+    pub since: PostgresVersion,
 }
 
 /// Settings whose changes are reported to the client (ParameterStatus), in the order of the first report.
@@ -163,7 +165,8 @@ struct Table {
 
 static TABLE: LazyLock<Table> = LazyLock::new(|| {
     let file = table::catalog("pg_settings").expect("the registry holds it");
-    let mut rows: Vec<Definition> = file.rows().map(|row| definition(&file, &row)).chain(HIDDEN).collect();
+    let mut rows: Vec<Definition> =
+        file.versioned_rows().map(|(since, row)| definition(&file, &row, since)).chain(HIDDEN).collect();
     rows.sort_by_key(|row| row.name.to_lowercase());
     let by_name = rows
         .iter()
@@ -182,6 +185,7 @@ pub(super) const HIDDEN: [Definition; 6] = [
         context: Context::User,
         default: "off",
         description: "WITH OIDS is no longer supported; this can only be false.",
+        since: PostgresVersion::V15,
     },
     Definition {
         name: "ssl_renegotiation_limit",
@@ -190,6 +194,7 @@ pub(super) const HIDDEN: [Definition; 6] = [
         context: Context::User,
         default: "0",
         description: "SSL renegotiation is no longer supported; this can only be 0.",
+        since: PostgresVersion::V15,
     },
     Definition {
         name: "is_superuser",
@@ -198,6 +203,7 @@ pub(super) const HIDDEN: [Definition; 6] = [
         context: Context::Internal,
         default: "off",
         description: "Shows whether the current user is a superuser.",
+        since: PostgresVersion::V15,
     },
     Definition {
         name: "role",
@@ -206,6 +212,7 @@ pub(super) const HIDDEN: [Definition; 6] = [
         context: Context::User,
         default: "none",
         description: "Sets the current role.",
+        since: PostgresVersion::V15,
     },
     Definition {
         name: "seed",
@@ -214,6 +221,7 @@ pub(super) const HIDDEN: [Definition; 6] = [
         context: Context::User,
         default: "0",
         description: "Sets the seed for random-number generation.",
+        since: PostgresVersion::V15,
     },
     Definition {
         name: "session_authorization",
@@ -222,10 +230,11 @@ pub(super) const HIDDEN: [Definition; 6] = [
         context: Context::User,
         default: "",
         description: "Sets the session user name.",
+        since: PostgresVersion::V15,
     },
 ];
 
-fn definition(file: &File, row: &Row) -> Definition {
+fn definition(file: &File, row: &Row, since: PostgresVersion) -> Definition {
     let field = |column| match file.column(column).and_then(|at| row.get(at)) {
         Some(Cow::Borrowed(text)) => text,
         Some(Cow::Owned(text)) => text.leak(),
@@ -253,9 +262,9 @@ fn definition(file: &File, row: &Row) -> Definition {
         "superuser" => Context::Superuser,
         _ => Context::User,
     };
-    let own = DEFAULTS.iter().find(|(other, _)| *other == name);
+    let own = DEFAULTS.iter().chain(&since.behavior().defaults).find(|(other, _)| *other == name);
     let default = own.map_or_else(|| field("boot_val"), |(_, default)| default);
-    Definition { name, kind, unit: field("unit"), context, default, description: field("short_desc") }
+    Definition { name, kind, unit: field("unit"), context, default, description: field("short_desc"), since }
 }
 
 /// Every setting, by lower-case name.
@@ -272,6 +281,16 @@ pub fn find(name: &str) -> Option<SettingId> {
 }
 
 impl Definition {
+    pub fn default_in(&self, version: PostgresVersion) -> &'static str {
+        let own = version.behavior().defaults.iter().find(|(name, _)| *name == self.name);
+        own.map_or(self.default, |(_, default)| *default)
+    }
+
+    /// Whether `pg_settings` and SHOW ALL have it under a version.
+    pub fn is_listed_in(&self, version: PostgresVersion) -> bool {
+        self.since <= version && !version.behavior().removed_settings.contains(&self.name)
+    }
+
     /// Whether it changes what a session does. PostgreSQL's own names have no dot.
     pub fn acts(&self) -> bool {
         self.name.contains('.') || ACTING.contains(&self.name)

@@ -8,6 +8,7 @@ use crate::types::Encoding;
 use crate::types::format::{ByteaOutput, DateOrder, DateStyle, IntervalStyle, OutputFormat, XmlBinary};
 use crate::types::xml::XmlOption;
 use jiff::tz::{Offset, TimeZone};
+use sql_types::version::PostgresVersion;
 use std::time::Duration;
 
 /// Synchronized with the values by `apply`; reading a field costs nothing.
@@ -155,6 +156,7 @@ impl Live {
             "default_transaction_isolation" => self.default_isolation = isolation(value),
             "default_transaction_read_only" => self.default_read_only = value == "on",
             "default_transaction_deferrable" => self.default_deferrable = value == "on",
+            PostgresVersion::SETTING => self.format.postgres_version = PostgresVersion::of_setting(value),
             "phantom.max_staleness" => self.max_staleness = millis(value),
             "phantom.read_from" => {
                 self.read_from = match value {

@@ -2,14 +2,17 @@
 
 use super::{definitions, find};
 use rustc_hash::FxHashMap;
+use sql_types::version::PostgresVersion;
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
-/// The built-in defaults, which all sessions share.
-static DEFAULTS: LazyLock<FxHashMap<String, String>> = LazyLock::new(|| {
-    definitions()
-        .map(|(_, setting)| (setting.name.to_lowercase(), setting.display(setting.default)))
-        .collect()
+/// The built-in defaults of each version, which all sessions share.
+static DEFAULTS: LazyLock<[FxHashMap<String, String>; 2]> = LazyLock::new(|| {
+    PostgresVersion::ALL.map(|version| {
+        definitions()
+            .map(|(_, setting)| (setting.name.to_lowercase(), setting.display(setting.default_in(version))))
+            .collect()
+    })
 });
 
 /// Every setting by lower-case name, as SHOW prints it. A copy costs only what `set` has changed: `set_config` may run for
@@ -29,12 +32,14 @@ pub struct SettingsSnapshot {
 impl SettingsSnapshot {
     pub(super) fn new(session: BTreeMap<String, String>) -> SettingsSnapshot {
         let session = session.into_iter().collect();
-        let mut snapshot = SettingsSnapshot { defaults: Some(&DEFAULTS), session, ..Default::default() };
+        let mut snapshot = SettingsSnapshot { defaults: Some(&DEFAULTS[0]), session, ..Default::default() };
         snapshot.parse_flags();
         snapshot
     }
 
     fn parse_flags(&mut self) {
+        let version = self.chosen(PostgresVersion::SETTING).map(|value| PostgresVersion::of_setting(value));
+        self.defaults = self.defaults.and(Some(&DEFAULTS[version.unwrap_or_default() as usize]));
         self.is_row_security_off = self.get("row_security").is_some_and(|value| value != "on");
         self.is_replica = self.get("session_replication_role").is_some_and(|value| value == "replica");
     }

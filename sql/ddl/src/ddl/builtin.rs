@@ -14,6 +14,7 @@ use crate::registry::{ProcRow, Registry};
 use crate::syntax::ddl::RoutineName;
 use crate::words::ObjectKind;
 use crate::{Oid, Result, SqlError, SqlState};
+use sql_types::version::PostgresVersion;
 use sqlparser::ast::DataType;
 
 pub(super) async fn store(mut record: BuiltinDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
@@ -46,7 +47,9 @@ pub(super) fn function(name: &RoutineName, cx: &ExecContext<'_>) -> Result<Optio
     let resolve = |args: &Vec<DataType>| args.iter().map(|ty| Ok(resolve_type(cx, ty)?.oid)).collect();
     let types: Option<Result<Vec<Oid>>> = name.args.as_ref().map(resolve);
     let (types, registry) = (types.transpose()?, Registry::get());
-    let named = registry.procs_named(&last).iter().chain(registry.extension_procs_named(&last));
+    let named = registry
+        .procs_named_in(cx.info.postgres_version(), &last)
+        .chain(registry.extension_procs_named(&last));
     let mut found = named.filter(|row| {
         schema_of(row, catalog).is_some_and(|schema| schemas.contains(&schema))
             && types.as_ref().is_none_or(|types| *row.args == types[..])
@@ -78,7 +81,11 @@ pub(super) fn is_omitted(name: &RoutineName, cx: &ExecContext<'_>) -> bool {
 pub(super) fn all_in(kind: ObjectKind, schema: Oid, catalog: &CatalogSnapshot) -> Vec<BuiltinDescriptor> {
     match kind {
         ObjectKind::Function => {
-            let inside = Registry::get().procs().iter().filter(|row| schema_of(row, catalog) == Some(schema));
+            // A dump for PostgreSQL 15 could not name the newer ones.
+            let inside = Registry::get()
+                .procs()
+                .iter()
+                .filter(|row| row.since == PostgresVersion::V15 && schema_of(row, catalog) == Some(schema));
             inside.filter_map(|row| catalog.builtin(BuiltinClass::Function, row.oid)).collect()
         }
         ObjectKind::Table => {

@@ -24,7 +24,8 @@ pub(super) fn row_key(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(Datum::record(row.iter().zip(collations).map(field).collect::<Result<_>>()?))
 }
 
-fn keyed(cx: &KernelContext<'_>, ty: Oid, value: &Datum, collation: Oid) -> Result<Field> {
+/// A value that sorts bytewise as `value` does under a collation, and its type.
+pub(crate) fn keyed(cx: &KernelContext<'_>, ty: Oid, value: &Datum, collation: Oid) -> Result<Field> {
     let io = cx.io();
     let ty = io.base_of(ty);
     // A name has collation C, unless it is given another one.

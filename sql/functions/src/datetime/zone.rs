@@ -4,7 +4,7 @@ use super::{checked_timestamp, finite, midnight, to_local, to_utc};
 use crate::args::{date, interval, invalid, text, time, timestamp};
 use crate::{KernelContext, Table};
 use sql_types::types::datetime::{MICROS_PER_DAY, MICROS_PER_SECOND, calendar, zone};
-use sql_types::types::{Datum, TimeTz};
+use sql_types::types::{Datum, Interval, TimeTz};
 use sql_types::{Result, SqlError, SqlState};
 
 /// `timestamp AT TIME ZONE zone`.
@@ -25,6 +25,12 @@ fn timestamptz_zone(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     }
     let east = zone::named_offset_at(text(&args[0])?, value)?;
     checked_timestamp(Some(value + i64::from(east) * MICROS_PER_SECOND))
+}
+
+/// `date_add(timestamptz, interval, zone)`.
+fn add_in_zone(args: &[Datum], span: Interval) -> Result<Datum> {
+    super::add_interval(Some(&zone::named(text(&args[2])?)?), timestamp(&args[0])?, span)
+        .map(Datum::Timestamp)
 }
 
 /// An interval as an offset east of UTC, in seconds.
@@ -121,6 +127,24 @@ pub(crate) fn instant_of(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum
 }
 
 pub(super) const TABLE: Table = &[
+    ("timestamptz_pl_interval_at_zone", |_, args| add_in_zone(args, interval(&args[1])?)),
+    ("timestamptz_mi_interval_at_zone", |_, args| {
+        add_in_zone(args, super::interval::negated(interval(&args[1])?)?)
+    }),
+    ("timestamp_at_local", |cx, args| match timestamp(&args[0])? {
+        value if finite(value) => checked_timestamp(zone::to_utc(&cx.fmt.time_zone, value)),
+        _ => Ok(args[0].clone()),
+    }),
+    ("timestamptz_at_local", |cx, args| match timestamp(&args[0])? {
+        value if finite(value) => checked_timestamp(Some(zone::to_local(&cx.fmt.time_zone, value))),
+        _ => Ok(args[0].clone()),
+    }),
+    ("timetz_at_local", |cx, args| {
+        Ok(move_to(
+            timetz(&args[0])?,
+            zone::offset_at(&cx.fmt.time_zone, cx.caller.transaction_start()).into(),
+        ))
+    }),
     ("timestamp_zone", timestamp_zone),
     ("timestamptz_zone", timestamptz_zone),
     ("timestamp_izone", |cx, args| shifted(cx, args, -1)),

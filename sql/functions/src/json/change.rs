@@ -223,22 +223,33 @@ fn set_lax(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     }
 }
 
-fn strip_nulls(value: Json) -> Json {
+/// The optional argument `strip_in_arrays`.
+fn strips_in_arrays(args: &[Datum]) -> bool {
+    matches!(args.get(1), Some(Datum::Bool(true)))
+}
+
+fn strip_nulls(value: Json, in_arrays: bool) -> Json {
     match value {
         Json::Object(members) => Json::Object(
             members
                 .into_iter()
                 .filter(|(_, value)| !matches!(value, Json::Null))
-                .map(|(key, value)| (key, strip_nulls(value)))
+                .map(|(key, value)| (key, strip_nulls(value, in_arrays)))
                 .collect(),
         ),
-        Json::Array(items) => Json::Array(items.into_iter().map(strip_nulls).collect()),
+        Json::Array(items) => Json::Array(
+            items
+                .into_iter()
+                .filter(|item| !(in_arrays && matches!(item, Json::Null)))
+                .map(|item| strip_nulls(item, in_arrays))
+                .collect(),
+        ),
         other => other,
     }
 }
 
 /// A json text without null members: no blanks, strings as JSON writes them, numbers as they appear.
-fn strip_text(value: &str, out: &mut Vec<u8>) -> Result<()> {
+fn strip_text(value: &str, in_arrays: bool, out: &mut Vec<u8>) -> Result<()> {
     let value = value.trim_matches([' ', '\t', '\n', '\r']);
     match json::parts(value)? {
         Parts::Object(members) => {
@@ -250,17 +261,17 @@ fn strip_text(value: &str, out: &mut Vec<u8>) -> Result<()> {
                 }
                 json::quote(key, out);
                 out.push(b':');
-                strip_text(value, out)?;
+                strip_text(value, in_arrays, out)?;
             }
             out.push(b'}');
         }
         Parts::Array(items) => {
             out.push(b'[');
-            for (at, item) in items.iter().enumerate() {
+            for (at, item) in items.iter().filter(|item| !(in_arrays && **item == "null")).enumerate() {
                 if at > 0 {
                     out.push(b',');
                 }
-                strip_text(item, out)?;
+                strip_text(item, in_arrays, out)?;
             }
             out.push(b']');
         }
@@ -322,10 +333,10 @@ pub(super) const TABLE: Table = &[
     }),
     ("json_strip_nulls", |_, args| {
         let mut out = Vec::new();
-        strip_text(text(&args[0])?, &mut out)?;
+        strip_text(text(&args[0])?, strips_in_arrays(args), &mut out)?;
         Ok(text_of(out))
     }),
-    ("jsonb_strip_nulls", |_, args| stored(&strip_nulls(tree(&args[0])?))),
+    ("jsonb_strip_nulls", |_, args| stored(&strip_nulls(tree(&args[0])?, strips_in_arrays(args)))),
     ("jsonb_concat", concat),
     ("jsonb_delete", |_, args| stored(&delete_keys(tree(&args[0])?, &[text(&args[1])?.to_owned()])?)),
     ("jsonb_delete_array", |_, args| {

@@ -107,7 +107,7 @@ pub(super) fn expected(
             share *= OTHER;
             continue;
         };
-        let few = match table.columns.get(position) {
+        let few = match table.row_columns.get(position) {
             Some(column) if UNIQUE_COLUMNS.contains(&column.name) => 1.0,
             Some(column) if matches!(column.ty.oid, Oid::OID | Oid::NAME | Oid::TEXT) => FEW,
             _ => size / FEW,

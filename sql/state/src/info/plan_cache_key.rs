@@ -17,7 +17,7 @@ pub struct PlanCacheKey {
 }
 
 /// The settings that affect constants, name resolution or planning.
-const SETTINGS: [&str; 8] = [
+const SETTINGS: [&str; 9] = [
     "timezone",
     "datestyle",
     "intervalstyle",
@@ -25,6 +25,7 @@ const SETTINGS: [&str; 8] = [
     "session_replication_role",
     "phantom.distribute",
     "phantom.executor",
+    "phantom.postgres_version",
     "plpgsql.variable_conflict",
 ];
 

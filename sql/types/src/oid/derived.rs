@@ -6,8 +6,9 @@
 //! | row type of relation `r` | `2^31 + r` |
 //! | array type of that row type | `2^31 + 2^30 + r` |
 //! | default of column `n` of `r`, label `n` of enum `r` | `2^30 + (r · 1664 + n) mod 2^30` |
+//! | NOT NULL constraint of column `n` of `r` | the same for `1663 - n` |
 //!
-//! The last kind is unique among relations whose OIDs are less than 645 277 apart.
+//! The last two kinds are unique among relations whose OIDs are less than 645 277 apart.
 
 use crate::Oid;
 
@@ -40,4 +41,9 @@ pub fn relation_of_row_array(ty: Oid) -> Option<Oid> {
 /// The row of `pg_attrdef` of a column, or of `pg_enum` of a label.
 pub fn member(of: Oid, number: u32) -> Oid {
     Oid(MEMBERS | (of.0.wrapping_mul(STRIDE).wrapping_add(number) & (MEMBERS - 1)))
+}
+
+/// The row of `pg_constraint` of a column's NOT NULL. The low numbers belong to foreign keys that lead to a partition.
+pub fn not_null(table: Oid, column: i16) -> Oid {
+    member(table, STRIDE - 1 - u32::from(column.unsigned_abs()))
 }

@@ -6,6 +6,7 @@
 use super::table::{self, Row, Table};
 use crate::Oid;
 use crate::types::locale::Collation;
+use crate::version::PostgresVersion;
 use std::borrow::Cow;
 
 /// `typtype`.
@@ -115,6 +116,8 @@ pub struct ProcRow {
     pub lang: Oid,
     pub cost: f32,
     pub rows: f32,
+    /// The first version that has it.
+    pub since: PostgresVersion,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -315,7 +318,10 @@ pub(super) fn types() -> Vec<TypeRow> {
 }
 
 pub(super) fn procs() -> Vec<ProcRow> {
-    ColumnReader::open("pg_proc").map(|f| ProcRow {
+    let reader = ColumnReader::open("pg_proc");
+    let added = reader.table.added_rows(PostgresVersion::V18);
+    let added: Vec<Oid> = added.map(|row| Fields { table: &reader.table, row }.oid("oid")).collect();
+    reader.map(|f| ProcRow {
         oid: f.oid("oid"),
         name: f.str("proname"),
         namespace: f.oid("pronamespace"),
@@ -347,6 +353,7 @@ pub(super) fn procs() -> Vec<ProcRow> {
         lang: f.oid("prolang"),
         cost: f.number("procost"),
         rows: f.number("prorows"),
+        since: if added.contains(&f.oid("oid")) { PostgresVersion::V18 } else { PostgresVersion::V15 },
     })
 }
 

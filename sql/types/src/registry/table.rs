@@ -1,9 +1,11 @@
 //! The compiled-in TSV files: a header line of column names, then rows in COPY's text format
 //! (`\N` null, backslash escapes). `own` has the rows that PostgreSQL lacks, under the same columns; their OIDs
 //! begin at 15000, behind those of PostgreSQL's initdb (collations at 14000).
+//! `v18` has the rows that PostgreSQL 16 to 18 added, which `sql/types/generate-18.sh` writes.
 //! Those of extensions (`extension`) come last.
 
 use super::extension;
+use crate::version::PostgresVersion;
 use std::borrow::Cow;
 
 /// A catalog as its file: column names, then one line per row.
@@ -27,6 +29,20 @@ fn own(name: &str) -> &'static str {
         "pg_proc" => include_str!("own/pg_proc.tsv"),
         "pg_settings" => include_str!("own/pg_settings.tsv"),
         "pg_type" => include_str!("own/pg_type.tsv"),
+        _ => "",
+    }
+}
+
+/// What PostgreSQL 18 has beside the rows of 15. In `pg_attribute`, a relation's rows replace those of 15.
+fn v18(name: &str) -> &'static str {
+    match name {
+        "pg_aggregate" => include_str!("v18/pg_aggregate.tsv"),
+        "pg_attribute" => include_str!("v18/pg_attribute.tsv"),
+        "pg_class" => include_str!("v18/pg_class.tsv"),
+        "pg_description" => include_str!("v18/pg_description.tsv"),
+        "pg_init_privs" => include_str!("v18/pg_init_privs.tsv"),
+        "pg_proc" => include_str!("v18/pg_proc.tsv"),
+        "pg_settings" => include_str!("v18/pg_settings.tsv"),
         _ => "",
     }
 }
@@ -99,9 +115,26 @@ impl Table {
         self.body.lines().chain(self.own.lines()).map(Row::of)
     }
 
-    /// Every row, with those of all extensions.
+    /// The rows that a version has beyond `rows`.
+    pub fn added_rows(&self, version: PostgresVersion) -> impl Iterator<Item = Row> {
+        let text = match version {
+            PostgresVersion::V15 => "",
+            PostgresVersion::V18 => v18(self.name),
+        };
+        text.lines().map(Row::of)
+    }
+
+    /// The rows of all versions, each with the first version that has it.
+    pub fn versioned_rows(&self) -> impl Iterator<Item = (PostgresVersion, Row)> {
+        let added = self.added_rows(PostgresVersion::V18).map(|row| (PostgresVersion::V18, row));
+        self.rows().map(|row| (PostgresVersion::V15, row)).chain(added)
+    }
+
+    /// Every row, with those of all versions and extensions.
     pub fn all_rows(&self) -> impl Iterator<Item = Row> {
-        self.rows().chain(extension::rows(self.name).map(Row::of))
+        self.rows()
+            .chain(self.added_rows(PostgresVersion::LATEST))
+            .chain(extension::rows(self.name).map(Row::of))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::Encoding;
 use super::xml::XmlOption;
+use crate::version::PostgresVersion;
 
 /// Settings that decide how values read and print.
 #[derive(Clone, Debug, PartialEq)]
@@ -16,6 +17,7 @@ pub struct OutputFormat {
     /// Of the texts in binary formats. Text formats are UTF-8; the wire protocol converts them whole.
     pub client_encoding: Encoding,
     pub time_zone: jiff::tz::TimeZone,
+    pub postgres_version: PostgresVersion,
 }
 
 impl Default for OutputFormat {
@@ -30,6 +32,7 @@ impl Default for OutputFormat {
             extra_float_digits: 1,
             client_encoding: Encoding::UTF8,
             time_zone: jiff::tz::TimeZone::UTC,
+            postgres_version: PostgresVersion::default(),
         }
     }
 }

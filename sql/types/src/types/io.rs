@@ -97,17 +97,46 @@ impl<'a> Io<'a> {
         ArrayValue::element_for(declared, self.base_of(declared))
     }
 
+    /// Reads a number in any notation of the session's version.
+    fn number<T>(&self, text: &str, read: impl Fn(&str) -> Result<T>) -> Result<T> {
+        read(text).or_else(|error| {
+            let is_known = self.fmt.postgres_version.behavior().reads_nondecimal_numbers;
+            let Some(decimal) = is_known
+                .then(|| super::nondecimal::to_decimal(text))
+                .flatten()
+                .filter(|it| it != text.trim())
+            else {
+                return Err(error);
+            };
+            read(&decimal).map_err(|it| {
+                SqlError::new(
+                    it.code(),
+                    it.message().replace(&format!("\"{decimal}\""), &format!("\"{text}\"")),
+                )
+            })
+        })
+    }
+
+    #[cold]
+    fn invalid_interval(&self, text: &str, error: SqlError) -> SqlError {
+        let is_infinite = text.trim().trim_start_matches(['-', '+']).eq_ignore_ascii_case("infinity");
+        match is_infinite && self.fmt.postgres_version.behavior().has_infinite_intervals {
+            true => SqlError::not_built("an infinite interval"),
+            false => error,
+        }
+    }
+
     /// Reads a type's text format. A modifier is enforced as the type's input function does: a too long `varchar(n)` is an
     /// error.
     pub fn input(&self, ty: TypeRef, text: &str) -> Result<Datum> {
         let value = match ty.oid {
             Oid::BOOL => scalar::bool_in(text)?,
-            Oid::INT2 => Datum::Int2(scalar::int_in(text, "smallint")?),
-            Oid::INT4 => Datum::Int4(scalar::int_in(text, "integer")?),
-            Oid::INT8 => Datum::Int8(scalar::int_in(text, "bigint")?),
+            Oid::INT2 => Datum::Int2(self.number(text, |text| scalar::int_in(text, "smallint"))?),
+            Oid::INT4 => Datum::Int4(self.number(text, |text| scalar::int_in(text, "integer"))?),
+            Oid::INT8 => Datum::Int8(self.number(text, |text| scalar::int_in(text, "bigint"))?),
             Oid::FLOAT4 => Datum::Float4(float::float4_in(text)?),
             Oid::FLOAT8 => Datum::Float8(float::float8_in(text)?),
-            Oid::NUMERIC => Datum::Numeric(Numeric::parse(text)?),
+            Oid::NUMERIC => Datum::Numeric(self.number(text, Numeric::parse)?),
             Oid::OID => Datum::Oid(scalar::oid_in(text, "oid")?),
             Oid::XID | Oid::CID => Datum::Oid(scalar::xid_in(text)),
             ty if scalar::is_reg(ty) => Datum::Oid(scalar::reg_in(self, ty, text)?),
@@ -123,7 +152,10 @@ impl<'a> Io<'a> {
             Oid::TIMETZ => Datum::TimeTz(datetime::timetz_in(self, text)?),
             Oid::TIMESTAMP => Datum::Timestamp(datetime::timestamp_in(self, text)?),
             Oid::TIMESTAMPTZ => Datum::Timestamp(datetime::timestamptz_in(self, text)?),
-            Oid::INTERVAL => Datum::Interval(datetime::interval_in(text, ty.typmod, self.fmt)?),
+            Oid::INTERVAL => Datum::Interval(
+                datetime::interval_in(text, ty.typmod, self.fmt)
+                    .map_err(|error| self.invalid_interval(text, error))?,
+            ),
             Oid::JSON => json::input(text)?,
             Oid::XML => xml::input(text, self.fmt.xml_option)?,
             Oid::JSONB => Datum::Bytes(jsonb::from_text(text)?),

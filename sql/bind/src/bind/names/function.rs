@@ -9,7 +9,7 @@ use crate::registry::Registry;
 pub fn shown(names: &Names<'_>, function: &FunctionDescriptor) -> String {
     let types = function.arg_types();
     let mut visible = names.path().into_iter().filter(|schema| {
-        let mut builtin = Registry::get().procs_named(&function.name).iter();
+        let mut builtin = Registry::get().procs_named_in(names.session.postgres_version(), &function.name);
         builtin.any(|row| row.namespace == *schema && *row.args == types[..])
             || names.catalog.functions_named(*schema, &function.name).any(|f| f.arg_types() == types)
     });

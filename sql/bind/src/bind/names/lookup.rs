@@ -3,7 +3,7 @@
 use super::{Names, split};
 use crate::bind::{self, BindContext, ParamTypes};
 use crate::registry::{ProcRow, Registry};
-use crate::types::builtin_type_named;
+use crate::types::{TypeRef, builtin_type_named};
 use crate::{Oid, Result, SqlError, SqlState, syntax};
 
 impl Names<'_> {
@@ -13,6 +13,11 @@ impl Names<'_> {
         if let Some(known) = builtin_type_named(text).filter(|_| is_word) {
             return Ok(known);
         }
+        self.modified_type_meant(text).map(|ty| ty.oid)
+    }
+
+    /// The same with its modifier.
+    pub(crate) fn modified_type_meant(&self, text: &str) -> Result<TypeRef> {
         let invalid = || format!("invalid type name \"{text}\"");
         if text.trim().is_empty() {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, invalid()));
@@ -25,7 +30,7 @@ impl Names<'_> {
             session: self.session,
             params: &mut params,
         };
-        bind::resolve_type(&mut cx, &tree).map(|ty| ty.oid).map_err(SqlError::unplaced)
+        bind::resolve_type(&mut cx, &tree).map_err(SqlError::unplaced)
     }
 
     /// The schemas where a possibly qualified name is looked for, and its last part. 3F000 for one that does not exist.
@@ -54,7 +59,9 @@ impl Names<'_> {
         let (schemas, name) = self.searched(&parts)?;
         let mut found: Vec<(Oid, Vec<Oid>)> = vec![];
         for schema in schemas {
-            let own = Registry::get().procs_named(name).iter().filter(|row| row.namespace == schema);
+            let own = Registry::get()
+                .procs_named_in(self.session.postgres_version(), name)
+                .filter(|row| row.namespace == schema);
             let brought = Registry::get().extension_procs_named(name).iter();
             let brought = brought.filter(|row| self.catalog.schema_by_extension(row.oid) == Some(schema));
             let builtin = own.chain(brought);

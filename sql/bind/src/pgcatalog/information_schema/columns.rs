@@ -205,12 +205,12 @@ pub(in crate::pgcatalog) fn columns(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let names = cx.names();
     let mut rows = Vec::new();
     for table in cx.virtual_tables().filter(|t| cx.session.superuser || !is_secret(t)) {
-        for column in &table.columns {
+        for (number, column) in (1..).zip(table.columns_in(cx.session.postgres_version())) {
             let shown = Shown {
                 schema: name(table.schema_name()),
                 table: table.name,
                 column: column.name,
-                number: column.number,
+                number,
                 ty: column.ty,
                 declared: column.declared,
                 not_null: column.not_null,

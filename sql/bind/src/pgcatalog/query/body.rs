@@ -30,7 +30,15 @@ fn statement(
     let search_path = &[function.schema, Oid::PUBLIC];
     let bound = bind_definition_shown(&mut BindContext { catalog, search_path, session, params }, stored)?;
     let (then, scopes) = (&stored.relations, vec![Scope::Function(function)]);
-    let mut printer = Printer { names, then, scopes, style: Style::Plain, out: String::new(), indent: 1 };
+    let mut printer = Printer {
+        output_names: &[],
+        names,
+        then,
+        scopes,
+        style: Style::Plain,
+        out: String::new(),
+        indent: 1,
+    };
     match &bound.statement {
         Written::Query(query) if is_return && let [value] = &query.targets[..] => {
             printer.scopes.push(Scope::Query(query, vec![], ColumnNames::default()));

@@ -218,7 +218,11 @@ impl<'a> Printer<'a> {
     fn other_aliases(&self, range: &FromEntry) -> Option<String> {
         let own: Vec<&str> = match &range.kind {
             FromKind::Virtual(oid) => match virtual_table_by_oid(*oid) {
-                Some(table) => table.columns.iter().map(|column| column.name).collect(),
+                Some(table) => range
+                    .columns
+                    .iter()
+                    .filter_map(|it| Some(table.row_columns.get(it.number as usize - 1)?.name))
+                    .collect(),
                 None => vec!["last_value", "log_cnt", "is_called"],
             },
             other => self.cte(other)?.columns.iter().map(|(name, _)| name.as_str()).collect(),

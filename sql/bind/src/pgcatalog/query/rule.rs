@@ -43,8 +43,15 @@ fn part(names: &Names<'_>, stored: &StoredQuery, style: Style) -> Result<String>
     let Definition { rule_rows, statement } = bind_definition_shown(&mut cx, stored)?;
     let rows = rule_rows.unwrap_or_default();
     let scopes = vec![Scope::Query(&rows, vec!["old".to_owned(), "new".to_owned()], ColumnNames::default())];
-    let mut printer =
-        Printer { names, then: &stored.relations, scopes, style, out: String::new(), indent: 0 };
+    let mut printer = Printer {
+        output_names: &[],
+        names,
+        then: &stored.relations,
+        scopes,
+        style,
+        out: String::new(),
+        indent: 0,
+    };
     match &statement {
         Written::Query(query) if stored.rule_part != Some(RulePart::Action) => {
             printer.enter(query);

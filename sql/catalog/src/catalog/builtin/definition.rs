@@ -1,10 +1,14 @@
-//! The relations of `pg_catalog` and `information_schema` with PostgreSQL 15's OIDs and columns.
+//! The relations of `pg_catalog` and `information_schema` with PostgreSQL's OIDs and columns.
+//!
+//! A row has the columns of PostgreSQL 15, and then those that are new or have another type in 18. A version sees a selection
+//! of them, so a plan or a view reads the same rows whichever version it was bound under.
 
 use crate::Oid;
 use crate::catalog::builtin;
 use crate::registry::{Registry, table};
 use crate::types::{Datum, TypeRef};
 use rustc_hash::FxHashMap;
+use sql_types::version::PostgresVersion;
 use std::sync::OnceLock;
 
 /// The schema `information_schema` as initdb numbers it.
@@ -18,7 +22,7 @@ pub struct VirtualColumn {
     pub ty: TypeRef,
     /// The type that `pg_attribute` shows.
     pub declared: Oid,
-    /// From 1.
+    /// Its position in a row, from 1.
     pub number: i16,
     pub not_null: bool,
 }
@@ -34,10 +38,24 @@ pub struct VirtualTable {
     pub shared: bool,
     pub row_type: Oid,
     pub has_index: bool,
+    /// The first version that has it.
+    pub since: PostgresVersion,
+    /// The columns that it has in that version.
     pub columns: Vec<VirtualColumn>,
+    /// These begin with `columns`, and go on with those of later versions.
+    pub row_columns: Vec<VirtualColumn>,
+    columns_18: Vec<VirtualColumn>,
 }
 
 impl VirtualTable {
+    /// The columns that a version shows, in its order.
+    pub fn columns_in(&self, version: PostgresVersion) -> &[VirtualColumn] {
+        match version {
+            PostgresVersion::V15 => &self.columns,
+            PostgresVersion::V18 => &self.columns_18,
+        }
+    }
+
     /// Rows that it has in a small database, about.
     pub fn usual_size(&self) -> usize {
         const OF_VIEW: usize = 200;
@@ -76,19 +94,29 @@ fn definitions() -> &'static Definitions {
     })
 }
 
-/// A relation of `pg_catalog` or `information_schema` by name.
+/// A relation of `pg_catalog` or `information_schema` that every version has, by name.
 pub fn virtual_table(schema: &str, name: &str) -> Option<&'static VirtualTable> {
+    virtual_table_in(PostgresVersion::V15, schema, name)
+}
+
+/// The same among the relations of a version.
+pub fn virtual_table_in(version: PostgresVersion, schema: &str, name: &str) -> Option<&'static VirtualTable> {
     let all = definitions();
     // The map's keys live forever, a caller's strings need not.
     let found = all.by_name.get(&(schema, name) as &(&str, &str));
-    found.map(|at| &all.tables[*at])
+    found.map(|at| &all.tables[*at]).filter(|table| table.since <= version)
 }
 
 /// The relation of the catalog that a name means: by its schema, or before everything else in the search path.
 pub fn virtual_named(parts: &[&str]) -> Option<&'static VirtualTable> {
+    virtual_named_in(PostgresVersion::V15, parts)
+}
+
+/// The same among the relations of a version.
+pub fn virtual_named_in(version: PostgresVersion, parts: &[&str]) -> Option<&'static VirtualTable> {
     match parts {
-        [name] => virtual_table("pg_catalog", name),
-        [.., schema, name] => virtual_table(schema, name),
+        [name] => virtual_table_in(version, "pg_catalog", name),
+        [.., schema, name] => virtual_table_in(version, schema, name),
         [] => None,
     }
 }
@@ -99,9 +127,15 @@ pub fn virtual_table_by_oid(oid: Oid) -> Option<&'static VirtualTable> {
     all.by_oid.get(&oid).map(|at| &all.tables[*at])
 }
 
-/// All of them, by OID.
+/// Those that every version has, by OID.
 pub fn virtual_tables() -> &'static [VirtualTable] {
-    &definitions().tables
+    virtual_tables_in(PostgresVersion::V15)
+}
+
+/// Those of a version.
+pub fn virtual_tables_in(version: PostgresVersion) -> &'static [VirtualTable] {
+    let all = &definitions().tables;
+    &all[..all.partition_point(|table| table.since <= version)]
 }
 
 /// Reads fields of a compiled-in file by column name.
@@ -118,7 +152,12 @@ impl File {
         self.table.rows()
     }
 
-    /// With those of all extensions.
+    /// The rows that a version has beyond `rows`.
+    pub fn added_rows(&self, version: PostgresVersion) -> impl Iterator<Item = table::Row> {
+        self.table.added_rows(version)
+    }
+
+    /// With those of all versions and extensions.
     pub(super) fn all_rows(&self) -> impl Iterator<Item = table::Row> {
         self.table.all_rows()
     }
@@ -142,13 +181,18 @@ impl File {
 }
 
 fn read() -> Vec<VirtualTable> {
-    let mut columns = columns();
+    let attributes = File::open("pg_attribute");
+    let mut of_15 = columns(&attributes, attributes.rows());
+    let mut of_18 = columns(&attributes, attributes.added_rows(PostgresVersion::V18));
     let classes = File::open("pg_class");
-    let relations = classes.rows().filter(|row| classes.text(row, "relkind") != "i");
+    let relations = classes.table.versioned_rows().filter(|(_, row)| classes.text(row, "relkind") != "i");
     relations
-        .map(|row| {
+        .map(|(since, row)| {
             let (oid, schema) = (classes.oid(&row, "oid"), classes.oid(&row, "relnamespace"));
             let name = classes.text(&row, "relname");
+            let columns = of_15.remove(&oid).or_else(|| of_18.remove(&oid)).unwrap_or_default();
+            let mut columns_18 = of_18.remove(&oid).unwrap_or_else(|| columns.clone());
+            let row_columns = merge(&columns, &mut columns_18);
             VirtualTable {
                 oid,
                 schema,
@@ -157,16 +201,29 @@ fn read() -> Vec<VirtualTable> {
                 shared: classes.text(&row, "relisshared") == "t",
                 row_type: classes.oid(&row, "reltype"),
                 has_index: classes.text(&row, "relhasindex") == "t",
-                columns: columns.remove(&oid).unwrap_or_default(),
+                since,
+                columns,
+                row_columns,
+                columns_18,
             }
         })
         .collect()
 }
 
-fn columns() -> FxHashMap<Oid, Vec<VirtualColumn>> {
-    let attributes = File::open("pg_attribute");
+/// The columns of both versions. Gives each of `newer` its position among them.
+fn merge(older: &[VirtualColumn], newer: &mut [VirtualColumn]) -> Vec<VirtualColumn> {
+    let mut all = older.to_vec();
+    for column in newer {
+        let same = older.iter().find(|known| (known.name, known.declared) == (column.name, column.declared));
+        column.number = same.map_or(all.len() as i16 + 1, |same| same.number);
+        all.extend(same.is_none().then_some(*column));
+    }
+    all
+}
+
+fn columns(attributes: &File, rows: impl Iterator<Item = table::Row>) -> FxHashMap<Oid, Vec<VirtualColumn>> {
     let mut columns: FxHashMap<Oid, Vec<VirtualColumn>> = FxHashMap::default();
-    for row in attributes.rows() {
+    for row in rows {
         let number = attributes.text(&row, "attnum").parse().unwrap_or(0);
         if number < 1 {
             continue;

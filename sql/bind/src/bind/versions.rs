@@ -1,0 +1,71 @@
+//! What `phantom.postgres_version` means for names. A definition keeps the meaning that it had at its creation.
+
+use super::Binder;
+use super::call::Arguments;
+use super::resolve::{Candidate, fit_arguments};
+use super::stored::Naming;
+use crate::Oid;
+use crate::catalog::{CATALOG_18_KEY, SQL_18_KEY, VirtualColumn, VirtualTable};
+use crate::ir::FromColumn;
+use crate::registry::{CastContext, ProcRow, Registry};
+use sql_types::version::PostgresVersion;
+
+impl Binder<'_> {
+    /// The version whose system catalogs the text means.
+    pub(super) fn catalog_version(&self) -> PostgresVersion {
+        match self.is_stored() {
+            true if self.stored_type(CATALOG_18_KEY).is_some() => PostgresVersion::V18,
+            true => PostgresVersion::V15,
+            false => self.session.postgres_version(),
+        }
+    }
+
+    pub(super) fn catalog_columns(&self, table: &VirtualTable) -> Vec<FromColumn> {
+        let columns = table.columns_in(self.catalog_version());
+        let number = |column: &VirtualColumn| column.number;
+        if table.since > PostgresVersion::V15
+            || columns.iter().map(number).ne(table.columns.iter().map(number))
+        {
+            self.note_type(CATALOG_18_KEY, Oid::NONE);
+        }
+        columns.iter().map(|c| FromColumn { name: c.name.to_owned(), ty: c.ty, number: c.number }).collect()
+    }
+
+    /// Records in a definition that it uses something of a version, for the format feature.
+    pub(super) fn note_version(&self, since: PostgresVersion) {
+        if since > PostgresVersion::V15 {
+            self.note_type(SQL_18_KEY, Oid::NONE);
+        }
+    }
+
+    /// Whether a function that came after PostgreSQL 15 competes with those of users. If not, it takes only the calls that
+    /// no other function takes.
+    pub(super) fn competes(&self, row: &ProcRow) -> bool {
+        // The bindings of a new expression are recorded by tracing it.
+        let follows_session = !self.is_stored() || matches!(self.names, Naming::Traced(..));
+        follows_session && row.since <= self.session.postgres_version()
+            || self.stored_type(SQL_18_KEY).is_some()
+    }
+
+    /// The first such function that takes a call with named arguments.
+    pub(super) fn newer_function_taking(&self, name: &str, args: &Arguments) -> Option<&'static ProcRow> {
+        Registry::get().newer_procs_named(name).iter().copied().find(|row| {
+            args.values.iter().zip(&args.names).enumerate().all(|(at, (value, name))| {
+                let at =
+                    name.as_ref().map_or(Some(at), |name| row.arg_names.iter().position(|own| own == name));
+                at.and_then(|at| row.args.get(at))
+                    .is_some_and(|want| self.can_coerce(value.ty.oid, *want, CastContext::Implicit))
+            })
+        })
+    }
+}
+
+/// The functions of a name that came after PostgreSQL 15 and take `count` arguments.
+pub(super) fn newer_functions(
+    name: &str,
+    count: usize,
+    variadic_array: bool,
+) -> Vec<Candidate<&'static ProcRow>> {
+    let all = Registry::get().newer_procs_named(name).iter();
+    all.filter_map(|row| fit_arguments(row, count, variadic_array)).collect()
+}

@@ -1,0 +1,78 @@
+//! The catalog columns that came after PostgreSQL 15. A relation's source may supply the first of them; the rest are derived here.
+
+use super::CatalogCx;
+use crate::Oid;
+use crate::catalog::builtin::Row;
+use crate::catalog::{Descriptor, VirtualColumn, VirtualTable};
+use crate::types::Datum;
+use crate::{SqlError, SqlState};
+use sql_types::error::Notice;
+
+enum Derivation {
+    Constant(Datum),
+    /// The column at this position has the value under another name.
+    Renamed(usize),
+    /// The `integer` at this position is a `smallint` now, and null where it was -1.
+    Narrowed(usize),
+    RowNumber,
+}
+
+fn derivation(table: &VirtualTable, column: &VirtualColumn) -> Derivation {
+    let null = Derivation::Constant(Datum::Null);
+    match (column.name, column.ty.oid) {
+        ("colllocale", _) => table.column("colliculocale").map_or(null, Derivation::Renamed),
+        ("datlocale", _) => table.column("daticulocale").map_or(null, Derivation::Renamed),
+        ("rule_number", _) => Derivation::RowNumber,
+        ("conenforced", _) => Derivation::Constant(Datum::Bool(true)),
+        (name, Oid::INT2) => table.column(name).map_or(null, Derivation::Narrowed),
+        // The others are flags and counters of things that this server does not have.
+        (_, Oid::BOOL) => Derivation::Constant(Datum::Bool(false)),
+        (_, Oid::INT4) => Derivation::Constant(Datum::Int4(0)),
+        (_, Oid::INT8) => Derivation::Constant(Datum::Int8(0)),
+        (_, Oid::FLOAT8) => Derivation::Constant(Datum::Float8(0.0)),
+        _ => null,
+    }
+}
+
+/// Gives each row a value for all of `table.row_columns`.
+pub(super) fn complete(table: &VirtualTable, mut rows: Vec<Row>) -> Vec<Row> {
+    let first = table.columns.len();
+    let all: Vec<Derivation> = table.row_columns[first..].iter().map(|it| derivation(table, it)).collect();
+    for (number, row) in (1..).zip(&mut rows) {
+        let missing = &all[row.len() - first..];
+        row.reserve_exact(missing.len());
+        for derivation in missing {
+            let value = match derivation {
+                Derivation::Constant(value) => value.clone(),
+                Derivation::Renamed(at) => row[*at].clone(),
+                Derivation::Narrowed(at) => match row[*at] {
+                    Datum::Int4(value @ 0..) => Datum::Int2(value as i16),
+                    _ => Datum::Null,
+                },
+                Derivation::RowNumber => Datum::Int4(number),
+            };
+            row.push(value);
+        }
+    }
+    rows
+}
+
+/// Warns `pg_dump` and `pg_dumpall` of what they cannot see under the session's version.
+pub(super) fn warn_of_incomplete_dump(table: &VirtualTable, cx: &CatalogCx<'_>) {
+    let behavior = cx.session.behavior();
+    let (what, is_in): (&str, fn(&Descriptor) -> bool) = match table.name {
+        "pg_auth_members" if !behavior.has_membership_options => {
+            ("the INHERIT and SET options of role grants", Descriptor::has_membership_options)
+        }
+        "pg_default_acl" if !behavior.has_maintain_privilege => {
+            ("the privilege MAINTAIN", Descriptor::grants_maintain)
+        }
+        _ => return,
+    };
+    let is_dump = cx.session.settings.get("application_name").is_some_and(|name| name.starts_with("pg_dump"));
+    if is_dump && cx.catalog.objects().any(|object| is_in(object)) {
+        let error = SqlError::new(SqlState::WARNING, format!("a dump for PostgreSQL 15 omits {what}"))
+            .with_hint("Use the programs of PostgreSQL 18 with PGOPTIONS='-c phantom.postgres_version=18'.");
+        cx.session.effects.add_notice_once(Notice { severity: "WARNING", error });
+    }
+}

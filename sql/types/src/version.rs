@@ -1,0 +1,99 @@
+//! The PostgreSQL versions that a session can have (`phantom.postgres_version`), and the table of their differences.
+//!
+//! Syntax and stored data are the same under all of them. Built-in objects and catalog columns are data: see `registry::table`.
+
+/// A major version of PostgreSQL.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PostgresVersion {
+    #[default]
+    V15,
+    V18,
+}
+
+/// What depends on the version. Code reads a field of this instead of comparing versions.
+#[derive(Debug)]
+pub struct Behavior {
+    /// The result of `version()`.
+    pub banner: &'static str,
+    /// These settings have a default that follows the version.
+    pub defaults: [(&'static str, &'static str); 2],
+    /// `pg_settings` and SHOW ALL omit these settings of an earlier version.
+    pub removed_settings: &'static [&'static str],
+    /// The input of integers and `numeric` takes `0x1F` and `1_000`.
+    pub reads_nondecimal_numbers: bool,
+    /// `infinity` is valid input for an interval.
+    pub has_infinite_intervals: bool,
+    /// Each NOT NULL is a constraint with a name and a row in `pg_constraint`.
+    pub has_not_null_constraints: bool,
+    /// ALL PRIVILEGES on a table includes MAINTAIN.
+    pub has_maintain_privilege: bool,
+    /// `pg_auth_members` shows INHERIT and SET.
+    pub has_membership_options: bool,
+    /// The `attgenerated` of a virtual column. `pg_dump` 15 would take `v` for a default.
+    pub virtual_column_code: char,
+    /// A deparsed query over a single relation qualifies its columns.
+    pub qualifies_all_columns: bool,
+}
+
+const V15: Behavior = Behavior {
+    banner: concat!("PostgreSQL 15.0 (PhantomDB ", env!("CARGO_PKG_VERSION"), ")"),
+    defaults: [
+        ("server_version", concat!("15.18 (PhantomDB ", env!("CARGO_PKG_VERSION"), ")")),
+        ("server_version_num", "150018"),
+    ],
+    removed_settings: &[],
+    reads_nondecimal_numbers: false,
+    has_infinite_intervals: false,
+    has_not_null_constraints: false,
+    has_maintain_privilege: false,
+    has_membership_options: false,
+    virtual_column_code: 's',
+    qualifies_all_columns: true,
+};
+
+const V18: Behavior = Behavior {
+    banner: concat!("PostgreSQL 18.6 (PhantomDB ", env!("CARGO_PKG_VERSION"), ")"),
+    defaults: [
+        ("server_version", concat!("18.6 (PhantomDB ", env!("CARGO_PKG_VERSION"), ")")),
+        ("server_version_num", "180006"),
+    ],
+    removed_settings: &[
+        "db_user_namespace",
+        "extension_destdir",
+        "force_parallel_mode",
+        "lc_collate",
+        "lc_ctype",
+        "old_snapshot_threshold",
+        "promote_trigger_file",
+        "ssl_ecdh_curve",
+        "trace_recovery_messages",
+        "vacuum_defer_cleanup_age",
+    ],
+    reads_nondecimal_numbers: true,
+    has_infinite_intervals: true,
+    has_not_null_constraints: true,
+    has_maintain_privilege: true,
+    has_membership_options: true,
+    virtual_column_code: 'v',
+    qualifies_all_columns: false,
+};
+
+impl PostgresVersion {
+    /// The name of the setting that selects it.
+    pub const SETTING: &'static str = "phantom.postgres_version";
+    /// A version's position here is its value as `usize`.
+    pub const ALL: [PostgresVersion; 2] = [PostgresVersion::V15, PostgresVersion::V18];
+    pub const LATEST: PostgresVersion = PostgresVersion::V18;
+
+    /// The version for an accepted value of the setting.
+    pub fn of_setting(value: &str) -> PostgresVersion {
+        if value == "18" { PostgresVersion::V18 } else { PostgresVersion::V15 }
+    }
+
+    pub fn behavior(self) -> &'static Behavior {
+        match self {
+            PostgresVersion::V15 => &V15,
+            PostgresVersion::V18 => &V18,
+        }
+    }
+}
