@@ -49,6 +49,7 @@ pub mod names;
 mod order;
 mod procedure;
 mod resolve;
+mod returning;
 mod row;
 mod row_key;
 mod row_security;

@@ -754,10 +754,18 @@ pub enum ModifyKind {
     Merge(Vec<MergeClause>),
 }
 
+/// Which sides of a MERGE's join have a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MatchKind {
+    Matched,
+    NotMatchedByTarget,
+    NotMatchedBySource,
+}
+
 /// WHEN [NOT] MATCHED [AND condition] THEN …
 #[derive(Clone, Debug)]
 pub struct MergeClause {
-    pub matched: bool,
+    pub kind: MatchKind,
     pub condition: Option<Expr>,
     pub action: MergeAction,
 }

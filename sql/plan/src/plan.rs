@@ -84,9 +84,9 @@ pub use modify::{
     Around, default_of, plan_modify, plan_referential, source_of_column, trigger_condition, trigger_plans,
 };
 pub use modify::{
-    ChildTable, ColumnSource, ConflictPlan, ConflictUpdate, First, ForeignKeyPlan, InsertRows, MergeStep,
-    MergeStepAction, ModifyAction, ModifyPlan, PartitionTreePlan, RowCheckPlan, RowExprs, RowStage, RowSteps,
-    StepWork, TargetQuery, TargetRows, TriggerPlan,
+    ChildTable, ColumnSource, ConflictPlan, ConflictUpdate, First, ForeignKeyPlan, InsertRows, MergeSource,
+    MergeStep, MergeStepAction, ModifyAction, ModifyPlan, PartitionTreePlan, RowCheckPlan, RowExprs,
+    RowStage, RowSteps, StepWork, TargetQuery, TargetRows, TriggerPlan,
 };
 pub use modifying_cte::{Part, PartsPlan};
 pub use nested::{

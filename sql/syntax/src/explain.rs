@@ -109,6 +109,10 @@ fn option(c: &mut Cursor<'_>, written: &mut Written) -> Result<()> {
         "timing" => written.timing = Some(on()?),
         // Accepted: what they would add is not shown.
         "buffers" | "wal" | "settings" => drop(on()?),
+        "memory" | "serialize" if matches!(value.as_deref(), Some("false" | "off" | "0" | "none")) => {}
+        "memory" | "serialize" => {
+            return Err(SqlError::not_built(format!("EXPLAIN ({})", name.to_uppercase())).at(at));
+        }
         "summary" => written.summary = Some(on()?),
         "generic_plan" => options.generic = on()?,
         "functions" => options.functions = on()?,

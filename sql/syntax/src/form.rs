@@ -115,7 +115,6 @@ impl Form<'_> {
             "distinct" if at > 0 && self.word(at - 1) == "select" && self.word(at + 1) == "from" => {
                 Some(at + 1)
             }
-            "returning" if self.word(0) == "merge" && !self.is_in_json_form(at) => Some(at),
             "all" if at > 1 && self.word(at - 1) == "by" && self.word(at - 2) == "group" => {
                 let ends = self.tokens.get(at + 1).is_none_or(|t| t.token == Token::RParen);
                 ends.then_some(at + 1)

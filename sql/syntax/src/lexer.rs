@@ -6,6 +6,7 @@
 
 use super::errors::near;
 use super::keywords;
+use sql_types::types::nondecimal::{radix_of, to_decimal};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan, Word};
@@ -431,30 +432,50 @@ impl<'a> Lexer<'a> {
         .at(start)
     }
 
-    fn take_digits(&mut self) {
-        while self.peek(0).is_ascii_digit() {
-            self.at += 1;
+    /// Takes digits with single underscores between them.
+    fn take_separated(&mut self, radix: u32) {
+        let is_digit = |byte: u8| char::from(byte).is_digit(radix);
+        while is_digit(self.peek(0)) {
+            self.at += if self.peek(1) == b'_' && is_digit(self.peek(2)) { 2 } else { 1 };
         }
     }
 
-    fn number(&mut self, start: usize) -> Result<()> {
-        self.take_digits();
+    fn take_decimal(&mut self) {
+        self.take_separated(10);
         // `1..10` is two integers with a range between.
         if self.peek(0) == b'.' && self.peek(1) != b'.' {
             self.at += 1;
-            self.take_digits();
+            self.take_separated(10);
         }
         if matches!(self.peek(0), b'e' | b'E') {
             let sign = usize::from(matches!(self.peek(1), b'+' | b'-'));
             if self.peek(1 + sign).is_ascii_digit() {
                 self.at += 1 + sign;
-                self.take_digits();
+                self.take_separated(10);
             }
         }
-        if is_word_start(self.peek(0)) {
+    }
+
+    /// The token has the number in plain decimal notation.
+    fn number(&mut self, start: usize) -> Result<()> {
+        let prefix = if self.peek(2) == b'_' { 3 } else { 2 };
+        match radix_of(&self.text.as_bytes()[start..])
+            .filter(|radix| char::from(self.peek(prefix)).is_digit(*radix))
+        {
+            Some(radix) => {
+                self.at += prefix;
+                self.take_separated(radix);
+            }
+            None => self.take_decimal(),
+        }
+        if is_word_start(self.peek(0)) || self.peek(0).is_ascii_digit() {
             return Err(self.trailing_junk("numeric literal", start));
         }
-        let digits = self.text[start..self.at].to_owned();
+        let written = &self.text[start..self.at];
+        let digits = if is_plain_number(written) { Some(written.to_owned()) } else { to_decimal(written) };
+        let digits = digits.ok_or_else(|| {
+            SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "value overflows numeric format").at(start)
+        })?;
         self.push(Token::Number(digits, false), start);
         Ok(())
     }
@@ -499,6 +520,10 @@ impl<'a> Lexer<'a> {
         self.at = start + len;
         self.push(operator_token(&self.text[start..start + len]), start);
     }
+}
+
+pub(super) fn is_plain_number(written: &str) -> bool {
+    radix_of(written.as_bytes()).is_none() && !written.contains('_')
 }
 
 fn is_word_start(byte: u8) -> bool {

@@ -5,6 +5,7 @@
 //! - `rewrite`: clauses that `sqlparser` does not read, in a form that it does; `only`: ONLY; `locking`: FOR UPDATE and
 //!   its relatives among them.
 //! - `xml`: the same for the functions of SQL/XML; `traversal`: for SEARCH and CYCLE. `json`: the forms of SQL/JSON.
+//! - `newer`: the same for clauses that came after PostgreSQL 15.
 //! - `verbatim`: the parts of DDL that are kept as written, because their trees do not print as SQL.
 //! - `as_of`: AS OF SYSTEM TIME. `tablespace`: that of an index. `keys`: what it does not read of indexes and keys.
 //! - `shape`: rejects what only `sqlparser` takes; `form`: what PostgreSQL requires of its own forms.
@@ -38,6 +39,7 @@ pub mod keys;
 pub mod keywords;
 pub mod lexer;
 mod locking;
+pub mod newer;
 pub mod normal;
 pub mod only;
 pub mod plpgsql;

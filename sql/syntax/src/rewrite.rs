@@ -31,7 +31,7 @@
 
 mod grouping;
 
-use super::{conflict, element, locking, only, traversal, xml};
+use super::{conflict, element, locking, newer, only, traversal, xml};
 use sqlparser::ast::{Expr, Ident, Value, ValueWithSpan};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
@@ -156,6 +156,10 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
                 let row = [token(Token::LParen), mark(DEFAULT_VALUES, span), token(Token::RParen)];
                 tokens.splice(i + 3..i + 3, row);
                 tokens.remove(i + 1);
+            }
+            ("at", "local", _) if newer::is_at_local(&tokens, i) => newer::rewrite_at_local(&mut tokens, i),
+            ("returning", "with", _) if is_paren(&tokens, i + 2) => {
+                newer::rewrite_row_aliases(&mut tokens, i + 1)
             }
             ("merge", "into", _) if is_query => enclose_source(&mut tokens, i),
             ("search" | "cycle", _, _) if i > 0 && tokens[i - 1].token == Token::RParen => {

@@ -149,6 +149,7 @@ impl Binder<'_> {
                 let kind = ExprKind::NullIf { function, left: Box::new(left), right: Box::new(right) };
                 return Ok(Some(Expr::new(kind, ty).with_at(at)));
             }
+            "merge_action" => return self.merge_action_call(call, at),
             "grouping" => {
                 let args = self.arguments(call)?.values;
                 self.grouping(args, at)?

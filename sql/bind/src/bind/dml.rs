@@ -1,5 +1,5 @@
 //! INSERT, UPDATE and DELETE. `assign` gives their columns values, `subfield` parts of columns; `conflict` is ON CONFLICT,
-//! `merge` MERGE.
+//! `merge` MERGE, `returning` RETURNING.
 
 use super::Binder;
 use super::assign::named_column;
@@ -17,11 +17,9 @@ use crate::ir::{
 use crate::syntax::lexer::offset_of;
 use crate::syntax::only::follows_only;
 use crate::syntax::rewrite::{SYSTEM_VALUE, USER_VALUE, cursor_of, mark_of};
-use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::{
-    self, FromTable, OnInsert, SelectItem, SetExpr, Spanned, Statement, TableFactor, TableObject,
-    UpdateTableFromKind,
+    self, FromTable, OnInsert, SetExpr, Spanned, Statement, TableFactor, TableObject, UpdateTableFromKind,
 };
 use std::sync::Arc;
 
@@ -84,7 +82,7 @@ impl Binder<'_> {
                 format!("cannot change materialized view \"{}\"", table.name),
             )),
             Descriptor::Table(_) => Ok(descriptor),
-            Descriptor::View(_) if command == Command::Merge => unmergeable("views"),
+
             Descriptor::View(view) => Ok(Arc::new(Descriptor::Table(view.as_table()))),
             Descriptor::Composite(ty) => {
                 let message = format!("\"{}\" is a composite type", ty.name);
@@ -343,21 +341,6 @@ impl Binder<'_> {
             self.level().query.filter = Some(filter);
         }
         Ok(cursor.map(str::to_owned))
-    }
-
-    fn returning(&mut self, items: Option<&[SelectItem]>) -> Result<Vec<Target>> {
-        let Some(items) = items else { return Ok(Vec::new()) };
-        let around = std::mem::replace(&mut self.clause, Clause::Returning);
-        let outcome = self.select_items(items);
-        self.clause = around;
-        outcome?;
-        let mut targets = std::mem::take(&mut self.level().query.targets);
-        for target in &mut targets {
-            let none = Expr::new(ExprKind::Default, TypeRef::of(Oid::TEXT));
-            let expr = std::mem::replace(&mut target.expr, none);
-            target.expr = self.unknown_to_text(expr);
-        }
-        Ok(targets)
     }
 }
 

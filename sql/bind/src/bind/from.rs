@@ -242,15 +242,6 @@ impl Binder<'_> {
         subquery: &ast::Query,
         alias: Option<&TableAlias>,
     ) -> Result<FromItem> {
-        let Some(named) = alias else {
-            let values = matches!(&*subquery.body, ast::SetExpr::Values(_));
-            let (what, hint) = if values {
-                ("VALUES in FROM must have an alias", "For example, FROM (VALUES ...) [AS] foo.")
-            } else {
-                ("subquery in FROM must have an alias", "For example, FROM (SELECT ...) [AS] foo.")
-            };
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, what).with_hint(hint));
-        };
         let hidden = if lateral { Vec::new() } else { self.hide_items(0) };
         let query = self.query(subquery);
         self.show_items(&hidden);
@@ -258,7 +249,19 @@ impl Binder<'_> {
         self.finish_unknown_targets(&mut query);
         let columns = output_columns(&query);
         let kind = FromKind::Subquery { query: Box::new(query), lateral };
-        self.named_range(FromEntry { kind, alias: named.name.value.clone(), columns }, None, alias)
+        if let Some(named) = alias {
+            return self.named_range(
+                FromEntry { kind, alias: named.name.value.clone(), columns },
+                None,
+                alias,
+            );
+        }
+        self.note_version(PostgresVersion::V18);
+        let range = self.add_range(FromEntry { kind, alias: "unnamed_subquery".to_owned(), columns }, None);
+        if let Some(item) = self.level().items.last_mut() {
+            item.named = false;
+        }
+        Ok(FromItem::Range(range))
     }
 
     /// Hides the level's items starting at `from`. Returns those that were visible.

@@ -7,7 +7,8 @@ use super::updatable::Command;
 use super::{Binder, system_column_name};
 use crate::catalog::{Descriptor, TableDescriptor};
 use crate::ir::{
-    Expr, ExprKind, FromItem, InsertSource, JoinKind, MergeAction, MergeClause, ModifyKind, Offset, TABLE_OID,
+    Expr, ExprKind, FromItem, InsertSource, JoinKind, MatchKind, MergeAction, MergeClause, ModifyKind,
+    Offset, TABLE_OID, Target,
 };
 use crate::syntax::lexer::offset_of;
 use crate::syntax::rewrite::{DEFAULT_VALUES, mark_of};
@@ -19,9 +20,6 @@ impl Binder<'_> {
         let TableFactor::Table { name, alias, .. } = &merge.table else {
             return Err(SqlError::not_built("MERGE into something other than a table"));
         };
-        if merge.output.is_some() {
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, "syntax error at or near \"RETURNING\""));
-        }
         let descriptor = self.modified(name, alias.as_ref(), Command::Merge)?;
         let Descriptor::Table(table) = &*descriptor else { return Err(SqlError::internal("not a table")) };
         let source = ast::TableWithJoins { relation: merge.source.clone(), joins: Vec::new() };
@@ -33,9 +31,15 @@ impl Binder<'_> {
             .map(|clause| self.merge_clause(table, clause))
             .collect::<Result<Vec<_>>>()?;
         check_reachable(&clauses)?;
-        // Rows of the source without a match are only looked for when a clause wants them.
-        let kind =
-            if clauses.iter().any(|clause| !clause.matched) { JoinKind::Left } else { JoinKind::Inner };
+        let returning = self.merge_returning(merge.output.as_ref())?;
+        // Rows without a match are only looked for when a clause wants them.
+        let has = |kind: MatchKind| clauses.iter().any(|clause| clause.kind == kind);
+        let kind = match (has(MatchKind::NotMatchedByTarget), has(MatchKind::NotMatchedBySource)) {
+            (false, false) => JoinKind::Inner,
+            (true, false) => JoinKind::Left,
+            (false, true) => JoinKind::Right,
+            (true, true) => JoinKind::Full,
+        };
         let from = &mut self.level().query.from;
         let target = from.drain(..).next().ok_or_else(|| SqlError::internal("MERGE lost its target"))?;
         let (left, right) = (Box::new(source), Box::new(target));
@@ -43,31 +47,47 @@ impl Binder<'_> {
         Ok(Parts {
             table: descriptor.clone(),
             kind: ModifyKind::Merge(clauses),
-            returning: Vec::new(),
+            returning,
             current_of: None,
             inference: None,
         })
     }
 
-    fn merge_clause(&mut self, table: &TableDescriptor, clause: &ast::MergeClause) -> Result<MergeClause> {
-        let matched = match clause.clause_kind {
-            MergeClauseKind::Matched => true,
-            MergeClauseKind::NotMatched => false,
-            MergeClauseKind::NotMatchedByTarget | MergeClauseKind::NotMatchedBySource => {
-                return Err(SqlError::new(SqlState::SYNTAX_ERROR, "syntax error at or near \"BY\""));
+    fn merge_returning(&mut self, output: Option<&ast::OutputClause>) -> Result<Vec<Target>> {
+        let items = match output {
+            None => return Ok(Vec::new()),
+            Some(ast::OutputClause::Returning { select_items, .. }) => select_items,
+            Some(ast::OutputClause::Output { .. }) => {
+                return Err(SqlError::new(SqlState::SYNTAX_ERROR, "syntax error at or near \"OUTPUT\""));
             }
         };
-        // Without a match there is no row of the target to look at.
-        self.level().items[0].lateral_only = !matched;
-        let bound = self.merge_action(table, matched, clause);
-        self.level().items[0].lateral_only = false;
+        // `*` lists the source's columns before the target's.
+        self.level().items.rotate_left(1);
+        self.level().returns_merged = true;
+        self.returning(Some(items))
+    }
+
+    fn merge_clause(&mut self, table: &TableDescriptor, clause: &ast::MergeClause) -> Result<MergeClause> {
+        let (kind, absent) = match clause.clause_kind {
+            MergeClauseKind::Matched => (MatchKind::Matched, 0..0),
+            MergeClauseKind::NotMatched | MergeClauseKind::NotMatchedByTarget => {
+                (MatchKind::NotMatchedByTarget, 0..1)
+            }
+            MergeClauseKind::NotMatchedBySource => {
+                (MatchKind::NotMatchedBySource, 1..self.level().items.len())
+            }
+        };
+        // The side without a row cannot be looked at.
+        self.level().items[absent.clone()].iter_mut().for_each(|item| item.lateral_only = true);
+        let bound = self.merge_action(table, kind, clause);
+        self.level().items[absent].iter_mut().for_each(|item| item.lateral_only = false);
         bound
     }
 
     fn merge_action(
         &mut self,
         table: &TableDescriptor,
-        matched: bool,
+        kind: MatchKind,
         clause: &ast::MergeClause,
     ) -> Result<MergeClause> {
         let condition = match &clause.predicate {
@@ -91,7 +111,7 @@ impl Binder<'_> {
             },
             ast::MergeAction::Insert(insert) => self.merge_insert(table, insert)?,
         };
-        Ok(MergeClause { matched, condition, action })
+        Ok(MergeClause { kind, condition, action })
     }
 
     fn merge_insert(
@@ -152,7 +172,7 @@ fn reject_system_columns(condition: &Expr) -> Result<()> {
 /// A clause without a predicate ends the list of its kind.
 fn check_reachable(clauses: &[MergeClause]) -> Result<()> {
     for (i, clause) in clauses.iter().enumerate() {
-        if clauses[..i].iter().any(|before| before.matched == clause.matched && before.condition.is_none()) {
+        if clauses[..i].iter().any(|before| before.kind == clause.kind && before.condition.is_none()) {
             let message = "unreachable WHEN clause specified after unconditional WHEN clause";
             return Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), None));
         }

@@ -113,6 +113,10 @@ pub(super) struct Level {
     pub(super) has_aggregates_in_subqueries: bool,
     /// The clause of the expression whose subquery is being bound.
     pub(super) subquery_clause: Option<Clause>,
+    /// In RETURNING, these names mean the target's old or new row.
+    pub(super) row_aliases: Vec<(String, Oid)>,
+    /// The RETURNING of a MERGE is being bound.
+    pub(super) returns_merged: bool,
 }
 
 /// A CTE as later names see it.
@@ -289,7 +293,7 @@ impl Binder<'_> {
         }
         // The name of a table stands for its row.
         if let Some((up, item)) = self.find_item(&name.value) {
-            return Ok(self.whole_row(up, item, at));
+            return self.in_row_version(&name.value, up, self.whole_row(up, item, at));
         }
         Err(self.missing_column(None, &name.value, at))
     }
@@ -352,7 +356,8 @@ impl Binder<'_> {
         let ident = ident.ok_or_else(|| SqlError::internal("a name is empty"))?;
         let at = offset_of(ident.span);
         if let Some((up, item)) = self.find_item(&ident.value) {
-            return Ok(self.handed_out(self.whole_row(up, item, at)));
+            let row = self.handed_out(self.whole_row(up, item, at));
+            return self.in_row_version(&ident.value, up, row);
         }
         let variable = self.variable(&ident.value, at);
         variable.ok_or_else(|| self.missing_from(&ident.value, at))
@@ -409,7 +414,7 @@ impl Binder<'_> {
         }
         let item = &self.levels[self.levels.len() - 1 - up].items[index];
         let mut found = item.columns.iter().filter(|c| c.name == name.value);
-        match (found.next(), found.next()) {
+        let value = match (found.next(), found.next()) {
             (Some(column), None) => Ok(shift(&column.expr, up as u16).with_at(at)),
             (Some(_), Some(_)) => Err(ambiguous(&name.value, at)),
             (None, _) => match system_column(item, &name.value) {
@@ -420,7 +425,8 @@ impl Binder<'_> {
                         .unwrap_or_else(|| Err(self.missing_column(Some(&table.value), &name.value, at)))
                 }
             },
-        }
+        };
+        self.in_row_version(&table.value, up, value?)
     }
 
     /// Among items of one name, the nearest that is a relation of the schema.
@@ -456,7 +462,12 @@ impl Binder<'_> {
     /// The nearest item of that name: levels up and its place there.
     pub(super) fn find_item(&self, name: &str) -> Option<(usize, usize)> {
         self.levels.iter().rev().enumerate().find_map(|(up, level)| {
-            level.items.iter().position(|i| i.named && !i.lateral_only && i.alias == name).map(|at| (up, at))
+            let found = level.items.iter().position(|i| i.named && !i.lateral_only && i.alias == name);
+            found
+                .or_else(|| {
+                    level.row_version(name).and_then(|_| level.items.iter().position(|i| i.range.0 == 0))
+                })
+                .map(|at| (up, at))
         })
     }
 

@@ -6,12 +6,13 @@
 use super::mention::TextKind;
 use super::scope::Clause;
 use super::stored::Naming;
-use super::updatable::target_column;
+use super::updatable::{TARGET, target_column};
 use super::{BindContext, Binder, ParamTypes, conjuncts_of};
 use crate::catalog::{CatalogSnapshot, Descriptor, Policy, PolicyPredicate, StoredQuery, TableDescriptor};
 use crate::info::SessionInfo;
 use crate::ir::{
-    CheckedRow, ConflictAction, Expr, ExprKind, FromItem, Modify, ModifyKind, RowCheck, rewrite,
+    CheckedRow, ConflictAction, Expr, ExprKind, FromItem, JoinKind, Modify, ModifyKind, RowCheck, TABLE_OID,
+    rewrite,
 };
 use crate::privilege::is_subject;
 use crate::privilege::member::has_privileges_of;
@@ -151,7 +152,7 @@ impl Binder<'_> {
         let reads = modify.uses.last().is_some_and(|used| used.privileges.contains(Privileges::SELECT));
         let around = std::mem::replace(&mut self.role, role);
         let requirements = reject_silence(self.catalog, self.session, self.role, table)
-            .and_then(|()| self.requirements(table, &modify.kind, reads));
+            .and_then(|()| self.requirements(table, modify, reads));
         self.role = around;
         let (mut visible, mut checks) = requirements?;
         if let Some(view) = view {
@@ -160,12 +161,7 @@ impl Binder<'_> {
         }
         modify.row_checks.extend(checks);
         if !visible.is_empty() {
-            // MERGE treats a hidden row as not matched.
-            let own = match (&modify.kind, &mut modify.query.from[..]) {
-                (ModifyKind::Merge(_), [FromItem::Join { on, .. }]) => on,
-                _ => &mut modify.query.filter,
-            };
-            *own = Some(guarded(all_of(visible), own.take()));
+            restrict_target(modify, all_of(visible), guarded);
         }
         Ok(())
     }
@@ -175,14 +171,14 @@ impl Binder<'_> {
     fn requirements(
         &self,
         table: &TableDescriptor,
-        kind: &ModifyKind,
+        modify: &Modify,
         reads: bool,
     ) -> Result<(Vec<Expr>, Vec<RowCheck>)> {
         use CheckedRow::{Conflicting, Inserted, MatchedToDelete, MatchedToUpdate, Updated};
         use PolicyCommand::{Delete, Insert, Select, Update};
         let (using, check): (Pick, Pick) = (Policy::using, |policy| policy.check().or(policy.using()));
         let updated = [(Updated, Update, check), (Updated, Select, using)];
-        let (finds, rules) = match kind {
+        let (finds, rules) = match &modify.kind {
             ModifyKind::Insert { on_conflict, .. } => {
                 let mut rules = vec![(Inserted, Insert, check), (Inserted, Select, using)];
                 if matches!(on_conflict, Some(c) if matches!(c.action, ConflictAction::Update { .. })) {
@@ -199,7 +195,8 @@ impl Binder<'_> {
                     (MatchedToDelete, Delete, using),
                     (Inserted, Insert, check),
                 ];
-                (vec![Select], [&own[..], &updated].concat())
+                let returned = (!modify.returning.is_empty()).then_some((Inserted, Select, using));
+                (vec![Select], [&own[..], returned.as_slice(), &updated].concat())
             }
         };
         let (mut visible, mut checks) = (vec![], vec![]);
@@ -249,6 +246,30 @@ pub(super) fn with_privileges_of(expr: &mut Expr, view: &Arc<Descriptor>) -> Res
         }
         Ok(())
     })
+}
+
+/// Hides the target's rows that fail a predicate. `combine` adds it to one of the statement's own.
+pub(super) fn restrict_target(
+    modify: &mut Modify,
+    mut visible: Expr,
+    combine: fn(Expr, Option<Expr>) -> Expr,
+) {
+    if let (ModifyKind::Merge(_), [FromItem::Join { kind, on, .. }]) =
+        (&modify.kind, &mut modify.query.from[..])
+    {
+        // A hidden row matches no row of the source.
+        *on = Some(combine(visible.clone(), on.take()));
+        if !matches!(kind, JoinKind::Right | JoinKind::Full) {
+            return;
+        }
+        // WHEN NOT MATCHED BY SOURCE must not see it either.
+        let (boolean, arg) =
+            (TypeRef::of(Oid::BOOL), Box::new(Expr::column(TARGET, TABLE_OID, TypeRef::of(Oid::OID))));
+        let arms = vec![(Expr::new(ExprKind::IsNull { arg, negated: false }, boolean), truth(true))];
+        visible =
+            Expr::new(ExprKind::Case { operand: None, arms, otherwise: Some(Box::new(visible)) }, boolean);
+    }
+    modify.query.filter = Some(combine(visible, modify.query.filter.take()));
 }
 
 /// A predicate, then a statement's own.

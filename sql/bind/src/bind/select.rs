@@ -238,7 +238,8 @@ impl Binder<'_> {
         let item = &self.levels[self.levels.len() - 1 - up].items[item];
         let shifted = |c: &super::scope::ItemColumn| super::scope::shift(&c.expr, up as u16);
         let columns = item.columns.iter().map(|c| (c.name.clone(), shifted(c)));
-        Ok(columns.filter(|(_, column)| !self.is_left_out(column)).collect())
+        let columns = columns.filter(|(_, column)| !self.is_left_out(column));
+        columns.map(|(name, column)| Ok((name, self.in_row_version(&ident.value, up, column)?))).collect()
     }
 
     /// The values of a row, with each `name.*` expanded to its columns.

@@ -1,17 +1,17 @@
-//! INSERT, UPDATE and DELETE through views. The statement is bound over the view's own columns, and then rewritten over the
+//! Modifications through views. The statement is bound over the view's own columns, and then rewritten over the
 //! base relation, repeatedly, until the target is a table or a view with an INSTEAD OF trigger.
 
 use super::assign::reject_update;
 use super::body::bind_calling_text;
 use super::conflict::Inference;
-use super::security::{both, guarded, with_privileges_of};
+use super::security::{both, guarded, restrict_target, with_privileges_of};
 use super::updatable::{Command, Layer, TARGET, substitute, target_column};
 use super::written::Change;
 use super::{BindContext, Binder, ParamTypes};
 use crate::catalog::{CheckOption, Column, Descriptor, TableDescriptor, ViewDescriptor};
 use crate::ir::{
-    CheckedRow, ConflictAction, Expr, ExprKind, FromIndex, FromKind, GivenSlot, InsertSource, Modify,
-    ModifyKind, OnConflict, RowCheck, Target, TargetUse, rewrite,
+    CheckedRow, ConflictAction, Expr, ExprKind, FromIndex, FromKind, GivenSlot, InsertSource, MergeAction,
+    Modify, ModifyKind, OnConflict, RowCheck, Target, TargetUse, rewrite,
 };
 use crate::privilege::need::target_use;
 use crate::types::Datum;
@@ -34,12 +34,18 @@ impl Binder<'_> {
         }
         self.note_use(change);
         let modify = &mut change.modify;
+        let events = [TriggerEvent::Insert, TriggerEvent::Update, TriggerEvent::Delete];
+        if command_of(modify).0 == Command::Merge
+            && events.into_iter().any(|event| view.has_instead_of(event))
+        {
+            return Err(SqlError::not_built("MERGE into a view with INSTEAD OF triggers"));
+        }
         if view.has_instead_of(command_of(modify).1) {
             self.stop_at(modify, view, &descriptor)?;
             return Ok(false);
         }
         let layer = self.layer(view, &descriptor, command_of(modify).0)?;
-        self.fill_view_defaults(modify, view)?;
+        each_action(&mut modify.kind, |kind| self.fill_view_defaults(kind, view))?;
         self.descend(modify, view, &layer, change.inference.as_mut())?;
         let is_checked = change.cascades || view.check_option().is_some();
         change.cascades |= view.check_option() == Some(CheckOption::Cascaded);
@@ -119,12 +125,12 @@ impl Binder<'_> {
     }
 
     /// The view's defaults override those of its base relation. SET knows only the view's: without one, DEFAULT is null.
-    fn fill_view_defaults(&self, modify: &mut Modify, view: &ViewDescriptor) -> Result<()> {
-        for (number, value) in set_of(&mut modify.kind).iter_mut().filter(|(_, value)| is_default(value)) {
+    fn fill_view_defaults(&self, kind: &mut ModifyKind, view: &ViewDescriptor) -> Result<()> {
+        for (number, value) in set_of(kind).iter_mut().filter(|(_, value)| is_default(value)) {
             let column = column_of(&view.columns, *number)?;
             *value = self.declared_default(column)?.unwrap_or_else(|| Expr::constant(Datum::Null, column.ty));
         }
-        let ModifyKind::Insert { columns, source, .. } = &mut modify.kind else { return Ok(()) };
+        let ModifyKind::Insert { columns, source, .. } = kind else { return Ok(()) };
         for column in &view.columns {
             let Some(default) = self.declared_default(column)? else { continue };
             match (columns.iter().position(|number| *number == column.number), &mut *source) {
@@ -150,7 +156,7 @@ impl Binder<'_> {
         layer: &Layer,
         inference: Option<&mut Inference>,
     ) -> Result<()> {
-        reject_computed(modify, view, layer)?;
+        each_action(&mut modify.kind, |kind| reject_computed(kind, view, layer))?;
         let base = layer.base.as_table().ok_or_else(|| SqlError::internal("a view of no relation"))?;
         let is_insert = matches!(modify.kind, ModifyKind::Insert { .. });
         let mut change = |e: &mut Expr, depth: u16| -> Result<()> {
@@ -163,7 +169,7 @@ impl Binder<'_> {
         for e in inference.into_iter().flat_map(|it| it.keys.iter_mut().chain(&mut it.condition)) {
             rewrite::expr(e, 0, &mut change)?;
         }
-        self.assign_beneath(&mut modify.kind, view, layer, &base)?;
+        each_action(&mut modify.kind, |kind| self.assign_beneath(kind, view, layer, &base))?;
         let own = if is_insert { modify.query.ranges.len() } else { 1 };
         for range in &mut modify.query.ranges[..own] {
             range.columns = self.table_columns("", &base);
@@ -248,6 +254,32 @@ fn column_of(columns: &[Column], number: i16) -> Result<&Column> {
     column.ok_or_else(|| SqlError::internal("column number without column"))
 }
 
+/// Applies `change` to a statement, or to each UPDATE and INSERT of a MERGE in the form of such a statement.
+fn each_action(kind: &mut ModifyKind, mut change: impl FnMut(&mut ModifyKind) -> Result<()>) -> Result<()> {
+    let ModifyKind::Merge(clauses) = kind else { return change(kind) };
+    for clause in clauses {
+        let mut statement = match clause.action.clone() {
+            MergeAction::Nothing | MergeAction::Delete => continue,
+            MergeAction::Update { set } => ModifyKind::Update { set },
+            MergeAction::Insert { columns, values, overriding } => ModifyKind::Insert {
+                columns,
+                source: InsertSource::Values(vec![values]),
+                on_conflict: None,
+                overriding,
+            },
+        };
+        change(&mut statement)?;
+        clause.action = match statement {
+            ModifyKind::Update { set } => MergeAction::Update { set },
+            ModifyKind::Insert { columns, source: InsertSource::Values(rows), overriding, .. } => {
+                MergeAction::Insert { columns, values: rows.concat(), overriding }
+            }
+            _ => return Err(SqlError::internal("an action of MERGE has changed its kind")),
+        };
+    }
+    Ok(())
+}
+
 /// The SET of an UPDATE or of ON CONFLICT.
 fn set_of(kind: &mut ModifyKind) -> &mut [(i16, Expr)] {
     match kind {
@@ -276,10 +308,10 @@ fn take<'t>(
 }
 
 /// Fails with 0A000 for the first assigned column that is not a base column.
-fn reject_computed(modify: &mut Modify, view: &ViewDescriptor, layer: &Layer) -> Result<()> {
-    let mut given: BTreeSet<i16> = set_of(&mut modify.kind).iter().map(|(number, _)| *number).collect();
+fn reject_computed(kind: &mut ModifyKind, view: &ViewDescriptor, layer: &Layer) -> Result<()> {
+    let mut given: BTreeSet<i16> = set_of(kind).iter().map(|(number, _)| *number).collect();
     let mut doing = "update";
-    if let ModifyKind::Insert { columns, .. } = &modify.kind {
+    if let ModifyKind::Insert { columns, .. } = &*kind {
         given.extend(columns);
         doing = "insert into";
     }
@@ -317,9 +349,7 @@ fn keep_to(modify: &mut Modify, view: &ViewDescriptor, filter: Expr, is_checked:
         modify.row_checks.insert(0, check);
     }
     if !matches!(modify.kind, ModifyKind::Insert { .. }) {
-        let own = modify.query.filter.take();
-        modify.query.filter =
-            Some(if view.is_security_barrier() { guarded(filter, own) } else { both(filter, own) });
+        restrict_target(modify, filter, if view.is_security_barrier() { guarded } else { both });
     }
 }
 
@@ -332,6 +362,16 @@ pub(super) fn change_exprs(modify: &mut Modify, change: rewrite::Change<'_>) -> 
         && let ConflictAction::Update { filter: Some(filter), .. } = &mut on_conflict.action
     {
         rewrite::expr(filter, 0, change)?;
+    }
+    if let ModifyKind::Merge(clauses) = &mut modify.kind {
+        for clause in clauses {
+            let set =
+                if let MergeAction::Update { set } = &mut clause.action { &mut set[..] } else { &mut [] };
+            set.iter_mut()
+                .map(|(_, value)| value)
+                .chain(&mut clause.condition)
+                .try_for_each(|e| rewrite::expr(e, 0, change))?;
+        }
     }
     let set = set_of(&mut modify.kind).iter_mut().map(|(_, value)| value);
     let returning = modify.returning.iter_mut().map(|target| &mut target.expr);

@@ -101,7 +101,10 @@ impl Binder<'_> {
     fn cte_body(&mut self, with_item: &WithItem<'_>, may_recurse: bool) -> Result<Body> {
         let (tree, at) = (&*with_item.cte.query, place_of(with_item));
         let (body, outputs) = match &*tree.body {
-            SetExpr::Insert(inner) | SetExpr::Update(inner) | SetExpr::Delete(inner) => {
+            SetExpr::Insert(inner)
+            | SetExpr::Update(inner)
+            | SetExpr::Delete(inner)
+            | SetExpr::Merge(inner) => {
                 if self.levels.len() > 1 {
                     let message =
                         "WITH clause containing a data-modifying statement must be at the top level";

@@ -149,7 +149,7 @@ fn modify(m: &Modify, depth: usize) -> String {
             line(&mut out, depth, &format!("merge {}", m.table.name()));
             for clause in clauses {
                 let condition = clause.condition.as_ref().map(expr).unwrap_or_default();
-                line(&mut out, depth, &format!("when matched={} {condition}", clause.matched));
+                line(&mut out, depth, &format!("when {:?} {condition}", clause.kind));
                 match &clause.action {
                     MergeAction::Nothing => line(&mut out, depth, "nothing"),
                     MergeAction::Delete => line(&mut out, depth, "delete"),

@@ -71,6 +71,14 @@ pub struct ModifyState {
     held: HeldRows,
 }
 
+/// What is happening to the current row.
+enum RowAction {
+    Insert,
+    /// Holds the old row, with the columns of the table that the statement names.
+    Update(Vec<Datum>),
+    Delete,
+}
+
 /// Everything one modification carries through its functions.
 pub(super) struct ModifyExecutor<'e, 'c> {
     pub(super) plan: &'e Plan,
@@ -111,6 +119,10 @@ pub(super) struct ModifyExecutor<'e, 'c> {
     pub(super) bulk: Option<BulkRows>,
     /// Rows that have failed the filter of the current read, since it was last measured.
     removed: u64,
+    /// This is only tracked for a RETURNING with `old`, `new` or `merge_action()`.
+    action: RowAction,
+    /// The source's values for the row that a MERGE is inserting.
+    merge_source: Vec<Datum>,
 }
 
 pub async fn run(
@@ -246,6 +258,8 @@ impl<'e, 'c> ModifyExecutor<'e, 'c> {
             held: HeldRows::default(),
             bulk: None,
             removed: 0,
+            action: RowAction::Insert,
+            merge_source: vec![],
         }
     }
 }
@@ -274,7 +288,9 @@ impl ModifyExecutor<'_, '_> {
             }
             ModifyAction::Update { rows, columns, values } => self.update(rows, columns, values).await,
             ModifyAction::Delete { rows } => self.delete(rows).await,
-            ModifyAction::Merge { rows, steps } => Box::pin(self.merge(rows, steps)).await,
+            ModifyAction::Merge { rows, steps, source } => {
+                Box::pin(self.merge(rows, steps, source.as_ref())).await
+            }
             ModifyAction::Referential => Err(SqlError::internal("an action without its statement")),
         };
         self.report(since, 0);
@@ -312,6 +328,24 @@ impl ModifyExecutor<'_, '_> {
         Ok(())
     }
 
+    fn note_action(&mut self, action: impl FnOnce(&Self) -> RowAction) {
+        if self.statement.shows.versions.is_some() {
+            self.action = action(self);
+        }
+    }
+
+    /// Appends the values of `Shows::versions` to a changed row.
+    fn add_versions(&self, row: &mut Vec<Datum>, at: usize) {
+        let width = self.statement.codec.width();
+        let (has_old, has_new, name, old) = match &self.action {
+            RowAction::Insert => (false, true, "INSERT", vec![Datum::Null; width]),
+            RowAction::Update(old) => (true, true, "UPDATE", old.clone()),
+            RowAction::Delete => (true, false, "DELETE", row[..width].to_vec()),
+        };
+        row.truncate(width + at);
+        row.extend([Datum::Bool(has_old), Datum::Bool(has_new), Datum::text(name)].into_iter().chain(old));
+    }
+
     async fn keep_returned(
         &mut self,
         returning: &RowExprs,
@@ -325,6 +359,9 @@ impl ModifyExecutor<'_, '_> {
             if let Some(at) = self.statement.shows.table {
                 whole[self.statement.codec.width() + at] = Datum::Oid(self.codec().table.oid);
             }
+        }
+        if let Some(at) = self.statement.shows.versions {
+            self.add_versions(whole.to_mut(), at);
         }
         match returning {
             RowExprs::Compiled(_) | RowExprs::Steps(_) => {

@@ -5,7 +5,7 @@
 //! `partition_tree`: partitions and inheritance children of the target. `foreign_key`: the keys that a changed row may break.
 //! `trigger`: when triggers run. `row_check`: what policies and views require of rows. `effects`: which expressions wait for
 //! their row; `steps`: how they are evaluated; `stages`: those of INSERT ... SELECT. `execute`: privileges on the functions of
-//! stored expressions.
+//! stored expressions. `row_versions`: `old` and `new` in RETURNING.
 
 mod by_query;
 mod default;
@@ -16,6 +16,7 @@ mod foreign_key;
 mod merge;
 mod partition_tree;
 mod row_check;
+mod row_versions;
 mod stages;
 mod steps;
 mod trigger;
@@ -49,7 +50,7 @@ pub use first::First;
 use first::take_first;
 pub use foreign_key::ForeignKeyPlan;
 use foreign_key::{referenced_by, references};
-pub use merge::{MergeStep, MergeStepAction};
+pub use merge::{MergeSource, MergeStep, MergeStepAction};
 pub use partition_tree::{ChildTable, PartitionTreePlan};
 pub use row_check::RowCheckPlan;
 pub use stages::RowStage;
@@ -109,6 +110,8 @@ pub struct Shows {
     pub xmax: Option<usize>,
     /// In a change of a partition tree.
     pub table: Option<usize>,
+    /// The values for `old`, `new` and `merge_action()` begin here: see `row_versions`.
+    pub versions: Option<usize>,
 }
 
 /// How the rows of an UPDATE or DELETE are found.
@@ -223,6 +226,8 @@ pub enum ModifyAction {
     Merge {
         rows: TargetRows,
         steps: Vec<MergeStep>,
+        /// With WHEN NOT MATCHED BY SOURCE, the query also finds rows of the target alone.
+        source: Option<MergeSource>,
     },
     /// Rows that the action of a foreign key changes: no statement names them.
     Referential,
@@ -373,13 +378,21 @@ fn plan_filtered(
     elsewhere.take_whole_rows(&mut written)?;
     let mut returning = by_query::expanded_after(modify, written)?;
     returning.iter_mut().try_for_each(|e| elsewhere.take(e))?;
-    let from_elsewhere = elsewhere.columns.clone();
+    let mut from_elsewhere = elsewhere.columns.clone();
     let is_insert = matches!(modify.kind, ModifyKind::Insert { .. });
     let place = |number| from_elsewhere.iter().position(|column| by_query::is_system(column, number));
-    let shows = Shows { xmax: place(XMAX).filter(|_| is_insert), table: place(TABLE_OID) };
-    if is_insert && shows.xmax.iter().chain(&shows.table).count() < from_elsewhere.len() {
+    let mut shows =
+        Shows { xmax: place(XMAX).filter(|_| is_insert), table: place(TABLE_OID), versions: None };
+    // No query has found the rows that are inserted.
+    let lacks_value = match modify.kind {
+        ModifyKind::Insert { .. } => shows.xmax.iter().chain(&shows.table).count() < from_elsewhere.len(),
+        ModifyKind::Merge(_) => (TABLE_OID + 1..0).any(|number| place(number).is_some()),
+        ModifyKind::Update { .. } | ModifyKind::Delete => false,
+    };
+    if lacks_value {
         return Err(SqlError::not_built("this system column"));
     }
+    shows.versions = compiler.place_row_versions(&mut returning, &mut from_elsewhere)?;
     let filter = filter.map(|filter| compiler.over_found(vec![filter], &mut elsewhere)).transpose()?;
     let action = match &modify.kind {
         ModifyKind::Insert { columns, source, on_conflict, overriding } => {

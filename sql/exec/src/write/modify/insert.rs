@@ -1,5 +1,6 @@
 //! INSERT: new rows from values or a query, one by one or in bulk.
 
+use super::RowAction;
 use super::lock_batches::Upcoming;
 use super::{Collected, ModifyExecutor};
 use crate::access::newest::Restart;
@@ -190,6 +191,7 @@ impl ModifyExecutor<'_, '_> {
         on_conflict: Option<&ConflictPlan>,
     ) -> Result<()> {
         self.cx.txn.restart = Restart::Impossible;
+        self.note_action(|_| RowAction::Insert);
         if !self.modify.triggers.is_empty() && self.modify.is_instead() {
             return Box::pin(self.instead(TriggerEvent::Insert, None, Some(values), &[])).await;
         }
@@ -248,8 +250,12 @@ impl ModifyExecutor<'_, '_> {
         self.write_new(&key, &values).await?;
         self.check_row(CheckedRow::Written, &values).await?;
         self.queue_row(TriggerEvent::Insert, [None, Some(&values)]).await?;
-        let xmax = self.xmax(Oid::NONE);
-        self.changed(RowChange::Insert, &values, &xmax).await
+        let elsewhere = if self.merge_source.is_empty() {
+            self.xmax(Oid::NONE)
+        } else {
+            std::mem::take(&mut self.merge_source)
+        };
+        self.changed(RowChange::Insert, &values, &elsewhere).await
     }
 
     /// What RETURNING of an INSERT reads behind the row: the transaction that had locked it.

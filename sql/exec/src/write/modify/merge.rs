@@ -1,16 +1,21 @@
-//! MERGE: the first step that fits each row of the source.
+//! MERGE: the first step that fits each row of the join.
 
 use super::ModifyExecutor;
 use super::row_lock::LockOutcome;
 use super::targets::{Found, Targets};
-use crate::ir::CheckedRow;
-use crate::plan::{MergeStep, MergeStepAction, TargetRows};
+use crate::ir::{CheckedRow, MatchKind};
+use crate::plan::{MergeSource, MergeStep, MergeStepAction, TargetRows};
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 use txn::{Key, LockMode};
 
 impl ModifyExecutor<'_, '_> {
-    pub(super) async fn merge(&mut self, rows: &TargetRows, steps: &[MergeStep]) -> Result<()> {
+    pub(super) async fn merge(
+        &mut self,
+        rows: &TargetRows,
+        steps: &[MergeStep],
+        source: Option<&MergeSource>,
+    ) -> Result<()> {
         let mut targets = Targets::open(self, rows).await?;
         while let Some(batch) = targets.next(self, rows, LockMode::NoKeyUpdate).await? {
             let mut batch = batch.into_iter();
@@ -18,14 +23,17 @@ impl ModifyExecutor<'_, '_> {
                 let unmatched = match found {
                     Found::Keyless(row) => Some(row),
                     Found::Unlocked(key, row) | Found::Locked(key, row) => {
-                        self.merge_matched(rows, steps, key, row).await?
+                        self.merge_matched(rows, steps, source, key, row).await?
                     }
                 };
                 let Some(row) = unmatched else { continue };
                 self.leave();
-                if let Some(step) = self.step_for(steps, false, &row).await?
+                if let Some(step) = self.step_for(steps, MatchKind::NotMatchedByTarget, &row).await?
                     && let MergeStepAction::Insert { columns, values } = &step.action
                 {
+                    if self.statement.returning.is_some() {
+                        self.merge_source = row[self.codec().width()..].to_vec();
+                    }
                     self.insert_single(values, &row, columns, None).await?;
                 }
             }
@@ -39,18 +47,32 @@ impl ModifyExecutor<'_, '_> {
         &mut self,
         rows: &TargetRows,
         steps: &[MergeStep],
+        source: Option<&MergeSource>,
         mut key: Key,
         mut row: Vec<Datum>,
     ) -> Result<Option<Vec<Datum>>> {
         self.enter_holder(&key).await?;
-        let Some(mut action) = self.change_for(steps, &row).await? else { return Ok(None) };
+        let elsewhere = &row[self.codec().width()..];
+        let is_matched =
+            source.is_none_or(|source| source.presence.iter().any(|at| !elsewhere[*at].is_null()));
+        let mut kind = if is_matched { MatchKind::Matched } else { MatchKind::NotMatchedBySource };
+        let mut unmatched = None;
+        let Some(mut action) = self.change_for(steps, kind, &row).await? else { return Ok(None) };
         let deletes = |action: &MergeStepAction| matches!(action, MergeStepAction::Delete);
         let mode = if deletes(action) { LockMode::Update } else { LockMode::NoKeyUpdate };
         match self.lock_found(rows, &key, &row, mode).await? {
             LockOutcome::Unchanged => {}
-            LockOutcome::Gone => return Ok(Some(self.as_named(&row).into_owned())),
+            LockOutcome::Gone => return Ok(is_matched.then(|| self.as_named(&row).into_owned())),
             LockOutcome::Newer(now, newest) => {
-                let Some(restart) = self.change_for(steps, &newest).await? else { return Ok(None) };
+                if let Some(source) = source.filter(|_| is_matched)
+                    && !self.holds(&source.on, &self.as_named(&newest)).await?
+                {
+                    (kind, unmatched) =
+                        (MatchKind::NotMatchedBySource, Some(self.as_named(&row).into_owned()));
+                }
+                let Some(restart) = self.change_for(steps, kind, &newest).await? else {
+                    return Ok(unmatched);
+                };
                 (key, row, action) = (now, newest, restart);
                 if deletes(action) {
                     self.lock_key_of(&key).await?;
@@ -58,16 +80,17 @@ impl ModifyExecutor<'_, '_> {
             }
         }
         self.change_matched(rows, action, &key, row).await?;
-        Ok(None)
+        Ok(unmatched)
     }
 
-    /// The UPDATE or DELETE that the steps choose for a matched row, checked against the table's policies.
+    /// The UPDATE or DELETE that the steps choose for a row of the target, checked against the table's policies.
     async fn change_for<'s>(
         &mut self,
         steps: &'s [MergeStep],
+        kind: MatchKind,
         row: &[Datum],
     ) -> Result<Option<&'s MergeStepAction>> {
-        let action = self.step_for(steps, true, &self.as_named(row)).await?.map(|step| &step.action);
+        let action = self.step_for(steps, kind, &self.as_named(row)).await?.map(|step| &step.action);
         let checked = match action {
             Some(MergeStepAction::Update { .. }) => CheckedRow::MatchedToUpdate,
             Some(MergeStepAction::Delete) => CheckedRow::MatchedToDelete,
@@ -80,10 +103,10 @@ impl ModifyExecutor<'_, '_> {
     async fn step_for<'s>(
         &mut self,
         steps: &'s [MergeStep],
-        matched: bool,
+        kind: MatchKind,
         row: &[Datum],
     ) -> Result<Option<&'s MergeStep>> {
-        for step in steps.iter().filter(|step| step.matched == matched) {
+        for step in steps.iter().filter(|step| step.kind == kind) {
             let fits = match &step.condition {
                 None => true,
                 Some(condition) => self.holds(condition, row).await?,

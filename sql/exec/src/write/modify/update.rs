@@ -1,6 +1,7 @@
 //! UPDATE and DELETE of the rows that `targets` has found.
 
 use super::ModifyExecutor;
+use super::RowAction;
 use super::targets::Targets;
 use crate::Result;
 use crate::access::RowChange;
@@ -60,6 +61,7 @@ impl ModifyExecutor<'_, '_> {
     /// Deletes a locked row: its values, then what was found with it elsewhere.
     pub(super) async fn remove(&mut self, key: &Key, mut row: Vec<Datum>) -> Result<()> {
         self.cx.txn.restart = Restart::Impossible;
+        self.note_action(|_| RowAction::Delete);
         let elsewhere = row.split_off(self.codec().width());
         if !self.modify.triggers.is_empty() {
             if self.modify.is_instead() {
@@ -99,6 +101,7 @@ impl ModifyExecutor<'_, '_> {
         elsewhere: &[Datum],
     ) -> Result<()> {
         self.cx.txn.restart = Restart::Impossible;
+        self.note_action(|this| RowAction::Update(this.as_named(old).into_owned()));
         if !self.modify.triggers.is_empty() {
             if self.modify.is_instead() {
                 return Box::pin(self.instead(TriggerEvent::Update, Some(old), Some(values), elsewhere))

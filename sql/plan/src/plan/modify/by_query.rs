@@ -13,7 +13,7 @@ use crate::expr::{Compiled, compile};
 use crate::ir::expand::expand_ranges;
 use crate::ir::{
     ColumnRef, Cte, CteBody, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, GivenSlot,
-    Modify, ModifyKind, Query, ROW_KEY, TABLE_OID, Target, XMIN, rewrite,
+    JoinKind, Modify, ModifyKind, Query, ROW_KEY, TABLE_OID, Target, XMIN, rewrite,
 };
 use crate::plan::QueryPlan;
 use crate::plan::select::is_scalar;
@@ -275,7 +275,8 @@ impl RowCompiler<'_> {
     pub(super) fn target_query(&self, mut elsewhere: Elsewhere) -> Result<Box<TargetQuery>> {
         let mut query = self.modify.query.clone();
         let on = match &query.from[..] {
-            [FromItem::Join { on, .. }] => on.as_ref(),
+            // Other joins keep a row of the target that has lost its match.
+            [FromItem::Join { kind: JoinKind::Inner | JoinKind::Left, on, .. }] => on.as_ref(),
             _ => None,
         };
         let conjuncts = query.filter.iter().chain(on).flat_map(conjuncts_of).filter(|e| reads_target(e));

@@ -5,13 +5,23 @@ use super::steps::never_waits;
 use super::{
     ColumnSource, ModifyAction, RowCompiler, RowExprs, TargetRows, is_overridden, position, reject_value,
 };
-use crate::Result;
-use crate::ir::{Expr, ExprKind, MergeAction, MergeClause};
+use crate::ir::{Expr, ExprKind, FromItem, JoinKind, MatchKind, MergeAction, MergeClause, TABLE_OID};
+use crate::types::TypeRef;
+use crate::{Oid, Result};
+
+/// Tells whether a row of the target has a match.
+#[derive(Debug)]
+pub struct MergeSource {
+    /// Positions among the values that come with the row. All of them are null where the source has no row.
+    pub presence: Vec<usize>,
+    /// The join condition, for a row that has changed after the snapshot.
+    pub on: RowExprs,
+}
 
 /// One WHEN clause.
 #[derive(Debug)]
 pub struct MergeStep {
-    pub matched: bool,
+    pub kind: MatchKind,
     pub condition: Option<RowExprs>,
     pub action: MergeStepAction,
 }
@@ -37,7 +47,31 @@ impl RowCompiler<'_> {
         let steps =
             clauses.iter().map(|clause| self.step(clause, self.moved(self.given(clause)?, &mut elsewhere)?));
         let steps = steps.collect::<Result<_>>()?;
-        Ok(ModifyAction::Merge { rows: TargetRows::Query(self.target_query(elsewhere)?), steps })
+        let source = match &self.modify.query.from[..] {
+            [FromItem::Join { kind: JoinKind::Right | JoinKind::Full, left, on: Some(on), .. }] => {
+                Some(MergeSource {
+                    presence: self.presence(left, &mut elsewhere)?,
+                    on: self.over_found(vec![on.clone()], &mut elsewhere)?,
+                })
+            }
+            _ => None,
+        };
+        Ok(ModifyAction::Merge { rows: TargetRows::Query(self.target_query(elsewhere)?), steps, source })
+    }
+
+    /// Adds a value for each range of the source that is null only where the range has no row. Returns their positions.
+    fn presence(&self, source: &FromItem, elsewhere: &mut Elsewhere) -> Result<Vec<usize>> {
+        let value = match source {
+            FromItem::Join { left, right, .. } => {
+                return Ok([self.presence(left, elsewhere)?, self.presence(right, elsewhere)?].concat());
+            }
+            FromItem::Range(range) => match self.modify.query.ranges[range.0 as usize].kind.table() {
+                Some(_) => Expr::column(*range, TABLE_OID, TypeRef::of(Oid::OID)),
+                None => Expr::column(*range, 0, TypeRef::of(Oid::RECORD)),
+            },
+        };
+        elsewhere.add(value)?;
+        Ok(vec![elsewhere.columns.len() - 1])
     }
 
     /// The expressions of a clause: its condition, then its values that are not DEFAULT.
@@ -90,7 +124,7 @@ impl RowCompiler<'_> {
                 }
             }
         };
-        Ok(MergeStep { matched: clause.matched, condition, action })
+        Ok(MergeStep { kind: clause.kind, condition, action })
     }
 }
 

@@ -1,0 +1,80 @@
+//! Clauses that came after PostgreSQL 15, in a form that `sqlparser` reads (see `rewrite`).
+//!
+//! | written | read as |
+//! |---|---|
+//! | `a at local` | `a at time zone pg_catalog.current_setting('TimeZone')` |
+//! | `returning with (old as o, new as n) a` | `returning ⟨old⟩ as o, ⟨new⟩ as n, a` |
+
+use super::keywords::{self, KeywordClass};
+use super::lexer::{self, end_of, is_plain_number, offset_of};
+use super::rewrite::{keyword, mark, word_at};
+use sqlparser::keywords::Keyword;
+use sqlparser::tokenizer::{Token, TokenWithSpan};
+
+/// Whether a stored text has AT LOCAL or a number in a notation that PostgreSQL 15 lacks. The binder sees neither.
+pub fn is_used(text: &str) -> bool {
+    let tokens = lexer::tokens(text).unwrap_or_default();
+    tokens.iter().enumerate().any(|(at, it)| match (&it.token, offset_of(it.span), end_of(it.span)) {
+        (Token::Number(..), Some(start), Some(end)) => !is_plain_number(&text[start..end]),
+        _ => is_at_local(&tokens, at),
+    })
+}
+
+/// Unless an operand precedes them, the two words are a name and its alias.
+pub(super) fn is_at_local(tokens: &[TokenWithSpan], at: usize) -> bool {
+    if at == 0 || (word_at(tokens, at), word_at(tokens, at + 1)) != ("at", "local") {
+        return false;
+    }
+    let word = word_at(tokens, at - 1);
+    match tokens[at - 1].token {
+        Token::RParen | Token::RBracket | Token::SingleQuotedString(_) | Token::Placeholder(_) => true,
+        Token::Word(_) if word == "end" || word.starts_with("current_") || word.starts_with("localtime") => {
+            true
+        }
+        Token::Word(_) => {
+            !matches!(keywords::class(word), Some(KeywordClass::Reserved | KeywordClass::FunctionOrType))
+        }
+        _ => false,
+    }
+}
+
+pub(super) fn rewrite_at_local(tokens: &mut Vec<TokenWithSpan>, at: usize) {
+    let span = tokens[at + 1].span;
+    let token = |token| TokenWithSpan::new(token, span);
+    let zone = [
+        keyword("time", Keyword::TIME, span),
+        keyword("zone", Keyword::ZONE, span),
+        keyword("pg_catalog", Keyword::NoKeyword, span),
+        token(Token::Period),
+        keyword("current_setting", Keyword::NoKeyword, span),
+        token(Token::LParen),
+        token(Token::SingleQuotedString("TimeZone".to_owned())),
+        token(Token::RParen),
+    ];
+    tokens.splice(at + 1..at + 2, zone);
+}
+
+/// A malformed list stays, to cause a syntax error.
+pub(super) fn rewrite_row_aliases(tokens: &mut Vec<TokenWithSpan>, with: usize) {
+    let mut items = vec![];
+    let mut at = with + 2;
+    while let (row @ ("old" | "new"), "as", Some([word, alias, end])) =
+        (word_at(tokens, at), word_at(tokens, at + 1), tokens.get(at + 1..at + 4))
+    {
+        items.extend([
+            mark(row, tokens[at].span),
+            word.clone(),
+            alias.clone(),
+            TokenWithSpan::new(Token::Comma, end.span),
+        ]);
+        at += 4;
+        match end.token {
+            Token::Comma => {}
+            Token::RParen => {
+                tokens.splice(with..at, items);
+                return;
+            }
+            _ => return,
+        }
+    }
+}
