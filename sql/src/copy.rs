@@ -25,6 +25,7 @@ mod encode;
 mod fields;
 mod input;
 mod insert;
+mod lenient;
 mod lines;
 mod options;
 mod output;

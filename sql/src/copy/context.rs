@@ -25,7 +25,7 @@ pub(super) fn at_column(error: SqlError, table: &str, line: u64, column: &str) -
     error.with_context(format!("COPY {table}, line {line}, column {column}"))
 }
 
-fn shown(text: &[u8]) -> String {
+pub(super) fn shown(text: &[u8]) -> String {
     let text = String::from_utf8_lossy(text);
     if text.len() <= MAX_SHOWN {
         return text.into_owned();

@@ -36,6 +36,16 @@ impl Fields {
 
     /// Cuts a line.
     pub(super) fn cut(&mut self, line: &str, format: &TextFormat) -> Result<()> {
+        self.cut_noting(line, format, |_, _| {})
+    }
+
+    /// The same, and passes the position and the unprocessed text of each field to `note`.
+    pub(super) fn cut_noting(
+        &mut self,
+        line: &str,
+        format: &TextFormat,
+        mut note: impl FnMut(usize, &[u8]),
+    ) -> Result<()> {
         self.spans.clear();
         self.arena.clear();
         let mut at = 0;
@@ -44,6 +54,7 @@ impl Fields {
                 None => self.text_field(line.as_bytes(), start, format)?,
                 Some(csv) => self.csv_field(line.as_bytes(), start, format, csv)?,
             };
+            note(self.spans.len(), line.as_bytes().get(start..end).unwrap_or_default());
             self.spans.push(span);
             at = end + 1;
         }
@@ -51,6 +62,7 @@ impl Fields {
     }
 
     /// One field of the text format from `start`; returns its span and the position of its delimiter.
+    #[inline]
     fn text_field(&mut self, line: &[u8], start: usize, format: &TextFormat) -> Result<(Span, usize)> {
         let mut at = end_of_plain(line, start, format.delimiter, b'\\');
         if at == line.len() || line[at] == format.delimiter {
@@ -87,6 +99,7 @@ impl Fields {
 
     /// One field of the csv format. Quotes may begin and end anywhere in it; a quoted field is never
     /// null.
+    #[inline]
     fn csv_field(
         &mut self,
         line: &[u8],

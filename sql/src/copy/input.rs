@@ -4,6 +4,7 @@ use super::binary::Tuples;
 use super::context::{at_column, at_line};
 use super::fields::Fields;
 use super::insert::{BulkInsert, Read, modify_of};
+use super::lenient::Leniency;
 use super::options::Format;
 use super::parallel::Parsers;
 use super::plan::{CopyDirection, CopyPlan};
@@ -41,6 +42,8 @@ struct Rows {
     fields: Fields,
     insert: BulkInsert,
     count: u64,
+    /// The rows that ON_ERROR has left out.
+    skipped: u64,
 }
 
 /// The work on one chunk of input.
@@ -70,7 +73,7 @@ impl CopyIn {
             Format::Text(format) => FormatReader::Text(TextReader::new(&plan, format)),
         };
         let (input, insert) = (vec![Datum::Null; plan.columns.len()], BulkInsert::new(plan.clone())?);
-        let rows = Rows { input, fields: Fields::default(), insert, count: 0 };
+        let rows = Rows { input, fields: Fields::default(), insert, count: 0, skipped: 0 };
         Ok(CopyIn { reader, parsers: None, rows, begun: false, plan })
     }
 
@@ -125,6 +128,9 @@ impl CopyIn {
         }
         self.run(cx, Input::Ended).await?;
         self.rows.insert.finish(cx).await?;
+        if let Some(leniency) = &self.plan.leniency {
+            leniency.report(cx, self.rows.skipped);
+        }
         Ok(self.rows.count)
     }
 
@@ -150,6 +156,9 @@ impl CopyIn {
         let is_parallel = storage::cpu::load_threads() > 1 && !pass.rows.insert.takes_rows_singly;
         let cut = loop {
             match text.next_line(plan) {
+                Ok(Some(line)) if let Some(leniency) = &plan.leniency => {
+                    Box::pin(pass.lenient_line(cx, line, leniency)).await?
+                }
                 Ok(Some(line)) if is_parallel && line.number >= PARALLEL_FROM_LINE => {
                     let parsers = self
                         .parsers
@@ -195,6 +204,22 @@ impl Pass<'_> {
         );
         let read = self.check(cx, read).await?;
         self.add(cx, line, read).await
+    }
+
+    async fn lenient_line(
+        &mut self,
+        cx: &mut ExecContext<'_>,
+        line: Line<'_>,
+        leniency: &Leniency,
+    ) -> Result<()> {
+        let Rows { input, fields, insert, .. } = &mut *self.rows;
+        let read = leniency.read(line, fields, self.plan, &self.io, (input, &mut insert.defaulted));
+        let Some(rejected) = self.check(cx, read).await? else {
+            return self.add(cx, line, Read::Values).await;
+        };
+        self.rows.skipped += 1;
+        let skipped = leniency.skip(cx, rejected, self.rows.skipped);
+        self.check(cx, skipped).await
     }
 
     /// Adds the rows of the oldest batch; `false`: there is none.

@@ -4,6 +4,7 @@
 //! its line (`sql_exec::write::bulk`). Duplicates and missing referenced rows are found when many have come.
 
 use super::context::at_line;
+use super::lenient::Leniency;
 use super::plan::CopyPlan;
 use super::stored::{Stored, stored_columns};
 use crate::access::{ExecContext, RowChange};
@@ -35,6 +36,8 @@ pub(super) struct BulkInsert {
     /// Whether triggers or constraints need the rows one at a time. `heard` then takes the place of `rows`.
     pub(super) takes_rows_singly: bool,
     heard: CopiedRows,
+    /// The copied columns that get their default in the current row.
+    pub(super) defaulted: Vec<usize>,
     router: Router,
     written: PostgresBatches,
 }
@@ -83,7 +86,9 @@ impl BulkInsert {
             values,
             stored,
             rows: None,
-            takes_rows_singly: modify.takes_rows_singly(),
+            takes_rows_singly: modify.takes_rows_singly()
+                || plan.leniency.as_ref().is_some_and(Leniency::runs_statements),
+            defaulted: vec![],
             heard: CopiedRows::default(),
             router: Router::default(),
             written: PostgresBatches::default(),
@@ -113,6 +118,12 @@ impl BulkInsert {
         let modify = modify_of(&self.plan)?;
         let ModifyAction::Insert { columns, .. } = &modify.action else { return Err(not_an_insert()) };
         for (column, source) in columns {
+            let source = match (&self.plan.leniency, source) {
+                (Some(leniency), ColumnSource::Input(i)) if self.defaulted.contains(i) => {
+                    leniency.defaults[*i].as_ref().unwrap_or(source)
+                }
+                _ => source,
+            };
             self.values[*column] = match source {
                 ColumnSource::Input(i) if read != Read::Values && self.stored[*i].is_some() => continue,
                 ColumnSource::Input(i) => {

@@ -1,6 +1,6 @@
 //! COPY's options: defaults filled in, combinations checked as PostgreSQL checks them.
 
-use crate::syntax::{Copy, CopyFormat, CopyHeader, CopyOptions};
+use crate::syntax::{Copy, CopyFormat, CopyHeader, CopyOnError, CopyOptions};
 use crate::types::Encoding;
 use crate::{Result, SqlError, SqlState};
 
@@ -66,6 +66,8 @@ pub(super) fn format_of(copy: &Copy) -> Result<Format> {
     if quoting.is_some_and(|q| null.contains(&q.quote)) {
         return Err(unsupported("CSV quote character must not appear in the NULL specification"));
     }
+    check_default(copy, delimiter, &null, quoting)?;
+    check_on_error(copy)?;
     Ok(match binary {
         true => Format::Binary,
         false => Format::Text(TextFormat { delimiter, null, header: options.header, csv: quoting }),
@@ -93,12 +95,47 @@ fn quoting(options: &CopyOptions, csv: bool, delimiter: u8) -> Result<Option<Quo
     Ok(csv.then_some(Quoting { quote, escape }))
 }
 
+fn check_default(copy: &Copy, delimiter: u8, null: &[u8], quoting: Option<Quoting>) -> Result<()> {
+    let Some(default) = copy.options.default.as_ref().map(String::as_bytes) else { return Ok(()) };
+    Err(match () {
+        () if copy.options.format == CopyFormat::Binary => syntax("cannot specify DEFAULT in BINARY mode"),
+        () if default.iter().any(|b| matches!(b, b'\r' | b'\n')) => {
+            invalid("COPY default representation cannot use newline or carriage return")
+        }
+        () if !copy.from => unsupported("COPY DEFAULT cannot be used with COPY TO"),
+        () if default.contains(&delimiter) => {
+            unsupported("COPY delimiter character must not appear in the DEFAULT specification")
+        }
+        () if quoting.is_some_and(|q| default.contains(&q.quote)) => {
+            unsupported("CSV quote character must not appear in the DEFAULT specification")
+        }
+        () if default == null => {
+            unsupported("NULL specification and DEFAULT specification cannot be the same")
+        }
+        () => return Ok(()),
+    })
+}
+
+fn check_on_error(Copy { from, options, .. }: &Copy) -> Result<()> {
+    let ignores = options.on_error == Some(CopyOnError::Ignore);
+    Err(match () {
+        () if options.on_error.is_some() && !from => invalid("COPY ON_ERROR cannot be used with COPY TO"),
+        () if ignores && options.format == CopyFormat::Binary => {
+            syntax("only ON_ERROR STOP is allowed in BINARY mode")
+        }
+        () if !ignores && options.reject_limit.is_some() => {
+            invalid("COPY REJECT_LIMIT requires ON_ERROR to be set to IGNORE")
+        }
+        () => return Ok(()),
+    })
+}
+
 fn check_force(copy: &Copy, csv: bool) -> Result<()> {
     let options = &copy.options;
     let lists = [
         ("force quote", options.force_quote.is_some(), false),
-        ("force not null", !options.force_not_null.is_empty(), true),
-        ("force null", !options.force_null.is_empty(), true),
+        ("force not null", options.force_not_null.is_some(), true),
+        ("force null", options.force_null.is_some(), true),
     ];
     for (name, given, for_input) in lists {
         if given && !csv {

@@ -1,5 +1,6 @@
 //! COPY planned: the table or query, its columns, the checks of new rows.
 
+use super::lenient::Leniency;
 use super::options::{Format, encoding_of, format_of};
 use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::{Column, Descriptor, TableDescriptor, schema_name};
@@ -47,6 +48,8 @@ pub struct CopyPlan {
     query: Option<Statement>,
     /// COPY FROM ... WHERE, over the table's row.
     pub(super) filter: Option<Compiled>,
+    /// DEFAULT and ON_ERROR.
+    pub(super) leniency: Option<Leniency>,
 }
 
 /// One column of the copied rows.
@@ -109,7 +112,8 @@ pub fn plan_copy(cx: &PlanContext, copy: &Copy, statement: &Statement) -> Result
     let columns = forced(cx, copy, table.as_deref(), &known, columns)?;
     let direction = if copy.from { CopyDirection::In } else { CopyDirection::Out };
     let table = table.unwrap_or_default();
-    Ok(Arc::new(CopyPlan { format, encoding, direction, table, columns, plan, query, filter }))
+    let leniency = Leniency::of(cx, &copy.options, &plan, &columns)?;
+    Ok(Arc::new(CopyPlan { leniency, format, encoding, direction, table, columns, plan, query, filter }))
 }
 
 struct Planned {
@@ -213,13 +217,15 @@ fn forced(
     columns: Vec<(String, TypeRef)>,
 ) -> Result<Vec<CopyColumn>> {
     let options = &copy.options;
-    let all = options.force_quote.as_ref().is_some_and(Vec::is_empty);
+    let covers = |list: &Option<Vec<String>>, name: &String| {
+        list.as_ref().is_some_and(|list| list.is_empty() || list.contains(name))
+    };
     let quoted = options.force_quote.as_deref().unwrap_or_default();
     let copied = |name: &String| columns.iter().any(|(column, _)| column == name);
     let lists = [
         ("FORCE_QUOTE", quoted),
-        ("FORCE_NOT_NULL", &options.force_not_null[..]),
-        ("FORCE_NULL", &options.force_null[..]),
+        ("FORCE_NOT_NULL", options.force_not_null.as_deref().unwrap_or_default()),
+        ("FORCE_NULL", options.force_null.as_deref().unwrap_or_default()),
     ];
     for (option, names) in lists {
         for name in names {
@@ -233,9 +239,9 @@ fn forced(
         }
     }
     let marked = |(name, ty): (String, TypeRef)| CopyColumn {
-        force_quote: all || quoted.contains(&name),
-        force_not_null: options.force_not_null.contains(&name),
-        force_null: options.force_null.contains(&name),
+        force_quote: covers(&options.force_quote, &name),
+        force_not_null: covers(&options.force_not_null, &name),
+        force_null: covers(&options.force_null, &name),
         name,
         ty: cx.catalog.base_type(ty),
         domain: cx.catalog.domain(ty.oid).map(|_| ty.oid),

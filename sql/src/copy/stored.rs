@@ -32,6 +32,7 @@ pub(super) fn stored_columns(plan: &CopyPlan, modify: &ModifyPlan) -> Vec<Option
     let checked = !modify.checks.is_empty() || !modify.row_checks.is_empty();
     let is_seen = checked || !modify.generated.is_empty() || modify.takes_rows_singly();
     if plan.filter.is_some()
+        || plan.leniency.is_some()
         || is_seen
         || modify.partition_tree.is_some()
         || modify.partition_constraint.can_fail()

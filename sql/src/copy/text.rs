@@ -102,7 +102,7 @@ impl<'l> Line<'l> {
         matched.map_err(|e| self.blame(e, plan))
     }
 
-    fn text(self, plan: &CopyPlan) -> Result<(&'l str, &TextFormat)> {
+    pub(super) fn text(self, plan: &CopyPlan) -> Result<(&'l str, &TextFormat)> {
         let Format::Text(format) = &plan.format else {
             return Err(SqlError::internal("a line of a binary COPY"));
         };
@@ -111,11 +111,11 @@ impl<'l> Line<'l> {
 }
 
 /// A line that has been cut.
-struct Cut<'l> {
-    fields: &'l Fields,
-    line: &'l str,
-    number: u64,
-    format: &'l TextFormat,
+pub(super) struct Cut<'l> {
+    pub(super) fields: &'l Fields,
+    pub(super) line: &'l str,
+    pub(super) number: u64,
+    pub(super) format: &'l TextFormat,
 }
 
 impl Cut<'_> {
@@ -147,7 +147,7 @@ impl Cut<'_> {
     }
 
     /// A field under the column's options; `None` is null.
-    fn text(&self, i: usize, column: &CopyColumn) -> Option<&str> {
+    pub(super) fn text(&self, i: usize, column: &CopyColumn) -> Option<&str> {
         match self.fields.get(self.line, i) {
             None if column.force_not_null => Some(std::str::from_utf8(&self.format.null).unwrap_or_default()),
             Some(text) if column.force_null && text.as_bytes() == &self.format.null[..] => None,

@@ -1,7 +1,10 @@
 //! COPY with every option of PostgreSQL 15, in the new syntax `WITH (…)` and the two old ones.
 
 use super::cursor::Cursor;
-use super::{Copy, CopyEndpoint, CopyFormat, CopyHeader, CopyOptions, CopyTarget, statement, with_parser};
+use super::{
+    Copy, CopyEndpoint, CopyFormat, CopyHeader, CopyOnError, CopyOptions, CopyTarget, CopyVerbosity,
+    statement, with_parser,
+};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 
@@ -149,8 +152,25 @@ impl Options {
             "quote" => values.quote = Some(value.text(name)?),
             "escape" => values.escape = Some(value.text(name)?),
             "force_quote" => values.force_quote = Some(value.columns(name, at)?),
-            "force_not_null" => values.force_not_null = value.columns(name, at)?,
-            "force_null" => values.force_null = value.columns(name, at)?,
+            "force_not_null" => values.force_not_null = Some(value.columns(name, at)?),
+            "force_null" => values.force_null = Some(value.columns(name, at)?),
+            "default" => values.default = Some(value.text(name)?),
+            "on_error" => {
+                values.on_error = Some(value.one_of(
+                    name,
+                    &[("stop", CopyOnError::Stop), ("ignore", CopyOnError::Ignore)],
+                    at,
+                )?)
+            }
+            "log_verbosity" => {
+                let levels = [
+                    ("silent", CopyVerbosity::Silent),
+                    ("default", CopyVerbosity::Default),
+                    ("verbose", CopyVerbosity::Verbose),
+                ];
+                values.log_verbosity = value.one_of(name, &levels, at)?;
+            }
+            "reject_limit" => values.reject_limit = Some(value.positive(name)?),
             "encoding" => values.encoding = Some(value.text(name)?),
             _ => {
                 let message = format!("option \"{name}\" not recognized");
@@ -182,6 +202,23 @@ impl Value {
         }
     }
 
+    fn one_of<T: std::marker::Copy>(self, name: &str, choices: &[(&str, T)], at: usize) -> Result<T> {
+        let text = self.text(name)?;
+        let found = choices.iter().find(|(word, _)| word.eq_ignore_ascii_case(&text));
+        found.map(|(_, choice)| *choice).ok_or_else(|| {
+            let message = format!("COPY {} \"{text}\" not recognized", name.to_uppercase());
+            SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message).at(at)
+        })
+    }
+
+    fn positive(self, name: &str) -> Result<u64> {
+        let text = self.text(name)?;
+        text.parse::<u64>().ok().filter(|number| *number > 0).ok_or_else(|| {
+            let message = format!("{} ({text}) must be greater than zero", name.to_uppercase());
+            SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+        })
+    }
+
     fn header(&self) -> Result<CopyHeader> {
         if matches!(self, Value::Text(text) if text.eq_ignore_ascii_case("match")) {
             return Ok(CopyHeader::Match);
@@ -198,7 +235,7 @@ impl Value {
     fn columns(self, name: &str, at: usize) -> Result<Vec<String>> {
         match self {
             Value::List(columns) => Ok(columns),
-            Value::Star if name == "force_quote" => Ok(Vec::new()),
+            Value::Star => Ok(Vec::new()),
             _ => Err(SqlError::new(
                 SqlState::INVALID_PARAMETER_VALUE,
                 format!("argument to option \"{name}\" must be a list of column names"),
@@ -280,11 +317,7 @@ fn old_option(c: &mut Cursor<'_>, options: &mut Options) -> Result<bool> {
                 c.expect(&["null"])?;
                 "force_null"
             };
-            let value = if name == "force_quote" && c.take_token(&Token::Mul) {
-                Value::Star
-            } else {
-                Value::List(c.names()?)
-            };
+            let value = if c.take_token(&Token::Mul) { Value::Star } else { Value::List(c.names()?) };
             options.set(name, value, Some(at))?;
         }
         _ => return Ok(false),

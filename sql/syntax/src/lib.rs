@@ -359,11 +359,32 @@ pub struct CopyOptions {
     pub header: CopyHeader,
     pub quote: Option<String>,
     pub escape: Option<String>,
-    /// `None`: not given; empty: `*`.
+    /// In these three, `None`: not given; empty: `*`.
     pub force_quote: Option<Vec<String>>,
-    pub force_not_null: Vec<String>,
-    pub force_null: Vec<String>,
+    pub force_not_null: Option<Vec<String>>,
+    pub force_null: Option<Vec<String>>,
     pub encoding: Option<String>,
+    /// A field with this text gets its column's default.
+    pub default: Option<String>,
+    pub on_error: Option<CopyOnError>,
+    pub reject_limit: Option<u64>,
+    pub log_verbosity: CopyVerbosity,
+}
+
+/// What happens to a row with a value that its column's type rejects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CopyOnError {
+    Stop,
+    Ignore,
+}
+
+/// Which notices tell of skipped rows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum CopyVerbosity {
+    Silent,
+    #[default]
+    Default,
+    Verbose,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
