@@ -8,6 +8,7 @@
 //!    `finish` at CopyDone. CopyFail: fail the statement with `CopyIn::failed` and drop it.
 //!    - `text` has `charset` convert the stream to UTF-8, `lines` cut it into lines and `fields` a line into fields; `value` reads a
 //!      field, or `stored` writes it straight into the stored row. A long input is parsed in `parallel`;
+//!    - `lenient` reads the lines instead under DEFAULT and ON_ERROR;
 //!    - `binary` does the same for the binary format;
 //!    - `insert` passes rows through the table's checks and puts them into the transaction in bulk.
 //! 3. Out: `CopyOut::new(plan)`, then `next` until `CopyStep::Done`. Every call appends whole

@@ -26,6 +26,8 @@ mod history;
 mod inherited;
 pub mod keys;
 mod naming;
+mod newer;
+mod not_null;
 mod operator_families;
 mod overlay;
 mod partition_tree;
@@ -56,6 +58,7 @@ pub use feature::{PREPARED_SERIALIZABLE, SPAN_MOVES, SPAN_SETS, SYSTEM_SETTINGS}
 pub use keys::key_kind;
 pub use keys::{has_key, has_nested_key, storage_of};
 pub use naming::{MAX_NAME_LENGTH, made_up_names};
+pub use not_null::NotNull;
 pub use overlay::{Change, TxnCatalog};
 pub use partition_tree::ColumnMap;
 pub use references::KeyOfTable;

@@ -101,15 +101,21 @@ pub enum Targets {
     Future(ObjectKind),
 }
 
+/// The options of a role grant that a statement names.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MembershipOptions {
+    pub admin: Option<bool>,
+    pub inherit: Option<bool>,
+    pub set: Option<bool>,
+}
+
 #[derive(Clone, Debug)]
 pub struct MembershipChange {
     pub revoke: bool,
     pub roles: Vec<String>,
     pub members: Vec<RoleName>,
-    /// WITH ADMIN OPTION, or ADMIN OPTION FOR.
-    pub admin: bool,
-    /// WITH INHERIT, which dumps of PostgreSQL 16 and later have.
-    pub inherit: Option<bool>,
+    /// `REVOKE … OPTION FOR` turns one of them off.
+    pub options: MembershipOptions,
     pub granted_by: Option<RoleName>,
     /// The command tag of the statement.
     pub tag: &'static str,
@@ -220,14 +226,15 @@ fn columns(c: &mut Cursor<'_>) -> Result<Vec<String>> {
 fn grant(c: &mut Cursor<'_>) -> Result<AccessStatement> {
     let revoke = c.label()? == "revoke";
     let option = revoke && c.take(&["grant", "option", "for"]);
-    let admin = revoke && !option && c.take(&["admin", "option", "for"]);
+    let mut off = |name: &str| (revoke && !option && c.take(&[name, "option", "for"])).then_some(false);
+    let revoked = MembershipOptions { admin: off("admin"), inherit: off("inherit"), set: off("set") };
     if c.take(&["all"]) {
         c.take(&["privileges"]);
         let all_on_columns = columns(c)?;
         return rest_of_grant(c, revoke, option, vec![], all_on_columns, false).map(AccessStatement::Grant);
     }
     let items = items(c)?;
-    if !admin && c.word() == Some("on") {
+    if revoked == MembershipOptions::default() && c.word() == Some("on") {
         let privileges = items.into_iter().map(privilege).collect::<Result<_>>()?;
         return rest_of_grant(c, revoke, option, privileges, vec![], false).map(AccessStatement::Grant);
     }
@@ -237,23 +244,21 @@ fn grant(c: &mut Cursor<'_>) -> Result<AccessStatement> {
     }
     c.expect(&[if revoke { "from" } else { "to" }])?;
     let members = role_names(c)?;
-    let (admin, inherit) = if !revoke && c.take(&["with"]) { membership_options(c)? } else { (admin, None) };
+    let options = if !revoke && c.take(&["with"]) { membership_options(c)? } else { revoked };
     let granted_by = granted_by(c)?;
     c.cascade();
     Ok(AccessStatement::Membership(MembershipChange {
         revoke,
         roles: items.into_iter().map(|item| item.word).collect(),
         members,
-        admin,
-        inherit,
+        options,
         granted_by,
         tag: if revoke { "REVOKE ROLE" } else { "GRANT ROLE" },
     }))
 }
 
-/// The values of ADMIN and INHERIT.
-fn membership_options(c: &mut Cursor<'_>) -> Result<(bool, Option<bool>)> {
-    let (mut admin, mut inherit) = (false, None);
+fn membership_options(c: &mut Cursor<'_>) -> Result<MembershipOptions> {
+    let mut options = MembershipOptions::default();
     c.list(|c| {
         let name =
             c.word().filter(|word| matches!(*word, "admin" | "inherit" | "set")).ok_or_else(|| c.error())?;
@@ -263,20 +268,16 @@ fn membership_options(c: &mut Cursor<'_>) -> Result<(bool, Option<bool>)> {
             c.expect(&["false"])?;
         }
         match name {
-            "admin" => admin = is_on,
-            "inherit" => inherit = Some(is_on),
-            _ if is_on => {}
-            _ => return Err(SqlError::not_built("GRANT ... WITH SET FALSE")),
+            "admin" => options.admin = Some(is_on),
+            "inherit" => options.inherit = Some(is_on),
+            _ => options.set = Some(is_on),
         }
         Ok(())
     })?;
-    Ok((admin, inherit))
+    Ok(options)
 }
 
 fn privilege(item: Item) -> Result<(Privileges, Vec<String>)> {
-    if item.word == "maintain" && item.columns.is_empty() {
-        return Ok((Privileges::NONE, vec![]));
-    }
     Privileges::named(&item.word).map(|one| (one, item.columns)).ok_or_else(|| {
         let message = format!("unrecognized privilege type \"{}\"", item.word);
         SqlError::new(SqlState::SYNTAX_ERROR, message)
@@ -424,7 +425,7 @@ mod tests {
     #[test]
     fn privileges_and_roles_are_distinguished() {
         assert!(
-            matches!(read("GRANT a, b TO c WITH ADMIN OPTION"), AccessStatement::Membership(m) if m.admin)
+            matches!(read("GRANT a, b TO c WITH ADMIN OPTION"), AccessStatement::Membership(m) if m.options.admin == Some(true))
         );
         let AccessStatement::Grant(grant) = read("grant select (a, b), insert on s.t to public, x") else {
             panic!("not a grant");

@@ -411,8 +411,9 @@ pub enum AlterAction {
     ValidateConstraint(Ident),
     AlterConstraint {
         name: Ident,
-        deferrable: bool,
-        initially_deferred: bool,
+        /// `None` leaves it as it is.
+        deferral: Option<crate::words::Deferral>,
+        enforced: Option<bool>,
     },
     RenameConstraint {
         name: Ident,
@@ -446,6 +447,15 @@ pub enum AlterAction {
     DropIdentity {
         column: Ident,
         if_exists: bool,
+    },
+    SetExpression {
+        column: Ident,
+        value: Expr,
+    },
+    /// `ADD [CONSTRAINT name] NOT NULL column`.
+    AddNotNull {
+        name: Option<Ident>,
+        column: Ident,
     },
     DropExpression {
         column: Ident,

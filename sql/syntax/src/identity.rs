@@ -1,18 +1,22 @@
 //! `GENERATED { ALWAYS | BY DEFAULT } AS IDENTITY (…)` in a column's definition: PostgreSQL takes the options of its sequence
-//! in any order, `sqlparser` in one.
+//! in any order, `sqlparser` in one. Generation expressions are here too, since `sqlparser` requires STORED after them.
 
-use sqlparser::ast::{ColumnOption, Expr, GeneratedAs, Ident, ObjectName, SequenceOptions};
+use sqlparser::ast::{
+    ColumnOption, Expr, GeneratedAs, GeneratedExpressionMode, Ident, ObjectName, SequenceOptions,
+};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::Token;
 
-/// The identity clause, when one appears here.
+/// The GENERATED clause, when one appears here.
 pub(super) fn identity(parser: &mut Parser<'_>) -> Result<Option<ColumnOption>, ParserError> {
     use Keyword::{ALWAYS, AS, BY, DEFAULT, GENERATED, IDENTITY, NAME, SEQUENCE};
     let generated_as = if parser.parse_keywords(&[GENERATED, ALWAYS, AS, IDENTITY]) {
         GeneratedAs::Always
     } else if parser.parse_keywords(&[GENERATED, BY, DEFAULT, AS, IDENTITY]) {
         GeneratedAs::ByDefault
+    } else if parser.parse_keywords(&[GENERATED, ALWAYS, AS]) {
+        return generation(parser).map(Some);
     } else {
         return Ok(None);
     };
@@ -33,6 +37,29 @@ pub(super) fn identity(parser: &mut Parser<'_>) -> Result<Option<ColumnOption>, 
         generation_expr_mode: None,
         generated_keyword: true,
     }))
+}
+
+/// `( expression ) [ STORED | VIRTUAL ]`.
+fn generation(parser: &mut Parser<'_>) -> Result<ColumnOption, ParserError> {
+    if parser.peek_token_ref().token != Token::LParen {
+        return parser.expected_ref("(", parser.peek_token_ref());
+    }
+    // Read as a nested expression, its NOT NULL and COLLATE are not taken for options of the column.
+    let expr = match parser.parse_prefix()? {
+        Expr::Nested(expr) => *expr,
+        other => other,
+    };
+    let mode = match parser.parse_one_of_keywords(&[Keyword::STORED, Keyword::VIRTUAL]) {
+        Some(Keyword::STORED) => GeneratedExpressionMode::Stored,
+        _ => GeneratedExpressionMode::Virtual,
+    };
+    Ok(ColumnOption::Generated {
+        generated_as: GeneratedAs::Always,
+        sequence_options: None,
+        generation_expr: Some(expr),
+        generation_expr_mode: Some(mode),
+        generated_keyword: true,
+    })
 }
 
 fn idents(name: ObjectName) -> Vec<Ident> {

@@ -7,12 +7,13 @@
 //! | `references t on delete set null (a, b)` | `references ⟨a⟩.⟨b⟩.t on delete set null` |
 //! | `a int constraint c unique nulls not distinct` | `a int constraint ⟨c⟩ unique` |
 //! | `unique (a) include (b) with (fillfactor = 70)` | `unique (a) include (b, ⟨fillfactor=70⟩)` |
+//! | `unique (a, b without overlaps)` | `unique (a, b ⟨without overlaps⟩)` |
 
 use super::errors::syntax;
 use super::lexer::offset_of;
 use super::rewrite::{is_paren, keyword, mark, mark_of, word_at};
 use sql_types::{Result, SqlError, SqlState};
-use sqlparser::ast::{Ident, ObjectName};
+use sqlparser::ast::{Ident, IndexColumn, ObjectName};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
@@ -34,6 +35,16 @@ pub fn unique_name(name: Option<&Ident>) -> (Option<Ident>, bool) {
 /// The name and value of an option of a key's index, when a name in its INCLUDE is the marker of one.
 pub fn index_option(included: &Ident) -> Option<(&str, &str)> {
     mark_of(included).filter(|_| super::tablespace::named_by(included).is_none())?.split_once('=')
+}
+
+const WITHOUT_OVERLAPS: &str = "without overlaps";
+
+/// Whether the last column of a key is WITHOUT OVERLAPS.
+pub fn is_temporal(columns: &[IndexColumn]) -> bool {
+    columns
+        .last()
+        .and_then(|last| last.operator_class.as_ref())
+        .is_some_and(|class| unmarked(class).0 == [WITHOUT_OVERLAPS])
 }
 
 pub(super) fn take(text: &str, tokens: &mut Vec<TokenWithSpan>, end: usize) -> Result<()> {
@@ -64,6 +75,20 @@ pub(super) fn take(text: &str, tokens: &mut Vec<TokenWithSpan>, end: usize) -> R
             }
             ("on", "delete", "set", "null" | "default") if is_paren(tokens, at + 4) => {
                 move_columns(tokens, at + 4).map_err(|fault| syntax(text, tokens.get(fault), end))?;
+            }
+            ("without", "overlaps", ..)
+                if !makes_index && tokens.get(at + 2).is_some_and(|next| next.token == Token::RParen) =>
+            {
+                tokens[at + 1] = mark(WITHOUT_OVERLAPS, tokens[at + 1].span);
+                tokens.remove(at);
+            }
+            ("period", _, "", "references")
+                if tokens[at - 1].token == Token::Comma && is_closed(tokens, at + 3) =>
+            {
+                return Err(SqlError::not_built("a foreign key with PERIOD"));
+            }
+            ("not", "null", "no", "inherit") if word_at(tokens, 1) != "domain" => {
+                return Err(SqlError::not_built("NOT NULL ... NO INHERIT"));
             }
             ("unique", "nulls", "distinct", _) if !is_paren(tokens, at + 3) => {
                 drop(tokens.drain(at + 1..at + 3))

@@ -60,7 +60,8 @@ const SQLPARSER_ONLY: &str = "bytea uuid json jsonb date datetime timestamptz ti
 float8 regclass varbit signed unsigned login nologin superuser nosuperuser createdb nocreatedb createrole \
 nocreaterole noinherit replication noreplication bypassrls nobypassrls usage execute public btree hash gin gist \
 spgist brin owner fillfactor called invoker definer safe unsafe restricted separator plain main permissive \
-restrictive rls disable enable always never days inherit log microseconds buffers wal settings format analyze";
+restrictive rls disable enable always never days inherit log microseconds buffers wal settings format analyze \
+enforced";
 
 struct Tables {
     classes: std::collections::HashMap<&'static str, KeywordClass>,

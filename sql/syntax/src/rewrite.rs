@@ -157,6 +157,16 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
                 tokens.splice(i + 3..i + 3, row);
                 tokens.remove(i + 1);
             }
+            // These words are names everywhere else.
+            ("matched", "by", "source") => {
+                tokens[i + 2] = keyword("source", Keyword::SOURCE, tokens[i + 2].span)
+            }
+            ("matched", "by", "target") => {
+                tokens[i + 2] = keyword("target", Keyword::TARGET, tokens[i + 2].span)
+            }
+            ("virtual", ..) if i > 0 && tokens[i - 1].token == Token::RParen => {
+                tokens[i] = keyword("virtual", Keyword::VIRTUAL, tokens[i].span)
+            }
             ("at", "local", _) if newer::is_at_local(&tokens, i) => newer::rewrite_at_local(&mut tokens, i),
             ("returning", "with", _) if is_paren(&tokens, i + 2) => {
                 newer::rewrite_row_aliases(&mut tokens, i + 1)

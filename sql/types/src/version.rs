@@ -25,6 +25,8 @@ pub struct Behavior {
     pub has_infinite_intervals: bool,
     /// Each NOT NULL is a constraint with a name and a row in `pg_constraint`.
     pub has_not_null_constraints: bool,
+    /// A key WITHOUT OVERLAPS shows as a key. If not, it shows as an exclusion constraint, whose definition `pg_dump` copies.
+    pub has_temporal_keys: bool,
     /// ALL PRIVILEGES on a table includes MAINTAIN.
     pub has_maintain_privilege: bool,
     /// `pg_auth_members` shows INHERIT and SET.
@@ -45,6 +47,7 @@ const V15: Behavior = Behavior {
     reads_nondecimal_numbers: false,
     has_infinite_intervals: false,
     has_not_null_constraints: false,
+    has_temporal_keys: false,
     has_maintain_privilege: false,
     has_membership_options: false,
     virtual_column_code: 's',
@@ -72,6 +75,7 @@ const V18: Behavior = Behavior {
     reads_nondecimal_numbers: true,
     has_infinite_intervals: true,
     has_not_null_constraints: true,
+    has_temporal_keys: true,
     has_maintain_privilege: true,
     has_membership_options: true,
     virtual_column_code: 'v',

@@ -59,7 +59,7 @@ struct Attribute<'a> {
     not_null: bool,
     has_default: bool,
     identity: Option<Identity>,
-    generated: bool,
+    generated: Option<char>,
     dropped: bool,
     acl: Option<&'a Vec<AclItem>>,
     hints: ColumnHints,
@@ -95,7 +95,7 @@ impl Attribute<'_> {
                 Some(Identity::ByDefault) => letter('d'),
                 None => no_letter(),
             },
-            if self.generated { letter('s') } else { no_letter() },
+            self.generated.map_or_else(no_letter, letter),
             flag(self.dropped),
             flag(true),
             Datum::Int4(0),
@@ -171,7 +171,7 @@ fn plain(relation: Oid, name: &str, ty: TypeRef, number: i16, not_null: bool) ->
         not_null,
         has_default: false,
         identity: None,
-        generated: false,
+        generated: None,
         dropped: false,
         acl: None,
         hints: ColumnHints::default(),
@@ -196,7 +196,11 @@ fn column(names: &Names<'_>, relation: Oid, c: &Column) -> Row {
         not_null: c.not_null && !c.dropped,
         has_default: !c.dropped && (c.default.is_some() || c.generated.is_some()),
         identity: c.identity.filter(|_| !c.dropped),
-        generated: c.generated.is_some() && !c.dropped,
+        generated: (c.generated.is_some() && !c.dropped).then_some(if c.is_virtual {
+            names.session.behavior().virtual_column_code
+        } else {
+            's'
+        }),
         dropped: c.dropped,
         acl: c.acl.as_ref(),
         hints: c.hints,

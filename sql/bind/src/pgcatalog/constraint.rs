@@ -5,7 +5,7 @@ use super::expression::{self, StoredExprKind, Style, node_tree};
 use crate::catalog::builtin::value::{flag, letter, name, named, oid, oids, smallints};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
-    CatalogSnapshot, CheckConstraint, Descriptor, ForeignKey, IndexDescriptor, ReferentialAction,
+    CatalogSnapshot, CheckConstraint, Descriptor, ForeignKey, IndexDescriptor, NotNull, ReferentialAction,
     TableDescriptor, TypeDefinition, virtual_table,
 };
 use crate::registry::Registry;
@@ -27,6 +27,8 @@ struct Constraint<'a> {
     /// Of an exclusion constraint.
     operators: &'a [Oid],
     foreign: Option<&'a ForeignKey>,
+    /// How many parents have a NOT NULL constraint too.
+    parents: usize,
 }
 
 impl Constraint<'_> {
@@ -45,6 +47,7 @@ impl Constraint<'_> {
             Some(check) => {
                 (!check.inherited, cx.catalog.parents_with_check(self.table, &check.name).count() as i32)
             }
+            None if self.parents > 0 => (false, self.parents as i32),
             None => (parent == Oid::NONE, i32::from(parent != Oid::NONE)),
         };
         let action = |action: fn(&ForeignKey) -> char| letter(key.map_or(' ', action));
@@ -85,6 +88,10 @@ impl Constraint<'_> {
                 .map_or(Datum::Null, |k| smallints(k.set_columns.iter().copied())),
             if self.operators.is_empty() { Datum::Null } else { oids(self.operators.iter().copied()) },
             self.expr,
+            // PostgreSQL 18 has these: `conenforced`, `coninhcount` and `conperiod`.
+            flag(!(check.is_some_and(|it| it.not_enforced) || key.is_some_and(|it| it.not_enforced))),
+            Datum::Int2(givers as i16),
+            flag(cx.catalog.index(self.index).is_some_and(|index| index.without_overlaps)),
         ]
     }
 }
@@ -164,10 +171,13 @@ pub(super) fn tables<'a>(cx: &CatalogCx<'a>) -> Vec<&'a TableDescriptor> {
 fn of_table(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
     let start = rows.len();
     for index in cx.catalog.indexes_of(table.oid).filter(|i| i.constraint != Oid::NONE) {
-        rows.push(of_index(table, index).row(cx));
+        rows.push(of_index(cx, table, index).row(cx));
     }
     for check in &table.checks {
         rows.push(of_check(cx, table, check).row(cx));
+    }
+    if cx.session.behavior().has_not_null_constraints {
+        rows.extend(cx.catalog.not_nulls(table).iter().map(|it| of_not_null(table, it).row(cx)));
     }
     let derived = cx.catalog.derived_keys(table);
     for key in table.foreign_keys.iter().chain(derived.iter()) {
@@ -184,6 +194,7 @@ fn of_table(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
             deferral: key.deferral(),
             operators: &[],
             foreign: Some(key),
+            parents: 0,
         };
         rows.push(constraint.row(cx));
     }
@@ -202,6 +213,7 @@ fn of_table(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
             deferral: constraint.deferral,
             operators: &[],
             foreign: None,
+            parents: 0,
         };
         rows.push(constraint.row(cx));
     }
@@ -211,14 +223,39 @@ fn of_table(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
     });
 }
 
-fn of_index<'a>(table: &'a TableDescriptor, index: &'a IndexDescriptor) -> Constraint<'a> {
+fn of_not_null<'a>(table: &'a TableDescriptor, not_null: &'a NotNull<'_>) -> Constraint<'a> {
+    Constraint {
+        oid: not_null.oid,
+        name: &not_null.name,
+        table,
+        kind: 'n',
+        validated: true,
+        index: Oid::NONE,
+        no_inherit: false,
+        columns: smallints([not_null.column.number]),
+        expr: Datum::Null,
+        deferral: Deferral::Never,
+        operators: &[],
+        foreign: None,
+        parents: not_null.parents,
+    }
+}
+
+fn of_index<'a>(
+    cx: &CatalogCx<'_>,
+    table: &'a TableDescriptor,
+    index: &'a IndexDescriptor,
+) -> Constraint<'a> {
     Constraint {
         oid: index.constraint,
         name: &index.name,
         table,
-        kind: match (index.primary, &index.exclusion[..]) {
-            (true, _) => 'p',
-            (false, []) => 'u',
+        kind: match (
+            index.exclusion.is_empty() || index.without_overlaps && cx.session.behavior().has_temporal_keys,
+            index.primary,
+        ) {
+            (true, true) => 'p',
+            (true, false) => 'u',
             (false, _) => 'x',
         },
         validated: true,
@@ -229,6 +266,7 @@ fn of_index<'a>(table: &'a TableDescriptor, index: &'a IndexDescriptor) -> Const
         deferral: index.deferral,
         operators: &index.exclusion,
         foreign: None,
+        parents: 0,
     }
 }
 
@@ -254,5 +292,6 @@ fn of_check<'a>(
         deferral: Deferral::Never,
         operators: &[],
         foreign: None,
+        parents: 0,
     }
 }

@@ -23,6 +23,8 @@ pub enum Constraint<'a> {
     Index(&'a TableDescriptor, &'a IndexDescriptor),
     Domain(&'a Domain, &'a CheckConstraint),
     Trigger(Deferral),
+    /// Holds the column's name.
+    NotNull(&'a str),
 }
 
 /// Finds a constraint by scanning all tables.
@@ -34,10 +36,18 @@ pub fn find<'a>(names: &Names<'a>, oid: Oid) -> Option<Constraint<'a>> {
             let key = || t.foreign_keys.iter().find(|k| k.oid == oid).map(|k| Constraint::ForeignKey(t, k));
             let mut triggers = t.triggers.iter().filter_map(|trigger| trigger.constraint.as_ref());
             let trigger = || triggers.find(|it| it.oid == oid).map(|it| Constraint::Trigger(it.deferral));
-            check.or_else(key).or_else(trigger).or_else(|| {
-                let derived = catalog.derived_keys(t);
-                derived.iter().find(|k| k.oid == oid).map(|k| Constraint::Derived(t, k.clone()))
-            })
+            let not_null = || {
+                t.live_columns()
+                    .find(|it| it.not_null && crate::oid::derived::not_null(t.oid, it.number) == oid)
+                    .map(|it| Constraint::NotNull(&it.name))
+            };
+            let is_derived = crate::oid::derived::is_member(oid);
+            check.or_else(key).or_else(trigger).or_else(|| is_derived.then(not_null).flatten()).or_else(
+                || {
+                    let derived = catalog.derived_keys(t);
+                    derived.iter().find(|k| k.oid == oid).map(|k| Constraint::Derived(t, k.clone()))
+                },
+            )
         }
         Descriptor::Type(ty) => match &ty.definition {
             TypeDefinition::Domain(domain) => {
@@ -68,7 +78,7 @@ pub fn constraint(names: &Names<'_>, found: &Constraint<'_>, style: Style) -> St
         Constraint::Domain(domain, check) => {
             checked(expression::domain_check(names, domain, &check.expr, style), check)
         }
-        Constraint::Index(table, index) if !index.exclusion.is_empty() => {
+        Constraint::Index(table, index) if !index.exclusion.is_empty() && !index.without_overlaps => {
             excluded(names, table, index, style) + deferral(index.deferral)
         }
         Constraint::Index(table, index) => {
@@ -77,13 +87,17 @@ pub fn constraint(names: &Names<'_>, found: &Constraint<'_>, style: Style) -> St
                 (false, false) => "UNIQUE",
                 (false, true) => "UNIQUE NULLS NOT DISTINCT",
             };
-            let keys = columns(table, index.columns.iter().map(|c| c.column));
+            let mut keys = columns(table, index.columns.iter().map(|c| c.column));
+            if index.without_overlaps {
+                keys.insert_str(keys.len() - 1, " WITHOUT OVERLAPS");
+            }
             let include = match &index.include[..] {
                 [] => String::new(),
                 include => format!(" INCLUDE {}", columns(table, include.iter().copied())),
             };
             format!("{word} {keys}{include}{}", deferral(index.deferral))
         }
+        Constraint::NotNull(column) => format!("NOT NULL {}", quote_identifier(column)),
         Constraint::Trigger(when) => format!("TRIGGER{}", deferral(*when)),
         Constraint::ForeignKey(table, key) => foreign_key(names, table, key),
         Constraint::Derived(table, key) => foreign_key(names, table, key),
@@ -92,7 +106,15 @@ pub fn constraint(names: &Names<'_>, found: &Constraint<'_>, style: Style) -> St
 
 fn checked(condition: String, check: &CheckConstraint) -> String {
     let no_inherit = if check.no_inherit { " NO INHERIT" } else { "" };
-    format!("CHECK ({condition}){no_inherit}{}", if check.not_valid { " NOT VALID" } else { "" })
+    format!("CHECK ({condition}){no_inherit}{}", validity(check.not_enforced, check.not_valid))
+}
+
+fn validity(not_enforced: bool, not_valid: bool) -> &'static str {
+    match (not_enforced, not_valid) {
+        (true, _) => " NOT ENFORCED",
+        (false, true) => " NOT VALID",
+        (false, false) => "",
+    }
 }
 
 fn foreign_key(names: &Names<'_>, table: &TableDescriptor, key: &ForeignKey) -> String {
@@ -115,10 +137,7 @@ fn foreign_key(names: &Names<'_>, table: &TableDescriptor, key: &ForeignKey) -> 
         text += &format!(" {}", columns(table, key.set_columns.iter().copied()));
     }
     text += deferral(key.deferral());
-    if key.not_valid {
-        text += " NOT VALID";
-    }
-    text
+    text + validity(key.not_enforced, key.not_valid)
 }
 
 fn deferral(deferral: Deferral) -> &'static str {

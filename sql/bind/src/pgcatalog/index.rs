@@ -167,7 +167,7 @@ fn row(catalog: &CatalogSnapshot, index: &IndexDescriptor, table: &TableDescript
         oid(index.table),
         count(index.columns.len() + index.include.len()),
         count(index.columns.len()),
-        flag(index.unique),
+        flag(index.unique || index.without_overlaps),
         flag(index.nulls_not_distinct),
         flag(index.primary),
         flag(!index.exclusion.is_empty()),

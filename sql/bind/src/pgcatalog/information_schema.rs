@@ -223,7 +223,7 @@ pub(super) fn applicable_roles(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             rows.extend(member.memberships.iter().map(granted));
             if matches!(cx.catalog.get(cx.session.database).map(|it| &**it), Some(Descriptor::Database(it)) if it.owner == member.oid)
             {
-                rows.push(granted(&Membership { role: DATABASE_OWNER, grantor: member.oid, admin: false }));
+                rows.push(granted(&Membership::new(DATABASE_OWNER, member.oid)));
             }
         }
     }

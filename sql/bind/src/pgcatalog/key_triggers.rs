@@ -26,12 +26,12 @@ fn action_function(action: ReferentialAction) -> u32 {
 /// Those of a table, each with the index that it relies on.
 pub(super) fn of_table(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Vec<(Trigger, Oid)> {
     let mut all = vec![];
-    for (child, key) in catalog.keys_over(table) {
+    for (child, key) in catalog.keys_over(table).into_iter().filter(|(_, key)| !key.not_enforced) {
         let index =
             catalog.index_within(key.referenced_index, table.oid).map_or(Oid::NONE, |index| index.oid);
         all.extend([0, 1].map(|n| (action(catalog, table, (child.oid, key), n), index)));
     }
-    for key in &table.foreign_keys {
+    for key in table.foreign_keys.iter().filter(|key| !key.not_enforced) {
         all.extend([0, 1].map(|n| (check(key, n), key.referenced_index)));
     }
     let deferrable = catalog.indexes_of(table.oid).filter(|index| index.deferral.is_deferrable());

@@ -27,7 +27,7 @@ pub fn parse(kind: ObjectKind, text: &str) -> Result<Vec<Wanted>> {
                 Some(name) => (name.trim_end(), true),
                 None => (upper.as_str(), false),
             };
-            let privilege = Privileges::named(name).filter(|one| kind.all().contains(*one));
+            let privilege = Privileges::named(name).filter(|one| kind.grantable().contains(*one));
             privilege.map(|privilege| Wanted { privilege, grant_option }).ok_or_else(|| {
                 let message = format!("unrecognized privilege type: \"{}\"", word.trim());
                 SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
@@ -48,5 +48,13 @@ pub fn allowed(catalog: &CatalogSnapshot, role: Oid, object: &Object<'_>, wanted
 /// A privilege list as a value of `aclitem[]`; null where none is set.
 pub fn acl(names: &Names<'_>, acl: Option<&Vec<AclItem>>) -> Datum {
     let Some(items) = acl else { return Datum::Null };
-    Datum::array(Oid::ACLITEM, items.iter().map(|item| Datum::text(item_text(item, names.catalog))).collect())
+    let text = |item: &AclItem| {
+        // No list stores the owner's MAINTAIN.
+        let is_implied = names.session.behavior().has_maintain_privilege
+            && item.grantee == item.grantor
+            && item.privileges == ObjectKind::Table.all();
+        let privileges = if is_implied { ObjectKind::Table.grantable() } else { item.privileges };
+        Datum::text(item_text(&AclItem { privileges, ..item.clone() }, names.catalog))
+    };
+    Datum::array(Oid::ACLITEM, items.iter().map(text).collect())
 }

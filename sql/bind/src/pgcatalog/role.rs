@@ -84,10 +84,20 @@ pub(super) fn groups(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 }
 
 pub(super) fn members(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let row = |member: &RoleDescriptor, m: &Membership| {
-        vec![oid(m.role), oid(member.oid), oid(m.grantor), flag(m.admin)]
+    let row = |member: &RoleDescriptor, (at, m): (u32, &Membership)| {
+        let (own, inherits) =
+            (crate::oid::derived::member(member.oid, at), m.inherit.unwrap_or(member.inherit));
+        vec![
+            oid(m.role),
+            oid(member.oid),
+            oid(m.grantor),
+            flag(m.admin),
+            oid(own),
+            flag(inherits),
+            flag(!m.no_set),
+        ]
     };
-    Ok(own(cx).into_iter().flat_map(|r| r.memberships.iter().map(move |m| row(r, m))).collect())
+    Ok(own(cx).into_iter().flat_map(|r| (0..).zip(&r.memberships).map(move |m| row(r, m))).collect())
 }
 
 /// `pg_db_role_setting`: by role for every database, by database for every role.

@@ -345,6 +345,7 @@ fn has_role(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     for kind in kinds.split(',') {
         held |= match kind.trim().to_uppercase().as_str() {
             "MEMBER" => is_member(cx.catalog, member, of),
+            "SET" => crate::privilege::member::can_set_role(cx.catalog, member, of),
             "USAGE" => has_privileges_of(cx.catalog, member, of),
             "MEMBER WITH GRANT OPTION"
             | "MEMBER WITH ADMIN OPTION"

@@ -256,6 +256,7 @@ pub const FEATURES: &[Feature] = &[
                 || table_of(object).is_some_and(|table| option(&table.options, REPLICAS).is_some())
         },
     },
+    Feature { name: "postgres-18", is_in: |object, _| object.needs_postgres_18() },
     // These are not catalog records, so the code that first writes one registers the feature.
     LARGE_OBJECTS_FEATURE,
     COMMIT_MARKS,

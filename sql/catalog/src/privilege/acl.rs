@@ -52,11 +52,17 @@ pub fn changed(
     };
     let mut list = List { catalog, kind: object.kind, owner: object.owner, items };
     for grantee in change.grantees {
+        // The owner has MAINTAIN without an entry, so that its list is the same under every version.
+        let named = if *grantee == object.owner {
+            change.privileges.without(Privileges::MAINTAIN)
+        } else {
+            change.privileges
+        };
         let (privileges, options) = match change.action {
-            Action::Grant { with_option: true } => (change.privileges, change.privileges),
-            Action::Grant { with_option: false } => (change.privileges, Privileges::NONE),
-            Action::Revoke { only_option: true, .. } => (Privileges::NONE, change.privileges),
-            Action::Revoke { only_option: false, .. } => (change.privileges, change.privileges),
+            Action::Grant { with_option: true } => (named, named),
+            Action::Grant { with_option: false } => (named, Privileges::NONE),
+            Action::Revoke { only_option: true, .. } => (Privileges::NONE, named),
+            Action::Revoke { only_option: false, .. } => (named, named),
         };
         let item = AclItem { grantee: *grantee, grantor: change.grantor, privileges, grant_options: options };
         match change.action {

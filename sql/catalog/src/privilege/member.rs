@@ -1,7 +1,7 @@
 //! Membership in roles, direct or through other roles.
 
 use crate::Oid;
-use crate::catalog::{CatalogSnapshot, Descriptor};
+use crate::catalog::{CatalogSnapshot, Descriptor, Membership};
 
 /// Everybody who owns the current database belongs to this role.
 pub const DATABASE_OWNER: Oid = Oid(6171);
@@ -24,9 +24,11 @@ pub const EXECUTE_SERVER_PROGRAM: Oid = Oid(4571);
 /// What a membership has to give.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MembershipKind {
-    /// The privileges of the role: only through members that INHERIT.
+    /// The privileges of the role: only through grants that INHERIT.
     Inherited,
     /// The possibility of SET ROLE.
+    Settable,
+    /// Nothing: every grant counts.
     Any,
 }
 
@@ -41,11 +43,13 @@ pub fn roles_of(catalog: &CatalogSnapshot, role: Oid, through: MembershipKind) -
     while let Some(next) = found.get(at).copied() {
         at += 1;
         let Some(member) = catalog.role_by_oid(next) else { continue };
-        if through == MembershipKind::Inherited && !member.inherit {
-            continue;
-        }
-        let implied = (next == owner).then_some(DATABASE_OWNER);
-        for parent in member.memberships.iter().map(|m| m.role).chain(implied) {
+        let gives = |grant: &&Membership| match through {
+            MembershipKind::Inherited => grant.inherit.unwrap_or(member.inherit),
+            MembershipKind::Settable => !grant.no_set,
+            MembershipKind::Any => true,
+        };
+        let implied = (next == owner).then(|| Membership::new(DATABASE_OWNER, owner));
+        for parent in member.memberships.iter().chain(&implied).filter(gives).map(|m| m.role) {
             if !found.contains(&parent) {
                 found.push(parent);
             }
@@ -62,6 +66,13 @@ pub fn has_privileges_of(catalog: &CatalogSnapshot, role: Oid, of: Oid) -> bool 
 }
 
 /// Whether a role may become `of` by SET ROLE.
+pub fn can_set_role(catalog: &CatalogSnapshot, role: Oid, of: Oid) -> bool {
+    role == of
+        || is_superuser(catalog, role)
+        || roles_of(catalog, role, MembershipKind::Settable).contains(&of)
+}
+
+/// Whether a role belongs to `of`, whatever the options of the grants.
 pub fn is_member(catalog: &CatalogSnapshot, role: Oid, of: Oid) -> bool {
     role == of || is_superuser(catalog, role) || roles_of(catalog, role, MembershipKind::Any).contains(&of)
 }

@@ -114,7 +114,7 @@ impl<'a> Object<'a> {
 
     /// What `role` may do, its own privileges and those of the roles it inherits from together.
     pub fn effective_privileges(&self, catalog: &CatalogSnapshot, role: Oid) -> EffectivePrivileges {
-        let all = self.kind.all();
+        let all = self.kind.grantable();
         if member::is_superuser(catalog, role) {
             return EffectivePrivileges { held: all, grantable: all };
         }
@@ -149,26 +149,30 @@ impl<'a> Object<'a> {
         match self.kind {
             _ if !self.is_system(catalog) => Privileges::NONE,
             ObjectKind::Schema => Privileges::CREATE,
-            kind => kind.all().without(Privileges::SELECT),
+            kind => kind.grantable().without(Privileges::SELECT),
         }
     }
 
     /// What the roles of a list have by the object's own list, PUBLIC's privileges included.
     pub(super) fn direct(&self, roles: &[Oid]) -> EffectivePrivileges {
         let owns = roles.contains(&self.owner);
-        let grantable = if owns { self.kind.all() } else { Privileges::NONE };
+        let grantable = if owns { self.kind.grantable() } else { Privileges::NONE };
         let Some(items) = self.acl else {
-            let own =
-                if owns && self.kind != ObjectKind::Column { self.kind.all() } else { Privileges::NONE };
+            let own = if owns && self.kind != ObjectKind::Column {
+                self.kind.grantable()
+            } else {
+                Privileges::NONE
+            };
             return EffectivePrivileges { held: own.with(self.kind.public()), grantable };
         };
         let own = items.iter().filter(|item| item.grantee == Oid::NONE || roles.contains(&item.grantee));
-        own.fold(EffectivePrivileges { held: Privileges::NONE, grantable }, |effective_privileges, item| {
-            EffectivePrivileges {
+        own.fold(
+            EffectivePrivileges { held: grantable.and(Privileges::MAINTAIN), grantable },
+            |effective_privileges, item| EffectivePrivileges {
                 held: effective_privileges.held.with(item.privileges),
                 grantable: effective_privileges.grantable.with(item.grant_options),
-            }
-        })
+            },
+        )
     }
 
     /// 42501 unless `role` holds all of `wanted`.
@@ -209,4 +213,10 @@ pub fn require_schema(catalog: &CatalogSnapshot, role: Oid, schema: Oid, wanted:
         Some(object) => object.require(catalog, role, wanted, descriptor.name()),
         None => Ok(()),
     }
+}
+
+/// Whether a role may run VACUUM, ANALYZE, CLUSTER, REINDEX and REFRESH on a relation.
+pub fn may_maintain(catalog: &CatalogSnapshot, role: Oid, relation: Oid) -> bool {
+    let object = catalog.get(relation).and_then(|found| Object::of(found));
+    object.is_some_and(|it| it.effective_privileges(catalog, role).held.contains(Privileges::MAINTAIN))
 }

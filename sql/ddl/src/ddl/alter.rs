@@ -89,7 +89,7 @@ pub(super) fn pass(action: &AlterAction) -> u8 {
         | AlterAction::DropExpression { .. } => 0,
         AlterAction::SetType { .. } => RETYPING,
         AlterAction::AddColumn { .. } => 2,
-        AlterAction::Default { .. } | AlterAction::NotNull { .. } => 3,
+        AlterAction::Default { .. } | AlterAction::NotNull { .. } | AlterAction::AddNotNull { .. } => 3,
         AlterAction::AddConstraint { .. } => 5,
         _ => 4,
     }
@@ -157,6 +157,9 @@ async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_
     }
     let Descriptor::Table(table) = &*found else { return other(&found, action, cx).await };
     let mut table = table.clone();
+    if Box::pin(column::not_null::alter(cx, &table, action, only)).await? {
+        return Ok(());
+    }
     match action {
         AlterAction::AddColumn { if_not_exists, column } => {
             return column::add(cx, table, *if_not_exists, column, only).await;
@@ -181,9 +184,8 @@ async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_
                 None => validate_key(cx, oid, &fold(name)).await,
             };
         }
-        AlterAction::AlterConstraint { name, deferrable, initially_deferred } => {
-            let timing = (*deferrable, *initially_deferred);
-            return foreign_key::alter::set_deferral(cx, &table, &fold(name), timing).await;
+        AlterAction::AlterConstraint { name, deferral, enforced } => {
+            return foreign_key::alter::set_attributes(cx, &table, &fold(name), *deferral, *enforced).await;
         }
         AlterAction::RenameConstraint { name, to } => {
             return rename::constraint(oid, &fold(name), fold(to), only, cx).await;
@@ -195,6 +197,7 @@ async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_
         | AlterAction::AddIdentity { column: name, .. }
         | AlterAction::SetIdentity { column: name, .. }
         | AlterAction::DropIdentity { column: name, .. }
+        | AlterAction::SetExpression { column: name, .. }
         | AlterAction::DropExpression { column: name, .. } => {
             return column::alter(cx, table, &fold(name), action, only).await;
         }
@@ -383,6 +386,9 @@ async fn drop_key(
 async fn validate_key(cx: &mut ExecContext<'_>, oid: Oid, name: &str) -> Result<()> {
     let mut table = index::current(cx, oid)?;
     if let Some(at) = table.foreign_keys.iter().position(|key| key.name == name) {
+        if table.foreign_keys[at].not_enforced {
+            return Err(constraint::cannot_validate());
+        }
         if table.foreign_keys[at].not_valid {
             let parent = index::current(cx, table.foreign_keys[at].referenced_table)?;
             change::pin_table_schema(cx, &parent).await?;

@@ -387,3 +387,16 @@ pub(super) fn require_owner(cx: &ExecContext<'_>, what: &str, name: &str, owner:
     }
     Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("must be owner of {what} {name}")))
 }
+
+/// As `require_owner`, for a statement that MAINTAIN on the table allows too.
+pub(super) fn require_maintainer(
+    cx: &ExecContext<'_>,
+    what: &str,
+    name: &str,
+    table: &TableDescriptor,
+) -> Result<()> {
+    match crate::privilege::object::may_maintain(cx.txn.catalog().snapshot(), cx.info.role, table.oid) {
+        true => Ok(()),
+        false => require_owner(cx, what, name, table.owner),
+    }
+}

@@ -89,9 +89,7 @@ fn read(
     given: &AstCheck,
     not_valid: bool,
 ) -> Result<CheckConstraint> {
-    if given.enforced.is_some() {
-        return Err(SqlError::not_built("ENFORCED and NOT ENFORCED"));
-    }
+    let not_enforced = given.enforced == Some(false);
     if given.no_inherit && table.partitioned.is_some() {
         return Err(rejected(format!(
             "cannot add NO INHERIT constraint to partitioned table \"{}\"",
@@ -116,7 +114,14 @@ fn read(
         made_up(catalog, table.schema, &table.name, column.as_slice(), "check", taken)
     });
     let expr = StoredText::new(&text).unqualified(catalog, table);
-    Ok(CheckConstraint { name, expr, not_valid, no_inherit: given.no_inherit, ..Default::default() })
+    Ok(CheckConstraint {
+        name,
+        expr,
+        not_valid: not_valid || not_enforced,
+        not_enforced,
+        no_inherit: given.no_inherit,
+        ..Default::default()
+    })
 }
 
 /// Gives one table a check; `false`: it had that one already.
@@ -158,6 +163,7 @@ fn reject_conflict(table: &TableDescriptor, known: &CheckConstraint, new: &Check
     let kind = match () {
         () if known.no_inherit => "non-inherited",
         () if new.no_inherit => "inherited",
+        () if known.not_enforced && !new.not_enforced => "NOT ENFORCED",
         () if known.not_valid && !new.not_valid => "NOT VALID",
         () => return Ok(()),
     };
@@ -212,6 +218,9 @@ pub(super) async fn validate(
     check: &CheckConstraint,
     only: bool,
 ) -> Result<()> {
+    if check.not_enforced {
+        return Err(super::constraint::cannot_validate());
+    }
     if !check.not_valid {
         return Ok(());
     }

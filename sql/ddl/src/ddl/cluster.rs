@@ -2,7 +2,7 @@
 //! stored is the index that was named, for catalogs and dumps.
 
 use super::names::{find, fold, no_relation};
-use super::{change, dependency, drop};
+use super::{change, dependency};
 use crate::access::ExecContext;
 use crate::catalog::{AccessMethod, Descriptor, IndexDescriptor, TableDescriptor};
 use crate::{Result, SqlError, SqlState};
@@ -20,7 +20,7 @@ pub(super) async fn table(
         let message = format!("\"{}\" is not a table or materialized view", found.name());
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
     };
-    change::require_owner(cx, dependency::kind_word(&found), &table.name, drop::owner_of(&found, catalog))?;
+    change::require_maintainer(cx, dependency::kind_word(&found), &table.name, table)?;
     match index {
         Some(index) if table.partitioned.is_some() => choose_parts(table, index, cx).await,
         Some(_) => choose(table, index, cx).await,

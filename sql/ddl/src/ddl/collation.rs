@@ -23,6 +23,9 @@ pub(super) async fn create(
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     let (schema, name) = names::target(name, cx)?;
+    if given.has("rules") {
+        return Err(SqlError::not_built("a collation with RULES"));
+    }
     given.require_known("collation", &KNOWN)?;
     let (provider, deterministic) = match given.object("from") {
         Some(_) if given.beside(&["from"]).next().is_some() => {
@@ -68,6 +71,7 @@ fn provider(given: &Parameters) -> Result<CollationProvider> {
     match &*given.text("provider").unwrap_or("libc").to_ascii_lowercase() {
         "libc" => Ok(CollationProvider::Libc { collate: locale("lc_collate")?, ctype: locale("lc_ctype")? }),
         "icu" => Ok(CollationProvider::Icu { locale: locale("locale")? }),
+        "builtin" => Err(SqlError::not_built("the locale provider builtin")),
         other => Err(invalid(format!("unrecognized collation provider: {other}"))),
     }
 }

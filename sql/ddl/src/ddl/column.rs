@@ -1,11 +1,13 @@
 //! Columns of a table that may hold rows, and of the tables below it: dropping them, defaults, NOT NULL.
 //!
 //! `definition`: columns as they are declared. `add`: ADD COLUMN. `identity`: identity columns. `only` is ONLY of ALTER TABLE
-//! everywhere.
+//! everywhere. `expression`: SET EXPRESSION. `not_null`: NOT NULL as a constraint with a name.
 
 mod add;
 mod definition;
+mod expression;
 mod identity;
+pub(super) mod not_null;
 
 pub(super) use add::add;
 pub(super) use definition::{Definition, handed_down, push, reject_system_name, settle_generated};
@@ -90,6 +92,9 @@ pub(super) async fn alter(
     let at = position(&table, name)?;
     match action {
         AlterAction::SetType { .. } => return retype::alter(cx, &table, &[action], only).await,
+        AlterAction::SetExpression { value, .. } => {
+            return Box::pin(expression::set(cx, &table, name, value, only)).await;
+        }
         AlterAction::AddIdentity { always, options, .. } => {
             return identity::add(cx, table, at, *always, options).await;
         }
@@ -172,6 +177,7 @@ async fn change_one(
                 false => allow_nulls(cx, table, at)?,
             }
             table.columns[at].not_null = *on;
+            table.columns[at].not_null_name.take_if(|_| !*on);
         }
         AlterAction::Default { value, .. } => {
             reject_default(table, at, value.is_some())?;
@@ -181,6 +187,10 @@ async fn change_one(
         }
         AlterAction::Hint { hint, .. } => hint::set(cx, table, name, hint)?,
         AlterAction::DropExpression { if_exists, .. } => {
+            if table.columns[at].is_virtual {
+                let message = "ALTER TABLE / DROP EXPRESSION is not supported for virtual generated columns";
+                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+            }
             if table.columns[at].generated.take().is_none() {
                 let message = format!(
                     "column \"{name}\" of relation \"{}\" is not a stored generated column",

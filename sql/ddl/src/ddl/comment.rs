@@ -209,6 +209,9 @@ fn constraint(
         index.constraint_comment = text;
         return Ok(Descriptor::Index(index));
     }
+    if super::column::not_null::named(cx, table, &name).is_some() {
+        return Err(SqlError::not_built("a comment on a NOT NULL constraint"));
+    }
     let checks = table.checks.iter_mut().map(|c| (&c.name, &mut c.comment));
     let keys = table.foreign_keys.iter_mut().map(|k| (&k.name, &mut k.comment));
     let found = checks.chain(keys).find(|(n, _)| **n == name);

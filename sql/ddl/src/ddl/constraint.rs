@@ -88,12 +88,18 @@ pub(super) async fn add(
     not_valid: bool,
     only: bool,
 ) -> Result<()> {
-    let enforced = match constraint {
-        TableConstraint::ForeignKey(key) => key.characteristics.as_ref().and_then(|c| c.enforced),
+    let indexed = match constraint {
+        TableConstraint::PrimaryKey(key) => Some(("PRIMARY KEY", &key.characteristics)),
+        TableConstraint::Unique(key) => Some(("UNIQUE", &key.characteristics)),
+        TableConstraint::Exclude(key) => Some(("EXCLUDE", &key.characteristics)),
         _ => None,
     };
-    if enforced.is_some() {
-        return Err(SqlError::not_built("ENFORCED and NOT ENFORCED"));
+    if let Some((kind, Some(given))) = indexed
+        && let Some(enforced) = given.enforced
+    {
+        let message =
+            format!("{kind} constraints cannot be marked {}ENFORCED", if enforced { "" } else { "NOT " });
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
     match constraint {
         TableConstraint::PrimaryKey(key) => unique_key::add_primary(cx, oid, key, only).await,
@@ -111,11 +117,16 @@ pub(super) async fn add(
     }
 }
 
+pub(super) fn cannot_validate() -> SqlError {
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "cannot validate NOT ENFORCED constraint")
+}
+
 /// Whether a table has a constraint of that name, keys included.
 pub(super) fn has_constraint(cx: &ExecContext<'_>, table: &TableDescriptor, name: &str) -> bool {
     let mut indexes = cx.txn.catalog().snapshot().indexes_of(table.oid);
     table.checks.iter().any(|c| c.name == name)
         || table.foreign_keys.iter().any(|k| k.name == name)
+        || table.columns.iter().any(|c| c.not_null_name.as_deref() == Some(name))
         || indexes.any(|i| i.constraint != Oid::NONE && i.name == name)
 }
 

@@ -85,7 +85,7 @@ pub(super) async fn refresh(
         let message = format!("\"{}\" is not a materialized view", found.name());
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     };
-    change::require_owner(cx, "materialized view", &table.name, table.owner)?;
+    change::require_maintainer(cx, "materialized view", &table.name, &table)?;
     let (oid, owner, stored) = (table.oid, table.owner, materialized.query.clone());
     if concurrently {
         reject_concurrently(cx, &table, materialized.populated, with_data)?;

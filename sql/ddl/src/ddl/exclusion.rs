@@ -70,6 +70,40 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, oid: Oid, exclude: &ExcludeCon
     check_rows(cx, oid, index).await
 }
 
+/// Makes a key WITHOUT OVERLAPS an exclusion constraint: `&&` on its last column, and `=` on the others.
+pub(super) fn make_temporal(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    key: &mut IndexDescriptor,
+) -> Result<()> {
+    let [_, .., period] = &key.columns[..] else {
+        return Err(SqlError::new(
+            SqlState::SYNTAX_ERROR,
+            "constraint using WITHOUT OVERLAPS needs at least two columns",
+        ));
+    };
+    if Registry::get().range(type_of(cx, table, period).oid).is_none() {
+        let message = format!(
+            "column \"{}\" in WITHOUT OVERLAPS is not a range or multirange type",
+            period.plain_name(table)
+        );
+        return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
+    }
+    if table.partitioned.is_some() || key.nulls_not_distinct {
+        return Err(SqlError::not_built(
+            "WITHOUT OVERLAPS on a partitioned table or with NULLS NOT DISTINCT",
+        ));
+    }
+    for column in &key.columns {
+        let name = ExcludeConstraintOperator::Token(
+            if column.column == period.column { "&&" } else { "=" }.to_owned(),
+        );
+        key.exclusion.push(operator(cx, AccessMethod::Gist, type_of(cx, table, column), &name)?);
+    }
+    (key.method, key.unique) = (AccessMethod::Gist, false);
+    Ok(())
+}
+
 /// A column of the constraint, and its type. Types that are sorted have a class for `gist` here, which PostgreSQL gets
 /// from an extension.
 fn column(
@@ -140,8 +174,13 @@ fn shown(row: &OperatorRow) -> String {
     format!("{}({},{})", row.name, format_type(row.left, -1), format_type(row.right, -1))
 }
 
-/// Reports 0A000 for another type of a column that a constraint compares: its operator would have to be found again.
-pub(super) fn reject_type(cx: &ExecContext<'_>, table: &TableDescriptor, column: i16) -> Result<()> {
+/// Reports 0A000 for another type or expression (`what`) of a column that a constraint compares: a rewrite does not check it.
+pub(super) fn reject_rewrite(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    column: i16,
+    what: &str,
+) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let mut indexes = catalog.indexes_of(table.oid).filter(|index| !index.exclusion.is_empty());
     let reads = |c: &IndexColumn| {
@@ -150,12 +189,14 @@ pub(super) fn reject_type(cx: &ExecContext<'_>, table: &TableDescriptor, column:
     };
     match indexes.find(|index| index.columns.iter().any(reads)) {
         None => Ok(()),
-        Some(_) => Err(SqlError::not_built("another type for a column of an exclusion constraint")),
+        Some(_) => {
+            Err(SqlError::not_built(format!("another {what} for a column of an exclusion constraint")))
+        }
     }
 }
 
 /// Fails with 23P01 when two rows that are there conflict.
-async fn check_rows(cx: &mut ExecContext<'_>, table: Oid, index: Oid) -> Result<()> {
+pub(super) async fn check_rows(cx: &mut ExecContext<'_>, table: Oid, index: Oid) -> Result<()> {
     let codec = rewrite::codec(cx, table)?;
     let at = codec.indexes.iter().position(|i| i.oid == index);
     let at = at.ok_or_else(|| SqlError::internal("new index missing from its table"))?;

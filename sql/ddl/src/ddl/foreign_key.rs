@@ -77,6 +77,8 @@ pub(super) async fn add(
     reject_taken(cx, &table, &name)?;
     reject_other_types(cx, &name, (&table, &columns), (&parent, &referenced_columns))?;
     let deferral = deferral(key.characteristics.as_ref())?;
+    let not_enforced = key.characteristics.as_ref().is_some_and(|it| it.enforced == Some(false));
+    let not_valid = not_valid || not_enforced;
     let new = ForeignKey {
         oid: cx.node.next_oid().await?,
         name,
@@ -89,6 +91,7 @@ pub(super) async fn add(
         match_full: key.match_kind == Some(ConstraintReferenceMatchKind::Full),
         not_valid,
         set_columns,
+        not_enforced,
         deferrable: deferral.is_deferrable(),
         initially_deferred: deferral == Deferral::Initially,
         ..Default::default()

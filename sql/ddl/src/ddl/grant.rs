@@ -11,7 +11,7 @@ use crate::bind::{system_column_number, system_column_type};
 use crate::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor};
 use crate::privilege::acl::{AclChange, Action, best_grantor, changed, default_list};
 use crate::privilege::{Object, default, object};
-use crate::syntax::access::{Grant, MembershipChange, RoleName, Targets};
+use crate::syntax::access::{Grant, RoleName, Targets};
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 
@@ -23,7 +23,7 @@ pub(super) async fn objects(grant: &Grant, cx: &mut ExecContext<'_>) -> Result<&
         }
         return Ok(order.tag());
     }
-    order.warn_of_maintain(cx);
+
     for mut object in targets::all(&grant.targets, cx)? {
         let Descriptor::Builtin(named) = &object else {
             if order.apply(&mut object, cx)? {
@@ -44,24 +44,13 @@ pub(super) async fn objects(grant: &Grant, cx: &mut ExecContext<'_>) -> Result<&
     Ok(order.tag())
 }
 
-/// GRANT of roles. Whether a member inherits is an attribute of the member, so WITH INHERIT has to agree with it.
-pub(super) async fn membership(change: &MembershipChange, cx: &mut ExecContext<'_>) -> Result<&'static str> {
-    for member in change.members.iter().filter(|_| change.inherit.is_some()) {
-        let member = cx.txn.catalog().snapshot().role_by_oid(role::resolve(member, cx)?);
-        if member.is_some_and(|member| Some(member.inherit) != change.inherit) {
-            return Err(SqlError::not_built(
-                "GRANT ... WITH INHERIT that differs from the member's attribute",
-            ));
-        }
-    }
-    role::membership(change, cx).await
-}
-
 /// A GRANT or REVOKE with its roles found.
 struct GrantRequest<'a> {
     grant: &'a Grant,
     grantees: Vec<Oid>,
     action: Action,
+    /// What ALL PRIVILEGES means. REVOKE takes MAINTAIN away under any version.
+    all: fn(ObjectKind) -> Privileges,
 }
 
 impl<'a> GrantRequest<'a> {
@@ -84,19 +73,16 @@ impl<'a> GrantRequest<'a> {
             name => role::resolve(name, cx),
         };
         let grantees = grant.grantees.iter().map(grantee).collect::<Result<_>>()?;
-        Ok(GrantRequest { grant, grantees, action })
+        let all = if grant.revoke || cx.info.behavior().has_maintain_privilege {
+            ObjectKind::grantable
+        } else {
+            ObjectKind::all
+        };
+        Ok(GrantRequest { grant, grantees, action, all })
     }
 
     fn tag(&self) -> &'static str {
         if self.grant.revoke { "REVOKE" } else { "GRANT" }
-    }
-
-    fn warn_of_maintain(&self, cx: &mut ExecContext<'_>) {
-        if !self.grant.revoke && self.grant.privileges.iter().any(|(one, _)| one.is_empty()) {
-            let message = "privilege MAINTAIN was not granted";
-            let warning = SqlError::new(SqlState::WARNING_PRIVILEGE_NOT_GRANTED, message);
-            cx.warning(warning.with_detail("Only the owner of a table maintains it."));
-        }
     }
 
     async fn on_large_object(&self, number: &str, cx: &mut ExecContext<'_>) -> Result<()> {
@@ -113,11 +99,11 @@ impl<'a> GrantRequest<'a> {
     /// What is requested on the whole object; `None`: nothing.
     fn whole(&self, kind: ObjectKind) -> Result<Option<Privileges>> {
         if self.grant.privileges.is_empty() {
-            return Ok(self.grant.all_on_columns.is_empty().then(|| kind.all()));
+            return Ok(self.grant.all_on_columns.is_empty().then(|| (self.all)(kind)));
         }
         let whole = self.grant.privileges.iter().filter(|(_, columns)| columns.is_empty());
         let wanted = whole.fold(Privileges::NONE, |all, (one, _)| all.with(*one));
-        match wanted.without(kind.all()).each().next() {
+        match wanted.without(kind.grantable()).each().next() {
             Some((.., name)) => Err(invalid_privilege(name, kind)),
             None => Ok(Some(wanted).filter(|wanted| !wanted.is_empty())),
         }
@@ -332,7 +318,7 @@ pub(super) async fn defaults(
         let message = "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS";
         return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, message));
     }
-    order.warn_of_maintain(cx);
+
     let Some(wanted) = order.whole(kind)? else { return Ok("ALTER DEFAULT PRIVILEGES") };
     let own = [RoleName::Current];
     for name in if roles.is_empty() { &own } else { roles } {

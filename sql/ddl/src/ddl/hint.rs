@@ -33,6 +33,7 @@ pub(super) fn set(
             set_options(&mut table.columns[at].options, options);
         }
         ColumnHint::Reset(names) => reset_options(&mut table.columns[at].options, names),
+        ColumnHint::Storage(wanted) if wanted == "default" => hints.storage = None,
         ColumnHint::Storage(wanted) => {
             let storage =
                 letter(wanted, &[("plain", 'p'), ("external", 'e'), ("extended", 'x'), ("main", 'm')]);

@@ -70,7 +70,7 @@ pub(super) async fn columns(
             name: Some(Ident::with_quote('"', &check.name)),
             expr: Box::new(crate::syntax::verbatim::printable_expression(&text)?),
             no_inherit: check.no_inherit,
-            enforced: None,
+            enforced: Some(!check.not_enforced),
         }));
     }
     Ok(Some(LikeSource { of: source.oid(), numbers, parts: parts.to_vec() }))
@@ -89,6 +89,7 @@ async fn add_column(
     let storage = column.hints.storage.unwrap_or_else(|| type_storage(&names, column.ty.oid));
     let new = Column {
         not_null: column.not_null,
+        is_virtual: column.is_virtual && has(LikePart::Generated),
         default: column.default.filter(|_| has(LikePart::Defaults)),
         generated: column.generated.filter(|_| has(LikePart::Generated)),
         comment: column.comment.filter(|_| has(LikePart::Comments)),

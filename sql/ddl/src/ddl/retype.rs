@@ -237,7 +237,7 @@ fn convert(
     composite::reject_member(catalog, name, to, crate::oid::derived::row_type(table.oid))?;
     composite::reject_rewrite(catalog, table)?;
     reject_users(cx, table, at)?;
-    exclusion::reject_type(cx, table, at as i16 + 1)?;
+    exclusion::reject_rewrite(cx, table, at as i16 + 1, "type")?;
     let text = match using {
         Some(using) => stored::stored_text(cx, using.to_owned(), Some(table))?,
         None => format!("\"{}\"", name.replace('"', "\"\"")),
@@ -286,7 +286,7 @@ fn has_immutable_checks(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize
 }
 
 /// Checks the table's constraints on rows that have new values in some columns.
-async fn recheck_rows(cx: &mut ExecContext<'_>, oid: Oid, columns: &[usize]) -> Result<()> {
+pub(super) async fn recheck_rows(cx: &mut ExecContext<'_>, oid: Oid, columns: &[usize]) -> Result<()> {
     let table = index::current(cx, oid)?;
     for check in checks_over(cx, &table, columns) {
         check::check_rows(cx, &table, check).await?;

@@ -4,7 +4,7 @@ use super::{change, names, owner};
 use crate::access::ExecContext;
 use crate::catalog::{Descriptor, Membership, RoleDescriptor, is_md5_hash};
 use crate::privilege::member::{self, DATABASE_OWNER};
-use crate::syntax::access::{MembershipChange, RoleName, RoleOption};
+use crate::syntax::access::{MembershipChange, MembershipOptions, RoleName, RoleOption};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 
@@ -44,7 +44,7 @@ pub(super) async fn create(name: &str, options: &[RoleOption], cx: &mut ExecCont
                 for role in roles {
                     let role = find(role, cx)?;
                     may_administer(&role, cx)?;
-                    add_member(role.oid, oid, false, cx.info.role, cx).await?;
+                    add_member(role.oid, oid, MembershipOptions::default(), cx.info.role, cx).await?;
                 }
             }
             RoleOption::Members(members) => add_members(oid, members, false, cx).await?,
@@ -58,7 +58,14 @@ pub(super) async fn create(name: &str, options: &[RoleOption], cx: &mut ExecCont
 async fn add_members(role: Oid, members: &[RoleName], admin: bool, cx: &mut ExecContext<'_>) -> Result<()> {
     for member in members {
         let member = resolve(member, cx)?;
-        add_member(role, member, admin, cx.info.role, cx).await?;
+        add_member(
+            role,
+            member,
+            MembershipOptions { admin: admin.then_some(true), ..Default::default() },
+            cx.info.role,
+            cx,
+        )
+        .await?;
     }
     Ok(())
 }
@@ -224,10 +231,10 @@ pub(super) fn resolve(name: &RoleName, cx: &ExecContext<'_>) -> Result<Oid> {
     }
 }
 
-/// Reports 42501 for a user who is not a member of a role.
+/// Reports 42501 for a user who cannot SET ROLE to a role.
 pub(super) fn require_member(of: Oid, cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
-    if member::is_member(catalog, cx.info.role, of) {
+    if member::can_set_role(catalog, cx.info.role, of) {
         return Ok(());
     }
     let name = catalog.role_by_oid(of).map_or("", |r| &r.name);
@@ -250,8 +257,8 @@ pub(super) async fn membership(change: &MembershipChange, cx: &mut ExecContext<'
         for member in &change.members {
             let member = resolve(member, cx)?;
             match change.revoke {
-                true => remove_member(&role, member, change.admin, cx).await?,
-                false => add_member(role.oid, member, change.admin, grantor, cx).await?,
+                true => remove_member(&role, member, change.options, cx).await?,
+                false => add_member(role.oid, member, change.options, grantor, cx).await?,
             }
         }
     }
@@ -272,7 +279,7 @@ fn may_administer(role: &RoleDescriptor, cx: &ExecContext<'_>) -> Result<()> {
 async fn add_member(
     role: Oid,
     member: Oid,
-    admin: bool,
+    options: MembershipOptions,
     grantor: Oid,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
@@ -291,21 +298,30 @@ async fn add_member(
         return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, message));
     }
     match joined.memberships.iter_mut().find(|m| m.role == role.oid) {
-        Some(known) if known.admin || !admin => {
+        Some(known) if with_options(known, options) == *known => {
             let message = format!("role \"{}\" is already a member of role \"{}\"", joined.name, role.name);
             cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
             return Ok(());
         }
-        Some(known) => *known = Membership { role: role.oid, grantor, admin },
-        None => joined.memberships.push(Membership { role: role.oid, grantor, admin }),
+        Some(known) => *known = Membership { grantor, ..with_options(known, options) },
+        None => joined.memberships.push(with_options(&Membership::new(role.oid, grantor), options)),
     }
     change::replace(cx, Descriptor::Role(joined)).await
+}
+
+fn with_options(grant: &Membership, options: MembershipOptions) -> Membership {
+    Membership {
+        admin: options.admin.unwrap_or(grant.admin),
+        inherit: options.inherit.or(grant.inherit),
+        no_set: options.set.map_or(grant.no_set, |set| !set),
+        ..grant.clone()
+    }
 }
 
 async fn remove_member(
     role: &RoleDescriptor,
     member: Oid,
-    only_admin: bool,
+    options: MembershipOptions,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     let mut left = by_oid(member, cx)?;
@@ -314,8 +330,8 @@ async fn remove_member(
         cx.warning(SqlError::new(SqlState::WARNING, message));
         return Ok(());
     };
-    match only_admin {
-        true => left.memberships[at].admin = false,
+    match options != MembershipOptions::default() {
+        true => left.memberships[at] = with_options(&left.memberships[at], options),
         false => drop(left.memberships.remove(at)),
     }
     change::replace(cx, Descriptor::Role(left)).await

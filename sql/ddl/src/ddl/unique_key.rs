@@ -7,6 +7,7 @@ use super::tablespace::assign;
 use super::{change, constraint, drop, foreign_key, rewrite, table as tables};
 use crate::access::ExecContext;
 use crate::catalog::{AccessMethod, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor};
+use crate::syntax::keys::is_temporal;
 use crate::syntax::tablespace::of_key;
 use crate::table::InexactKey;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -28,6 +29,7 @@ pub(super) async fn add_primary(
         columns: key_columns(&table, &key.columns, "primary key")?,
         include: included(&table, &key.include)?,
         options: index::key_options(AccessMethod::Btree, &key.include)?,
+        without_overlaps: is_temporal(&key.columns),
         primary: true,
         ..Default::default()
     };
@@ -48,6 +50,7 @@ pub(super) async fn add_unique(
         columns: key_columns(&table, &key.columns, "unique")?,
         include: included(&table, &key.include)?,
         options: index::key_options(AccessMethod::Btree, &key.include)?,
+        without_overlaps: is_temporal(&key.columns),
         nulls_not_distinct: matches!(key.nulls_distinct, NullsDistinctOption::NotDistinct),
         ..Default::default()
     };
@@ -66,7 +69,7 @@ pub(super) fn is_same(one: &TableConstraint, other: &TableConstraint) -> bool {
             _ => return None,
         };
         let name = |column: &AstColumn| match &column.column.expr {
-            Expr::Identifier(name) => Some(fold(name)),
+            Expr::Identifier(name) if column.operator_class.is_none() => Some(fold(name)),
             _ => None,
         };
         let columns: Vec<String> = columns.iter().map(name).collect::<Option<_>>()?;
@@ -89,12 +92,20 @@ async fn add(
     if cx.txn.catalog().snapshot().relation(table.schema, &index.name).is_none() {
         constraint::reject_taken(cx, &table, &index.name)?;
     }
+    let (oid, period) = (table.oid, index.period_check(&table));
+    if let Some(check) = &period {
+        super::exclusion::make_temporal(cx, &table, &mut index)?;
+        super::check::check_rows(cx, &table, check).await?;
+    }
     let made = if index.primary {
         forbid_nulls_below(cx, &table, &index.columns, only).await?;
         primary_key(cx, table, NewIndex(index)).await?
     } else {
         index::add(cx, table.oid, NewIndex(index)).await?
     };
+    if period.is_some() {
+        super::exclusion::check_rows(cx, oid, made).await?;
+    }
     partitioned::spread(cx, made, only).await
 }
 
@@ -162,6 +173,7 @@ pub(super) async fn primary_key(
     let mut types = new.columns.iter().filter_map(|column| column.type_in(&table));
     // A row key cannot hold collation keys.
     if new.deferral.is_deferrable()
+        || new.without_overlaps
         || types.any(|ty| InexactKey::of(catalog.base_type(ty), catalog).is_some())
     {
         forbid_nulls(cx, &mut table, &numbers).await?;
@@ -204,7 +216,11 @@ pub(super) async fn drop_primary_key(
 
 /// Key columns: plain, each once, without order of their own.
 fn key_columns(table: &TableDescriptor, given: &[AstColumn], what: &str) -> Result<Vec<IndexColumn>> {
-    let resolved = index::columns(table, given).map_err(|e| match e.code() {
+    let mut plain = given.to_vec();
+    if let Some(period) = plain.last_mut().filter(|_| is_temporal(given)) {
+        period.operator_class = None;
+    }
+    let resolved = index::columns(table, &plain).map_err(|e| match e.code() {
         SqlState::UNDEFINED_COLUMN => {
             let message = e.message().replace("does not exist", "named in key does not exist");
             SqlError::new(SqlState::UNDEFINED_COLUMN, message)

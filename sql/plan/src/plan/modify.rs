@@ -495,7 +495,9 @@ impl RowCompiler<'_> {
             referenced_by.retain(|key| action.may_unbind(&key.parent_columns));
         }
         let (mut checks, mut calling_checks) = (vec![], vec![]);
-        for check in &self.table.checks {
+        let periods: Vec<_> =
+            catalog.indexes_of(self.table.oid).filter_map(|it| it.period_check(self.table)).collect();
+        for check in self.table.checks.iter().filter(|check| !check.not_enforced).chain(&periods) {
             let mut expr = self.calling_tree(&check.expr, Some(self.table), TypeRef::of(Oid::BOOL))?;
             crate::ir::expand::expand_own_row(&mut expr, self.table, catalog)?;
             if bind::body::needs_session(catalog, &expr)

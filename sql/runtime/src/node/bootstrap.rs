@@ -91,7 +91,7 @@ fn roles() -> Result<Vec<RoleDescriptor>> {
         let flag = |name| field(&row, name) == "t";
         let oid = Oid(field(&row, "oid").parse().unwrap_or_default());
         let monitors = if oid == MONITOR.0 { &MONITOR.1[..] } else { &[] };
-        let joined = |role: &Oid| Membership { role: *role, grantor: Oid::BOOTSTRAP_ROLE, admin: false };
+        let joined = |role: &Oid| Membership::new(*role, Oid::BOOTSTRAP_ROLE);
         RoleDescriptor {
             oid,
             name: field(&row, "rolname").into_owned(),

@@ -8,6 +8,7 @@ use crate::info::SessionInfo;
 use crate::node::SqlNode;
 use crate::privilege::Object;
 use crate::privilege::member::has_privileges_of;
+use crate::privilege::object::may_maintain;
 use crate::shared::stats::RelationKind;
 use crate::syntax::VacuumTarget;
 use crate::{Oid, Result, SqlError, SqlState, analyze};
@@ -38,7 +39,7 @@ pub(crate) async fn vacuum(
     };
     let mut found = with_partitions(&catalog, found);
     found.retain(|table| {
-        let is_own = owns(&catalog, info, *table);
+        let is_own = owns(&catalog, info, *table) || may_maintain(&catalog, info.role, *table);
         if !is_own {
             let name = catalog.get(*table).map_or("", |table| table.name());
             let message = format!("skipping \"{name}\" --- only table or database owner can {what} it");

@@ -91,7 +91,12 @@ fn require_lock(catalog: &CatalogSnapshot, role: Oid, table: &Descriptor, mode: 
         _ => changes,
     };
     match Object::of(table) {
-        Some(object) if !object.effective_privileges(catalog, role).held.intersects(any) => {
+        Some(object)
+            if !object
+                .effective_privileges(catalog, role)
+                .held
+                .intersects(any.with(Privileges::MAINTAIN)) =>
+        {
             Err(denied(object.kind, table.name()))
         }
         _ => Ok(()),

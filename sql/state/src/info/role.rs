@@ -19,7 +19,7 @@ impl SessionInfo {
 /// 42501 unless a role may become another one by SET ROLE; 22023 for a name without a role. The role's OID.
 pub fn may_become(catalog: &CatalogSnapshot, session: Oid, name: &str) -> Result<Oid> {
     let role = role_named(catalog, name)?;
-    if member::is_member(catalog, session, role) {
+    if member::can_set_role(catalog, session, role) {
         return Ok(role);
     }
     Err(denied(format!("permission denied to set role \"{name}\"")))

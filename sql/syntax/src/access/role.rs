@@ -65,8 +65,7 @@ fn alter(c: &mut Cursor<'_>) -> Result<AccessStatement> {
             revoke,
             roles,
             members,
-            admin: false,
-            inherit: None,
+            options: Default::default(),
             granted_by: None,
             tag: "ALTER ROLE",
         };

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::access::role_name;
 use crate::cursor::Cursor;
-use crate::words::{Fires, ReplicaIdentity};
+use crate::words::{Deferral, Fires, ReplicaIdentity};
 use sql_types::{Result, SqlError};
 use sqlparser::ast::Ident;
 use sqlparser::tokenizer::Token;
@@ -224,6 +224,9 @@ fn table_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
         }
         Some("set") if c.take(&["set", "logged"]) => Ok(AlterAction::Logged(true)),
         Some("set") if c.take(&["set", "unlogged"]) => Ok(AlterAction::Logged(false)),
+        Some("set") if c.take(&["set", "access", "method", "default"]) => {
+            Err(SqlError::not_built("SET ACCESS METHOD DEFAULT"))
+        }
         Some("set") if c.take(&["set", "access", "method"]) => {
             crate::words::TableMethod::named(&c.name()?).map(AlterAction::SetAccessMethod)
         }
@@ -317,6 +320,9 @@ fn unbuilt(c: &Cursor<'_>) -> SqlError {
 
 fn add(c: &mut Cursor<'_>) -> Result<AlterAction> {
     c.expect(&["add"])?;
+    if let Some((name, column)) = table::not_null(c)? {
+        return Ok(AlterAction::AddNotNull { name, column });
+    }
     if table::begins_constraint(c) {
         let (constraint, not_valid) = table::constraint(c)?;
         return Ok(AlterAction::AddConstraint { constraint: Box::new(constraint), not_valid });
@@ -357,7 +363,16 @@ fn alter_constraint(c: &mut Cursor<'_>) -> Result<AlterAction> {
         let message = format!("FOREIGN KEY constraints cannot be marked {}", words.join(" ").to_uppercase());
         return Err(SqlError::new(sql_types::SqlState::FEATURE_NOT_SUPPORTED, message));
     }
-    Ok(AlterAction::AlterConstraint { name, deferrable, initially_deferred })
+    if c.take(&["inherit"]) {
+        return Err(SqlError::not_built("ALTER CONSTRAINT ... INHERIT"));
+    }
+    let deferral = match (deferrable, initially_deferred) {
+        _ if given.enforced.is_some() && given.deferrable.is_none() && given.initially.is_none() => None,
+        (false, _) => Some(Deferral::Never),
+        (true, false) => Some(Deferral::OnRequest),
+        (true, true) => Some(Deferral::Initially),
+    };
+    Ok(AlterAction::AlterConstraint { name, deferral, enforced: given.enforced })
 }
 
 /// `number SET STATISTICS target`.
@@ -393,6 +408,12 @@ fn column_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
     if c.take(&["drop", "identity"]) {
         return Ok(AlterAction::DropIdentity { column, if_exists: c.take(&["if", "exists"]) });
     }
+    if c.take(&["set", "expression", "as"]) {
+        c.expect_token(&Token::LParen)?;
+        let value = c.part(|p| p.parse_expr())?;
+        c.expect_token(&Token::RParen)?;
+        return Ok(AlterAction::SetExpression { column, value });
+    }
     if c.take(&["drop", "expression"]) {
         return Ok(AlterAction::DropExpression { column, if_exists: c.take(&["if", "exists"]) });
     }
@@ -404,6 +425,7 @@ fn column_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
 
 fn hint(c: &mut Cursor<'_>) -> Result<Option<ColumnHint>> {
     Ok(Some(match () {
+        () if c.take(&["set", "statistics", "default"]) => ColumnHint::Statistics(-1),
         () if c.take(&["set", "statistics"]) => {
             ColumnHint::Statistics(c.integer()?.ok_or_else(|| c.error())?)
         }
@@ -513,6 +535,12 @@ fn add_value(c: &mut Cursor<'_>) -> Result<AlterAction> {
 
 fn domain_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
     match (c.word(), c.word_at(1)) {
+        (Some("add"), Some("not")) if c.take(&["add", "not", "null"]) => {
+            Ok(AlterAction::NotNull { column: None, on: true })
+        }
+        (Some("add"), Some("constraint")) if c.word_at(3) == Some("not") => {
+            Err(SqlError::not_built("a named NOT NULL constraint of a domain"))
+        }
         (Some("add"), _) => add(c),
         (Some("drop"), Some("constraint")) => drop(c),
         (Some("validate"), _) => {

@@ -6,7 +6,7 @@ use crate::cursor::Cursor;
 use crate::shape::check_shape;
 use crate::words::{OnCommit, TableMethod};
 use sql_types::{Result, SqlError, SqlState};
-use sqlparser::ast::{ColumnDef, ColumnOptionDef, DataType, ObjectName, TableConstraint};
+use sqlparser::ast::{ColumnDef, ColumnOptionDef, DataType, Ident, ObjectName, TableConstraint};
 use sqlparser::tokenizer::Token;
 
 #[derive(Clone, Debug)]
@@ -41,6 +41,10 @@ pub enum TableElement {
     /// In a typed table and in a partition it has no type, and only says more about a column that is there.
     Column(ColumnDef),
     Constraint(TableConstraint),
+    NotNull {
+        name: Option<Ident>,
+        column: Ident,
+    },
     /// With what is included, in the order of `LikePart::ALL`.
     Like(ObjectName, Vec<LikePart>),
 }
@@ -142,6 +146,9 @@ fn element(c: &mut Cursor<'_>) -> Result<TableElement> {
     if c.take(&["like"]) {
         return like(c);
     }
+    if let Some((name, column)) = not_null(c)? {
+        return Ok(TableElement::NotNull { name, column });
+    }
     match begins_constraint(c) {
         // A new table has no rows, so NOT VALID has no effect.
         true => constraint(c).map(|(constraint, _)| TableElement::Constraint(constraint)),
@@ -190,6 +197,7 @@ fn like(c: &mut Cursor<'_>) -> Result<TableElement> {
 pub(super) fn begins_constraint(c: &Cursor<'_>) -> bool {
     match c.word() {
         Some("constraint" | "unique" | "check" | "foreign" | "primary") => true,
+        Some("not") => c.word_at(1) == Some("null"),
         Some("exclude") => {
             matches!(c.tokens.get(c.at + 1).map(|t| &t.token), Some(Token::LParen))
                 || c.word_at(1) == Some("using")
@@ -198,13 +206,33 @@ pub(super) fn begins_constraint(c: &Cursor<'_>) -> bool {
     }
 }
 
+/// `[CONSTRAINT name] NOT NULL column`, when that appears here.
+pub(super) fn not_null(c: &mut Cursor<'_>) -> Result<Option<(Option<Ident>, Ident)>> {
+    let ahead = if c.word() == Some("constraint") { 2 } else { 0 };
+    if (c.word_at(ahead), c.word_at(ahead + 1)) != (Some("not"), Some("null")) {
+        return Ok(None);
+    }
+    let name = if c.take(&["constraint"]) { Some(c.ident()?) } else { None };
+    c.expect(&["not", "null"])?;
+    let column = c.ident()?;
+    if let Some(words) = [["no", "inherit"], ["not", "valid"]].iter().find(|words| c.take(&words[..])) {
+        return Err(SqlError::not_built(format!("NOT NULL ... {}", words.join(" ").to_uppercase())));
+    }
+    Ok(Some((name, column)))
+}
+
 /// A table's constraint, and whether it is NOT VALID.
 pub(super) fn constraint(c: &mut Cursor<'_>) -> Result<(TableConstraint, bool)> {
     let constraint = c.part(|p| p.parse_optional_table_constraint())?;
     let mut constraint = constraint.ok_or_else(|| c.error())?;
     let not_valid = c.take(&["not", "valid"]);
     match &mut constraint {
-        TableConstraint::Check(check) => check.no_inherit |= c.take(&["no", "inherit"]),
+        TableConstraint::Check(check) => {
+            check.no_inherit |= c.take(&["no", "inherit"]);
+            if check.enforced.is_none() && c.take(&["not", "enforced"]) {
+                check.enforced = Some(false);
+            }
+        }
         TableConstraint::ForeignKey(key) if key.characteristics.is_none() => {
             key.characteristics = c.part(|p| p.parse_constraint_characteristics())?;
         }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 /// Letter and name of each privilege, in the order in which `aclitem` prints them: the position is
 /// the bit in `Privileges`.
-const ALL: [(char, &str); 14] = [
+const ALL: [(char, &str); 15] = [
     ('a', "INSERT"),
     ('r', "SELECT"),
     ('w', "UPDATE"),
@@ -19,6 +19,7 @@ const ALL: [(char, &str); 14] = [
     ('c', "CONNECT"),
     ('s', "SET"),
     ('A', "ALTER SYSTEM"),
+    ('m', "MAINTAIN"),
 ];
 
 /// A set of privileges. Stored as its letters.
@@ -40,6 +41,7 @@ impl Privileges {
     pub const CREATE: Privileges = Privileges(1 << 9);
     pub const TEMPORARY: Privileges = Privileges(1 << 10);
     pub const CONNECT: Privileges = Privileges(1 << 11);
+    pub const MAINTAIN: Privileges = Privileges(1 << 14);
 
     /// What columns can have.
     pub const COLUMN: Privileges = Privileges(1 | 1 << 1 | 1 << 2 | 1 << 5);
@@ -125,7 +127,15 @@ pub enum ObjectKind {
 }
 
 impl ObjectKind {
-    /// Every privilege of the kind.
+    /// Those of `all`, and MAINTAIN on a relation. Its owner has that without an entry in the list.
+    pub fn grantable(self) -> Privileges {
+        match self {
+            ObjectKind::Table | ObjectKind::View => self.all().with(Privileges::MAINTAIN),
+            _ => self.all(),
+        }
+    }
+
+    /// Every privilege that the kind has in all versions.
     pub fn all(self) -> Privileges {
         Privileges::of_letters(match self {
             ObjectKind::Table | ObjectKind::View => "arwdDxt",

@@ -47,3 +47,8 @@ pub fn member(of: Oid, number: u32) -> Oid {
 pub fn not_null(table: Oid, column: i16) -> Oid {
     member(table, STRIDE - 1 - u32::from(column.unsigned_abs()))
 }
+
+/// Whether an OID may be a result of `member`.
+pub fn is_member(oid: Oid) -> bool {
+    oid.0 & ARRAYS == MEMBERS
+}

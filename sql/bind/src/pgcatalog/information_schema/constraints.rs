@@ -1,6 +1,7 @@
 //! The views of constraints.
 
 use super::{all_tables, database, owns, sees_constraints};
+use crate::catalog::NotNull;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{name, optional, yes};
 use crate::catalog::{ForeignKey, IndexDescriptor, ReferentialAction, TableDescriptor};
@@ -12,8 +13,11 @@ use crate::words::Deferral;
 use crate::{Oid, Result};
 
 /// What PostgreSQL 15 names a NOT NULL here: it is no constraint of its own.
-fn not_null_name(table: &TableDescriptor, number: i16) -> Datum {
-    name(format!("{}_{}_{number}_not_null", table.schema, table.oid))
+fn not_null_name(cx: &CatalogCx<'_>, table: &TableDescriptor, not_null: &NotNull<'_>) -> Datum {
+    match cx.session.behavior().has_not_null_constraints {
+        true => name(&not_null.name),
+        false => name(format!("{}_{}_{}_not_null", table.schema, table.oid, not_null.column.number)),
+    }
 }
 
 /// Primary keys and unique constraints: the standard knows no others over an index.
@@ -22,7 +26,9 @@ fn constraint_indexes<'a>(
     table: &TableDescriptor,
 ) -> impl Iterator<Item = &'a IndexDescriptor> {
     let indexes = cx.catalog.indexes_of(table.oid);
-    indexes.filter(|index| index.constraint != Oid::NONE && index.exclusion.is_empty())
+    indexes.filter(|index| {
+        index.constraint != Oid::NONE && (index.exclusion.is_empty() || index.without_overlaps)
+    })
 }
 
 fn schema(cx: &CatalogCx<'_>, table: &TableDescriptor) -> Datum {
@@ -32,22 +38,25 @@ fn schema(cx: &CatalogCx<'_>, table: &TableDescriptor) -> Datum {
 pub(in crate::pgcatalog) fn table_constraints(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let mut rows = Vec::new();
     for table in all_tables(cx).into_iter().filter(|t| sees_constraints(cx, t)) {
-        let mut add =
-            |constraint: Datum, kind: &str, (deferrable, deferred): (bool, bool), nulls_distinct| {
-                rows.push(vec![
-                    database(cx),
-                    schema(cx, table),
-                    constraint,
-                    database(cx),
-                    schema(cx, table),
-                    name(&table.name),
-                    name(kind),
-                    yes(deferrable),
-                    yes(deferred),
-                    yes(true),
-                    nulls_distinct,
-                ]);
-            };
+        let mut add = |constraint: Datum,
+                       kind: &str,
+                       (deferrable, deferred): (bool, bool),
+                       enforced: bool,
+                       nulls_distinct| {
+            rows.push(vec![
+                database(cx),
+                schema(cx, table),
+                constraint,
+                database(cx),
+                schema(cx, table),
+                name(&table.name),
+                name(kind),
+                yes(deferrable),
+                yes(deferred),
+                yes(enforced),
+                nulls_distinct,
+            ]);
+        };
         for index in constraint_indexes(cx, table) {
             let (kind, nulls_distinct) = match index.primary {
                 true => ("PRIMARY KEY", Datum::Null),
@@ -55,16 +64,22 @@ pub(in crate::pgcatalog) fn table_constraints(cx: &CatalogCx<'_>) -> Result<Vec<
             };
             let deferral = index.deferral;
             let timing = (deferral.is_deferrable(), deferral == Deferral::Initially);
-            add(name(&index.name), kind, timing, nulls_distinct);
+            add(name(&index.name), kind, timing, true, nulls_distinct);
         }
         for key in &table.foreign_keys {
-            add(name(&key.name), "FOREIGN KEY", (key.deferrable, key.initially_deferred), Datum::Null);
+            add(
+                name(&key.name),
+                "FOREIGN KEY",
+                (key.deferrable, key.initially_deferred),
+                !key.not_enforced,
+                Datum::Null,
+            );
         }
         for check in &table.checks {
-            add(name(&check.name), "CHECK", (false, false), Datum::Null);
+            add(name(&check.name), "CHECK", (false, false), !check.not_enforced, Datum::Null);
         }
-        for column in table.live_columns().filter(|c| c.not_null) {
-            add(not_null_name(table, column.number), "CHECK", (false, false), Datum::Null);
+        for not_null in cx.catalog.not_nulls(table) {
+            add(not_null_name(cx, table, &not_null), "CHECK", (false, false), true, Datum::Null);
         }
     }
     Ok(rows)
@@ -208,9 +223,9 @@ pub(in crate::pgcatalog) fn check_constraints(cx: &CatalogCx<'_>) -> Result<Vec<
             let clause = definition.strip_prefix("CHECK ").unwrap_or(&definition);
             rows.push(vec![database(cx), schema(cx, table), name(&check.name), name(clause)]);
         }
-        for column in table.live_columns().filter(|c| c.not_null) {
-            let clause = name(format!("{} IS NOT NULL", column.name));
-            rows.push(vec![database(cx), schema(cx, table), not_null_name(table, column.number), clause]);
+        for not_null in cx.catalog.not_nulls(table) {
+            let clause = name(format!("{} IS NOT NULL", not_null.column.name));
+            rows.push(vec![database(cx), schema(cx, table), not_null_name(cx, table, &not_null), clause]);
         }
     }
     Ok(rows)

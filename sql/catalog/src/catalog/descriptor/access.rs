@@ -78,6 +78,19 @@ pub struct Membership {
     /// WITH ADMIN OPTION: the member may grant the role to others.
     #[serde(default)]
     pub admin: bool,
+    /// WITH INHERIT. Without it, the member's own attribute decides.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inherit: Option<bool>,
+    /// WITH SET FALSE: the member cannot SET ROLE to the role.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_set: bool,
+}
+
+impl Membership {
+    /// A grant without options.
+    pub fn new(role: Oid, grantor: Oid) -> Membership {
+        Membership { role, grantor, admin: false, inherit: None, no_set: false }
+    }
 }
 
 /// Whether a password is in the form that PostgreSQL stores under `password_encryption = md5`.

@@ -16,7 +16,7 @@ pub struct Column {
     pub default: Option<String>,
     #[serde(default)]
     pub identity: Option<Identity>,
-    /// `GENERATED ALWAYS AS (…) STORED`: the expression's SQL text.
+    /// `GENERATED ALWAYS AS (…)`: the expression's SQL text.
     #[serde(default)]
     pub generated: Option<String>,
     /// The value that rows written before the column existed show, in text format.
@@ -37,6 +37,12 @@ pub struct Column {
     /// `n_distinct` and `n_distinct_inherited`: stored and shown, as `hints` are.
     #[serde(default)]
     pub options: Vec<(String, String)>,
+    /// The column was declared VIRTUAL. Its values are computed and stored like those of any generated column.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_virtual: bool,
+    /// The name that was given to its NOT NULL constraint.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_null_name: Option<String>,
 }
 
 /// Column options that affect no result: they are stored, shown and dumped. The codes are PostgreSQL's.
@@ -69,6 +75,8 @@ impl Column {
             hints: ColumnHints::default(),
             inherited: false,
             options: vec![],
+            is_virtual: false,
+            not_null_name: None,
         }
     }
 

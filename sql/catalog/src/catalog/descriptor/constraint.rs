@@ -20,6 +20,9 @@ pub struct CheckConstraint {
     /// The check is only inherited, and is dropped when no parent has it any more.
     #[serde(default)]
     pub inherited: bool,
+    /// NOT ENFORCED, which implies `not_valid`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub not_enforced: bool,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -56,6 +59,9 @@ pub struct ForeignKey {
     /// The columns that ON DELETE SET NULL or SET DEFAULT changes; empty: all of the key.
     #[serde(default)]
     pub set_columns: Vec<i16>,
+    /// NOT ENFORCED, which implies `not_valid`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub not_enforced: bool,
 }
 
 impl ForeignKey {

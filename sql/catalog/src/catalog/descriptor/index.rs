@@ -76,9 +76,19 @@ pub struct IndexDescriptor {
     /// `None`: it is placed with its table, as a primary key always is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tablespace: Option<Oid>,
+    /// It is a key WITHOUT OVERLAPS: an exclusion constraint whose last column must not be empty.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub without_overlaps: bool,
 }
 
 impl IndexDescriptor {
+    /// The check that a key WITHOUT OVERLAPS implies.
+    pub fn period_check(&self, table: &TableDescriptor) -> Option<super::CheckConstraint> {
+        let period = table.column(self.columns.last().filter(|_| self.without_overlaps)?.column)?;
+        let expr = format!("NOT pg_catalog.isempty(\"{}\")", period.name.replace('"', "\"\""));
+        Some(super::CheckConstraint { name: self.name.clone(), expr, ..Default::default() })
+    }
+
     pub const EXPRESSION_VERSION: u8 = 2;
 
     /// Whether it has an entry for every row, so that queries may read it.

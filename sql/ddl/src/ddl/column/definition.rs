@@ -14,7 +14,9 @@ use crate::syntax::ddl::SequenceOption;
 use crate::syntax::sequence_name;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
-use sqlparser::ast::{ColumnDef, ColumnOption, ColumnOptionDef, DataType, GeneratedAs, TableConstraint};
+use sqlparser::ast::{
+    ColumnDef, ColumnOption, ColumnOptionDef, DataType, GeneratedAs, GeneratedExpressionMode, TableConstraint,
+};
 
 /// PostgreSQL's limit of columns, the dropped ones among them.
 const MAX_COLUMNS: usize = 1600;
@@ -122,7 +124,15 @@ impl Definition {
         let column = self.column(number);
         match &given.option {
             ColumnOption::Null => {}
-            ColumnOption::NotNull => column.not_null = true,
+            ColumnOption::NotNull => {
+                column.not_null = true;
+                // PostgreSQL 15 discards the name.
+                if let Some(name) =
+                    given.name.as_ref().filter(|_| cx.info.behavior().has_not_null_constraints)
+                {
+                    super::not_null::name(cx, &mut self.table, number as usize - 1, fold(name))?;
+                }
+            }
             ColumnOption::Default(expr) => {
                 column.default = stored::default_text(cx, expr, column.ty)?;
                 self.with_default.push(number);
@@ -130,7 +140,13 @@ impl Definition {
             ColumnOption::Collation(collation) => {
                 column.ty = binding::collated(cx, column.ty, Some(collation))?
             }
-            ColumnOption::Generated { generation_expr: Some(expr), sequence_options: None, .. } => {
+            ColumnOption::Generated {
+                generation_expr: Some(expr),
+                sequence_options: None,
+                generation_expr_mode,
+                ..
+            } => {
+                column.is_virtual = *generation_expr_mode == Some(GeneratedExpressionMode::Virtual);
                 column.generated = Some(expr.to_string());
                 self.with_default.push(number);
             }
@@ -206,6 +222,7 @@ pub(in crate::ddl) fn handed_down(
         generated: column.generated.as_ref().map(|text| for_children(cx, parent, text)).transpose()?,
         hints: ColumnHints { statistics_target: None, ..column.hints },
         inherited: true,
+        is_virtual: column.is_virtual,
         ..Column::new(0, column.name.clone(), column.ty)
     })
 }

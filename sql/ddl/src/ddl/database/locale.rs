@@ -24,6 +24,7 @@ pub(super) fn chosen(
         None => inherited.icu.is_some(),
         Some("icu") => true,
         Some("libc") => false,
+        Some("builtin") => return Err(SqlError::not_built("the locale provider builtin")),
         Some(other) => return Err(undefined(format!("unrecognized locale provider: {other}"))),
     };
     let (collate, ctype) = (libc("lc_collate", &inherited.collate)?, libc("lc_ctype", &inherited.ctype)?);

@@ -1,18 +1,20 @@
 //! What ALTER TABLE does to a foreign key that exists: when it is checked, and whether at all.
 
-use super::partitioned::rewrite_descriptors;
+use super::partitioned::{rewrite_descriptors, validate_all};
 use crate::access::ExecContext;
 use crate::catalog::{CatalogSnapshot, Descriptor, ForeignKey, TableDescriptor};
 use crate::ddl::index::current;
 use crate::ddl::{change, constraint};
+use crate::words::Deferral;
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// ALTER CONSTRAINT.
-pub(in crate::ddl) async fn set_deferral(
+pub(in crate::ddl) async fn set_attributes(
     cx: &mut ExecContext<'_>,
     table: &TableDescriptor,
     name: &str,
-    (deferrable, initially_deferred): (bool, bool),
+    deferral: Option<Deferral>,
+    enforced: Option<bool>,
 ) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let derived = catalog.derived_keys(table);
@@ -23,13 +25,33 @@ pub(in crate::ddl) async fn set_deferral(
         return Err(derived_from(catalog, table, key, &derived));
     }
     let (oid, referenced) = (key.oid, key.referenced_table);
+    let enforced = enforced.filter(|enforced| *enforced == key.not_enforced);
+    if enforced.is_some() {
+        let referenced = current(cx, referenced)?;
+        change::lock_table(cx, &referenced, txn::TableMode::ShareRowExclusive).await?;
+    }
     change_copies(cx, table.oid, oid, |key| {
-        key.deferrable = deferrable;
-        key.initially_deferred = initially_deferred;
+        if let Some(deferral) = deferral {
+            key.deferrable = deferral.is_deferrable();
+            key.initially_deferred = deferral == Deferral::Initially;
+        }
+        if let Some(enforced) = enforced {
+            (key.not_enforced, key.not_valid) = (!enforced, !enforced);
+        }
     })
     .await?;
     let referenced = current(cx, referenced)?;
-    rewrite_descriptors(cx, &referenced).await
+    rewrite_descriptors(cx, &referenced).await?;
+    if enforced != Some(true) {
+        return Ok(());
+    }
+    let mut keys = vec![];
+    for (table, key) in with_copies(cx.txn.catalog().snapshot(), table.oid, oid) {
+        keys.extend(
+            current(cx, table)?.foreign_keys.into_iter().filter(|own| own.oid == key).map(|own| (table, own)),
+        );
+    }
+    validate_all(cx, keys).await
 }
 
 /// Changes a key and its copies.

@@ -112,7 +112,7 @@ pub(in crate::ddl) async fn rewrite_descriptors(
 /// Looks at the rows of tables with one key, or its copies. The referenced table has no writer.
 pub(in crate::ddl) async fn validate_all(cx: &mut ExecContext<'_>, keys: Made) -> Result<()> {
     let mut hold = Hold::Table;
-    for (table, key) in keys {
+    for (table, key) in keys.into_iter().filter(|(_, key)| !key.not_enforced) {
         validate(cx, table, key, hold).await?;
         hold = Hold::EnforcedByWriters;
     }
@@ -185,7 +185,8 @@ async fn give_all(cx: &mut ExecContext<'_>, mut open: Vec<(Oid, ForeignKey, Oid)
 
 fn may_represent(own: &ForeignKey, copy: &ForeignKey) -> bool {
     own.parent == Oid::NONE
-        && !own.not_valid
+        && own.not_enforced == copy.not_enforced
+        && (own.not_enforced || !own.not_valid)
         && (own.referenced_table, &own.referenced_columns)
             == (copy.referenced_table, &copy.referenced_columns)
         && own.referenced_index == copy.referenced_index

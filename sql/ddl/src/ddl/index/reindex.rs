@@ -149,7 +149,7 @@ fn named(what: Reindexed, name: &ObjectName, concurrently: bool, cx: &ExecContex
             ));
         }
     };
-    change::require_owner(cx, word, found.name(), table.owner)?;
+    change::require_maintainer(cx, word, found.name(), &table)?;
     let (catalog, partitioned) = (cx.txn.catalog().snapshot(), table.partitioned.is_some());
     if partitioned && matches!(cx.txn.steps, Steps::One) {
         let message = format!("REINDEX {} cannot run inside a transaction block", word.to_uppercase());

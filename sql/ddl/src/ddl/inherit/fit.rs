@@ -100,6 +100,7 @@ fn require_check(
     }
     let kind = match () {
         () if own.no_inherit => "non-inherited",
+        () if own.not_enforced && !check.not_enforced => "NOT ENFORCED",
         () if own.not_valid && !check.not_valid => "NOT VALID",
         () => return Ok(()),
     };

@@ -120,6 +120,7 @@ fn merge_own(cx: &ExecContext<'_>, inherited: &Column, own: &mut Column, has_def
         return Err(invalid(format!("{subject} inherits from generated column but specifies {what}")));
     }
     own.generated.clone_from(&inherited.generated);
+    own.is_virtual = inherited.is_virtual;
     Ok(())
 }
 
@@ -163,8 +164,12 @@ async fn give_checks(
 ) -> Result<()> {
     for check in parent.checks.iter().filter(|check| !check.no_inherit) {
         let (name, expr) = (check.name.clone(), for_children(cx, parent, &check.expr)?);
-        match table.checks.iter().find(|known| known.name == name) {
-            Some(known) if spelling(cx, table, &known.expr) == spelling(cx, table, &expr) => {}
+        let not_enforced = check.not_enforced;
+        match table.checks.iter().position(|known| known.name == name) {
+            Some(at) if spelling(cx, table, &table.checks[at].expr) == spelling(cx, table, &expr) => {
+                table.checks[at].not_enforced &= not_enforced;
+                table.checks[at].not_valid &= not_enforced;
+            }
             Some(_) => {
                 let message = format!(
                     "check constraint name \"{name}\" appears multiple times but with different expressions"
@@ -173,7 +178,15 @@ async fn give_checks(
             }
             None => {
                 let oid = cx.node.next_oid().await?;
-                table.checks.push(CheckConstraint { oid, name, expr, inherited: true, ..Default::default() });
+                table.checks.push(CheckConstraint {
+                    oid,
+                    name,
+                    expr,
+                    inherited: true,
+                    not_enforced,
+                    not_valid: not_enforced,
+                    ..Default::default()
+                });
             }
         }
     }

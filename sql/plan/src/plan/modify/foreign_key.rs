@@ -29,7 +29,7 @@ pub(super) fn references(
     codec: &Arc<TableCodec>,
     catalog: &CatalogSnapshot,
 ) -> Result<Vec<Arc<ForeignKeyPlan>>> {
-    let checked = table.foreign_keys.iter().filter(|key| !key.unchecked);
+    let checked = table.foreign_keys.iter().filter(|key| !key.unchecked && !key.not_enforced);
     checked
         .map(|key| foreign_key(key, codec.clone(), TableCodec::of(catalog, key.referenced_table)?, catalog))
         .collect()
@@ -41,7 +41,8 @@ pub(super) fn referenced_by(
     codec: &Arc<TableCodec>,
     catalog: &CatalogSnapshot,
 ) -> Result<Vec<Arc<ForeignKeyPlan>>> {
-    let followed = catalog.keys_over(table).into_iter().filter(|(_, key)| !key.unfollowed);
+    let followed =
+        catalog.keys_over(table).into_iter().filter(|(_, key)| !key.unfollowed && !key.not_enforced);
     followed
         .map(|(child, key)| foreign_key(key, TableCodec::of(catalog, child.oid)?, codec.clone(), catalog))
         .collect()

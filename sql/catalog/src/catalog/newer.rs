@@ -1,0 +1,56 @@
+//! The parts of descriptors that came after PostgreSQL 15. Builds without the feature `postgres-18` would ignore them.
+
+use super::{AclItem, Bindings, CATALOG_18_KEY, Descriptor, SQL_18_KEY, TableDescriptor};
+use crate::Oid;
+use crate::syntax::newer::is_used;
+use crate::words::Privileges;
+use sql_types::version::PostgresVersion;
+
+impl Descriptor {
+    /// Whether it is a role with a grant that PostgreSQL 15 cannot express.
+    pub fn has_membership_options(&self) -> bool {
+        let Descriptor::Role(role) = self else { return false };
+        role.memberships.iter().any(|it| it.no_set || it.inherit == Some(!role.inherit))
+    }
+
+    /// Whether it gives MAINTAIN to another role than the owner, who always has it.
+    pub fn grants_maintain(&self) -> bool {
+        let grants =
+            |item: &AclItem| item.grantee != item.grantor && item.privileges.contains(Privileges::MAINTAIN);
+        match self {
+            Descriptor::Table(table) => table.acl.iter().flatten().any(grants),
+            Descriptor::View(view) => view.acl.iter().flatten().any(grants),
+            Descriptor::Schema(schema) => schema.default_acls.iter().flat_map(|it| &it.acl).any(grants),
+            Descriptor::Database(database) => database.default_acls.iter().flat_map(|it| &it.acl).any(grants),
+            _ => false,
+        }
+    }
+
+    pub(super) fn needs_postgres_18(&self) -> bool {
+        let is_newer = |text: &str, objects: &[(String, Oid)]| {
+            objects.iter().any(|(key, _)| key == SQL_18_KEY || key == CATALOG_18_KEY) || is_used(text)
+        };
+        let selects =
+            |settings: &[(String, String)]| settings.iter().any(|(name, _)| name == PostgresVersion::SETTING);
+        let has_field = match self {
+            Descriptor::Table(table) => has_newer_field(table),
+            Descriptor::Index(index) => index.without_overlaps,
+            Descriptor::Role(role) => selects(&role.settings) || selects(&role.settings_of_all),
+            Descriptor::Database(it) => {
+                selects(&it.settings) || it.role_settings.iter().any(|it| selects(&it.settings))
+            }
+            _ => false,
+        };
+        has_field
+            || self.has_membership_options()
+            || self.grants_maintain()
+            || self.any_expression(|text| is_newer(text, &Bindings::of(text).objects))
+            || self.stored_queries().iter().any(|query| is_newer(&query.text, &query.types))
+    }
+}
+
+fn has_newer_field(table: &TableDescriptor) -> bool {
+    table.columns.iter().any(|it| it.is_virtual || it.not_null_name.is_some())
+        || table.checks.iter().any(|it| it.not_enforced)
+        || table.foreign_keys.iter().any(|it| it.not_enforced)
+}

@@ -1,0 +1,51 @@
+//! ALTER COLUMN … SET EXPRESSION.
+
+use super::{position, settle_generated, unfit};
+use crate::Result;
+use crate::access::{ExecContext, Steps};
+use crate::catalog::{Descriptor, TableDescriptor};
+use crate::ddl::{change, exclusion, partition, partition_tree, retype, rewrite, stored};
+use crate::plan::{self, PlanContext};
+
+/// Recomputes the column in every row, and checks the constraints over it.
+pub(super) async fn set(
+    cx: &mut ExecContext<'_>,
+    table: &TableDescriptor,
+    name: &str,
+    value: &sqlparser::ast::Expr,
+    only: bool,
+) -> Result<()> {
+    let relations = partition_tree::relations(cx, table.oid, only);
+    let text = if relations.len() > 1 {
+        stored::for_children(cx, table, &value.to_string())?
+    } else {
+        value.to_string()
+    };
+    cx.txn.steps = Steps::One;
+    let mut rewritten = vec![];
+    for oid in relations {
+        let mut relation = partition_tree::take(cx, oid).await?;
+        let at = position(&relation, name)?;
+        if relation.columns[at].generated.replace(text.clone()).is_none() {
+            return Err(unfit(format!(
+                "column \"{name}\" of relation \"{}\" is not a generated column",
+                relation.name
+            )));
+        }
+        let above =
+            cx.txn.catalog().snapshot().partitioned_above(&relation).map(|it| it.oid).collect::<Vec<_>>();
+        above.into_iter().try_for_each(|parent| partition::reject_key_column(cx, parent, name, "alter"))?;
+        exclusion::reject_rewrite(cx, &relation, at as i16 + 1, "expression")?;
+        settle_generated(&mut relation, at, cx)?;
+        let old = rewrite::codec(cx, oid)?;
+        change::replace(cx, Descriptor::Table(relation.clone())).await?;
+        let plans = PlanContext { catalog: cx.txn.catalog().shared().clone(), info: cx.info.clone() };
+        let source = plan::source_of_column(&plans, oid, at)?;
+        rewrite::rewrite_rows(cx, &old, relation, &[(at, source.into())]).await?;
+        rewritten.push((oid, at));
+    }
+    for (oid, at) in rewritten {
+        retype::recheck_rows(cx, oid, &[at]).await?;
+    }
+    Ok(())
+}
