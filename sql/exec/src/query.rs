@@ -6,7 +6,7 @@ use crate::access::{ExecContext, Progress, RowSink};
 use crate::batch::{self, BatchRun, BatchState, GivenRows};
 use crate::expr::{CallContext, EvalContext};
 use crate::ir::Query;
-use crate::plan::{NestedPlan, Plan, QueryPlan, RowPart, RowRun, Sizes, StableCalls, mixed_plan};
+use crate::plan::{Calls, NestedPlan, Plan, QueryPlan, RowPart, RowRun, Sizes, StableCalls, mixed_plan};
 use crate::row::nested::{self, Measurements, Outcome, Rows};
 use crate::statistics::Size;
 use crate::types::Datum;
@@ -111,7 +111,7 @@ pub fn run<'r>(
 }
 
 /// A call that fails runs again in its place, which doubles the work for each function around it. Inside this many functions,
-/// calls run only in their places.
+/// calls run only in their places, in the batch executor.
 const MAX_CALL_DEPTH: u16 = 6;
 
 /// Runs the stable calls of a query, and returns the parameters of its rest. `None`: the query has to run as it is written, since
@@ -125,6 +125,23 @@ pub async fn call_first(
     if cx.depth >= MAX_CALL_DEPTH {
         return Ok(None);
     }
+    let end = savepoint(cx);
+    match call_all(calls, plan, params, cx).await {
+        Ok(params) => end(cx, Ending::Release).map(|()| Some(params)),
+        Err(error) if ends_statement(&error) => Err(error),
+        Err(_) => end(cx, Ending::Rollback).map(|()| None),
+    }
+}
+
+enum Ending {
+    Release,
+    Rollback,
+}
+
+/// Sets a savepoint before calls that may have to run again, and returns what ends it.
+fn savepoint(
+    cx: &mut ExecContext<'_>,
+) -> impl FnOnce(&mut ExecContext<'_>, Ending) -> Result<()> + Send + use<> {
     cx.take_notices();
     let (effects, opened, notices) =
         (cx.info.effects.mark(), cx.info.objects.opened_mark(), cx.notices.len());
@@ -133,10 +150,8 @@ pub async fn call_first(
     let statement = cx.txn.outer_statement();
     let savepoint = cx.txn.savepoint(cx.node);
     cx.txn.keep_snapshot(statement);
-    let params = match call_all(calls, plan, params, cx).await {
-        Ok(params) => Some(params),
-        Err(error) if ends_statement(&error) => return Err(error),
-        Err(_) => {
+    move |cx: &mut ExecContext<'_>, ending: Ending| {
+        if let Ending::Rollback = ending {
             let statement = cx.txn.outer_statement();
             cx.txn.rollback_to(&savepoint)?;
             cx.txn.resume(statement);
@@ -144,15 +159,33 @@ pub async fn call_first(
             cx.info.objects.close_since(opened);
             cx.take_notices();
             cx.notices.truncate(notices);
-            None
         }
-    };
-    cx.txn.release(savepoint)?;
-    Ok(params)
+        cx.txn.release(savepoint)?;
+        Ok(())
+    }
+}
+
+/// Runs a plan of the row executor. If that gives up, its calls leave no trace.
+async fn attempt(
+    run: &RowRun,
+    eval: EvalContext<'_>,
+    given: &GivenRows,
+    measurements: &Measurements,
+    cx: &mut ExecContext<'_>,
+) -> Result<Outcome> {
+    if run.plan.calls != Calls::None && cx.depth >= MAX_CALL_DEPTH {
+        return Ok(Outcome::Failed);
+    }
+    let end = (run.plan.calls == Calls::Repeatable).then(|| savepoint(cx));
+    let outcome = nested::run(run, eval, given, measurements, cx).await?;
+    if let Some(end) = end {
+        end(cx, if matches!(outcome, Outcome::Rows(_)) { Ending::Release } else { Ending::Rollback })?;
+    }
+    Ok(outcome)
 }
 
 /// Whether an error comes from the transaction or the server, and not from what the function computes.
-fn ends_statement(error: &SqlError) -> bool {
+pub(crate) fn ends_statement(error: &SqlError) -> bool {
     let classes = [
         SqlState::CONNECTION_FAILURE,
         SqlState::SERIALIZATION_FAILURE,
@@ -199,8 +232,10 @@ async fn start(
         Some(None) => query.choose(sizes, &eval, &|table| store.tries.is_small(table))?,
         Some(Some(_)) => Some(whatever_it_costs(query, sizes, &eval)?),
     };
-    // Only the batch executor locks no more rows than have been fetched.
-    let run = run.filter(|run| !run.plan.locks_rows || max_rows.is_none());
+    // Only the batch executor locks rows and has side effects no further than the client has fetched.
+    let run = run.filter(|run| {
+        !(run.plan.locks_rows || run.plan.calls == Calls::WithSideEffects) || max_rows.is_none()
+    });
     let mixed = if run.is_none() { mixed_plan(&query.query, sizes, &eval)? } else { None };
     if let Some((since, instrument)) = since.zip(cx.instrument()) {
         instrument.planning += since.elapsed();
@@ -208,7 +243,7 @@ async fn start(
     }
     if let Some(run) = run {
         let measurements = measured(query, cx, |noted, own| noted.row = Some((run.plan.clone(), own)));
-        match nested::run(&run, eval, &given, &measurements, cx).await? {
+        match attempt(&run, eval, &given, &measurements, cx).await? {
             Outcome::Rows(rows) => {
                 store.tries.report(&run.probed, Size::Small);
                 cx.note_outline(|| run.plan.outline(&plan.catalog));
@@ -223,8 +258,7 @@ async fn start(
     let (mut rest, parts) = mixed.map_or((None, vec![]), |mixed| (Some(mixed.query), mixed.parts));
     for part in parts.into_iter().map(Arc::new) {
         let measurements = measured(query, cx, |noted, own| noted.parts.push((part.clone(), own)));
-        let Outcome::Rows(rows) = Box::pin(nested::run(&part.run, eval, &given, &measurements, cx)).await?
-        else {
+        let Outcome::Rows(rows) = Box::pin(attempt(&part.run, eval, &given, &measurements, cx)).await? else {
             noted(query, cx).into_iter().for_each(|run| run.parts.clear());
             rest = None;
             break;
@@ -251,7 +285,7 @@ fn measured(
 
 /// Only the row executor keeps samples.
 fn whatever_it_costs(query: &QueryPlan, sizes: Sizes<'_>, eval: &EvalContext<'_>) -> Result<RowRun> {
-    let plan = query.row_plan(sizes, eval)?;
+    let plan = query.row_plan(sizes, eval)?.filter(|plan| plan.calls == Calls::None);
     let plan =
         plan.ok_or_else(|| SqlError::not_built("EXPLAIN (SAMPLE) of a query that needs the batch executor"))?;
     Ok(RowRun { plan, budget: f64::INFINITY, probed: vec![] })

@@ -90,8 +90,8 @@ pub use modify::{
 };
 pub use modifying_cte::{Part, PartsPlan};
 pub use nested::{
-    Cost, GroupCall, GroupPlan, HashJoin, InnerQuery, JoinStep, NestedPlan, NestedQuery, NestedSource,
-    NestedSubPlan, NestedTable, Question, Sizes, WindowFunction, WindowPlan,
+    Calls, Cost, GroupCall, GroupPlan, HashJoin, InnerQuery, JoinStep, NestedPlan, NestedQuery, NestedSource,
+    NestedSubPlan, NestedTable, PinnedFilter, Question, Sizes, SubPlanKind, WindowFunction, WindowPlan,
 };
 pub use operand::{Bound, Derivation, End};
 pub use order::{CallOrder, compare_keys, hash_key, row_key};

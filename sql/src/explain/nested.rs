@@ -43,6 +43,7 @@ pub(super) fn nested(
         nested.order.first().map(|_| (Stage::Sort, sorted(&query.order_by, nested.presorted, &names, &text))),
     );
     clauses.extend(nested.distinct_on.first().map(|_| (Stage::Unique, Node::new("Unique"))));
+    clauses.extend(nested.pinned.as_ref().map(|_| (Stage::Pinned, Node::new("Result"))));
     clauses.extend(
         nested.steps.iter().find_map(|step| step.lock).map(|_| (Stage::Locks, Node::new("LockRows"))),
     );
@@ -108,8 +109,8 @@ fn steps(
         let tables = query.steps.iter().map(JoinStep::planned);
         node.sample = sample::of_tables(measurements.sample_of(query, Stage::Late), tables, cx);
     }
-    for subplan in query.subplans.iter().chain(&query.inner) {
-        let subplan = nested(explain, (&Query::default(), &subplan.inner.query), run, cx)?;
+    for subplan in query.subqueries() {
+        let subplan = nested(explain, (&Query::default(), subplan), run, cx)?;
         node = node.over(Node { role: "SubPlan", name: Some("SubPlan".into()), ..subplan });
     }
     Ok(node)

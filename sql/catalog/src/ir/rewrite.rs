@@ -2,7 +2,7 @@
 
 mod guarded;
 
-pub use guarded::{GuardedSubquery, take_subquery};
+pub use guarded::{GuardedSubquery, take_guarded, take_subquery};
 
 use crate::ir::{
     CteBody, Distinct, Expr, ExprKind, FrameBound, FrameRange, FromItem, FromKind, Query, SubqueryId,

@@ -3,7 +3,8 @@
 //! computes window functions, `lock` locks rows, `measure` counts for EXPLAIN.
 //!
 //! All rows are found before the first is returned. So a query that exceeds its budget or its memory can start over in the batch
-//! executor: it has had no effect but row locks, which it would take there too.
+//! executor: it has had no effect but row locks, which it would take there too. Only a call with side effects rules that
+//! out. From the first one on, the query has no budget, and only the memory limit of its statement.
 
 mod clauses;
 mod group;
@@ -21,7 +22,8 @@ use crate::access::CatalogReads;
 use crate::access::{ExecContext, child_tables};
 use crate::batch::GivenRows;
 use crate::expr::{CallContext, Compiled, EvalContext};
-use crate::plan::{RowRun, TableUse};
+use crate::plan::{Calls, RowRun, TableUse};
+use crate::query::ends_statement;
 use crate::resources::{HeldBytes, bytes_of};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
@@ -88,8 +90,12 @@ pub async fn run(
     let query = &run.plan.query;
     let mut first = eval.params.to_vec();
     first.resize(query.given, Datum::Null);
+    let (view, calls) = (cx.txn.view(cx.node), run.plan.calls);
     let mut search = Search {
-        view: cx.txn.view(cx.node),
+        // The statements of a function take newer snapshots.
+        view: if calls == Calls::None { view } else { view.pinned() },
+        calls,
+        can_restart: true,
         call: eval.call,
         cx,
         given,
@@ -113,7 +119,10 @@ pub async fn run(
             Ok(Outcome::Rows(Rows { rows: rows.into_iter(), _held: held }))
         }
         Err(Stop::TooMany) => Ok(Outcome::TooMany),
-        Err(Stop::Failed(error)) if error.is_of_data() => Ok(Outcome::Failed),
+        Err(Stop::Failed(error)) if search.can_restart && error.is_of_data() => Ok(Outcome::Failed),
+        Err(Stop::Failed(error)) if calls == Calls::Repeatable && !ends_statement(&error) => {
+            Ok(Outcome::Failed)
+        }
         Err(Stop::Failed(error)) => Err(error),
     }
 }
@@ -128,6 +137,8 @@ struct Search<'s, 'c> {
     params: usize,
     /// The work that is left, in the unit of `plan::cost`.
     budget: f64,
+    calls: Calls,
+    can_restart: bool,
     /// Of all rows that were kept for later.
     bytes: usize,
     held: HeldBytes,
@@ -157,7 +168,7 @@ impl<'s> Search<'s, '_> {
     fn spend(&mut self, work: f64) -> Found<()> {
         self.cx.cancel.check()?;
         self.budget -= work;
-        if self.budget < 0.0 { Err(Stop::TooMany) } else { Ok(()) }
+        if self.budget < 0.0 && self.can_restart { Err(Stop::TooMany) } else { Ok(()) }
     }
 
     /// Returns the statement's memory by the allocator's count.
@@ -167,13 +178,18 @@ impl<'s> Search<'s, '_> {
 
     /// Gives up if a clause has computed too much since `allocated` returned `before`.
     fn check_growth(&self, before: usize) -> Found<()> {
-        if self.allocated() > before + COMPUTED_BYTES + 2 * self.bytes { Err(Stop::TooMany) } else { Ok(()) }
+        if self.allocated() > before + COMPUTED_BYTES + 2 * self.bytes && self.can_restart {
+            Err(Stop::TooMany)
+        } else {
+            Ok(())
+        }
     }
 
     /// To be called for rows that are kept for later.
     fn hold(&mut self, rows: &[Row]) -> Found<()> {
         self.bytes += size_of_val(rows) + rows.iter().flatten().map(bytes_of).sum::<usize>();
         let fits = self.bytes <= FREE_BYTES
+            || !self.can_restart
             || (self.bytes <= MAX_BYTES && self.held.set(&self.cx.node.engine, self.bytes).is_ok());
         if fits { Ok(()) } else { Err(Stop::TooMany) }
     }

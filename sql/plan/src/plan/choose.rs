@@ -63,7 +63,7 @@ pub(super) fn plan_query(cx: &PlanContext, mut query: Query, reader: Reader) -> 
     if executor == "row" && plan.shape().is_none() {
         return Err(SqlError::not_built("this query with phantom.executor = row"));
     }
-    Ok(PlanKind::Query(Box::new(plan)))
+    Ok(PlanKind::Query(Box::new(if reader == Reader::Client { plan.for_client() } else { plan })))
 }
 
 /// Whether a read of one table may throw away many rows, and nobody can tell in which order and how far it has read them.

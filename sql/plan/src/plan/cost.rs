@@ -20,6 +20,8 @@ pub const FETCH: f64 = 10.0;
 pub const ENTRY: f64 = 2.0;
 /// Beginning to read a span of rows or of an index.
 pub const SEEK: f64 = 50.0;
+/// A call of a user-defined function.
+pub const CALL: f64 = 20.0;
 /// A row that the row executor joins, groups or sorts, and the same in the batch executor.
 pub const ROW: f64 = 3.0;
 pub(super) const BATCH_ROW: f64 = 0.3;

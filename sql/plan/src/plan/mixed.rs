@@ -7,7 +7,7 @@ use super::pull_up::{enclose, expand_joins, rows_reached};
 use super::query::{QueryPlan, RowRun};
 use super::size::rows_of;
 use crate::Result;
-use crate::bind::conjuncts_of;
+use crate::bind::{conjuncts_of, runs_statements};
 use crate::expr::EvalContext;
 use crate::ir::expand::FIRST_MADE;
 use crate::ir::{CteBody, Expr, FromItem, FromKind, GivenSlot, Properties, Query, Rewrite};
@@ -117,7 +117,9 @@ impl Mixer<'_> {
         }
         let mut rest = query.clone();
         expand_joins(&mut rest)?;
-        let goes = |e: &Expr| is_computable(e, &Query::default()) && can_move(e.properties(catalog));
+        let goes = |e: &Expr| {
+            is_computable(e, &Query::default()) && !runs_statements(e) && can_move(e.properties(catalog))
+        };
         let (filter, staying): (Vec<Expr>, Vec<Expr>) =
             rest.filter.take().iter().flat_map(conjuncts_of).cloned().partition(goes);
         let mut part =

@@ -10,8 +10,10 @@
 //! 2. `from` lists items and predicates, with `semi_join` and `lift` for subqueries in WHERE and `equality` for what follows.
 //! 3. `order` searches the join orders. `step` joins one item by lookups or a hash table, `path` finds its access paths, and
 //!    `planner` has the sizes. The result is in the types of `source`.
-//! 4. `subplans` plans the other subqueries, `window` window functions, and `estimate` adds up what the clauses cost.
+//! 4. `subplans` plans the other subqueries and the `calls` of functions, `window` window functions, and `estimate` adds up
+//!    what the clauses cost.
 
+mod calls;
 mod catalog_columns;
 mod cte;
 mod equality;
@@ -30,18 +32,20 @@ mod subplans;
 mod union;
 mod window;
 
+pub use calls::Calls;
 pub use planner::{Cost, Sizes};
 pub use source::{HashJoin, InnerQuery, JoinStep, NestedSource, NestedTable};
-pub use subplans::{NestedSubPlan, Question};
+pub use subplans::{NestedSubPlan, PinnedFilter, Question, SubPlanKind};
 pub use window::{WindowFunction, WindowPlan};
 
 use super::access::TableRead;
 use super::cost::BATCH_START;
 use super::order::{CallOrder, is_sortable};
 use super::pull_up::pull_up;
+use crate::bind::conjuncts_of;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::ir::{Distinct, Expr, ExprKind, FromKind, Query, Rewrite, SortKey, rewrite};
+use crate::ir::{CastKind, Distinct, Expr, ExprKind, FromKind, Properties, Query, Rewrite, SortKey, rewrite};
 use crate::table::TableCodec;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState, functions};
@@ -58,6 +62,7 @@ pub struct NestedPlan {
     pub(super) tables: Vec<(Arc<TableCodec>, f64)>,
     pub(super) assumptions: Vec<planner::Assumption>,
     pub locks_rows: bool,
+    pub calls: Calls,
     pub(super) outline: OnceLock<Arc<str>>,
 }
 
@@ -83,6 +88,7 @@ pub struct NestedQuery {
     /// Subqueries that `late` reads, for the joined rows.
     pub subplans: Vec<NestedSubPlan>,
     pub late: Option<Compiled>,
+    pub pinned: Option<Box<PinnedFilter>>,
     /// Subqueries that everything below reads, for rows that pass `late`.
     pub inner: Vec<NestedSubPlan>,
     /// Only the select list reads `inner`: it is evaluated for the rows that go out.
@@ -125,15 +131,20 @@ impl NestedQuery {
             NestedSource::Queries(queries) => queries.iter().all(|inner| inner.query.finds_its_rows(found)),
             NestedSource::Values(_) => true,
             source => source.model().is_some_and(found),
-        }) && self.subplans.iter().chain(&self.inner).all(|subplan| subplan.inner.query.finds_its_rows(found))
+        }) && self.subqueries().all(|query| query.finds_its_rows(found))
+    }
+
+    /// Returns the queries in its expressions.
+    pub fn subqueries(&self) -> impl Iterator<Item = &NestedQuery> {
+        let pinned = self.pinned.iter().flat_map(|pinned| &pinned.subplans);
+        self.subplans.iter().chain(pinned).chain(&self.inner).filter_map(NestedSubPlan::query)
     }
 
     /// Calls `visit` for this query and all queries in it.
     pub fn for_each_query<'q>(&'q self, visit: &mut dyn FnMut(&'q NestedQuery)) {
         visit(self);
         let items = self.steps.iter().flat_map(|step| step.planned().source.queries());
-        let subplans = self.subplans.iter().chain(&self.inner).map(|subplan| &subplan.inner.query);
-        items.chain(subplans).for_each(|query| query.for_each_query(visit));
+        items.chain(self.subqueries()).for_each(|query| query.for_each_query(visit));
     }
 
     /// Whether its first rows cost less than all.
@@ -190,6 +201,10 @@ pub(super) fn plan_nested(
     sizes: Option<Sizes<'_>>,
 ) -> Result<Option<NestedPlan>> {
     let eval = EvalContext { params: &[], ..*eval };
+    // A shape shows all that its statement reads, so it cannot have calls.
+    let calls =
+        calls::calls_of(query, eval.call.catalog).filter(|calls| *calls == Calls::None || sizes.is_some());
+    let Some(calls) = calls else { return Ok(None) };
     let planner = Planner::new(&eval, sizes, *params);
     let locks_rows = query.properties(None).locks_rows;
     let planned = match plan(&planner, query, *params, Demand::ALL) {
@@ -197,11 +212,14 @@ pub(super) fn plan_nested(
         Err(error) if error.code() == SqlState::FEATURE_NOT_SUPPORTED => None,
         planned => planned?,
     };
-    Ok(planned.map(|query| NestedPlan {
+    // Calls may have to run again after a restart. That is worth risking only where an index can save much.
+    let rows: f64 = planner.tables.borrow().iter().map(|(_, rows)| rows).sum();
+    Ok(planned.filter(|_| calls == Calls::None || rows > BATCH_START).map(|query| NestedPlan {
         query,
         tables: planner.tables.take(),
         assumptions: planner.assumptions.take(),
         locks_rows,
+        calls,
         outline: OnceLock::new(),
     }))
 }
@@ -235,10 +253,21 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
     let defers_inner = !rest.is_grouped()
         && rest.windows.is_empty()
         && !matches!(rest.distinct, Distinct::All)
-        && !rest.order_by.iter().any(|key| has_subquery(&key.expr));
+        && !rest.order_by.iter().any(|key| has_subplan(&key.expr));
     let mut subplan_builder = SubPlanBuilder::new(planner, join.width);
     subplan_builder.loops = demand.loops * estimate.joined_rows();
+    let (pinned, late): (Vec<Expr>, Vec<Expr>) =
+        join.late.iter().flat_map(conjuncts_of).cloned().partition(|e| calls::is_pinned(e, catalog));
+    join.late = all_of(late);
     let Some(subplans) = subplan_builder.take(join.late.as_mut())? else { return Ok(None) };
+    let pinned = match pinned.is_empty() {
+        true => None,
+        // Below a sort of all rows, each of them has to reach the calls.
+        false => match subplan_builder.pinned(pinned)?.filter(|_| estimate.can_stop_early) {
+            Some(pinned) => Some(Box::new(pinned)),
+            None => return Ok(None),
+        },
+    };
     if defers_inner {
         subplan_builder.loops = demand.loops * estimate.given_rows();
     }
@@ -250,6 +279,9 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
         return Ok(None);
     };
     estimate.add_subplans(&subplans, &inner, defers_inner);
+    if let Some(pinned) = &pinned {
+        estimate.add_subplans(&pinned.subplans, &[], defers_inner);
+    }
     let groups = if rest.aggregated || !rest.group_by.is_empty() {
         let calls = take_calls(&mut rest, subplan_builder.known())?;
         let keys = rest.group_by.iter().map(|key| Ok((constant(key)?, key.ty.oid)));
@@ -278,6 +310,7 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
         steps,
         subplans,
         late: join.late.as_ref().map(constant).transpose()?,
+        pinned,
         inner,
         defers_inner,
         groups,
@@ -332,7 +365,7 @@ fn fits(query: &Query, catalog: &CatalogSnapshot) -> bool {
             Distinct::No => true,
             Distinct::All => query.targets.iter().all(|target| sortable(&target.expr)),
             Distinct::On(keys) => {
-                keys.iter().all(|key| sortable(key) && !has_subquery(key) && !has_window(key))
+                keys.iter().all(|key| sortable(key) && !has_subplan(key) && !has_window(key))
             }
         }
         && query.set_op.is_none()
@@ -341,10 +374,8 @@ fn fits(query: &Query, catalog: &CatalogSnapshot) -> bool {
         && query.samples.is_empty()
         && (groups || query.having.is_none())
         && query.order_by.iter().all(|key| sortable(&key.expr))
-        && [&query.limit, &query.offset].into_iter().flatten().all(|count| !has_subquery(count));
-    let mut visit = |expr: &Expr| {
-        plain &= is_computable(expr, query) && expr.own_properties(None).allows(Rewrite::Repeat)
-    };
+        && [&query.limit, &query.offset].into_iter().flatten().all(|count| !has_subplan(count));
+    let mut visit = |expr: &Expr| plain &= is_computable(expr, query);
     let is_function = |e: &Expr| {
         query.ranges.iter().any(|entry| {
             matches!(&entry.kind, FromKind::Functions { calls, .. } if calls.iter().any(|f| std::ptr::eq(&f.call, e)))
@@ -375,11 +406,11 @@ fn operands(call: &Expr) -> &[Expr] {
     }
 }
 
-fn has_subquery(expr: &Expr) -> bool {
-    rewrite::any(expr, &|e| matches!(e.kind, ExprKind::Subquery(_)))
+fn has_subplan(expr: &Expr) -> bool {
+    rewrite::any(expr, &|e| matches!(e.kind, ExprKind::Subquery(_)) || calls::is_call(e))
 }
 
-/// As `is_scalar`, with subqueries and the aggregates and window functions of its query.
+/// As `is_scalar`, with subplans and the aggregates and window functions of its query.
 pub(super) fn is_computable(expr: &Expr, query: &Query) -> bool {
     let mut computable = true;
     expr.walk(&mut |e| {
@@ -389,7 +420,10 @@ pub(super) fn is_computable(expr: &Expr, query: &Query) -> bool {
             }
             ExprKind::Window(call) => window::is_supported(call, query),
             ExprKind::SetCall { .. } | ExprKind::Grouping(_) => false,
-            ExprKind::Call { function, .. } => !function.runs_statements(),
+            ExprKind::Call { function, .. } => *function >= Oid::FIRST_USER || !function.runs_statements(),
+            ExprKind::Cast { kind: CastKind::Function(function), .. } => {
+                Properties::of_function(*function, None).allows(Rewrite::Repeat)
+            }
             _ => true,
         };
     });

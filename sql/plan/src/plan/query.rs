@@ -8,12 +8,12 @@
 use super::access::{Access, TableRead};
 use super::cost::{BATCH_START, FETCH, ReaderKind};
 use super::custom::{fold, fold_once, is_open_document_filter};
-use super::nested::{NestedPlan, NestedQuery, NestedSource, Rewritten, Sizes, plan_nested, rewritten};
+use super::nested::{Calls, NestedPlan, NestedQuery, NestedSource, Rewritten, Sizes, plan_nested, rewritten};
 use super::size::{Contents, rows_of};
 use super::stable_calls::StableCalls;
 use crate::expr::EvalContext;
 use crate::ir::{Query, rewrite};
-use crate::types::Datum;
+use crate::types::{Datum, order};
 use crate::{Oid, Result};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
@@ -29,6 +29,8 @@ const RESIZED: f64 = 2.0;
 const MISJUDGED: f64 = 4.0;
 /// After so many custom plans in a row that saved less than planning costs, a generic plan of moderate cost is used.
 const MAX_FUTILE: u8 = 5;
+/// A query that cannot restart holds its whole result, so its LIMIT must be at most this.
+const MAX_HELD_ROWS: i64 = 1000;
 
 #[derive(Debug)]
 pub struct QueryPlan {
@@ -43,6 +45,8 @@ pub struct QueryPlan {
     needs_values: AtomicBool,
     /// The last custom plans that were no better than the generic one.
     futile: AtomicU8,
+    /// Nothing happens between its rows, so their side effects may all come before the first one goes out.
+    is_read_at_once: bool,
 }
 
 #[derive(Debug)]
@@ -72,6 +76,7 @@ impl QueryPlan {
             generic,
             needs_values,
             futile,
+            is_read_at_once: false,
         }
     }
 
@@ -80,6 +85,11 @@ impl QueryPlan {
         let plan = QueryPlan::new(query);
         let shape = plan.rewritten(eval)?.map(|query| plan_nested(query, eval, None)).transpose()?;
         Ok(QueryPlan { shape: shape.flatten().map(Arc::new), ..plan })
+    }
+
+    /// The same plan, for a SELECT statement.
+    pub(super) fn for_client(self) -> QueryPlan {
+        QueryPlan { is_read_at_once: true, ..self }
     }
 
     /// The same plan, out of which no calls are taken.
@@ -123,19 +133,30 @@ impl QueryPlan {
             return Ok(Some(RowRun { plan: shape.clone(), budget: ALLOWANCE, probed: vec![] }));
         }
         let Some(plan) = self.row_plan(sizes, eval)? else { return Ok(None) };
+        if plan.calls == Calls::WithSideEffects
+            && !(self.is_read_at_once && has_small_result(&plan.query, eval))
+        {
+            return Ok(None);
+        }
         let (cost, of_batches) = (plan.query.cost.total(), BATCH_START + plan.query.batch_cost);
         if cost <= of_batches {
             return Ok(Some(RowRun { plan, budget: ALLOWANCE + of_batches.max(2.0 * cost), probed: vec![] }));
         }
         let probed = doubtful_tables(&plan, sizes);
-        let probes = !plan.locks_rows && !probed.is_empty() && probed.iter().all(|table| may_probe(*table));
+        let probes = !plan.locks_rows
+            && plan.calls == Calls::None
+            && !probed.is_empty()
+            && probed.iter().all(|table| may_probe(*table));
         Ok(probes.then_some(RowRun { plan, budget: ALLOWANCE, probed }))
     }
 
     /// Whether its last generic plan costs less than planning, and has never been found wrong.
     pub(super) fn is_cheap(&self) -> bool {
         let generic = self.generic.lock();
-        let plan = generic.as_ref().and_then(|generic| generic.plan.as_ref());
+        let plan = generic
+            .as_ref()
+            .and_then(|generic| generic.plan.as_ref())
+            .filter(|plan| plan.calls == Calls::None);
         // A system catalog may have to be built first.
         plan.is_some_and(|plan| plan.query.cost.total() < PLANNING && plan.query.finds_its_rows(&|_| true))
             && !self.needs_values.load(Ordering::Relaxed)
@@ -204,6 +225,12 @@ impl QueryPlan {
         *self.generic.lock() = Some(Generic { made_for, plan: plan.clone() });
         Ok(plan)
     }
+}
+
+fn has_small_result(query: &NestedQuery, eval: &EvalContext<'_>) -> bool {
+    let limit = query.limit.as_ref().and_then(|limit| limit.eval(eval, &[]).ok());
+    limit.as_ref().and_then(order::integer).is_some_and(|rows| rows <= MAX_HELD_ROWS)
+        || query.finds_its_rows(&TableRead::is_single)
 }
 
 /// Whether every item is one row by its primary key: no other plan is cheaper.

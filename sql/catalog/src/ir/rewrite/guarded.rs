@@ -18,39 +18,41 @@ pub struct GuardedSubquery {
 /// Takes the outermost subquery that is evaluated first; DEFAULT, which no scalar expression holds, marks its place. The guard
 /// is a copy of predicates in `e`, which has to allow `Rewrite::Move`.
 pub fn take_subquery(e: &mut Expr) -> Option<GuardedSubquery> {
+    let (Expr { kind: ExprKind::Subquery(subquery), ty, .. }, guard) = take_guarded(e, |_| false)? else {
+        return None;
+    };
+    Some(GuardedSubquery { subquery: *subquery, ty, guard })
+}
+
+/// As `take_subquery`, but it also takes the calls that `is_call` names, each after its arguments. Returns the node and its guard.
+pub fn take_guarded(e: &mut Expr, is_call: fn(&Expr) -> bool) -> Option<(Expr, Option<Expr>)> {
     let mut guards = vec![];
-    let (subquery, ty) = take(e, &mut guards)?;
+    let taken = take(e, &mut guards, is_call)?;
     let guard = match guards.len() {
         0 | 1 => guards.pop(),
         _ => Some(Expr::new(ExprKind::And(guards), TypeRef::of(Oid::BOOL))),
     };
-    Some(GuardedSubquery { subquery, ty, guard })
+    Some((taken, guard))
 }
 
-fn take(e: &mut Expr, guards: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
+fn take(e: &mut Expr, guards: &mut Vec<Expr>, is_call: fn(&Expr) -> bool) -> Option<Expr> {
     let known = guards.len();
     let found = match &mut e.kind {
-        ExprKind::Subquery(_) => {
-            let place = Expr { kind: ExprKind::Default, ty: e.ty, at: e.at };
-            match std::mem::replace(e, place) {
-                Expr { kind: ExprKind::Subquery(subquery), ty, .. } => return Some((*subquery, ty)),
-                _ => None,
-            }
-        }
+        ExprKind::Subquery(_) => Some(vacate(e)),
         ExprKind::Case { operand, arms, otherwise } => {
-            if let Some(found) = operand.as_mut().and_then(|operand| take(operand, guards)) {
+            if let Some(found) = operand.as_mut().and_then(|operand| take(operand, guards, is_call)) {
                 return Some(found);
             }
             let mut found = None;
             for (condition, value) in arms {
-                found = take(condition, guards).or_else(|| {
+                found = take(condition, guards, is_call).or_else(|| {
                     let before = guards.len();
                     let condition = &mut condition.clone();
                     if let Some(operand) = operand {
                         set_case_operand(condition, operand).ok()?;
                     }
                     push_guard(condition, BoolTest::True, guards);
-                    let found = take(value, guards);
+                    let found = take(value, guards, is_call);
                     if found.is_none() {
                         guards.truncate(before);
                         push_guard(condition, BoolTest::NotTrue, guards);
@@ -61,10 +63,10 @@ fn take(e: &mut Expr, guards: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
                     break;
                 }
             }
-            found.or_else(|| otherwise.as_mut().and_then(|value| take(value, guards)))
+            found.or_else(|| otherwise.as_mut().and_then(|value| take(value, guards, is_call)))
         }
         ExprKind::Coalesce(items) => items.iter_mut().find_map(|item| {
-            let found = take(item, guards);
+            let found = take(item, guards, is_call);
             if found.is_none() {
                 let may_be_row = item.ty.oid == Oid::RECORD || item.ty.oid >= Oid::FIRST_USER;
                 let is_null = match may_be_row {
@@ -75,18 +77,18 @@ fn take(e: &mut Expr, guards: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
             }
             found
         }),
-        ExprKind::And(items) => in_order(items, BoolTest::NotFalse, guards),
-        ExprKind::Or(items) => in_order(items, BoolTest::NotTrue, guards),
+        ExprKind::And(items) => in_order(items, BoolTest::NotFalse, guards, is_call),
+        ExprKind::Or(items) => in_order(items, BoolTest::NotTrue, guards, is_call),
         _ => {
             let mut found = None;
             // The walk cannot fail: the closure does not.
             let _ = children(e, &mut |child| {
                 if found.is_none() {
-                    found = take(child, guards);
+                    found = take(child, guards, is_call);
                 }
                 Ok(())
             });
-            found
+            found.or_else(|| is_call(e).then(|| vacate(e)))
         }
     };
     if found.is_none() {
@@ -95,10 +97,20 @@ fn take(e: &mut Expr, guards: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
     found
 }
 
+fn vacate(e: &mut Expr) -> Expr {
+    let place = Expr { kind: ExprKind::Default, ty: e.ty, at: e.at };
+    std::mem::replace(e, place)
+}
+
 /// Short-circuit evaluation: each item is evaluated only if the earlier ones have not decided the result.
-fn in_order(items: &mut [Expr], goes_on: BoolTest, guards: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
+fn in_order(
+    items: &mut [Expr],
+    goes_on: BoolTest,
+    guards: &mut Vec<Expr>,
+    is_call: fn(&Expr) -> bool,
+) -> Option<Expr> {
     for item in items {
-        if let Some(found) = take(item, guards) {
+        if let Some(found) = take(item, guards, is_call) {
             return Some(found);
         }
         push_guard(item, goes_on, guards);

@@ -8,7 +8,7 @@ use super::join::Join;
 use super::{Finding, Found, Row, Search, Stage};
 use crate::expr::Compiled;
 use crate::plan::cost::ROW;
-use crate::plan::{CallOrder, NestedQuery, compare_keys, row_key};
+use crate::plan::{CallOrder, NestedQuery, NestedSubPlan, compare_keys, row_key};
 use crate::row::select::row_count;
 use crate::types::Datum;
 use crate::{Oid, Result};
@@ -73,7 +73,7 @@ impl Search<'_, '_> {
                 let mut ready = self.arrange(query, part, &run.first).await?.into_iter();
                 let before = self.allocated();
                 while run.wants_rows()
-                    && let Some(row) = ready.next()
+                    && let Some(mut row) = ready.next()
                 {
                     if let Some(last) = &run.last
                         && compare_keys(&orders(&query.ties), last, &self.keys(&query.ties, &row)?).is_ne()
@@ -81,13 +81,20 @@ impl Search<'_, '_> {
                         run.last = None;
                         break;
                     }
-                    let wanted = run.left.saturating_add(run.skip);
+                    if query.pinned.is_some() && !self.passes_pinned(query, &mut row).await? {
+                        continue;
+                    }
+                    // It is not known yet which of the later rows pass volatile predicates.
+                    let wanted = if query.pinned.is_some() { 1 } else { run.left.saturating_add(run.skip) };
                     let since = self.measurements.now();
                     let row = self.locked(query, row, ready.as_slice(), wanted).await?;
                     self.measurements.add(query, Stage::Locks, since, usize::from(row.is_some()));
                     let Some(mut row) = row else { continue };
                     if run.skip > 0 {
                         run.skip -= 1;
+                        if query.inner.iter().any(NestedSubPlan::is_volatile) {
+                            self.eval_subplans(&query.inner, std::slice::from_mut(&mut row)).await?;
+                        }
                         continue;
                     }
                     if query.defers_inner && !query.inner.is_empty() {

@@ -27,7 +27,9 @@ impl Search<'_, '_> {
         let Some(hash) = step.hash.as_deref() else { return Ok(None) };
         let id = std::ptr::from_ref(hash) as usize;
         let (lookups, buckets) = self.hash_tables.0.entry(id).or_default();
-        if *lookups < hash.after_lookups {
+        // The table might not fit, and only the batch executor can spill it.
+        let keeps_lookups = !self.can_restart && hash.after_lookups > 0 && buckets.is_none();
+        if *lookups < hash.after_lookups || keeps_lookups {
             *lookups += 1;
             return Ok(None);
         }

@@ -86,6 +86,11 @@ impl Search<'_, '_> {
             }
         }
         let mut rows = self.passing(query, vec![row]).await?;
+        if let Some(row) = rows.first_mut()
+            && !self.passes_pinned(query, row).await?
+        {
+            return Ok(None);
+        }
         if !query.defers_inner {
             self.eval_subplans(&query.inner, &mut rows).await?;
         }

@@ -19,6 +19,8 @@ pub enum Stage {
     Join,
     /// Of a `NestedQuery`, as all that follow: the predicates with subqueries.
     Late,
+    /// The rows that pass the volatile predicates.
+    Pinned,
     Groups,
     Windows,
     Distinct,

@@ -1,9 +1,9 @@
-//! Subqueries in expressions: evaluated per row, and memoized for equal rows.
+//! Subqueries and calls in expressions are evaluated per row. Subqueries are memoized for equal rows.
 
-use super::{Found, Row, Search};
+use super::{Found, MAX_BYTES, Row, Search, Stage};
 use crate::functions::aggregate::nest;
-use crate::plan::cost::ROW;
-use crate::plan::{InnerQuery, NestedSubPlan, Question, hash_key};
+use crate::plan::cost::{CALL, ROW};
+use crate::plan::{CallPlan, Calls, InnerQuery, NestedQuery, NestedSubPlan, Question, SubPlanKind, hash_key};
 use crate::types::{Datum, opaque};
 use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -26,12 +26,16 @@ fn address(inner: &InnerQuery) -> usize {
 impl Search<'_, '_> {
     /// Appends the results of subqueries to rows.
     pub(super) async fn eval_subplans(&mut self, subplans: &[NestedSubPlan], rows: &mut [Row]) -> Found<()> {
+        let before = self.allocated();
         for row in rows {
             for question in subplans {
                 let result = self.subplan_result(question, row).await?;
                 row.push(result);
             }
             self.spend(subplans.len() as f64 * ROW)?;
+            if self.calls != Calls::None {
+                self.check_growth(before)?;
+            }
         }
         Ok(())
     }
@@ -42,13 +46,23 @@ impl Search<'_, '_> {
         {
             return Ok(Datum::Null);
         }
-        let max = match subplan.question {
+        let (question, inner) = match &subplan.kind {
+            SubPlanKind::Query(question, inner) => (question, inner),
+            SubPlanKind::Function { call, .. } => return self.call_function(call, row).await,
+            SubPlanKind::Volatile(call) => {
+                self.can_restart = self.calls != Calls::WithSideEffects;
+                let result = call.eval(&self.over(row), &[])?;
+                Box::pin(self.cx.info.settle()).await?;
+                return Ok(result);
+            }
+        };
+        let max = match question {
             Question::Exists => 1,
             Question::Scalar => 2,
             Question::Array { .. } | Question::Compared { .. } => u64::MAX,
         };
-        let rows = self.remembered(&subplan.inner, row, max).await?;
-        Ok(match &subplan.question {
+        let rows = self.remembered(inner, row, max).await?;
+        Ok(match question {
             Question::Exists => Datum::Bool(!rows.is_empty()),
             Question::Scalar => match &rows[..] {
                 [] => Datum::Null,
@@ -63,18 +77,38 @@ impl Search<'_, '_> {
                 if *nested && !values.is_empty() { nest(&values)? } else { Datum::array(*element, values) }
             }
             Question::Compared { negated, hashed, left, .. } => {
-                let found = match hashed.filter(|_| !rows.is_empty() && self.is_constant(&subplan.inner)) {
+                let found = match hashed.filter(|_| !rows.is_empty() && self.is_constant(inner)) {
                     Some(types) => {
-                        self.contains(&subplan.inner, &rows, &left[0].eval(&self.over(row), &[])?, types)?
+                        self.contains(inner, &rows, &left[0].eval(&self.over(row), &[])?, types)?
                     }
                     None => {
                         self.spend(rows.len() as f64)?;
-                        self.compared(&subplan.question, row, &rows)?
+                        self.compared(question, row, &rows)?
                     }
                 };
                 found.map_or(Datum::Null, |found| Datum::Bool(found != *negated))
             }
         })
+    }
+
+    async fn call_function(&mut self, call: &CallPlan, row: &Row) -> Found<Datum> {
+        self.spend(CALL)?;
+        let args = call.args.iter().map(|arg| arg.eval(&self.over(row), &[])).collect::<Result<Vec<_>>>()?;
+        self.can_restart = self.calls != Calls::WithSideEffects;
+        let runner = self.cx.runner;
+        let result = runner.call_function(call.function, &call.types, args, self.cx).await?.next();
+        Ok(result.transpose()?.unwrap_or(Datum::Null))
+    }
+
+    /// Whether a row passes the volatile predicates of its query.
+    pub(super) async fn passes_pinned(&mut self, query: &NestedQuery, row: &mut Row) -> Found<bool> {
+        let Some(pinned) = &query.pinned else { return Ok(true) };
+        let (width, since) = (row.len(), self.measurements.now());
+        self.eval_subplans(&pinned.subplans, std::slice::from_mut(row)).await?;
+        let passes = self.passes(Some(&pinned.predicate), row)?;
+        row.truncate(width);
+        self.measurements.add(query, Stage::Pinned, since, usize::from(passes));
+        Ok(passes)
     }
 
     /// `left op ANY/ALL (rows)`; `None`: a null keeps it open.
@@ -150,7 +184,9 @@ impl Search<'_, '_> {
         }
         self.bytes += key.1.len();
         let rows = Arc::new(self.all_rows(&inner.query, row.clone(), max).await?);
-        self.memory.rows.insert(key, rows.clone());
+        if self.bytes <= MAX_BYTES || self.is_constant(inner) {
+            self.memory.rows.insert(key, rows.clone());
+        }
         Ok(rows)
     }
 }

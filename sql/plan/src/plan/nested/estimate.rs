@@ -26,6 +26,8 @@ const LATE: f64 = 0.5;
 /// LATERAL or with a LIMIT.
 const BATCH_SUBPLAN: f64 = 2.0;
 const BATCH_APPLY: f64 = 1000.0;
+/// The batch executor spends this share of a call's cost, since it runs most functions inside their expressions.
+const BATCH_CALL: f64 = 0.5;
 
 pub(super) struct Estimate {
     /// Of the join, with what is evaluated for each of its rows.
@@ -36,7 +38,7 @@ pub(super) struct Estimate {
     limit: Option<f64>,
     /// The rows that are read of the result.
     wanted: Option<f64>,
-    can_stop_early: bool,
+    pub(super) can_stop_early: bool,
     /// The fraction of the joined rows that is sorted before the first comes out.
     first_part: f64,
     pub(super) presorted: usize,
@@ -165,10 +167,13 @@ impl Estimate {
         for (subplan, rows) in all {
             self.joined.once += subplan.cost.once;
             self.joined.run += rows * (ROW + subplan.cost.startup + subplan.cost.run);
-            let runs_again =
-                subplan.inner.query.limit.is_some() && subplan.cost.startup + subplan.cost.run > 0.0;
+            let Some(query) = subplan.query() else {
+                self.batch_cost += rows * subplan.cost.run * BATCH_CALL;
+                continue;
+            };
+            let runs_again = query.limit.is_some() && subplan.cost.startup + subplan.cost.run > 0.0;
             let each = if runs_again { BATCH_APPLY } else { BATCH_SUBPLAN };
-            self.batch_cost += subplan.inner.query.batch_cost + rows * each;
+            self.batch_cost += query.batch_cost + rows * each;
         }
     }
 

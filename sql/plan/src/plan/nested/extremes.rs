@@ -1,6 +1,6 @@
 //! `min` and `max` of columns that a key or an index has in order: its first or last row has the result.
 
-use super::{all_of, has_subquery};
+use super::{all_of, has_subplan};
 use crate::bind::conjuncts_of;
 use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::ir::{
@@ -48,7 +48,7 @@ fn table_of(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Arc<Table
         && query.set_op.is_none()
         && query.ctes.is_empty()
         && query.samples.is_empty()
-        && !query.targets.iter().map(|target| &target.expr).chain(&query.filter).any(has_subquery);
+        && !query.targets.iter().map(|target| &target.expr).chain(&query.filter).any(has_subplan);
     let (true, [entry], [FromItem::Range(FromIndex(0))]) = (plain, &query.ranges[..], &query.from[..]) else {
         return Ok(None);
     };

@@ -1,10 +1,11 @@
 //! FROM and WHERE as a list of items and a list of predicates, with a place in the row for each column that is read.
 
+use super::calls::{has_call, is_indexed, is_pinned};
 use super::catalog_columns::settle_system_columns;
 use super::equality::derived;
 use super::lift::{guard, lift, subjects};
 use super::semi_join::semi_join;
-use super::{all_of, has_subquery, parameter};
+use super::{all_of, has_subplan, parameter};
 use crate::Result;
 use crate::bind::conjuncts_of;
 use crate::catalog::{CatalogSnapshot, Descriptor};
@@ -14,6 +15,7 @@ use crate::ir::{
 };
 use crate::plan::guards_first;
 use crate::plan::pull_up::{enclose, expand_joins, reduce_outer_joins};
+use crate::registry::Registry;
 use crate::types::TypeRef;
 
 /// A set of items, by their positions.
@@ -92,7 +94,11 @@ impl Join {
         let mut join = Join { items, predicates: vec![], gate: None, late: None, width, leader: None };
         let filter = query.filter.take();
         let conjuncts = filter.iter().flat_map(conjuncts_of).cloned();
-        let (late, plain): (Vec<Expr>, Vec<Expr>) = conjuncts.partition(has_subquery);
+        let (late, plain): (Vec<Expr>, Vec<Expr>) =
+            conjuncts.partition(|e| has_subplan(e) && !join.has_index_for(e, catalog));
+        if late.iter().any(|e| join.is_equijoin_by_call(e)) {
+            return Ok(None);
+        }
         let implied = derived(&plain.iter().collect::<Vec<_>>(), &|place| join.item_of(place), catalog);
         let (gate, plain): (Vec<Expr>, Vec<Expr>) = plain.into_iter().partition(|e| join.items_of(e) == 0);
         (join.gate, join.late) = (all_of(gate), all_of(late));
@@ -116,6 +122,23 @@ impl Join {
         }
         join.leader = join.leader_of(query, catalog);
         Ok(Some(join))
+    }
+
+    /// Whether a predicate reads one table, and calls only the functions of its indexes.
+    fn has_index_for(&self, predicate: &Expr, catalog: &CatalogSnapshot) -> bool {
+        let items = self.items_of(predicate);
+        let item = self.items.get(items.trailing_zeros() as usize).filter(|_| items.is_power_of_two());
+        item.and_then(|item| item.entry.kind.table())
+            .is_some_and(|table| is_indexed(predicate, table.oid(), catalog))
+    }
+
+    /// The batch executor hashes the sides of such an equality. Here it would filter a cross join.
+    fn is_equijoin_by_call(&self, predicate: &Expr) -> bool {
+        let ExprKind::Call { operator, args, .. } = &predicate.kind else { return false };
+        Registry::get().operator(*operator).is_some_and(|row| row.name == "=")
+            && has_call(predicate)
+            && self.items_of(predicate).count_ones() > 1
+            && args.iter().all(|side| self.items_of(side) != 0)
     }
 
     /// The item whose column a place in the row is.
@@ -185,9 +208,11 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<Option<Vec<Op
             None => filter.push(conjunct),
         }
     }
+    let pinned: Vec<Expr> = filter.extract_if(.., |e| is_pinned(e, catalog)).collect();
     lift_subqueries(query, &mut open, &mut filter)?;
+    filter.extend(pinned);
     query.filter = all_of(filter);
-    let fits = |(range, _, on): &Open| is_read_here(query, *range) && !on.iter().any(has_subquery);
+    let fits = |(range, _, on): &Open| is_read_here(query, *range) && !on.iter().any(has_subplan);
     Ok((open.len() <= Items::BITS as usize && open.iter().all(fits)).then_some(open))
 }
 
@@ -234,8 +259,8 @@ fn is_read_here(query: &Query, range: FromIndex) -> bool {
         FromKind::Virtual(_) => !is_locked,
         // The policies would have to be evaluated again for a row that changes before it is locked.
         FromKind::Subquery { query, .. } => !is_locked || query.secured_table().is_none(),
-        FromKind::Functions { calls, .. } => !calls.iter().any(|function| has_subquery(&function.call)),
-        FromKind::Values(rows) => !rows.iter().flatten().any(has_subquery),
+        FromKind::Functions { calls, .. } => !calls.iter().any(|function| has_subplan(&function.call)),
+        FromKind::Values(rows) => !rows.iter().flatten().any(has_subplan),
         FromKind::Cte { .. } | FromKind::WorkTable { .. } | FromKind::Given(_) => true,
         FromKind::Join { .. } => false,
     }
@@ -251,7 +276,7 @@ fn lift_subqueries(query: &mut Query, open: &mut Vec<Open>, filter: &mut Vec<Exp
             lift(predicate, if may_lock { &all } else { std::slice::from_ref(range) }, first, &mut items)?;
         }
     }
-    for predicate in filter.iter_mut().filter(|predicate| has_subquery(predicate)) {
+    for predicate in filter.iter_mut().filter(|predicate| has_subplan(predicate)) {
         let subjects = subjects(predicate);
         if !subjects.is_empty() {
             lift(predicate, if may_lock { &all } else { &subjects }, first, &mut items)?;

@@ -1,7 +1,8 @@
-//! A subquery that a column is compared with, or that a function in FROM gets, is an item of FROM itself: one row with its
+//! A subquery or a stable call that a column is compared with, or that a function in FROM gets, is an item of FROM itself: one row with its
 //! result. It is read before the item that uses it, so that its value can choose keys and partitions.
 
-use super::{all_of, has_subquery};
+use super::calls::{has_call, is_call};
+use super::{all_of, has_subplan};
 use crate::Result;
 use crate::ir::{Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Rewrite, Target, rewrite};
 
@@ -23,7 +24,7 @@ pub(super) fn lift(
         while let ExprKind::Cast { arg, .. } = &value.kind {
             value = arg;
         }
-        if !matches!(value.kind, ExprKind::Subquery(_)) || reads(operand, subjects)? {
+        if !(matches!(value.kind, ExprKind::Subquery(_)) || has_call(value)) || reads(operand, subjects)? {
             continue;
         }
         let result = Expr::column(FromIndex((first + items.len()) as u32), 1, operand.ty);
@@ -42,7 +43,7 @@ pub(super) fn guard(lifted: &mut [FromEntry], filter: &mut Vec<Expr>, items: &[F
     }
     let mut guards = vec![];
     for mut predicate in std::mem::take(filter) {
-        let can_move = has_subquery(&predicate) && predicate.properties(None).allows(Rewrite::Move);
+        let can_move = has_subplan(&predicate) && predicate.properties(None).allows(Rewrite::Move);
         if can_move && subjects(&predicate).is_empty() && !reads(&predicate, items)? {
             rewrite::sink(&mut predicate, 1)?;
             guards.push(predicate);
@@ -58,14 +59,14 @@ pub(super) fn guard(lifted: &mut [FromEntry], filter: &mut Vec<Expr>, items: &[F
     Ok(())
 }
 
-/// The items whose columns a predicate reads outside its subqueries.
+/// The items whose columns a predicate reads outside its subplans.
 pub(super) fn subjects(predicate: &Expr) -> Vec<FromIndex> {
     let mut found = vec![];
-    predicate.walk(&mut |e| {
-        if let ExprKind::Column(column) = &e.kind {
-            found.push(column.range);
-        }
-    });
+    match &predicate.kind {
+        ExprKind::Column(column) => found.push(column.range),
+        _ if is_call(predicate) => {}
+        _ => predicate.for_each_child(&mut |child| found.extend(subjects(child))),
+    }
     found
 }
 

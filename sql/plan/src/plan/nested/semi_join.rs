@@ -1,7 +1,7 @@
 //! `IN (SELECT …)` and `EXISTS` among the conjuncts of WHERE become items of FROM, so that they can come first in a join.
 
 use super::equality::sides;
-use super::has_subquery;
+use super::has_subplan;
 use crate::Oid;
 use crate::Result;
 use crate::bind::conjuncts_of;
@@ -40,7 +40,7 @@ pub(super) fn semi_join(
 fn of_in(query: &Query, left: &[Expr], functions: &[Oid], range: FromIndex) -> Option<(Query, Vec<Expr>)> {
     let outputs = query.targets.iter().filter(|target| !target.junk).zip(1..);
     let tie = |((left, function), (output, number)): ((&Expr, &Oid), (&Target, i16))| {
-        let operator = Registry::get().equality(*function).filter(|_| !has_subquery(left))?.oid;
+        let operator = Registry::get().equality(*function).filter(|_| !has_subplan(left))?.oid;
         let args = vec![left.clone(), Expr::column(range, number, output.expr.ty)];
         Some(Expr::new(ExprKind::Call { function: *function, operator, args }, TypeRef::of(Oid::BOOL)))
     };
@@ -95,5 +95,5 @@ fn is_of(e: &Expr, level: u16) -> bool {
     let reads = |is_own: bool| {
         rewrite::any(e, &|e| matches!(&e.kind, ExprKind::Column(c) if (c.levels_up == level) == is_own))
     };
-    reads(true) && !reads(false) && !has_subquery(e)
+    reads(true) && !reads(false) && !has_subplan(e)
 }

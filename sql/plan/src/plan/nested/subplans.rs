@@ -1,29 +1,64 @@
-//! Subqueries in expressions: their results are parameters behind the columns of the outer row.
+//! Subqueries and calls in expressions: their results are parameters behind the columns of the outer row.
 
+use super::calls::{has_known_guards, is_call, is_pinned};
 use super::equality::sides;
 use super::path::{EQUAL, inner_query};
 use super::planner::{Cost, Demand, Planner};
 use super::source::InnerQuery;
-use super::{constant, parameter};
+use super::{NestedQuery, constant, parameter};
 use crate::bind::conjuncts_of;
 use crate::expr::{Compiled, row_comparison};
 use crate::ir::rewrite::{self, GuardedSubquery};
 use crate::ir::{Expr, ExprKind, Query, RowCompareOp, SubqueryId, SubqueryKind};
+use crate::plan::cost::CALL;
 use crate::plan::order::is_sortable;
 use crate::plan::table_read::comparable;
+use crate::plan::{CallPlan, conjunction};
 use crate::registry::Registry;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
 
-/// A subquery that is evaluated per row.
+/// A subquery or a call that is evaluated per row.
 #[derive(Debug)]
 pub struct NestedSubPlan {
-    pub question: Question,
+    pub kind: SubPlanKind,
     /// Only where this is true; NULL elsewhere.
     pub guard: Option<Compiled>,
-    pub inner: InnerQuery,
     /// For one row around it.
     pub(super) cost: Cost,
+}
+
+#[derive(Debug)]
+pub enum SubPlanKind {
+    Query(Question, InnerQuery),
+    /// A call of a user-defined function.
+    Function {
+        call: CallPlan,
+        is_volatile: bool,
+    },
+    /// A call of a volatile built-in function.
+    Volatile(Compiled),
+}
+
+impl NestedSubPlan {
+    pub(super) fn query(&self) -> Option<&NestedQuery> {
+        match &self.kind {
+            SubPlanKind::Query(_, inner) => Some(&inner.query),
+            SubPlanKind::Function { .. } | SubPlanKind::Volatile(_) => None,
+        }
+    }
+
+    pub fn is_volatile(&self) -> bool {
+        matches!(self.kind, SubPlanKind::Volatile(_) | SubPlanKind::Function { is_volatile: true, .. })
+    }
+}
+
+/// The volatile predicates of WHERE. They see a row only when the result needs another one. The results of their subplans leave the
+/// row afterwards.
+#[derive(Debug)]
+pub struct PinnedFilter {
+    pub subplans: Vec<NestedSubPlan>,
+    pub predicate: Compiled,
 }
 
 #[derive(Debug)]
@@ -56,26 +91,46 @@ pub(super) struct SubPlanBuilder<'c> {
     known: usize,
     /// Copies of one subquery are one value, where it was requested.
     results: Vec<(SubqueryId, Option<String>, ExprKind)>,
+    /// The results of the stable calls that have no guard, by their fingerprints.
+    calls: Vec<(String, ExprKind)>,
 }
 
 impl<'c> SubPlanBuilder<'c> {
     pub(super) fn new(planner: &'c Planner<'c>, known: usize) -> SubPlanBuilder<'c> {
-        SubPlanBuilder { planner, loops: 1.0, known, results: vec![] }
+        SubPlanBuilder { planner, loops: 1.0, known, results: vec![], calls: vec![] }
     }
 
     pub(super) fn known(&self) -> usize {
         self.known
     }
 
-    /// Puts parameters in place of subqueries. `None`: one of them needs the batch executor.
+    /// `None`: the predicates need the batch executor.
+    pub(super) fn pinned(&self, predicates: Vec<Expr>) -> Result<Option<PinnedFilter>> {
+        let mut builder =
+            SubPlanBuilder { loops: self.loops, ..SubPlanBuilder::new(self.planner, self.known) };
+        let mut predicate = conjunction(predicates);
+        let Some(subplans) = builder.take([&mut predicate])? else { return Ok(None) };
+        Ok(Some(PinnedFilter { subplans, predicate: constant(&predicate)? }))
+    }
+
+    /// Puts parameters in place of subqueries and calls. `None`: one of them needs the batch executor.
     pub(super) fn take<'e>(
         &mut self,
         exprs: impl IntoIterator<Item = &'e mut Expr>,
     ) -> Result<Option<Vec<NestedSubPlan>>> {
         let mut taken = vec![];
         for e in exprs {
-            while let Some(guarded) = rewrite::take_subquery(e) {
-                let Some(result_param) = self.result_param(guarded, &mut taken)? else { return Ok(None) };
+            if !has_known_guards(e) {
+                return Ok(None);
+            }
+            while let Some((node, guard)) = rewrite::take_guarded(e, is_call) {
+                let result_param = match node {
+                    Expr { kind: ExprKind::Subquery(subquery), ty, .. } => {
+                        self.result_param(GuardedSubquery { subquery: *subquery, ty, guard }, &mut taken)?
+                    }
+                    call => Some(self.call(&call, guard.as_ref(), &mut taken)?),
+                };
+                let Some(result_param) = result_param else { return Ok(None) };
                 rewrite::replace(e, &mut |e| {
                     let is_place = matches!(e.kind, ExprKind::Default);
                     Ok(is_place.then(|| Expr { kind: result_param.clone(), ..e.clone() }))
@@ -83,6 +138,35 @@ impl<'c> SubPlanBuilder<'c> {
             }
         }
         Ok(Some(taken))
+    }
+
+    fn call(
+        &mut self,
+        call: &Expr,
+        guard: Option<&Expr>,
+        taken: &mut Vec<NestedSubPlan>,
+    ) -> Result<ExprKind> {
+        let (print, is_volatile) = (rewrite::fingerprint(call)?, is_pinned(call, self.planner.catalog));
+        if let Some((_, result_param)) = self.calls.iter().find(|(known, _)| *known == print) {
+            return Ok(result_param.clone());
+        }
+        let (kind, run) = match &call.kind {
+            ExprKind::Call { function, args, .. } if *function >= Oid::FIRST_USER => {
+                (SubPlanKind::Function { call: CallPlan::new(*function, args)?, is_volatile }, CALL)
+            }
+            _ => (SubPlanKind::Volatile(constant(call)?), 0.0),
+        };
+        taken.push(NestedSubPlan {
+            kind,
+            guard: guard.map(constant).transpose()?,
+            cost: Cost { run, ..Cost::default() },
+        });
+        let result_param = parameter(self.known)?;
+        self.known += 1;
+        if guard.is_none() && !is_volatile {
+            self.calls.push((print, result_param.clone()));
+        }
+        Ok(result_param)
     }
 
     fn result_param(
@@ -117,7 +201,7 @@ impl<'c> SubPlanBuilder<'c> {
         if guard.iter().flat_map(conjuncts_of).any(is_equality) {
             cost = Cost { startup: cost.startup * EQUAL, run: cost.run * EQUAL, ..cost };
         }
-        taken.push(NestedSubPlan { question, guard: compiled_guard, inner, cost });
+        taken.push(NestedSubPlan { kind: SubPlanKind::Query(question, inner), guard: compiled_guard, cost });
         let result_param = parameter(self.known)?;
         self.known += 1;
         self.results.push((subquery.id, print, result_param.clone()));

@@ -1,7 +1,7 @@
 //! Window functions that need no frame: those that number rows, `lag` and `lead`, and aggregates of a whole partition. The others
 //! run in the batch executor.
 
-use super::{GroupCall, GroupPlan, constant, has_subquery, parameter, sort_keys};
+use super::{GroupCall, GroupPlan, constant, has_subplan, parameter, sort_keys};
 use crate::expr::Compiled;
 use crate::ir::{
     Expr, ExprKind, FrameBound, FrameExclude, FrameMode, Query, WindowCall, WindowSpec, rewrite,
@@ -44,7 +44,7 @@ pub(super) fn is_supported(call: &WindowCall, query: &Query) -> bool {
         Some("lag" | "lead") => call.args.get(1).is_none_or(|offset| count(offset).is_some()),
         _ => false,
     };
-    is_known && !window.partition_by.iter().chain(keys).any(has_subquery)
+    is_known && !window.partition_by.iter().chain(keys).any(has_subplan)
 }
 
 /// Whether each row's frame is its partition.
