@@ -69,6 +69,8 @@ pub enum Outcome {
 enum Stop {
     TooMany,
     Failed(SqlError),
+    /// A restart would hide this error.
+    Fatal(SqlError),
 }
 
 impl From<SqlError> for Stop {
@@ -123,7 +125,7 @@ pub async fn run(
         Err(Stop::Failed(error)) if calls == Calls::Repeatable && !ends_statement(&error) => {
             Ok(Outcome::Failed)
         }
-        Err(Stop::Failed(error)) => Err(error),
+        Err(Stop::Failed(error) | Stop::Fatal(error)) => Err(error),
     }
 }
 

@@ -41,7 +41,7 @@ pub use window::{WindowFunction, WindowPlan};
 use super::access::TableRead;
 use super::cost::BATCH_START;
 use super::order::{CallOrder, is_sortable};
-use super::pull_up::pull_up;
+use super::pull_up::{merge_locked_tables, pull_up};
 use crate::bind::conjuncts_of;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::{Compiled, EvalContext, compile};
@@ -238,6 +238,7 @@ fn sort_by_distinct_keys(query: &mut Query) {
 fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> Result<Option<NestedQuery>> {
     let catalog = planner.catalog;
     let mut rest = union::wrapped(query, catalog);
+    merge_locked_tables(&mut rest, catalog)?;
     sets::move_to_from(&mut rest)?;
     extremes::look_at_ends(&mut rest, catalog)?;
     if !planner.spend(rest.nodes() / planner::NODES_PER_EFFORT) || !fits(&rest, catalog) {

@@ -5,18 +5,21 @@
 //! The other rewrites that both executors get happen in the same pass. `outer_join`: outer joins become inner ones. `push_down`:
 //! predicates for the queries that remain. `disjunction`: what the arms of an OR have in common. `limit`: LIMIT below
 //! windows. `enclose` makes a subquery of some items. `shared_cte` is for the batch executor, once it has folded constants.
+//! `secured` is for the row executor, when it locks rows under row security.
 
 mod disjunction;
 mod enclose;
 mod limit;
 mod outer_join;
 mod push_down;
+mod secured;
 mod shared_cte;
 
 pub use enclose::{enclose, expand_joins};
 pub(super) use limit::{count, rows_reached};
 pub(super) use outer_join::{reduce_outer_joins, required_by};
 pub(super) use push_down::{is_secured_table, push_into};
+pub(super) use secured::merge_locked_tables;
 pub use shared_cte::narrow_shared_ctes;
 
 use crate::bind::conjuncts_of;

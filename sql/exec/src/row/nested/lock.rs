@@ -4,11 +4,13 @@
 //! and the others as they were found (PostgreSQL's EvalPlanQual).
 
 use super::join::{clear, put};
-use super::scan::stored_tuple;
-use super::{Found, Row, Search};
+use super::scan::{set_xmin, stored_tuple};
+use super::{Found, Row, Search, Stop};
+use crate::SqlError;
+use crate::access::child_tables;
 use crate::access::lock::{Taken, prefetch_selected, prefetch_window, take_selected};
-use crate::ir::{ROW_KEY, RowLock};
-use crate::plan::{NestedQuery, NestedTable};
+use crate::ir::{ROW_KEY, RowLock, TABLE_OID, XMIN};
+use crate::plan::{NestedQuery, NestedSource, NestedTable};
 use crate::types::Datum;
 use rustc_hash::FxHashSet;
 use txn::Key;
@@ -42,8 +44,24 @@ impl Search<'_, '_> {
         self.budget = f64::INFINITY;
         let mut has_changed = false;
         for step in &query.steps {
-            let (Some(lock), Some(read)) = (&step.lock, step.table.source.stored()) else { continue };
+            let Some(lock) = &step.lock else { continue };
             let Some(key) = key_of(&step.table, &row) else { continue };
+            let child_table;
+            let read =
+                match (&step.table.source, step.table.place_of(TABLE_OID).map(|at| &row[step.table.at + at]))
+                {
+                    (NestedSource::Stored(read), _) => read,
+                    (NestedSource::PartitionTree(tree), Some(Datum::Oid(oid))) => {
+                        // A table is locked before its rows are.
+                        let entered = std::mem::take(&mut self.child_tables);
+                        child_tables::enter(self.cx, self.call.catalog, &entered)
+                            .await
+                            .map_err(Stop::Fatal)?;
+                        child_table = tree.child_table(*oid, self.call.catalog)?;
+                        &child_table.read
+                    }
+                    _ => return Err(SqlError::internal("a lock on a row of no table").into()),
+                };
             self.prefetch(&step.table, lock, &key, later, wanted).await?;
             match take_selected(self.cx, &read.codec, &key, lock).await? {
                 Taken::Same => {}
@@ -51,7 +69,19 @@ impl Search<'_, '_> {
                 Taken::Changed(key, bytes) => {
                     let mut values = vec![Datum::Null; read.codec.width()];
                     read.codec.decode(&key, &bytes, &read.wanted, &mut values)?;
-                    put(&step.table, stored_tuple((&step.table, read), &key, &mut values)?, &mut row);
+                    let mut tuple = stored_tuple((&step.table, read), &key, &mut values)?;
+                    if step.table.system.contains(&XMIN) {
+                        let node = self.cx.node;
+                        node.refresh().await?;
+                        set_xmin(
+                            &step.table,
+                            &mut tuple,
+                            &node.db.view(node.db.snapshot_ts()),
+                            self.call.session,
+                        )
+                        .await?;
+                    }
+                    put(&step.table, tuple, &mut row);
                     has_changed = true;
                 }
             }
@@ -100,8 +130,7 @@ impl Search<'_, '_> {
 
 /// The key of a table's row; `None`: an outer join found none.
 fn key_of(table: &NestedTable, row: &Row) -> Option<Key> {
-    let place = table.at + table.wanted.len() + table.system.iter().position(|number| *number == ROW_KEY)?;
-    match &row[place] {
+    match &row[table.at + table.place_of(ROW_KEY)?] {
         Datum::Bytes(key) => Some(Key::copy_from_slice(key)),
         _ => None,
     }

@@ -10,9 +10,11 @@ use crate::access::CatalogSource;
 use crate::access::child_tables::read_of;
 use crate::access::instrument::Measured;
 use crate::access::read::{Cursor, lookup, whole_key};
+use crate::access::shown_writer;
 use crate::expr::set_function::SideBySide;
 use crate::expr::side_by_side;
-use crate::ir::ROW_KEY;
+use crate::info::SessionInfo;
+use crate::ir::{ROW_KEY, RowLock, XMIN};
 use crate::plan::cost::{ENTRY, FETCH, SEEK};
 use crate::plan::{
     Access, AccessPath, CatalogRead, ChildTableRead, InnerQuery, NestedSource, NestedTable,
@@ -21,12 +23,13 @@ use crate::plan::{
 use crate::row::select::passes;
 use crate::table::system_value;
 use crate::types::Datum;
-use crate::{Oid, Result};
+use crate::{Oid, Result, SqlError, txn_error};
 use bytes::Bytes;
 use merge::Merge;
 use recursion::Recursion;
 use std::sync::Arc;
 use std::time::Instant;
+use txn::ReadView;
 
 /// What looking at a row in memory counts for.
 const LOOK: f64 = 0.25;
@@ -45,7 +48,7 @@ pub(super) struct Scan<'p> {
 /// One of several sources of an item.
 #[derive(Clone, Copy)]
 enum Part<'p> {
-    ChildTable(&'p PartitionTreeRead, Oid),
+    ChildTable(&'p PartitionTreeRead, Oid, Option<&'p RowLock>),
     Query(&'p InnerQuery),
 }
 
@@ -129,7 +132,13 @@ impl Search<'_, '_> {
         let tuple = tuple.transpose()?;
         self.measurements
             .note(table, Stage::Read, |read| read.removed += u64::from(matches!(tuple, Some(None))));
-        Ok(Scan::of(Feed::One(tuple.flatten())))
+        let mut tuple = tuple.flatten();
+        if let Some(tuple) = &mut tuple
+            && table.system.contains(&XMIN)
+        {
+            Box::pin(set_xmin(table, tuple, &self.view, self.call.session)).await?;
+        }
+        Ok(Scan::of(Feed::One(tuple)))
     }
 
     async fn open_other<'p>(&mut self, table: &'p NestedTable, row: &Row, wanted: u64) -> Found<Scan<'p>> {
@@ -141,7 +150,9 @@ impl Search<'_, '_> {
                     false => tree.pruning.runs(&tree.order_by, &eval)?,
                 };
                 runs.into_iter()
-                    .map(|run| run.into_iter().map(|oid| Part::ChildTable(tree, oid)).collect())
+                    .map(|run| {
+                        run.into_iter().map(|oid| Part::ChildTable(tree, oid, table.lock.as_ref())).collect()
+                    })
                     .collect()
             }
             NestedSource::Queries(queries) => vec![queries.iter().map(Part::Query).collect()],
@@ -184,8 +195,8 @@ impl Search<'_, '_> {
 
     async fn open_part<'p>(&mut self, part: Part<'p>, row: &Row, wanted: u64) -> Found<Feed<'p>> {
         match part {
-            Part::ChildTable(tree, oid) => {
-                self.child_tables.push(read_of(self.call.catalog, oid, None));
+            Part::ChildTable(tree, oid, lock) => {
+                self.child_tables.push(read_of(self.call.catalog, oid, lock));
                 self.measurements.note(tree, Stage::ChildTable(oid), |read| read.loops += 1);
                 let child_table = tree.child_table(oid, self.call.catalog)?;
                 let path =
@@ -263,8 +274,11 @@ impl Search<'_, '_> {
                     if since.is_some() {
                         self.count_stored((table, read), since, tuple.is_some());
                     }
-                    if tuple.is_some() {
-                        return Ok(tuple);
+                    if let Some(mut tuple) = tuple {
+                        if table.system.contains(&XMIN) {
+                            Box::pin(set_xmin(table, &mut tuple, &self.view, self.call.session)).await?;
+                        }
+                        return Ok(Some(tuple));
                     }
                 }
                 if cursor.is_at_end() || !Box::pin(cursor.refill(&read.codec)).await? {
@@ -338,4 +352,21 @@ pub(super) fn stored_tuple(
         });
     }
     Ok(tuple)
+}
+
+/// Completes a `stored_tuple`: the bytes of a row do not show its writer.
+pub(super) async fn set_xmin(
+    table: &NestedTable,
+    tuple: &mut [Datum],
+    view: &ReadView,
+    session: &SessionInfo,
+) -> Result<()> {
+    let (Some(xmin), Some(Datum::Bytes(key))) =
+        (table.place_of(XMIN), table.place_of(ROW_KEY).map(|at| &tuple[at]))
+    else {
+        return Err(SqlError::internal("xmin of a row without its key"));
+    };
+    let writer = view.writer(key).await.map_err(txn_error)?;
+    tuple[xmin] = Datum::Oid(Oid(shown_writer(writer, session)?));
+    Ok(())
 }

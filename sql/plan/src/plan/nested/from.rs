@@ -6,17 +6,17 @@ use super::equality::derived;
 use super::lift::{guard, lift, subjects};
 use super::semi_join::semi_join;
 use super::{all_of, has_subplan, parameter};
-use crate::Result;
 use crate::bind::conjuncts_of;
 use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::ir::{
     CTID, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, ROW_KEY, Rewrite,
-    RowLock, TABLE_OID, rewrite,
+    RowLock, TABLE_OID, XMIN, rewrite,
 };
 use crate::plan::guards_first;
 use crate::plan::pull_up::{enclose, expand_joins, reduce_outer_joins};
 use crate::registry::Registry;
 use crate::types::TypeRef;
+use crate::{Oid, Result};
 
 /// A set of items, by their positions.
 pub(super) type Items = u64;
@@ -254,8 +254,9 @@ fn collect(item: FromItem, open: &mut Vec<Open>, conjuncts: &mut Vec<Expr>) -> b
 fn is_read_here(query: &Query, range: FromIndex) -> bool {
     let is_locked = query.lock_on(range).is_some();
     match &query.ranges[range.0 as usize].kind {
-        FromKind::Table(descriptor) => matches!(**descriptor, Descriptor::Table(_)),
-        FromKind::PartitionTree(descriptor) => matches!(**descriptor, Descriptor::Table(_)) && !is_locked,
+        FromKind::Table(descriptor) | FromKind::PartitionTree(descriptor) => {
+            matches!(**descriptor, Descriptor::Table(_))
+        }
         FromKind::Virtual(_) => !is_locked,
         // The policies would have to be evaluated again for a row that changes before it is locked.
         FromKind::Subquery { query, .. } => !is_locked || query.secured_table().is_none(),
@@ -312,12 +313,17 @@ fn place_columns(query: &mut Query, open: &mut [Open], given: usize) -> Result<O
         let (entry, columns) = (&query.ranges[range.0 as usize], &mut columns[range.0 as usize]);
         let is_stored = entry.kind.table().is_some();
         let lock = query.lock_on(*range).copied().filter(|_| is_stored);
-        if lock.is_some() && !columns.iter().any(|(number, _)| *number == ROW_KEY) {
-            columns.push((ROW_KEY, TypeRef::of(crate::Oid::BYTEA)));
+        let needs_key = lock.is_some() || columns.iter().any(|(number, _)| *number == XMIN);
+        let needs_table = lock.is_some() && matches!(entry.kind, FromKind::PartitionTree(_));
+        for (is_needed, number, ty) in [(needs_key, ROW_KEY, Oid::BYTEA), (needs_table, TABLE_OID, Oid::OID)]
+        {
+            if is_needed && !columns.iter().any(|(own, _)| *own == number) {
+                columns.push((number, TypeRef::of(ty)));
+            }
         }
         columns.sort_by_key(|(number, _)| *number <= 0);
         let is_known =
-            |number: i16| number > 0 || (is_stored && matches!(number, ROW_KEY | TABLE_OID | CTID));
+            |number: i16| number > 0 || (is_stored && matches!(number, ROW_KEY | TABLE_OID..=CTID));
         if !columns.iter().all(|(number, _)| is_known(*number)) {
             return Ok(None);
         }

@@ -151,6 +151,7 @@ impl Request<'_> {
         let table = NestedTable {
             source,
             at: self.item.at,
+            lock: self.item.lock,
             wanted: self.wanted(),
             system: self
                 .item

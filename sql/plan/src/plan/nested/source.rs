@@ -53,6 +53,8 @@ pub struct NestedTable {
     /// Positions of the columns that anything reads, then the numbers of such system columns.
     pub wanted: Vec<usize>,
     pub system: Vec<i16>,
+    /// How its rows are locked, which decides the lock on each child table that is read.
+    pub lock: Option<RowLock>,
     /// What the source does not guarantee, over the joined row.
     pub filter: Option<Compiled>,
     /// The rows of several child tables or queries are merged in this order.
@@ -95,6 +97,11 @@ pub struct InnerQuery {
 }
 
 impl NestedTable {
+    /// Returns the place of a system column among the values that it adds to a row.
+    pub fn place_of(&self, system: i16) -> Option<usize> {
+        Some(self.wanted.len() + self.system.iter().position(|number| *number == system)?)
+    }
+
     /// Values that it adds to a row.
     pub fn width(&self) -> usize {
         self.wanted.len() + self.system.len()
