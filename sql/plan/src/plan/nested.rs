@@ -33,6 +33,7 @@ mod union;
 mod window;
 
 pub use calls::Calls;
+pub(super) use equality::sides;
 pub use planner::{Cost, Sizes};
 pub use source::{HashJoin, InnerQuery, JoinStep, NestedSource, NestedTable};
 pub use subplans::{NestedSubPlan, PinnedFilter, Question, SubPlanKind};

@@ -5,10 +5,11 @@
 //! The other rewrites that both executors get happen in the same pass. `outer_join`: outer joins become inner ones. `push_down`:
 //! predicates for the queries that remain. `disjunction`: what the arms of an OR have in common. `limit`: LIMIT below
 //! windows. `enclose` makes a subquery of some items. `shared_cte` is for the batch executor, once it has folded constants.
-//! `secured` is for the row executor, when it locks rows under row security.
+//! `join_removal` drops the outer joins that nothing reads. `secured` is for the row executor, when it locks rows under row security.
 
 mod disjunction;
 mod enclose;
+mod join_removal;
 mod limit;
 mod outer_join;
 mod push_down;
@@ -94,6 +95,7 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
             merged.push(range);
         }
     }
+    merged.extend(join_removal::remove_joins(query, catalog)?);
     if !merged.is_empty() {
         reduce_outer_joins(query);
         forget(query, &merged)?;

@@ -12,7 +12,7 @@ use crate::types::TypeRef;
 const MAX_MEMBERS: usize = 8;
 
 /// The operands of an equality that holds exactly for values with the same key.
-pub(super) fn sides<'e>(e: &'e Expr, catalog: &CatalogSnapshot) -> Option<(&'e Expr, &'e Expr)> {
+pub(in crate::plan) fn sides<'e>(e: &'e Expr, catalog: &CatalogSnapshot) -> Option<(&'e Expr, &'e Expr)> {
     let ExprKind::Call { operator, args, .. } = &e.kind else { return None };
     let [left, right] = &args[..] else { return None };
     let is_equality = Registry::get().operator(*operator)?.name == "=";

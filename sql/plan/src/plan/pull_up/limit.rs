@@ -14,6 +14,9 @@ use crate::{Oid, Result};
 
 /// `btint8cmp`.
 const COMPARE_INT8: Oid = Oid(842);
+/// `int8pl` and `int8mi`.
+const ADD_INT8: Oid = Oid(463);
+const SUBTRACT_INT8: Oid = Oid(464);
 
 pub(super) fn push_limit(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     if query.windows.is_empty() || !looks_back(query) || is_limited_below(query) {
@@ -99,8 +102,27 @@ pub(in crate::plan) fn rows_reached(query: &Query) -> Option<Expr> {
     let is_known = |e: &&Expr| !rewrite::any(e, &|e| matches!(e.kind, ExprKind::Subquery(_)));
     let limit = query.limit.as_ref().filter(is_known).filter(|_| is_row_for_row)?;
     let Some(offset) = &query.offset else { return Some(limit.clone()) };
-    let sum = count(limit)?.checked_add(count(offset)?)?;
-    Some(Expr::constant(Datum::Int8(sum), limit.ty))
+    match count(limit).zip(count(offset)) {
+        Some((rows, skipped)) => Some(Expr::constant(Datum::Int8(rows.checked_add(skipped)?), limit.ty)),
+        None => saturating_sum(limit, offset),
+    }
+}
+
+/// Returns `limit + offset` for parameters. A null offset counts as 0, and so does a negative one, which its own clause rejects.
+fn saturating_sum(limit: &Expr, offset: &Expr) -> Option<Expr> {
+    let is_computed =
+        |e: &Expr| !matches!(e.kind, ExprKind::Const(_) | ExprKind::Param(_) | ExprKind::Cast { .. });
+    if [limit, offset].into_iter().any(|e| e.ty.oid != Oid::INT8 || rewrite::any(e, &is_computed)) {
+        return None;
+    }
+    let bigint = |kind| Expr::new(kind, TypeRef::of(Oid::INT8));
+    let constant = |rows| bigint(ExprKind::Const(Datum::Int8(rows)));
+    let call = |function, a, b| bigint(ExprKind::Call { function, operator: Oid::NONE, args: vec![a, b] });
+    let extreme =
+        |greatest, a, b| bigint(ExprKind::MinMax { greatest, function: COMPARE_INT8, args: vec![a, b] });
+    let [rows, skipped] = [limit, offset].map(|e| extreme(true, e.clone(), constant(0)));
+    let room = call(SUBTRACT_INT8, constant(i64::MAX), rows);
+    Some(call(ADD_INT8, limit.clone(), extreme(false, skipped, room)))
 }
 
 /// The value of a constant LIMIT or OFFSET.

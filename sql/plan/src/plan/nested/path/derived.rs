@@ -13,6 +13,7 @@ use crate::plan::nested::planner::{Cost, Demand, Planner};
 use crate::plan::nested::source::{InnerQuery, NestedSource};
 use crate::plan::nested::{plan, union};
 use crate::plan::pull_up::{count, is_secured_table, push_into};
+use crate::types::Datum;
 use std::rc::Rc;
 
 /// Rounds of a recursive query, as PostgreSQL assumes them.
@@ -31,6 +32,7 @@ impl Request<'_> {
                 rest.push(*predicate);
             }
         }
+        self.drop_unread_outputs(&mut query);
         if self.distinct {
             if !query.properties(None).allows(Rewrite::Merge) || locks_rows {
                 query = Query::all_of(FromEntry::of_query(query, false));
@@ -58,6 +60,23 @@ impl Request<'_> {
             None => None,
         };
         Ok(Some((cheapest, sorted)))
+    }
+
+    /// A query that only filters rows, as under row security, neither decodes nor computes the outputs that nothing reads.
+    fn drop_unread_outputs(&self, query: &mut Query) {
+        let properties = query.properties(Some(self.planner.catalog));
+        if properties.is_ordered
+            || !properties.allows(Rewrite::PushLeakproof)
+            || !properties.allows(Rewrite::Move)
+        {
+            return;
+        }
+        let wanted = self.wanted();
+        for (at, target) in query.targets.iter_mut().enumerate() {
+            if !wanted.contains(&at) && !target.expr.returns_set() {
+                target.expr.kind = ExprKind::Const(Datum::Null);
+            }
+        }
     }
 
     /// `rest`: the predicates that the queries do not have.
