@@ -10,7 +10,7 @@ use super::env::QueryEnv;
 use crate::plan::order::{KeyClass, key_class};
 use crate::resources::error::to_df;
 use crate::table::push_value;
-use crate::types::Datum;
+use crate::types::{Datum, TypeRef, input};
 use crate::{Oid, Result, SqlError};
 use datafusion::arrow::array::{ArrayRef, AsArray, BinaryViewBuilder};
 use datafusion::arrow::datatypes::{DataType, Float32Type, Float64Type, Int64Type};
@@ -19,7 +19,7 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
-use number::{float_key, numeric_keys};
+use number::{float_key, numeric_keys, numeric_text};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -38,6 +38,14 @@ pub(super) fn key_function(ty: Oid) -> ScalarUDF {
 /// The type whose keys a function computes, if it is such a function.
 pub(super) fn key_type(function: &ScalarUDF) -> Option<Oid> {
     function.inner().downcast_ref::<KeyFunction>().map(|key| key.ty)
+}
+
+/// Returns a `numeric` or `char(n)` that has this key. `None`: it is a special number, or one with many digits.
+pub(super) fn value_of_key(key: &[u8], ty: Oid) -> Option<Datum> {
+    match ty {
+        Oid::NUMERIC => input(TypeRef::of(ty), &numeric_text(key)?, &Default::default()).ok(),
+        _ => Some(Datum::text(std::str::from_utf8(key.strip_suffix(&[0])?).ok()?)),
+    }
 }
 
 /// Whether it is the key of its only child.

@@ -4,15 +4,17 @@
 
 use super::distribute::Deferred;
 use super::env::QueryEnv;
+use super::key::key_type;
 use super::scan::ScanExec;
 use super::wrap::{self, Plan, WrapExec};
+use crate::Oid;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{JoinType, NullEquality, Result as DfResult};
-use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::{CastExpr, Column};
+use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::aggregates::AggregateExec;
@@ -40,7 +42,7 @@ pub(super) fn offer_keys(join: &HashJoinExec, build: &[RecordBatch]) -> DfResult
         return Ok(());
     }
     for (build_key, probe_key) in join.on().iter().filter(|(key, _)| !is_volatile(key)) {
-        let scans = scans_of(join.right(), probe_key);
+        let scans = scans_of(join.right(), probe_key, None);
         if scans.is_empty() {
             continue;
         }
@@ -54,7 +56,12 @@ pub(super) fn offer_keys(join: &HashJoinExec, build: &[RecordBatch]) -> DfResult
 /// Whether a join would offer its keys to a scan if its probe side were `probe`.
 pub(super) fn offers_keys(join: &HashJoinExec, probe: &Plan) -> bool {
     needs_only_matches(join, *join.join_type())
-        && join.on().iter().any(|(build, key)| !is_volatile(build) && !scans_of(probe, key).is_empty())
+        && join.on().iter().any(|(build, key)| {
+            !is_volatile(build)
+                && scans_of(probe, key, None)
+                    .iter()
+                    .any(|(scan, output)| scan.plan().filters_by_keys(*output))
+        })
 }
 
 /// The scans that will probably read by the keys of a join, and not from end to end; each with the number of keys.
@@ -93,35 +100,47 @@ fn needs_only_matches(join: &HashJoinExec, kind: JoinType) -> bool {
 }
 
 fn indexed_scans_of<'p>(plan: &'p Plan, value: &Arc<dyn PhysicalExpr>) -> Vec<(&'p ScanExec, usize)> {
-    scans_of(plan, value).into_iter().filter(|(scan, output)| scan.plan().is_indexed(*output)).collect()
+    scans_of(plan, value, None).into_iter().filter(|(scan, output)| scan.plan().is_indexed(*output)).collect()
 }
 
 /// The scans that a value of a plan's rows comes from, with its place in their output. A row that such a scan leaves out changes
-/// no row of the plan that has another value.
-fn scans_of<'p>(plan: &'p Plan, value: &Arc<dyn PhysicalExpr>) -> Vec<(&'p ScanExec, usize)> {
-    if let Some(cast) = value.downcast_ref::<CastExpr>().filter(|cast| *cast.cast_type() == DataType::Int64) {
-        return scans_of(plan, cast.expr());
+/// no row of the plan that has another value. `keyed` is the type as which the join hashes its key (`crate::key`), if it does.
+fn scans_of<'p>(
+    plan: &'p Plan,
+    value: &Arc<dyn PhysicalExpr>,
+    keyed: Option<Oid>,
+) -> Vec<(&'p ScanExec, usize)> {
+    if let Some(ty @ (Oid::NUMERIC | Oid::BPCHAR)) =
+        value.downcast_ref::<ScalarFunctionExpr>().and_then(|call| key_type(call.fun()))
+    {
+        return scans_of(plan, value.children()[0], Some(ty));
     }
-    value.downcast_ref::<Column>().map_or(vec![], |column| scans_of_column(plan, column.index()))
+    if let Some(cast) = value.downcast_ref::<CastExpr>().filter(|cast| *cast.cast_type() == DataType::Int64) {
+        return scans_of(plan, cast.expr(), keyed);
+    }
+    value.downcast_ref::<Column>().map_or(vec![], |column| scans_of_column(plan, column.index(), keyed))
 }
 
-fn scans_of_column(plan: &Plan, at: usize) -> Vec<(&ScanExec, usize)> {
+fn scans_of_column(plan: &Plan, at: usize, keyed: Option<Oid>) -> Vec<(&ScanExec, usize)> {
     if plan.fetch().is_some() {
         vec![]
     } else if let Some(scan) = plan.downcast_ref::<ScanExec>() {
-        scan.plan().takes_keys(at).then_some((scan, at)).into_iter().collect()
+        // A `varchar` that is compared as a `char(n)` has another equality than its index.
+        let own = scan.plan().output_type(at);
+        let fits = keyed.map_or(own != Oid::NUMERIC, |ty| ty == own);
+        (fits && scan.plan().takes_keys(at)).then_some((scan, at)).into_iter().collect()
     } else if let Some(deferred) = plan.downcast_ref::<WrapExec<Deferred>>() {
-        scans_of_column(&deferred.wrapping.plan, at)
+        scans_of_column(&deferred.wrapping.plan, at, keyed)
     } else if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
-        scans_of(projection.input(), &projection.expr()[at].expr)
+        scans_of(projection.input(), &projection.expr()[at].expr, keyed)
     } else if let Some(filter) = plan.downcast_ref::<FilterExec>() {
-        scans_of_column(filter.input(), filter.projection().as_ref().map_or(at, |columns| columns[at]))
+        scans_of_column(filter.input(), filter.projection().as_ref().map_or(at, |columns| columns[at]), keyed)
     } else if let Some(aggregate) = plan.downcast_ref::<AggregateExec>() {
         let is_plain = !aggregate.group_expr().has_grouping_set() && aggregate.limit_options().is_none();
         let key = aggregate.group_expr().expr().get(at).filter(|_| is_plain);
-        key.map_or(vec![], |(key, _)| scans_of(aggregate.input(), key))
+        key.map_or(vec![], |(key, _)| scans_of(aggregate.input(), key, keyed))
     } else if let Some(join) = plan.downcast_ref::<HashJoinExec>() {
-        preserved_side(join, at).map_or(vec![], |(side, at)| scans_of_column(side, at))
+        preserved_side(join, at).map_or(vec![], |(side, at)| scans_of_column(side, at, keyed))
     } else if plan.is::<UnionExec>()
         || plan.is::<RepartitionExec>()
         || plan.is::<CoalescePartitionsExec>()
@@ -130,7 +149,7 @@ fn scans_of_column(plan: &Plan, at: usize) -> Vec<(&ScanExec, usize)> {
         || plan.is_network_boundary()
         || plan.name() == wrap::NAME
     {
-        plan.children().into_iter().flat_map(|input| scans_of_column(input, at)).collect()
+        plan.children().into_iter().flat_map(|input| scans_of_column(input, at, keyed)).collect()
     } else {
         vec![]
     }

@@ -256,7 +256,8 @@ impl Lowerer {
             rewrite::simplify_exists(e);
             Ok(())
         })?;
-        expand_ranges(query)
+        expand_ranges(query)?;
+        self.fold_function_items(query)
     }
 
     /// A projection to `exprs` alone, under the names of `columns`.

@@ -152,7 +152,12 @@ impl ScanExec {
 
     /// The offered keys as predicates over the columns that go out, for tasks.
     pub(super) fn key_filters(&self) -> crate::Result<Vec<Arc<dyn PhysicalExpr>>> {
-        self.keys.lock().iter().filter_map(|keys| keys.as_filter(&self.schema()).transpose()).collect()
+        self.keys
+            .lock()
+            .iter()
+            .filter(|keys| self.plan.filters_by_keys(keys.output))
+            .filter_map(|keys| keys.as_filter(&self.schema()).transpose())
+            .collect()
     }
 
     /// The first partition decides for all, which wait for it, whether the offered keys are looked up.

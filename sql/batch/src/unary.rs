@@ -59,8 +59,8 @@ pub(super) enum Work {
     GroupingSets(Vec<Vec<bool>>),
     /// Ends after a number of rows that is known when it starts.
     Limit(LimitWork),
-    /// Keeps rows by chance: the columns are the row's key, the percentage and the seed.
-    Sample,
+    /// Keeps rows by chance: the columns are the row's key, the percentage and the seed. See `BlockSample`.
+    Sample { block_keys: u16 },
     /// Evaluates volatile predicates, and adds the values of volatile expressions.
     RowProgram(RowProgram),
     /// Adds ascending numbers, by which the order of the rows can be restored.
@@ -85,7 +85,7 @@ impl Work {
             }
             // A changed row is returned in its new version, which outer predicates have to see.
             Work::LockRows(_) => Properties { locks_rows: true, is_barrier: true, ..none },
-            Work::Barrier | Work::Repeat | Work::ProjectSet(_) | Work::Sample => {
+            Work::Barrier | Work::Repeat | Work::ProjectSet(_) | Work::Sample { .. } => {
                 Properties { is_barrier: true, ..none }
             }
             Work::FirstOfRun | Work::GroupingSets(_) | Work::Limit(_) | Work::Window(_) => {
@@ -251,7 +251,7 @@ fn name_of(work: &Work) -> &'static str {
         Work::ProjectSet(_) => "ProjectSet",
         Work::GroupingSets(_) => "GroupingSets",
         Work::Limit(_) => "Limit",
-        Work::Sample => "Sample",
+        Work::Sample { .. } => "Sample",
         Work::RowProgram(_) => "Result",
         Work::Number => "Ordinality",
         Work::Window(_) => "WindowAgg",

@@ -1,7 +1,7 @@
 //! A bound statement becomes a plan: its description for clients, and how to execute it.
 //!
 //! - `table_read`: how to reach the rows of one table: by key, by index, by range, all; `access`: what it chose.
-//!   `terms`: what an inverted index finds; `path_scan`: what a path index does.
+//!   `terms`: what an inverted index finds; `path_scan`: what a path index does. `sample`: what TABLESAMPLE does.
 //!   `catalog_read`: the same for system catalogs. `prune`: which partitions are read.
 //!   `operand`: the values that keys are compared with. `custom`: expressions for the values of one execution.
 //! - `select`: SELECT of one table in the row executor. `query`: any other query, and the choice of its executor; `choose` decides
@@ -56,6 +56,7 @@ mod prune;
 mod pull_up;
 mod query;
 mod rewritten;
+mod sample;
 mod select;
 mod size;
 mod stable_calls;
@@ -107,6 +108,7 @@ pub use prune::carried_to;
 pub use pull_up::{enclose, expand_joins, narrow_shared_ctes, pull_up};
 pub use query::{QueryPlan, RowRun};
 pub use rewritten::RewrittenPlan;
+pub use sample::BlockSample;
 pub use select::SelectPlan;
 pub use select::plan_select;
 pub(crate) use select::sequence_calls;
@@ -215,6 +217,7 @@ impl Plan {
             Access::Terms(_)
             | Access::Paths(_)
             | Access::Skip { .. }
+            | Access::Sample(_)
             | Access::Union(_)
             | Access::Intersection(_) => false,
         };

@@ -65,6 +65,17 @@ fn head(class: Class, before_point: i32, first: u64) -> [u8; 12] {
     key
 }
 
+/// Returns the value of a key in scientific notation, unless it is special or has further digits.
+pub(super) fn numeric_text(key: &[u8]) -> Option<String> {
+    let (class, size) = key.split_first()?;
+    if size.len() != 11 {
+        return (*class == Class::Zero as u8).then(|| "0".to_owned());
+    }
+    let (sign, inverted) = if *class == Class::Negative as u8 { ("-", u8::MAX) } else { ("", 0) };
+    let size = size.iter().fold(0_u128, |all, byte| all << 8 | u128::from(byte ^ inverted));
+    Some(format!("{sign}0.{}e{}", size as u64, (size >> 64) as i32 - (1 << 23)))
+}
+
 fn of_short(value: Units) -> [u8; 12] {
     let magnitude = value.count.unsigned_abs();
     let digits = magnitude.ilog10() as usize + 1;

@@ -2,9 +2,11 @@
 //! the error is due only when a row requests it.
 
 use super::Lowerer;
-use crate::Oid;
 use crate::expr::compile;
-use crate::ir::{Expr, ExprKind, Rewrite, SessionValue};
+use crate::ir::{
+    Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, SessionValue, rewrite,
+};
+use crate::{Oid, Result};
 
 impl Lowerer {
     /// Replaces a call or cast of constants, and CURRENT_DATE and its like; operands come before what uses them.
@@ -25,5 +27,48 @@ impl Lowerer {
         if let Ok(value) = value {
             e.kind = ExprKind::Const(value);
         }
+    }
+
+    /// Gives predicates the values of the functions in FROM that have been folded. In `FROM t, to_tsquery('a') q WHERE words @@ q`,
+    /// the scan can then use an index.
+    pub(super) fn fold_function_items(&self, query: &mut Query) -> Result<()> {
+        let (mut ranges, mut predicates) = (vec![], Vec::from_iter(&mut query.filter));
+        for item in &mut query.from {
+            add_inner_joined(item, &mut ranges, &mut predicates);
+        }
+        for range in ranges {
+            let FromKind::Functions { calls, .. } = &query.ranges[range.0 as usize].kind else { continue };
+            let [only] = &calls[..] else { continue };
+            let (ExprKind::Const(value), false) = (&only.call.kind, only.spread) else { continue };
+            for predicate in &mut predicates {
+                rewrite::expr(predicate, 0, &mut |e, depth| {
+                    if matches!(e.kind, ExprKind::Column(c) if (c.levels_up, c.range, c.column) == (depth, range, 1))
+                    {
+                        e.kind = ExprKind::Const(value.clone());
+                    }
+                    self.fold(e);
+                    Ok(())
+                })?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Adds the ranges that every row of an item has a row of, and the conditions of their inner joins.
+fn add_inner_joined<'q>(
+    item: &'q mut FromItem,
+    ranges: &mut Vec<FromIndex>,
+    conditions: &mut Vec<&'q mut Expr>,
+) {
+    match item {
+        FromItem::Range(range) => ranges.push(*range),
+        FromItem::Join { kind: JoinKind::Inner | JoinKind::Cross, left, right, on, .. } => {
+            conditions.extend(on);
+            add_inner_joined(left, ranges, conditions);
+            add_inner_joined(right, ranges, conditions);
+        }
+        FromItem::Join { kind: JoinKind::Left, left, .. } => add_inner_joined(left, ranges, conditions),
+        FromItem::Join { .. } => {}
     }
 }

@@ -9,6 +9,7 @@ use super::order::Sizes;
 use super::partition_tree::PartitionTrees;
 use super::path_columns::wanted_paths;
 use super::row_program::may_wait;
+use super::sample::Drawn;
 use super::{Lowered, Lowerer, Rel, Scope};
 use crate::catalog::Descriptor;
 use crate::decode::scanned_type;
@@ -19,8 +20,8 @@ use crate::ir::{
 };
 use crate::leaf::{BATCH_ROWS, Leaf, LeafInput, PlanColumn, ROW_KEY_SLOT, ShownScan, TableSource};
 use crate::plan::{
-    Access, Contents, Indexes, Reached, ReaderKind, conjuncts_of, guards_first, is_true, needs_guards,
-    predicate_cost, reach, reach_cheapest, table_size,
+    Access, BlockSample, Contents, Indexes, Reached, ReaderKind, conjuncts_of, guards_first, is_true,
+    needs_guards, predicate_cost, reach, reach_cheapest, table_size,
 };
 use crate::registry::Registry;
 use crate::resources::error::from_df;
@@ -301,17 +302,18 @@ impl Lowerer {
         match &entry.kind {
             FromKind::Table(descriptor) | FromKind::PartitionTree(descriptor) => {
                 let Some(sample) = query.samples.iter().find(|s| s.range == range) else {
-                    return self.table(range, descriptor, filterable, query, cx);
+                    return self.table(range, descriptor, filterable, None, query, cx);
                 };
                 let wanted = cx.wanted.entry(range).or_default();
                 if !wanted.contains(&ROW_KEY) {
                     wanted.push(ROW_KEY);
                 }
                 if sample.method == SampleMethod::SystemRows {
-                    let rel = self.table(range, descriptor, false, query, cx)?;
+                    let rel = self.table(range, descriptor, false, None, query, cx)?;
                     return self.sampled_rows(rel, &sample.size);
                 }
-                let rel = self.table(range, descriptor, filterable, query, cx)?;
+                let sample = Drawn::new(sample, &*TableCodec::of(&self.env.catalog, descriptor.oid())?);
+                let rel = self.table(range, descriptor, filterable, sample.blocks(), query, cx)?;
                 self.sampled(rel, range, sample)
             }
             FromKind::Virtual(oid) => self.virtual_table(range, *oid, filterable, query, cx),
@@ -423,6 +425,7 @@ impl Lowerer {
         range: FromIndex,
         descriptor: &Descriptor,
         filterable: bool,
+        blocks: Option<BlockSample>,
         query: &Query,
         cx: &mut FromCx,
     ) -> Result<Rel> {
@@ -442,13 +445,16 @@ impl Lowerer {
         let mut positions = wanted.iter().map(|n| slot(*n, width)).collect::<Result<Vec<_>>>()?;
         let is_partition_tree = matches!(query.ranges[range.0 as usize].kind, FromKind::PartitionTree(_));
         // Each child table has an access of its own: all predicates are evaluated on what these give.
-        let Reached { read, bounds, mut rest } = match is_partition_tree {
+        let Reached { mut read, bounds, mut rest } = match is_partition_tree {
             true => {
                 guards_first(&mut taken);
                 Reached { rest: taken.clone(), ..reach(&codec, range, &[], Indexes::Primary)? }
             }
             false => self.reach(&codec, range, &taken)?,
         };
+        if let Some(blocks) = blocks.filter(|_| !is_partition_tree && read.access.is_whole()) {
+            read.access = Access::Sample(blocks);
+        }
         // A predicate that reads a setting which the statement may change is not pushed down, unless it guards a later predicate.
         let guards = rest.iter().rposition(|e| !self.is_pinned(e) && may_fail(e)).unwrap_or(0);
         cx.conjuncts.extend(rest.extract_if(guards.., |e| self.is_pinned(e)));

@@ -9,6 +9,7 @@ use crate::ir::rewrite::{self, fingerprint};
 use crate::ir::{ColumnRef, Distinct, Expr, ExprKind, Query, Rewrite, SortKey};
 use crate::key::key_expr;
 use crate::lock_rows::LockRows;
+use crate::registry::Registry;
 use crate::resources::error::from_df;
 use crate::types::Datum;
 use crate::unary::Work;
@@ -55,7 +56,7 @@ impl Lowerer {
         let requery = marked.as_ref().map(|marked| self.requery(marked, &list.exprs));
         let after_sort = self.postpone_effects(&query, &mut list);
         let after_limit =
-            if after_sort.is_empty() { self.postpone_means(&query, &mut list, means)? } else { vec![] };
+            if after_sort.is_empty() { self.postpone_costly(&query, &mut list, means)? } else { vec![] };
         let mut out = self.before_sort(rel, &list, after_sort.iter().chain(&after_limit))?;
         out = self.sorted(out, &query, &list, !after_sort.is_empty())?;
         if !after_sort.is_empty() {
@@ -138,15 +139,19 @@ impl Lowerer {
         })
     }
 
-    /// The divisions of averages wait for the limit, where few of many groups come out.
-    fn postpone_means(&self, query: &Query, list: &mut SelectList, means: &[bool]) -> Result<Postponed> {
-        let are_few = means.contains(&true)
-            && !query.group_by.is_empty()
+    /// Headlines and the divisions of averages wait for the limit, where few of many rows come out.
+    fn postpone_costly(&self, query: &Query, list: &mut SelectList, means: &[bool]) -> Result<Postponed> {
+        let has_means = means.contains(&true) && !query.group_by.is_empty() && !self.cost_class.is_short();
+        let has_headlines = query.locking.is_empty()
+            && self.statement.allows(Rewrite::Move)
+            && list.exprs.iter().any(is_headline);
+        let are_few = (has_means || has_headlines)
             && !query.order_by.is_empty()
             && matches!(query.distinct, Distinct::No)
-            && !self.cost_class.is_short()
             && self.max_rows(query)?.is_some_and(|max| max <= ONE_BATCH);
-        Ok(postpone(list, |at, _| are_few && means.get(at) == Some(&true)))
+        Ok(postpone(list, |at, e| {
+            are_few && (means.get(at) == Some(&true) || (has_headlines && is_headline(e)))
+        }))
     }
 
     /// Computes what is not postponed, and carries along the columns that the rest reads.
@@ -266,4 +271,15 @@ fn postpone(list: &mut SelectList, may_wait: impl Fn(usize, &Expr) -> bool) -> P
         }
     }
     postponed
+}
+
+/// Whether an expression calls `ts_headline`, which parses a whole document, and is computed from its row alone.
+fn is_headline(e: &Expr) -> bool {
+    let is_call = |e: &Expr| match e.kind {
+        ExprKind::Call { function, .. } => {
+            Registry::get().proc(function).is_some_and(|row| row.name == "ts_headline")
+        }
+        _ => false,
+    };
+    rewrite::any(e, &is_call) && !e.returns_set() && !super::from::has_subquery(e)
 }

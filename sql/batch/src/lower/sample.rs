@@ -3,19 +3,45 @@
 use super::{Lowerer, Rel};
 use crate::expr::compile;
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, ROW_KEY, Sample};
+use crate::plan::BlockSample;
 use crate::resources::error::from_df;
+use crate::table::TableCodec;
 use crate::types::{Datum, TypeRef};
 use crate::unary::Work;
 use crate::{Oid, Result, SqlError, SqlState};
 use datafusion::common::Column;
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlanBuilder};
 
+/// A sample whose seed has been drawn.
+pub(super) struct Drawn {
+    /// The percentage and the seed.
+    arguments: [Expr; 2],
+    block_keys: u16,
+}
+
+impl Drawn {
+    pub(super) fn new(sample: &Sample, codec: &TableCodec) -> Drawn {
+        let chance = || Expr::constant(Datum::Float8(rand::random()), TypeRef::of(Oid::FLOAT8));
+        let arguments = [sample.size.clone(), sample.seed.clone().unwrap_or_else(chance)];
+        Drawn { arguments, block_keys: BlockSample::block_keys_of(sample.method, codec) }
+    }
+
+    /// Returns the blocks that a scan should seek, if they are known before it runs.
+    pub(super) fn blocks(&self) -> Option<BlockSample> {
+        let [ExprKind::Const(Datum::Float4(percent)), ExprKind::Const(Datum::Float8(seed))] =
+            self.arguments.each_ref().map(|e| &e.kind)
+        else {
+            return None;
+        };
+        Some(BlockSample { percent: *percent, seed: *seed, block_keys: self.block_keys })
+            .filter(BlockSample::is_worth_seeking)
+    }
+}
+
 impl Lowerer {
     /// The rows of a sample; `rel` has the column of the row's key.
-    pub(super) fn sampled(&mut self, rel: Rel, range: FromIndex, sample: &Sample) -> Result<Rel> {
-        let float8 = TypeRef::of(Oid::FLOAT8);
-        let chance = || Expr::constant(Datum::Float8(rand::random()), float8);
-        let mut exprs = [sample.size.clone(), sample.seed.clone().unwrap_or_else(chance)];
+    pub(super) fn sampled(&mut self, rel: Rel, range: FromIndex, sample: Drawn) -> Result<Rel> {
+        let Drawn { arguments: mut exprs, block_keys } = sample;
         let rel = self.subqueries(rel, &mut exprs)?;
         let key = rel.scope.get(ColumnRef { levels_up: 0, range, column: ROW_KEY })?.column.clone();
         let mut reads = vec![(key, Oid::BYTEA)];
@@ -27,7 +53,8 @@ impl Lowerer {
             reads.push((Column::from_name(name), e.ty.oid));
         }
         let builder = LogicalPlanBuilder::from(rel.plan).project(projected).map_err(from_df)?;
-        let plan = self.unary(builder, Work::Sample, reads, vec![])?.build().map_err(from_df)?;
+        let plan =
+            self.unary(builder, Work::Sample { block_keys }, reads, vec![])?.build().map_err(from_df)?;
         Ok(Rel { plan, scope: rel.scope })
     }
 

@@ -5,13 +5,14 @@ use super::{ChildTable, PartitionTree, ScanPlan};
 use crate::column::{ColumnReader, arrow_type};
 use crate::env::QueryEnv;
 use crate::ir::{Expr, Rewrite};
+use crate::key::value_of_key;
 use crate::leaf::ShownScan;
 use crate::plan::{Access, Contents, Reached, ReaderKind, TableRead};
 use crate::resources::error::from_df;
 use crate::table::{IndexSource, TableCodec};
 use crate::types::{Datum, opaque};
 use crate::{Oid, Result};
-use datafusion::arrow::array::ArrayRef;
+use datafusion::arrow::array::{ArrayRef, AsArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::Schema;
 use datafusion::common::ScalarValue;
@@ -44,17 +45,26 @@ const MAX_FILTER_BYTES: usize = 2 << 20;
 pub(super) struct JoinKeys {
     /// Among the columns that go out.
     pub(super) output: usize,
+    /// For a `numeric`, and for a `char(n)` if they are binary, these are the keys of the values (`crate::key`).
     pub(super) values: Vec<ArrayRef>,
 }
 
 impl JoinKeys {
-    /// The distinct values that a column of type `ty` can have. `None`: the join has more than `max` rows.
+    /// The distinct values that a column of type `ty` can have. `None`: the join has more than `max` rows, or a key that
+    /// does not give its value back.
     fn distinct(&self, ty: Oid, max: usize) -> Result<Option<Vec<Datum>>> {
         if self.values.iter().map(|array| array.len()).sum::<usize>() > max {
             return Ok(None);
         }
         let (mut seen, mut values) = (FxHashSet::default(), vec![]);
         for array in &self.values {
+            if let (Oid::NUMERIC | Oid::BPCHAR, Some(keys)) = (ty, array.as_binary_view_opt()) {
+                for key in keys.iter().flatten().filter(|key| seen.insert(key.to_vec())) {
+                    let Some(value) = value_of_key(key, ty) else { return Ok(None) };
+                    values.push(value);
+                }
+                continue;
+            }
             // An integer that does not fit becomes null.
             let array = cast(array, &arrow_type(ty)).map_err(of_arrow)?;
             let reader = ColumnReader::new(&array, ty)?;
@@ -92,10 +102,20 @@ impl JoinKeys {
 }
 
 impl ScanPlan {
-    /// Whether the column that goes out at that place is one of the table, of a type in `KEY_TYPES`.
+    /// Whether the column that goes out at that place is one of the table, of a type that can be looked up.
     pub(crate) fn takes_keys(&self, output: usize) -> bool {
         let column = self.output[output];
-        KEY_TYPES.contains(&self.columns[column].ty.oid) && self.positions[column] < self.read.codec.width()
+        (self.filters_by_keys(output) || matches!(self.columns[column].ty.oid, Oid::NUMERIC | Oid::BPCHAR))
+            && self.positions[column] < self.read.codec.width()
+    }
+
+    /// Whether `JoinKeys::as_filter` is right for the column that goes out at that place.
+    pub(crate) fn filters_by_keys(&self, output: usize) -> bool {
+        KEY_TYPES.contains(&self.output_type(output))
+    }
+
+    pub(crate) fn output_type(&self, output: usize) -> Oid {
+        self.columns[self.output[output]].ty.oid
     }
 
     /// Whether the primary key or an index has the column that goes out at that place, in the table or a child table.

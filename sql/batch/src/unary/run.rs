@@ -6,7 +6,7 @@ use crate::expr::set_function::SideBySide;
 use crate::expr::side_by_side;
 use crate::leaf::{BATCH_ROWS, BatchBuilder};
 use crate::limit::LimitRun;
-use crate::plan::row_key;
+use crate::plan::{BlockSample, row_key};
 use crate::resources::error::from_df;
 use crate::subplan::Runner;
 use crate::types::Datum;
@@ -19,8 +19,6 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::scalar::ScalarValue;
 use futures::StreamExt;
-use rustc_hash::FxHasher;
-use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 pub(super) struct Running {
@@ -113,7 +111,7 @@ impl Running {
                 }
                 (Work::FirstOfRun, Some(batch)) => Some(self.first_of_run(&batch)?),
                 (Work::KeepOrder | Work::Barrier, batch) => batch,
-                (Work::Sample, Some(batch)) => Some(self.sample(&batch)?),
+                (Work::Sample { block_keys }, Some(batch)) => Some(self.sample(&batch, *block_keys)?),
                 (Work::Limit(work), Some(batch)) => {
                     let recipe = &self.recipe;
                     let (selected, more) = self.limit.push(work, &recipe.reads, &batch)?;
@@ -206,7 +204,7 @@ impl Running {
         self.glue(&take(&batch, rows)?, None)
     }
 
-    fn sample(&self, batch: &RecordBatch) -> Result<RecordBatch> {
+    fn sample(&self, batch: &RecordBatch, block_keys: u16) -> Result<RecordBatch> {
         let readers = self.readers(batch)?;
         let mut selected = vec![];
         for row in 0..batch.num_rows() {
@@ -219,11 +217,8 @@ impl Running {
                 let message = "sample percentage must be between 0 and 100";
                 return Err(SqlError::new(SqlState::INVALID_TABLESAMPLE_ARGUMENT, message));
             }
-            let mut hasher = FxHasher::default();
-            (seed.to_bits(), key).hash(&mut hasher);
-            // The upper half of the hash is the well mixed one.
-            let chance = (hasher.finish() >> 32) as f64 / f64::from(u32::MAX);
-            if chance * 100.0 < f64::from(*percent) || *percent == 100.0 {
+            let sample = BlockSample { percent: *percent, seed: *seed, block_keys };
+            if sample.contains(key) {
                 selected.push(row as u32);
             }
         }

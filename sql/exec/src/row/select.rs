@@ -242,7 +242,12 @@ impl Running {
         self.path = read.cheapest(store, &view, eval)?;
         let cursor = self.cursor.insert(Cursor::open(read.by(&self.path), view, eval).await?);
         if let Some(left) = self.left {
-            cursor.expect_rows(left.saturating_add(self.skip));
+            let rows = left.saturating_add(self.skip);
+            match read.by(&self.path).filter {
+                Some(_) => cursor.expect_rows(rows),
+                // Only a row that is locked or has changed can be left out.
+                None => cursor.read_ahead(usize::try_from(rows).unwrap_or(usize::MAX).saturating_mul(2)),
+            }
         }
         self.values = vec![Datum::Null; read.codec.width()];
         self.read.loops += u64::from(!self.has_enough());

@@ -1,7 +1,7 @@
 //! Access paths to the rows of one table, with the values that name them.
 
 use super::operand::{Bound, End};
-use super::{PathScan, TermSearch};
+use super::{BlockSample, PathScan, TermSearch};
 use crate::expr::{Compiled, EvalContext};
 use crate::ir::{Expr, FromIndex, SortKey};
 use crate::table::{TableCodec, Through};
@@ -69,8 +69,10 @@ pub enum Access {
     Paths(Box<PathScan>),
     /// The rows of several access paths, each once and in key order: the filter is evaluated on each.
     Union(Vec<Access>),
-    /// The same for the rows that all of them find.
+    /// The same for the rows that all of them find. An arm that turns out to be much wider than another is left out.
     Intersection(Vec<Access>),
+    /// The blocks of a sample, and some rows beside them: its reader still tests each key.
+    Sample(BlockSample),
 }
 
 /// A list of values for the first columns of a key.
@@ -166,7 +168,7 @@ impl Access {
     pub fn through(&self) -> Through {
         match self.index() {
             Some(index) => Through::Index(index),
-            None if self.is_whole() => Through::Table,
+            None if self.is_whole() || matches!(self, Access::Sample(_)) => Through::Table,
             None => Through::PrimaryKey,
         }
     }
@@ -174,6 +176,15 @@ impl Access {
     pub(super) fn tids(&self) -> Option<&Compiled> {
         match self {
             Access::List(KeyList { items: KeyItems::Tids(tids), .. }) => Some(tids),
+            _ => None,
+        }
+    }
+
+    /// Returns the search of an inverted index that finds all its rows: itself, or an arm of an intersection.
+    pub fn term_search(&self) -> Option<&Access> {
+        match self {
+            Access::Terms(_) => Some(self),
+            Access::Intersection(arms) => arms.iter().find_map(Access::term_search),
             _ => None,
         }
     }

@@ -83,13 +83,18 @@ impl Contents<'_> {
         let cost = match access {
             // It reads all entries before it gives the first row.
             Access::Intersection(arms) => {
-                named.rows * FETCH + arms.iter().map(|arm| SEEK + self.named(arm).rows * ENTRY).sum::<f64>()
+                let entries = || arms.iter().map(|arm| self.named(arm).rows);
+                let of_all = named.rows * FETCH + entries().sum::<f64>() * ENTRY;
+                // A wider arm is given up once it has cost as much as fetching the rows of the narrowest.
+                let of_narrowest = entries().fold(f64::MAX, f64::min) * (ENTRY + 2.0 * FETCH);
+                arms.len() as f64 * SEEK + of_all.min(of_narrowest)
             }
             // So does this, with the values of the first column. Each takes a seek to find and one to read.
             Access::Skip { index, .. } => self.first_values(*index) * 2.0 * SEEK + named.rows * FETCH,
             _ if reader == ReaderKind::FirstRows => named.rows * FETCH,
             Access::Index { is_covering: true, .. } => named.rows * ENTRY,
             Access::Rows(_) => self.cost_of_scan(named.rows, reader),
+            Access::Sample(_) => named.rows * ENTRY,
             Access::Union(arms) => named.rows * FETCH + arms.len() as f64 * SEEK,
             Access::List(list) if list.index.is_none() && !list.whole => named.rows,
             _ => named.rows * FETCH,
@@ -131,7 +136,7 @@ impl Contents<'_> {
     pub(super) fn cheapest<'a>(
         &self,
         planned: &Access,
-        rivals: impl Iterator<Item = &'a Access>,
+        rivals: impl Iterator<Item = &'a Access> + Clone,
         reader: ReaderKind,
     ) -> Option<usize> {
         let (cost, named) = self.cost(planned, reader);
@@ -142,8 +147,15 @@ impl Contents<'_> {
         let is_wide = named.is_known || (reader == ReaderKind::Batch && named.rows > MAX_ASSUMED);
         // An index is read by one thread, a scan of columns by all: the batch executor needs no safety margin for an alternative.
         let margin = if reader == ReaderKind::Batch { 1.0 } else { 2.0 };
+        // A term without statistics may be in every row. An intersection bounds what that costs.
+        let is_bounded = |access: &Access| access.arms().is_some() && access.term_search().is_some();
+        let avoids_terms =
+            reader != ReaderKind::FirstRows && (is_bounded(planned) || rivals.clone().any(is_bounded));
         for (at, rival) in rivals.enumerate() {
             let (cost, named) = self.cost(rival, reader);
+            if avoids_terms && !named.is_known && matches!(rival, Access::Terms(_)) {
+                continue;
+            }
             let is_whole = rival.is_whole() && rival.index().is_none();
             let cost = margin * cost + if is_whole && reader != ReaderKind::Batch { GROWN } else { 0.0 };
             if cost < min && (is_wide || (named.is_known && !is_whole && cost <= WORTH)) {

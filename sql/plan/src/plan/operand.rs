@@ -49,7 +49,7 @@ impl Bound {
             (_, Err(_)) => None,
             (_, Ok(Datum::Null)) => Some(Datum::Null),
             (Derivation::Prefix(syntax, end), Ok(Datum::Text(pattern))) => {
-                syntax.prefix_end(&pattern, *end).map(Datum::text)
+                syntax.prefix_end(&pattern, self.ty, *end).map(Datum::text)
             }
             (Derivation::Prefix(..), Ok(_)) => None,
             (Derivation::Time { cast, has_zone: true, end }, Ok(Datum::Timestamp(at))) => {

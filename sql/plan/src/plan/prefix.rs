@@ -1,6 +1,7 @@
 //! The text that all matches of a pattern begin with.
 
 use super::operand::End;
+use crate::Oid;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PatternSyntax {
@@ -21,13 +22,17 @@ impl PatternSyntax {
         }
     }
 
-    /// The first text that a pattern may match, or one behind the last.
-    pub(super) fn prefix_end(self, pattern: &str, end: End) -> Option<String> {
+    /// The first text of type `ty` that a pattern may match, or one behind the last.
+    pub(super) fn prefix_end(self, pattern: &str, ty: Oid, end: End) -> Option<String> {
         let mut prefix = match self {
             PatternSyntax::Like => like_prefix(pattern)?,
             PatternSyntax::Regex => regex_prefix(pattern)?,
             PatternSyntax::Literal => pattern.to_owned(),
         };
+        // A pattern sees the padding of a `char(n)`, and its key has none. So neither end may end in a blank.
+        if ty == Oid::BPCHAR {
+            prefix.truncate(prefix.trim_end_matches(|last: char| last <= ' ').len());
+        }
         let last = prefix.pop()?;
         prefix.push(if end == End::Lower { last } else { (last..=char::MAX).nth(1)? });
         Some(prefix)
@@ -70,7 +75,7 @@ mod tests {
     use super::*;
 
     fn ends(pattern: &str) -> [Option<String>; 2] {
-        [End::Lower, End::Upper].map(|end| PatternSyntax::Like.prefix_end(pattern, end))
+        [End::Lower, End::Upper].map(|end| PatternSyntax::Like.prefix_end(pattern, Oid::TEXT, end))
     }
 
     #[test]
@@ -86,7 +91,7 @@ mod tests {
 
     #[test]
     fn a_regular_expression_has_a_prefix_only_of_what_every_match_has() {
-        let prefix = |pattern| PatternSyntax::Regex.prefix_end(pattern, End::Lower);
+        let prefix = |pattern| PatternSyntax::Regex.prefix_end(pattern, Oid::TEXT, End::Lower);
         for pattern in [
             "^ab",
             "^ab$",

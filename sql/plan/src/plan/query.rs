@@ -6,7 +6,7 @@
 //! to be cheaper, or if the row executor has spent as much as that estimate.
 
 use super::access::{Access, TableRead};
-use super::cost::{BATCH_START, FETCH, ReaderKind};
+use super::cost::{BATCH_START, FETCH, ROW, ReaderKind};
 use super::custom::{fold, fold_once, is_open_document_filter};
 use super::nested::{Calls, NestedPlan, NestedQuery, NestedSource, Rewritten, Sizes, plan_nested, rewritten};
 use super::size::{Contents, rows_of};
@@ -140,7 +140,8 @@ impl QueryPlan {
         }
         let (cost, of_batches) = (plan.query.cost.total(), BATCH_START + plan.query.batch_cost);
         if cost <= of_batches {
-            return Ok(Some(RowRun { plan, budget: ALLOWANCE + of_batches.max(2.0 * cost), probed: vec![] }));
+            let budget = ALLOWANCE + of_batches.max(2.0 * cost) + searched_rows(&plan) * ROW;
+            return Ok(Some(RowRun { plan, budget, probed: vec![] }));
         }
         let probed = doubtful_tables(&plan, sizes);
         let probes = !plan.locks_rows
@@ -225,6 +226,23 @@ impl QueryPlan {
         *self.generic.lock() = Some(Generic { made_for, plan: plan.clone() });
         Ok(plan)
     }
+}
+
+/// Returns the rows of the tables that a plan reads through inverted indexes. A term may be far more common than estimated, and
+/// the batch executor would then fetch the same rows again.
+fn searched_rows(plan: &NestedPlan) -> f64 {
+    let mut rows = 0.0;
+    plan.query.for_each_query(&mut |query| {
+        let reads = query.steps.iter().filter_map(|step| step.planned().source.stored());
+        for read in reads.filter(|read| read.access.term_search().is_some()) {
+            rows += plan
+                .tables
+                .iter()
+                .find(|(codec, _)| codec.table.oid == read.codec.table.oid)
+                .map_or(0.0, |(_, rows)| *rows);
+        }
+    });
+    rows
 }
 
 fn has_small_result(query: &NestedQuery, eval: &EvalContext<'_>) -> bool {

@@ -331,7 +331,12 @@ impl Chooser<'_> {
     /// The narrowest access path by its predicates, of equal ones the first, and the others.
     fn planned(&self, limited: bool) -> Result<(Choice, Vec<Choice>)> {
         let mut all = self.choices()?;
-        let mut best = (0..all.len()).min_by_key(|at| std::cmp::Reverse(all[*at].score)).unwrap_or(0);
+        // An intersection reads a whole arm before its first row.
+        let may_start = |at: &usize| {
+            !(limited && self.order_by.is_empty() && matches!(all[*at].access, Access::Intersection(_)))
+        };
+        let mut best =
+            (0..all.len()).filter(may_start).min_by_key(|at| std::cmp::Reverse(all[*at].score)).unwrap_or(0);
         if limited && all[best].score == 0 && !self.order_by.is_empty() {
             best = all.iter().position(|choice| self.is_ordered(&choice.access)).unwrap_or(best);
         }

@@ -212,6 +212,32 @@ impl IndexCodec {
         sorted.chain(inverted.chain(included).copied().map(Some)).collect()
     }
 
+    /// As `inputs`, with the columns of its expressions and its predicate.
+    pub fn columns_read(&self) -> Option<Vec<usize>> {
+        if self.next.is_some() || self.inverted.is_some() || self.paths.is_some() {
+            return None;
+        }
+        let mut columns: Vec<usize> =
+            self.included.iter().flat_map(|included| &included.columns).copied().collect();
+        let mut exprs: Vec<&IndexExpr> = self.predicate.iter().collect();
+        for part in &self.parts {
+            match &part.source {
+                IndexSource::Column(column) => columns.push(*column),
+                IndexSource::Expression(expr) => exprs.push(expr),
+            }
+        }
+        for expr in exprs {
+            expr.bound.walk(&mut |e| {
+                if let crate::ir::ExprKind::Column(read) = e.kind {
+                    columns.extend(usize::try_from(read.column - 1).ok());
+                }
+            });
+        }
+        columns.sort_unstable();
+        columns.dedup();
+        Some(columns)
+    }
+
     /// The entries of a row: from its values, and the columns' part of its row key.
     pub fn entries(&self, values: &[Datum], row_suffix: &[u8], eval: &EvalContext<'_>) -> Result<Entries> {
         match (&self.next, &self.inverted, &self.paths) {

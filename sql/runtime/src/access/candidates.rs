@@ -116,6 +116,23 @@ impl Candidates {
         Ok(true)
     }
 
+    /// Appends the keys of the next `rows` candidates; `false`: there are no more.
+    pub(super) async fn append_keys(
+        &mut self,
+        codec: &TableCodec,
+        rows: usize,
+        keys: &mut Vec<Key>,
+    ) -> Result<bool> {
+        for _ in 0..rows {
+            if !self.advance().await? {
+                return Ok(false);
+            }
+            keys.push(Key::from(codec.key_from_suffix(&self.place)));
+            self.place.push(0);
+        }
+        Ok(true)
+    }
+
     /// Moves `place` to the next candidate; `false`: there is none.
     async fn advance(&mut self) -> Result<bool> {
         let max_bytes = MAX_BYTES / self.terms.len();

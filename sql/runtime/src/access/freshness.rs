@@ -130,6 +130,7 @@ fn span_of_path(codec: &TableCodec, access: &Access, eval: &EvalContext<'_>) -> 
         | Access::Terms(_)
         | Access::Paths(_)
         | Access::Skip { .. }
+        | Access::Sample(_)
         | Access::Union(_)
         | Access::Intersection(_) => &[],
     };

@@ -40,7 +40,8 @@ impl Orphans<'_> {
         row: &[u8],
     ) -> Result<bool> {
         let mut values = vec![Datum::Null; self.codec.width()];
-        self.codec.decode(key, row, self.codec.live_columns(), &mut values)?;
+        let columns = self.index.columns_read();
+        self.codec.decode(key, row, columns.as_deref().unwrap_or(self.codec.live_columns()), &mut values)?;
         let current = match self.index.entries(&values, self.codec.key_suffix(key), &self.eval) {
             Ok(current) => current,
             Err(error) if error.code() == SqlState::QUERY_CANCELED => return Err(error),

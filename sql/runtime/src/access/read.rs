@@ -1,6 +1,8 @@
 //! Rows of one table, in blocks: by key, by a list of keys, by spans of the rows or of an index, by terms, by several of
 //! these. `span` computes the keys and spans that an access path names; `skip`: those of a skip scan.
+//! `combined` finds the keys of a union or an intersection.
 
+mod combined;
 mod read_ahead;
 mod skip;
 mod span;
@@ -14,12 +16,11 @@ use super::multikey::{self, SeenRows};
 use super::orphan::Orphans;
 use crate::expr::{CallContext, EvalContext};
 use crate::info::SessionInfo;
-use crate::plan::{Access, TableRead};
+use crate::plan::{Access, BlockSample, TableRead};
 use crate::resources::blocking_task::yield_on_network_thread;
 use crate::table::{IndexCodec, TableCodec, Through};
 use crate::types::Datum;
 use crate::{Result, SqlError, txn_error};
-use futures::future::BoxFuture;
 use read_ahead::ReadAhead;
 use span::listed;
 use storage::engine::{Direction, Span};
@@ -38,8 +39,6 @@ const YIELD_ROWS: usize = 256;
 const MIN_ROWS: usize = 32;
 /// Each block of such a scan has so many times the rows of the one before.
 const GROWTH: usize = 4;
-/// Keys that a union or an intersection collects. With more it reads the whole table, which has the same order.
-const MAX_COMBINED: usize = 100_000;
 
 /// Walks the rows that a `TableRead` names, over one view.
 pub struct Cursor {
@@ -83,6 +82,8 @@ enum ReadSource {
         entries: KvBlock,
     },
     Terms(Box<Candidates>),
+    /// It has the rest of the table.
+    Sample(BlockSample, Span),
 }
 
 impl Cursor {
@@ -98,6 +99,14 @@ impl Cursor {
         view: ReadView,
         eval: &EvalContext<'_>,
     ) -> Result<Cursor> {
+        let (mut access, mut view, mut combined) = (access, view, None);
+        if access.arms().is_some() {
+            // Between two arms no scan holds the snapshot.
+            view = view.pinned();
+            combined = combined::keys(codec, access, &view, eval).await?;
+            // With too many keys, an inverted index or else the table has the same order.
+            access = access.term_search().filter(|_| combined.is_none()).unwrap_or(access);
+        }
         let (mut through, mut candidates) = (access.through(), None);
         if let Access::Terms(search) = access {
             let opened = Box::pin(Candidates::open(&view, codec, search.index, search.terms(eval)?));
@@ -127,7 +136,7 @@ impl Cursor {
                 .map(|_| Box::new(eval.call.session.clone())),
         };
         if access.arms().is_some() {
-            match combined_keys(codec, access, &cursor.view, eval).await? {
+            match combined {
                 Some(keys) => cursor.start_keys(keys),
                 None => {
                     cursor.counted = codec.count_scan(eval.call.session, Through::Table);
@@ -190,6 +199,11 @@ impl Cursor {
                     Box::pin(multikey::spans(scan, &codec.indexes[scan.index], &cursor.view)).await?;
                 cursor.seen = repeats.then(Box::default);
                 cursor.start_spans(Some(scan.index), spans);
+            }
+            Access::Sample(sample) => {
+                // Between two seeks no scan holds the snapshot.
+                cursor.view = cursor.view.clone().pinned();
+                cursor.start(ReadSource::Sample(*sample, codec.span()));
             }
             Access::Terms(_) => match candidates {
                 Some(candidates) => cursor.start(ReadSource::Terms(candidates)),
@@ -276,21 +290,6 @@ impl Cursor {
         &self.block
     }
 
-    /// Appends the keys of the next block, without fetching the rows that an index points at; `false` at the end.
-    async fn append_keys(&mut self, codec: &TableCodec, keys: &mut Vec<Key>) -> Result<bool> {
-        let ReadSource::Index { scan, index, entries } = &mut self.source else {
-            while let Some((key, _)) = self.next_in_block() {
-                keys.push(Key::copy_from_slice(key));
-            }
-            return self.refill(codec).await;
-        };
-        entries.clear();
-        let more = scan.next_block(BLOCK_ROWS, BLOCK_BYTES, entries).await.map_err(txn_error)?;
-        keys.extend(row_keys(codec, &codec.indexes[*index], entries)?);
-        codec.count_rows(self.counted, entries.len());
-        Ok(more || self.next_span())
-    }
-
     /// Fetches the next block; `false` when there are no more rows.
     pub async fn refill(&mut self, codec: &TableCodec) -> Result<bool> {
         self.unyielded += self.block.len().max(MIN_ROWS).max(self.block.bytes() / (BLOCK_BYTES / BLOCK_ROWS));
@@ -333,6 +332,9 @@ impl Cursor {
                     }
                     more
                 }
+                ReadSource::Sample(sample, rest) => {
+                    Box::pin(fill_by_sample(&self.view, sample, rest, &mut self.block)).await?
+                }
                 ReadSource::Terms(candidates) => {
                     Box::pin(candidates.fill(codec, (rows, BLOCK_BYTES), &mut self.block)).await?
                 }
@@ -354,30 +356,6 @@ pub fn row_span(read: &TableRead, eval: &EvalContext<'_>) -> Result<Option<Span>
         Access::Rows(range) => span_of(KeyWriter::after(read.codec.prefix().to_vec()), range, eval),
         _ => Ok(None),
     }
-}
-
-/// The keys of the rows that a union or an intersection finds, ascending; `None`: they are too many.
-fn combined_keys<'u>(
-    codec: &'u TableCodec,
-    access: &'u Access,
-    view: &'u ReadView,
-    eval: &'u EvalContext<'_>,
-) -> BoxFuture<'u, Result<Option<Vec<Key>>>> {
-    Box::pin(async move {
-        let (mut keys, arms) = (vec![], access.arms().unwrap_or_default());
-        for arm in arms {
-            let mut cursor = Cursor::by(codec, arm, Direction::Forward, view.clone(), eval).await?;
-            while cursor.append_keys(codec, &mut keys).await? {
-                if keys.len() > MAX_COMBINED {
-                    return Ok(None);
-                }
-            }
-        }
-        keys.sort_unstable();
-        let needed = if matches!(access, Access::Union(_)) { 1 } else { arms.len() };
-        let found = keys.chunk_by(|a, b| a == b).filter(|same| same.len() >= needed);
-        Ok(Some(found.map(|same| same[0].clone()).collect()))
-    })
 }
 
 /// A row by its key, without waiting when it is in the cache.
@@ -406,6 +384,20 @@ async fn fill_by_keys(
         }
     }
     Ok(keys.len() > 0)
+}
+
+/// Reads as many rows as a block of the sample can have, and moves `rest` to the next block that is sampled.
+async fn fill_by_sample(
+    view: &ReadView,
+    sample: &BlockSample,
+    rest: &mut Span,
+    out: &mut KvBlock,
+) -> Result<bool> {
+    let mut scan = view.scan(rest.clone(), Direction::Forward);
+    scan.next_block(sample.block_keys.into(), BLOCK_BYTES, out).await.map_err(txn_error)?;
+    let Some(last) = out.len().checked_sub(1) else { return Ok(false) };
+    rest.lo = sample.next_block(out.key(last));
+    Ok(rest.lo < rest.hi)
 }
 
 /// An entry and its row have the same snapshot, so a missing row means an orphan, or else corruption.

@@ -37,6 +37,7 @@ pub fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo)
                 Some(shown.read.codec.indexes[index].name.clone()),
             )
         }
+        Through::Table if matches!(shown.read.access, Access::Sample(_)) => ("Sample Scan", None),
         Through::Table => ("Seq Scan", None),
         Through::PrimaryKey if shown.read.access.tids().is_some() => ("Tid Scan", None),
         Through::PrimaryKey if shown.read.access.arms().is_some() => ("Bitmap Heap Scan", None),

@@ -53,6 +53,7 @@ impl Contents<'_> {
                 naming.range(range)
             }
             Access::List(list) => naming.list(list),
+            Access::Sample(sample) => sample.share(),
             Access::Paths(scan) => naming.paths(scan),
             Access::Union(arms) => {
                 let add = |all: Named, arm: Named| Named {

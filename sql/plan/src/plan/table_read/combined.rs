@@ -6,6 +6,7 @@ use super::{Choice, Chooser};
 use crate::Result;
 use crate::bind::conjuncts_of;
 use crate::ir::{Expr, ExprKind};
+use crate::plan::TermSearch;
 use crate::plan::access::Access;
 
 /// ORs of one filter that are tried.
@@ -20,6 +21,10 @@ impl Chooser<'_> {
         all: &mut Vec<Choice>,
         comparisons: &[Comparison<'_>],
     ) -> Result<()> {
+        if let Some(found) = self.beside_terms(all, comparisons)? {
+            all.push(found);
+            return Ok(());
+        }
         let is_range = |choice: &&Choice| matches!(choice.access, Access::Index { .. }) && choice.score > 0;
         let mut ranges: Vec<&Choice> = all.iter().filter(is_range).collect();
         ranges.sort_by_key(|choice| std::cmp::Reverse(choice.score));
@@ -37,6 +42,43 @@ impl Chooser<'_> {
         );
         all.push(Choice { score: second.score, access, consumed });
         Ok(())
+    }
+
+    /// Intersects the narrowest inverted index with the narrowest sorted one. Statistics seldom tell how common a term is, and an
+    /// intersection gives up its wider arm. So this is the planned path, unless an arm has the requested order.
+    fn beside_terms(&self, all: &[Choice], comparisons: &[Comparison<'_>]) -> Result<Option<Choice>> {
+        let narrowest = |test: &dyn Fn(&Choice) -> bool| {
+            all.iter()
+                .filter(|choice| choice.score > 0 && test(choice))
+                .min_by_key(|choice| std::cmp::Reverse(choice.score))
+        };
+        let Some(terms @ Choice { access: Access::Terms(search), .. }) =
+            narrowest(&|choice| matches!(choice.access, Access::Terms(_)))
+        else {
+            return Ok(None);
+        };
+        let is_sorted = |choice: &Choice| match &choice.access {
+            _ if choice.consumed.iter().all(|at| terms.consumed.contains(at)) => false,
+            Access::Rows(range) => !range.equal.is_empty(),
+            access => matches!(access, Access::Index { .. } | Access::List(_)),
+        };
+        let Some(sorted) = narrowest(&is_sorted) else { return Ok(None) };
+        let index = sorted.access.index();
+        let parts = index.map_or_else(|| self.key_parts(), |index| self.index_parts(index));
+        let (range, _) = self.range(&parts, comparisons)?;
+        let first = match (&sorted.access, index) {
+            (Access::List(_), _) => self.list(index, &parts, comparisons)?.map(|list| list.access),
+            (_, Some(index)) if self.codec.indexes[index].unique && range.equal.len() == parts.len() => None,
+            (_, Some(index)) => Some(Access::Index { index, range, is_covering: false }),
+            (_, None) => Some(Access::Rows(range)),
+        };
+        let second = TermSearch::of(self.codec, search.index, self.range, self.conjuncts)?;
+        let has_order = [sorted, terms].iter().any(|arm| self.order(&arm.access).0 > 0);
+        Ok(first.zip(second).map(|(first, (search, _))| Choice {
+            score: if has_order { sorted.score.min(terms.score) } else { sorted.score + terms.score },
+            access: Access::Intersection(vec![first, Access::Terms(search)]),
+            consumed: [&sorted.consumed[..], &terms.consumed].concat(),
+        }))
     }
 
     /// Adds a path for each OR that none of `all` goes by.

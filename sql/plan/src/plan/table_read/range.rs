@@ -76,7 +76,13 @@ impl RangeBound {
 
 impl Chooser<'_> {
     pub(super) fn comparisons(&self) -> Vec<Comparison<'_>> {
-        self.conjuncts.iter().enumerate().filter_map(|(i, e)| self.comparison(i, e)).collect()
+        let mut all = vec![];
+        for (conjunct, expr) in self.conjuncts.iter().enumerate() {
+            all.extend(self.comparison(conjunct, expr));
+            let denied = denied_arms(expr).iter().filter_map(|arm| sides_if(arm, false));
+            all.extend(denied.filter_map(|sides| self.comparison_of(conjunct, sides)));
+        }
+        all
     }
 
     /// Ends of the range that predicates imply without being comparisons of the key's type. They stay in the filter.
@@ -123,8 +129,10 @@ impl Chooser<'_> {
         end: End,
     ) -> Result<Option<(&'e Expr, Derivation)>> {
         if let Some((operand, syntax, pattern)) = pattern_match(expr) {
-            let is_open = matches!(&pattern.kind, ExprKind::Const(Datum::Text(text)) if syntax.prefix_end(text, end).is_none());
-            let fits = comparable(part.ty, Oid::TEXT) && self.is(operand, part) && !is_open;
+            let is_open = matches!(&pattern.kind, ExprKind::Const(Datum::Text(text)) if syntax.prefix_end(text, part.ty, end).is_none());
+            let fits = (comparable(part.ty, Oid::TEXT) || part.ty == Oid::BPCHAR)
+                && self.is(operand, part)
+                && !is_open;
             return Ok(fits.then_some((pattern, Derivation::Prefix(syntax, end))));
         }
         let is_time = |ty| matches!(ty, Oid::DATE | Oid::TIMESTAMP | Oid::TIMESTAMPTZ);
@@ -142,7 +150,14 @@ impl Chooser<'_> {
     }
 
     pub(super) fn comparison<'e>(&self, conjunct: usize, expr: &'e Expr) -> Option<Comparison<'e>> {
-        let (operand, op, value) = sides(expr)?;
+        self.comparison_of(conjunct, sides(expr)?)
+    }
+
+    fn comparison_of<'e>(
+        &self,
+        conjunct: usize,
+        (operand, op, value): (&'e Expr, Op, &'e Expr),
+    ) -> Option<Comparison<'e>> {
         let fits = comparable(self.type_of(operand), value.ty.oid);
         fits.then_some(Comparison { conjunct, operand, op, value })
     }
@@ -202,6 +217,9 @@ impl Chooser<'_> {
 
     /// Whether a conjunct is `column IS [NOT] NULL`; a composite value has a meaning of its own for that.
     fn tests_null(&self, conjunct: &Expr, part: &Part<'_>, is_negated: bool) -> bool {
+        if let ExprKind::Not(test) = &conjunct.kind {
+            return self.tests_null(test, part, !is_negated);
+        }
         let ExprKind::IsNull { arg, negated } = &conjunct.kind else { return false };
         let plain = Registry::get().type_by_oid(part.ty).is_some_and(|row| row.kind == TypeKind::Base);
         *negated == is_negated && plain && !part.never_null && self.is(arg, part)
@@ -213,7 +231,10 @@ impl Chooser<'_> {
             |(operand, _, value): (&Expr, Op, &Expr)| !comparable(self.type_of(operand), value.ty.oid);
         let is_document_filter = super::documents::implied(conjunct)
             .any(|part| matches!(part.kind, ExprKind::Call { function: document::MATCH, .. }));
-        is_document_filter || pattern_match(conjunct).is_some() || sides(conjunct).is_some_and(is_converted)
+        is_document_filter
+            || !denied_arms(conjunct).is_empty()
+            || pattern_match(conjunct).is_some()
+            || sides(conjunct).is_some_and(is_converted)
     }
 
     /// Ends of the range that comparisons of rows set: `(a, b) > (1, 2)` over columns that follow each other.
@@ -251,6 +272,19 @@ fn sides(expr: &Expr) -> Option<(&Expr, Op, &Expr)> {
         ExprKind::BoolTest { arg, test: BoolTest::True } => (&**arg, true),
         _ => (expr, true),
     };
+    sides_if(expr, holds)
+}
+
+/// Returns the arms of `NOT (a OR b)`, each of which is false where that is true.
+fn denied_arms(expr: &Expr) -> &[Expr] {
+    match &expr.kind {
+        ExprKind::Not(arg) if let ExprKind::Or(arms) = &arg.kind => arms,
+        _ => &[],
+    }
+}
+
+/// As `sides`, for the rows where a comparison has the value `holds`.
+fn sides_if(expr: &Expr, holds: bool) -> Option<(&Expr, Op, &Expr)> {
     let ExprKind::Call { operator, args, .. } = &expr.kind else { return None };
     let [left, right] = &args[..] else { return None };
     let op = match (Registry::get().operator(*operator)?.name, holds) {

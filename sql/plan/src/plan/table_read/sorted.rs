@@ -21,7 +21,7 @@ impl Chooser<'_> {
         }
         let fixed = match access {
             Access::Key(_) | Access::Current(_) => return (self.order_by.len(), Direction::Forward),
-            Access::Skip { .. } => return (0, Direction::Forward),
+            Access::Skip { .. } | Access::Sample(_) => return (0, Direction::Forward),
             Access::Rows(range) | Access::Index { range, .. } => range.equal.len(),
             Access::List(KeyList { items: KeyItems::Array { before, .. }, .. }) => before.len(),
             Access::List(_)
@@ -36,7 +36,7 @@ impl Chooser<'_> {
             self.is(&key.expr, part) && comparable(self.type_of(&key.expr), key.expr.ty.oid)
         };
         // Candidates come in ascending order only.
-        let mut direction = matches!(access, Access::Terms(_)).then_some(Direction::Forward);
+        let mut direction = access.term_search().is_some().then_some(Direction::Forward);
         let (mut next, mut sorted) = (fixed, 0);
         for key in self.order_by {
             let is_settled = match parts.get(next) {
