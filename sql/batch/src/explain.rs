@@ -65,7 +65,7 @@ pub struct BatchRun {
 impl BatchRun {
     /// `shows_steps` is that of the `ExplainPlan`.
     pub fn steps(&self, options: &Options, shows_steps: bool) -> Result<Node> {
-        let names = Names::new(&self.plan, options.verbose);
+        let names = Names::new(&self.plan, &self.env, options.verbose);
         let coordinator = self.plan.downcast_ref::<WrapExec<Coordinator>>().map(|root| &root.wrapping);
         let mut root = Printer {
             env: &self.env,
@@ -322,13 +322,13 @@ impl Printer<'_> {
             node = node.over(self.node(child)?);
         }
         if let Some(recursive) = plan.downcast_ref::<RecursiveExec>() {
-            let names = Names::new(&recursive.next, self.options.verbose);
+            let names = Names::new(&recursive.next, self.env, self.options.verbose);
             node = node.over(Printer { names, is_subplan: true, ..*self }.node(&recursive.next)?);
         }
         let of_program =
             plan.downcast_ref::<UnaryExec>().into_iter().flat_map(|unary| &unary.recipe.subplans);
         for subquery in of_program.chain(plan.downcast_ref::<ApplyExec>().map(ApplyExec::subquery)) {
-            let names = Names::new(subquery, self.options.verbose);
+            let names = Names::new(subquery, self.env, self.options.verbose);
             let inner = Printer { names, is_subplan: true, ..*self };
             let mut subplan = inner.node(subquery)?;
             subplan.role = "SubPlan";

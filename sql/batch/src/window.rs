@@ -37,6 +37,7 @@ pub(super) struct WindowWork {
 }
 
 pub(super) struct WindowFunction {
+    pub(super) function: Oid,
     pub(super) what: What,
     /// Positions of its arguments among the columns read.
     pub(super) args: Vec<usize>,

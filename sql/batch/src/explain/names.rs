@@ -2,13 +2,19 @@
 
 use crate::Oid;
 use crate::column::ColumnReader;
+use crate::env::QueryEnv;
+use crate::ir::{ExprKind, Query, rewrite};
+use crate::pgcatalog::query_expression;
+use crate::registry::Registry;
+use crate::scalar::{RowSource, source_of};
 use crate::scan::ScanExec;
 use crate::types::{Datum, output};
-use crate::vector::operator_of;
+use crate::unary::{UnaryExec, Work};
+use crate::vector::{oid_of, operator_of};
 use datafusion::arrow::datatypes::{DataType, Schema};
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::expressions::{
-    BinaryExpr, CastExpr, Column, InListExpr, IsNotNullExpr, IsNullExpr, Literal, NotExpr,
+    BinaryExpr, CaseExpr, CastExpr, Column, InListExpr, IsNotNullExpr, IsNullExpr, Literal, NotExpr,
 };
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_plan::ExecutionPlan;
@@ -17,8 +23,8 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
-#[derive(Default)]
 pub(super) struct Names {
+    env: Arc<QueryEnv>,
     known: FxHashMap<String, String>,
     types: FxHashMap<String, Oid>,
     /// Whether columns follow the name of their table.
@@ -27,8 +33,13 @@ pub(super) struct Names {
 
 impl Names {
     /// Columns are distinguished by their tables when there are several, or when it is requested.
-    pub(super) fn new(plan: &Arc<dyn ExecutionPlan>, verbose: bool) -> Names {
-        let mut names = Names { qualified: verbose || tables(plan) > 1, ..Names::default() };
+    pub(super) fn new(plan: &Arc<dyn ExecutionPlan>, env: &Arc<QueryEnv>, verbose: bool) -> Names {
+        let mut names = Names {
+            qualified: verbose || tables(plan) > 1,
+            env: env.clone(),
+            known: FxHashMap::default(),
+            types: FxHashMap::default(),
+        };
         names.learn(plan);
         names
     }
@@ -77,6 +88,21 @@ impl Names {
                 };
                 self.call(call.name(), text);
             }
+        } else if let Some(unary) = plan.downcast_ref::<UnaryExec>()
+            && let Work::Window(window) = &*unary.recipe.work
+        {
+            let schema = plan.schema();
+            for (call, column) in window.calls.iter().zip(&unary.recipe.added) {
+                let args: Vec<String> = call
+                    .args
+                    .iter()
+                    .map(|at| self.column(schema.field(unary.recipe.reads[*at].0).name()))
+                    .collect();
+                self.call(
+                    &column.name,
+                    format!("{}({}) OVER (?)", self.function(call.function), args.join(", ")),
+                );
+            }
         }
     }
 
@@ -90,7 +116,7 @@ impl Names {
     /// An expression as PostgreSQL prints predicates.
     pub(super) fn expr(&self, e: &Arc<dyn PhysicalExpr>) -> String {
         if let Some(column) = e.downcast_ref::<Column>() {
-            return self.known.get(column.name()).cloned().unwrap_or_else(|| column.name().to_owned());
+            return self.column(column.name());
         }
         if let Some(literal) = e.downcast_ref::<Literal>() {
             return constant(literal);
@@ -118,6 +144,16 @@ impl Names {
             let items: Vec<String> = list.list().iter().map(|item| self.expr(item)).collect();
             return format!("({} = ANY ({}))", self.expr(list.expr()), items.join(", "));
         }
+        if let Some(case) = e.downcast_ref::<CaseExpr>() {
+            let mut parts = Vec::from_iter(case.expr().map(|operand| self.expr(operand)));
+            parts.extend(
+                case.when_then_expr()
+                    .iter()
+                    .map(|(when, then)| format!("WHEN {} THEN {}", self.expr(when), self.expr(then))),
+            );
+            parts.extend(case.else_expr().map(|otherwise| format!("ELSE {}", self.expr(otherwise))));
+            return format!("CASE {} END", parts.join(" "));
+        }
         let Some(call) = e.downcast_ref::<ScalarFunctionExpr>() else { return e.to_string() };
         let args: Vec<String> = call.args().iter().map(|arg| self.expr(arg)).collect();
         match (operator_of(call.fun()), &args[..]) {
@@ -126,8 +162,42 @@ impl Names {
             _ if matches!(call.name(), "key" | "int2_numeric" | "int4_numeric" | "int8_numeric") => {
                 args.join(", ")
             }
-            _ => format!("f({})", args.join(", ")),
+            _ if let Some(source) = source_of(call.fun()) => self.row_expression(source, &args),
+            _ => format!(
+                "{}({})",
+                oid_of(call.fun()).map_or(call.name(), |oid| self.function(oid)),
+                args.join(", ")
+            ),
         }
+    }
+
+    fn column(&self, name: &str) -> String {
+        self.known.get(name).cloned().unwrap_or_else(|| name.to_owned())
+    }
+
+    fn function(&self, function: Oid) -> &str {
+        match self.env.catalog.function(function) {
+            Some(own) => &own.name,
+            None => Registry::get().proc(function).map_or("?", |row| row.name),
+        }
+    }
+
+    /// The printer knows no column of a plan. So the highest parameters stand in for them, until `args` replace those in the text.
+    fn row_expression(&self, source: &RowSource, args: &[String]) -> String {
+        let (mut expr, number) = (source.expr.clone(), |at: usize| u16::MAX - at as u16);
+        // The walk cannot fail: the closure does not.
+        let _ = rewrite::expr(&mut expr, 0, &mut |e, _| {
+            if let ExprKind::Column(column) = e.kind
+                && let Some(at) = source.columns.iter().position(|own| *own == column)
+            {
+                e.kind = ExprKind::Param(number(at));
+            }
+            Ok(())
+        });
+        let text = query_expression(&self.env.catalog, &self.env.info, &Query::default(), &expr);
+        // The printer spreads a CASE over several lines.
+        let text = text.trim().lines().map(str::trim_start).collect::<Vec<_>>().join(" ");
+        args.iter().enumerate().fold(text, |text, (at, arg)| text.replace(&format!("${}", number(at)), arg))
     }
 
     /// Bytes that a row of these columns takes.

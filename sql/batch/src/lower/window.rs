@@ -185,5 +185,5 @@ fn window_function(found: &Found, exprs: &mut Vec<Expr>, env: &Arc<QueryEnv>) ->
     let args = call.args.iter().map(|arg| place(&under_filter(arg, call.filter.as_ref()))).collect();
     let filter = call.filter.as_ref().map(&mut place);
     let types = call.args.iter().map(|arg| arg.ty.oid).collect();
-    Ok(WindowFunction { what, args, filter, types, returns: found.ty.oid })
+    Ok(WindowFunction { function: call.function, what, args, filter, types, returns: found.ty.oid })
 }
