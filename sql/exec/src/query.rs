@@ -7,7 +7,7 @@ use crate::batch::{self, BatchRun, BatchState, GivenRows};
 use crate::expr::{CallContext, EvalContext};
 use crate::ir::Query;
 use crate::plan::{Calls, NestedPlan, Plan, QueryPlan, RowPart, RowRun, Sizes, StableCalls, mixed_plan};
-use crate::row::nested::{self, Measurements, Outcome, Rows};
+use crate::row::nested::{self, Measurements, Outcome, Rows, ends_statement};
 use crate::statistics::Size;
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
@@ -182,20 +182,6 @@ async fn attempt(
         end(cx, if matches!(outcome, Outcome::Rows(_)) { Ending::Release } else { Ending::Rollback })?;
     }
     Ok(outcome)
-}
-
-/// Whether an error comes from the transaction or the server, and not from what the function computes.
-pub(crate) fn ends_statement(error: &SqlError) -> bool {
-    let classes = [
-        SqlState::CONNECTION_FAILURE,
-        SqlState::SERIALIZATION_FAILURE,
-        SqlState::OUT_OF_MEMORY,
-        SqlState::QUERY_CANCELED,
-        SqlState::IO_ERROR,
-        SqlState::INTERNAL_ERROR,
-    ];
-    error.code() == SqlState::LOCK_NOT_AVAILABLE
-        || classes.map(SqlState::class).contains(&error.code().class())
 }
 
 async fn call_all(

@@ -23,10 +23,9 @@ use crate::access::{ExecContext, child_tables};
 use crate::batch::GivenRows;
 use crate::expr::{CallContext, Compiled, EvalContext};
 use crate::plan::{Calls, RowRun, TableUse};
-use crate::query::ends_statement;
 use crate::resources::{HeldBytes, bytes_of};
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result, SqlError, SqlState};
 use hash::HashTables;
 use rustc_hash::FxHashMap;
 use std::pin::Pin;
@@ -195,4 +194,18 @@ impl<'s> Search<'s, '_> {
             || (self.bytes <= MAX_BYTES && self.held.set(&self.cx.node.engine, self.bytes).is_ok());
         if fits { Ok(()) } else { Err(Stop::TooMany) }
     }
+}
+
+/// Whether an error comes from the transaction or the server, and not from what the function computes.
+pub(crate) fn ends_statement(error: &SqlError) -> bool {
+    let classes = [
+        SqlState::CONNECTION_FAILURE,
+        SqlState::SERIALIZATION_FAILURE,
+        SqlState::OUT_OF_MEMORY,
+        SqlState::QUERY_CANCELED,
+        SqlState::IO_ERROR,
+        SqlState::INTERNAL_ERROR,
+    ];
+    error.code() == SqlState::LOCK_NOT_AVAILABLE
+        || classes.map(SqlState::class).contains(&error.code().class())
 }

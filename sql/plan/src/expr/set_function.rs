@@ -110,6 +110,20 @@ pub fn table_function(function: &TableFunction, slots: Slots<'_>) -> Result<SetF
 }
 
 impl SetFunction {
+    pub fn is_user_defined(&self) -> bool {
+        matches!(self.kind, SetFunctionKind::User(_))
+    }
+
+    /// For a caller that runs a user-defined function itself, returns the function, its types and its arguments.
+    pub fn user_call(&self, eval: &EvalContext<'_>) -> Result<Option<(Oid, &[Oid], Vec<Datum>)>> {
+        let SetFunctionKind::User(function) = self.kind else { return Ok(None) };
+        Ok(Some((
+            function,
+            &self.types[..],
+            self.args.iter().map(|arg| arg.eval(eval, &[])).collect::<Result<_>>()?,
+        )))
+    }
+
     /// The values over one row of slots.
     pub(super) fn values(&self, eval: &EvalContext<'_>, row: &[Datum]) -> Result<Values> {
         // JSON_TABLE evaluates a DEFAULT only when a column needs it.
@@ -264,12 +278,29 @@ pub fn side_by_side(
     eval: &EvalContext<'_>,
     slots: &[Datum],
 ) -> Result<SideBySide> {
-    let start = |call: &SetFunction| {
-        let spread = (!call.columns.is_empty()).then_some(call.columns.len());
-        Ok((call.values(eval, slots)?, spread))
-    };
-    let calls = calls.iter().map(start).collect::<Result<_>>()?;
-    Ok(SideBySide { calls, ordinality, row: 0 })
+    let mut rows = SideBySide::new(ordinality);
+    calls.iter().try_for_each(|call| rows.start(call, eval, slots))?;
+    Ok(rows)
+}
+
+impl SideBySide {
+    pub fn new(ordinality: bool) -> SideBySide {
+        SideBySide { calls: vec![], ordinality, row: 0 }
+    }
+
+    /// Starts one more call.
+    pub fn start(&mut self, call: &SetFunction, eval: &EvalContext<'_>, slots: &[Datum]) -> Result<()> {
+        call.values(eval, slots).map(|values| self.push(call, values))
+    }
+
+    /// Adds the results of a `SetFunction::user_call`.
+    pub fn add_results(&mut self, call: &SetFunction, results: Rows, eval: &EvalContext<'_>) -> Result<()> {
+        call.as_defined(results, eval).map(|values| self.push(call, values))
+    }
+
+    fn push(&mut self, call: &SetFunction, values: Values) {
+        self.calls.push((values, (!call.columns.is_empty()).then_some(call.columns.len())));
+    }
 }
 
 impl Iterator for SideBySide {

@@ -2,12 +2,12 @@
 //! are handed over as those of a WITH query.
 
 use super::cost::BATCH_START;
-use super::nested::{Sizes, all_of, is_computable};
+use super::nested::{Sizes, all_of, has_call, is_computable};
 use super::pull_up::{enclose, expand_joins, rows_reached};
 use super::query::{QueryPlan, RowRun};
 use super::size::rows_of;
 use crate::Result;
-use crate::bind::{conjuncts_of, runs_statements};
+use crate::bind::conjuncts_of;
 use crate::expr::EvalContext;
 use crate::ir::expand::FIRST_MADE;
 use crate::ir::{CteBody, Expr, FromItem, FromKind, GivenSlot, Properties, Query, Rewrite};
@@ -117,9 +117,8 @@ impl Mixer<'_> {
         }
         let mut rest = query.clone();
         expand_joins(&mut rest)?;
-        let goes = |e: &Expr| {
-            is_computable(e, &Query::default()) && !runs_statements(e) && can_move(e.properties(catalog))
-        };
+        let goes =
+            |e: &Expr| is_computable(e, &Query::default()) && !has_call(e) && can_move(e.properties(catalog));
         let (filter, staying): (Vec<Expr>, Vec<Expr>) =
             rest.filter.take().iter().flat_map(conjuncts_of).cloned().partition(goes);
         let mut part =

@@ -33,6 +33,7 @@ mod union;
 mod window;
 
 pub use calls::Calls;
+pub(super) use calls::has_call;
 pub(super) use equality::sides;
 pub use planner::{Cost, Sizes};
 pub use source::{HashJoin, InnerQuery, JoinStep, NestedSource, NestedTable};
@@ -403,7 +404,11 @@ fn has_window(expr: &Expr) -> bool {
 /// What a function in FROM gets; the function itself where it gives no set.
 fn operands(call: &Expr) -> &[Expr] {
     match &call.kind {
-        ExprKind::SetCall { function, args } if !function.runs_statements() => args,
+        ExprKind::SetCall { function, args }
+            if *function >= Oid::FIRST_USER || !function.runs_statements() =>
+        {
+            args
+        }
         _ => std::slice::from_ref(call),
     }
 }

@@ -11,11 +11,11 @@ use crate::access::child_tables::read_of;
 use crate::access::instrument::Measured;
 use crate::access::read::{Cursor, lookup, whole_key};
 use crate::access::shown_writer;
+use crate::expr::SetFunction;
 use crate::expr::set_function::SideBySide;
-use crate::expr::side_by_side;
 use crate::info::SessionInfo;
 use crate::ir::{ROW_KEY, RowLock, XMIN};
-use crate::plan::cost::{ENTRY, FETCH, SEEK};
+use crate::plan::cost::{CALL, ENTRY, FETCH, SEEK};
 use crate::plan::{
     Access, AccessPath, CatalogRead, ChildTableRead, InnerQuery, NestedSource, NestedTable,
     PartitionTreeRead, TableRead,
@@ -168,12 +168,9 @@ impl Search<'_, '_> {
                 return Ok(Scan::of(Feed::Tuples(self.catalog(table, read, row).await?.into_iter())));
             }
             NestedSource::Functions { calls, ordinality } => {
-                return Ok(Scan::of(Feed::Functions(Box::new(side_by_side(
-                    calls,
-                    *ordinality,
-                    &eval,
-                    &[],
-                )?))));
+                return Ok(Scan::of(Feed::Functions(Box::new(
+                    self.functions(calls, *ordinality, row).await?,
+                ))));
             }
             NestedSource::Values(rows) => {
                 for values in rows {
@@ -191,6 +188,20 @@ impl Search<'_, '_> {
             true => Scan { later: runs.concat().into_iter(), ..none },
             false => Scan { merge: Some(Box::new(Merge::new(runs))), ..none },
         })
+    }
+
+    async fn functions(&mut self, calls: &[SetFunction], ordinality: bool, row: &Row) -> Found<SideBySide> {
+        let (mut rows, eval, runner) = (SideBySide::new(ordinality), self.over(row), self.cx.runner);
+        for call in calls {
+            let Some((function, types, args)) = call.user_call(&eval)? else {
+                rows.start(call, &eval, &[])?;
+                continue;
+            };
+            self.spend(CALL)?;
+            let results = runner.call_function(function, types, args, self.cx).await?;
+            rows.add_results(call, results, &eval)?;
+        }
+        Ok(rows)
     }
 
     async fn open_part<'p>(&mut self, part: Part<'p>, row: &Row, wanted: u64) -> Found<Feed<'p>> {

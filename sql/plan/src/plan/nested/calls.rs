@@ -1,8 +1,8 @@
 //! Calls of user-defined and volatile functions. A compiled expression can neither wait for a function's statements nor promise
 //! how often it runs. So such a call is a subplan, as a subquery is, and its result has a place in the row.
 //!
-//! A stable call may be wherever a subquery may. A volatile one may be in WHERE and the select list of the outermost query, which
-//! are evaluated one row at a time, up to the limit.
+//! A stable call may be wherever a subquery may, and in FROM if it returns a set. A volatile one may be in WHERE and the select
+//! list of the outermost query, which are evaluated one row at a time, up to the limit.
 
 use super::has_subplan;
 use crate::Oid;
@@ -25,7 +25,7 @@ pub(super) fn is_call(e: &Expr) -> bool {
     matches!(e.kind, ExprKind::Call { function, .. } if !Properties::of_function(function, None).allows(Rewrite::Repeat))
 }
 
-pub(super) fn has_call(e: &Expr) -> bool {
+pub(in crate::plan) fn has_call(e: &Expr) -> bool {
     rewrite::any(e, &is_call)
 }
 
@@ -44,6 +44,7 @@ pub(super) fn calls_of(query: &Query, catalog: &CatalogSnapshot) -> Option<Calls
             let before = functions.len();
             e.walk(&mut |e| match e.kind {
                 ExprKind::Call { function, .. } if is_call(e) => functions.push(function),
+                ExprKind::SetCall { function, .. } if function >= Oid::FIRST_USER => functions.push(function),
                 _ => {}
             });
             if functions.len() > before && is_pinned(e, catalog) {

@@ -19,7 +19,7 @@ use crate::ir::{
 use crate::plan::PartitionTreeRead;
 use crate::plan::access::Access;
 use crate::plan::catalog_read::{CatalogRead, expected};
-use crate::plan::cost::{BATCH_ROW, FETCH, ROW, SEEK};
+use crate::plan::cost::{BATCH_ROW, FETCH, ROW, SEEK, WORTH};
 use crate::plan::custom::has_parameter;
 use crate::plan::pull_up::count;
 use crate::plan::size::{Contents, DISTINCT};
@@ -111,8 +111,11 @@ impl Request<'_> {
             FromKind::Functions { calls, ordinality } => {
                 let rows = calls.iter().map(rows_of_function).fold(1.0, f64::max);
                 let calls =
-                    calls.iter().map(|call| table_function(call, &|_| None)).collect::<Result<_>>()?;
-                Found::in_memory(NestedSource::Functions { calls, ordinality: *ordinality }, rows)
+                    calls.iter().map(|call| table_function(call, &|_| None)).collect::<Result<Vec<_>>>()?;
+                let startup = calls.iter().filter(|call| call.is_user_defined()).count() as f64 * WORTH;
+                let found =
+                    Found::in_memory(NestedSource::Functions { calls, ordinality: *ordinality }, rows);
+                Found { cost: Cost { startup, ..found.cost }, ..found }
             }
             FromKind::Values(rows) => {
                 let compiled = rows.iter().map(|row| row.iter().map(constant).collect());
