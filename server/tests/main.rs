@@ -30,6 +30,7 @@ mod process;
 mod reference;
 mod restore;
 mod retries;
+mod rows_read;
 mod saga_calls;
 mod sagas;
 mod schema_change;

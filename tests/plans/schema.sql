@@ -91,6 +91,20 @@ FROM generate_series(1::bigint, :rows) g;
 CREATE INDEX ON events (user_id, at);
 CREATE INDEX ON events (at);
 
+-- The loops keep the functions from being inlined.
+CREATE FUNCTION stable_mod(n bigint, m int) RETURNS int LANGUAGE plpgsql STABLE AS 'BEGIN LOOP RETURN n % m; END LOOP; END';
+CREATE FUNCTION volatile_mod(n bigint, m int) RETURNS int LANGUAGE plpgsql AS 'BEGIN LOOP RETURN n % m; END LOOP; END';
+CREATE FUNCTION thread_of(id int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN LOOP RETURN id / 4; END LOOP; END';
+CREATE FUNCTION team_of(boss int) RETURNS SETOF int LANGUAGE sql STABLE SECURITY DEFINER AS 'SELECT id FROM users WHERE manager_id = boss';
+
+CREATE TABLE notes (id int PRIMARY KEY, account_id int NOT NULL, number numeric(12) NOT NULL UNIQUE, code char(12) NOT NULL, words tsvector NOT NULL);
+INSERT INTO notes SELECT g, g * 7919 % (:rows / 500) + 1, g, 'ref-' || g, ('note a' || g % 3 || ' b' || g % 101)::tsvector
+FROM generate_series(1::bigint, :rows / 5) g;
+CREATE INDEX ON notes (account_id);
+CREATE INDEX ON notes (code bpchar_pattern_ops);
+CREATE INDEX ON notes (thread_of(id));
+CREATE INDEX ON notes USING gin (words);
+
 ALTER TABLE users ADD FOREIGN KEY (account_id) REFERENCES accounts, ADD FOREIGN KEY (country) REFERENCES countries;
 ALTER TABLE products ADD FOREIGN KEY (category_id) REFERENCES categories;
 ALTER TABLE stock ADD FOREIGN KEY (sku) REFERENCES products;
