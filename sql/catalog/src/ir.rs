@@ -906,6 +906,11 @@ impl Expr {
         Expr::new(kind, TypeRef::of(Oid::RECORD)).with_at(at)
     }
 
+    /// The array of the `row_collation_key` of each row in this array.
+    pub fn row_collation_keys(self, collations: Vec<Oid>) -> Expr {
+        Expr { ty: TypeRef::of(Oid::RECORD_ARRAY), ..self.row_collation_key(collations) }
+    }
+
     /// The value and the collation whose key it is.
     pub fn as_collation_key(&self) -> Option<(&Expr, Oid)> {
         let ExprKind::Call { function: COLLATION_KEY, args, .. } = &self.kind else { return None };

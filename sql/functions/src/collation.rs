@@ -60,7 +60,7 @@ fn array_key(cx: &KernelContext<'_>, array: &ArrayValue, collation: Oid) -> Resu
     for item in &array.items {
         key.push(if item.is_null() { NULL } else { TEXT });
         if !item.is_null() {
-            key.extend_from_slice(bytes(&key_of(cx, array.element, item, collation)?)?);
+            key.extend_from_slice(bytes(&key_of(cx, cx.io().base_of(array.element), item, collation)?)?);
             key.push(END);
         }
     }
@@ -101,7 +101,11 @@ fn key_of(cx: &KernelContext<'_>, ty: Oid, value: &Datum, collation: Oid) -> Res
 fn element_keys(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (array, collation) = (array(&args[0])?, oid(&args[1])?);
     let key = |item: &Datum| {
-        if item.is_null() { Ok(Datum::Null) } else { key_of(cx, array.element, item, collation) }
+        if item.is_null() {
+            Ok(Datum::Null)
+        } else {
+            key_of(cx, cx.io().base_of(array.element), item, collation)
+        }
     };
     let items = array.items.iter().map(key).collect::<Result<_>>()?;
     Ok(Datum::Array(Arc::new(ArrayValue { element: Oid::BYTEA, dims: array.dims.clone(), items })))

@@ -163,7 +163,10 @@ impl Binder<'_> {
                 _ => {}
             }
         }
-        let ty = self.ty(to);
+        let ty = match self.catalog.with_element_collation(expr.ty) {
+            of_elements if of_elements != expr.ty => self.under_collation(self.ty(to), of_elements.collation),
+            _ => self.ty(to),
+        };
         let from = if expr.ty.oid == Oid::UNKNOWN { Oid::TEXT } else { expr.ty.oid };
         let kind = match self.pathway(from, to, context) {
             Some(CastKind::Relabel) if from == to => CastKind::Relabel,

@@ -99,8 +99,22 @@ impl Binder<'_> {
         let collation = self.common_locale_collation(&args, "string comparison")?;
         let Some(collation) = collation.filter(|_| needs_keys) else { return plain(args) };
         let args: Vec<Expr> = args.into_iter().map(|arg| self.key(arg, collation)).collect::<Result<_>>()?;
-        let row = over_keys(row, args[0].ty.oid)?;
+        let row = if args[0].ty.oid == Oid::RECORD_ARRAY { row } else { over_keys(row, args[0].ty.oid)? };
         Ok(Compared { function: row.function, operator: row.oid, args })
+    }
+
+    fn elements_need_keys(&self, row: &OperatorRow, operands: &[Expr]) -> bool {
+        is_order(row) && !self.as_written || is_equality(row) && self.are_inexact(operands)
+    }
+
+    /// The operands of ANY or ALL over an array of rows, before the cast to `record` hides the collations of their fields.
+    pub(super) fn collate_rows(&self, row: &OperatorRow, operands: [Expr; 2]) -> Result<[Expr; 2]> {
+        let are_typed = operands.iter().all(|operand| operand.ty.oid != Oid::UNKNOWN);
+        if row.left != Oid::RECORD || !are_typed || !self.elements_need_keys(row, &operands) {
+            return Ok(operands);
+        }
+        let [value, array] = operands;
+        self.row_and_element_keys(value, array)
     }
 
     /// The operator of ANY or ALL over an array and its operands, as their collation has them.
@@ -113,7 +127,7 @@ impl Binder<'_> {
         if is_pattern_match(row) {
             self.pass_collation(&mut operands);
         }
-        let needs_keys = is_order(row) && !self.as_written || is_equality(row) && self.are_inexact(&operands);
+        let needs_keys = row.left != Oid::RECORD && self.elements_need_keys(row, &operands);
         let collation =
             if needs_keys { self.common_locale_collation(&operands, "string comparison")? } else { None };
         let Some(collation) = collation else { return Ok((row, operands)) };

@@ -133,6 +133,7 @@ impl Binder<'_> {
         })?;
         let start = left.at;
         let to = self.concrete(row.left, &bindings).unwrap_or(row.left);
+        let [left, array] = self.collate_rows(row, [left, array])?;
         let left = self.coerce(left, to, CastContext::Implicit)?;
         let array = self.coerce(array, wanted, CastContext::Implicit)?;
         let (row, [left, array]) = self.collate_elements(row, [left, array])?;

@@ -7,14 +7,20 @@ use super::collation::output_type;
 use super::locale::indeterminate;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{CastKind, Expr, ExprKind};
-use crate::types::TypeRef;
+use crate::types::record::{NESTED_END, NESTED_START};
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
+use std::borrow::Cow;
 
 /// The type `record`. If a field is sorted by collation, the type has a collation too, so code that cannot see the fields knows that
 /// byte order is wrong. It is the default one only if all texts in the record have that.
 pub(super) fn record_of(catalog: &CatalogSnapshot, fields: impl IntoIterator<Item = TypeRef>) -> TypeRef {
     let (mut is_sorted, mut other) = (catalog.sort_collation(Oid::DEFAULT_COLLATION).is_some(), None);
     for field in fields {
+        let field = match catalog.field_types(field.oid) {
+            Some(nested) => record_of(catalog, nested),
+            None => catalog.with_element_collation(field),
+        };
         let sorted = catalog.key_collation(field).is_some();
         is_sorted |= sorted;
         other = catalog
@@ -34,6 +40,10 @@ impl Binder<'_> {
 
     /// The comparison keys of rows.
     pub(super) fn row_keys(&self, rows: Vec<Expr>) -> Result<Vec<Expr>> {
+        // No field is compared with a null, whose type may be a bare `record`.
+        if rows.len() > 1 && rows.iter().any(|row| matches!(row.kind, ExprKind::Const(Datum::Null))) {
+            return Ok(rows);
+        }
         let is_sorted = |row: &Expr| self.locale_collation_in(row.ty).is_some();
         if rows.iter().any(is_sorted)
             && rows.iter().all(|row| self.has_only_default_collation(row.ty))
@@ -55,26 +65,52 @@ impl Binder<'_> {
             .collect())
     }
 
-    /// The linguistic collation of each field, `Oid::NONE` for fields without; empty when no field has one.
+    /// The comparison keys of a row, and of the rows in an array that it is compared with.
+    pub(super) fn row_and_element_keys(&self, row: Expr, rows: Expr) -> Result<[Expr; 2]> {
+        let collations = self.row_collations(&row)?;
+        let is_known = rows.ty.oid != Oid::RECORD_ARRAY || matches!(rows.kind, ExprKind::Array { .. });
+        if is_known && self.row_collations(&rows)? != collations {
+            return Err(indeterminate("string comparison"));
+        }
+        if collations.is_empty() {
+            return Ok([row, rows]);
+        }
+        Ok([row.row_collation_key(collations.clone()), rows.row_collation_keys(collations)])
+    }
+
+    /// The collations that `row_collation_key` needs for a row or an array of rows; empty when no field has a linguistic one.
     fn row_collations(&self, row: &Expr) -> Result<Vec<Oid>> {
-        let fields: Vec<TypeRef> = match &row.kind {
-            ExprKind::Row(fields) => fields.iter().map(output_type).collect(),
+        let of_type = |ty: TypeRef| Expr::constant(Datum::Null, ty).with_at(row.at);
+        let fields: Cow<'_, [Expr]> = match &row.kind {
+            ExprKind::Row(fields) if row.ty.oid == Oid::RECORD => Cow::Borrowed(&fields[..]),
             ExprKind::Cast { kind: CastKind::Relabel, arg, .. } if row.ty.oid == Oid::RECORD => {
                 return self.row_collations(arg);
             }
-            _ => self.fields_of(row).into_iter().flatten().map(|(_, field)| field.ty).collect(),
+            ExprKind::Array { items, .. } if row.ty.oid == Oid::RECORD_ARRAY => {
+                let first = items.iter().find(|item| !matches!(item.kind, ExprKind::Const(Datum::Null)));
+                return first.map_or(Ok(vec![]), |first| self.row_collations(first));
+            }
+            _ => match self.catalog.field_types(row.ty.oid) {
+                Some(types) => types.into_iter().map(of_type).collect(),
+                None => {
+                    self.fields_of(row).into_iter().flatten().map(|(_, field)| of_type(field.ty)).collect()
+                }
+            },
         };
         if fields.is_empty() && row.ty.collation != Oid::NONE {
             return Err(self.no_order(row.ty, row));
         }
         let mut collations = Vec::with_capacity(fields.len());
-        for field in fields {
-            collations.push(match self.locale_collation_in(field) {
-                Some(_) if !self.has_collation_key(field) && !self.has_only_default_collation(field) => {
-                    return Err(self.no_order(field, row));
+        for field in fields.iter() {
+            let ty = output_type(field);
+            match self.locale_collation_in(ty) {
+                Some(_) if !self.has_collation_key(ty) && !self.has_only_default_collation(ty) => {
+                    collations.push(NESTED_START);
+                    collations.extend(self.row_collations(field)?);
+                    collations.push(NESTED_END);
                 }
-                collation => collation.unwrap_or(Oid::NONE),
-            });
+                collation => collations.push(collation.unwrap_or(Oid::NONE)),
+            }
         }
         if collations.iter().all(|collation| *collation == Oid::NONE) {
             collations.clear();
@@ -84,9 +120,9 @@ impl Binder<'_> {
 
     /// A linguistic collation that texts in values of a type have.
     pub(super) fn locale_collation_in(&self, ty: TypeRef) -> Option<Oid> {
+        let ty = self.catalog.with_element_collation(ty);
         let in_row = || {
-            let fields = self.row_columns(self.element_of(ty.oid).unwrap_or(ty.oid))?;
-            fields.into_iter().find_map(|(_, field)| self.locale_collation_in(field))
+            self.catalog.field_types(ty.oid)?.into_iter().find_map(|field| self.locale_collation_in(field))
         };
         let own = match (ty.oid, ty.collation) {
             (Oid::JSONB | Oid::JSONB_ARRAY | Oid::RECORD | Oid::RECORD_ARRAY, Oid::NONE) => {
@@ -94,25 +130,32 @@ impl Binder<'_> {
             }
             (_, collation) => collation,
         };
-        self.catalog
-            .key_collation(TypeRef { collation: own, ..ty })
-            .or_else(|| if self.is_user_defined(ty.oid) { in_row() } else { None })
+        self.catalog.key_collation(TypeRef { collation: own, ..ty }).or_else(in_row)
     }
 
     /// Whether all texts in values of a type, other than names, have the default collation.
     fn has_only_default_collation(&self, ty: TypeRef) -> bool {
-        let fields = self.row_columns(self.element_of(ty.oid).unwrap_or(ty.oid));
+        let (ty, fields) = (self.catalog.with_element_collation(ty), self.catalog.field_types(ty.oid));
         let is_name = ty.oid == Oid::NAME && ty.collation == Oid::C_COLLATION;
         (is_name || matches!(ty.collation, Oid::NONE | Oid::DEFAULT_COLLATION))
-            && fields.into_iter().flatten().all(|(_, field)| self.has_only_default_collation(field))
+            && fields.into_iter().flatten().all(|field| self.has_only_default_collation(field))
     }
 
-    /// The key of a value with texts anywhere inside. Their collations are not known at run time, so all must be the default.
+    /// The key of a value with texts anywhere inside. Unless it is an array of named rows, all must have the default collation.
     pub(super) fn nested_key(&self, value: Expr) -> Result<Expr> {
-        if !self.has_only_default_collation(value.ty) {
-            return Err(self.no_order(value.ty, &value));
+        if self.has_only_default_collation(value.ty) {
+            return Ok(value.row_collation_key(vec![]));
         }
-        Ok(value.row_collation_key(vec![]))
+        self.keys_of_rows(value)
+    }
+
+    /// The keys of the elements of an array of named rows.
+    pub(super) fn keys_of_rows(&self, rows: Expr) -> Result<Expr> {
+        let collations = self.row_collations(&rows)?;
+        if collations.is_empty() || self.is_row(&rows) {
+            return Err(self.no_order(rows.ty, &rows));
+        }
+        Ok(rows.row_collation_keys(collations))
     }
 
     /// 0A000 for values that are sorted by their bytes only.

@@ -54,6 +54,30 @@ impl CatalogSnapshot {
         (is_citext && self.ctype_collation(Oid::DEFAULT_COLLATION).is_some()).then_some(ty.collation)
     }
 
+    /// An array of a domain has no collation in its type. Returns it with that of its elements, and any other type as it is.
+    pub fn with_element_collation(&self, ty: TypeRef) -> TypeRef {
+        if ty.oid < Oid::FIRST_USER || ty.collation != Oid::NONE {
+            return ty;
+        }
+        let element = self.user_array_element(ty.oid).map(|element| self.base_type(TypeRef::of(element)));
+        element.map_or(ty, |element| TypeRef { collation: element.collation, ..ty })
+    }
+
+    /// The base types of the fields of a named row type, or of the rows in an array of one.
+    pub fn field_types(&self, ty: Oid) -> Option<Vec<TypeRef>> {
+        if ty < Oid::FIRST_USER {
+            return None;
+        }
+        let row = self.base_type(TypeRef::of(self.user_array_element(ty).unwrap_or(ty)));
+        Some(
+            self.row_shape(row.oid)?
+                .fields
+                .iter()
+                .map(|field| self.with_element_collation(field.base))
+                .collect(),
+        )
+    }
+
     fn holds_citext(&self, ty: TypeRef) -> bool {
         self.base_type(element_of(ty.oid, self).map_or(ty, TypeRef::of)).oid == Oid::CITEXT
     }

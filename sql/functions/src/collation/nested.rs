@@ -2,26 +2,62 @@
 
 use super::key_of;
 use crate::KernelContext;
-use crate::args::{array, oid};
+use crate::args::{array, invalid, oid};
 use sql_types::types::json::Json;
+use sql_types::types::record::{NESTED_END, NESTED_START};
 use sql_types::types::{ArrayValue, Datum, jsonb};
 use sql_types::{Oid, Result};
 use std::sync::Arc;
 
 type Field = (Oid, Datum);
 
-/// `row_collation_key(value, collations)`. `collations` has one for each field of a row, `Oid::NONE` to leave it as it is. If it is
-/// empty, all texts in the value have the default collation.
+/// `row_collation_key(value, collations)` of a row or an array of rows. `collations` has an entry for each field: its collation,
+/// `Oid::NONE` to leave it as it is, or the entries of its own fields between `NESTED_START` and `NESTED_END`. If it is empty, all
+/// texts in the value have the default collation.
 pub(super) fn row_key(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let collations = &array(&args[1])?.items;
-    let (Datum::Record(row), false) = (&args[0], collations.is_empty()) else {
-        return Ok(Datum::record(vec![keyed(cx, cx.arg_type(0), &args[0], Oid::DEFAULT_COLLATION)?]));
-    };
-    let field = |((ty, value), collation): (&Field, &Datum)| match oid(collation)? {
-        Oid::NONE => Ok((*ty, value.clone())),
-        collation => keyed(cx, *ty, value, collation),
-    };
-    Ok(Datum::record(row.iter().zip(collations).map(field).collect::<Result<_>>()?))
+    match &array(&args[1])?.items[..] {
+        [] => Ok(Datum::record(vec![keyed(cx, cx.arg_type(0), &args[0], Oid::DEFAULT_COLLATION)?])),
+        collations => with_field_keys(cx, &args[0], collations),
+    }
+}
+
+fn with_field_keys(cx: &KernelContext<'_>, value: &Datum, mut collations: &[Datum]) -> Result<Datum> {
+    match value {
+        Datum::Record(row) => {
+            let fields = row.iter().map(|(ty, value)| match take_entry(&mut collations) {
+                [] | [Datum::Oid(Oid::NONE)] => Ok((*ty, value.clone())),
+                [collation] => keyed(cx, *ty, value, oid(collation)?),
+                [_, nested @ .., _] => {
+                    let ty = if is_row(cx, cx.io().base_of(*ty)) { Oid::RECORD } else { Oid::RECORD_ARRAY };
+                    Ok((ty, with_field_keys(cx, value, nested)?))
+                }
+            });
+            Ok(Datum::record(fields.collect::<Result<_>>()?))
+        }
+        Datum::Array(rows) => {
+            let items =
+                rows.items.iter().map(|row| with_field_keys(cx, row, collations)).collect::<Result<_>>()?;
+            Ok(Datum::Array(Arc::new(ArrayValue { element: Oid::RECORD, dims: rows.dims.clone(), items })))
+        }
+        Datum::Null => Ok(Datum::Null),
+        _ => Err(invalid("the collations do not match the fields of the row")),
+    }
+}
+
+/// Removes the entry of the next field.
+fn take_entry<'c>(collations: &mut &'c [Datum]) -> &'c [Datum] {
+    let mut depth = 0_isize;
+    let last = collations.iter().position(|item| {
+        match item {
+            Datum::Oid(NESTED_START) => depth += 1,
+            Datum::Oid(NESTED_END) => depth -= 1,
+            _ => {}
+        }
+        depth == 0
+    });
+    let (entry, rest) = collations.split_at(last.map_or(0, |last| last + 1));
+    *collations = rest;
+    entry
 }
 
 /// A value that sorts bytewise as `value` does under a collation, and its type.

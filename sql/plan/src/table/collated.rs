@@ -20,6 +20,7 @@ use crate::catalog::{AccessMethod, CatalogSnapshot, IndexColumn, IndexDescriptor
 use crate::expr::{CallContext, EvalContext};
 use crate::info::SessionInfo;
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex};
+use crate::types::record::{NESTED_END, NESTED_START};
 use crate::types::{Datum, TypeRef};
 use crate::words::Deferral;
 use crate::{Oid, Result};
@@ -33,24 +34,33 @@ pub enum InexactKey {
     /// The row with keys for the fields that have a collation here. The others have `Oid::NONE`, so that entries stay valid
     /// when the type gets its first inexact attribute.
     Row(Vec<Oid>),
+    /// The array of such rows.
+    Rows(Vec<Oid>),
 }
 
 impl InexactKey {
     /// `None`: values of this base type are equal only if their bytes are.
     pub fn of(ty: TypeRef, catalog: &CatalogSnapshot) -> Option<InexactKey> {
-        if let Some(collation) = catalog.inexact_collation(ty) {
+        if let Some(collation) = catalog.inexact_collation(catalog.with_element_collation(ty)) {
             return Some(InexactKey::Text(collation));
         }
-        if ty.oid < Oid::FIRST_USER {
-            return None;
+        let mut collations = vec![];
+        for field in catalog.field_types(ty.oid)? {
+            match InexactKey::of(field, catalog) {
+                None => collations.push(Oid::NONE),
+                Some(InexactKey::Text(collation)) => collations.push(collation),
+                Some(InexactKey::Row(nested) | InexactKey::Rows(nested)) => {
+                    collations.extend([NESTED_START].into_iter().chain(nested).chain([NESTED_END]));
+                }
+            }
         }
-        let shape = catalog.row_shape(ty.oid)?;
-        let collations: Vec<Oid> = shape
-            .fields
-            .iter()
-            .map(|field| catalog.inexact_collation(field.base).unwrap_or(Oid::NONE))
-            .collect();
-        collations.iter().any(|collation| *collation != Oid::NONE).then_some(InexactKey::Row(collations))
+        let key = if catalog.is_row_type(ty.oid) { InexactKey::Row } else { InexactKey::Rows };
+        collations.iter().any(|collation| *collation != Oid::NONE).then(|| key(collations))
+    }
+
+    /// Whether a type is inexact only by the collations that its fields or its element type declare.
+    pub(super) fn is_declared_inside(ty: TypeRef, catalog: &CatalogSnapshot) -> bool {
+        catalog.inexact_collation(ty).is_none() && InexactKey::of(ty, catalog).is_some()
     }
 
     /// The expression that computes the key of a value.
@@ -58,6 +68,7 @@ impl InexactKey {
         match self {
             InexactKey::Text(collation) => value.collation_key(*collation),
             InexactKey::Row(collations) => value.row_collation_key(collations.clone()),
+            InexactKey::Rows(collations) => value.row_collation_keys(collations.clone()),
         }
     }
 }

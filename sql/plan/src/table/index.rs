@@ -390,8 +390,9 @@ fn part(
     let sort = if column.descending { SortOrder::Descending } else { SortOrder::Ascending };
     let nulls = if column.nulls_first { Nulls::First } else { Nulls::Last };
     let has_row_keys = index.expression_version >= DECLARED_COLLATIONS && index.exclusion.is_empty();
-    let inexact = InexactKey::of(collated_type(column, &source, ty), catalog)
-        .filter(|key| has_row_keys || matches!(key, InexactKey::Text(_)));
+    let collated = collated_type(column, &source, ty);
+    let inexact = InexactKey::of(collated, catalog)
+        .filter(|_| has_row_keys || !InexactKey::is_declared_inside(collated, catalog));
     let part = IndexPart { source, ty, kind, order: ColumnOrder { sort, nulls }, inexact: None };
     let Some(key) = &inexact else { return Ok(part) };
     let keyed = part.keyed(|value| key.over(value), table)?;

@@ -4,7 +4,7 @@
 //! | `expression_version` | Expressions whose values differ from the version before |
 //! |---|---|
 //! | 1 | a linguistic collation in a regular expression, a function body or a domain; arrays of domains; `to_tsvector` |
-//! | 2 | a row with a field of inexact equality; a user-defined function beside another collation than the default one, or beside a domain with a length or scale |
+//! | 2 | a row with a field of inexact equality; rows that are compared by collation; an array of a domain with a collation; a user-defined function beside another collation than the default one, or beside a domain with a length or scale |
 
 use super::collated::InexactKey;
 use super::index::source_of;
@@ -13,7 +13,7 @@ use crate::bind::has_own_locale;
 use crate::catalog::feature::{Feature, INDEX_COLLATIONS, INDEX_EXPRESSIONS};
 use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
 use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor, IndexDescriptor, TableDescriptor};
-use crate::ir::{CastKind, Expr, ExprKind, rewrite};
+use crate::ir::{CastKind, Expr, ExprKind, ROW_COLLATION_KEY, rewrite};
 use crate::registry::Registry;
 use crate::{Oid, Result};
 use std::collections::BTreeSet;
@@ -52,7 +52,14 @@ fn differs_in_second_version(
     catalog: &CatalogSnapshot,
 ) -> Result<bool> {
     for column in index.columns.iter().filter(|_| catalog.may_have_inexact_equality()) {
-        if let Some(InexactKey::Row(_)) = InexactKey::of(source_of(column, table, catalog)?.1, catalog) {
+        if InexactKey::is_declared_inside(source_of(column, table, catalog)?.1, catalog) {
+            return Ok(true);
+        }
+    }
+    for text in expressions(index) {
+        if rewrite::any(&bind_stored_calling(catalog, text, table, None)?, &|e| {
+            has_inner_collation(e, catalog)
+        }) {
             return Ok(true);
         }
     }
@@ -68,6 +75,14 @@ fn differs_in_second_version(
         }
     }
     Ok(false)
+}
+
+/// Whether a value is the key of a row, or an array of a domain whose collation can change a result.
+fn has_inner_collation(e: &Expr, catalog: &CatalogSnapshot) -> bool {
+    let ty = catalog.with_element_collation(e.ty);
+    matches!(e.kind, ExprKind::Call { function: ROW_COLLATION_KEY, .. })
+        || ty != e.ty
+            && (catalog.key_collation(ty).is_some() || catalog.other_collation(ty.collation).is_some())
 }
 
 /// Whether the body of a function that is not inlined may reach one whose signature version 2 applies differently.

@@ -14,6 +14,11 @@ use rustc_hash::FxHashMap;
 use smol_str::SmolStr;
 use std::sync::{Arc, OnceLock};
 
+/// In the collations of `row_collation_key`, these enclose those of a field that is a row or an array of rows. No collation has
+/// the OID of a type.
+pub const NESTED_START: Oid = Oid::RECORD;
+pub const NESTED_END: Oid = Oid::VOID;
+
 /// What a row type says of its values.
 #[derive(Debug)]
 pub struct RowShape {

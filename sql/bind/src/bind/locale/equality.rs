@@ -39,9 +39,9 @@ impl Binder<'_> {
     }
 
     fn is_inexact_type(&self, ty: TypeRef) -> bool {
-        let fields = self.row_columns(self.element_of(ty.oid).unwrap_or(ty.oid));
+        let (ty, fields) = (self.catalog.with_element_collation(ty), self.catalog.field_types(ty.oid));
         self.catalog.inexact_collation(ty).is_some()
-            || fields.into_iter().flatten().any(|(_, field)| self.is_inexact_type(field))
+            || fields.into_iter().flatten().any(|field| self.is_inexact_type(field))
     }
 
     /// What is compared in place of a value.
@@ -95,10 +95,10 @@ impl Binder<'_> {
         Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
     }
 
-    /// The keys of the elements of an array of texts.
+    /// The keys of the elements of an array of texts or rows.
     pub(super) fn element_keys(&self, array: Expr, collation: Oid) -> Result<Expr> {
         if !self.has_collation_key(array.ty) {
-            return Err(self.no_order(array.ty, &array));
+            return self.keys_of_rows(array);
         }
         Ok(key_call(COLLATION_KEYS, array, collation, Oid::BYTEA_ARRAY))
     }
