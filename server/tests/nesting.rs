@@ -49,10 +49,8 @@ async fn a_statement_that_expands_too_far_is_refused() {
     let server = support::start(support::options(dir.path())).await;
     let client = support::connect(&server).await;
     let levels = [
-        "(@ between false and true)",
+        "((@ or random() > 1) between false and true)",
         "(@ between symmetric false and true)",
-        "(@ in (b, not b))",
-        "(select @ group by 1)",
         "((true, 1) = (select @, 1))",
     ];
     let queries = levels.map(|level| format!("select {} from (values (true)) v (b)", nested(level, "b")));
@@ -93,5 +91,30 @@ async fn nested_subqueries_sort_by_their_outputs() {
     for executor in ["auto", "batch"] {
         client.batch_execute(&format!("set phantom.executor = {executor}")).await.unwrap();
         assert_eq!(one(&client, &query).await, "{37,27}", "{executor}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn large_keys_and_operands_are_not_copied() {
+    /// Doubling this often would exceed the limit on a statement's size.
+    const DEPTH: usize = 17;
+    let nested =
+        |level: &str, core: &str| (0..DEPTH).fold(core.to_owned(), |inner, _| level.replace('@', &inner));
+    let dir = tempfile::tempdir().unwrap();
+    let server = support::start(support::options(dir.path())).await;
+    let client = support::connect(&server).await;
+    for executor in ["auto", "batch"] {
+        client.batch_execute(&format!("set phantom.executor = {executor}")).await.unwrap();
+        for level in ["(@ between true and true)", "(@ not in (b and false, false))"] {
+            let query = format!(
+                "select array_agg({} order by b) from unnest('{{t,f,null}}'::bool[]) b",
+                nested(level, "b")
+            );
+            assert_eq!(one(&client, &query).await, "{f,t,NULL}", "{executor}: {level}");
+        }
+        for level in ["(select @ + 1 group by 1)", "(select distinct on (1) @ + 1)"] {
+            let found = one(&client, &format!("select {}", nested(level, "0"))).await;
+            assert_eq!(found, DEPTH.to_string(), "{executor}: {level}");
+        }
     }
 }

@@ -6,11 +6,12 @@ pub(super) mod split;
 use super::Binder;
 use super::aggregate::{aggregate_level, find_aggregate};
 use super::coerce::place;
-use super::scope::Clause;
+use super::scope::{Clause, Level};
 use super::walk::{children, find, has_subquery, same};
 use crate::catalog::Descriptor;
 use crate::ir::{ColumnRef, Distinct, Expr, ExprKind, FromKind, Offset, Query, rewrite};
 use crate::syntax::rewrite::{DISTINCT_SETS, mark_of};
+use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, GroupByExpr};
 use std::collections::BTreeSet;
@@ -75,7 +76,40 @@ impl Binder<'_> {
         if !keys.is_empty() {
             level.query.aggregated = true;
         }
+        // A grouping set nulls only the constant that it names.
+        if !level.key_outputs.is_empty() {
+            for at in 0..level.query.targets.len() {
+                if matches!(level.query.targets[at].expr.kind, ExprKind::Const(_)) {
+                    level.separate_from_keys(at);
+                }
+            }
+        }
         Ok(())
+    }
+
+    /// Binds one key. In grouping sets, two outputs are two keys even if their expressions are equal.
+    fn group_key(&mut self, tree: &ast::Expr) -> Result<Expr> {
+        let named = self.output_position(tree, "GROUP BY", false)?;
+        let key = match named {
+            Some(at) => self.settled_target(at)?,
+            None => self.input_key(Clause::GroupBy, tree)?,
+        };
+        if self.as_written || !self.level().has_grouping_sets || key.returns_set() {
+            return Ok(key);
+        }
+        let level = self.level();
+        let equal = || level.query.targets.iter().position(|target| same(&target.expr, &key));
+        let Some(at) = named.or_else(equal) else { return Ok(key) };
+        level.separate_from_keys(at);
+        level.key_outputs.push(at);
+        Ok(level.query.targets[at].expr.clone())
+    }
+
+    /// Computes the keys that are too large to copy in a subquery.
+    pub(super) fn share_large_grouping_keys(&self, query: &mut Query) -> Result<()> {
+        let large = query.group_by.iter().filter(|key| self.is_large_key(key) && self.can_move(key));
+        let large: Vec<Expr> = large.cloned().collect();
+        if large.is_empty() { Ok(()) } else { split::share_keys(query, &large) }
     }
 
     /// The sets that one item of GROUP BY stands for.
@@ -116,10 +150,7 @@ impl Binder<'_> {
                 positions.extend(self.group_keys(list)?);
                 continue;
             }
-            let expr = match self.output(key, "GROUP BY", false)? {
-                Some(expr) => expr,
-                None => self.input_key(Clause::GroupBy, key)?,
-            };
+            let expr = self.group_key(key)?;
             if let Some(found) = find_aggregate(&expr, 0) {
                 let message = "aggregate functions are not allowed in GROUP BY";
                 return Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), found.at));
@@ -197,6 +228,26 @@ impl Binder<'_> {
             rewrite::replace(output, &mut |e| Ok(keys.iter().find(|key| same(key, e)).cloned()))
         })
     }
+}
+
+impl Level {
+    /// Makes an output differ from the keys that other outputs have become.
+    fn separate_from_keys(&mut self, at: usize) {
+        let output = &mut self.query.targets[at].expr;
+        if !self.key_outputs.contains(&at) && self.query.group_by.iter().any(|key| same(key, output)) {
+            *output = variant(output.clone(), at + 1);
+        }
+    }
+}
+
+/// Planning matches keys by their expressions. Returns one with the same value that differs for each `number`.
+fn variant(value: Expr, number: usize) -> Expr {
+    if number == 0 {
+        return value;
+    }
+    let (ty, at) = (value.ty, value.at);
+    let nulls = std::iter::repeat_n(Expr::constant(Datum::Null, ty), number);
+    Expr::new(ExprKind::Coalesce(std::iter::once(value).chain(nulls).collect()), ty).with_at(at)
 }
 
 /// 0A000 if a grouping set nulls what a direct argument of an ordered-set aggregate reads: it is computed from the input rows.

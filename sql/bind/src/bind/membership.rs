@@ -2,12 +2,14 @@
 
 use super::Binder;
 use super::coerce::place;
+use super::collation::{Derived, output_type};
 use super::row::row_fields;
+use super::stored::Naming;
 use super::walk::any;
-use crate::ir::{Expr, ExprKind, Offset, RowCompareOp};
+use crate::ir::{Expr, ExprKind, MAX_COPIED_NODES, Offset, RowCompareOp};
 use crate::registry::CastContext;
 use crate::syntax::lexer::end_of;
-use crate::types::TypeRef;
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, BinaryOperator, Spanned};
 
@@ -23,14 +25,46 @@ impl Binder<'_> {
         let value = self.expr(inner)?;
         let (from, to) = (self.expr(low)?, self.expr(high)?);
         let (above, below) = if negated { ("<", ">") } else { (">=", "<=") };
-        self.budget.add_copies(&value, 1)?;
         let start = value.at;
+        let (value, shared) = self.share_operand(value, &[&from, &to]);
+        self.budget.add_copies(&value, 1)?;
         let parts = vec![
             self.row_or_scalar_operator(above, [inner, low], [value.clone(), from], at)?,
             self.row_or_scalar_operator(below, [inner, high], [value, to], at)?,
         ];
         let kind = if negated { ExprKind::Or(parts) } else { ExprKind::And(parts) };
-        Ok(Expr::new(kind, TypeRef::of(Oid::BOOL)).with_at(start))
+        self.over_operand(shared, Expr::new(kind, TypeRef::of(Oid::BOOL)).with_at(start))
+    }
+
+    /// Returns what to compare with each of `others`. If the value is too large to copy, that is a placeholder, and the value
+    /// comes second. A definition keeps its copies, because it is shown with them.
+    fn share_operand(&self, value: Expr, others: &[&Expr]) -> (Expr, Option<Expr>) {
+        let is_shared = matches!(self.names, Naming::Current)
+            && value.nodes() > MAX_COPIED_NODES
+            && value.nodes() > others.iter().map(|other| other.nodes()).sum::<usize>()
+            && !self.is_row(&value)
+            && self.can_move(&value)
+            && others.iter().all(|other| self.can_move(other));
+        if !is_shared {
+            return (value, None);
+        }
+        let mut placeholder = Expr::new(ExprKind::CaseOperand, output_type(&value)).with_at(value.at);
+        if matches!(Derived::of(&value), Derived::Explicit(_)) {
+            placeholder.kind = ExprKind::Collate { arg: Box::new(placeholder.clone()) };
+        }
+        (placeholder, Some(value))
+    }
+
+    /// Gives the placeholders in a test their value: `CASE operand WHEN test THEN true WHEN NOT test THEN false END`.
+    fn over_operand(&self, operand: Option<Expr>, test: Expr) -> Result<Expr> {
+        let Some(operand) = operand else { return Ok(test) };
+        self.budget.add_copies(&test, 1)?;
+        let (ty, at) = (test.ty, test.at);
+        let negated = Expr::new(ExprKind::Not(Box::new(test.clone())), ty);
+        let result = |value: bool| Expr::constant(Datum::Bool(value), ty);
+        let arms = vec![(test, result(true)), (negated, result(false))];
+        Ok(Expr::new(ExprKind::Case { operand: Some(Box::new(operand)), arms, otherwise: None }, ty)
+            .with_at(at))
     }
 
     pub(super) fn in_list(&mut self, inner: &ast::Expr, list: &[ast::Expr], negated: bool) -> Result<Expr> {
@@ -56,6 +90,10 @@ impl Binder<'_> {
         let items: Vec<Expr> = list.iter().map(|i| self.expr(i)).collect::<Result<_>>()?;
         let has_column =
             |e: &Expr| any(e, &|e| matches!(e.kind, ExprKind::Column(_) | ExprKind::Subquery(_)));
+        let (value, shared) = match items.len() > 1 && items.iter().any(has_column) {
+            true => self.share_operand(value, &Vec::from_iter(&items)),
+            false => (value, None),
+        };
         let (with_columns, plain): (Vec<Expr>, Vec<Expr>) = items.into_iter().partition(has_column);
         let mut parts = Vec::new();
         let mut separate = with_columns;
@@ -77,7 +115,7 @@ impl Binder<'_> {
         for item in separate {
             parts.push(self.operator(name, value.clone(), item, at)?);
         }
-        Ok(join(parts, negated))
+        self.over_operand(shared, join(parts, negated))
     }
 
     fn array_op(

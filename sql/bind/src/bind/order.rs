@@ -6,7 +6,10 @@ use super::collation::output_type;
 use super::group::split::over_subquery;
 use super::scope::Clause;
 use super::walk::{has_subquery, own_column, same};
-use crate::ir::{Distinct, Expr, FromIndex, MAX_COPIED_NODES, Query, Rewrite, SortKey, Target};
+use crate::ir::{
+    COLLATION_KEY, Distinct, Expr, ExprKind, FromIndex, MAX_COPIED_NODES, Query, ROW_COLLATION_KEY, Rewrite,
+    SortKey, Target,
+};
 use crate::registry::{CastContext, Registry};
 use crate::syntax::lexer::offset_of;
 use crate::syntax::rewrite::is_counted;
@@ -83,8 +86,8 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// A sort key is a copy of the output that it names, so nested subqueries would double at each level. If that output is large,
-    /// `SELECT x FROM t ORDER BY 1` becomes `SELECT c FROM (SELECT x AS c FROM t) ORDER BY c`.
+    /// A key of ORDER BY or DISTINCT ON is a copy of the output that it names, so nested subqueries would double at each level.
+    /// If that output is large, `SELECT x FROM t ORDER BY 1` becomes `SELECT c FROM (SELECT x AS c FROM t) ORDER BY c`.
     pub(super) fn share_large_sort_keys(&mut self, query: &mut Query) -> Result<()> {
         if !self.has_large_sort_key(query) {
             return Ok(());
@@ -99,7 +102,8 @@ impl Binder<'_> {
             let (expr, name) = (column(at, &target.expr), target.name.clone());
             query.targets.push(Target { expr, name, origin: target.origin, junk: take(&mut target.junk) });
         }
-        for value in query.order_by.iter_mut().map(SortKey::value_mut) {
+        let distinct_on = if let Distinct::On(keys) = &mut query.distinct { &mut keys[..] } else { &mut [] };
+        for value in query.order_by.iter_mut().map(SortKey::value_mut).chain(distinct_on) {
             let known = inner.targets.iter().position(|target| same(&target.expr, value));
             let reference = column(known.unwrap_or(inner.targets.len()), value);
             let value = std::mem::replace(value, reference);
@@ -112,16 +116,31 @@ impl Binder<'_> {
 
     /// Whether a subquery sorts by a large output, and its other outputs may be computed before the sort too.
     fn has_large_sort_key(&self, query: &Query) -> bool {
-        let is_key = |e: &Expr| query.order_by.iter().any(|key| same(e, key.value()));
-        let can_move = |e: &Expr| !e.returns_set() && e.properties(Some(self.catalog)).allows(Rewrite::Move);
+        let distinct_on: &[Expr] = if let Distinct::On(keys) = &query.distinct { keys } else { &[] };
+        let keys = || query.order_by.iter().map(SortKey::value).chain(distinct_on);
+        let is_key = |e: &Expr| keys().any(|key| same(e, key));
+        // A key of DISTINCT ON has to stay equal to its sort key, whose collation key is computed outside.
+        let is_collation_key =
+            |e: &Expr| matches!(e.kind, ExprKind::Call { function: COLLATION_KEY | ROW_COLLATION_KEY, .. });
         let outputs = || query.targets.iter().map(|target| &target.expr);
-        !query.order_by.is_empty()
-            && !self.as_written
-            && self.levels.iter().any(|level| level.subquery_clause.is_some())
+        keys().next().is_some()
             && query.locking.is_empty()
-            && !matches!(query.distinct, Distinct::On(_))
-            && outputs().any(|e| has_subquery(e) && e.nodes() > MAX_COPIED_NODES + 1 && is_key(e))
-            && outputs().all(|e| is_key(e) || can_move(e))
+            && outputs().any(|e| self.is_large_key(e) && is_key(e))
+            && !distinct_on.iter().any(is_collation_key)
+            && outputs().all(|e| is_key(e) || self.can_move(e))
+    }
+
+    /// Whether a key of a subquery has subqueries of its own, and is too large to copy.
+    pub(super) fn is_large_key(&self, key: &Expr) -> bool {
+        !self.as_written
+            && self.levels.iter().any(|level| level.subquery_clause.is_some())
+            && has_subquery(key)
+            && key.nodes() > MAX_COPIED_NODES + 1
+    }
+
+    /// Whether a value may be computed in another place, or another number of times.
+    pub(super) fn can_move(&self, value: &Expr) -> bool {
+        !value.returns_set() && value.properties(Some(self.catalog)).allows(Rewrite::Move)
     }
 
     /// A key of ORDER BY, GROUP BY or DISTINCT ON over the input. If it repeats an output or a sort key, the two share
@@ -146,6 +165,16 @@ impl Binder<'_> {
         clause: &str,
         output_first: bool,
     ) -> Result<Option<Expr>> {
+        self.output_position(tree, clause, output_first)?.map(|at| self.settled_target(at)).transpose()
+    }
+
+    /// The position of that column, from 0.
+    pub(super) fn output_position(
+        &mut self,
+        tree: &ast::Expr,
+        clause: &str,
+        output_first: bool,
+    ) -> Result<Option<usize>> {
         let at = offset_of(tree.span());
         let mut tree = tree;
         while let ast::Expr::Nested(inner) = tree {
@@ -166,7 +195,7 @@ impl Binder<'_> {
                 }
                 match found.as_slice() {
                     [] => Ok(None),
-                    [only] => self.settled_target(*only).map(Some),
+                    [only] => Ok(Some(*only)),
                     _ => Err(place(
                         SqlError::new(
                             SqlState::AMBIGUOUS_COLUMN,
@@ -180,7 +209,7 @@ impl Binder<'_> {
                 ast::Value::Number(digits, _) => {
                     let count = self.level().query.targets.iter().filter(|t| !t.junk).count();
                     match digits.parse::<usize>() {
-                        Ok(n) if (1..=count).contains(&n) => self.settled_target(n - 1).map(Some),
+                        Ok(n) if (1..=count).contains(&n) => Ok(Some(n - 1)),
                         Ok(n) => Err(place(
                             SqlError::new(
                                 SqlState::INVALID_COLUMN_REFERENCE,
@@ -215,7 +244,7 @@ impl Binder<'_> {
     }
 
     /// An output column's expression, its type settled.
-    fn settled_target(&mut self, index: usize) -> Result<Expr> {
+    pub(super) fn settled_target(&mut self, index: usize) -> Result<Expr> {
         let expr = self.level().query.targets[index].expr.clone();
         let expr = self.unknown_to_text(expr);
         self.level().query.targets[index].expr = expr.clone();

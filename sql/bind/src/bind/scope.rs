@@ -109,6 +109,8 @@ pub(super) struct Level {
     pub(super) has_aggregates: bool,
     /// Its GROUP BY has grouping sets. This is known before the select list is bound.
     pub(super) has_grouping_sets: bool,
+    /// The positions of the outputs that are keys of its grouping sets.
+    pub(super) key_outputs: Vec<usize>,
     /// One of its aggregates is written inside a subquery.
     pub(super) has_aggregates_in_subqueries: bool,
     /// The clause of the expression whose subquery is being bound.

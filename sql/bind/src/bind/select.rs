@@ -35,6 +35,7 @@ impl Binder<'_> {
         let mut query = self.pop_level();
         self.clause = around;
         outcome?;
+        self.share_large_grouping_keys(&mut query)?;
         self.share_large_sort_keys(&mut query)?;
         self.budget.add_query(spent, &query).map(|()| query)
     }

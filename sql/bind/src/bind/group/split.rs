@@ -3,7 +3,7 @@
 //! `SELECT (SELECT … max(t.a)) FROM t GROUP BY b HAVING h` becomes
 //! `SELECT (SELECT … g.m) FROM (SELECT max(t.a) AS m, … FROM t GROUP BY b) g WHERE h`.
 
-use super::is_constant;
+use super::{is_constant, variant};
 use crate::Result;
 use crate::bind::aggregate::aggregate_level;
 use crate::bind::collation::output_type;
@@ -32,6 +32,22 @@ impl GroupedValues {
         if known.is_none() {
             self.0.push(Target::of(value));
         }
+    }
+
+    /// Takes the remaining input columns out of an expression, which then reads only the inner query.
+    fn extract_columns(&mut self, output: &mut Expr) -> Result<()> {
+        rewrite::expr(output, 0, &mut |e, depth| {
+            if let Some(column) = input_column(e, depth) {
+                let value = Expr::new(ExprKind::Column(column), e.ty);
+                self.replace(e, depth, value);
+            }
+            if let ExprKind::Column(column) = &mut e.kind
+                && column.range == GROUPED
+            {
+                column.range = FromIndex(0);
+            }
+            Ok(())
+        })
     }
 
     /// Takes the query's aggregates and grouping keys out of an output.
@@ -112,42 +128,79 @@ pub(super) fn ungrouped_columns(output: &Expr, keys: &[Expr]) -> Result<Vec<(Col
 }
 
 pub(in crate::bind) fn split(query: &mut Query) -> Result<()> {
-    let (mut values, keys, range) = (GroupedValues::default(), take(&mut query.group_by), FromIndex(0));
+    let (mut values, keys) = (GroupedValues::default(), take(&mut query.group_by));
     query.for_each_output(&mut |output| {
         values.extract(output, &keys)?;
-        rewrite::expr(output, 0, &mut |e, depth| {
-            // The columns that are left depend on a primary key.
-            if let Some(column) = input_column(e, depth) {
-                let value = Expr::new(ExprKind::Column(column), e.ty);
-                values.replace(e, depth, value);
-            }
-            if let ExprKind::Column(column) = &mut e.kind
-                && column.range == GROUPED
-            {
-                column.range = range;
-            }
-            Ok(())
-        })
+        // The columns that are left depend on a primary key.
+        values.extract_columns(output)
     })?;
-    let inner = take_grouping(query, keys, values.0);
+    let mut inner = take_grouping(query, keys, values.0);
+    separate_constant_keys(&mut inner);
     over_subquery(query, inner, "*GROUP*")?;
     query.filter = query.having.take();
     Ok(())
 }
 
-/// Moves FROM, WHERE and GROUP BY into another query.
-fn take_grouping(query: &mut Query, group_by: Vec<Expr>, targets: Vec<Target>) -> Query {
+/// Folding would make one key of `1 + 1` and `2`, which different grouping sets may have.
+fn separate_constant_keys(query: &mut Query) {
+    if query.grouping_sets.is_none() {
+        return;
+    }
+    let constants: Vec<Expr> =
+        query.group_by.iter().filter(|key| is_constant(key) && !key.returns_set()).cloned().collect();
+    let separate = |e: &mut Expr| {
+        if let Some(at) = constants.iter().position(|key| same(key, e)) {
+            *e = variant(constants[at].clone(), at);
+        }
+    };
+    for value in query.targets.iter_mut().map(|target| &mut target.expr).chain(&mut query.group_by) {
+        match &mut value.kind {
+            ExprKind::Grouping(args) => args.iter_mut().for_each(separate),
+            _ => separate(value),
+        }
+    }
+}
+
+/// A key is a copy of the output that it names, so nested subqueries would double at each level.
+/// `SELECT x FROM t GROUP BY 1` becomes `SELECT c FROM (SELECT x AS c FROM t) GROUP BY c` for each of `shared`.
+pub(in crate::bind) fn share_keys(query: &mut Query, shared: &[Expr]) -> Result<()> {
+    let mut values = GroupedValues::default();
+    let mut extract = |value: &mut Expr| -> Result<()> {
+        rewrite::replace(value, &mut |e| {
+            Ok(shared.iter().find(|key| same(key, e)).map(|key| {
+                let mut column = Expr::column(GROUPED, 0, key.ty);
+                values.replace(&mut column, 0, key.clone());
+                column
+            }))
+        })?;
+        values.extract_columns(value)
+    };
+    query.group_by.iter_mut().try_for_each(&mut extract)?;
+    query.for_each_output(&mut extract)?;
+    let inner = take_input(query, values.0);
+    over_subquery(query, inner, "*SELECT*")
+}
+
+/// Moves FROM and WHERE into another query.
+fn take_input(query: &mut Query, targets: Vec<Target>) -> Query {
     Query {
         ranges: take(&mut query.ranges),
         from: take(&mut query.from),
         only: take(&mut query.only),
         samples: take(&mut query.samples),
         filter: query.filter.take(),
+        targets,
+        ..Query::default()
+    }
+}
+
+/// Moves GROUP BY there too.
+fn take_grouping(query: &mut Query, group_by: Vec<Expr>, targets: Vec<Target>) -> Query {
+    Query {
         grouping_sets: query.grouping_sets.take(),
         aggregated: take(&mut query.aggregated),
         group_by,
-        targets,
-        ..Query::default()
+        ..take_input(query, targets)
     }
 }
 
