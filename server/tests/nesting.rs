@@ -118,3 +118,18 @@ async fn large_keys_and_operands_are_not_copied() {
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_timeout_stops_the_binder() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = support::start(support::options(dir.path())).await;
+    let client = support::connect(&server).await;
+    // Each key is compared with those before it. A binder that reaches the last one reports 42703.
+    let keys: Vec<String> = (0..5000).map(|n| format!("a + {n}")).collect();
+    let query = format!("select 1 from (values (1)) v (a) group by {}, missing", keys.join(", "));
+    client.batch_execute("set statement_timeout = 50").await.unwrap();
+    for error in [client.batch_execute(&query).await.unwrap_err(), client.prepare(&query).await.unwrap_err()]
+    {
+        assert_eq!(error.code().unwrap().code(), "57014");
+    }
+}

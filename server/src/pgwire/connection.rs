@@ -435,6 +435,13 @@ impl Connection {
             && self.deadline.is_none()
         {
             self.deadline = Some(Instant::now() + after);
+            self.session.handle().cancel.set_deadline(self.deadline);
+        }
+    }
+
+    fn end_time(&mut self) {
+        if self.deadline.take().is_some() {
+            self.session.handle().cancel.set_deadline(None);
         }
     }
 
@@ -539,7 +546,7 @@ impl Connection {
     /// A statement is done, or is suspended at its row limit.
     pub(super) fn complete(&mut self, step: Step) {
         self.notices();
-        self.deadline = None;
+        self.end_time();
         match step {
             Step::Done(tag) => encode::command_complete(&mut self.out, &tag),
             Step::Suspended | Step::Paused => encode::portal_suspended(&mut self.out),
@@ -552,7 +559,7 @@ impl Connection {
     pub(super) fn ready(&mut self) {
         self.pending_commit = None;
         self.notices();
-        self.deadline = None;
+        self.end_time();
         if self.timed.is_some() {
             self.log_duration();
         }

@@ -45,6 +45,8 @@ struct Cancel {
     held: AtomicU32,
     /// When a procedure last ended its transaction, which restarts `transaction_timeout`.
     next_transaction: Mutex<Option<Instant>>,
+    /// When `statement_timeout` ends the running statement.
+    deadline: Mutex<Option<Instant>>,
     /// The memory of the running statement.
     account: Arc<Account>,
 }
@@ -124,6 +126,18 @@ impl CancelToken {
 
     pub fn is_held_off(&self) -> bool {
         self.0.held.load(Ordering::Acquire) > 0
+    }
+
+    pub fn set_deadline(&self, deadline: Option<Instant>) {
+        *self.0.deadline.lock() = deadline;
+    }
+
+    /// As `check`, for work that no timer watches.
+    pub fn check_with_deadline(&self) -> Result<()> {
+        if self.0.deadline.lock().is_some_and(|deadline| deadline <= Instant::now()) {
+            self.cancel(CancelReason::StatementTimeout);
+        }
+        self.check()
     }
 
     /// 57014, 57P01, 53200 or 08006 when cancelled, unless that is deferred.

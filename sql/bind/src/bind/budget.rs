@@ -3,36 +3,58 @@
 //! Binding expands views, policies, rules and default arguments, and copies the operand of BETWEEN or the output that ORDER BY
 //! names. Nested in each other, these make a tree that is exponentially larger than its text. Each query is measured when it
 //! is bound, and copies of an unbounded number are counted before they are made.
+//!
+//! A statement within the limit can still take long to bind, so the budget also looks for a cancel request or a timeout.
 
+use crate::info::SessionInfo;
 use crate::ir::{Expr, Query};
 use crate::{Result, SqlError, SqlState};
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 /// Any statement may have this many nodes.
 const BASE_NODES: usize = 200_000;
 /// It may have this many more for each byte of its longest text, so that a long list of values is never refused.
 const NODES_PER_BYTE: usize = 2;
+/// A check takes the lock of the session table, which short statements should not need.
+const EXPRESSIONS_PER_CANCEL_CHECK: usize = 256;
 
 /// The binders of one statement share it. They run one at a time, but not all on the same thread.
 #[derive(Clone)]
 pub(super) struct Budget(Arc<Counts>);
 
+#[derive(Default)]
 struct Counts {
     nodes: AtomicUsize,
     longest_text: AtomicUsize,
+    expressions: AtomicUsize,
+    is_cancellable: AtomicBool,
 }
 
 impl Budget {
     pub(super) fn new(text: &str) -> Budget {
-        Budget(Arc::new(Counts { nodes: AtomicUsize::new(0), longest_text: AtomicUsize::new(text.len()) }))
+        Budget(Arc::new(Counts { longest_text: AtomicUsize::new(text.len()), ..Counts::default() }))
     }
 
     /// The same budget, for the binder of a stored text that the statement expands.
     pub(super) fn for_text(&self, text: &str) -> Budget {
         self.0.longest_text.fetch_max(text.len(), Relaxed);
         self.clone()
+    }
+
+    pub(super) fn allow_cancel(&self) {
+        self.0.is_cancellable.store(true, Relaxed);
+    }
+
+    /// Counts an expression that is about to be bound. Fails with 57014 soon after a cancel, if that is allowed.
+    pub(super) fn check_cancel(&self, session: &SessionInfo) -> Result<()> {
+        let count = self.0.expressions.load(Relaxed) + 1;
+        self.0.expressions.store(count, Relaxed);
+        if !count.is_multiple_of(EXPRESSIONS_PER_CANCEL_CHECK) || !self.0.is_cancellable.load(Relaxed) {
+            return Ok(());
+        }
+        session.sessions.find(session.pid).map_or(Ok(()), |handle| handle.cancel.check_with_deadline())
     }
 
     pub(super) fn spent(&self) -> usize {

@@ -32,6 +32,7 @@ impl Binder<'_> {
 
     pub(super) fn expr(&mut self, tree: &ast::Expr) -> Result<Expr> {
         sql_types::memory::check()?;
+        self.budget.check_cancel(self.session)?;
         match tree {
             ast::Expr::Value(v) => self.value(&v.value, false, offset_of(v.span)),
             ast::Expr::Identifier(name) => self.identifier(name),

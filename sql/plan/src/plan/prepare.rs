@@ -58,7 +58,7 @@ pub(crate) fn prepare_with(
             plan_procedure(cx, &statement.text, call, &mut types)?
         }
         Body::Bindable(_) => {
-            let bound = bind::bind(&mut cx.bind_context(&mut types), statement)?;
+            let bound = bind::bind_cancellable(&mut cx.bind_context(&mut types), statement)?;
             locks = locks_of(&bound);
             cost_class = CostClass::of(&bound);
             shows_snapshot = super::footprint::shows_snapshot(&bound);
