@@ -34,6 +34,10 @@ grant select (id, n), update (id, n), delete on partial to reader;
 create table unusable.granted as table private;
 grant select on unusable.granted to reader;
 create function unusable.all_rows() returns setof private language sql stable security definer as 'table private';
+create function unusable.last_label() returns text language plpgsql stable security definer
+    as 'begin return (select max(label) from private); end';
+create view compared as select id, n from open where label > unusable.last_label();
+grant all on compared to reader;
 
 -- These lead to errors about hidden rows.
 create view writable as select id, n from private;

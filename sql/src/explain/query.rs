@@ -9,6 +9,7 @@ use crate::exec::row::nested::Measurements;
 use crate::expr::{CallContext, EvalContext};
 use crate::plan::explain::{Node, Options};
 use crate::plan::{QueryPlan, RowPart, Sizes, mixed_plan};
+use crate::privilege::disclosure::Source;
 use crate::types::Datum;
 use crate::{Result, SqlError};
 
@@ -27,11 +28,16 @@ pub(super) async fn query(
         None if explain.instrument.is_none() => call_first(calls, &explain.plan, params, cx).await?,
         known => known,
     };
-    match with_results {
-        Some(params) => steps(explain, &calls.rest, &params, cx).await,
+    let Some(with_results) = with_results else {
         // A call has failed, or the statement has not reached this query.
-        None => steps(explain, query, params, cx).await,
+        return steps(explain, query, params, cx).await;
+    };
+    let mut root = steps(explain, &calls.rest, &with_results, cx).await?;
+    let viewer = cx.info.viewer(&explain.plan.catalog);
+    if !calls.functions.iter().all(|function| viewer.may_see(Source::Results(*function))) {
+        root.redact();
     }
+    Ok(root)
 }
 
 async fn steps(

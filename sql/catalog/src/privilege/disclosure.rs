@@ -9,6 +9,7 @@ use super::Object;
 use super::as_of::hides_column;
 use super::member::{READ_ALL_SETTINGS, READ_ALL_STATS, has_privileges_of, is_superuser};
 use super::need::WHOLE_ROW;
+use super::object::require_schema;
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor};
 use crate::ir::Bound;
 use crate::words::Privileges;
@@ -28,6 +29,8 @@ pub enum Source<'s> {
     ExtendedStatistics(&'s TableDescriptor),
     /// They are intermediate results of a statement that has passed the viewer's privilege check.
     Steps(&'s Bound),
+    /// They are results of a function that the viewer may execute, perhaps only through a view or a policy.
+    Results(Oid),
     /// They are the variables of a function of `owner` that runs as `role`.
     Variables { owner: Oid, role: Oid },
     /// They are the texts and the activity of a role's statements.
@@ -73,6 +76,9 @@ impl<'c> Viewer<'c> {
                 acts_for(table.owner) && !is_subject(self.catalog, self.role, table)
             }
             Source::Steps(statement) => steps::are_visible(self, statement),
+            Source::Results(function) => {
+                self.catalog.function(function).is_none_or(|it| self.could_name(it.schema))
+            }
             Source::Variables { owner, role } => acts_for(owner) && acts_for(role),
             Source::Statements(role) => acts_for(role) || acts_for(READ_ALL_STATS),
             Source::StatementCounters(role) => role == self.role || acts_for(READ_ALL_STATS),
@@ -89,6 +95,10 @@ impl<'c> Viewer<'c> {
             }
             Source::Unknown => false,
         }
+    }
+
+    fn could_name(self, schema: Oid) -> bool {
+        require_schema(self.catalog, self.role, schema, Privileges::USAGE).is_ok()
     }
 
     fn reads_every_row(self, table: &TableDescriptor, columns: &[i16]) -> bool {

@@ -24,6 +24,8 @@ pub struct StableCalls {
     pub params: usize,
     /// The arguments of a call may read the results of those before it.
     pub calls: Vec<CallPlan>,
+    /// The functions in the calls and their arguments.
+    pub functions: Vec<Oid>,
     /// The query over their results.
     pub rest: QueryPlan,
 }
@@ -52,8 +54,21 @@ impl StableCalls {
         if finder.calls.is_empty() {
             return Ok(None);
         }
+        let mut functions = vec![];
+        for (call, _) in &finder.calls {
+            call.walk(&mut |e| {
+                if let ExprKind::Call { function, .. } = e.kind {
+                    functions.push(function);
+                }
+            });
+        }
         let calls = finder.calls.into_iter().map(|(_, plan)| plan).collect();
-        Ok(Some(StableCalls { params, calls, rest: QueryPlan::shaped(rest, eval)?.with_calls_in_place() }))
+        Ok(Some(StableCalls {
+            params,
+            calls,
+            functions,
+            rest: QueryPlan::shaped(rest, eval)?.with_calls_in_place(),
+        }))
     }
 }
 

@@ -3,11 +3,8 @@
 //! The statement must be as the binder has left it, because planning merges views into the queries that read them.
 
 use super::{Source, Viewer, is_subject};
-use crate::Oid;
 use crate::catalog::Descriptor;
 use crate::ir::{Bound, CteBody, Expr, ExprKind, FromEntry, FromKind, Modify, Query, ReadAs};
-use crate::privilege::object::require_schema;
-use crate::words::Privileges;
 
 /// Whose privileges a part of a statement was checked against.
 #[derive(Clone, Copy)]
@@ -92,7 +89,9 @@ impl Steps<'_> {
         let Descriptor::Table(table) = stored else { return false };
         match self.checked_as {
             CheckedAs::Viewer => !is_subject(self.viewer.catalog, self.viewer.role, table),
-            CheckedAs::Other => self.viewer.may_see(Source::Table(table)) && self.could_name(table.schema),
+            CheckedAs::Other => {
+                self.viewer.may_see(Source::Table(table)) && self.viewer.could_name(table.schema)
+            }
         }
     }
 
@@ -101,10 +100,6 @@ impl Steps<'_> {
         let (ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. }) = &e.kind else {
             return true;
         };
-        self.viewer.catalog.function(*function).is_none_or(|function| self.could_name(function.schema))
-    }
-
-    fn could_name(self, schema: Oid) -> bool {
-        require_schema(self.viewer.catalog, self.viewer.role, schema, Privileges::USAGE).is_ok()
+        self.viewer.may_see(Source::Results(*function))
     }
 }
