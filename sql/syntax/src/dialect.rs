@@ -388,7 +388,10 @@ fn word_prefix(parser: &mut Parser, word: &Word, token: &TokenWithSpan) -> Optio
             "variadic" => return Some(variadic(parser, word, token)),
             "operator" if next == Token::LParen => return Some(qualified_operator(parser, token.span)),
             "substring" if next == Token::LParen => {
-                return similar_substring(parser).then(|| substring_similar(parser));
+                return match substring_keyword(parser)? {
+                    Keyword::SIMILAR => Some(substring_similar(parser)),
+                    _ => Some(substring_for(parser)),
+                };
             }
             "interval" if next == Token::LParen => {
                 return parser.maybe_parse(typed_literal).ok().flatten().map(Ok);
@@ -428,22 +431,42 @@ fn word_prefix(parser: &mut Parser, word: &Word, token: &TokenWithSpan) -> Optio
     Some(name_prefix(parser))
 }
 
-/// Whether the call that begins here is `SUBSTRING(text SIMILAR pattern ESCAPE character)`.
-fn similar_substring(parser: &Parser) -> bool {
+/// The SIMILAR or FOR between the arguments of the SUBSTRING that begins here. `sqlparser` reads the other forms.
+fn substring_keyword(parser: &Parser) -> Option<Keyword> {
+    let is_at = |n: usize, keyword: Keyword| matches!(&parser.peek_nth_token_ref(n).token, Token::Word(w) if w.keyword == keyword);
     let mut depth = 0_usize;
     for n in 1.. {
         match &parser.peek_nth_token_ref(n).token {
             Token::LParen => depth += 1,
-            Token::RParen if depth == 1 => return false,
+            Token::RParen if depth == 1 => return None,
             Token::RParen => depth -= 1,
-            Token::Word(word) if depth == 1 && word.keyword == Keyword::SIMILAR => {
-                return !matches!(&parser.peek_nth_token_ref(n + 1).token, Token::Word(w) if w.keyword == Keyword::TO);
-            }
-            Token::EOF => return false,
+            Token::Word(word) if depth == 1 => match word.keyword {
+                Keyword::SIMILAR if !is_at(n + 1, Keyword::TO) => return Some(Keyword::SIMILAR),
+                Keyword::FOR if !is_at(n - 1, Keyword::COLLATION) => return Some(Keyword::FOR),
+                _ => {}
+            },
+            Token::EOF => return None,
             _ => {}
         }
     }
-    false
+    None
+}
+
+/// `SUBSTRING(text FOR length FROM start)`, with the two clauses in either order.
+fn substring_for(parser: &mut Parser) -> Parsed {
+    let clause = |parser: &mut Parser, keyword: Keyword| {
+        parser.parse_keyword(keyword).then(|| parser.parse_expr().map(Box::new)).transpose()
+    };
+    parser.advance_token();
+    parser.expect_token(&Token::LParen)?;
+    let expr = Box::new(parser.parse_expr()?);
+    let mut substring_from = clause(parser, Keyword::FROM)?;
+    let substring_for = clause(parser, Keyword::FOR)?;
+    if substring_from.is_none() {
+        substring_from = clause(parser, Keyword::FROM)?;
+    }
+    parser.expect_token(&Token::RParen)?;
+    Ok(Expr::Substring { expr, substring_from, substring_for, special: false, shorthand: false })
 }
 
 /// As the call `substring(text, pattern, character)`, which it is.

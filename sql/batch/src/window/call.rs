@@ -40,9 +40,7 @@ impl CallRun<'_> {
             What::Rank => return Ok(Datum::Int8((partition.peers(stored)?.rows.start - first + 1) as i64)),
             What::PercentRank => return Ok(ratio(partition.peers(stored)?.rows.start - first, count - 1)),
             What::CumeDist => return Ok(ratio(partition.peers(stored)?.rows.end - first, count)),
-            What::Ntile => {
-                return ntile(&stored.value(first, call.args[0])?, partition.current - first, count);
-            }
+            What::Ntile => return self.bucket(),
             What::Lag => return self.shifted(-1),
             What::Lead => return self.shifted(1),
             What::FirstValue => partition.frame_rows(stored)?.next(),
@@ -55,6 +53,23 @@ impl CallRun<'_> {
             }
         };
         picked.map_or(Ok(Datum::Null), |row| self.argument_of(row))
+    }
+
+    /// As in PostgreSQL, `ntile` begins to count at the first row whose argument is not null, and keeps that argument.
+    fn bucket(&mut self) -> Result<Datum> {
+        let (row, partition) = (self.partition.current, &self.partition.rows);
+        let (rows, buckets) = match self
+            .state
+            .last
+            .take()
+            .filter(|(rows, buckets)| rows.contains(&row) && !buckets.is_null())
+        {
+            Some(known) => known,
+            None => (row..partition.end, self.stored.value(row, self.call.args[0])?),
+        };
+        let bucket = ntile(&buckets, row - rows.start, partition.len());
+        self.state.last = Some((rows, buckets));
+        bucket
     }
 
     fn argument_of(&mut self, row: usize) -> Result<Datum> {
