@@ -50,6 +50,16 @@ impl ModifyExecutor<'_, '_> {
         codec.indexes[index].entries(values, codec.key_suffix(key), &self.eval)
     }
 
+    /// The entries to remove for a stored row. If an indexed function now fails for it, they stay behind as orphans.
+    pub(super) fn old_entries(&self, index: usize, old: &[Datum], key: &[u8]) -> Result<Entries> {
+        match self.entries(index, old, key) {
+            Err(_) if self.codec().indexes[index].may_have_orphans => {
+                self.cx.cancel.check().map(|()| Entries::new())
+            }
+            entries => entries,
+        }
+    }
+
     /// The entries that a single row has in an inverted index or a path index may fill the buffer.
     async fn spill_terms(&mut self, index: usize) -> Result<()> {
         let index = &self.codec().indexes[index];
@@ -208,7 +218,7 @@ impl ModifyExecutor<'_, '_> {
     /// Removes a row and its index entries.
     pub(super) async fn erase(&mut self, key: &Key, old: &[Datum]) -> Result<()> {
         for at in 0..self.codec().indexes.len() {
-            for entry in self.entries(at, old, key)? {
+            for entry in self.old_entries(at, old, key)? {
                 self.free_entry(at, entry).await?;
             }
             self.spill_terms(at).await?;
@@ -224,7 +234,7 @@ impl ModifyExecutor<'_, '_> {
             }
             let after = self.entries(at, values, key)?;
             let is_indexed = !after.is_empty();
-            let (gone, new) = differences(self.entries(at, old, key)?, after);
+            let (gone, new) = differences(self.old_entries(at, old, key)?, after);
             let stays = new.is_empty();
             for entry in gone {
                 self.free_entry(at, entry).await?;
