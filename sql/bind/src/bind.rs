@@ -87,7 +87,7 @@ pub use implied::{conjuncts_of, is_implied};
 pub use json::{evaluate_json_operands, json_operation, json_returning};
 pub(crate) use locale::without_collation;
 pub use locale::{call_collation, call_types, has_own_locale, is_text};
-pub use mention::{Mentions, TextKind, mentions, stored_mentions};
+pub use mention::{Mentions, TextKind, check_trigger_schemas, mentions, stored_mentions};
 pub use names::Names;
 pub use names::function::shown as function_shown;
 pub use procedure::bind_call;

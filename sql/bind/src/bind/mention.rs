@@ -4,7 +4,7 @@ use super::bindings::{ColumnUse, columns_used};
 use super::scope::Clause;
 use super::stored::Naming;
 use super::written::Definition;
-use super::{Binder, ParamTypes};
+use super::{BindContext, Binder, ParamTypes};
 use crate::catalog::{
     Bindings, CatalogSnapshot, Descriptor, FunctionDescriptor, StoredQuery, StoredRelation, TableDescriptor,
 };
@@ -13,7 +13,7 @@ use crate::ir::{Offset, Query, Target};
 use crate::syntax::lexer::{end_of, offset_of};
 use crate::syntax::{self, Body};
 use crate::types::TypeRef;
-use crate::{Oid, Result};
+use crate::{Oid, Result, SqlState};
 use sqlparser::ast::{self, ObjectName};
 use std::cell::RefCell;
 use std::ops::Range;
@@ -114,6 +114,22 @@ pub fn mentions(
         _ => syntax::with_expression(text, |tree| trace(&|binder| binder.trace_expr(tree, kind))),
     };
     found.unwrap_or_default()
+}
+
+/// Fails with 42501 if the WHEN of a new trigger names a schema that the role may not use. Other errors are reported when its
+/// stored text is bound.
+pub fn check_trigger_schemas(cx: &mut BindContext<'_>, text: &str, table: &TableDescriptor) -> Result<()> {
+    let bound = syntax::with_expression(text, |tree| {
+        let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
+        binder.names = Naming::Noted(RefCell::default());
+        // The bodies of its functions run with the privileges of the writer.
+        binder.as_written = true;
+        binder.trace_expr(tree, TextKind::Trigger(table))
+    });
+    match bound {
+        Err(denied) if denied.code() == SqlState::INSUFFICIENT_PRIVILEGE => Err(denied.unplaced()),
+        _ => Ok(()),
+    }
 }
 
 impl Binder<'_> {

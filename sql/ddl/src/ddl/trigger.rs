@@ -3,6 +3,7 @@
 pub(super) mod cloned;
 mod relation;
 
+use super::binding::with_binder;
 use super::names::{self, display, fold};
 use super::stored::stored_trigger_when;
 use super::{builtin, change, function};
@@ -59,6 +60,7 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
         parent: Oid::NONE,
     };
     if let Some((stored_text, written)) = trigger.condition.as_ref().zip(create.condition.as_ref()) {
+        with_binder(cx, |bind_cx| bind::check_trigger_schemas(bind_cx, &written.to_string(), &table))?;
         let catalog = cx.txn.catalog().snapshot();
         let check = |text: &str, tree: &Expr| check_condition(&trigger, &table, (text, tree), catalog, role);
         // Only what was written has places in the statement.

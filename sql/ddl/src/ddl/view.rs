@@ -142,7 +142,9 @@ fn for_storage(
         let message = "views must not contain data-modifying statements in WITH";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
-    query.targets.iter().try_for_each(|target| require_usage(cx, target.expr.ty.oid))?;
+    for target in &query.targets {
+        require_usage(cx, crate::bind::declared_type(&query, &target.expr, cx.txn.catalog().snapshot()).oid)?;
+    }
     respell::fix_times(cx, &mut stored, None);
     Ok((query, stored))
 }
