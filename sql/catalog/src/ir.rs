@@ -639,6 +639,8 @@ pub struct TableFunction {
     /// What it gives: its value, or the fields of its value when `spread`.
     pub columns: Vec<(String, TypeRef)>,
     pub spread: bool,
+    /// The domain whose constraints each value has to meet, unless the call checks them itself.
+    pub domain: Option<Oid>,
 }
 
 /// Names rows handed over at run time.

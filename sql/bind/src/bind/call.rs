@@ -489,8 +489,7 @@ impl Binder<'_> {
             return Ok(type_of(values.remove(0), domain).with_at(at));
         }
         // These make a new value of their argument's domain.
-        let populates =
-            row.name.contains("populate_record") && !self.as_written && self.clause != Clause::From;
+        let populates = row.name.contains("populate_record") && !self.as_written;
         let domain = values.first().filter(|_| populates).and_then(|value| self.domain_of(value));
         let (args, result) = self.coerce_args(values, &declared, row.ret, at)?;
         // A function that accepts any type does not determine a parameter's type.

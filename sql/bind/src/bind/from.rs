@@ -529,6 +529,11 @@ fn history_call(view: &VirtualTable) -> Option<FromKind> {
     let end = |micros| Expr::new(ExprKind::Const(Datum::Timestamp(micros)), TypeRef::of(Oid::TIMESTAMPTZ));
     let call = ExprKind::SetCall { function, args: vec![end(i64::MIN), end(i64::MAX)] };
     let columns = view.columns.iter().map(|column| (column.name.to_owned(), column.ty)).collect();
-    let call = TableFunction { call: Expr::new(call, TypeRef::of(Oid::RECORD)), columns, spread: true };
+    let call = TableFunction {
+        call: Expr::new(call, TypeRef::of(Oid::RECORD)),
+        columns,
+        spread: true,
+        domain: None,
+    };
     Some(FromKind::Functions { calls: vec![call], ordinality: false })
 }

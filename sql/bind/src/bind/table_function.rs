@@ -5,7 +5,7 @@ use super::coerce::place;
 use super::collation::output_type;
 use super::from::numbered;
 use super::scope::Clause;
-use crate::ir::{Expr, ExprKind, FromEntry, FromItem, FromKind, TableFunction};
+use crate::ir::{CastKind, Expr, ExprKind, FromEntry, FromItem, FromKind, TableFunction};
 use crate::registry::Registry;
 use crate::syntax::lexer::offset_of;
 use crate::syntax::rewrite::{FUNCTION, ROWS_FROM, mark_of};
@@ -81,34 +81,43 @@ impl Binder<'_> {
         shown: &str,
         defined: Vec<(String, TypeRef)>,
     ) -> Result<TableFunction> {
+        // A set-returning call has to be outermost.
+        if let ExprKind::Cast { kind: CastKind::Domain(domain), arg, .. } = &call.kind
+            && matches!(arg.kind, ExprKind::SetCall { .. })
+        {
+            return Ok(TableFunction {
+                domain: Some(*domain),
+                ..self.table_function((**arg).clone(), shown, defined)?
+            });
+        }
         let outs = self.out_columns(&call);
         if outs.len() > 1 && !defined.is_empty() {
             let message = "a column definition list is redundant for a function with OUT parameters";
             return Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), call.at));
         }
         if outs.len() > 1 {
-            return Ok(TableFunction { call, columns: outs, spread: true });
+            return Ok(TableFunction { call, columns: outs, spread: true, domain: None });
         }
         if call.ty.oid == Oid::RECORD {
             if defined.is_empty() {
                 let message = "a column definition list is required for functions returning \"record\"";
                 return Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), call.at));
             }
-            return Ok(TableFunction { call, columns: defined, spread: true });
+            return Ok(TableFunction { call, columns: defined, spread: true, domain: None });
         }
         if !defined.is_empty() {
             let message = "a column definition list is only allowed for functions returning \"record\"";
             return Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), call.at));
         }
         if let Some(columns) = self.bound_fields(call.ty.oid) {
-            return Ok(TableFunction { call, columns, spread: true });
+            return Ok(TableFunction { call, columns, spread: true, domain: None });
         }
         let name = match outs.first() {
             Some((name, _)) if !name.is_empty() => name.clone(),
             _ => shown.to_owned(),
         };
         let columns = vec![(name, self.under_collation(call.ty, output_type(&call).collation))];
-        Ok(TableFunction { call, columns, spread: false })
+        Ok(TableFunction { call, columns, spread: false, domain: None })
     }
 
     /// `AS name (column type, …)`.

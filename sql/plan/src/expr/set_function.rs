@@ -5,7 +5,7 @@ use super::builtin::{Builtin, set_returning};
 use super::json::JsonCall;
 use super::routine::check_fields;
 use crate::bind::{bind_assignment, call_collation, call_types};
-use crate::expr::{Compiled, EvalContext, Slots, compile};
+use crate::expr::{Compiled, DomainRules, EvalContext, Slots, compile};
 use crate::functions::KernelContext;
 use crate::functions::set::Rows;
 use crate::ir::{Expr, ExprKind, TableFunction};
@@ -29,6 +29,8 @@ pub struct SetFunction {
     columns: Vec<(String, TypeRef)>,
     /// The user-defined function that it calls.
     user: Option<Oid>,
+    /// See `TableFunction::domain`.
+    domain: Option<Oid>,
 }
 
 #[derive(Debug)]
@@ -66,6 +68,7 @@ pub fn set_function(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
             result: expr.ty.oid,
             columns: Vec::new(),
             user: None,
+            domain: None,
         })
     };
     if let Some(table) = table {
@@ -96,6 +99,7 @@ fn scalar(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
         result: expr.ty.oid,
         columns: Vec::new(),
         user: None,
+        domain: None,
     })
 }
 
@@ -106,7 +110,7 @@ pub fn table_function(function: &TableFunction, slots: Slots<'_>) -> Result<SetF
         ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. } => Some(function),
         _ => None,
     };
-    Ok(SetFunction { columns, user, ..set_function(&function.call, slots)? })
+    Ok(SetFunction { columns, user, domain: function.domain, ..set_function(&function.call, slots)? })
 }
 
 impl SetFunction {
@@ -126,6 +130,15 @@ impl SetFunction {
 
     /// The values over one row of slots.
     pub(super) fn values(&self, eval: &EvalContext<'_>, row: &[Datum]) -> Result<Values> {
+        let values = self.unchecked_values(eval, row)?;
+        let Some(domain) = self.domain else { return Ok(values) };
+        let (rules, values) =
+            (DomainRules::of(eval.call.catalog, domain)?, values.collect::<Result<Vec<_>>>()?);
+        values.iter().try_for_each(|value| rules.check(eval, value))?;
+        Ok(Box::new(values.into_iter().map(Ok)))
+    }
+
+    fn unchecked_values(&self, eval: &EvalContext<'_>, row: &[Datum]) -> Result<Values> {
         // JSON_TABLE evaluates a DEFAULT only when a column needs it.
         let eager = if matches!(self.kind, SetFunctionKind::JsonTable(_)) { &[] } else { &self.args[..] };
         let args = eager.iter().map(|a| a.eval(eval, row)).collect::<Result<Vec<_>>>()?;

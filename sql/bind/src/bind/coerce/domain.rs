@@ -25,6 +25,13 @@ impl ParamTypes {
     pub fn with_domains(self, domains: Vec<Oid>) -> ParamTypes {
         ParamTypes { domains, ..self }
     }
+
+    /// The domain of the first column of a query that was bound with these parameters.
+    pub fn domain_of_first_output(&self, query: &Query, catalog: &CatalogSnapshot) -> Option<Oid> {
+        let outputs = &RefCell::default();
+        DomainTrace { catalog, queries: vec![query], params: &self.domains, outputs }
+            .of(&query.targets.first()?.expr)
+    }
 }
 
 impl<'q> DomainTrace<'q> {

@@ -126,7 +126,7 @@ impl Binder<'_> {
             columns: numbered(&columns),
             alias: alias.map_or("json_table", |alias| &alias.name.value).to_owned(),
             kind: FromKind::Functions {
-                calls: vec![TableFunction { call: call.with_at(at), columns, spread: true }],
+                calls: vec![TableFunction { call: call.with_at(at), columns, spread: true, domain: None }],
                 ordinality: false,
             },
         };

@@ -20,8 +20,12 @@ pub(super) fn with_names(value: Datum, shape: &RowShape) -> Datum {
 }
 
 impl Env<'_> {
+    /// Only a null can have a domain as its type. It comes from an outer join or a subquery, and that domain accepts it.
     #[inline]
     pub(super) fn converted(&self, (value, from): Value, to: &Typed) -> Result<Datum> {
+        if to.domain == Some(from.oid) && value.is_null() {
+            return Ok(value);
+        }
         let is_same = from.oid == to.ty.oid && to.ty.typmod < 0 && to.row.is_none();
         let value = if is_same || value.is_null() { value } else { self.changed((value, from), to)? };
         self.check_domain(to.domain, &value)?;

@@ -25,6 +25,8 @@ pub struct BoundSql {
     /// What each parameter is: a variable, or a field of one. `None`: a `$n` that the text does not have.
     sources: Vec<Option<(Slot, Option<usize>)>>,
     pub(super) eval_mode: EvalMode,
+    /// The domain of its first column.
+    pub(super) domain: Option<Oid>,
     /// Its plan, as long as the layer that makes plans keeps it.
     pub plan: Mutex<Option<Weak<dyn Any + Send + Sync>>>,
 }
@@ -139,7 +141,15 @@ impl Frame {
             (params, _) => params,
         };
         let tables = self.tables.clone();
-        BoundSql { guards, tables, params, sources, eval_mode: EvalMode::Statement, plan: Mutex::default() }
+        BoundSql {
+            guards,
+            tables,
+            params,
+            sources,
+            eval_mode: EvalMode::Statement,
+            domain: None,
+            plan: Mutex::default(),
+        }
     }
 
     /// The values of a fragment's parameters.
@@ -157,7 +167,7 @@ impl Frame {
 }
 
 impl BoundSql {
-    fn eval_mode(&self, env: &Env<'_>, sql: &Sql) -> Result<EvalMode> {
+    fn eval_mode(&mut self, env: &Env<'_>, sql: &Sql) -> Result<EvalMode> {
         let (catalog, session, mut params) = (env.call.catalog, env.call.session, self.params.clone());
         let statement = syntax::parse(&sql.text)?.pop().filter(|it| matches!(it.body, Body::Bindable(_)));
         let Some(statement) = statement else { return Ok(EvalMode::Statement) };
@@ -169,6 +179,7 @@ impl BoundSql {
             need::check(catalog, session.role, &bound)?;
         }
         let Bound::Query(query) = bound else { return Ok(EvalMode::Statement) };
+        self.domain = self.params.domain_of_first_output(&query, catalog);
         let mut leaves_trace = false;
         query.for_each_query(0, &mut |query, _| {
             query.for_each_expr(&mut |expr| leaves_trace |= rewrite::any(expr, &is_call_with_trace));

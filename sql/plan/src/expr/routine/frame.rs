@@ -150,7 +150,7 @@ impl Frame {
             return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
         }
         if self.types[slot].is_record {
-            return self.set_record(env, slot, (value, from));
+            return self.set_record(env, slot, (value, env.call.catalog.base_type(from)));
         }
         self.values[slot] = env.converted((value, from), &self.types[slot])?;
         Ok(())

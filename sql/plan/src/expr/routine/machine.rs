@@ -101,7 +101,7 @@ impl Machine {
             if self.profiled.is_some() {
                 self.profile(env, instruction);
             }
-            let value = match instruction.value {
+            let mut value = match instruction.value {
                 None => None,
                 Some(_) if self.given.is_some() => self.given.take(),
                 Some(fragment) => match self.computed(env, fragment)? {
@@ -109,6 +109,13 @@ impl Machine {
                     value => value,
                 },
             };
+            // A null keeps its domain, for `Env::converted`.
+            if let Some((Datum::Null, ty)) = &mut value
+                && let (Op::Assign(_) | Op::Return, Some(fragment)) = (&instruction.op, instruction.value)
+                && let Some(domain) = self.frame.bound(env, fragment)?.domain
+            {
+                ty.oid = domain;
+            }
             self.next += 1;
             if let Some(stop) = self.apply(env, &instruction.op, value)? {
                 return Ok(stop);

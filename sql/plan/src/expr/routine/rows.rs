@@ -42,8 +42,12 @@ pub(crate) fn shape_of_result(columns: &[OutputColumn], catalog: &CatalogSnapsho
     Arc::new(RowShape { fields: fields.collect(), slots: columns.len(), names })
 }
 
+/// A null keeps its domain, for `Env::converted`.
 fn typed_values(shape: &RowShape, row: Vec<Datum>) -> impl ExactSizeIterator<Item = Value> {
-    row.into_iter().zip(shape.fields.iter().map(|field| field.base))
+    row.into_iter().zip(&shape.fields).map(|(value, field)| {
+        let ty = if value.is_null() { field.ty } else { field.base };
+        (value, ty)
+    })
 }
 
 impl Machine {
@@ -120,14 +124,15 @@ impl Machine {
         match whole.zip(own) {
             Some((slot, own)) => {
                 let row = match has_row {
-                    true => env.converted_row(&own, shape, row)?,
+                    true => env.row(&own, typed_values(shape, row))?,
                     // The domains of the fields are not checked, so that NOT FOUND can be tested.
                     false => own.row(vec![Datum::Null; own.fields.len()]),
                 };
                 let value = (row, self.frame.types[slot].ty);
                 self.frame.set(env, slot, value)
             }
-            None => self.put_each(env, targets, typed_values(shape, row)),
+            None if has_row => self.put_each(env, targets, typed_values(shape, row)),
+            None => self.put_each(env, targets, std::iter::empty()),
         }
     }
 
@@ -260,27 +265,12 @@ impl Env<'_> {
         self.routine.program.is_sql && matches!(&shape.fields[..], [only] if is_one(only.base.oid))
     }
 
-    /// A statement's row as a row of `to`. A null that already has its field's domain comes from an outer join, and is not
-    /// checked.
-    fn converted_row(&self, to: &RowShape, from: &RowShape, row: Vec<Datum>) -> Result<Datum> {
-        let mut values = row.into_iter().zip(&from.fields);
-        let fields = to.fields.iter().map(|field| {
-            let value = match values.next() {
-                Some((Datum::Null, source)) if source.ty.oid == field.ty.oid => return Ok(Datum::Null),
-                Some((value, source)) => (value, source.base),
-                None => (Datum::Null, field.base),
-            };
-            self.converted(value, &Typed::of_part(self.call.catalog, field.ty))
-        });
-        Ok(to.row(fields.collect::<Result<Vec<_>>>()?))
-    }
-
     /// A row of a query as a result, after `check_results`.
     pub fn row_as_result(&self, shape: &RowShape, row: Vec<Datum>) -> Result<Datum> {
         let typed = &self.routine.signature.result.typed;
         match (&typed.row, self.is_whole_result(shape)) {
             (Some(own), false) => {
-                let row = self.converted_row(own, shape, row)?;
+                let row = self.row(own, typed_values(shape, row))?;
                 self.check_domain(typed.domain, &row).map(|()| row)
             }
             (None, false) if typed.is_record => Ok(shape.row(row)),

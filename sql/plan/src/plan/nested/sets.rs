@@ -42,6 +42,7 @@ pub(super) fn move_to_from(query: &mut Query) -> Result<()> {
         columns: vec![(String::new(), call.ty)],
         call,
         spread: false,
+        domain: None,
     };
     let kind = FromKind::Functions { calls: calls.into_iter().map(function).collect(), ordinality: false };
     query.ranges.push(FromEntry { kind, alias: String::new(), columns });
