@@ -166,6 +166,7 @@ fn build() -> Kernels {
         add(k, first + 2, || list(ListResult::CheckedObject(Nulls::Kept, Keys::Unique)));
         add(k, first + 3, || list(ListResult::CheckedObject(Nulls::Absent, Keys::Unique)));
     }
+    add(k, 15_651, || list(ListResult::CheckedObject(Nulls::Kept, Keys::Any)));
     // `any_value` keeps the first value that is not null.
     k.insert(Oid(6291), Box::new(StartFold(|_, args| Ok(args[0].clone()))));
     // Those of the extension vector.

@@ -223,7 +223,10 @@ impl Binder<'_> {
             if options.keys == Keys::Unique { "_unique" } else { "" },
             if options.nulls == Nulls::Absent { "_strict" } else { "" },
         ];
-        let row = Registry::get().procs_named(&name.concat()).first().copied();
+        // PostgreSQL 15's aggregate has another SQLSTATE for a null key than the standard form.
+        let name = name.concat();
+        let name = if name == "json_object_agg" { "sql_json_objectagg" } else { &name };
+        let row = Registry::get().procs_named(name).first().copied();
         let row = row.ok_or_else(|| SqlError::internal("an aggregate of SQL/JSON is missing"))?;
         let found = Candidate { row: Callee::own(row), args: row.args.to_vec(), variadic: 0, defaulted: 0 };
         let shape = AggregateShape { star: false, distinct: false, order, direct: operands.len() };
