@@ -17,6 +17,7 @@ use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 /// The second is the first in hexadecimal, as a key shows it.
 const MARKERS: [&str; 3] = ["m4rker", "6d34726b6572", "918273645"];
 const DEFAULT_SEEDS: u64 = 40;
+pub(crate) const SCHEMA: &str = include_str!("disclosure/schema.sql");
 
 /// Each has its name, its executor, and the options of its EXPLAIN.
 const PLANS: [(&str, &str, &str); 6] = [
@@ -40,7 +41,7 @@ async fn start() -> Site {
     let dir = tempfile::tempdir().unwrap();
     let server = support::start(support::options(dir.path())).await;
     let admin = support::connect(&server).await;
-    admin.batch_execute(include_str!("disclosure/schema.sql")).await.unwrap();
+    admin.batch_execute(SCHEMA).await.unwrap();
     let (owner, reader) = (log_in(&server, "keeper").await, log_in(&server, "reader").await);
     Site { admin, owner, reader, _server: server, _dir: dir }
 }
@@ -100,18 +101,23 @@ fn diagnostics(name: &str, statement: &str, format: &str) -> Vec<(&'static str, 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn generated_statements_show_markers_only_to_the_owner() {
-    let (site, mut shown) = (start().await, BTreeSet::new());
-    let seeds = std::env::var("DISCLOSURE_SEEDS").map_or(DEFAULT_SEEDS, |count| count.parse().unwrap());
-    let controls = BTreeSet::from(["batch plan", "capture", "sample"]);
+    let site = start().await;
+    run_generated(&site.owner, &site.reader, DEFAULT_SEEDS, &["batch plan", "capture", "sample"]).await;
+}
+
+/// Runs generated cases on `SCHEMA`. The owner has to find markers in the outputs that `controls` names.
+pub(crate) async fn run_generated(owner: &Client, reader: &Client, seeds: u64, controls: &[&'static str]) {
+    let seeds = std::env::var("DISCLOSURE_SEEDS").map_or(seeds, |count| count.parse().unwrap());
+    let (controls, mut shown) = (BTreeSet::from_iter(controls.iter().copied()), BTreeSet::new());
     for seed in 0..seeds {
         let (name, mut random) = (format!("case{seed}x"), StdRng::seed_from_u64(seed));
         let generator::Case { definitions, statement } = generator::case(&name, &mut random);
-        site.owner.batch_execute(&definitions).await.unwrap();
+        owner.batch_execute(&definitions).await.unwrap();
         let format = ["text", "json", "xml", "yaml"].choose(&mut random).unwrap();
         for (kind, sql) in diagnostics(&name, &statement, format) {
-            let seen = output(&site.reader, &sql, &["42501", "0A000"]).await;
+            let seen = output(reader, &sql, &["42501", "0A000"]).await;
             assert!(!has_marker(&seen), "seed {seed}:\n{definitions};\n{sql}\n{seen}");
-            if !controls.is_subset(&shown) && has_marker(&output(&site.owner, &sql, &["0A000"]).await) {
+            if !controls.is_subset(&shown) && has_marker(&output(owner, &sql, &["0A000"]).await) {
                 shown.insert(kind);
             }
         }

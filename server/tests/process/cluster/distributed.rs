@@ -2,6 +2,7 @@
 
 use super::nodes::{INSECURE, Nodes, metric};
 use super::spread::{becomes, error, local_client};
+use crate::disclosure;
 use crate::process::harness::{code, comes, value};
 use tokio_postgres::{Client, SimpleQueryMessage};
 
@@ -290,4 +291,23 @@ async fn a_gateway_coordinates_over_placed_ranges_that_move() {
     }
     assert!(metric(&nodes.running[&2], QUERIES) > 0.0 && metric(&nodes.running[&5], TASKS) > 0.0);
     nothing_is_left(&nodes).await;
+}
+
+#[tokio::test]
+async fn distributed_plans_show_hidden_values_only_to_their_owner() {
+    let nodes = Nodes::three(INSECURE).await;
+    let (owner, reader) = (nodes.client(1).await, nodes.client(1).await);
+    value(&owner, disclosure::SCHEMA).await;
+    for (client, role) in [(&owner, "keeper"), (&reader, "reader")] {
+        value(client, &format!("SET SESSION AUTHORIZATION {role}; SET phantom.distribute = always")).await;
+        let explain = "SET LOCAL phantom.executor = batch; EXPLAIN ANALYZE SELECT count(*) FROM writable";
+        let plan = comes("a distributed plan", async || {
+            Some(rows(client, explain).await.concat()).filter(|plan| plan.contains("Nodes: 1, 2, 3"))
+        })
+        .await;
+        assert_eq!(plan.contains("Bytes Sent"), role == "keeper", "{plan}");
+    }
+    let before = total(&nodes, QUERIES);
+    disclosure::run_generated(&owner, &reader, 12, &["batch plan"]).await;
+    assert!(total(&nodes, QUERIES) > before);
 }
