@@ -6,7 +6,7 @@ use super::locale::Compared;
 use super::membership::join;
 use super::row::{check_row_lengths, constructor_fields, null_value_test, row_compare_op, row_fields};
 use super::scope::Clause;
-use crate::ir::{BoolTest, Expr, ExprKind, Offset};
+use crate::ir::{BoolTest, CastKind, Expr, ExprKind, Offset, rewrite};
 use crate::registry::CastContext;
 use crate::syntax::lexer::{end_of, offset_of};
 use crate::syntax::rewrite::mark_of;
@@ -149,8 +149,34 @@ impl Binder<'_> {
             bound.push(self.boolean(part, label)?);
         }
         let place = bound.first().and_then(|b| b.at);
+        let bound = self.constants_first(bound);
         let kind = if *wanted == BinaryOperator::And { ExprKind::And(bound) } else { ExprKind::Or(bound) };
         Ok(Expr::new(kind, TypeRef::of(Oid::BOOL)).with_at(place))
+    }
+
+    /// Orders the operands of AND or OR. PostgreSQL folds constants and parameters while it plans, so one that decides the result
+    /// keeps the operands before it from failing. The planner orders those of WHERE.
+    pub(super) fn constants_first(&self, mut operands: Vec<Expr>) -> Vec<Expr> {
+        if self.as_written || self.clause == Clause::Where {
+            return operands;
+        }
+        // PostgreSQL leaves the checks of domains to the executor.
+        let is_folded = |operand: &Expr| {
+            !rewrite::any(operand, &|e| {
+                matches!(e.kind, ExprKind::Column(_) | ExprKind::Cast { kind: CastKind::Domain(_), .. })
+            })
+        };
+        let goes_first =
+            |operand: &Expr| is_folded(operand) && !rewrite::any(operand, &|e| !e.is_leakproof());
+        let leading = operands.iter().take_while(|operand| is_folded(operand)).count();
+        let rest = &mut operands[leading..];
+        if rest.iter().any(goes_first)
+            && rest.iter().any(Expr::can_fail)
+            && rest.iter().all(|e| self.can_move(e))
+        {
+            rest.sort_by_cached_key(|operand| !goes_first(operand));
+        }
+        operands
     }
 
     fn binary(

@@ -48,7 +48,7 @@ impl Binder<'_> {
         if matches!(op, RowCompareOp::Eq | RowCompareOp::Ne) {
             let pairs = left.into_iter().zip(right);
             let fields = pairs.map(|(l, r)| self.operator(name, l, r, at)).collect::<Result<_>>()?;
-            return Ok(join(fields, op == RowCompareOp::Eq));
+            return Ok(join(self.constants_first(fields), op == RowCompareOp::Eq));
         }
         let (mut lefts, mut rights, mut functions) = (Vec::new(), Vec::new(), Vec::new());
         for (l, r) in left.into_iter().zip(right) {
