@@ -10,6 +10,7 @@ use crate::expr::CallContext;
 use crate::expr::EvalContext;
 use crate::info::SessionInfo;
 use crate::ir::GivenSlot;
+use crate::resources::RowStore;
 use crate::resources::engine::Threads;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
@@ -42,16 +43,16 @@ pub(super) struct QueryEnv {
 
 /// Rows that a query reads and its executor computed before: results of modifications, changed rows.
 #[derive(Clone, Debug, Default)]
-pub struct GivenRows(Vec<(GivenSlot, Arc<Vec<Vec<Datum>>>)>);
+pub struct GivenRows(Vec<(GivenSlot, Arc<RowStore>)>);
 
 impl GivenRows {
     /// Puts rows under a name, in place of those that it had.
-    pub fn set(&mut self, slot: GivenSlot, rows: Vec<Vec<Datum>>) {
+    pub fn set(&mut self, slot: GivenSlot, rows: RowStore) {
         self.0.retain(|(known, _)| *known != slot);
         self.0.push((slot, Arc::new(rows)));
     }
 
-    pub fn get(&self, slot: GivenSlot) -> Result<Arc<Vec<Vec<Datum>>>> {
+    pub fn get(&self, slot: GivenSlot) -> Result<Arc<RowStore>> {
         let found = self.0.iter().find(|(known, _)| *known == slot).map(|(_, rows)| rows.clone());
         found.ok_or_else(|| SqlError::internal("rows that nobody handed over"))
     }

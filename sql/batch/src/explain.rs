@@ -111,7 +111,7 @@ pub async fn explain(
             .parts
             .iter()
             .filter_map(|part| part.index)
-            .for_each(|index| given.set(GivenSlot::With(index), vec![]));
+            .for_each(|index| given.set(GivenSlot::With(index), Default::default()));
     }
     let (env, _requests, _guard) = super::run::environment((plan, query), params, given, &Arc::default(), cx);
     let mut lowerer = Lowerer::new(env.clone(), ThreadMode::Parallel);

@@ -12,6 +12,7 @@ use crate::expr::{Compiled, SetFunction, side_by_side};
 use crate::ir::{Expr as IrExpr, FromIndex};
 use crate::plan::{TableRead, TableSize};
 use crate::resources::error::{from_df, to_df};
+use crate::resources::{RowStore, StoreReader};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
@@ -66,7 +67,7 @@ pub(super) enum LeafInput {
     Shared(Arc<SharedPlan>),
     WorkTable(Arc<WorkTable>),
     /// Rows that are there already, and the query of WITH that gave them.
-    Rows(Arc<Vec<Vec<Datum>>>, Option<String>),
+    Rows(Arc<RowStore>, Option<String>),
     Virtual(Arc<VirtualRead>),
 }
 
@@ -216,7 +217,7 @@ enum LeafSource {
     Functions { calls: Arc<Vec<SetFunction>>, ordinality: bool, projected: Vec<usize> },
     Shared { shared: Arc<Shared>, projected: Vec<usize> },
     WorkTable { table: Arc<WorkTable>, projected: Vec<usize> },
-    Rows { rows: Arc<Vec<Vec<Datum>>>, cte: Option<String>, projected: Vec<usize> },
+    Rows { rows: Arc<RowStore>, cte: Option<String>, projected: Vec<usize> },
     Virtual { read: Arc<VirtualRead>, projected: Vec<usize> },
 }
 
@@ -428,14 +429,20 @@ fn values_batch(
 }
 
 fn batches_of(
-    rows: Arc<Vec<Vec<Datum>>>,
+    rows: Arc<RowStore>,
     projected: Vec<usize>,
     mut builder: BatchBuilder,
 ) -> impl Iterator<Item = Result<RecordBatch>> {
-    (0..rows.len()).filter_map(move |at| match builder.push(projected.iter().map(|i| &rows[at][*i])) {
-        Ok(()) => (builder.is_full() || at + 1 == rows.len()).then(|| builder.finish()),
-        Err(error) => Some(Err(error)),
-    })
+    let mut rows = StoreReader::new(rows);
+    let mut next = move || {
+        while !builder.is_full()
+            && let Some(row) = rows.next_row()?
+        {
+            builder.push(projected.iter().map(|i| &row[*i]))?;
+        }
+        (builder.rows() > 0).then(|| builder.finish()).transpose()
+    };
+    std::iter::from_fn(move || next().transpose())
 }
 
 /// Running calls of functions in FROM.

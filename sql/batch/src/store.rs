@@ -2,18 +2,17 @@
 //! refuses more memory. In the file, each batch is one Arrow IPC stream.
 
 use super::size::{BATCH_BYTES, compacted, held_bytes, split_by};
+use crate::resources::error::to_df;
+use crate::resources::{Extent, PageFile};
 use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::buffer::{Buffer, MutableBuffer};
+use datafusion::arrow::buffer::Buffer;
 use datafusion::arrow::ipc::reader::StreamDecoder;
 use datafusion::arrow::ipc::writer::StreamWriter;
 use datafusion::common::{Result as DfResult, internal_datafusion_err};
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
-use datafusion::execution::spill_file::{SpillFile, SpillWriter};
 use std::collections::VecDeque;
-use std::fs::File;
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
 /// A store holds this much without asking the pool.
@@ -30,7 +29,7 @@ pub(super) struct BatchStore {
     /// This counts the pages that are not in a file.
     bytes: usize,
     memory: Option<MemoryReservation>,
-    file: Option<OpenFile>,
+    file: Option<Arc<PageFile>>,
     /// Each page has the number of its first row. The one that was read last is in front.
     cached: VecDeque<(usize, RecordBatch)>,
 }
@@ -42,34 +41,7 @@ struct Page {
 
 enum Place {
     Memory { batch: RecordBatch, bytes: usize },
-    File { file: Arc<PageFile>, offset: u64, length: usize },
-}
-
-struct PageFile {
-    reader: File,
-    _removed_on_drop: Arc<dyn SpillFile>,
-}
-
-struct OpenFile {
-    file: Arc<PageFile>,
-    writer: Box<dyn SpillWriter>,
-    length: u64,
-}
-
-impl OpenFile {
-    fn create(context: &TaskContext) -> DfResult<OpenFile> {
-        let file = context.runtime_env().disk_manager.create_tmp_file("storing rows")?;
-        let path = file.path().ok_or_else(|| internal_datafusion_err!("a temporary file without a path"))?;
-        let (reader, writer) = (File::open(path)?, file.open_writer()?);
-        Ok(OpenFile { file: Arc::new(PageFile { reader, _removed_on_drop: file }), writer, length: 0 })
-    }
-
-    fn append(&mut self, batch: &RecordBatch) -> DfResult<Place> {
-        let (bytes, offset) = (to_ipc(batch)?, self.length);
-        self.writer.write_all(&bytes)?;
-        self.length += bytes.len() as u64;
-        Ok(Place::File { file: self.file.clone(), offset, length: bytes.len() })
-    }
+    File { file: Arc<PageFile>, extent: Extent },
 }
 
 impl BatchStore {
@@ -114,15 +86,22 @@ impl BatchStore {
         Ok(())
     }
 
+    /// Returns the file, to which all later rows go.
+    pub(super) fn open_file(&mut self) -> DfResult<Arc<PageFile>> {
+        if let Some(file) = &self.file {
+            return Ok(file.clone());
+        }
+        let file = PageFile::create(&self.context.runtime_env().disk_manager).map_err(to_df)?;
+        Ok(self.file.insert(Arc::new(file)).clone())
+    }
+
     fn write(&mut self, mut first: usize, batch: RecordBatch) -> DfResult<()> {
-        let file = match &mut self.file {
-            Some(file) => file,
-            none => none.insert(OpenFile::create(&self.context)?),
-        };
+        let file = self.open_file()?;
         for part in split_by(batch, PAGE_BYTES, held_bytes) {
             let rows = first..first + part.num_rows();
             first = rows.end;
-            self.pages.push_back(Page { rows, place: file.append(&part)? });
+            let extent = file.append(&to_ipc(&part)?).map_err(to_df)?;
+            self.pages.push_back(Page { rows, place: Place::File { file: file.clone(), extent } });
         }
         Ok(())
     }
@@ -145,18 +124,16 @@ impl BatchStore {
         let page = self.pages.get(self.pages.partition_point(|page| page.rows.end <= row));
         let page = page.filter(|page| page.rows.start <= row);
         let Page { rows, place } = page.ok_or_else(|| internal_datafusion_err!("row {row} is not stored"))?;
-        let (file, offset, length) = match place {
+        let (file, extent) = match place {
             Place::Memory { batch, .. } => return Ok((batch, row - rows.start)),
-            Place::File { file, offset, length } => (file, *offset, *length),
+            Place::File { file, extent } => (file, *extent),
         };
         let cached = self.cached.iter().position(|(first, _)| *first == rows.start);
         let batch = match cached.and_then(|at| self.cached.remove(at)) {
             Some((_, batch)) => batch,
             None => {
                 self.cached.truncate(CACHED_PAGES - 1);
-                let mut bytes = MutableBuffer::from_len_zeroed(length);
-                file.reader.read_exact_at(bytes.as_slice_mut(), offset)?;
-                from_ipc(bytes.into())?
+                from_ipc(Buffer::from_vec(file.read(extent).map_err(to_df)?))?
             }
         };
         self.cached.push_front((rows.start, batch));

@@ -53,7 +53,7 @@ pub use read::TableReader;
 pub use route::is_for_follower;
 pub use runner::{Runner, Running};
 pub use search::AscendingSearch;
-pub use sink::{AllRows, Discard};
+pub use sink::{AllRows, Discard, StoreSink, send_stored};
 pub use sink::{Progress, RowSink};
 pub use transaction::Steps;
 pub use transaction::{MayEnd, Savepoint, TxnHandle};

@@ -3,8 +3,8 @@
 //! - `engine`: DataFusion's runtime, on `threads`; `error` carries SQLSTATEs through it; `push_down` fixes one of its rules.
 //! - `slots`: the queue of large queries.
 //! - `memory`: the one pool; `columns`: what scans keep in it, with a `patch` for each changed segment; `held`: rows
-//!   that statements keep for later; `spool`: those that go to a file when they are many.
-//! - `temp_files`: the limits on what queries spill.
+//!   that statements keep for later; `row_store`: those that go to a file when they are many.
+//! - `temp_files`: the limits on what queries spill; `page_file`: a file that is read in any order.
 //! - `blocking_task`: where work runs that may compute for long.
 
 pub mod blocking_task;
@@ -14,10 +14,11 @@ pub mod engine;
 pub mod error;
 mod held;
 pub mod memory;
+mod page_file;
 pub mod patch;
 mod push_down;
+mod row_store;
 mod slots;
-mod spool;
 mod temp_files;
 pub mod threads;
 
@@ -25,5 +26,6 @@ pub use blocking_task::BlockingTask;
 pub use engine::Engine;
 pub use engine::STACK;
 pub use held::{HeldBytes, HeldRows};
-pub use spool::Spool;
+pub use page_file::{Extent, PageFile};
+pub use row_store::{RowStore, StoreReader};
 pub use sql_types::memory::bytes_of;

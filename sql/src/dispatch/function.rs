@@ -9,6 +9,7 @@ use crate::functions::set::Rows as Values;
 use crate::plan::{CallPlan, Plan};
 use crate::privilege::need::require_sequence;
 use crate::registry::Registry;
+use crate::resources::StoreReader;
 use crate::types::Datum;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState, advice, commit_mark, functions, jobs, plpgsql, saga};
@@ -106,7 +107,11 @@ pub(crate) async fn call_function(
     cx.txn.may_end = may_end;
     match returned? {
         Returned::Value(value) => Ok(one(value)),
-        Returned::Set(values) => values.read(),
+        Returned::Set(values) => {
+            let mut values = StoreReader::new(values);
+            let next = move || values.next_row().map(|row| row?.first().cloned()).transpose();
+            Ok(Box::new(std::iter::from_fn(next)))
+        }
         Returned::Nothing => Ok(one(Datum::Null)),
         Returned::Record(_) => Err(SqlError::internal("a record instead of a value")),
     }

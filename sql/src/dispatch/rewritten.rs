@@ -1,10 +1,11 @@
 //! Runs the statements that rules have made of one.
 
 use super::start;
-use crate::access::{AllRows, Discard, ExecContext, Progress, RowSink};
+use crate::access::{Discard, ExecContext, Progress, RowSink, StoreSink};
 use crate::exec::write::constraint::pin_table;
 use crate::exec::write::modifying_cte::PartsState;
 use crate::plan::{Plan, RewrittenPlan};
+use crate::resources::RowStore;
 use crate::types::Datum;
 use crate::{Result, SqlError};
 use txn::TableMode;
@@ -44,13 +45,14 @@ async fn run_steps(
     plan: &RewrittenPlan,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
-) -> Result<(String, AllRows)> {
-    let (mut tag, mut rows) = (plan.empty_tag(), AllRows::default());
+) -> Result<(String, RowStore)> {
+    let (mut tag, mut rows) = (plan.empty_tag(), RowStore::default());
     for (at, step) in plan.steps.iter().enumerate() {
         if at > 0 {
             cx.txn.start_next_step();
         }
-        let sink: &mut dyn RowSink = if plan.returning == Some(at) { &mut rows } else { &mut Discard };
+        let mut kept = StoreSink::new(&mut rows, cx);
+        let sink: &mut dyn RowSink = if plan.returning == Some(at) { &mut kept } else { &mut Discard };
         match start(step, params.to_vec()).run(cx, None, sink).await? {
             Progress::Done(own) if plan.counted == Some(at) => tag = own,
             Progress::Done(_) => {}

@@ -88,7 +88,7 @@ async fn planned(
     let (mixed, mut given, mut ctes) =
         (mixed_plan(&query.query, sizes, &eval)?, GivenRows::default(), vec![]);
     for part in mixed.iter().flat_map(|mixed| &mixed.parts) {
-        given.set(part.slot, vec![]);
+        given.set(part.slot, Default::default());
         ctes.push(cte(explain, part, (params, &unmeasured), cx)?);
     }
     let rest = mixed.as_ref().map_or(&query.query, |mixed| &mixed.query);

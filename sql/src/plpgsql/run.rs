@@ -14,7 +14,7 @@ use crate::expr::CallContext;
 use crate::expr::routine::{Calls, Env, Machine, Routine, Stop, shown_place};
 use crate::info::SessionInfo;
 use crate::info::effects::EffectsMark;
-use crate::resources::Spool;
+use crate::resources::RowStore;
 use crate::syntax::plpgsql::program::{Command, Op, QuerySource, ReturnKind, Target};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -37,7 +37,7 @@ struct Run {
     /// The resources of the open regions, each with its depth, innermost last.
     held: Vec<(usize, Held)>,
     /// Of a function that returns a set.
-    results: Spool,
+    results: RowStore,
     /// As it was at the call.
     may_end: MayEnd,
     /// How many bodies enclose this one.
@@ -123,7 +123,7 @@ pub(crate) async fn call(body: Body, cx: &mut ExecContext<'_>) -> Result<Returne
     cx.depth += 1;
     cx.txn.restart = Restart::Impossible;
     let (outer, may_end, callers) = (cx.txn.outer_statement(), cx.txn.may_end, cx.txn.callers.len());
-    let mut run = Run { body, held: vec![], results: Spool::default(), may_end, callers };
+    let mut run = Run { body, held: vec![], results: RowStore::default(), may_end, callers };
     let value = run.run_to_end(cx).await;
     cx.txn.callers.truncate(callers);
     cx.txn.may_end = may_end;
@@ -142,7 +142,7 @@ impl Run {
         loop {
             let served = match self.body.with(cx, |machine, env| machine.run(env)) {
                 Ok(Stop::Done(value)) => return self.release(0, cx).map(|()| value),
-                Ok(Stop::Next(value)) => self.results.push(&cx.node.engine, cx.info, value).map(|()| None),
+                Ok(Stop::Next(value)) => self.results.push(&cx.node.engine, cx.info, [value]).map(|()| None),
                 // Boxed: a body that only computes does not pay for its size.
                 Ok(stop) => Box::pin(self.serve(stop, cx)).await,
                 Err(error) => Err(error),

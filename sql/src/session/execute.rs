@@ -9,7 +9,7 @@ use super::statements::Prepared;
 use super::transaction::GUARD;
 use super::{run, utility};
 use crate::access::newest::may_miss_child_tables;
-use crate::access::{ExecContext, Progress, RowSink};
+use crate::access::{ExecContext, Progress, RowSink, send_stored};
 use crate::dispatch::{self, Execution};
 use crate::error::Notice;
 use crate::info::effects::Effect;
@@ -270,10 +270,9 @@ impl Session {
                     return Ok(step);
                 }
                 PortalState::Rows { mut rows, tag } => {
-                    let step = hand_out(&mut rows, max_rows, sink)?;
-                    if !matches!(step, Step::Empty) {
+                    if let Some(progress) = send_stored(&mut rows, max_rows, sink)? {
                         portal.state = PortalState::Rows { rows, tag };
-                        return Ok(step);
+                        return Ok(progress.into());
                     }
                     return Ok(Step::Done(tag));
                 }
@@ -374,24 +373,4 @@ impl From<Progress> for Step {
             Progress::Done(tag) => Step::Done(tag),
         }
     }
-}
-
-/// Gives rows to the sink; `Empty` when none are left.
-fn hand_out(
-    rows: &mut std::vec::IntoIter<Vec<Datum>>,
-    max_rows: Option<u64>,
-    sink: &mut dyn RowSink,
-) -> Result<Step> {
-    let mut sent = 0;
-    for row in rows.by_ref() {
-        sink.row(&row)?;
-        sent += 1;
-        if Some(sent) == max_rows {
-            return Ok(Step::Suspended);
-        }
-        if sink.is_full() {
-            return Ok(Step::Paused);
-        }
-    }
-    Ok(Step::Empty)
 }

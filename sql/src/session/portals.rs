@@ -8,6 +8,7 @@ use crate::info::objects::{CursorEntry, SessionObjects};
 use crate::info::opened::{Changes, check_room, no_cursor_error};
 use crate::ir::OutputColumn;
 use crate::node::Analysis;
+use crate::resources::{RowStore, StoreReader};
 use crate::syntax::{Body, SessionStatement, TransactionModes};
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
@@ -68,7 +69,7 @@ pub enum PortalState {
     Copy,
     /// Rows that are already there, what is left of them, and the tag at the end.
     Rows {
-        rows: std::vec::IntoIter<Vec<Datum>>,
+        rows: Box<StoreReader>,
         tag: String,
     },
     /// A cursor of SQL's DECLARE or of a function: `info::opened` has it.
@@ -82,6 +83,12 @@ pub enum PortalState {
     /// An empty query string.
     Empty,
     Done,
+}
+
+impl PortalState {
+    pub fn of_rows(rows: RowStore, tag: String) -> PortalState {
+        PortalState::Rows { rows: Box::new(StoreReader::new(rows)), tag }
+    }
 }
 
 /// A FETCH in progress: how much of it is left.

@@ -363,7 +363,10 @@ impl Lowerer {
             scope.add(range, *number, &c.name, c.ty);
         }
         let value = |pin: &FxHashMap<i16, Datum>, number| pin.get(number).cloned().unwrap_or(Datum::Null);
-        let rows = pin.iter().map(|pin| numbers.iter().map(|number| value(pin, number)).collect()).collect();
+        let rows = pin
+            .iter()
+            .map(|pin| numbers.iter().map(|number| value(pin, number)).collect::<Vec<_>>())
+            .collect();
         let leaf = Leaf { source: LeafInput::Rows(Arc::new(rows), None), columns, env: self.env.clone() };
         Ok(Rel { plan: self.scan(leaf)?, scope })
     }

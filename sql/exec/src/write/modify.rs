@@ -41,19 +41,18 @@ pub(super) use part::PartsContext;
 use super::after::AfterQueue;
 use super::{BulkRows, Router, constraint};
 use crate::access::instrument::Measured;
-use crate::access::{ExecContext, Progress, RowChange, RowSink};
+use crate::access::{ExecContext, Progress, RowChange, RowSink, send_stored};
 use crate::batch::GivenRows;
 use crate::expr::{CallContext, EvalContext};
 use crate::ir::SubqueryId;
 use crate::plan::{ChildTable, ModifyAction, ModifyPlan, Plan, RowExprs};
-use crate::resources::HeldRows;
+use crate::resources::{RowStore, StoreReader};
 use crate::table::TableCodec;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use pipe::PipedInsert;
 use row_lock::ChangedKeys;
 use rustc_hash::FxHashMap;
-use std::collections::VecDeque;
 use std::time::Instant;
 use storage::Ts;
 use store::UniqueLock;
@@ -67,8 +66,7 @@ const BATCH: usize = 256;
 #[derive(Default)]
 pub struct ModifyState {
     done: Option<u64>,
-    returning: VecDeque<Vec<Datum>>,
-    held: HeldRows,
+    returning: StoreReader,
 }
 
 /// What is happening to the current row.
@@ -110,11 +108,9 @@ pub(super) struct ModifyExecutor<'e, 'c> {
     /// The values of uncorrelated subqueries, which run once.
     subqueries: FxHashMap<SubqueryId, Datum>,
     /// Rows for a RETURNING that needs a query, which runs at the end.
-    pub(super) returned: Vec<Vec<Datum>>,
+    pub(super) returned: RowStore,
     pub(super) after: &'e mut AfterQueue,
-    pub(super) returning: VecDeque<Vec<Datum>>,
-    /// The memory of the rows that are buffered.
-    pub(super) held: HeldRows,
+    pub(super) returning: RowStore,
     /// Set once many rows have been inserted.
     pub(super) bulk: Option<BulkRows>,
     /// Rows that have failed the filter of the current read, since it was last measured.
@@ -150,12 +146,12 @@ pub async fn run(
         };
         change.cx.txn.changing.pop();
         made.map_err(|error| change.cx.txn.restart.passed_on(error))?;
-        let ModifyExecutor { affected, returning, held, .. } = change;
+        let ModifyExecutor { affected, returning, .. } = change;
         state.done = Some(affected);
-        state.returning = returning;
-        state.held = held;
+        state.returning = StoreReader::new(returning);
     }
-    drain(state, modify, max_rows, sink)
+    let progress = send_stored(&mut state.returning, max_rows, sink)?;
+    Ok(progress.unwrap_or_else(|| Progress::Done(modify.tag(state.done.unwrap_or(0)))))
 }
 
 /// Pins the table's schema and runs the subqueries that come first; if there are any, the parameters with their results.
@@ -169,27 +165,6 @@ async fn prepare(
     constraint::pin_schema(plan, modify, cx).await?;
     let Some(first) = &modify.first else { return Ok(None) };
     Box::pin(first::evaluate(first, plan, params, cx)).await.map(Some)
-}
-
-/// Sends RETURNING rows.
-fn drain(
-    state: &mut ModifyState,
-    modify: &ModifyPlan,
-    max_rows: Option<u64>,
-    sink: &mut dyn RowSink,
-) -> Result<Progress> {
-    let mut now = 0;
-    while let Some(row) = state.returning.pop_front() {
-        sink.row(&row)?;
-        now += 1;
-        if max_rows == Some(now) {
-            return Ok(Progress::Suspended);
-        }
-        if sink.is_full() {
-            return Ok(Progress::Paused);
-        }
-    }
-    Ok(Progress::Done(modify.tag(state.done.unwrap_or(0))))
 }
 
 /// A sequence's value as its column's type.
@@ -252,10 +227,9 @@ impl<'e, 'c> ModifyExecutor<'e, 'c> {
             changed_keys: None,
             deferred_locks: vec![],
             subqueries: FxHashMap::default(),
-            returned: vec![],
+            returned: RowStore::default(),
             after,
-            returning: VecDeque::new(),
-            held: HeldRows::default(),
+            returning: RowStore::default(),
             bulk: None,
             removed: 0,
             action: RowAction::Insert,
@@ -366,17 +340,15 @@ impl ModifyExecutor<'_, '_> {
         match returning {
             RowExprs::Compiled(_) | RowExprs::Steps(_) => {
                 let row = self.row_values(returning, &whole).await?;
-                self.held.add(&self.cx.node.engine, &row)?;
                 if let Some(reader) = self.reader.take() {
                     self.pipe(reader, row.clone()).await?;
                 }
-                self.returning.push_back(row);
+                self.returning.push(&self.cx.node.engine, self.cx.info, row)
             }
-            RowExprs::Query { .. } => {
-                self.held.add(&self.cx.node.engine, &whole)?;
-                self.returned.push(whole.into_owned());
+            RowExprs::Query { columns, .. } => {
+                let row = columns.iter().map(|at| whole[*at].clone());
+                self.returned.push(&self.cx.node.engine, self.cx.info, row)
             }
         }
-        Ok(())
     }
 }

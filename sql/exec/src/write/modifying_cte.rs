@@ -2,20 +2,20 @@
 //! AFTER triggers and foreign keys wait for the last part.
 
 use super::modify::{self, PartsContext};
-use crate::access::{AllRows, ExecContext, Progress, RowSink};
+use crate::access::{ExecContext, Progress, RowSink, StoreSink, send_stored};
 use crate::expr::{CallContext, EvalContext};
 use crate::ir::GivenSlot;
 use crate::plan::{Part, PartsPlan, Plan, PlanKind};
 use crate::query::{self, QueryState};
+use crate::resources::{RowStore, StoreReader};
 use crate::types::Datum;
 use crate::{Result, SqlError};
-use std::collections::VecDeque;
 
 /// All parts run in the first call; the statement's rows then go out.
 #[derive(Default)]
 pub struct PartsState {
     done: Option<String>,
-    rows: VecDeque<Vec<Datum>>,
+    rows: StoreReader,
 }
 
 pub async fn run(
@@ -38,24 +38,14 @@ impl PartsState {
         self.done.is_some()
     }
 
-    pub fn finish(&mut self, tag: String, rows: AllRows) {
-        (self.done, self.rows) = (Some(tag), rows.0.into());
+    pub fn finish(&mut self, tag: String, rows: RowStore) {
+        (self.done, self.rows) = (Some(tag), StoreReader::new(rows));
     }
 
     /// Sends rows, once all parts have run.
     pub fn drain(&mut self, max_rows: Option<u64>, sink: &mut dyn RowSink) -> Result<Progress> {
-        let mut now = 0;
-        while let Some(row) = self.rows.pop_front() {
-            sink.row(&row)?;
-            now += 1;
-            if max_rows == Some(now) {
-                return Ok(Progress::Suspended);
-            }
-            if sink.is_full() {
-                return Ok(Progress::Paused);
-            }
-        }
-        Ok(Progress::Done(self.done.clone().unwrap_or_default()))
+        let progress = send_stored(&mut self.rows, max_rows, sink)?;
+        Ok(progress.unwrap_or_else(|| Progress::Done(self.done.clone().unwrap_or_default())))
     }
 }
 
@@ -96,7 +86,7 @@ async fn run_in_order(
         for (part, (done, rows)) in group.iter().zip(results) {
             match part.index {
                 Some(index) => shared.given.set(GivenSlot::With(index), rows),
-                None => (tag, state.rows) = (done, rows.into()),
+                None => (tag, state.rows) = (done, StoreReader::new(rows)),
             }
         }
     }
@@ -110,15 +100,18 @@ async fn run_part(
     piped: &[Part],
     shared: &mut PartsContext<'_>,
     cx: &mut ExecContext<'_>,
-) -> Result<Vec<(String, Vec<Vec<Datum>>)>> {
+) -> Result<Vec<(String, RowStore)>> {
     let query = match &part.kind {
         PlanKind::Modify(modify) => return Box::pin(shared.modify(modify, piped, cx)).await,
         PlanKind::Query(query) => query,
         _ => return Err(SqlError::internal("a part of a statement that is no query")),
     };
-    let (mut state, mut rows) = (QueryState::Start(shared.given.clone()), AllRows::default());
-    match query::run(&mut state, (shared.plan, query), shared.eval.params, cx, None, &mut rows).await? {
-        Progress::Done(tag) => Ok(vec![(tag, rows.0)]),
+    let (mut state, mut rows) = (QueryState::Start(shared.given.clone()), RowStore::default());
+    let mut sink = StoreSink::new(&mut rows, cx);
+    let progress =
+        query::run(&mut state, (shared.plan, query), shared.eval.params, cx, None, &mut sink).await?;
+    match progress {
+        Progress::Done(tag) => Ok(vec![(tag, rows)]),
         _ => Err(SqlError::internal("a part of a statement that did not end")),
     }
 }

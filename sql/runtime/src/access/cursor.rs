@@ -3,10 +3,9 @@
 
 use super::scroll::{CursorRows, Forward};
 use super::transaction::OuterStatement;
-use super::{ExecContext, Progress, RowSink, Running};
+use super::{ExecContext, Progress, RowSink, Running, StoreSink};
 use crate::info::objects::SessionObjects;
 use crate::info::opened::{CursorState, cannot_run};
-use crate::node::SqlNode;
 use crate::plan::{Plan, PlanKind};
 use crate::syntax::FetchDirection;
 use crate::types::{Datum, RowShape};
@@ -159,21 +158,31 @@ impl Cursor {
         Ok((passed.rows, progress))
     }
 
-    /// Moves among the buffered rows; returns those that it passes.
+    /// Moves among the buffered rows, and counts those that it passes. They go to the sink, which is never full.
     pub async fn scroll(
         &mut self,
         cx: &mut ExecContext<'_>,
         direction: FetchDirection,
-    ) -> Result<Vec<Vec<Datum>>> {
+        sink: Option<&mut dyn RowSink>,
+    ) -> Result<usize> {
         if !self.keeps && !matches!(self.state, CursorExecution::Failed) {
             self.state = CursorExecution::Running(cx.runner.start(&self.plan, self.params.clone()));
             self.keeps = true;
         }
         self.fill(cx, self.rows.needed(direction).max(self.rows.position)).await?;
-        let mut rows = self.rows.scroll(direction);
-        self.place(cx, self.rows.row().map(Vec::as_slice));
-        rows.iter_mut().for_each(|row| row.truncate(row.len() - self.tables.len()));
-        Ok(rows)
+        let passage = self.rows.scroll(direction);
+        let count = passage.rows.len();
+        if let Some(sink) = sink {
+            for at in passage {
+                cx.cancel.check()?;
+                if let Some(row) = self.rows.stored.get(at)? {
+                    sink.row(&row[..row.len() - self.tables.len()])?;
+                }
+            }
+        }
+        let keys = self.rows.row()?.map(|row| row[row.len() - self.tables.len()..].to_vec());
+        self.place(cx, keys.as_deref());
+        Ok(count)
     }
 
     /// Any move; its rows go to a sink that is never full.
@@ -184,7 +193,7 @@ impl Cursor {
         sink: &mut dyn RowSink,
     ) -> Result<()> {
         let Some(Forward { skip, take }) = self.passes(direction)? else {
-            return self.scroll(cx, direction).await?.iter().try_for_each(|row| sink.row(row));
+            return self.scroll(cx, direction, Some(sink)).await.map(drop);
         };
         if skip > 0 {
             self.pass(cx, Some(skip), None).await?;
@@ -204,10 +213,10 @@ impl Cursor {
     async fn fill(&mut self, cx: &mut ExecContext<'_>, count: usize) -> Result<()> {
         let mut rows = std::mem::take(&mut self.rows);
         let mut read = Ok(Progress::Paused);
-        while rows.stored.len() < count && matches!(read, Ok(Progress::Paused | Progress::Suspended)) {
-            let wanted = u64::try_from(count - rows.stored.len()).ok().filter(|_| count != usize::MAX);
-            let node = cx.node;
-            read = self.read(cx, wanted, &mut Keep { rows: &mut rows, node }).await;
+        while rows.count() < count && matches!(read, Ok(Progress::Paused | Progress::Suspended)) {
+            let wanted = u64::try_from(count - rows.count()).ok().filter(|_| count != usize::MAX);
+            let mut sink = StoreSink::new(&mut rows.stored.store, cx);
+            read = self.read(cx, wanted, &mut sink).await;
         }
         self.rows = rows;
         read.map(drop)
@@ -241,23 +250,6 @@ impl Cursor {
             self.state = if is_done { CursorExecution::Done } else { CursorExecution::Running(running) };
         }
         progress
-    }
-}
-
-struct Keep<'a> {
-    rows: &'a mut CursorRows,
-    node: &'a SqlNode,
-}
-
-impl RowSink for Keep<'_> {
-    fn row(&mut self, row: &[Datum]) -> Result<()> {
-        self.rows.held.add(&self.node.engine, row)?;
-        self.rows.stored.push(row.to_vec());
-        Ok(())
-    }
-
-    fn is_full(&self) -> bool {
-        false
     }
 }
 

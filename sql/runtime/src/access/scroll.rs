@@ -1,10 +1,11 @@
 //! Rows that a cursor keeps, and its position among them.
 
 use crate::Result;
-use crate::resources::HeldRows;
+use crate::resources::StoreReader;
 use crate::syntax::FetchDirection;
 use crate::types::Datum;
 use crate::{SqlError, SqlState};
+use std::ops::Range;
 
 /// What a FETCH has to do on a cursor that only moves forward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,12 +16,24 @@ pub struct Forward {
     pub take: Option<u64>,
 }
 
+/// The stored rows that a move passes, numbered from 0.
+pub(crate) struct Passage {
+    pub(crate) rows: Range<usize>,
+    is_backward: bool,
+}
+
+impl Iterator for Passage {
+    type Item = usize;
+
+    fn next(&mut self) -> Option<usize> {
+        if self.is_backward { self.rows.next_back() } else { self.rows.next() }
+    }
+}
+
 /// Positions count rows from 1; 0 is before the first, one past the last is after.
 #[derive(Default)]
 pub(crate) struct CursorRows {
-    pub stored: Vec<Vec<Datum>>,
-    /// Their memory.
-    pub held: HeldRows,
+    pub stored: StoreReader,
     pub position: usize,
     /// Of one that keeps no rows: it has gone past the last.
     pub(crate) is_behind: bool,
@@ -42,8 +55,12 @@ impl CursorRows {
     }
 
     /// The row that a scrolling cursor is on.
-    pub(crate) fn row(&self) -> Option<&Vec<Datum>> {
-        self.position.checked_sub(1).and_then(|at| self.stored.get(at))
+    pub(crate) fn row(&mut self) -> Result<Option<&[Datum]>> {
+        self.position.checked_sub(1).map_or(Ok(None), |at| self.stored.get(at))
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.stored.store.rows()
     }
 
     /// The part of a FETCH that a forward-only cursor can do; 55000 for the rest.
@@ -65,7 +82,7 @@ impl CursorRows {
     }
 
     /// The rows of a FETCH on a cursor that keeps its rows; moves the position.
-    pub(crate) fn scroll(&mut self, direction: FetchDirection) -> Vec<Vec<Datum>> {
+    pub(crate) fn scroll(&mut self, direction: FetchDirection) -> Passage {
         let at = self.position as i64;
         match direction {
             FetchDirection::Forward(Some(0)) | FetchDirection::Backward(Some(0)) => self.current(),
@@ -75,36 +92,35 @@ impl CursorRows {
             FetchDirection::Forward(n) => self.ahead(n.map(|n| n as u64)),
             FetchDirection::Backward(n) => self.backward(n.map(|n| n as u64)),
             FetchDirection::Absolute(n) if n >= 0 => self.jump(n),
-            FetchDirection::Absolute(n) => self.jump((self.stored.len() as i64 + 1).saturating_add(n)),
+            FetchDirection::Absolute(n) => self.jump((self.count() as i64 + 1).saturating_add(n)),
             FetchDirection::Relative(n) => self.jump(at.saturating_add(n)),
         }
     }
 
-    fn current(&self) -> Vec<Vec<Datum>> {
-        self.row().cloned().into_iter().collect()
+    fn current(&self) -> Passage {
+        Passage { rows: self.position.saturating_sub(1)..self.position.min(self.count()), is_backward: false }
     }
 
-    fn ahead(&mut self, count: Option<u64>) -> Vec<Vec<Datum>> {
+    fn ahead(&mut self, count: Option<u64>) -> Passage {
         let count = count.map_or(usize::MAX, |n| usize::try_from(n).unwrap_or(usize::MAX));
         let end = self.position.saturating_add(count);
-        let from = self.position.min(self.stored.len());
-        let to = end.min(self.stored.len());
-        self.position = if to < end { self.stored.len() + 1 } else { end };
-        self.stored[from..to].to_vec()
+        let from = self.position.min(self.count());
+        let to = end.min(self.count());
+        self.position = if to < end { self.count() + 1 } else { end };
+        Passage { rows: from..to, is_backward: false }
     }
 
-    fn backward(&mut self, count: Option<u64>) -> Vec<Vec<Datum>> {
+    fn backward(&mut self, count: Option<u64>) -> Passage {
         let count = count.map_or(usize::MAX, |n| usize::try_from(n).unwrap_or(usize::MAX));
         let to = self.position.saturating_sub(1);
         let from = to.saturating_sub(count);
-        let rows = self.stored[from..to].iter().rev().cloned().collect();
         self.position = self.position.saturating_sub(count);
-        rows
+        Passage { rows: from..to, is_backward: true }
     }
 
-    fn jump(&mut self, to: i64) -> Vec<Vec<Datum>> {
+    fn jump(&mut self, to: i64) -> Passage {
         let to = usize::try_from(to.max(0)).unwrap_or(usize::MAX - 1);
-        self.position = to.min(self.stored.len() + 1);
+        self.position = to.min(self.count() + 1);
         self.current()
     }
 }

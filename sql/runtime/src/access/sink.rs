@@ -1,6 +1,9 @@
 //! The destination of result rows.
 
+use super::ExecContext;
 use crate::Result;
+use crate::info::SessionInfo;
+use crate::resources::{Engine, RowStore, StoreReader};
 use crate::types::Datum;
 
 /// Takes the rows of a result: the wire's encoder, COPY's, a cursor's store.
@@ -10,7 +13,7 @@ pub trait RowSink: Send {
     fn is_full(&self) -> bool;
 }
 
-/// Keeps all rows.
+/// Keeps all rows in memory.
 #[derive(Default)]
 pub struct AllRows(pub Vec<Vec<Datum>>);
 
@@ -23,6 +26,50 @@ impl RowSink for AllRows {
     fn is_full(&self) -> bool {
         false
     }
+}
+
+/// Keeps all rows in a store, which may spill.
+pub struct StoreSink<'a> {
+    store: &'a mut RowStore,
+    engine: &'a Engine,
+    info: &'a SessionInfo,
+}
+
+impl<'a> StoreSink<'a> {
+    pub fn new<'c: 'a>(store: &'a mut RowStore, cx: &ExecContext<'c>) -> StoreSink<'a> {
+        StoreSink { store, engine: &cx.node.engine, info: cx.info }
+    }
+}
+
+impl RowSink for StoreSink<'_> {
+    fn row(&mut self, row: &[Datum]) -> Result<()> {
+        self.store.push(self.engine, self.info, row.iter().cloned())
+    }
+
+    fn is_full(&self) -> bool {
+        false
+    }
+}
+
+/// Sends the next rows of a store. Returns `None` when all have gone out.
+#[inline]
+pub fn send_stored(
+    rows: &mut StoreReader,
+    max_rows: Option<u64>,
+    sink: &mut dyn RowSink,
+) -> Result<Option<Progress>> {
+    let mut sent = 0;
+    while let Some(row) = rows.next_row()? {
+        sink.row(row)?;
+        sent += 1;
+        if max_rows == Some(sent) {
+            return Ok(Some(Progress::Suspended));
+        }
+        if sink.is_full() {
+            return Ok(Some(Progress::Paused));
+        }
+    }
+    Ok(None)
 }
 
 /// Keeps no row.

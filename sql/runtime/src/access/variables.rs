@@ -1,7 +1,7 @@
 //! The inputs and results of a function body, and its callers.
 
 use crate::Oid;
-use crate::resources::Spool;
+use crate::resources::RowStore;
 use crate::syntax::plpgsql::program::{Address, Program};
 use crate::types::{self, Datum, TypeRef};
 use smol_str::SmolStr;
@@ -60,7 +60,7 @@ pub enum Returned {
     Nothing,
     Value(Datum),
     /// All results of a function that returns a set.
-    Set(Spool),
+    Set(RowStore),
     /// NEW or OLD as it was given.
     Record(Record),
 }

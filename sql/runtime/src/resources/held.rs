@@ -1,4 +1,4 @@
-//! Rows that a statement keeps in memory for later: what RETURNING will send, what a cursor may go back to.
+//! Rows that a statement keeps in memory for later, such as those that AFTER triggers will see.
 //! They count against the node's memory for queries, like everything that queries hold themselves.
 
 use super::bytes_of;

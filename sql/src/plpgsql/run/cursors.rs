@@ -162,7 +162,7 @@ impl Run {
             let (read, results, info) = (rows.len(), &mut self.results, cx.info);
             self.body.with(cx, |_, env| {
                 rows.into_iter()
-                    .try_for_each(|row| results.push(&node.engine, info, env.row_as_result(&shape, row)?))
+                    .try_for_each(|row| results.push(&node.engine, info, [env.row_as_result(&shape, row)?]))
             })?;
             fetched?;
             count += read as u64;

@@ -61,7 +61,17 @@ impl Session {
             BackupStatement::Take { database, to, incremental } => {
                 let taking = take(node, &*backups, database.as_deref(), to, *incremental, info.pid);
                 let row = session.or_interrupt(pin!(taking)).await??;
-                return Ok(Outcome::Next(PortalState::Rows { rows: vec![row].into_iter(), tag: tag.into() }));
+                return Ok(Outcome::Next(PortalState::of_rows([row].into_iter().collect(), tag.into())));
+            }
+            BackupStatement::Show(place) => {
+                let listing = session.or_interrupt(pin!(backups.list(place.into()))).await??;
+                let rows = listing_rows(&listing).into_iter();
+                let warning = |text: String| Notice {
+                    severity: "WARNING",
+                    error: SqlError::new(SqlState::WARNING, text),
+                };
+                self.notices.extend(listing.warnings.into_iter().map(warning));
+                return Ok(Outcome::Next(PortalState::of_rows(rows.collect(), tag.into())));
             }
             BackupStatement::CreateSchedule(create) => {
                 session.or_interrupt(pin!(add_schedule(node, &*backups, create, info))).await??;

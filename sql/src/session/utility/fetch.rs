@@ -2,11 +2,12 @@
 
 use super::{Outcome, done};
 use crate::access::cursor::Back;
-use crate::access::{Cursor, Progress, RowSink};
+use crate::access::{Cursor, Progress, RowSink, StoreSink};
 use crate::bind::ParamTypes;
 use crate::expr::routine::shape_of;
 use crate::info::opened::no_cursor_error;
 use crate::plan::{Plan, PlanContext, PlanKind, prepare_cursor};
+use crate::resources::RowStore;
 use crate::session::lifecycle::{Session, Step};
 use crate::session::portals::{Fetch, Format, Formats, Portal, PortalState};
 use crate::session::run;
@@ -115,11 +116,16 @@ impl Session {
                 move_only,
             }))));
         }
-        let rows = self.with_context(async |cx| cursor.scroll(cx, direction).await).await?;
+        let mut rows = RowStore::default();
+        let count = self
+            .with_context(async |cx| {
+                let mut sink = StoreSink::new(&mut rows, cx);
+                let sink: Option<&mut dyn RowSink> = if move_only { None } else { Some(&mut sink) };
+                cursor.scroll(cx, direction, sink).await
+            })
+            .await?;
         let word = if move_only { "MOVE" } else { "FETCH" };
-        let tag = format!("{word} {}", rows.len());
-        let rows = if move_only { Vec::new() } else { rows };
-        Ok(Outcome::Next(PortalState::Rows { rows: rows.into_iter(), tag }))
+        Ok(Outcome::Next(PortalState::of_rows(rows, format!("{word} {count}"))))
     }
 
     /// Continues with a FETCH of a cursor that only moves forward.

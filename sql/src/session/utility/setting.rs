@@ -117,7 +117,7 @@ impl Session {
                 })
                 .collect(),
         };
-        Ok(Outcome::Next(PortalState::Rows { rows: rows.into_iter(), tag: "SHOW".to_owned() }))
+        Ok(Outcome::Next(PortalState::of_rows(rows.into_iter().collect(), "SHOW".to_owned())))
     }
 
     pub(super) fn show_value(&self, name: &str) -> Result<String> {

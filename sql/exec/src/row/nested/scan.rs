@@ -20,6 +20,7 @@ use crate::plan::{
     Access, AccessPath, CatalogRead, ChildTableRead, InnerQuery, NestedSource, NestedTable,
     PartitionTreeRead, TableRead,
 };
+use crate::resources::{RowStore, StoreReader};
 use crate::row::select::passes;
 use crate::table::system_value;
 use crate::types::Datum;
@@ -58,6 +59,7 @@ enum Feed<'p> {
     /// With the position of the next: a bucket of a hash table, and whole rows of the item.
     Bucket(Arc<Vec<Tuple>>, usize),
     Rows(Arc<Vec<Row>>, usize),
+    Given(StoreReader<Arc<RowStore>>),
     Cursor(Box<Reading<'p>>),
     Query(Box<Run<'p>>, std::vec::IntoIter<Row>),
     Functions(Box<SideBySide>),
@@ -100,6 +102,7 @@ impl<'p> Scan<'p> {
             Feed::One(tuple) => tuple.is_none(),
             Feed::Tuples(tuples) => tuples.len() == 0,
             Feed::Bucket(rows, at) | Feed::Rows(rows, at) => *at == rows.len(),
+            Feed::Given(rows) => rows.is_at_end(),
             Feed::Cursor(reading) => reading.cursor.is_at_end(),
             Feed::Query(..) | Feed::Functions(_) | Feed::Recursion(_) => false,
         };
@@ -160,7 +163,9 @@ impl Search<'_, '_> {
                 return Ok(Scan::of(self.open_cursor(Read::Table(read), row, wanted).await?));
             }
             NestedSource::WorkTable => return Ok(Scan::of(Feed::Rows(self.work_table.clone(), 0))),
-            NestedSource::Given(slot) => return Ok(Scan::of(Feed::Rows(self.given.get(*slot)?, 0))),
+            NestedSource::Given(slot) => {
+                return Ok(Scan::of(Feed::Given(StoreReader::new(self.given.get(*slot)?))));
+            }
             NestedSource::Recursive { first, next, distinct } => {
                 return Ok(Scan::of(Feed::Recursion(Box::new(Recursion::new(first, next, *distinct)))));
             }
@@ -263,6 +268,10 @@ impl Search<'_, '_> {
                 *at += 1;
                 self.spend(1.0).map(|()| Some(picked(table, &rows[*at - 1])))
             }
+            Feed::Given(rows) => match rows.next_row()? {
+                Some(found) => self.spend(1.0).map(|()| Some(picked(table, found))),
+                None => Ok(None),
+            },
             Feed::Functions(rows) => {
                 self.spend(1.0)?;
                 Ok(rows.next().transpose()?.map(|found| picked(table, &found)))

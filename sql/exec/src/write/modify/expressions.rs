@@ -1,11 +1,12 @@
 //! Expressions over changed rows, and queries that a modification runs for itself.
 
 use super::ModifyExecutor;
-use crate::access::AllRows;
+use crate::access::{AllRows, StoreSink};
 use crate::batch::GivenRows;
 use crate::ir::GivenSlot;
 use crate::plan::{QueryPlan, RowExprs};
 use crate::query::{self, QueryState};
+use crate::resources::RowStore;
 use crate::types::Datum;
 use crate::{Result, SqlError};
 
@@ -38,24 +39,23 @@ impl ModifyExecutor<'_, '_> {
         columns: &[usize],
         row: &[Datum],
     ) -> Result<Vec<Datum>> {
-        let given = self.over_rows(columns, &[row.to_vec()]);
+        let given = self.over_rows(RowStore::from_iter([columns.iter().map(|at| row[*at].clone())]));
         let mut rows = self.query_rows(plan, given).await?;
         rows.pop().ok_or_else(|| SqlError::internal("a row's expressions gave no row"))
     }
 
     /// RETURNING with subqueries: one query over all changed rows.
     pub(super) async fn finish_returning(&mut self) -> Result<()> {
-        let Some(RowExprs::Query { plan, columns }) = &self.modify.returning else { return Ok(()) };
+        let Some(RowExprs::Query { plan, .. }) = &self.modify.returning else { return Ok(()) };
         let changed = std::mem::take(&mut self.returned);
-        let given = self.over_rows(columns, &changed);
-        self.returning = self.query_rows(plan, given).await?.into();
-        Ok(())
+        let mut state = QueryState::Start(self.over_rows(changed));
+        let mut sink = StoreSink::new(&mut self.returning, self.cx);
+        query::run(&mut state, (self.plan, plan), self.eval.params, self.cx, None, &mut sink).await.map(drop)
     }
 
-    fn over_rows(&self, columns: &[usize], rows: &[Vec<Datum>]) -> GivenRows {
+    fn over_rows(&self, rows: RowStore) -> GivenRows {
         let mut given = self.given.clone();
-        let pick = |row: &Vec<Datum>| columns.iter().map(|at| row[*at].clone()).collect();
-        given.set(GivenSlot::Target, rows.iter().map(pick).collect());
+        given.set(GivenSlot::Target, rows);
         given
     }
 }

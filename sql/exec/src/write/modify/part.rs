@@ -7,7 +7,7 @@ use crate::access::ExecContext;
 use crate::batch::GivenRows;
 use crate::expr::EvalContext;
 use crate::plan::{ModifyPlan, Part, PartsPlan, Plan, PlanKind};
-use crate::types::Datum;
+use crate::resources::RowStore;
 use crate::write::after::AfterQueue;
 use crate::{Result, SqlError};
 
@@ -54,7 +54,7 @@ impl<'e> PartsContext<'e> {
         modify: &ModifyPlan,
         piped: &[Part],
         cx: &mut ExecContext<'_>,
-    ) -> Result<Vec<(String, Vec<Vec<Datum>>)>> {
+    ) -> Result<Vec<(String, RowStore)>> {
         let all_params = prepare(self.plan, modify, self.eval.params, cx).await?;
         let mut reader = None;
         for part in piped.iter().rev() {
@@ -73,8 +73,7 @@ impl<'e> PartsContext<'e> {
         change.execute().await?;
         let mut results = vec![];
         loop {
-            results
-                .push((change.statement.tag(change.affected), std::mem::take(&mut change.returning).into()));
+            results.push((change.statement.tag(change.affected), std::mem::take(&mut change.returning)));
             if !change.finish_reader().await? {
                 self.changed_keys = change.changed_keys;
                 return Ok(results);

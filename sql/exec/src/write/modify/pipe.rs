@@ -4,11 +4,11 @@
 use super::ModifyExecutor;
 use crate::expr::EvalContext;
 use crate::plan::{ModifyAction, ModifyPlan, RowStage};
+use crate::resources::RowStore;
 use crate::types::Datum;
 use crate::write::Router;
 use crate::{Result, SqlError};
 use futures::future::BoxFuture;
-use std::collections::VecDeque;
 use std::mem::swap;
 
 /// An INSERT that waits for the next row: its source, and the fields of `ModifyExecutor` that each part has for itself.
@@ -18,8 +18,8 @@ pub(super) struct PipedInsert<'e> {
     eval: EvalContext<'e>,
     router: Router,
     affected: u64,
-    returned: Vec<Vec<Datum>>,
-    returning: VecDeque<Vec<Datum>>,
+    returned: RowStore,
+    returning: RowStore,
     reader: Option<Box<PipedInsert<'e>>>,
 }
 

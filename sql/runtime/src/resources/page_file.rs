@@ -1,0 +1,51 @@
+//! A temporary file whose pages are appended once and read in any order.
+
+use super::error::{from_df, of_file};
+use crate::{Result, SqlError};
+use datafusion::execution::disk_manager::DiskManager;
+use datafusion::execution::spill_file::{SpillFile, SpillWriter};
+use parking_lot::Mutex;
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::sync::Arc;
+
+/// The file is removed when this is dropped.
+pub struct PageFile {
+    reader: File,
+    writer: Mutex<Box<dyn SpillWriter>>,
+    file: Arc<dyn SpillFile>,
+}
+
+/// Where the bytes of a page lie in its file.
+#[derive(Clone, Copy, Debug)]
+pub struct Extent {
+    offset: u64,
+    length: usize,
+}
+
+impl PageFile {
+    pub fn create(disk: &Arc<DiskManager>) -> Result<PageFile> {
+        let file = disk.create_tmp_file("storing rows").map_err(from_df)?;
+        let path = file.path().ok_or_else(|| SqlError::internal("a temporary file without a path"))?;
+        let reader = File::open(path).map_err(|error| of_file(&error))?;
+        Ok(PageFile { reader, writer: Mutex::new(file.open_writer().map_err(from_df)?), file })
+    }
+
+    /// Fails with 53400 or 53100 beyond the limits of temporary files. The file stays usable after that.
+    pub fn append(&self, page: &[u8]) -> Result<Extent> {
+        let mut writer = self.writer.lock();
+        let offset = self.reader.metadata().map_err(|error| of_file(&error))?.len();
+        writer.write_all(page).and_then(|()| writer.flush()).map_err(|error| of_file(&error))?;
+        Ok(Extent { offset, length: page.len() })
+    }
+
+    pub fn read(&self, extent: Extent) -> Result<Vec<u8>> {
+        let mut page = vec![0; extent.length];
+        self.reader.read_exact_at(&mut page, extent.offset).map_err(|error| of_file(&error))?;
+        Ok(page)
+    }
+
+    pub fn bytes(&self) -> u64 {
+        self.file.size().unwrap_or(0)
+    }
+}
