@@ -37,7 +37,7 @@ struct Counts {
 impl LimitRun {
     /// Evaluates the counts; `false`: no row is wanted.
     pub(super) async fn start(&mut self, counts: Runner) -> Result<bool> {
-        let rows = counts.run(&[], |_| Ok(true)).await?;
+        let rows = counts.run(&[], 1).await?;
         let Some([offset, limit]) = rows.first().map(Vec::as_slice) else {
             return Err(SqlError::internal("a limit without its counts"));
         };

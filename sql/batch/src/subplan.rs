@@ -1,16 +1,19 @@
 //! A subquery as an expression or a lateral FROM item: a plan that runs once for every distinct set of
-//! outer values.
+//! outer values. A hashed one keeps its rows in a `key_set`.
+
+mod key_set;
 
 use super::column::ColumnReader;
 use super::demand::gathered;
 use super::env::QueryEnv;
 use super::leaf::PlanColumn;
 use super::measure::rerun;
+use super::size::{BATCH_BYTES, bytes_of_rows, split_by};
 use crate::expr::Compiled;
 use crate::plan::row_key;
 use crate::registry::Registry;
-use crate::resources::bytes_of;
 use crate::resources::error::{from_df, to_df};
+use crate::resources::{RowStore, StoreReader, bytes_of};
 use crate::types::order::integer;
 use crate::types::{Datum, opaque};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -22,12 +25,15 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::execution_plan::execute_stream;
 use futures::StreamExt;
-use rustc_hash::{FxHashMap, FxHashSet};
+use key_set::{KeySet, KeySetBuilder};
+use rustc_hash::FxHashMap;
 use sql_functions::aggregate::nest;
 use std::sync::{Arc, OnceLock};
 
 /// Results are cached for outer values seen before, until they take this many bytes.
 const MEMO_BYTES: usize = 4 << 20;
+/// Each outer row may be compared with all rows of a subquery, so those stay in memory up to this size.
+const COMPARED_BYTES: usize = 64 << 20;
 
 /// What the rows of a subquery become.
 #[derive(Clone, Debug)]
@@ -91,9 +97,9 @@ pub(super) struct Runner {
 /// All rows of one run, for quantified comparisons.
 struct Rows {
     /// Empty when `keys` and `has_null` suffice: hashed rows of one column.
-    values: Vec<Vec<Datum>>,
+    values: RowStore,
     /// Keys of the rows without nulls.
-    keys: FxHashSet<Vec<u8>>,
+    keys: KeySet,
     has_null: bool,
 }
 
@@ -130,9 +136,9 @@ impl Runner {
             let rows = match self.rows.get(&key) {
                 Some(rows) => rows.clone(),
                 None => {
-                    let rows = Arc::new(self.quantified_rows(outer, left).await?);
                     // One set of rows may be large: only an uncorrelated subquery's is worth caching.
                     self.rows.clear();
+                    let rows = Arc::new(self.quantified_rows(outer, left).await?);
                     self.rows.insert(key, rows.clone());
                     rows
                 }
@@ -154,8 +160,8 @@ impl Runner {
 
     async fn compute(&self, outer: &[Datum]) -> Result<Datum> {
         match self.sub.kind {
-            SubPlanKind::Exists => Ok(Datum::Bool(!self.run(outer, |_| Ok(true)).await?.is_empty())),
-            SubPlanKind::Scalar => match &self.run(outer, |rows| Ok(rows.len() == 2)).await?[..] {
+            SubPlanKind::Exists => Ok(Datum::Bool(!self.run(outer, 1).await?.is_empty())),
+            SubPlanKind::Scalar => match &self.run(outer, 2).await?[..] {
                 [] => Ok(Datum::Null),
                 [row] => Ok(row.first().cloned().unwrap_or(Datum::Null)),
                 _ => Err(SqlError::new(
@@ -164,7 +170,7 @@ impl Runner {
                 )),
             },
             SubPlanKind::Array(element) => {
-                let rows = self.run(outer, |_| Ok(false)).await?;
+                let rows = self.run(outer, usize::MAX).await?;
                 let values: Vec<Datum> = rows.into_iter().filter_map(|row| row.into_iter().next()).collect();
                 let of_arrays = self.sub.columns.first().is_some_and(|c| is_array(c.ty.oid));
                 if of_arrays && !values.is_empty() {
@@ -178,12 +184,8 @@ impl Runner {
         }
     }
 
-    /// Runs the subquery until the rows so far are enough.
-    pub(super) async fn run(
-        &self,
-        outer: &[Datum],
-        are_enough: impl Fn(&[Vec<Datum>]) -> Result<bool>,
-    ) -> Result<Vec<Vec<Datum>>> {
+    /// Runs the subquery up to a number of rows.
+    pub(super) async fn run(&self, outer: &[Datum], max_rows: usize) -> Result<Vec<Vec<Datum>>> {
         let mut stream = self.start(outer)?;
         let mut rows = vec![];
         while let Some(batch) = stream.next().await {
@@ -191,7 +193,7 @@ impl Runner {
             let readers = self.readers(&batch)?;
             for at in 0..batch.num_rows() {
                 rows.push(readers.iter().map(|r| r.get(at)).collect::<Result<_>>()?);
-                if are_enough(&rows)? {
+                if rows.len() == max_rows {
                     return Ok(rows);
                 }
             }
@@ -212,34 +214,42 @@ impl Runner {
         columns.zip(batch.columns()).map(|(column, array)| ColumnReader::new(array, column.ty.oid)).collect()
     }
 
-    /// Whether the last of the rows decides a quantified comparison.
-    fn is_decided(&self, rows: &[Vec<Datum>], left: &[Datum]) -> Result<bool> {
-        let (SubPlanKind::Quantified { all, comparison, .. }, Some(row)) = (&self.sub.kind, rows.last())
-        else {
+    /// Whether a row decides a quantified comparison.
+    fn decides(&self, row: &[Datum], left: &[Datum]) -> Result<bool> {
+        let SubPlanKind::Quantified { all, comparison, .. } = &self.sub.kind else {
             return Ok(false);
         };
-        let verdict =
-            comparison.eval(&self.sub.env.eval(&self.sub.env.params()), &[left, row.as_slice()].concat())?;
+        let verdict = comparison.eval(&self.sub.env.eval(&self.sub.env.params()), &[left, row].concat())?;
         Ok(matches!(verdict, Datum::Bool(verdict) if verdict != *all))
     }
 
     async fn quantified_rows(&self, outer: &[Datum], left: &[Datum]) -> Result<Rows> {
-        let values = self.run(outer, |rows| Ok(self.sub.has_effects && self.is_decided(rows, left)?)).await?;
-        let SubPlanKind::Quantified { hashed: true, .. } = self.sub.kind else {
-            return Ok(Rows { values, keys: FxHashSet::default(), has_null: false });
-        };
-        let mut rows = Rows { values: vec![], keys: FxHashSet::default(), has_null: false };
-        for row in &values {
-            self.sub.env.cancel.check()?;
-            match self.key(row.iter())? {
-                Some(key) => drop(rows.keys.insert(key)),
-                None => rows.has_null = true,
+        let SubPlan { kind, env, columns, has_effects, .. } = &*self.sub;
+        let is_hashed = matches!(kind, SubPlanKind::Quantified { hashed: true, .. });
+        let (mut values, mut keys) = (RowStore::with_memory(COMPARED_BYTES), KeySetBuilder::default());
+        let (mut stream, mut has_null, mut is_decided) = (self.start(outer)?, false, false);
+        while !is_decided && let Some(batch) = stream.next().await {
+            for part in split_by(batch.map_err(from_df)?, BATCH_BYTES, bytes_of_rows) {
+                env.cancel.check()?;
+                keys.reserve_or_spill(&self.context).await?;
+                let (readers, mut positions) = (self.readers(&part)?, 0..part.num_rows());
+                while !is_decided && let Some(at) = positions.next() {
+                    let row = readers.iter().map(|reader| reader.get(at)).collect::<Result<Vec<_>>>()?;
+                    is_decided = *has_effects && self.decides(&row, left)?;
+                    if is_hashed {
+                        match self.key(row.iter())? {
+                            Some(key) => keys.insert(key),
+                            None => has_null = true,
+                        }
+                    }
+                    if !is_hashed || columns.len() > 1 {
+                        values.push(&env.session.node.engine, &env.info, row)?;
+                    }
+                }
             }
         }
-        if self.sub.columns.len() > 1 {
-            rows.values = values;
-        }
-        Ok(rows)
+        drop(stream);
+        Ok(Rows { values, keys: keys.finish(&self.context).await?, has_null })
     }
 
     /// The key of a row; `None` when a value is null.
@@ -269,7 +279,9 @@ impl Runner {
                 let mut unknown = false;
                 let mut decided = None;
                 let mut slots = left.to_vec();
-                for row in &rows.values {
+                let mut values = StoreReader::new(&rows.values);
+                self.sub.env.cancel.check()?;
+                while let Some(row) = values.next_row()? {
                     slots.truncate(left.len());
                     slots.extend(row.iter().cloned());
                     match comparison.eval(&eval, &slots)? {
@@ -300,7 +312,7 @@ impl Runner {
         let unknown = if left.len() > 1 { None } else { Some(None) };
         Ok(match self.key(left.iter())? {
             None => unknown,
-            Some(key) if rows.keys.contains(&key) => Some(Some(true)),
+            Some(key) if rows.keys.contains(&key)? => Some(Some(true)),
             Some(_) if rows.has_null => unknown,
             Some(_) => Some(Some(false)),
         })

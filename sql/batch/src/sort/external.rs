@@ -88,16 +88,25 @@ impl Sorter {
         mut input: SendableRecordBatchStream,
     ) -> DfResult<SendableRecordBatchStream> {
         while let Some(batch) = input.try_next().await? {
-            for part in split(batch, MAX_INPUT_BYTES) {
-                let part = part?;
-                self.unsorted_size.add(&part);
-                self.unsorted.push(part);
-                if self.has_full_chunk() {
-                    self.sort_chunk().await?;
-                }
-            }
+            self.push(batch).await?;
         }
         drop(input);
+        self.finish().await
+    }
+
+    pub(crate) async fn push(&mut self, batch: RecordBatch) -> DfResult<()> {
+        for part in split(batch, MAX_INPUT_BYTES) {
+            let part = part?;
+            self.unsorted_size.add(&part);
+            self.unsorted.push(part);
+            if self.has_full_chunk() {
+                self.sort_chunk().await?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn finish(mut self) -> DfResult<SendableRecordBatchStream> {
         self.sort_chunk().await?;
         let sorted = if self.runs.is_empty() { self.merge_chunks()? } else { self.merge_all().await? };
         let memory = self.memory;
