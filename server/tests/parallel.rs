@@ -30,8 +30,10 @@ async fn shortcuts_of_large_queries_change_no_result() {
         order by 100 / x, id desc limit 2";
     assert_eq!(query_rows(&client, guarded).await.unwrap(), ["199999", "199998"]);
 
-    let unfit = "select max(length(a.pad || b.pad)) from wide a left join wide b on a.id < b.id";
-    assert!(query_rows(&client, unfit).await.unwrap_err().starts_with("53200"));
+    // The estimates make the wide side the one that the loop holds.
+    let unfit = "select count(*), count(a.pad), count(b.id) from wide a
+        left join (select id from big where (id + 0) % 40000 < 1) b on a.id > b.id";
+    assert_eq!(one(&client, unfit).await, "50000|50000|10000");
     drop(client);
     server.shutdown().await.unwrap();
 }

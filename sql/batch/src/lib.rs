@@ -12,7 +12,7 @@
 //!    `row_program`: volatile expressions; `demand`: side effects happen only for rows that are requested.
 //!    `init_plan`: uncorrelated subqueries, evaluated before planning.
 //!    `evaluate`: select lists and predicates, a `slice` at a time. `width`: smaller batches for wide rows.
-//!    `store`: the rows of windows and CTEs, which spill. `sort`, `spill`, `once`: sorts, hash joins and nested loops that lack memory.
+//!    `store`: the rows of windows and CTEs, which spill. `sort`, `spill`: sorts and joins that lack memory.
 //!    `lookup`: hash joins whose keys choose the rows that a scan reads.
 //!    `barrier`: ordering barriers for DataFusion's optimizer. `wrap`: the operator that these share.
 //!    `distribute` moves large scans, and what can follow them, to all nodes.
@@ -48,7 +48,6 @@ mod lock_rows;
 mod lookup;
 mod lower;
 mod measure;
-mod once;
 mod path_column;
 mod physical;
 mod recursive;

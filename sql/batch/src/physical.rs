@@ -8,7 +8,6 @@ use super::distribute::Coordinator;
 use super::env::QueryEnv;
 use super::evaluate::{up_to_errors, with_evaluation};
 use super::in_order::{in_written_order, without_reordering};
-use super::once::without_second_tries;
 use super::recursive::RecursiveNode;
 use super::scan::{max_rows, push_top_k};
 use super::sort::{with_external_sorts, without_large_heaps};
@@ -128,7 +127,7 @@ pub(super) fn with_memory_wrappers(
     config: &SessionConfig,
 ) -> DfResult<Arc<dyn ExecutionPlan>> {
     let plan = with_spilling_groups(plan, config).and_then(with_evaluation).and_then(with_width_checks)?;
-    without_second_tries(plan).and_then(with_spilling_joins).and_then(with_external_sorts)
+    with_spilling_joins(plan).and_then(with_external_sorts)
 }
 
 struct Extensions {

@@ -1,8 +1,11 @@
-//! Hash joins whose table does not fit into memory. DataFusion's hash joins cannot spill.
+//! Joins whose build side does not fit into memory. DataFusion's hash joins and cross joins cannot spill. Its nested loops would run
+//! that side a second time, which loses rows, since operators go on where they have stopped.
 //!
 //! The build side is gathered first (`table`). If there is room for it, the join runs as it was planned. If not, both sides go
-//! to temporary files by the hash of their keys, and are joined file by file (`parts`).
+//! to temporary files by the hash of their keys, and are joined file by file (`parts`). A join without keys becomes a block
+//! nested loop (`blocks`).
 
+mod blocks;
 mod parts;
 mod table;
 #[cfg(test)]
@@ -16,7 +19,7 @@ use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DataFusionError, Result as DfResult, internal_err};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_plan::joins::HashJoinExec;
+use datafusion::physical_plan::joins::{CrossJoinExec, HashJoinExec, NestedLoopJoinExec};
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use datafusion::physical_plan::{
     ChildrenPropertiesMode, ExecutionPlan, Partitioning, ReplaceChildrenOptions,
@@ -24,7 +27,7 @@ use datafusion::physical_plan::{
 use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, TryStreamExt, stream};
 use std::sync::{Arc, OnceLock};
-use table::Gathered;
+use table::{Gathered, Layout};
 
 pub(super) use parts::streamed_in_order;
 pub(super) use table::Table;
@@ -32,7 +35,7 @@ pub(super) use table::Table;
 /// How often rows are split. Keys that are still too many then are mostly one and the same.
 const MAX_SPLITS: u64 = 3;
 
-/// Wraps a hash join, and returns its rows.
+/// Wraps a join, and returns its rows.
 #[derive(Default)]
 pub(super) struct Spill {
     /// Those that its rows have been through.
@@ -42,19 +45,21 @@ pub(super) struct Spill {
     metrics: ExecutionPlanMetricsSet,
 }
 
-/// A plan whose hash joins spill to disk when they lack memory.
+/// A plan whose joins spill to disk when they lack memory.
 pub(super) fn with_spilling_joins(plan: Plan) -> DfResult<Plan> {
     spilling(plan, 0)
 }
 
 fn spilling(plan: Plan, splits: u64) -> DfResult<Plan> {
     let replaced = plan.transform_up(|node| {
-        let Some(join) =
-            node.downcast_ref::<HashJoinExec>().filter(|join| splits < MAX_SPLITS && can_split(join))
-        else {
-            return Ok(Transformed::no(node));
+        let spills = match node.downcast_ref::<HashJoinExec>() {
+            Some(join) => splits < MAX_SPLITS && can_split(join),
+            None => node.is::<NestedLoopJoinExec>() || node.is::<CrossJoinExec>(),
         };
-        let sides = vec![Table::default().over(join.left().clone()), join.right().clone()];
+        if !spills {
+            return Ok(Transformed::no(node));
+        }
+        let sides = vec![Table::default().over(node.children()[0].clone()), node.children()[1].clone()];
         let join = node.replace_children(sides, ReplaceChildrenOptions::new(ChildrenPropertiesMode::Keep))?;
         Ok(Transformed::yes(Spill { splits, ..Spill::default() }.over(join)))
     });
@@ -105,15 +110,18 @@ async fn choose(
     metrics: ExecutionPlanMetricsSet,
     context: Arc<TaskContext>,
 ) -> DfResult<Plan> {
-    let join = plan.downcast_ref::<HashJoinExec>();
-    let Some((join, table)) =
-        join.and_then(|join| Some((join, join.left().downcast_ref::<WrapExec<Table>>()?)))
-    else {
+    let Some(table) = plan.children().first().and_then(|left| left.downcast_ref::<WrapExec<Table>>()) else {
         return internal_err!("a join has lost its table");
     };
-    match table.wrapping.gather(&table.input, &context).await? {
-        Gathered::Fits(rows) => offer_keys(join, &rows).map(|()| plan.clone()),
-        Gathered::Overflows(rows) => parts::joined(join, rows, splits, &metrics, &context).await,
+    let hashed = plan.downcast_ref::<HashJoinExec>();
+    let layout = if hashed.is_some() { Layout::Hashed } else { Layout::Listed };
+    match (table.wrapping.gather(&table.input, layout, &context).await?, hashed) {
+        (Gathered::Fits(rows), Some(join)) => offer_keys(join, &rows).map(|()| plan.clone()),
+        (Gathered::Fits(_), None) => Ok(plan.clone()),
+        (Gathered::Overflows(rows), Some(join)) => {
+            parts::joined(join, rows, splits, &metrics, &context).await
+        }
+        (Gathered::Overflows(rows), None) => blocks::joined(&plan, rows, &metrics, &context).await,
     }
 }
 

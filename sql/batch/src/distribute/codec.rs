@@ -13,7 +13,6 @@ use crate::barrier::Forget;
 use crate::env::QueryEnv;
 use crate::evaluate::Evaluate;
 use crate::in_order::InOrder;
-use crate::once::Once;
 use crate::resources::error::to_df;
 use crate::scan::{ScanExec, push_top_k};
 use crate::sort::{ExternalSort, Merge};
@@ -43,14 +42,13 @@ use std::sync::Arc;
 type Expr = Arc<dyn PhysicalExpr>;
 
 /// Each wrapper that may be in a task: its name, whether an operator is one, and how to make one.
-const WRAPPERS: [(&str, fn(&Plan) -> bool, fn(Plan) -> Plan); 11] = [
+const WRAPPERS: [(&str, fn(&Plan) -> bool, fn(Plan) -> Plan); 10] = [
     ("evaluate", |it| it.is::<WrapExec<Evaluate>>(), |input| Evaluate::default().over(input)),
     ("width", |it| it.is::<WrapExec<WidthCheck>>(), |input| WidthCheck.over(input)),
     ("sort", |it| it.is::<WrapExec<ExternalSort>>(), |input| ExternalSort::default().over(input)),
     ("merge", |it| it.is::<WrapExec<Merge>>(), |input| Merge.over(input)),
     ("spill", |it| it.is::<WrapExec<Spill>>(), |input| Spill::default().over(input)),
     ("table", |it| it.is::<WrapExec<Table>>(), |input| Table::default().over(input)),
-    ("once", |it| it.is::<WrapExec<Once>>(), |input| Once::default().over(input)),
     ("in order", |it| it.is::<WrapExec<InOrder>>(), |input| InOrder.over(input)),
     ("broadcast", |it| it.is::<WrapExec<BroadcastGuard>>(), |input| BroadcastGuard.over(input)),
     ("forget order", |it| forgets(it) == Some(Forget::Order), |input| Forget::Order.over(input)),

@@ -10,7 +10,6 @@ use crate::aggregate::SpillingGroups;
 use crate::env::QueryEnv;
 use crate::evaluate::Evaluate;
 use crate::lookup::likely_lookups;
-use crate::once::Once;
 use crate::physical::{Planned, with_memory_wrappers};
 use crate::remote::{Peer, context_of, transaction_of};
 use crate::resources::engine::Threads;
@@ -127,7 +126,6 @@ fn without_memory_wrappers(plan: Plan) -> DfResult<Plan> {
     let bare = plan.transform_up(|node| {
         let is_wrapper = node.is::<WrapExec<Spill>>()
             || node.is::<WrapExec<Table>>()
-            || node.is::<WrapExec<Once>>()
             || node.is::<WrapExec<ExternalSort>>()
             || node.is::<WrapExec<SpillingGroups>>()
             || node.is::<WrapExec<Evaluate>>()

@@ -176,7 +176,7 @@ impl Splitter {
 }
 
 /// A plan that can run once, with a partition for each stream.
-fn streamed(schema: SchemaRef, partitions: Vec<SendableRecordBatchStream>) -> DfResult<Plan> {
+pub(super) fn streamed(schema: SchemaRef, partitions: Vec<SendableRecordBatchStream>) -> DfResult<Plan> {
     streamed_in_order(schema, partitions, None)
 }
 

@@ -2,20 +2,23 @@
 
 use super::{Plan, Wrapping, each};
 use crate::leaf::adapt_df;
+use crate::resources::error::to_df;
+use crate::size::compacted;
 use datafusion::arrow::array::RecordBatch;
+use datafusion::common::Result as DfResult;
 use datafusion::common::utils::memory::{RecordBatchMemoryCounter, estimate_memory_size};
-use datafusion::common::{Result as DfResult, internal_datafusion_err};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
+use sql_types::memory::out_of_memory;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// A smaller table is not worth files: it takes its chance with the memory that is left.
 const SMALL: usize = 1 << 20;
 
-/// An operator between a hash join and its build side.
+/// An operator between a join and its build side.
 #[derive(Default)]
 pub(crate) struct Table {
     /// By partition, from `gather` until the join takes them.
@@ -34,8 +37,17 @@ impl Wrapping for Table {
         _: Arc<TaskContext>,
     ) -> DfResult<SendableRecordBatchStream> {
         let rows = self.rows.lock().get_mut(partition).and_then(Option::take);
-        rows.ok_or_else(|| internal_datafusion_err!("the table of a join is read twice"))
+        // A nested loop asks again if it has not got the memory that was handed over.
+        rows.ok_or_else(|| to_df(out_of_memory("Other operators have taken the memory of a join.")))
     }
+}
+
+/// How a join holds its table.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Layout {
+    Hashed,
+    /// A nested loop counts a buffer for each batch that shares it.
+    Listed,
 }
 
 pub(super) enum Gathered {
@@ -47,10 +59,16 @@ pub(super) enum Gathered {
 
 impl Table {
     /// Reads the rows for the join.
-    pub(super) async fn gather(&self, input: &Plan, context: &Arc<TaskContext>) -> DfResult<Gathered> {
+    pub(super) async fn gather(
+        &self,
+        input: &Plan,
+        layout: Layout,
+        context: &Arc<TaskContext>,
+    ) -> DfResult<Gathered> {
         let overflows = Arc::new(AtomicBool::new(false));
         let partitions = 0..input.properties().output_partitioning().partition_count();
-        let work = partitions.map(|at| hold(input.clone(), at, overflows.clone(), context.clone()).boxed());
+        let work =
+            partitions.map(|at| hold(input.clone(), at, layout, overflows.clone(), context.clone()).boxed());
         let (rows, batches): (Vec<_>, Vec<_>) = each(work.collect(), context).await?.into_iter().unzip();
         if overflows.load(Ordering::Relaxed) {
             return Ok(Gathered::Overflows(rows));
@@ -64,21 +82,27 @@ impl Table {
 async fn hold(
     input: Plan,
     partition: usize,
+    layout: Layout,
     overflows: Arc<AtomicBool>,
     context: Arc<TaskContext>,
 ) -> DfResult<(SendableRecordBatchStream, Vec<RecordBatch>)> {
     let reservation =
         MemoryConsumer::new("the table of a join").with_can_spill(true).register(context.memory_pool());
     let mut rest = input.execute(partition, context)?.fuse();
-    let (mut held, mut counter, mut rows) = (vec![], RecordBatchMemoryCounter::new(), 0);
+    let (mut held, mut counter, mut rows, mut bytes) = (vec![], RecordBatchMemoryCounter::new(), 0, 0);
     while !overflows.load(Ordering::Relaxed)
         && let Some(batch) = rest.try_next().await?
     {
         rows += batch.num_rows();
-        held.push((counter.count_batch(&batch), batch));
-        // As the join will count them.
-        let bytes = counter.memory_usage() + estimate_memory_size::<(u32, u64)>(rows, 0)?;
-        if bytes > SMALL && reservation.try_resize(bytes).is_err() {
+        let batch = if layout == Layout::Listed && bytes > SMALL { compacted(&batch)? } else { batch };
+        // The join will count them in the same way.
+        let (own, beside) = match layout {
+            Layout::Hashed => (counter.count_batch(&batch), estimate_memory_size::<(u32, u64)>(rows, 0)?),
+            Layout::Listed => (batch.get_array_memory_size(), rows.div_ceil(8)),
+        };
+        bytes += own;
+        held.push((own, batch));
+        if bytes + beside > SMALL && reservation.try_resize(bytes + beside).is_err() {
             overflows.store(true, Ordering::Relaxed);
         }
     }
