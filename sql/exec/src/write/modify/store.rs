@@ -30,7 +30,10 @@ impl ModifyExecutor<'_, '_> {
         let mut row = vec![];
         self.codec().encode_row(values, &mut row)?;
         if self.codec().has_row_id() {
-            self.cx.txn.open(self.cx.node).put_own(key.clone(), row.into());
+            // Such a row takes no lock, which is where other writes check the size of the buffer.
+            let txn = self.cx.txn.open(self.cx.node);
+            txn.spill_if_needed().await.map_err(txn_error)?;
+            txn.put_own(key.clone(), row.into());
         } else {
             let new_in = NewIn { index: self.codec().table.primary_key, unfolded_key: None };
             self.insert_unique(key.clone(), row, new_in).await?;
