@@ -216,18 +216,20 @@ pub(super) fn from_text(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> 
         None | Some(Datum::Null) => None,
         Some(null) => Some(text(null)?),
     };
-    let item = |part: &str| {
-        memory::check().map(|()| if null == Some(part) { Datum::Null } else { Datum::text(part) })
-    };
-    let items = match &args[1] {
-        _ if value.is_empty() => Vec::new(),
-        Datum::Null => value.split_inclusive(|_| true).map(item).collect::<Result<_>>()?,
+    match &args[1] {
+        _ if value.is_empty() => of_parts(std::iter::empty(), null),
+        Datum::Null => of_parts(value.split_inclusive(|_| true), null),
         delimiter => match text(delimiter)? {
-            "" => vec![item(value)?],
-            delimiter => value.split(delimiter).map(item).collect::<Result<_>>()?,
+            "" => of_parts(std::iter::once(value.as_str()), null),
+            delimiter => of_parts(value.split(delimiter), null),
         },
-    };
-    Ok(Datum::array(Oid::TEXT, items))
+    }
+}
+
+/// The items may take many times the bytes of the text.
+fn of_parts<'t>(parts: impl Iterator<Item = &'t str>, null: Option<&str>) -> Result<Datum> {
+    let items = parts.map(|part| Ok(if null == Some(part) { Datum::Null } else { Datum::text(part) }));
+    Ok(Datum::array(Oid::TEXT, memory::collect(items)?))
 }
 
 /// The numbers of `array_fill`'s second and third argument.

@@ -164,15 +164,15 @@ pub(super) fn regexp_matches(cx: &KernelContext<'_>, args: &[Datum]) -> Result<R
 pub(super) fn split(cx: &KernelContext<'_>, args: &[Datum], function: &str) -> Result<Vec<Datum>> {
     let flags = options_without_global(args.get(2), function)?;
     let value = text(&args[0])?;
-    let mut parts = Vec::new();
     let mut from = 0;
-    for found in Matches::new(compile(cx, &args[1], flags)?, value, 0) {
-        let ((start, end), _) = found?;
-        if start < value.len() && end > from {
-            parts.push(Datum::text(&value[from..start]));
-            from = end;
+    let matches = Matches::new(compile(cx, &args[1], flags)?, value, 0);
+    let parts = matches.filter_map(|found| match found {
+        Ok(((start, end), _)) if start < value.len() && end > from => {
+            Some(Ok(Datum::text(&value[std::mem::replace(&mut from, end)..start])))
         }
-    }
+        other => other.err().map(Err),
+    });
+    let mut parts = sql_types::memory::collect(parts)?;
     parts.push(Datum::text(&value[from..]));
     Ok(parts)
 }

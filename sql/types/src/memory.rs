@@ -45,3 +45,17 @@ pub fn reserve(bytes: usize) -> Result<Reservation> {
 pub fn reserve_text(bytes: usize) -> Result<Reservation> {
     reserve(bytes.saturating_mul(2))
 }
+
+/// Collects items of unknown number, or fails with 53200. A vector that doubles could exceed the limit before any check sees it.
+pub fn collect<T>(items: impl Iterator<Item = Result<T>>) -> Result<Vec<T>> {
+    let (mut all, mut reservation) = (Vec::new(), None);
+    for item in items {
+        if all.len() == all.capacity() {
+            drop(reservation.take());
+            reservation = Some(reserve(2 * size_of_val(all.as_slice()))?);
+        }
+        check()?;
+        all.push(item?);
+    }
+    Ok(all)
+}

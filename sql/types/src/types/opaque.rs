@@ -246,7 +246,11 @@ impl<'b> ByteReader<'b> {
         let dims = (0..dimensions).map(|_| Ok(ArrayDim { len: self.i32()?, lower: self.i32()? }));
         let dims = dims.collect::<Result<_>>()?;
         let count = self.u32()?;
-        let items = (0..count).map(|_| self.value()).collect::<Result<_>>()?;
+        // Each item has at least one byte.
+        let mut items = Vec::with_capacity(self.rest.len().min(count as usize));
+        for _ in 0..count {
+            items.push(self.value()?);
+        }
         Ok(ArrayValue { element, dims, items })
     }
 }
