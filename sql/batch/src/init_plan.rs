@@ -8,6 +8,7 @@ use super::distribute::with_stages;
 use super::env::QueryEnv;
 use super::lower::{Lowerer, ThreadMode, reads_outer_cte};
 use super::physical::Planned;
+use super::run::until_cancelled;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{
     Cte, CteBody, Expr, ExprKind, FromItem, FromKind, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
@@ -199,7 +200,13 @@ async fn first_column(
         Planned::new(&env.session.node.engine, &lowered.plan, lowerer.cost_class().threads()).await?;
     let mut batches = with_stages(planned, env, false).await?.start(env)?;
     let mut values = vec![];
-    while let Some(batch) = batches.next().await? {
+    loop {
+        let batch = tokio::select! {
+            biased;
+            batch = batches.next() => batch?,
+            () = until_cancelled(env.cancel.account()) => return Err(sql_types::memory::cancelled()),
+        };
+        let Some(batch) = batch else { return Ok(values) };
         env.cancel.check()?;
         let reader = ColumnReader::new(batch.column(0), ty)?;
         for row in 0..batch.num_rows() {
@@ -209,5 +216,4 @@ async fn first_column(
             }
         }
     }
-    Ok(values)
 }

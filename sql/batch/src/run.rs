@@ -285,6 +285,6 @@ impl Running {
 }
 
 /// The session would end the statement at its next wait, but a query may start again. The account wakes the task.
-fn until_cancelled(account: &Account) -> impl Future<Output = ()> {
+pub(super) fn until_cancelled(account: &Account) -> impl Future<Output = ()> {
     std::future::poll_fn(|_| if account.is_cancelled() { Poll::Ready(()) } else { Poll::Pending })
 }

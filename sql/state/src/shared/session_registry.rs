@@ -196,15 +196,22 @@ impl SessionHandle {
     /// Runs `future` until it ends or the session is interrupted. Costs one atomic load while the
     /// future never waits.
     pub async fn or_interrupt<F: Future>(&self, mut future: Pin<&mut F>) -> Result<F::Output, SqlError> {
+        let mut lacks_memory = false;
         std::future::poll_fn(|cx| {
             if let Poll::Ready(output) = future.as_mut().poll(cx) {
                 return Poll::Ready(Ok(output));
             }
             self.running.register(cx.waker());
             match self.cancel.check() {
-                Ok(()) => Poll::Pending,
-                Err(error) => Poll::Ready(Err(error)),
+                Ok(()) => lacks_memory = false,
+                // A query starts again if it sees this cancel itself, which may have come just after its poll.
+                Err(error) if error.code() == SqlState::OUT_OF_MEMORY && !lacks_memory => {
+                    lacks_memory = true;
+                    cx.waker().wake_by_ref();
+                }
+                Err(error) => return Poll::Ready(Err(error)),
             }
+            Poll::Pending
         })
         .await
     }
