@@ -1,7 +1,7 @@
 //! Aggregates as functions of DataFusion.
 //!
 //! - here: any kernel, a row at a time, with DISTINCT and ORDER BY inside the call. Its states stay in
-//!   memory and in one partition; `spill` sorts the input if they would not fit.
+//!   memory and in one partition; `spill` sorts the input if they would not fit, and `partial` bounds the first of two phases.
 //! - `numeric`, `spread`, `float`: sums, least and greatest values, and variances, over columns, in any number of
 //!   partitions.
 //!   `first`: carries a group's value along its key.
@@ -16,6 +16,7 @@ mod float;
 mod mergeable;
 mod numeric;
 mod one;
+mod partial;
 mod spill;
 mod spread;
 mod user;

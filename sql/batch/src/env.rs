@@ -11,7 +11,7 @@ use crate::expr::EvalContext;
 use crate::info::SessionInfo;
 use crate::ir::GivenSlot;
 use crate::resources::RowStore;
-use crate::resources::engine::Threads;
+use crate::resources::engine::{NeedsSlot, Threads};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
 use datafusion::execution::TaskContext;
@@ -91,6 +91,8 @@ impl QueryEnv {
             Some((None, wide_rows)) => config.with_extension(wide_rows.clone()),
             None => config,
         };
+        let needs_slot = self.attempt.get().is_some_and(|attempt| attempt.needs_slot);
+        let config = if needs_slot { config.with_extension(Arc::new(NeedsSlot)) } else { config };
         engine.context(config, &self.info)
     }
 

@@ -126,7 +126,10 @@ async fn begin(
             attempt.after(error).or_else(|| attempt.alone_after(error).filter(|_| can_queue))
         });
         match next {
-            Some(next) => attempt = Arc::new(next),
+            Some(mut next) => {
+                next.needs_slot = can_queue && next.batch_rows.is_some();
+                attempt = Arc::new(next);
+            }
             None => {
                 if let Some((wanted, run)) = state.noted.as_ref().zip(noted.and_then(OnceLock::into_inner)) {
                     wanted.get_or_init(|| run);

@@ -5,6 +5,7 @@
 //! run out of memory before.
 
 use super::AggregateCall;
+use super::partial::ChunkedGroups;
 use crate::leaf::adapt_df;
 use crate::measure::OutputMetrics;
 use crate::resources::engine::LowMemory;
@@ -45,15 +46,16 @@ pub(crate) fn with_spilling_groups(plan: Plan, config: &SessionConfig) -> DfResu
         let mut calls =
             aggregate.aggr_expr().iter().filter_map(|it| it.fun().inner().downcast_ref::<AggregateCall>());
         (is_low || calls.any(|own| own.call.keeps_rows))
-            && aggregate.mode().output_mode() != AggregateOutputMode::Partial
             && !aggregate.group_expr().is_empty()
             && aggregate.limit_options().is_none()
             && *aggregate.input_order_mode() == InputOrderMode::Linear
     };
     let replaced = plan.transform_up(|node| {
-        Ok(match node.downcast_ref::<AggregateExec>().is_some_and(spills) {
-            true => Transformed::yes(SpillingGroups::default().over(node)),
-            false => Transformed::no(node),
+        let aggregate = node.downcast_ref::<AggregateExec>().filter(|aggregate| spills(aggregate));
+        Ok(match aggregate.map(|aggregate| aggregate.mode().output_mode()) {
+            Some(AggregateOutputMode::Partial) if is_low => Transformed::yes(ChunkedGroups.over(node)),
+            Some(AggregateOutputMode::Partial) | None => Transformed::no(node),
+            Some(_) => Transformed::yes(SpillingGroups::default().over(node)),
         })
     });
     Ok(replaced?.data)
@@ -110,6 +112,16 @@ async fn groups(
         }
     }
     // The reservation covers the hash table, which must not be refused any more.
+    let groups = run_over(&plan, adapt_df(schema, stream::iter(held)), None, outside_of_pool(&context))?;
+    let release = stream::poll_fn(move |_| {
+        memory.free();
+        std::task::Poll::Ready(None)
+    });
+    Ok(adapt_df(plan.schema(), groups.chain(release)))
+}
+
+/// Returns a context in which an operator gets all the memory that it requests.
+pub(super) fn outside_of_pool(context: &TaskContext) -> Arc<TaskContext> {
     let mut runtime = RuntimeEnv::clone(&context.runtime_env());
     runtime.memory_pool = Arc::new(UnboundedMemoryPool::default());
     let (config, (scalar, higher_order, aggregates, windows)) =
@@ -124,15 +136,10 @@ async fn groups(
         windows,
         Arc::new(runtime),
     );
-    let groups = run_over(&plan, adapt_df(schema, stream::iter(held)), None, Arc::new(context))?;
-    let release = stream::poll_fn(move |_| {
-        memory.free();
-        std::task::Poll::Ready(None)
-    });
-    Ok(adapt_df(plan.schema(), groups.chain(release)))
+    Arc::new(context)
 }
 
-fn run_over(
+pub(super) fn run_over(
     aggregate: &Plan,
     rows: SendableRecordBatchStream,
     order: Option<LexOrdering>,

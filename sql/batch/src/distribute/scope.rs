@@ -38,6 +38,8 @@ pub(crate) struct Attempt {
     pub(crate) wide_rows: Arc<WideRows>,
     /// An earlier attempt has found that batches can have only this many rows.
     pub(crate) batch_rows: Option<usize>,
+    /// It waits for a slot, whatever the estimates say.
+    pub(crate) needs_slot: bool,
     /// Where tasks have been started.
     service: std::sync::OnceLock<Arc<TaskService>>,
 }

@@ -20,7 +20,7 @@ pub(crate) struct CostClass {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ThreadMode {
     Parallel,
-    /// On one thread and without a slot: for wide rows, and inside a function, whose calling query may have the last slot.
+    /// On one thread: for wide rows, and without a slot inside a function, whose calling query may have the last slot.
     Single,
     /// After it ran out of memory.
     Alone,

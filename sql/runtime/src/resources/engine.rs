@@ -96,6 +96,9 @@ pub enum Threads {
 /// Marks the configuration of a query that has run out of memory before, and now gives up speed to need less.
 pub struct LowMemory;
 
+/// Marks the configuration of a query that has turned out to be large, and takes a slot though it has one thread.
+pub struct NeedsSlot;
+
 /// The batches of a running query; dropping it ends the query.
 pub struct Batches {
     rows: mpsc::Receiver<DfResult<RecordBatch>>,
@@ -191,7 +194,9 @@ impl Engine {
         let (sender, rows) = mpsc::channel(BATCHES_AHEAD);
         let slots = self.slots.clone();
         let wanted = match threads {
-            Threads::Short | Threads::One => 0,
+            Threads::Short | Threads::One => {
+                usize::from(context.session_config().get_extension::<NeedsSlot>().is_some())
+            }
             Threads::All => 1,
             Threads::Alone => slots.total,
         };
