@@ -23,6 +23,16 @@ pub(crate) fn physical_memory() -> Option<u64> {
     value(libc::_SC_PHYS_PAGES)?.checked_mul(value(libc::_SC_PAGESIZE)?)
 }
 
+/// Gives the process no more transparent huge pages, which only Linux has. A kernel that refuses this changes nothing.
+pub(crate) fn disable_huge_pages() {
+    #[cfg(target_os = "linux")]
+    if uses_linux_calls() {
+        let (yes, unused): (libc::c_ulong, libc::c_ulong) = (1, 0);
+        // SAFETY: it takes plain numbers.
+        unsafe { libc::prctl(libc::PR_SET_THP_DISABLE, yes, unused, unused, unused) };
+    }
+}
+
 pub(crate) fn host_name() -> Option<String> {
     let mut name = [0u8; HOST_NAME_BYTES];
     // SAFETY: it writes at most `name.len()` bytes.

@@ -4,7 +4,7 @@
 use crate::allocator::census;
 use std::cmp::Reverse;
 use std::io;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -14,11 +14,16 @@ pub(crate) const LARGE: usize = 16 << 20;
 const WATCHDOG_INTERVAL: Duration = Duration::from_millis(100);
 /// A cancelled statement may be slow to end, so only one in this many of its bytes counts as freed.
 const FREED_PART: usize = 4;
+/// Threads give up their free pages while the process is this close to its limit. Each keeps some megabytes otherwise.
+const TRIM_DISTANCE: usize = 192 << 20;
+/// A shortage must outlast this pause, since other threads may be returning memory at that moment.
+const GRACE: Duration = Duration::from_millis(5);
 
 static LIMIT: OnceLock<Limit> = OnceLock::new();
 /// Growing statements wait for this while another thread reclaims memory.
 static RECLAIMING: Mutex<()> = Mutex::new(());
 static RESERVED: AtomicUsize = AtomicUsize::new(0);
+static IS_NEAR: AtomicBool = AtomicBool::new(false);
 
 /// The memory limit of the process. All sizes are bytes.
 #[derive(Clone, Copy, Debug)]
@@ -30,6 +35,8 @@ pub struct Limit {
     pub resident: fn() -> usize,
     /// Tries to return that much cached and free memory to the system.
     pub reclaim: fn(usize),
+    /// Hands over the free pages of the calling thread, which `reclaim` cannot take from it.
+    pub trim_thread: fn(),
 }
 
 impl Limit {
@@ -38,6 +45,7 @@ impl Limit {
             0 => census(usize::MAX).0,
             resident => resident,
         };
+        IS_NEAR.store(resident + TRIM_DISTANCE > self.max_resident, Relaxed);
         resident.saturating_add(more).saturating_sub(self.max_resident)
     }
 
@@ -47,6 +55,14 @@ impl Limit {
             return 0;
         }
         let _alone = RECLAIMING.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.shortage_after_reclaim(more) == 0 {
+            return 0;
+        }
+        thread::sleep(GRACE);
+        self.shortage_after_reclaim(more)
+    }
+
+    fn shortage_after_reclaim(&self, more: usize) -> usize {
         let excess = self.excess(more);
         if excess == 0 {
             return 0;
@@ -61,6 +77,15 @@ pub(crate) fn check() {
     if shortage > 0 {
         let statements = census(LARGE).1.into_iter().map(|it| ((it.epoch(), it.clone()), it.bytes()));
         victims(statements.collect(), shortage).for_each(|(epoch, account)| account.cancel(epoch));
+    }
+}
+
+/// A thread that has worked for a large statement calls this before it may become idle.
+pub fn trim_thread() {
+    if IS_NEAR.load(Relaxed)
+        && let Some(limit) = LIMIT.get()
+    {
+        (limit.trim_thread)();
     }
 }
 
@@ -126,8 +151,13 @@ mod tests {
 
     #[test]
     fn statements_keep_their_guaranteed_memory() {
-        let limit =
-            Limit { max_resident: 4 << 30, guaranteed: 1 << 30, resident: || 5 << 30, reclaim: |_| () };
+        let limit = Limit {
+            max_resident: 4 << 30,
+            guaranteed: 1 << 30,
+            resident: || 5 << 30,
+            reclaim: |_| (),
+            trim_thread: || (),
+        };
         assert_eq!(limit.shortage(LARGE), 0);
         assert!(limit.shortage(2 << 30) >= 1 << 30);
         assert_eq!(Limit { resident: || 1 << 30, ..limit }.shortage(2 << 30), 0);

@@ -3,7 +3,7 @@
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 
-pub use sql_heap::{Account, Charged, Reservation};
+pub use sql_heap::{Account, Charged, Reservation, trim_thread};
 
 /// Estimates what a value takes, with what it points at.
 pub fn bytes_of(value: &Datum) -> usize {

@@ -24,7 +24,11 @@ impl<F: Future> Future for BlockingTask<F> {
     type Output = F::Output;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
-        tokio::task::block_in_place(|| self.0.as_mut().poll(cx))
+        tokio::task::block_in_place(|| {
+            let polled = self.0.as_mut().poll(cx);
+            sql_types::memory::trim_thread();
+            polled
+        })
     }
 }
 

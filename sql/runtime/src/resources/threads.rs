@@ -13,6 +13,8 @@ use tokio_util::task::TaskTracker;
 
 /// How long a cancelled query may keep running.
 const END: Duration = Duration::from_secs(10);
+/// An idle thread ends after this time, and so frees its stack and its pages of the heap.
+const KEEP_ALIVE: Duration = Duration::from_millis(250);
 
 /// How work competes for CPUs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,7 +59,7 @@ impl ThreadSet {
             Priority::Normal => builder.thread_name("query"),
             Priority::Low => builder.thread_name("analytics").on_thread_start(|| Background::Spare.enter()),
         };
-        let threads = builder.enable_time().build();
+        let threads = builder.thread_keep_alive(KEEP_ALIVE).enable_time().build();
         let threads =
             threads.map_err(|e| SqlError::internal(format!("could not start threads for queries: {e}")))?;
         Ok(ThreadSet(Mutex::new(Some(RunningThreads {
