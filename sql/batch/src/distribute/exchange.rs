@@ -254,7 +254,7 @@ impl RemotePartition {
         match kind {
             Some(response::Kind::Batch(bytes)) => {
                 self.next = Some(self.fetch());
-                Ok(Some((decode_batch(bytes).map_err(from_df)?, self)))
+                Ok(Some((decode_batch(&bytes).map_err(from_df)?, self)))
             }
             Some(response::Kind::Done(_)) => {
                 self.partition = None;
@@ -285,7 +285,9 @@ pub(super) fn encode_batch(batch: &RecordBatch) -> DfResult<Bytes> {
     Ok(bytes.into())
 }
 
-fn decode_batch(bytes: Bytes) -> DfResult<RecordBatch> {
+/// The message was allocated by a network thread, and counts for no statement. The copy counts for this one. It is also aligned, so
+/// Arrow does not keep a second copy of each column beside it.
+fn decode_batch(bytes: &[u8]) -> DfResult<RecordBatch> {
     from_ipc(Buffer::from(bytes))
 }
 
@@ -301,7 +303,7 @@ mod tests {
             RecordBatch::try_from_iter([("text", Arc::new(texts) as ArrayRef)]).unwrap().slice(500, 10);
         let bytes = encode_batch(&batch).unwrap();
         assert!(bytes.len() < 4000, "{} bytes", bytes.len());
-        assert_eq!(decode_batch(bytes).unwrap(), batch);
+        assert_eq!(decode_batch(&bytes).unwrap(), batch);
     }
 
     #[test]
@@ -309,6 +311,6 @@ mod tests {
         let batch =
             RecordBatch::try_from_iter([("n", Arc::new(StringViewArray::from(vec!["a", "b"])) as ArrayRef)]);
         let bytes = encode_batch(&batch.unwrap().project(&[]).unwrap()).unwrap();
-        assert_eq!(decode_batch(bytes).unwrap().num_rows(), 2);
+        assert_eq!(decode_batch(&bytes).unwrap().num_rows(), 2);
     }
 }
