@@ -37,3 +37,4 @@ mod schema_change;
 mod secure;
 mod statistics;
 mod support;
+mod versions;

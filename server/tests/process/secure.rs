@@ -154,7 +154,7 @@ async fn a_login_is_bound_to_certificates_of_any_hash_and_to_renewed_ones() {
     server.stop();
 }
 
-/// libpq 18 requests 3.2 with `max_protocol_version`, and is instructed to speak 3.0.
+/// A client that asks for an unknown protocol extension is instructed to speak 3.0 without it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_newer_protocol_is_negotiated() {
     let (server, _dir) = Server::insecure();

@@ -8,8 +8,10 @@
 use super::keywords::{self, KeywordClass};
 use super::lexer::{self, end_of, is_plain_number, offset_of};
 use super::rewrite::{keyword, mark, word_at};
+use sql_types::{SqlError, SqlState};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
+use std::ops::Range;
 
 /// Whether a stored text has AT LOCAL or a number in a notation that PostgreSQL 15 lacks. The binder sees neither.
 pub fn is_used(text: &str) -> bool {
@@ -77,4 +79,30 @@ pub(super) fn rewrite_row_aliases(tokens: &mut Vec<TokenWithSpan>, with: usize) 
             _ => return,
         }
     }
+}
+
+/// Turns the syntax error of the statement at `range` into 0A000 if it is at a newer form that is not supported.
+#[cold]
+pub(super) fn explained(error: SqlError, text: &str, range: Range<usize>) -> SqlError {
+    let Some(offset) = error.fields().at.filter(|_| error.code() == SqlState::SYNTAX_ERROR) else {
+        return error;
+    };
+    let tokens = lexer::tokens(text.get(range.clone()).unwrap_or_default()).unwrap_or_default();
+    let at =
+        tokens.partition_point(|it| offset_of(it.span).is_some_and(|start| range.start + start < offset));
+    let word = |at: usize| word_at(&tokens, at);
+    let what = match (word(0), word(at.saturating_sub(1)), word(at), word(at + 1)) {
+        ("create" | "alter", _, "storage", "plain" | "external" | "extended" | "main" | "default") => {
+            "STORAGE in a column's definition"
+        }
+        ("create", "statistics", "on", _) => "CREATE STATISTICS without a name",
+        ("reindex", "database" | "system", ..) if at == tokens.len() => "REINDEX without the database's name",
+        ("vacuum" | "analyze" | "analyse", _, "only", _) => "ONLY in VACUUM and ANALYZE",
+        ("alter", "on", "large", "objects") => "a default privilege on large objects",
+        (_, _, "indent", _) | (_, _, "no", "indent") if (0..at).any(|at| word(at) == "xmlserialize") => {
+            "INDENT in XMLSERIALIZE"
+        }
+        _ => return error,
+    };
+    SqlError::not_built(what).at(offset)
 }

@@ -117,7 +117,7 @@ pub(super) fn statement(text: &Arc<str>, tokens: Vec<TokenWithSpan>, end: usize)
     if nesting > MAX_NESTING {
         return Err(too_deep());
     }
-    let body = body(text, tokens, end)?;
+    let body = body(text, tokens, end).map_err(|error| crate::newer::explained(error, text, start..stop))?;
     Ok(Statement { body, text: text.clone(), range: start..stop, as_of: None, nesting })
 }
 

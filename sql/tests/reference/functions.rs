@@ -16,7 +16,7 @@ use super::{check, listed};
 const HEAD: &str = "\
 # Types, functions and operators
 
-What is listed here is supported and behaves as in PostgreSQL 15, whose manual describes it. So are statements and clauses, except
+What is listed here is supported and behaves as in PostgreSQL 15 or, if it is newer, [18](../using/versions.md), whose manual describes it. So are statements and clauses, except
 those in [limits.md](../limits.md). A test makes this page from the server's own tables (`sql/tests/reference/functions.rs`).
 ";
 

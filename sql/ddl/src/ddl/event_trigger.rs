@@ -32,6 +32,7 @@ pub(super) async fn create(create: &CreateEventTrigger, cx: &mut ExecContext<'_>
     let event = DdlEvent::ALL.into_iter().find(|event| event.name() == create.event);
     let event = event.ok_or_else(|| match &*create.event {
         "table_rewrite" => SqlError::not_built("the event table_rewrite"),
+        "login" => SqlError::not_built("a login trigger"),
         other => syntax_error(format!("unrecognized event name \"{other}\"")),
     })?;
     let tags = tags(&create.filters)?;

@@ -100,7 +100,7 @@ fn require_order(ty: Oid) -> Result<()> {
         return Ok(());
     }
     let message = format!("could not identify a comparison function for type {}", format_type(ty, -1));
-    Err(SqlError::new(SqlState::UNDEFINED_FUNCTION, message))
+    Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
 }
 
 pub(crate) const TABLE: Table = &[

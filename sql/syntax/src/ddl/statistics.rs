@@ -58,7 +58,11 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<DdlStatement> {
         () if !if_exists && c.take(&["set", "schema"]) => StatisticsChange::Schema(c.ident()?),
         () => {
             c.expect(&["set", "statistics"])?;
-            StatisticsChange::Target(c.integer()?.ok_or_else(|| c.error())?)
+            StatisticsChange::Target(if c.take(&["default"]) {
+                -1
+            } else {
+                c.integer()?.ok_or_else(|| c.error())?
+            })
         }
     };
     Ok(DdlStatement::AlterStatistics { name, if_exists, change })

@@ -6,7 +6,8 @@ use crate::functions::check_locale;
 use crate::types::locale::Locale;
 use crate::{Result, SqlError, SqlState};
 
-pub(super) const OPTIONS: [&str; 5] = ["locale", "lc_collate", "lc_ctype", "locale_provider", "icu_locale"];
+pub(super) const OPTIONS: [&str; 7] =
+    ["locale", "lc_collate", "lc_ctype", "locale_provider", "icu_locale", "builtin_locale", "icu_rules"];
 
 /// What the options do not name is the template's.
 pub(super) fn chosen(
@@ -15,6 +16,9 @@ pub(super) fn chosen(
     cx: &ExecContext<'_>,
 ) -> Result<DatabaseLocale> {
     let given = |name: &str| options.iter().find(|(option, _)| option == name).map(|(_, value)| value);
+    if let Some(option) = ["builtin_locale", "icu_rules"].into_iter().find(|name| given(name).is_some()) {
+        return Err(SqlError::not_built(option.to_uppercase()));
+    }
     let inherited = &template.locale;
     let libc = |name: &str, inherited: &String| match given(name).or(given("locale")).unwrap_or(inherited) {
         name if Locale::is_libc_name(name) => Ok(name.clone()),

@@ -1,0 +1,155 @@
+//! Sessions of PostgreSQL 15 and 18 in one database. What a single version does is in `sqllogic/suites/postgres18`.
+
+use crate::support::{self, one, query_rows};
+use bytes::Bytes;
+use futures::SinkExt;
+use tokio_postgres::Client;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sessions_of_both_versions_share_a_database() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = support::start(support::options(dir.path())).await;
+    let old = support::connect(&server).await;
+    run(&old, "alter database postgres set phantom.postgres_version = 18").await;
+    let new = support::connect(&server).await;
+    assert_eq!(both([&old, &new], "show server_version_num").await, ["150018", "180006"]);
+    plans_follow_the_version([&old, &new]).await;
+    definitions_keep_their_meaning([&old, &new]).await;
+    the_catalogs_of_15_keep_dumps_whole([&old, &new]).await;
+    names_of_users_come_first(&old).await;
+    copy_takes_defaults_and_skips_rows(&old).await;
+    the_rest_is_refused(&new).await;
+}
+
+async fn run(client: &Client, sql: &str) {
+    query_rows(client, sql).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
+}
+
+/// The rows, or the SQLSTATE.
+async fn outcome(client: &Client, sql: &str) -> String {
+    query_rows(client, sql).await.map_or_else(|error| error[..5].to_owned(), |rows| rows.join(" "))
+}
+
+async fn both([old, new]: [&Client; 2], sql: &str) -> [String; 2] {
+    [outcome(old, sql).await, outcome(new, sql).await]
+}
+
+async fn plans_follow_the_version(clients: [&Client; 2]) {
+    let setup = "create table t (a int not null);
+        create function to_bin(int) returns text language sql as $$ select 'mine' $$;
+        create function calls() returns text language plpgsql as $$ begin return to_bin(2) || (select to_bin(3) from pg_am limit 1); end $$;
+        prepare kept as select to_bin(2)";
+    run(clients[0], setup).await;
+    for _ in 0..3 {
+        assert_eq!(
+            both(clients, "select to_bin(2), pg_catalog.to_bin(2), calls()").await,
+            ["mine|10|minemine", "10|10|1011"]
+        );
+        assert_eq!(both(clients, "select count(*) from pg_constraint where contype = 'n'").await, ["0", "1"]);
+        assert_eq!(
+            both(clients, "select attstattarget from pg_attribute where attname = 'a'").await,
+            ["-1", "null"]
+        );
+        assert_eq!(both(clients, "select '0x10'::int").await, ["22P02", "16"]);
+    }
+    assert_eq!(one(clients[0], "execute kept").await, "mine");
+    assert_eq!(
+        one(clients[0], "begin; set local phantom.postgres_version = 18; execute kept; commit").await,
+        "10"
+    );
+    assert_eq!(one(clients[0], "execute kept").await, "mine");
+}
+
+async fn definitions_keep_their_meaning(clients: [&Client; 2]) {
+    for (client, name, expected) in
+        [(clients[0], "older", "mine|-1|mine"), (clients[1], "newer", "10|null|11")]
+    {
+        let definitions = format!(
+            "create view {name} as select to_bin(2), * from pg_attribute where attname = 'a';
+            create table {name}_rows (b text default to_bin(3))"
+        );
+        run(client, &definitions).await;
+        let query = format!(
+            "with r as (insert into {name}_rows default values returning b) select to_bin, attstattarget, b from {name}, r"
+        );
+        assert_eq!(both(clients, &query).await, [expected; 2]);
+    }
+}
+
+async fn the_catalogs_of_15_keep_dumps_whole(clients: [&Client; 2]) {
+    run(clients[0], "create table k (id int, during daterange, twice int generated always as (id * 2), unique (id, during without overlaps))").await;
+    assert_eq!(
+        both(clients, "select attgenerated from pg_attribute where attname = 'twice'").await,
+        ["s", "v"]
+    );
+    assert_eq!(
+        both(clients, "select contype from pg_constraint where conrelid = 'k'::regclass").await,
+        ["x", "u"]
+    );
+}
+
+async fn names_of_users_come_first(old: &Client) {
+    let setup =
+        "create function random(min numeric, max numeric) returns text language sql as $$ select 'mine' $$;
+        create function uuidv7() returns text language sql as $$ select 'mine' $$;
+        grant execute on function uuidv7 to public;
+        create table pg_stat_io as select 'mine' as who;
+        create table log (a int);
+        create function note() returns trigger language plpgsql as
+            $$ begin insert into log values (0) returning new.a + 1 into new.a; return new; end $$;
+        create trigger note before insert on t for each row execute function note();
+        alter table t drop constraint if exists t_a_not_null";
+    run(old, setup).await;
+    assert_eq!(
+        one(old, "select random(1, 2), random(min => 1, max => 2), uuidv7(), who from pg_stat_io").await,
+        "mine|mine|mine|mine"
+    );
+    assert_eq!(one(old, "select count(*) from pg_proc where proname = 'uuidv7'").await, "1");
+    assert_eq!(one(old, "insert into t values (5) returning a").await, "6");
+    assert_eq!(outcome(old, "insert into t values (null)").await, "23502");
+    assert_eq!(one(old, "drop function uuidv7(); select uuid_extract_version(uuidv7())").await, "7");
+}
+
+/// The number of rows, or the SQLSTATE.
+async fn copy(client: &Client, options: &str, data: &'static str) -> String {
+    let copied = async {
+        let sql = format!("copy loaded from stdin (format csv, {options})");
+        let mut sink = std::pin::pin!(client.copy_in::<_, Bytes>(sql.as_str()).await?);
+        sink.send(Bytes::from(data)).await?;
+        sink.finish().await
+    };
+    copied.await.map_or_else(|error| error.code().unwrap().code().to_owned(), |rows| rows.to_string())
+}
+
+async fn copy_takes_defaults_and_skips_rows(client: &Client) {
+    run(client, "create domain small as int check (value < 10); create table loaded (id serial primary key, s text default 'none', n small)").await;
+    for (options, data, expected) in [
+        ("default 'D'", "D,D,1\nD,\"D\",2\n", "2"),
+        ("default 'D'", "9,a,D\n", "22P04"),
+        ("default 'D'", "x,a,1\n", "22P02"),
+        ("on_error ignore, reject_limit 2, force_null *", "x,a,1\n3,\"\",3\n4,a,10\n", "1"),
+        ("on_error ignore, reject_limit 1", "x,a,1\n5,a,3\n6,a,10\n", "22P02"),
+        ("on_error ignore", "7,a\n", "22P04"),
+        ("on_error ignore", "1,a,1\n", "23505"),
+    ] {
+        assert_eq!(copy(client, options, data).await, expected, "{options}: {data}");
+    }
+    assert_eq!(outcome(client, "select * from loaded order by id").await, "1|none|1 2|D|2 3|null|3");
+    assert_eq!(outcome(client, "copy loaded from stdin (reject_limit 1)").await, "22023");
+}
+
+async fn the_rest_is_refused(new: &Client) {
+    for sql in [
+        "select interval 'infinity'",
+        "create table s (a text storage external)",
+        "select 1; reindex database",
+        "select xmlserialize(document '<a/>' as text indent)",
+        "alter table log add not null a not valid",
+        "create table f (id int, during daterange, foreign key (id, period during) references k)",
+        "create collation c (provider = builtin, locale = 'C.UTF-8')",
+        "update log set a = 1 returning old.xmin",
+        "explain (analyze, serialize) select 1",
+    ] {
+        assert_eq!(outcome(new, sql).await, "0A000", "{sql}");
+    }
+}
