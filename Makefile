@@ -451,6 +451,7 @@ sagas: build
 
 query-memory: build
 	$(BIN)/system-tests query-memory --binary $(PHANTOMDB) kinds
+	$(BIN)/system-tests query-memory --binary $(PHANTOMDB) --memory-mib 128 full-disk
 	$(BIN)/system-tests query-memory --binary $(PHANTOMDB) --memory-mib 1024 tpch
 
 sim: setup

@@ -17,6 +17,13 @@ async fn start() -> (Server, Client, TempDir) {
     (server, client, dir)
 }
 
+/// Returns the first value of a statement, which must need a temporary file.
+async fn spilled(client: &Client, statement: &str) -> String {
+    let limited = client.batch_execute(&format!("set local temp_file_limit = '1MB'; {statement}")).await;
+    assert_eq!(code(&limited.expect_err(statement)), "53400", "{statement}");
+    value(client, statement).await
+}
+
 #[tokio::test]
 async fn batches_are_bounded_by_bytes_and_rows_share_long_values() {
     let (server, client, _dir) = start().await;
@@ -47,10 +54,100 @@ async fn windows_groups_and_ctes_spill_up_to_temp_file_limit() {
         "with recursive r as (select * from wide union all select -id, body from r where id > 0)
          select count(*) = 1200 from r where starts_with(body, md5(abs(id)::text))",
     ] {
-        let limited = client.batch_execute(&format!("set local temp_file_limit = '1MB'; {query}")).await;
-        assert_eq!(code(&limited.expect_err(query)), "53400");
-        assert_eq!(value(&client, query).await, "t", "{query}");
+assert_eq!(spilled(&client, query).await, "t", "{query}");
+}
+}
+
+#[tokio::test]
+async fn cursors_spill_and_move_in_both_directions() {
+    let (_server, client, _dir) = start().await;
+    let declare = "declare c scroll cursor with hold for select id, lpad(id::text, 5000, '0') from generate_series(1, 1000) id";
+    assert_eq!(spilled(&client, &format!("{declare}; fetch last from c")).await, "1000");
+    for (direction, ids) in [
+        ("backward all", Vec::from_iter((1..1000).rev())),
+        ("absolute 500", vec![500]),
+        ("relative -400", vec![100]),
+        ("relative 0", vec![100]),
+        ("all", Vec::from_iter(101..=1000)),
+        ("relative 0", vec![]),
+        ("backward 2", vec![1000, 999]),
+    ] {
+        let rows = client.query(&format!("fetch {direction} from c"), &[]).await.unwrap();
+        assert_eq!(Vec::from_iter(rows.iter().map(|row| row.get::<_, i32>(0))), ids, "{direction}");
+        assert!(rows.iter().zip(ids).all(|(row, id)| row.get::<_, &str>(1) == format!("{id:05000}")));
     }
+}
+
+#[tokio::test]
+async fn returned_rows_spill() {
+    let (_server, client, _dir) = start().await;
+    client
+        .batch_execute("create table t as select generate_series(1, 60) as id, 0 as updates")
+        .await
+        .unwrap();
+    for id in ["id", "(select max(n) from generate_series(1, id) n)"] {
+        let update =
+            format!("update t set updates = updates + 1 returning id, repeat(md5({id}::text), 3125) as body");
+        assert_eq!(spilled(&client, &update).await, "1");
+        let read =
+            format!("with u as ({update}) select sum(id) from u where starts_with(body, md5(id::text))");
+        assert_eq!(spilled(&client, &read).await, "1830");
+    }
+    assert_eq!(value(&client, "select count(*) from t where updates = 4").await, "60");
+}
+
+#[tokio::test]
+async fn quantified_subqueries_spill() {
+    let (_server, client, _dir) = start().await;
+    // Several of these keys share a page.
+    let short = "select repeat(md5(n::text), 1 + n / 600 * 3124) from generate_series(1, 999) n";
+    for (test, expected) in [
+        ("body not in (select body from wide)".to_owned(), "{t,f,f,NULL}"),
+        ("body not in (select body from wide union all select null)".to_owned(), "{NULL,f,f,NULL}"),
+        (format!("md5(id::text) not in ({short})"), "{t,f,t,NULL}"),
+        ("(id, body) not in (select nullif(id, 7), body from wide)".to_owned(), "{t,NULL,f,NULL}"),
+        ("(id, body) >= all (table wide)".to_owned(), "{f,f,t,NULL}"),
+    ] {
+        let rows = "select id, repeat(md5(id::text), 3125) as body from unnest(array[0, 7, 600, null]) id";
+        let query = format!("select array_agg({test} order by id) from ({rows}) s");
+        assert_eq!(spilled(&client, &query).await, expected, "{test}");
+    }
+}
+
+#[tokio::test]
+async fn joins_without_an_equality_spill() {
+    let (_server, client, _dir) = start().await;
+    // The limit makes the long values inputs of the join.
+    let side = "create view side as select id, repeat(md5(id::text), 12500) as body from generate_series(1, 100) id limit 100";
+    client.batch_execute(side).await.unwrap();
+    let on = "a.id > b.id + 97 and a.body <> b.body";
+    let pairs = |join: &str| {
+        format!("select array[count(*), sum(a.id), sum(b.id)] from side a {join} side b on {on}")
+    };
+    let rows =
+        |test: &str| format!("select sum(id) from side a where {test} (select from side b where {on})");
+    for (query, expected) in [
+        (pairs("join"), "{3,299,4}"),
+        (pairs("left join"), "{101,5150,4}"),
+        (pairs("right join"), "{101,299,5051}"),
+        (rows("exists"), "199"),
+        (rows("not exists"), "4851"),
+        ("select count(a.body) + count(b.body) from side a, side b".to_owned(), "20000"),
+    ] {
+        assert_eq!(spilled(&client, &query).await, expected, "{query}");
+    }
+}
+
+#[tokio::test]
+async fn small_inserts_without_a_primary_key_spill_the_write_buffer() {
+    let (server, client, _dir) = start().await;
+    let inserts = "begin; create table t (body text);
+        do 'begin for n in 1..80 loop insert into t values (repeat(md5(n::text), 3125)); end loop; end'";
+    client.batch_execute(inserts).await.unwrap();
+    let metrics = server.page("/metrics");
+    let bytes = metrics.lines().find_map(|line| line.strip_prefix("phantomdb_txn_spilled_bytes_total "));
+    assert!(bytes.unwrap().parse::<f64>().unwrap() > 0.0);
+    assert_eq!(value(&client, "commit; select count(distinct left(body, 32)) from t").await, "80");
 }
 
 #[tokio::test]

@@ -36,6 +36,8 @@ pub(crate) struct Options {
 enum Part {
     Kinds(kinds::Options),
     Tpch(tpch::Options),
+    /// Spills to a disk without room. It needs `--memory-mib 128` or less.
+    FullDisk,
 }
 
 pub(crate) fn run(options: &Options) -> Result<(), String> {
@@ -46,6 +48,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     let limit_mib = options.memory_mib + options.beyond_mib;
     match &options.part {
         Part::Kinds(options) => kinds::run(options, &node, limit_mib),
+        Part::FullDisk => kinds::run_on_full_disk(node, dir.path()),
         Part::Tpch(options) => tpch::run(options, &node, limit_mib),
     }
 }

@@ -192,8 +192,7 @@ async fn a_follower_reads_the_partitions_of_a_table() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_largest_rows_reach_the_followers() {
-    // A statement holds several copies of the row.
-    let mut nodes = Nodes::three(&["--insecure", "--memory", "1GiB"]).await;
+    let mut nodes = Nodes::three(INSECURE).await;
     nodes.value(1, "CREATE TABLE t (k int PRIMARY KEY, pad text)").await;
     let insert = "INSERT INTO t VALUES (1, repeat('x', 34 << 20)) ON CONFLICT DO NOTHING";
     // On a slow disk its sync may cost the lease.

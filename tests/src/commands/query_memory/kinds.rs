@@ -1,11 +1,13 @@
 //! Runs the statements of `kinds.sql`, beside a session whose small transactions must all succeed.
 
-use std::thread;
+use std::path::Path;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use clap::Args;
 use launcher::phantomdb::Phantomdb;
 use launcher::wire::{Target, Wire, WireError};
+use system_tests::disk::{DiskFault, Disks};
 
 use super::{TIMEOUT, take_peak_mib};
 
@@ -19,6 +21,19 @@ const VIEWS: &str = "
         AS 'BEGIN FOR id IN 1..$N LOOP RETURN NEXT repeat(md5(id::text), 3125); END LOOP; END'";
 const TABLE: &str =
     "DROP TABLE IF EXISTS stored; CREATE TABLE stored AS TABLE wide; CREATE INDEX ON stored (id)";
+/// These only read, and spill under `--memory 128MiB`.
+const SPILLING: [&str; 10] = [
+    "function-rows",
+    "sort",
+    "distinct",
+    "group-array-agg",
+    "window-lag",
+    "join-full",
+    "join-left-inequality",
+    "subquery-not-in",
+    "cte",
+    "cursor-scroll",
+];
 
 /// Many kinds of large statement, each alone and in several sessions.
 #[derive(Args)]
@@ -87,6 +102,42 @@ pub(super) fn run(options: &Options, node: &Phantomdb, limit_mib: u64) -> Result
     } else {
         Err(format!("{failures} runs have failed or exceeded {limit_mib} MiB"))
     }
+}
+
+/// Each kind of temporary file fails with 53100 on a disk without room, and is removed. Its statement succeeds once there is room.
+#[expect(clippy::print_stdout, reason = "the report of a command line tool")]
+pub(super) fn run_on_full_disk(mut node: Phantomdb, dir: &Path) -> Result<(), String> {
+    let (disks, temporary) = (Disks::new(dir)?, dir.join("tmp"));
+    fs::create_dir(&temporary).map_err(|error| error.to_string())?;
+    node.environment = disks.environment(0);
+    node.environment.push(("TMPDIR".into(), temporary.display().to_string()));
+    let mut server = node.start().map_err(|error| error.to_string())?;
+    server.wait_ready(Duration::from_secs(60)).map_err(|error| error.to_string())?;
+    let run = |sql: &str| {
+        execute(&server.target, &format!("BEGIN; {}; COMMIT", sql.replace("$N", &ROWS.to_string())))
+    };
+    run(VIEWS).map_err(|error| error.to_string())?;
+    for Kind { name, sql, .. } in kinds().filter(|kind| SPILLING.contains(&kind.name)) {
+        disks.inject(0, DiskFault::Low)?;
+        let refused = run(sql);
+        disks.release(0, DiskFault::Low)?;
+        match (refused, run(sql)) {
+            (Err(error), Ok(true)) if error.sqlstate() == Some("53100") => println!("ok     {name}"),
+            outcomes => return Err(format!("{name}, without room and with it: {outcomes:?}")),
+        }
+    }
+    let began = Instant::now();
+    while has_files(&temporary) {
+        if began.elapsed() > Duration::from_secs(60) {
+            return Err("a temporary file is left".to_owned());
+        }
+        thread::sleep(Duration::from_millis(100));
+    }
+    Ok(())
+}
+
+fn has_files(path: &Path) -> bool {
+    path.is_file() || fs::read_dir(path).into_iter().flatten().flatten().any(|entry| has_files(&entry.path()))
 }
 
 /// Returns how many of the sessions have got their answer.

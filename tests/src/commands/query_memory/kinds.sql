@@ -107,8 +107,15 @@ SELECT count(a.body) + count(b.body) = 2 * $N FROM wide a FULL JOIN wide b ON a.
 WITH chosen AS (SELECT array_agg(id) AS ids FROM generate_series(1, 30000) id)
 SELECT count(*) = $N FROM narrow, chosen WHERE 1 + id % 10 = ANY (ids);
 
--- join-inequality: answered alone
+-- join-inequality
 SELECT count(*) = $N - 1 FROM wide a JOIN (SELECT * FROM wide LIMIT 1) b ON a.id > b.id AND a.body <> b.body;
+
+-- join-left-inequality
+SELECT count(*) = $N AND count(b.body) = 1 FROM (TABLE wide LIMIT $N) a
+    LEFT JOIN (TABLE wide LIMIT 2) b ON a.id < b.id AND a.body <> b.body;
+
+-- join-cross
+SELECT count(a.body) + count(b.body) = 4 * $N FROM (TABLE wide LIMIT $N) a, (TABLE wide LIMIT 2) b;
 
 -- lateral
 SELECT count(body) = $N FROM generate_series(1, 10) n,
@@ -117,8 +124,11 @@ SELECT count(body) = $N FROM generate_series(1, 10) n,
 -- subquery-scalar
 SELECT count((SELECT repeat(word, 1000) FROM generate_series(1, 2) LIMIT 1)) = $N FROM narrow;
 
--- subquery-not-in: answered alone
+-- subquery-not-in
 SELECT count(*) = 3 FROM narrow WHERE id <= 3 AND word NOT IN (SELECT body FROM wide);
+
+-- subquery-all
+SELECT count(*) = 2 FROM narrow WHERE id <= 2 AND word < ALL (SELECT body FROM wide);
 
 -- subquery-array: answered alone
 SELECT cardinality(ARRAY(SELECT body FROM wide WHERE id % 2 = 0)) = $N / 2;
@@ -133,13 +143,17 @@ SELECT count(body) = 2 * $N FROM r;
 -- cursor
 DECLARE c NO SCROLL CURSOR FOR SELECT id = $N, body FROM wide; FETCH ABSOLUTE $N FROM c;
 
--- cursor-scroll: answered alone
+-- cursor-scroll
 DECLARE c SCROLL CURSOR FOR SELECT id = 1, body FROM wide; MOVE LAST IN c; FETCH FIRST FROM c;
 
 -- write-create
 CREATE TEMPORARY TABLE made AS TABLE wide; SELECT count(*) = $N FROM made;
 
--- write-returning: answered alone
+-- write-loop
+CREATE TEMPORARY TABLE made (body text);
+DO 'BEGIN FOR n IN 1..$N LOOP INSERT INTO made VALUES (repeat(md5(n::text), 3125)); END LOOP; END'; SELECT count(*) = $N FROM made;
+
+-- write-returning
 CREATE TEMPORARY TABLE made (id int);
 WITH added AS (INSERT INTO made SELECT id FROM narrow RETURNING repeat(md5(id::text), 3125) AS body) SELECT count(body) = $N FROM added;
 
