@@ -8,14 +8,15 @@ mod snapshot;
 
 use crate::store::{self, Store};
 use backup::{
-    BackupId, DroppedSpans, Features, OwnershipPolicy, Repository, Restore, Service, TakeRequest, Work,
+    BackupId, Contents, DroppedSpans, Features, Manifest, OwnershipPolicy, Repository, Restore, Service,
+    TakeRequest, Work,
 };
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use sql::catalog::store::{abandoned_records, read_abandoned};
 use sql::shared::backups::{
-    BackupLocation, BackupRequest, BackupSnapshot, Backups, ProgressRow, RestoreTarget, Schedule,
-    ScheduleAction, ScheduleRow, Taken,
+    BackupListing, BackupLocation, BackupRequest, BackupSnapshot, Backups, ProgressRow, RestoreTarget,
+    Schedule, ScheduleAction, ScheduleRow, Taken,
 };
 use sql::{Oid, Result, SqlError, SqlState};
 use std::path::{Path, PathBuf};
@@ -82,9 +83,7 @@ impl Backups for LeaderBackups {
         let order = TakeRequest { place, ownership, incremental, database, pid: Some(pid), schedule: None };
         async move {
             self.require_elsewhere(&order.place)?;
-            let backup = self.service.take(order).await.map_err(sql_error)?;
-            let (entries, bytes) = (backup.entries(), backup.bytes());
-            Ok(Taken { id: backup.id.0, incremental: backup.parent.is_some(), ts: backup.ts, entries, bytes })
+            Ok(taken(&self.service.take(order).await.map_err(sql_error)?))
         }
         .boxed()
     }
@@ -112,6 +111,23 @@ impl Backups for LeaderBackups {
             Ok(Box::new(opened.await.map_err(sql_error)?) as _)
         }
         .boxed()
+    }
+
+    fn list(&self, place: BackupLocation) -> BoxFuture<'_, Result<BackupListing>> {
+        let (place, features) = (place_of(place), self.features.clone());
+        let listing = Work::run(move |work| {
+            let contents = Contents::read(work, &Repository::open(work, &place, features)?)?;
+            Ok(BackupListing {
+                backups: contents
+                    .backups
+                    .iter()
+                    .map(|backup| (taken(backup), backup.database.clone()))
+                    .collect(),
+                spans: contents.restorable().into_iter().filter(|(first, last)| first != last).collect(),
+                warnings: contents.unreadable.iter().map(ToString::to_string).collect(),
+            })
+        });
+        listing.map(|listing| listing.map_err(sql_error)).boxed()
     }
 
     fn add_schedule(&self, schedule: Schedule, take_over: bool) -> BoxFuture<'_, Result<()>> {
@@ -167,6 +183,11 @@ impl Backups for LeaderBackups {
         };
         Ok(self.service.running().into_iter().map(row).collect())
     }
+}
+
+fn taken(backup: &Manifest) -> Taken {
+    let (entries, bytes) = (backup.entries(), backup.bytes());
+    Taken { id: backup.id.0.clone(), incremental: backup.parent.is_some(), ts: backup.ts, entries, bytes }
 }
 
 fn ownership_policy(take_over: bool) -> OwnershipPolicy {

@@ -64,6 +64,29 @@ pub(super) async fn archived(client: &Client) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn show_backups_lists_what_can_be_restored() {
+    let ((server, _dir), workspace) = (Server::insecure(), Workspace::new());
+    let (client, location) = (server.client().await, workspace.path("backups"));
+    let show = format!("SHOW BACKUPS IN '{location}'");
+    let failure = async || client.batch_execute(&show).await.unwrap_err().code().unwrap().code().to_owned();
+    assert_eq!(failure().await, "22023");
+    let single = value(&client, &format!("BACKUP DATABASE postgres TO '{location}'")).await;
+    schedule(&client, &location).await;
+    archived(&client).await;
+
+    let rows = client.query(&show, &[]).await.unwrap();
+    let time = |row: usize, column: &str| rows[row].get::<_, Option<std::time::SystemTime>>(column);
+    let databases: Vec<Option<&str>> = rows.iter().map(|row| row.get("database")).collect();
+    assert_eq!(databases, [Some("postgres"), None]);
+    assert_eq!(rows[0].get::<_, &str>("backup"), single);
+    assert_eq!(time(0, "restorable_until"), None);
+    assert!(time(1, "restorable_until") > time(1, "taken_at"));
+
+    client.batch_execute("CREATE ROLE ann; SET ROLE ann").await.unwrap();
+    assert_eq!(failure().await, "42501");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn tables_of_both_stores_come_back() {
     let ((server, _dir), workspace) = (Server::insecure(), Workspace::new());
     let client = server.client().await;

@@ -8,8 +8,8 @@ use super::wire::{self, Reply, replied, reply};
 use super::{proto, restore};
 use crate::node::SqlNode;
 use crate::shared::backups::{
-    BackupLocation, BackupRequest, BackupSnapshot, Backups, DatabaseScope, ProgressRow, RestoreTarget,
-    Schedule, ScheduleAction, ScheduleRow, Taken,
+    BackupListing, BackupLocation, BackupRequest, BackupSnapshot, Backups, DatabaseScope, ProgressRow,
+    RestoreTarget, Schedule, ScheduleAction, ScheduleRow, Taken,
 };
 use crate::shared::peers::{Pending, block_on};
 use crate::{Oid, Result, SqlError};
@@ -65,9 +65,7 @@ impl Backups for RemoteBackups {
             });
             let place = Some(put_location(place));
             let take = proto::TakeBackup { place, take_over, incremental, ts: view.ts().0, database, pid };
-            let proto::BackupTaken { id, incremental, ts, entries, bytes } =
-                self.ask(Kind::Take(take)).await?;
-            Ok(Taken { id, incremental, ts: Ts(ts), entries, bytes })
+            self.ask::<proto::BackupTaken>(Kind::Take(take)).await.map(taken)
         })
     }
 
@@ -77,6 +75,25 @@ impl Backups for RemoteBackups {
         target: RestoreTarget,
     ) -> BoxFuture<'_, Result<Box<dyn BackupSnapshot>>> {
         restore::open_at_leader(self.clone(), place, target).boxed()
+    }
+
+    fn list(&self, place: BackupLocation) -> BoxFuture<'_, Result<BackupListing>> {
+        Box::pin(async move {
+            let sent = match self.ask::<proto::BackupListing>(Kind::List(put_location(place))).await {
+                Err(error) if error.fields().message == wire::malformed().fields().message => {
+                    return Err(SqlError::not_built("SHOW BACKUPS with a meta leader of an older version"));
+                }
+                answer => answer?,
+            };
+            let backup = |listed: proto::BackupListed| -> Result<(Taken, Option<String>)> {
+                Ok((taken(listed.backup.ok_or_else(wire::malformed)?), listed.database))
+            };
+            Ok(BackupListing {
+                backups: sent.backups.into_iter().map(backup).collect::<Result<_>>()?,
+                spans: sent.spans.iter().map(|span| (Ts(span.first_ts), Ts(span.last_ts))).collect(),
+                warnings: sent.warnings,
+            })
+        })
     }
 
     fn add_schedule(&self, schedule: Schedule, take_over: bool) -> BoxFuture<'_, Result<()>> {
@@ -137,6 +154,7 @@ pub(super) fn serve(node: &SqlNode, gateway: Arc<GatewayState>, request: proto::
         }),
         Some(Kind::ListSchedules(_)) => return replied(list_schedules(&*backups)),
         Some(Kind::ListProgress(_)) => return replied(list_progress(&*backups)),
+        Some(Kind::List(place)) => reply(list(backups, place)),
         Some(Kind::Open(open)) => reply(restore::open(backups, gateway, open)),
         Some(Kind::Check(check)) => reply(restore::check(gateway, check)),
         Some(Kind::Read(read)) => reply(restore::read(gateway, read)),
@@ -162,9 +180,26 @@ async fn take(
         spans: scope.spans.into_iter().map(span).collect(),
     });
     let (place, view) = (location(place)?, db.view(Ts(ts)).pinned());
-    let taken = backups.take(BackupRequest { place, take_over, incremental, view, database, pid }).await?;
-    let Taken { id, incremental, ts, entries, bytes } = taken;
-    Ok(proto::BackupTaken { id, incremental, ts: ts.0, entries, bytes })
+    backups.take(BackupRequest { place, take_over, incremental, view, database, pid }).await.map(put_taken)
+}
+
+async fn list(backups: Arc<dyn Backups>, place: proto::Location) -> Result<proto::BackupListing> {
+    let listing = backups.list(location(Some(place))?).await?;
+    let backup = |(backup, database)| proto::BackupListed { backup: Some(put_taken(backup)), database };
+    let span = |(Ts(first_ts), Ts(last_ts))| proto::BackupSpan { first_ts, last_ts };
+    Ok(proto::BackupListing {
+        backups: listing.backups.into_iter().map(backup).collect(),
+        spans: listing.spans.into_iter().map(span).collect(),
+        warnings: listing.warnings,
+    })
+}
+
+fn put_taken(Taken { id, incremental, ts, entries, bytes }: Taken) -> proto::BackupTaken {
+    proto::BackupTaken { id, incremental, ts: ts.0, entries, bytes }
+}
+
+fn taken(proto::BackupTaken { id, incremental, ts, entries, bytes }: proto::BackupTaken) -> Taken {
+    Taken { id, incremental, ts: Ts(ts), entries, bytes }
 }
 
 fn list_schedules(backups: &dyn Backups) -> Result<proto::ScheduleRows> {

@@ -2,6 +2,7 @@
 
 use super::lifecycle::Session;
 use crate::settings::Statements;
+use crate::syntax::backup::BackupStatement;
 use crate::syntax::{Body, DdlStatement, SessionStatement, Statement};
 use sqlparser::ast::{SetExpr, Statement as Ast};
 
@@ -34,6 +35,7 @@ impl Session {
             Body::Copy(copy) if copy.from => Statements::Mod,
             Body::Explain(explain) if explain.options.analyze => self.min_to_log(&explain.statement),
             Body::Session(session) => match &**session {
+                SessionStatement::Backup(BackupStatement::Show(_)) => Statements::All,
                 SessionStatement::AlterSystem(_) | SessionStatement::Backup(_) => Statements::Ddl,
                 SessionStatement::Prepare { statement, .. } => self.min_to_log(statement),
                 SessionStatement::Execute { name, .. } => {

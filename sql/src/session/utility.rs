@@ -21,7 +21,6 @@ use crate::dispatch::utility;
 use crate::error::Notice;
 use crate::ir::OutputColumn;
 use crate::privilege::member::{CHECKPOINT, has_privileges_of};
-use crate::syntax::backup::BackupStatement;
 use crate::syntax::{Body, Discard, SessionStatement, Statement, VacuumTarget};
 use crate::types::{Datum, TypeRef};
 use crate::words::Ending;
@@ -55,7 +54,7 @@ impl Session {
             SessionStatement::Show { name: None } => {
                 Some(Arc::from(vec![column("name"), column("setting"), column("description")]))
             }
-            SessionStatement::Backup(BackupStatement::Take { .. }) => Some(backup::columns()),
+            SessionStatement::Backup(what) => backup::columns(what),
             SessionStatement::Execute { name, .. } => {
                 self.statements.get(name).ok().and_then(|prepared| prepared.columns.clone())
             }

@@ -1,4 +1,4 @@
-//! BACKUP, RESTORE, and CREATE and DROP BACKUP SCHEDULE. Times and intervals stay text: the session reads them.
+//! BACKUP, RESTORE, SHOW BACKUPS, and CREATE and DROP BACKUP SCHEDULE. Times and intervals stay text: the session reads them.
 
 use super::cursor::Cursor;
 use super::{Body, DdlStatement, SessionStatement};
@@ -28,6 +28,7 @@ pub enum BackupStatement {
         name: String,
         if_exists: bool,
     },
+    Show(Location),
 }
 
 impl BackupStatement {
@@ -36,6 +37,7 @@ impl BackupStatement {
             BackupStatement::Take { .. } => "BACKUP",
             BackupStatement::CreateSchedule(_) => "CREATE BACKUP SCHEDULE",
             BackupStatement::DropSchedule { .. } => "DROP BACKUP SCHEDULE",
+            BackupStatement::Show(_) => "SHOW BACKUPS",
         }
     }
 }
@@ -81,6 +83,8 @@ pub(super) fn backup(c: &mut Cursor<'_>) -> Result<Option<Body>> {
     } else if c.take(&["drop", "backup", "schedule"]) {
         let if_exists = c.take(&["if", "exists"]);
         of_session(BackupStatement::DropSchedule { name: c.name()?, if_exists })
+    } else if c.word_at(2) == Some("in") && c.take(&["show", "backups"]) {
+        of_session(BackupStatement::Show(location(c, "in", &[])?.0))
     } else if c.take(&["restore"]) {
         Body::OwnDdl(Box::new(DdlStatement::Restore(restore(c)?)))
     } else {

@@ -1,4 +1,4 @@
-//! BACKUP, and CREATE and DROP BACKUP SCHEDULE. They belong to no transaction: what they have done stays.
+//! BACKUP, SHOW BACKUPS, and CREATE and DROP BACKUP SCHEDULE. They belong to no transaction: what they have done stays.
 
 use super::Outcome;
 use crate::ddl::database_scope;
@@ -11,7 +11,7 @@ use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
 use crate::session::run;
 use crate::shared::backup_values::{duration_of, granted, kind, time_of};
-use crate::shared::backups::{BackupRequest, Backups, Schedule, ScheduleAction};
+use crate::shared::backups::{BackupListing, BackupRequest, Backups, Schedule, ScheduleAction, Taken};
 use crate::syntax::Statement;
 use crate::syntax::backup::{BackupStatement, CreateSchedule, Location};
 use crate::types::{Datum, TypeRef};
@@ -26,22 +26,30 @@ const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// The shortest time between two backups of a schedule.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Of the row that BACKUP returns.
-pub(super) fn columns() -> Arc<[OutputColumn]> {
-    let all = [
+/// Returns the columns of the statement's result, if it has one.
+pub(super) fn columns(what: &BackupStatement) -> Option<Arc<[OutputColumn]>> {
+    let of_backup = [
         ("backup", Oid::TEXT),
         ("kind", Oid::TEXT),
         ("taken_at", Oid::TIMESTAMPTZ),
         ("entries", Oid::INT8),
         ("bytes", Oid::INT8),
     ];
-    all.map(|(name, ty)| OutputColumn { name: name.to_owned(), ty: TypeRef::of(ty), origin: None }).into()
+    let more: &[(&str, Oid)] = match what {
+        BackupStatement::Take { .. } => &[],
+        BackupStatement::Show(_) => &[("database", Oid::TEXT), ("restorable_until", Oid::TIMESTAMPTZ)],
+        BackupStatement::CreateSchedule(_) | BackupStatement::DropSchedule { .. } => return None,
+    };
+    let column =
+        |&(name, ty): &(&str, Oid)| OutputColumn { name: name.to_owned(), ty: TypeRef::of(ty), origin: None };
+    Some(of_backup.iter().chain(more).map(column).collect())
 }
 
 impl Session {
     pub(super) async fn backup(&mut self, statement: &Statement, what: &BackupStatement) -> Result<Outcome> {
         let info = self.info()?;
-        let entry = Entry::begin(statement, &info);
+        let entry =
+            if matches!(what, BackupStatement::Show(_)) { None } else { Entry::begin(statement, &info) };
         let ran = self.run_backup(what, &info).await;
         if let Some(entry) = entry {
             entry.end(what.tag(), &ran);
@@ -53,7 +61,9 @@ impl Session {
         let (node, session, tag) = (&self.node, &self.entry.handle, what.tag());
         self.txn.prevent_block(tag)?;
         let backups = granted(&node.options.backups, info.superuser, tag)?;
-        if self.txn.modes.read_only && !matches!(what, BackupStatement::Take { .. }) {
+        if self.txn.modes.read_only
+            && !matches!(what, BackupStatement::Take { .. } | BackupStatement::Show(_))
+        {
             let message = format!("cannot execute {tag} in a read-only transaction");
             return Err(SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, message));
         }
@@ -71,7 +81,7 @@ impl Session {
                     error: SqlError::new(SqlState::WARNING, text),
                 };
                 self.notices.extend(listing.warnings.into_iter().map(warning));
-                return Ok(Outcome::Next(PortalState::of_rows(rows.collect(), tag.into())));
+                return Ok(Outcome::Next(PortalState::Rows { rows, tag: tag.into() }));
             }
             BackupStatement::CreateSchedule(create) => {
                 session.or_interrupt(pin!(add_schedule(node, &*backups, create, info))).await??;
@@ -108,15 +118,29 @@ async fn take(
         None => None,
     };
     let order = BackupRequest { place: to.into(), take_over: to.take_over, incremental, view, database, pid };
-    let taken = backups.take(order).await?;
+    Ok(backup_row(&backups.take(order).await?))
+}
+
+fn listing_rows(listing: &BackupListing) -> Vec<Vec<Datum>> {
+    let row = |(taken, database): &(Taken, Option<String>)| {
+        let span = listing.spans.iter().find(|(first, last)| (*first..=*last).contains(&taken.ts));
+        let mut row = backup_row(taken);
+        row.push(database.as_deref().map_or(Datum::Null, Datum::text));
+        row.push(span.map_or(Datum::Null, |(_, last)| time_of(*last)));
+        row
+    };
+    listing.backups.iter().map(row).collect()
+}
+
+fn backup_row(taken: &Taken) -> Vec<Datum> {
     let number = |count: u64| Datum::Int8(i64::try_from(count).unwrap_or(i64::MAX));
-    Ok(vec![
+    vec![
         Datum::text(&taken.id),
         Datum::text(kind(taken.incremental)),
         time_of(taken.ts),
         number(taken.entries),
         number(taken.bytes),
-    ])
+    ]
 }
 
 async fn add_schedule(

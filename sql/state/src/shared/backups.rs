@@ -21,6 +21,8 @@ pub trait Backups: Send + Sync {
         place: BackupLocation,
         target: RestoreTarget,
     ) -> BoxFuture<'_, Result<Box<dyn BackupSnapshot>>>;
+    /// Reads what can be restored from a location.
+    fn list(&self, place: BackupLocation) -> BoxFuture<'_, Result<BackupListing>>;
     /// Tests the location, stores the schedule in a transaction of its own, and starts it. 42710 if the name or the location
     /// has one.
     fn add_schedule(&self, schedule: Schedule, take_over: bool) -> BoxFuture<'_, Result<()>>;
@@ -77,6 +79,17 @@ pub struct Taken {
     /// Rows and index entries that were written.
     pub entries: u64,
     pub bytes: u64,
+}
+
+/// The contents of a backup location.
+#[derive(Clone, Debug)]
+pub struct BackupListing {
+    /// The oldest comes first. A backup of one database has that database's name.
+    pub backups: Vec<(Taken, Option<String>)>,
+    /// The archive can restore any time in these spans, which include both ends.
+    pub spans: Vec<(Ts, Ts)>,
+    /// Each says why a manifest could not be read.
+    pub warnings: Vec<String>,
 }
 
 /// Which state to restore. Without `at` and `backup`: the newest one there is.
