@@ -242,3 +242,31 @@ async fn template0_accepts_no_connection() {
     }
     world.server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_database_can_be_closed_and_marked_as_a_template() {
+    let world =
+        World::new("create role app login createdb; create database base allow_connections false").await;
+    assert!(world.who("postgres", "base", "").await.unwrap_err().contains("55000"));
+    let admin = world.guest("postgres", "postgres", "").await.unwrap().client;
+    let app = world.guest("app", "postgres", "").await.unwrap().client;
+    for (client, statement, expected) in [
+        (&app, "create database twin template base", Some("42501")),
+        (&app, "alter database base is_template true", Some("42501")),
+        (&admin, "alter database base is_template maybe", Some("42601")),
+        (&admin, "alter database base with is_template true", None),
+        (&app, "create database twin template base", None),
+        (&admin, "drop database base", Some("42809")),
+        (&admin, "alter database postgres allow_connections false", Some("22023")),
+        (&admin, "alter database template0 allow_connections true", Some("0A000")),
+        (&admin, "alter database base is_template = false allow_connections = true", None),
+    ] {
+        let error = client.batch_execute(statement).await.err();
+        assert_eq!(error.as_ref().map(|error| error.code().unwrap().code()), expected, "{statement}");
+    }
+    for database in ["base", "twin"] {
+        world.who("app", database, "").await.unwrap();
+        admin.batch_execute(&format!("drop database {database} with (force)")).await.unwrap();
+    }
+    world.server.shutdown().await.unwrap();
+}

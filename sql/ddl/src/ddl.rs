@@ -97,7 +97,7 @@ mod unique_key;
 mod view;
 mod volatility;
 
-pub use database::is_template;
+pub use database::is_builtin_template;
 pub use index::described as described_index;
 pub use index::reindex::rebuild_index;
 pub use language::require_usage as require_language;

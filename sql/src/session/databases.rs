@@ -33,7 +33,7 @@ impl Session {
                 }
                 DdlStatement::CreateDatabase { options, .. } => {
                     let template = options.iter().find(|(name, _)| name == "template");
-                    match template.filter(|(_, name)| !crate::ddl::is_template(name)) {
+                    match template.filter(|(_, name)| !crate::ddl::is_builtin_template(name)) {
                         Some((_, template)) => self.empty_database(template, "source database", false).await,
                         None => Ok(()),
                     }
@@ -96,10 +96,9 @@ impl Session {
     fn show_out(&mut self, database: Oid, name: &str) -> Result<()> {
         let info = self.info()?;
         let catalog = &info.catalog;
-        if !catalog
-            .database(name)
-            .is_some_and(|database| has_privileges_of(catalog, info.role, database.owner))
-        {
+        if !catalog.database(name).is_some_and(|database| {
+            !database.is_template() && has_privileges_of(catalog, info.role, database.owner)
+        }) {
             return Ok(());
         }
         let mut others = info.sessions.all_activity()?;

@@ -153,6 +153,11 @@ pub const FEATURES: &[Feature] = &[
         name: "database-connection-limits",
         is_in: |object, _| matches!(object, Descriptor::Database(database) if database.connection_limit.is_some()),
     },
+    Feature {
+        // Clients could connect to a closed database, or drop a template.
+        name: "database-flags",
+        is_in: |object, _| matches!(object, Descriptor::Database(it) if it.marked_template || it.refuses_connections),
+    },
     Feature { name: "range-types", is_in: |object, _| RangeRow::of_user(object.oid()).is_some() },
     Feature {
         name: "casts",

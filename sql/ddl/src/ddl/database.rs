@@ -11,10 +11,12 @@ use crate::catalog::store::{descriptor_key, name_key};
 use crate::catalog::{DatabaseDescriptor, Descriptor, storage_of};
 use crate::syntax::access::RoleName;
 use crate::syntax::ddl::AlterAction;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, settings};
 use sqlparser::ast::ObjectName;
 
 const CONNECTION_LIMIT: &str = "connection_limit";
+const ALLOW_CONNECTIONS: &str = "allow_connections";
+const IS_TEMPLATE: &str = "is_template";
 
 pub(super) async fn create(
     name: &ObjectName,
@@ -43,6 +45,8 @@ pub(super) async fn create(
         casts,
         locale,
         connection_limit,
+        marked_template: flag(options, IS_TEMPLATE)? == Some(true),
+        refuses_connections: flag(options, ALLOW_CONNECTIONS)? == Some(false),
         tablespace,
         ..Default::default()
     };
@@ -61,8 +65,8 @@ fn require_create_db(doing: &str, cx: &ExecContext<'_>) -> Result<()> {
     Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
 }
 
-/// Whether everyone may copy a database, at any time.
-pub fn is_template(name: &str) -> bool {
+/// Whether a database may be copied while it has sessions.
+pub fn is_builtin_template(name: &str) -> bool {
     matches!(name, "template0" | "template1")
 }
 
@@ -70,12 +74,10 @@ pub fn is_template(name: &str) -> bool {
 fn check_option(option: &str, value: &str) -> Result<()> {
     let plain: String = value.chars().filter(char::is_ascii_alphanumeric).collect();
     let fits = match option {
-        "template" | "tablespace" | CONNECTION_LIMIT => true,
+        "template" | "tablespace" | CONNECTION_LIMIT | ALLOW_CONNECTIONS | IS_TEMPLATE => true,
         "encoding" => matches!(&*plain.to_ascii_lowercase(), "utf8" | "unicode" | "6"),
         _ if locale::OPTIONS.contains(&option) => true,
         "strategy" => matches!(&*value.to_ascii_lowercase(), "wal_log" | "file_copy"),
-        "allow_connections" => matches!(value, "true" | "on" | "1"),
-        "is_template" => matches!(value, "false" | "off" | "0"),
         _ => return Err(unknown_option(option)),
     };
     if fits {
@@ -84,24 +86,53 @@ fn check_option(option: &str, value: &str) -> Result<()> {
     Err(SqlError::not_built(format!("a database with {} {value}", option.to_uppercase())))
 }
 
+fn invalid(message: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::SYNTAX_ERROR, message)
+}
+
+/// The value of an option, unless it is missing or DEFAULT.
+fn value_of<'o>(options: &'o [(String, String)], name: &str) -> Result<Option<&'o String>> {
+    let mut values = options.iter().filter(|(option, _)| option == name).map(|(_, value)| value);
+    match (values.next(), values.next()) {
+        (_, Some(_)) => Err(invalid("conflicting or redundant options")),
+        (value, None) => Ok(value.filter(|value| *value != "default")),
+    }
+}
+
+fn flag(options: &[(String, String)], name: &str) -> Result<Option<bool>> {
+    let Some(value) = value_of(options, name)? else { return Ok(None) };
+    settings::boolean(value).map(Some).ok_or_else(|| invalid(format!("{name} requires a Boolean value")))
+}
+
 /// The value of CONNECTION LIMIT among the options; `None`: no limit.
 fn connection_limit(options: &[(String, String)]) -> Result<Option<u32>> {
-    let invalid = |message| SqlError::new(SqlState::SYNTAX_ERROR, message);
-    let mut values = options.iter().filter(|(option, _)| option == CONNECTION_LIMIT).map(|(_, value)| value);
-    let value = match (values.next(), values.next()) {
-        (_, Some(_)) => return Err(invalid("conflicting or redundant options")),
-        (Some(value), None) if value != "default" => value,
-        _ => return Ok(None),
-    };
+    let Some(value) = value_of(options, CONNECTION_LIMIT)? else { return Ok(None) };
     let limit: i32 = value.parse().map_err(|_| invalid("connection_limit requires an integer value"))?;
     Ok(u32::try_from(role::connection_limit(limit.into())?).ok())
 }
 
-fn set_options(database: &mut DatabaseDescriptor, options: &[(String, String)]) -> Result<()> {
+/// `current` is the session's database.
+fn set_options(database: &mut DatabaseDescriptor, options: &[(String, String)], current: Oid) -> Result<()> {
     for (option, _) in options {
         match option.as_str() {
             CONNECTION_LIMIT => database.connection_limit = connection_limit(options)?,
-            "allow_connections" | "is_template" | "tablespace" => {
+            ALLOW_CONNECTIONS | IS_TEMPLATE
+                if matches!(database.oid, DatabaseDescriptor::TEMPLATE0 | DatabaseDescriptor::TEMPLATE1) =>
+            {
+                return Err(SqlError::not_built(format!(
+                    "changing {} of a built-in template",
+                    option.to_uppercase()
+                )));
+            }
+            IS_TEMPLATE => database.marked_template = flag(options, IS_TEMPLATE)? == Some(true),
+            ALLOW_CONNECTIONS => {
+                database.refuses_connections = flag(options, ALLOW_CONNECTIONS)? == Some(false);
+                if database.refuses_connections && database.oid == current {
+                    let message = "cannot disallow connections for current database";
+                    return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+                }
+            }
+            "tablespace" => {
                 return Err(SqlError::not_built("this form of ALTER DATABASE"));
             }
             _ => return Err(unknown_option(option)),
@@ -128,7 +159,7 @@ pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut Exec
             }
             database.name = fold(to);
         }
-        AlterAction::SetOptions(options) => set_options(&mut database, options)?,
+        AlterAction::SetOptions(options) => set_options(&mut database, options, cx.info.database)?,
         AlterAction::SetTablespace(name) => {
             database.tablespace = assign::of_database(cx, Some(name), database.tablespace).await?;
         }
@@ -151,7 +182,7 @@ pub(super) async fn drop(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     if oid == cx.info.database {
         return Err(SqlError::new(SqlState::OBJECT_IN_USE, "cannot drop the currently open database"));
     }
-    if oid < Oid::FIRST_USER && database.name.starts_with("template") {
+    if database.marked_template || oid < Oid::FIRST_USER && database.name.starts_with("template") {
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "cannot drop a template database"));
     }
     if let Some(inside) = cx.node.catalog.snapshot(oid) {

@@ -1,7 +1,6 @@
 //! CREATE DATABASE … TEMPLATE: what is in one database, recreated in another. The objects keep their OIDs, as in PostgreSQL:
 //! texts and descriptors name each other by them.
 
-use super::database::is_template;
 use super::duplicate::{add_elsewhere, copy_rows, copy_span, count_from, lasting};
 use super::table::fresh_storage;
 use crate::access::ExecContext;
@@ -17,7 +16,7 @@ pub(super) fn named(name: &str, cx: &ExecContext<'_>) -> Result<DatabaseDescript
         let message = format!("template database \"{name}\" does not exist");
         SqlError::new(SqlState::INVALID_CATALOG_NAME, message)
     })?;
-    if is_template(name) || has_privileges_of(catalog, cx.info.role, found.owner) {
+    if found.is_template() || has_privileges_of(catalog, cx.info.role, found.owner) {
         return Ok(found);
     }
     let message = format!("permission denied to copy database \"{name}\"");

@@ -29,6 +29,12 @@ pub struct DatabaseDescriptor {
     /// Sessions that it may have at once; `None`: any number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connection_limit: Option<u32>,
+    /// `IS_TEMPLATE true`. The two built-in templates are such without it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub marked_template: bool,
+    /// `ALLOW_CONNECTIONS false`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub refuses_connections: bool,
     /// `None`: `pg_default`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tablespace: Option<Oid>,
@@ -41,12 +47,12 @@ impl DatabaseDescriptor {
 
     /// `datallowconn`. No role connects to `template0`, so that it stays empty.
     pub fn allows_connections(&self) -> bool {
-        self.oid != Self::TEMPLATE0
+        self.oid != Self::TEMPLATE0 && !self.refuses_connections
     }
 
     /// `datistemplate`: every role that creates databases may copy it.
     pub fn is_template(&self) -> bool {
-        matches!(self.oid, Self::TEMPLATE0 | Self::TEMPLATE1)
+        self.marked_template || matches!(self.oid, Self::TEMPLATE0 | Self::TEMPLATE1)
     }
 
     /// The settings of a role here, to change them.
