@@ -5,20 +5,24 @@
 //!
 //! - `login`: a browser's login and its cookie. `session`: the SQL sessions of a login, read in batches.
 //! - `dry_run`: transactions that cannot commit.
-//! - `script`: `POST sql`, which needs no login and streams its result, also as `csv`.
+//! - `script`: `POST sql`, which needs no login and streams its result.
+//! - `upload`: the files of a login, for `import`. `export`: a result as a file. A `worker` runs both.
 //! - `event`: the server's messages as JSON. `error`: failed requests.
 //! - `status`: the node's state and metric history, which need neither a login nor a leader.
 
 mod connection;
-mod csv;
 mod dry_run;
 mod error;
 mod event;
+mod export;
+mod import;
 mod login;
 mod scram;
 mod script;
 mod session;
 mod status;
+mod upload;
+mod worker;
 
 use super::{Backend, Status};
 use crate::pgwire::Listener;
@@ -26,7 +30,7 @@ use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, FromRequest, Request};
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
-use axum::routing::{delete, get, post};
+use axum::routing::{delete, get, post, put};
 use axum::{Json, Router};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -35,8 +39,9 @@ use serde::de::DeserializeOwned;
 use sql::SqlState;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tokio::sync::Semaphore;
 
-/// Body limits in bytes. Only `run` authenticates its client before it reads the body.
+/// Body limits in bytes. The largest is for routes that authenticate their client before they read the body.
 const MAX_BODY: usize = 8 << 10;
 const MAX_SCRIPT_BODY: usize = 2 << 20;
 const MAX_RUN_BODY: usize = 16 << 20;
@@ -47,11 +52,15 @@ const OPENAPI: &str = include_str!("api/openapi.json");
 pub(super) struct Api {
     status: Arc<Status>,
     logins: login::Logins,
+    uploads: Arc<Semaphore>,
+    workers: Arc<Semaphore>,
 }
 
 impl Api {
     pub(super) fn new(status: Arc<Status>) -> Api {
-        Api { status, logins: login::Logins::default() }
+        let [uploads, workers] =
+            [upload::MAX_NODE_UPLOADS, worker::MAX_WORKERS].map(Semaphore::new).map(Arc::new);
+        Api { status, logins: login::Logins::default(), uploads, workers }
     }
 
     /// Never ends.
@@ -81,6 +90,14 @@ pub(super) fn router(api: Arc<Api>) -> Router {
         .route("/api/v1/sessions/{id}/next", post(session::next))
         .route("/api/v1/sessions/{id}/cancel", post(session::cancel))
         .route("/api/v1/sql", post(script::run).layer(DefaultBodyLimit::max(MAX_SCRIPT_BODY)))
+        .route("/api/v1/uploads", post(upload::create))
+        .route("/api/v1/uploads/{id}", put(upload::store).delete(upload::delete))
+        .route(
+            "/api/v1/uploads/{id}/preview",
+            post(import::preview).layer(DefaultBodyLimit::max(MAX_SCRIPT_BODY)),
+        )
+        .route("/api/v1/uploads/{id}/import", post(import::run).layer(DefaultBodyLimit::max(MAX_SCRIPT_BODY)))
+        .route("/api/v1/export", post(export::run).layer(DefaultBodyLimit::max(MAX_RUN_BODY)))
         .route("/api/v1/status", get(status::status))
         .route("/api/v1/history", get(status::history))
         .route("/api/v1/openapi.json", get(async || ([(CONTENT_TYPE, "application/json")], OPENAPI)))

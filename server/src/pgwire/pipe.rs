@@ -19,6 +19,11 @@ impl Pipe {
         (Pipe { stream: one, ends: ends.clone() }, Pipe { stream: other, ends })
     }
 
+    /// The other end takes this one for open as long as the second part exists.
+    pub(crate) fn into_parts(self) -> (DuplexStream, Arc<()>) {
+        (self.stream, self.ends)
+    }
+
     /// See [`Socket::has_ended`](super::socket::Socket::has_ended).
     pub(super) fn has_ended(&self) -> impl Fn() -> bool + use<> {
         let ends = Arc::downgrade(&self.ends);

@@ -16,7 +16,7 @@ async fn routes(node: &Node, session: &str) -> Vec<(Method, String, bool)> {
             routes.push((method.to_uppercase().parse().unwrap(), path, needs_login));
         }
     }
-    assert_eq!(routes.len(), 11);
+    assert_eq!(routes.len(), 17);
     routes
 }
 

@@ -15,6 +15,7 @@ use sql::SqlState;
 use sql::types::Encoding;
 use std::cmp::Ordering;
 use std::io;
+use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// How soon a running statement notices that its connection was dropped.
@@ -163,6 +164,12 @@ impl Connection {
         let (message, proven) = proof.await.map_err(ApiError::internal)?.map_err(ApiError::unauthorized)?;
         frontend::sasl_response(message.as_bytes(), &mut self.output)?;
         Ok(proven)
+    }
+
+    /// Hands over a connection that has run no query. See [`Pipe::into_parts`] for the second part.
+    pub(super) fn into_wire(self) -> (transfer::Wire, Arc<()>) {
+        let (stream, end) = self.pipe.into_parts();
+        (transfer::Wire::new(Box::new(stream)), end)
     }
 
     /// `None` while a query runs.

@@ -6,6 +6,7 @@
 use super::connection::{Connection, Credentials};
 use super::scram::Secret;
 use super::session::Sessions;
+use super::upload::Uploads;
 use super::{Api, ApiError, JsonBody, random_token};
 use crate::http::port::Client;
 use crate::proxy::tunnel::Origin;
@@ -47,12 +48,21 @@ pub(super) struct Login {
     used: Mutex<Instant>,
     checked: Mutex<Instant>,
     pub(super) sessions: Sessions,
+    pub(super) uploads: Uploads,
 }
 
 impl Login {
     fn new(id: LoginId, credentials: Credentials, now: Instant) -> Login {
         let (used, checked) = (Mutex::new(now), Mutex::new(now));
-        Login { id, credentials, created: now, used, checked, sessions: Sessions::default() }
+        Login {
+            id,
+            credentials,
+            created: now,
+            used,
+            checked,
+            sessions: Sessions::default(),
+            uploads: Uploads::default(),
+        }
     }
 
     fn is_expired(&self, now: Instant) -> bool {

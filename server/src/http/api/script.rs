@@ -1,7 +1,6 @@
 //! `POST sql`: one request, one session. The result is read only as fast as the client takes it, and hanging up cancels it.
 
 use super::connection::{Connection, Credentials, Query};
-use super::csv::CsvWriter;
 use super::event::{Diagnostic, Event};
 use super::{Api, ApiError, JsonBody};
 use crate::http::guard;
@@ -19,10 +18,11 @@ use std::io;
 use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio_util::task::AbortOnDropHandle;
+use transfer::export::{CsvWriter, Formulas};
 
 const APPLICATION: &str = "phantomdb http";
 /// The status is sent with the first chunk, so it reports an error that occurs within this many bytes.
-const CHUNK_BYTES: usize = 64 << 10;
+pub(super) const CHUNK_BYTES: usize = 64 << 10;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -32,6 +32,7 @@ pub(super) struct ScriptRequest {
     database: Option<String>,
     #[serde(default)]
     format: Format,
+    formula_guard: Option<bool>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Deserialize)]
@@ -57,7 +58,8 @@ pub(super) async fn run(
     connection.start(&Query { sql: request.sql, params: request.params, limit: None, dry_run: false })?;
 
     let (format, runtime) = (request.format, listener.elsewhere.clone());
-    let output = Output { connection, format, csv: CsvWriter::default(), runtime };
+    let csv = CsvWriter::new(Formulas::guard_if(request.formula_guard.unwrap_or(true)));
+    let output = Output { connection, format, csv, runtime };
     let (first, rest) = output.chunk().await?;
     let (status, body) = match rest {
         Rest::More(output) => {
@@ -112,6 +114,20 @@ impl Output {
         Ok(AbortOnDropHandle::new(self.runtime.clone().spawn(self.encode())).await?)
     }
 
+    /// The output of `COPY TO STDOUT` passes unchanged.
+    fn write_csv(&mut self, event: &Event, out: &mut Vec<u8>) {
+        let mut line = String::new();
+        match event {
+            Event::Columns { columns } => self
+                .csv
+                .header(columns.iter().map(|column| (column.name.as_str(), column.type_oid)), &mut line),
+            Event::Row { values } => self.csv.row(values.iter().map(Option::as_deref), &mut line),
+            Event::Copy { data } => return out.extend_from_slice(data.as_bytes()),
+            _ => return,
+        }
+        out.extend_from_slice((line + "\r\n").as_bytes());
+    }
+
     async fn encode(mut self) -> (Vec<u8>, Rest) {
         let mut out = Vec::new();
         while out.len() < CHUNK_BYTES {
@@ -121,7 +137,7 @@ impl Output {
                     event.write_json(&mut out);
                     out.push(b'\n');
                 }
-                Format::Csv => self.csv.write(&event, &mut out),
+                Format::Csv => self.write_csv(&event, &mut out),
             }
             match event {
                 Event::Done { .. } => return (out, Rest::Done),
