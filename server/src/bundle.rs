@@ -8,7 +8,7 @@ use crate::start::{StartError, failed, print};
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::OpenOptionsExt;
-use tokio_postgres::{Client, SimpleQueryMessage};
+use transfer::Wire;
 
 /// Where a query has these, they become its span of time, and a test for the schemas of users.
 const SPAN: &str = "{span}";
@@ -80,22 +80,22 @@ const PARTS: [(&str, &str); 17] = [
 pub(crate) async fn run(DebugCommand::Bundle(bundle): DebugCommand) -> Result<(), StartError> {
     let read = |file| std::fs::read_to_string(file).map_err(|error| failed(format!("--statement: {error}")));
     let statement = bundle.statement.as_ref().map(read).transpose()?;
-    let client = connect(&bundle.server, "phantomdb debug").await?;
+    let mut client = connect(&bundle.server, "phantomdb debug").await?;
     let mut parts = vec![];
     for (name, query) in PARTS {
         let query = format!(
             "SET LOCAL search_path = pg_catalog; SELECT row_to_json(r) FROM ({}) r",
             filled(query, &bundle)
         );
-        parts.push((format!("{name}.jsonl"), lines(&client, &query).await));
+        parts.push((format!("{name}.jsonl"), lines(&mut client, &query).await));
     }
     let absent =
-        lines(&client, "SELECT id FROM pg_catalog.pg_nodes WHERE NOT live").await.unwrap_or_default();
+        lines(&mut client, "SELECT id FROM pg_catalog.pg_nodes WHERE NOT live").await.unwrap_or_default();
     for node in absent.lines() {
         print(&format!("left out the history of node {node}: it is not live\n"));
     }
     if let Some(statement) = statement {
-        parts.push(("plan.json".to_owned(), plan(&client, &statement).await));
+        parts.push(("plan.json".to_owned(), plan(&mut client, &statement).await));
         parts.push(("statement.sql".to_owned(), Ok(statement)));
     }
     let path = bundle.output.display();
@@ -116,22 +116,13 @@ fn filled(query: &str, bundle: &Bundle) -> String {
         .replace(VALUES, &bundle.include_values.to_string())
 }
 
-async fn lines(client: &Client, query: &str) -> Result<String, String> {
-    let line = |message| match message {
-        SimpleQueryMessage::Row(row) => row.get(0).map(|value| value.replace('\n', " ") + "\n"),
-        _ => None,
-    };
-    Ok(client
-        .simple_query(query)
-        .await
-        .map_err(|error| describe(&error))?
-        .into_iter()
-        .filter_map(line)
-        .collect())
+async fn lines(client: &mut Wire, query: &str) -> Result<String, String> {
+    let rows = client.query(query).await.map_err(|error| describe(&error))?;
+    Ok(rows.texts().map(|[value]| value.replace('\n', " ") + "\n").collect())
 }
 
 /// The statement does not run, and neither does a second one behind it.
-async fn plan(client: &Client, statement: &str) -> Result<String, String> {
+async fn plan(client: &mut Wire, statement: &str) -> Result<String, String> {
     let parsed = sql::syntax::parse(statement).map_err(|error| error.message().to_owned())?;
     let [only] = &parsed[..] else { return Err("the file must have one statement".to_owned()) };
     let text = &statement[only.range.clone()];

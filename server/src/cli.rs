@@ -18,6 +18,22 @@ pub enum Command {
     Start(Box<Options>),
     /// Start a temporary server with sample data, which is deleted when it ends
     Demo(Box<Demo>),
+    /// Run SQL in a shell, or from a script or a plain dump
+    Sql(WithServer<shell::Sql>),
+    /// Load CSV, TSV, JSON, JSON Lines, Parquet or xlsx files into a table
+    Import(WithServer<shell::Import>),
+    /// Write a table or the result of a query as CSV, JSON Lines or Parquet
+    Export(WithServer<shell::Export>),
+    /// Watch the load of the nodes, and the busy sessions
+    Top(WithServer<shell::Top>),
+    /// List sessions, cancel their statements, or end them
+    Session(WithServer<shell::Manage<shell::SessionAction>>),
+    /// List, pause, resume or cancel background jobs
+    Job(WithServer<shell::Manage<shell::JobAction>>),
+    /// List sagas, and repair stuck ones
+    Saga(WithServer<shell::Manage<shell::SagaAction>>),
+    /// Check a server or cluster for what needs attention; exit with 1 if there is a problem
+    Doctor(WithServer<shell::Doctor>),
     /// Show the nodes of a cluster, drain one, or take one out
     #[command(subcommand)]
     Node(NodeCommand),
@@ -40,6 +56,14 @@ pub enum Command {
     ManPages { dir: PathBuf },
     /// Print the version
     Version,
+}
+
+#[derive(clap::Args)]
+pub struct WithServer<C: clap::Args> {
+    #[command(flatten)]
+    pub command: C,
+    #[command(flatten)]
+    pub server: SqlServer,
 }
 
 #[derive(clap::Args)]
@@ -204,10 +228,10 @@ pub struct CreateBackup {
 #[derive(Clone, clap::Args)]
 pub struct SqlServer {
     /// The SQL port of any node, as a URL or connection string of libpq; PG… variables and ~/.pgpass supply the rest
-    #[arg(long, value_name = "URL")]
+    #[arg(long, value_name = "URL", global = true)]
     pub url: Option<String>,
     /// Use TLS, and trust this certificate: certs/server.crt of the data directory, or an authority's
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", global = true)]
     pub server_cert: Option<PathBuf>,
 }
 

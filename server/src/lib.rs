@@ -5,7 +5,7 @@
 //! - `history`: the node's past metrics, statements, sessions and log. `bundle`: the command that archives them, as an `sql_client`.
 //! - `http_client`: calls from saga steps to external systems.
 //! - `cli`: the command line, `manual`: its completions and man pages.
-//! - `program`: runs a command; `main` calls it.
+//! - `program`: runs a command; `main` calls it. Those that need only a SQL session are in the crate `shell`.
 //! - `config`: flags over environment over a TOML file over defaults, as one checked value.
 //! - `demo`: the sample data of `phantomdb demo`. `internal_sql`: statements that the server runs for itself.
 //! - `machine`: what the operating system gives to the process, `descriptors`: how its open files are shared.

@@ -3,7 +3,7 @@
 use crate::cli::{Cli, Command, Demo};
 use crate::config::Options;
 use crate::start::{self, StartError};
-use crate::{admin, backups, machine, manual, recover};
+use crate::{admin, backups, machine, manual, recover, sql_client};
 use clap::Parser;
 use std::io::Write;
 use std::time::Duration;
@@ -19,6 +19,14 @@ pub fn run() -> ! {
     let result = match Cli::parse().command {
         Command::Start(options) => start(*options),
         Command::Demo(options) => demo(*options),
+        Command::Sql(command) => sql_client::run("sql", &command),
+        Command::Import(command) => sql_client::run("import", &command),
+        Command::Export(command) => sql_client::run("export", &command),
+        Command::Top(command) => sql_client::run("top", &command),
+        Command::Session(command) => sql_client::run("session", &command),
+        Command::Job(command) => sql_client::run("job", &command),
+        Command::Saga(command) => sql_client::run("saga", &command),
+        Command::Doctor(command) => sql_client::run("doctor", &command),
         Command::Node(command) => block_on(admin::node(command)),
         Command::Cluster(command) => block_on(admin::cluster(command)),
         Command::Debug(command) => block_on(crate::bundle::run(command)),

@@ -1,65 +1,95 @@
 //! The connection of a command to a running server, made as libpq makes it.
 //!
 //! `conninfo` parses `--url`, and `parameters` adds the service file, the `PG…` variables and the defaults. The hosts are tried in
-//! turn, each with its password from the `passfile`. `tls` implements `sslmode`.
+//! turn, each with its password from the `passfile`. An `endpoint` opens the socket, `tls` implements `sslmode`, and `login` authenticates.
 
 mod conninfo;
+mod endpoint;
+mod login;
 mod parameters;
 mod passfile;
 mod tls;
 
-use crate::cli::SqlServer;
+use crate::cli::{SqlServer, WithServer};
 use crate::start::{StartError, failed};
-use parameters::{Host, Parameters};
-use std::error::Error;
+use endpoint::Endpoint;
+use login::Session;
+use parameters::Parameters;
+use shell::Login;
+use sql::SqlState;
 use std::time::Duration;
 use tls::Connector;
-use tokio_postgres::error::SqlState;
-use tokio_postgres::{Client, Config};
+use transfer::{Connection, Error, Wire};
 
-pub(crate) async fn connect(server: &SqlServer, application: &str) -> Result<Client, StartError> {
-    let invalid = |why: String| failed(format!("invalid connection parameters: {why}"));
-    let parameters =
+const CANCEL_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub(crate) async fn connect(server: &SqlServer, application: &str) -> Result<Wire, StartError> {
+    open(server, application, &Login::default()).await.map(|(session, _)| session.wire).map_err(failed)
+}
+
+/// Runs a command of the crate `shell`, and exits with its code.
+pub(crate) fn run(
+    name: &str,
+    WithServer { command, server }: &WithServer<impl shell::Command>,
+) -> Result<(), String> {
+    crate::machine::raise_file_limit()
+        .map_err(|error| format!("cannot raise the limit of open files: {error}"))?;
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
+    let runtime = runtime.map_err(|error| format!("cannot start the runtime: {error}"))?;
+    let exit = shell::Client::run(command, runtime.handle().clone(), &|login| {
+        let (Session { wire, cancel_request }, endpoint) =
+            runtime.block_on(open(server, &format!("phantomdb {name}"), login))?;
+        let handle = runtime.handle().clone();
+        // A request that fails is repeated for as long as the statement runs.
+        let cancel = move || {
+            _ = handle.block_on(async {
+                tokio::time::timeout(CANCEL_TIMEOUT, endpoint.send(&cancel_request)).await
+            })
+        };
+        Ok(Connection::new(wire, runtime.handle().clone(), Box::new(cancel)))
+    });
+    crate::machine::exit(exit as i32)
+}
+
+async fn open(server: &SqlServer, application: &str, login: &Login) -> transfer::Result<(Session, Endpoint)> {
+    let invalid = |why: String| Error::connection(format!("invalid connection parameters: {why}"));
+    let mut parameters =
         Parameters::resolve(server, application, &|name| std::env::var(name).ok()).map_err(invalid)?;
+    parameters.apply(login).map_err(invalid)?;
     let connector = Connector::new(&parameters).map_err(invalid)?;
     let mut failures = vec![];
     for host in parameters.hosts().map_err(invalid)? {
         let config = parameters.config(&host).map_err(invalid)?;
-        // The driver's own timeout ends with the TCP handshake.
         let timeout = config.get_connect_timeout().copied().unwrap_or(Duration::MAX);
-        match tokio::time::timeout(timeout, log_in(config, &host, &connector)).await {
-            Ok(Ok(client)) => return Ok(client),
+        let mut endpoint = Endpoint { host, config, connector: connector.clone(), peer: None };
+        match tokio::time::timeout(timeout, log_in(&mut endpoint)).await {
+            Ok(Ok(session)) => return Ok((session, endpoint)),
             Ok(Err(error)) => {
-                failures.push(format!("{host}: {}", describe(&error)));
-                if error.code() == Some(&SqlState::INVALID_PASSWORD) {
+                failures.push(format!("{}: {}", endpoint.host, describe(&error)));
+                if error.code == SqlState::INVALID_PASSWORD.code() {
                     break;
                 }
             }
-            Err(_) => failures.push(format!("{host}: connect_timeout has expired")),
+            Err(_) => failures.push(format!("{}: connect_timeout has expired", endpoint.host)),
         }
     }
-    Err(failed(format!("cannot connect: {}", failures.join("; "))))
+    Err(Error::connection(format!("cannot connect: {}", failures.join("; "))))
 }
 
-async fn log_in(
-    mut config: Config,
-    host: &Host,
-    connector: &Connector,
-) -> Result<Client, tokio_postgres::Error> {
-    let (first, fallback) = connector.attempts(host);
-    let attempt = config.ssl_mode(first).connect(connector.clone()).await;
-    let (client, connection) = match (attempt, fallback) {
+async fn log_in(endpoint: &mut Endpoint) -> transfer::Result<Session> {
+    let (first, fallback) = endpoint.connector.attempts(&endpoint.host);
+    endpoint.config.ssl_mode(first);
+    match (Session::open(endpoint).await, fallback) {
         // An access rule may admit only connections with TLS, or only those without.
-        (Err(error), Some(mode)) if error.code() == Some(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION) => {
-            config.ssl_mode(mode).connect(connector.clone()).await?
+        (Err(error), Some(mode)) if error.code == SqlState::INVALID_AUTHORIZATION_SPECIFICATION.code() => {
+            endpoint.config.ssl_mode(mode);
+            Session::open(endpoint).await
         }
-        (attempt, _) => attempt?,
-    };
-    tokio::spawn(connection);
-    Ok(client)
+        (attempt, _) => attempt,
+    }
 }
 
-/// The driver's message is of little use without its source error.
-pub(crate) fn describe(error: &(dyn Error + 'static)) -> String {
-    error.source().map_or_else(|| error.to_string(), ToString::to_string)
+/// Puts the severity before an error of the server.
+pub(crate) fn describe(error: &Error) -> String {
+    if error.severity.is_empty() { error.to_string() } else { format!("{}: {error}", error.severity) }
 }

@@ -55,6 +55,7 @@ fn options_are_up_to_date() {
     for option in options("demo").filter(|option| option.get_env().is_none()) {
         let _ = writeln!(page, "| {} | {} |", usage(option), meaning(option).0);
     }
+    client_commands(&cli, &mut page);
     for group in ["node", "cluster"] {
         page += &format!("\n## `phantomdb {group}`\n\n| Command | |\n|---|---|\n");
         for command in cli.find_subcommand(group).into_iter().flat_map(Command::get_subcommands) {
@@ -79,6 +80,26 @@ fn options_are_up_to_date() {
         }
     }
     check("docs/reference/options.md", &page);
+}
+
+/// Adds the commands of the crate `shell`.
+fn client_commands(cli: &Command, page: &mut String) {
+    let synopsis = |command: &Command| {
+        let operands =
+            command.get_positionals().flat_map(|operand| operand.get_value_names().unwrap_or_default());
+        operands.fold(command.get_name().to_owned(), |text, operand| format!("{text} {operand}"))
+    };
+    for name in ["sql", "import", "export", "top", "session", "job", "saga", "doctor"] {
+        let command = cli.find_subcommand(name).unwrap();
+        let _ = writeln!(page, "\n## `phantomdb {}`\n\n| Argument | Meaning |\n|---|---|", synopsis(command));
+        for action in command.get_subcommands() {
+            let _ = writeln!(page, "| `{}` | {} |", synopsis(action), action.get_about().unwrap());
+        }
+        for option in command.get_arguments().filter(|option| !option.is_positional()) {
+            let short = option.get_short().map(|letter| format!("`-{letter}`, ")).unwrap_or_default();
+            let _ = writeln!(page, "| {short}{} | {} |", usage(option), option.get_help().unwrap());
+        }
+    }
 }
 
 /// `--name VALUE`.

@@ -2,23 +2,23 @@
 
 use super::with_retries;
 use crate::cli::SqlServer;
-use crate::sql_client::{connect, describe};
+use crate::sql_client::connect;
 use crate::start::{StartError, failed};
 use cluster::NodeId;
 use cluster::members::MemberState;
 use cluster::net::{LostRange, NetError, Rejection, Status};
 use serde::Deserialize;
+use sql::SqlState;
 use std::time::Duration;
 use tokio::sync::Mutex;
-use tokio_postgres::error::SqlState;
-use tokio_postgres::{Client, SimpleQueryMessage};
+use transfer::Wire;
 
 /// A node waits 10 s for its leader's reply, and a session may first wait for a failover.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// A failover or the end of a node causes errors with these prefixes.
 const TRANSIENT_CODES: [&str; 3] = ["08", "40", "57P"];
 
-pub(super) async fn log_in(server: &SqlServer) -> Result<Client, StartError> {
+pub(super) async fn log_in(server: &SqlServer) -> Result<Wire, StartError> {
     let hint = if server.url.is_some() { "" } else { "; give --url, --data-dir or --host" };
     connect(server, "phantomdb admin").await.map_err(|error| failed(format!("{error}{hint}")))
 }
@@ -26,7 +26,7 @@ pub(super) async fn log_in(server: &SqlServer) -> Result<Client, StartError> {
 /// After a failure it connects again. Its credentials go only to the hosts that the operator has named.
 pub(super) struct SqlPort {
     server: SqlServer,
-    client: Mutex<Option<Client>>,
+    client: Mutex<Option<Wire>>,
 }
 
 /// The result of `pg_recover_ranges`.
@@ -83,39 +83,33 @@ impl SqlPort {
     async fn call(&self, call: &str) -> Result<String, NetError> {
         let mut kept = self.client.lock().await;
         let attempt = async {
-            let client = match kept.take() {
+            let mut client = match kept.take() {
                 Some(client) => client,
                 None => log_in(&self.server).await.map_err(later)?,
             };
-            let messages =
-                client.simple_query(&format!("SELECT pg_catalog.{call}")).await.map_err(rejection)?;
+            let rows = client.query(&format!("SELECT pg_catalog.{call}")).await.map_err(rejection)?;
             *kept = Some(client);
-            Ok::<_, NetError>(messages)
+            Ok::<_, NetError>(rows)
         };
-        let messages = tokio::time::timeout(CALL_TIMEOUT, attempt)
+        let rows = tokio::time::timeout(CALL_TIMEOUT, attempt)
             .await
             .map_err(|_| later("the server does not respond"))??;
-        let result = messages.iter().find_map(|message| match message {
-            SimpleQueryMessage::Row(row) => row.try_get(0).ok().flatten(),
-            _ => None,
-        });
-        result.map(str::to_owned).ok_or_else(|| never(format!("{call} has no result")))
+        rows.scalar().map(str::to_owned).ok_or_else(|| never(format!("{call} has no result")))
     }
 }
 
-fn rejection(error: tokio_postgres::Error) -> NetError {
-    let Some(refusal) = error.as_db_error() else { return later(describe(&error)) };
-    match refusal.code() {
-        code if TRANSIENT_CODES.iter().any(|prefix| code.code().starts_with(prefix)) => {
-            later(refusal.message())
+fn rejection(error: transfer::Error) -> NetError {
+    match error.code.as_str() {
+        code if code.is_empty() || TRANSIENT_CODES.iter().any(|prefix| code.starts_with(prefix)) => {
+            later(&error.message)
         }
-        code if *code == SqlState::UNDEFINED_FUNCTION => {
+        code if code == SqlState::UNDEFINED_FUNCTION.code() => {
             never("the server's version takes this command only at its rpc port: give --data-dir or --host")
         }
-        code if *code == SqlState::INSUFFICIENT_PRIVILEGE => {
-            never(format!("{}: log in as a superuser", refusal.message()))
+        code if code == SqlState::INSUFFICIENT_PRIVILEGE.code() => {
+            never(format!("{}: log in as a superuser", error.message))
         }
-        _ => never(refusal.message()),
+        _ => never(&error.message),
     }
 }
 

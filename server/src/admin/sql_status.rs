@@ -37,12 +37,11 @@ pub(super) async fn cluster(show: Show) -> Result<(), StartError> {
 }
 
 async fn read(show: &Show) -> Result<Value, StartError> {
-    let client = log_in(&show.target.server).await?;
-    let query_failed = |error: tokio_postgres::Error| failed(describe(&error));
-    client.batch_execute("SET search_path = pg_catalog").await.map_err(query_failed)?;
-    let row = client.query_one(STATUS, &[]).await.map_err(query_failed)?;
-    let text: String = row.try_get(0).map_err(query_failed)?;
-    serde_json::from_str(&text).map_err(failed)
+    let mut client = log_in(&show.target.server).await?;
+    let query_failed = |error: transfer::Error| failed(describe(&error));
+    client.query("SET search_path = pg_catalog").await.map_err(query_failed)?;
+    let rows = client.query(STATUS).await.map_err(query_failed)?;
+    serde_json::from_str(rows.scalar().unwrap_or_default()).map_err(failed)
 }
 
 fn summary(status: &Value) -> String {

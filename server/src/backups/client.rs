@@ -5,21 +5,26 @@ use crate::cli::CreateBackup;
 use crate::sql_client::{connect, describe};
 use crate::start::{StartError, failed, print};
 use postgres_protocol::escape::{escape_identifier, escape_literal};
-use tokio_postgres::SimpleQueryMessage;
 
 pub(super) async fn create(create: CreateBackup) -> Result<(), StartError> {
-    let client = connect(&create.server, "phantomdb backup").await?;
+    let mut client = connect(&create.server, "phantomdb backup").await?;
     // When the process ends the connection does, and the server gives the backup up.
     client
-        .batch_execute("SET client_connection_check_interval = '1s'")
+        .query("SET client_connection_check_interval = '1s'")
         .await
         .map_err(|error| failed(describe(&error)))?;
-    for message in client.simple_query(&statement(&create)).await.map_err(|error| failed(describe(&error)))? {
-        if let SimpleQueryMessage::Row(row) = message {
-            let field = |name| row.try_get(name).ok().flatten().unwrap_or_default();
-            let bytes = size(field("bytes").parse().map_err(failed)?);
-            print(&format!("{}: {}, as of {}, {bytes}\n", field("backup"), field("kind"), field("taken_at")));
-        }
+    let rows = client.query(&statement(&create)).await.map_err(|error| failed(describe(&error)))?;
+    for row in &rows.values {
+        let field = |name: &str| {
+            rows.columns
+                .iter()
+                .zip(row)
+                .find(|(column, _)| column.name == name)
+                .and_then(|(_, value)| value.clone())
+                .unwrap_or_default()
+        };
+        let bytes = size(field("bytes").parse().map_err(failed)?);
+        print(&format!("{}: {}, as of {}, {bytes}\n", field("backup"), field("kind"), field("taken_at")));
     }
     Ok(())
 }

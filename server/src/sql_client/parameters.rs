@@ -1,9 +1,10 @@
 //! Connection parameters, in libpq's order of precedence: the connection string, its service, the environment, the defaults.
 
 use super::conninfo::{self, Keywords};
-use super::{describe, passfile};
+use super::passfile;
 use crate::cli::SqlServer;
 use rand::seq::SliceRandom;
+use std::error::Error;
 use std::fmt;
 use std::path::PathBuf;
 use tokio_postgres::Config;
@@ -98,6 +99,24 @@ impl Parameters {
         Ok(all)
     }
 
+    /// A script may choose the database, as `dbname='…'` in a dump does, but cannot send the password to another host.
+    pub(super) fn apply(&mut self, login: &shell::Login) -> Result<(), String> {
+        let mut database = login.database.clone();
+        if let Some(text) = login.database.as_ref().filter(|text| text.contains('=') || text.contains("://"))
+        {
+            let mut keywords = conninfo::parse(text)?;
+            database = keywords.remove("dbname");
+            if !keywords.is_empty() {
+                return Err("only --url takes parameters other than dbname".to_owned());
+            }
+        }
+        let given =
+            [("dbname", database), ("user", login.user.clone()), ("password", login.password.clone())];
+        self.keywords
+            .extend(given.into_iter().filter_map(|(keyword, value)| Some((keyword.to_owned(), value?))));
+        Ok(())
+    }
+
     fn set_default(&mut self, keyword: &str, value: &str) {
         self.keywords.entry(keyword.to_owned()).or_insert_with(|| value.to_owned());
     }
@@ -164,7 +183,10 @@ impl Parameters {
         let pairs = pairs.chain(host.address.as_deref().map(|address| ("hostaddr", address)));
         let quote = |value: &str| value.replace('\\', r"\\").replace('\'', r"\'");
         let text = Vec::from_iter(pairs.map(|(keyword, value)| format!("{keyword}='{}'", quote(value))));
-        let mut config = text.join(" ").parse::<Config>().map_err(|error| describe(&error))?;
+        let mut config = text
+            .join(" ")
+            .parse::<Config>()
+            .map_err(|error| error.source().map_or_else(|| error.to_string(), ToString::to_string))?;
         config.host(host.name.as_str()).port(host.port);
         let user = self.get("user").unwrap_or_default();
         if config.get_password().is_none()

@@ -1,21 +1,17 @@
-//! libpq's `sslmode` (PostgreSQL 15, 34.19), client certificates and channel binding, as a TLS connector of the driver.
+//! libpq's `sslmode` (PostgreSQL 15, 34.19), client certificates and channel binding.
 
+use super::endpoint::Channel;
 use super::parameters::{Host, Parameters};
 use crate::tls::{binding, certificates};
 use cluster::net::ServerVerifier;
-use futures::future::BoxFuture;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
 use std::error::Error;
 use std::io;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio_postgres::Socket;
+use tokio::net::TcpStream;
 use tokio_postgres::config::SslMode;
-use tokio_postgres::tls::{ChannelBinding, MakeTlsConnect, TlsConnect, TlsStream};
 use tokio_rustls::TlsConnector;
 
 /// The values of `sslmode`, from the weakest to the strictest.
@@ -37,7 +33,8 @@ pub(super) struct Connector {
 
 impl Connector {
     pub(super) fn new(parameters: &Parameters) -> Result<Connector, String> {
-        let name = parameters.get("sslmode").unwrap_or("prefer");
+        let default = if parameters.get("sslrootcert") == Some("system") { "verify-full" } else { "prefer" };
+        let name = parameters.get("sslmode").unwrap_or(default);
         let mode = <Mode as clap::ValueEnum>::from_str(name, false)
             .map_err(|_| format!("unknown sslmode {name}"))?;
         let mut config = client_config(parameters, mode).map_err(|error| error.to_string())?;
@@ -45,7 +42,18 @@ impl Connector {
         Ok(Connector { mode, tls: TlsConnector::from(Arc::new(config)) })
     }
 
-    /// Returns the driver's mode for the first attempt, and for a second one if the server rejects the first.
+    pub(super) async fn handshake(&self, host: &str, socket: TcpStream) -> io::Result<Channel> {
+        let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+        let stream = self.tls.connect(name, socket).await?;
+        let binding = stream
+            .get_ref()
+            .1
+            .peer_certificates()
+            .and_then(|chain| binding::certificate_hash(chain.first()?.as_ref()));
+        Ok(Channel { stream: Box::new(stream), binding })
+    }
+
+    /// Returns the mode for the first attempt, and for a second one if the server rejects the first.
     pub(super) fn attempts(&self, host: &Host) -> (SslMode, Option<SslMode>) {
         match if host.is_socket() { Mode::Disable } else { self.mode } {
             Mode::Disable => (SslMode::Disable, None),
@@ -76,7 +84,13 @@ fn client_config(parameters: &Parameters, mode: Mode) -> Result<ClientConfig, Bo
 /// As in libpq, `require` verifies the chain if there is a root certificate.
 fn roots(parameters: &Parameters, mode: Mode) -> Result<Option<RootCertStore>, Box<dyn Error>> {
     if parameters.get("sslrootcert") == Some("system") {
-        return Err("sslrootcert=system is not supported: name the file of the authorities".into());
+        // Anybody can get a certificate from a public authority, so only its name proves anything.
+        if mode != Mode::VerifyFull {
+            return Err("sslrootcert=system needs sslmode=verify-full".into());
+        }
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        return Ok(Some(roots));
     }
     match parameters.file("sslrootcert", ".postgresql/root.crt") {
         Some(file) if mode >= Mode::Require => {
@@ -86,69 +100,5 @@ fn roots(parameters: &Parameters, mode: Mode) -> Result<Option<RootCertStore>, B
         }
         None if mode >= Mode::VerifyCa => Err("this sslmode needs sslrootcert or --server-cert".into()),
         _ => Ok(None),
-    }
-}
-
-impl MakeTlsConnect<Socket> for Connector {
-    type Stream = Encrypted;
-    type TlsConnect = Handshake;
-    type Error = io::Error;
-
-    fn make_tls_connect(&mut self, host: &str) -> io::Result<Handshake> {
-        Ok(Handshake { tls: self.tls.clone(), host: host.to_owned() })
-    }
-}
-
-pub(super) struct Handshake {
-    tls: TlsConnector,
-    host: String,
-}
-
-impl TlsConnect<Socket> for Handshake {
-    type Stream = Encrypted;
-    type Error = io::Error;
-    type Future = BoxFuture<'static, io::Result<Encrypted>>;
-
-    fn connect(self, socket: Socket) -> Self::Future {
-        Box::pin(async move {
-            let name = ServerName::try_from(self.host).map_err(io::Error::other)?;
-            self.tls.connect(name, socket).await.map(Encrypted)
-        })
-    }
-}
-
-pub(super) struct Encrypted(tokio_rustls::client::TlsStream<Socket>);
-
-impl TlsStream for Encrypted {
-    fn channel_binding(&self) -> ChannelBinding {
-        let (_, connection) = self.0.get_ref();
-        let hash = connection
-            .peer_certificates()
-            .and_then(|chain| binding::certificate_hash(chain.first()?.as_ref()));
-        hash.map_or_else(ChannelBinding::none, ChannelBinding::tls_server_end_point)
-    }
-}
-
-impl AsyncRead for Encrypted {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(cx, buffer)
-    }
-}
-
-impl AsyncWrite for Encrypted {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, bytes)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(cx)
     }
 }
