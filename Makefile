@@ -98,7 +98,7 @@ OLDER      ?=
 
 # Parts of `make test` that run concurrently, longest first. Parts with several nodes form their own group: a node that
 # is starved of CPU loses its lease. For that reason test-console, with its browser, runs alone.
-NODE_PARTS    := test-sql test-smoke test-diff test-clients test-dumps
+NODE_PARTS    := test-sql test-smoke test-diff test-clients test-dumps test-commands
 CLUSTER_PARTS := test-distributed test-follower test-sdk test-failover test-mixed test-placed test-deploy test-docs
 
 # No target is a file.
@@ -274,6 +274,10 @@ test-clients:
 	@scripts/setup.sh clients
 	$(WITH) --secure -- tests/clients/run.sh lint django sqlalchemy sequelize
 
+test-commands:
+	@scripts/setup.sh clients
+	client/tests/run.sh $(PHANTOMDB)
+
 test-sdk:
 	@scripts/setup.sh sdk
 	sdk/test/run.sh $(PHANTOMDB)
@@ -345,6 +349,9 @@ bench-mixed: build
 
 bench-documents: build
 	$(BIN)/bench documents --binary $(PHANTOMDB) $(DOCUMENT_ARGS)
+
+bench-import: build
+	$(BIN)/with-server -- sh -c '$(WITH) -- python3 -B bench/import_speed.py --binary $(PHANTOMDB) --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(IMPORT_ARGS)'
 
 bench-collections: build
 	$(BIN)/with-server -- sh -c '$(WITH) -- bench/collections/run.sh --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(COLLECTION_ARGS)'

@@ -1,0 +1,94 @@
+"""An export and an import give equal rows."""
+
+from support import Case
+
+# Each type has its values between tildes.
+VALUES = {
+    "text": '~ padded ~NULL~\\N~\\.~=1+1~a,"b"\r\n\tc;|~007~n/a~😀~Total',
+    "bool": "t~f",
+    "int2": "-32768",
+    "int4": "2147483647",
+    "int8": "-9223372036854775808",
+    "float4": "0.1~NaN~-Infinity~-0~1e-45",
+    "float8": "0.30000000000000004~1.7976931348623157e308~Infinity~5e-324",
+    "numeric": "1.500~NaN~-Infinity~1e60~-0.000000000000000000000000000000000000000001",
+    "numeric(38,3)": "1.234~-0.001~99999999999999999999999999999999999.999",
+    "money": "1234.5~-0.01",
+    "date": "2024-02-29~4713-01-01 BC~0001-02-03~5874897-12-31~infinity~-infinity",
+    "time": "24:00~01:02:03.000004",
+    "timetz": "01:02:03-09:30",
+    "timestamp": "1969-12-31 23:59:59.999999~0044-03-15 12:00 BC~200000-01-01~-infinity",
+    "timestamptz": "2024-06-01 12:00+02~1800-01-01 00:00+00~0044-03-15 12:00+00 BC~infinity",
+    "interval": "-1 year 2 days -00:00:00.5~-1 day -1 hour",
+    "bytea": "~\\x00ff5c",
+    "uuid": "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11",
+    "json": '{"b": 1.0,  "b": "\\n"}~"x"~1e3~""',
+    "jsonb": '[1, {"a": null}]~"NA"~true',
+    "jsonpath": "$.a[*] ? (@ > 1)",
+    "char(3)": "a~",
+    "varchar(3)": "1,2",
+    '"char"': "-",
+    "name": "null",
+    "oid": "4294967295",
+    "regclass": "pg_class",
+    "bit(3)": "001",
+    "varbit": "~0",
+    "inet": "192.168.100.200",
+    "cidr": "::/0",
+    "macaddr": "08:00:2b:01:02:03",
+    "macaddr8": "08:00:2b:01:02:03:04:05",
+    "point": "(1,234)",
+    "line": "{1,2,3}",
+    "lseg": "[(0,0),(1,1)]",
+    "box": "(1,1),(0,0)",
+    "path": "[(0,0),(1,1)]",
+    "polygon": "((0,0),(1,1),(1,0))",
+    "circle": "<(0,0),1>",
+    "pg_lsn": "1/2",
+    "tsvector": "~a:1 b",
+    "tsquery": "a & !b",
+    "xml": "<a>b</a>",
+    "int[]": "{}~[0:1]={1,NULL}~{{1},{2}}",
+    "text[]": '{"a,b","NULL",""}',
+    "daterange": "empty~[2024-01-02,)",
+    "int4multirange": "{[1,2),[4,5)}",
+    "mood": "NA~",
+    "pair": '(1,"a b")~(,)',
+    "positive": "5",
+}
+ROWS = 12
+
+
+class Export(Case):
+    def test_every_type_comes_back(self) -> None:
+        columns = (
+            f"(string_to_array($v${values}$v$, '~'))[n]::{name} AS c{at}" for at, (name, values) in enumerate(VALUES.items())
+        )
+        self.sql(f"""CREATE TYPE mood AS ENUM ('NA', ''); CREATE TYPE pair AS (a int, b text);
+            CREATE DOMAIN positive AS int CHECK (VALUE > 0);
+            CREATE TABLE t AS SELECT {", ".join(columns)} FROM generate_series(1, {ROWS}) n; CREATE TABLE u (LIKE t)""")
+        self.env["PGOPTIONS"] = "-c DateStyle=SQL,DMY -c IntervalStyle=sql_standard"
+        self.env["PGTZ"] = "America/St_Johns"
+        self.assertIn("St_Johns", self.cli("sql", "-c", "SHOW TimeZone"))
+        expected = self.sql("SELECT t::text FROM t ORDER BY 1")
+        for file, table in [("t.csv", "u"), ("t.jsonl", "u"), ("t.parquet", "u"), ("t.parquet", "created")]:
+            with self.subTest(file=file, table=table):
+                self.cli("export", file, "--table=t", "--no-formula-guard")
+                self.cli("import", file, "--table", table, "--replace", "--keep-all-rows")
+                self.assertEqual(self.sql(f"SELECT t::text FROM {table} t ORDER BY 1"), expected)
+
+    def test_formulas_and_repeated_names(self) -> None:
+        export = ["export", "-", "--query", 'SELECT \'=a\' AS "@", -1 AS "@";']
+        self.assertIn("'@,'@\r\n'=a,-1\r\nNOTE: 3 values", self.cli(*export))
+        self.assertEqual(self.cli(*export, "--no-formula-guard"), "@,@\r\n=a,-1\r\n")
+        self.assertEqual(self.cli(*export, "--format=jsonl"), '{"@":"=a","@_2":-1}\n')
+
+    def test_a_failure_keeps_the_old_file(self) -> None:
+        self.sql("CREATE TABLE t AS SELECT 1 AS n")
+        for query, expected in [
+            ("SELECT 1 / (n - 1) FROM t", "division by zero"),
+            ("DELETE FROM t RETURNING n", "read-only transaction"),
+            ("SELECT 'NaN'::numeric(5,2)", "cast the column to text"),
+        ]:
+            self.assertIn(expected, self.cli("export", self.write("t.parquet", "old"), "--query", query, code=1))
+            self.assertEqual([file.read_text() for file in self.dir.iterdir()], ["old"])

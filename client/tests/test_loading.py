@@ -1,0 +1,86 @@
+"""What an import does to its table."""
+
+import csv
+import signal
+
+from support import SLOW_TABLE, TIMEOUT, Case
+
+TABLE = """CREATE TABLE t (id int PRIMARY KEY, "Name" varchar(3) NOT NULL, n int DEFAULT 7 CHECK (n > 0), up int REFERENCES t);
+    INSERT INTO t VALUES (1, 'old')"""
+BAD_ROWS = [
+    ("3,c,x,", 'column "n", value "x": not a number'),
+    ("3,c,1.5,", 'column "n", value "1.5": not an integer'),
+    ("3,long,1,", 'column "name", value "long": value too long'),
+    ("3,,1,", 'column "name", value "": null value'),
+    ("2,c,1,", 'column "id", value "2": duplicate key'),
+    ("3,c,1,99", 'column "up", value "99": insert or update'),
+]
+# A new table of this size is loaded under a staging name, before the file's end is read.
+LARGE = "id,n,text\n" + "".join(f"{number},1,{'x' * 5000}\n" for number in range(900))
+
+
+class Loading(Case):
+    def load(self, content: str, *options: str, code: int = 0) -> str:
+        return self.cli("import", "-", "--table=t", *options, stdin=content, code=code)
+
+    def test_modes(self) -> None:
+        self.sql(TABLE)
+        self.assertIn("--append", self.load("id\n2", code=1))
+        self.assertIn("--ignore", self.load("id,extra\n2,x", "--append", code=1))
+        self.load("NAME,extra,ID,up\nb,x,2.0,3\nc,x,003,", "--append", "--ignore=extra")
+        self.load("id,name\n2,new\n4,d", "--upsert")
+        self.assertEqual(self.sql("TABLE t ORDER BY id"), "1|old|7|∅\n2|new|7|3\n3|c|7|∅\n4|d|7|∅")
+        self.load("5,e,1", "--replace")
+        self.assertEqual(self.sql("TABLE t"), "5|e|1|∅")
+
+    def test_an_error_has_its_place_and_changes_nothing(self) -> None:
+        self.sql(TABLE)
+        for mode in ["--replace", "--upsert"]:
+            for row, expected in BAD_ROWS:
+                self.assertIn(f"line 5, {expected}", self.load(f'id,name,n,up\n2,"\n",1,\n\n{row}', mode, code=1))
+        self.assertEqual(self.sql("TABLE t"), "1|old|7|∅")
+
+    def test_rejects(self) -> None:
+        self.sql(TABLE)
+        content = "\n".join(["id,name,n,up", "2,b,1,", *(row for row, _ in BAD_ROWS), "=short", "4,d,1,2"])
+        self.assertIn("loaded 2 rows into public.t, and rejected 7", self.load(content, "--append", "--rejects=bad"))
+        rejects = list(csv.DictReader((self.dir / "bad").read_text().splitlines()))
+        self.assertEqual([int(row["line"]) for row in rejects], list(range(3, 10)))
+        self.assertEqual(rejects[-1]["row"], "'=short")
+        self.assertIn("every row was rejected", self.load("id\nx", "--replace", "--rejects=all", code=1))
+        lines = '{"id":1,"name":"new"}\n{"id":\n{"id":5}\n{"id":6,"name":"f"}'
+        self.load(lines, "--upsert", "--format=jsonl", "--rejects=lines")
+        self.assertEqual(self.sql('SELECT id || "Name" FROM t ORDER BY 1'), "1new\n2b\n4d\n6f")
+
+    def test_the_last_row_of_a_large_file_counts(self) -> None:
+        self.sql("CREATE TABLE phantomdb_import_123456789012345678 ()")
+        self.assertIn('line 902, column "id", value "5"', self.load(LARGE + "5,1,x", "--key=id", code=1))
+        self.assertEqual(self.tables(), "")
+        for value, expected in [("2", "bigint"), ("02", "text")]:
+            self.load(f"{LARGE}900,{value},x", "--key=id")
+            self.assertEqual(self.tables(), "t")
+            found = "SELECT n, pg_typeof(n), (SELECT count(*) FROM t), 't_pkey'::regclass FROM t WHERE id = 900"
+            self.assertEqual(self.sql(f"{found}; DROP TABLE t"), f"{value}|{expected}|901|t_pkey")
+
+    def test_ctrl_c_changes_nothing(self) -> None:
+        self.sql(SLOW_TABLE)
+        process = self.spawn("import", self.write("t.csv", "n\n0\n3600"), "--replace")
+        self.until_sleeping(1)
+        process.send_signal(signal.SIGINT)
+        self.assertEqual((process.wait(TIMEOUT), self.sql("TABLE t")), (1, "0"))
+
+    def test_collections(self) -> None:
+        self.load("_id,Sum,ok\na,1.50,TRUE\nb,,false", "--collection")
+        self.load('{"_id":"b","tags":[{"x":1}]}', "--collection", "--upsert")
+        expected = '{"ok": true, "Sum": 1.50, "_id": "a"}\n{"_id": "b", "tags": [{"x": 1}]}'
+        self.assertEqual(self.sql("SELECT doc FROM t ORDER BY _id"), expected)
+
+    def test_hostile_names_stay_text(self) -> None:
+        name = "x\" int); DROP TABLE t; --'\\\x1b[2J"
+        quoted = '"' + name.replace('"', '""') + '"'
+        self.write("t.csv", f"id,{quoted}\n1,{quoted}\n2,\\.\n")
+        for _ in range(2):
+            self.assertNotIn("\x1b", self.cli("import", "t.csv", "--table", name, "--keep-names", "--upsert", "--key=id"))
+        self.assertEqual(self.sql(f"SELECT {quoted} FROM {quoted} ORDER BY id"), f"{name}\n\\.")
+        for choice in ["id=int default 1", "id=int); SELECT (1", "id=numeric(1) unique"]:
+            self.assertIn("names no type", self.cli("import", "t.csv", "--type", choice, code=1))
