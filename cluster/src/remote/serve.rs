@@ -186,10 +186,15 @@ pub fn intents(engine: &AnySnapshot, range: &Descriptor, max: usize) -> Result<W
     let (records, mut batch) = (keys::upper_local(range.range), WriteBatch::new());
     let spans = range.spans.iter().map(|span| (Space::Intent, span));
     for (space, span) in [(Space::Data, &records)].into_iter().chain(spans) {
-        let mut iter = engine.iter(space, span, ReadMode::Block)?;
+        // An intent belongs to the range of its user key. If a span ends just behind that key, the intent sorts behind the end.
+        let hi = span.hi.strip_suffix(&[0]).filter(|_| space == Space::Intent);
+        let hi = hi.map_or_else(|| span.hi.clone(), |last| [last, &[0xFF; mvcc::SUFFIX + 1]].concat());
+        let mut iter = engine.iter(space, &Span { lo: span.lo.clone(), hi }, ReadMode::Block)?;
         let mut has_more = iter.seek_ge(&span.lo)?;
         while has_more {
-            batch.put(space, iter.key(), iter.value());
+            if space == Space::Data || span.contains(user_key(iter.key())) {
+                batch.put(space, iter.key(), iter.value());
+            }
             if batch.len() >= max {
                 return Ok(batch);
             }
