@@ -37,7 +37,11 @@ struct StoredFeatures(Option<Arc<Store>>);
 impl Features for StoredFeatures {
     fn in_use(&self) -> Vec<String> {
         let named = self.0.iter().flat_map(|store| store.features());
-        named.filter(|name| name != store::CLUSTER && name != store::RANGE_LEADERS).collect()
+        named
+            .filter(|name| {
+                ![store::CLUSTER, store::RANGE_LEADERS, store::DIRECT_COMMITS].contains(&name.as_str())
+            })
+            .collect()
     }
 
     fn is_known(&self, name: &str) -> bool {

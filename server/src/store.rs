@@ -26,12 +26,19 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub(crate) const CLUSTER: &str = "cluster";
 /// Nodes other than the meta leader may run sessions and lead ranges. Like `CLUSTER`, it says nothing about the rows.
 pub(crate) const RANGE_LEADERS: &str = "range-leaders";
+/// Gateways coordinate commits, and their records and intents name their epochs. A cluster spreads only with this protocol.
+pub(crate) const DIRECT_COMMITS: &str = "direct-commits";
 pub(crate) const RESTORING: &str = "RESTORING";
 const INITIALIZED: &str = "INITIALIZED";
 
 /// The features that this build can read.
 pub(crate) fn known() -> impl Iterator<Item = &'static str> {
-    FEATURES.iter().map(|feature| feature.name).chain([CLUSTER, RANGE_LEADERS, PARTIAL_REPLICAS])
+    FEATURES.iter().map(|feature| feature.name).chain([
+        CLUSTER,
+        RANGE_LEADERS,
+        DIRECT_COMMITS,
+        PARTIAL_REPLICAS,
+    ])
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

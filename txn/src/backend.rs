@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use cluster::snapshot::AppliedIndexes;
 use cluster::{Access, Descriptor, Leader, Node, ProposeError, Ranges, Route, SpanSet, SplitAt, Spread};
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use storage::Ts;
 use storage::engine::{AnyEngine, AnySnapshot, Engine as _, RangeId, Span, WriteBatch};
 
@@ -158,10 +158,13 @@ impl dyn Backend {
     ) -> Result<()> {
         let mut rest: Vec<&K> = keys.iter().collect();
         while !rest.is_empty() {
-            let mut moved = vec![];
-            for (route, positions) in self.parts(&rest)? {
+            let (parts, batch, mut rounds, mut moved) = (self.parts(&rest)?, &batch, vec![], vec![]);
+            for (route, positions) in &parts {
                 let part: Vec<&K> = positions.iter().map(|at| rest[*at]).collect();
-                if !self.replicate(route, || batch(&part)).await? {
+                rounds.push(self.replicate(*route, move || batch(&part)));
+            }
+            for (is_applied, (_, positions)) in join_all(rounds).await.into_iter().zip(parts) {
+                if !is_applied? {
                     moved.extend(positions);
                 }
             }

@@ -11,8 +11,7 @@
 //!    returns, and drops its row locks. Keys in several ranges go through `parallel_commit`. A batch of temporary
 //!    tables alone is applied here, bypassing log and ranges (`unlogged`).
 //!
-//! With sessions on several nodes, step 1 also latches at the leaders of the keys, and a gateway fetches the timestamp of step 3
-//! (`distributed::commit`).
+//! With sessions on several nodes, steps 1 and 2 run at the leaders of the keys (`distributed::coordinator`).
 //!
 //! Waits cannot form a cycle: step 1 waits in key order for commits that have not begun step 3 or will end; step 4 waits only
 //! for commits with a smaller timestamp; row locks are not waited for here.
@@ -32,7 +31,7 @@ use crate::buffer::{Expect, Write};
 use crate::cursor::Cursor;
 use crate::db::off_thread;
 use crate::detach::detach;
-use crate::distributed::latches::{Admission, RemoteLatches, admit};
+use crate::distributed::Coordinator;
 use crate::injected::Bug;
 use crate::large::commit::net_write;
 use crate::large::{self, spill_area::SpillAreaCursor};
@@ -56,6 +55,7 @@ pub struct Commit {
 }
 
 /// What one commit writes and depends on, in key order, each key once.
+#[derive(Default)]
 pub(crate) struct Work {
     pub(crate) keys: Vec<Key>,
     pub(crate) writes: Vec<Write>,
@@ -69,11 +69,11 @@ pub(crate) struct Work {
     pub(crate) isolation: Isolation,
 }
 
-/// How `commit_once` has ended, short of an error.
-pub(crate) enum Attempt {
+/// How `commit_locally` has ended, short of an error.
+enum Attempt {
     Committed(Ts),
-    /// Nothing has happened: this gateway cannot commit these keys by itself.
-    AtMetaLeader(Work),
+    /// Nothing has happened: other nodes may lead some of the keys, or their range is draining.
+    NeedsCoordinator(Work),
 }
 
 pub(crate) async fn commit(txn: &mut Transaction) -> Result<Commit> {
@@ -100,25 +100,27 @@ async fn commit_writes(txn: &mut Transaction, bytes: usize) -> Result<Commit> {
         }
         return Ok(Commit { ts: Some(large::commit::commit(txn).await?) });
     }
-    if db.peers.is_spread() {
-        return Ok(Commit { ts: Some(Box::pin(distributed::commit::commit(txn)).await?) });
-    }
-    let work = Work::of(txn);
-    match commit_once(&db, work, txn.tag()).await? {
-        Attempt::Committed(ts) => Ok(Commit { ts: Some(ts) }),
-        Attempt::AtMetaLeader(_) => Err(Error::NotLeader),
-    }
+    let ts = match commit_locally(&db, Work::of(txn), txn.tag()).await? {
+        Attempt::Committed(ts) => ts,
+        Attempt::NeedsCoordinator(work) => Box::pin(distributed::commit::commit(txn, work)).await?,
+    };
+    Ok(Commit { ts: Some(ts) })
 }
 
-pub(crate) async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Attempt> {
+/// Commits on a node that runs all sessions, or into temporary tables alone.
+async fn commit_locally(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Attempt> {
     let injected = &db.participant.injected;
     let is_unlogged = work.keys.iter().all(|key| storage::key::is_unlogged(key));
+    let generation = db.peers.generation();
     if !is_unlogged {
+        if db.peers.is_spread() || db.peers.is_draining() {
+            return Ok(Attempt::NeedsCoordinator(work));
+        }
         db.await_available(&work.keys).await?;
         db.keep_time().await;
     }
     let latched = if injected.has(Bug::OneLatch) { &work.keys[..1] } else { &work.keys };
-    let (slot, latches, remote) = loop {
+    let (slot, latches) = loop {
         let slot = CommitSlot::new();
         let latches = {
             let acquire = pin!(Latches::acquire(&db.participant.inflight, slot.clone(), latched));
@@ -130,21 +132,13 @@ pub(crate) async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Res
             large.slot.ended().await;
             continue;
         }
-        if is_unlogged || !db.peers.is_spread() && !db.peers.is_draining() {
-            break (slot, latches, RemoteLatches::default());
-        }
-        match Box::pin(admit(db, &work.keys)).await? {
-            Admission::Latched(remote) => break (slot, latches, remote),
-            Admission::Moving => {
-                drop(latches);
-                db.await_leader().await?;
-            }
-            Admission::AtMetaLeader => {
-                drop(latches);
-                return Ok(Attempt::AtMetaLeader(work));
-            }
-        }
+        break (slot, latches);
     };
+    // A drain changes the routing table first, and looks for latches second.
+    if !is_unlogged && db.peers.generation() != generation {
+        drop(latches);
+        return Ok(Attempt::NeedsCoordinator(work));
+    }
     if let Some(done) = validate_writes(db, &work, tag).await? {
         return Ok(Attempt::Committed(done));
     }
@@ -152,7 +146,6 @@ pub(crate) async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Res
         true => Box::pin(fetch_stamp(db, &slot, &work)).await?,
         false => stamp(db, &slot, &work.keys)?,
     };
-    remote.stamp(ts);
     if work.isolation == Isolation::Serializable {
         db.reserved.admit(|| work.keys.iter().map(span_of).collect())?;
     }
@@ -164,23 +157,12 @@ pub(crate) async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Res
     }
     if is_unlogged {
         latches.keep();
-        unlogged::commit(Stamped { db: db.clone(), work, ts, tag, slot, remote }).await?;
+        unlogged::commit(Stamped { db: db.clone(), work, ts, tag, slot, coordinator: None }).await?;
         return Ok(Attempt::Committed(ts));
     }
     let spread = db.backend.spread(&work.keys)?;
-    db.samples.note(ts, &work.keys);
     latches.keep();
-    let commit = Stamped { db: db.clone(), work, ts, tag, slot, remote };
-    match spread {
-        Spread::One(route) => Proposed::new(commit, route).finish().await?,
-        Spread::Many(parts)
-            if injected.has(Bug::MiddleKeysMisrouted)
-                && parts[0].1.contains(&(commit.work.keys.len() - 1)) =>
-        {
-            Proposed::new(commit, parts[0].0).finish().await?;
-        }
-        Spread::Many(parts) => parallel_commit::commit(commit, parts).await?,
-    }
+    Stamped { db: db.clone(), work, ts, tag, slot, coordinator: None }.write(spread).await?;
     Ok(Attempt::Committed(ts))
 }
 
@@ -324,13 +306,10 @@ fn stamp(db: &TxnDb, slot: &CommitSlot, keys: &[Key]) -> Result<Ts> {
     slot.stamp_above(served, || db.backend.next_ts())
 }
 
-/// Step 3 at a gateway. The answer usually closes what step 4 has to read of the catalog, which saves a round trip.
-async fn fetch_stamp(db: &TxnDb, slot: &CommitSlot, work: &Work) -> Result<Ts> {
-    if !db.participant.injected.has(Bug::UnstampedCommitsPassed) {
-        slot.request_stamp(db.snapshot_ts());
-    }
-    let required = db.remote_spans(work.required.iter().map(|(key, _)| key));
-    db.fetch_timestamp(required, |ts| slot.stamp_requested(ts)).await
+/// Step 3 at a gateway.
+async fn fetch_stamp(db: &Arc<TxnDb>, slot: &CommitSlot, work: &Work) -> Result<Ts> {
+    slot.request_stamp(db.snapshot_ts());
+    db.commit_timestamp(work).await.inspect(|ts| slot.stamp_requested(*ts))
 }
 
 /// Step 4.
@@ -417,18 +396,60 @@ pub(crate) struct Stamped {
     pub(crate) ts: Ts,
     pub(crate) tag: TxnTag,
     pub(crate) slot: Arc<CommitSlot>,
-    /// Released when this is dropped.
-    pub(crate) remote: RemoteLatches,
+    /// `None`: the slot holds all latches, on this node.
+    pub(crate) coordinator: Option<Box<Coordinator>>,
 }
 
 impl Stamped {
+    /// Step 5.
+    pub(crate) async fn write(self, spread: Spread) -> Result<()> {
+        self.db.samples.note(self.ts, &self.work.keys);
+        let route = match spread {
+            Spread::One(route) => route,
+            Spread::Many(parts)
+                if self.db.participant.injected.has(Bug::MiddleKeysMisrouted)
+                    && parts[0].1.contains(&(self.work.keys.len() - 1)) =>
+            {
+                parts[0].0
+            }
+            Spread::Many(parts) => return parallel_commit::commit(self, parts).await,
+        };
+        Proposed::new(self, route).finish().await
+    }
+
+    pub(crate) fn propose(&self, route: Route, batch: WriteBatch) -> backend::Proposed {
+        match self.coordinator {
+            Some(_) => self.propose_together(vec![(route, batch)]).swap_remove(0),
+            None => self.db.backend.propose(route, batch),
+        }
+    }
+
+    pub(crate) fn propose_together(&self, parts: Vec<(Route, WriteBatch)>) -> Vec<backend::Proposed> {
+        match &self.coordinator {
+            Some(coordinator) => coordinator.propose(self.ts, parts),
+            None => self.db.backend.propose_together(parts),
+        }
+    }
+
     /// The versions of the keys at these positions.
     pub(crate) fn batch(&self, part: impl Iterator<Item = usize> + Clone) -> WriteBatch {
         self.work.batch(part, self.ts, self.tag)
     }
 
+    /// Releases the latches of a part that has been withdrawn. Its keys ascend.
+    pub(crate) fn release_part(&self, keys: &[Key]) {
+        if let Some(coordinator) = &self.coordinator {
+            return coordinator.release(keys);
+        }
+        keys.iter().for_each(|key| self.db.participant.inflight.unlatch(key, &self.slot));
+        self.slot.note_partial_release();
+    }
+
     /// Releases the latches that are still held.
     pub(crate) fn release(&self) {
+        if let Some(coordinator) = &self.coordinator {
+            return coordinator.release(&[]);
+        }
         for key in &self.work.keys {
             self.db.participant.inflight.unlatch(key, &self.slot);
         }
@@ -459,7 +480,7 @@ impl Proposed {
         if commit.db.participant.injected.has(Bug::SeenBeforeDurable) {
             commit.db.participant.on_applied(&batch);
         }
-        self.proposed = Some(commit.db.backend.propose(self.route, batch));
+        self.proposed = Some(commit.propose(self.route, batch));
     }
 
     fn pause(&self) -> futures::future::BoxFuture<'static, ()> {
@@ -474,7 +495,7 @@ impl Proposed {
                 Ok(()) => {
                     let commit = self.commit.take().expect("only its end takes it");
                     // Application has released the latches of the versions it saw.
-                    if commit.work.writes.iter().any(Write::is_nothing) {
+                    if commit.coordinator.is_some() || commit.work.writes.iter().any(Write::is_nothing) {
                         commit.release();
                     }
                     return Ok(());

@@ -13,7 +13,7 @@ use storage::mvcc;
 
 use crate::backend::Backend;
 use crate::cursor::Cursor;
-use crate::distributed::{Peers, Role, RoutedBackend};
+use crate::distributed::{Peers, Role, RoutedBackend, get};
 use crate::gc::{BtreeGc, History};
 use crate::injected::Bug;
 use crate::key::{self, Coverage};
@@ -227,6 +227,9 @@ impl TxnDb {
 
     /// The version of `key` that a snapshot at `ts` sees; waits for commits and for the disk.
     pub(crate) async fn read(self: &Arc<Self>, key: &[u8], ts: Ts) -> Result<Newest> {
+        if self.peers.has_remote_ranges() && get::is_preferred(self, key, ts) {
+            return Box::pin(get::row(self, key, ts)).await;
+        }
         let hash = key::hash(key);
         self.close_key(hash, key, ts, None).await?;
         self.read_closed(hash, key, ts).await
@@ -286,12 +289,19 @@ impl TxnDb {
                 self.await_commit(&large.slot, Ts::MAX, &|held| held == key).await?;
             }
             if self.leads_key(key) {
-                return self.read_closed(key::hash(key), key, Ts::MAX).await;
-            }
-            if let Some(newest) = Box::pin(self.read_remote(key)).await? {
+                let newest = self.read_closed(key::hash(key), key, Ts::MAX).await?;
+                if !self.peers.is_spread() || self.is_decided(key, newest.ts) {
+                    return Ok(newest);
+                }
+            } else if let Some(newest) = Box::pin(self.read_remote(key)).await? {
                 return Ok(newest);
             }
         }
+    }
+
+    /// Whether a version that was just read counts. Its range may have arrived meanwhile, with the latch of an undecided part.
+    fn is_decided(&self, key: &[u8], ts: Ts) -> bool {
+        self.participant.inflight.holder(key).is_none_or(|commit| commit.ts() != Some(ts) || commit.is_done())
     }
 
     /// As `read_newest`, but without a message: of a range that is led elsewhere, whatever this node has applied.

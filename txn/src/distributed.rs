@@ -1,41 +1,47 @@
 //! Transactions on several nodes. Until a gateway joins, none of this runs: the rest of the crate pays one atomic load.
 //!
-//! The meta leader has one channel to each gateway (`peer`, `service`, `wire`), and gateways need none to each other. A transfer
-//! from a session on a gateway goes like this:
-//! 1. The gateway has joined for an epoch (`gateway`), which the meta leader renews and ends (`epoch`). The meta leader may have
-//!    made it the leader of some ranges (`transfer`); `routing` knows of which.
-//! 2. A statement gets a snapshot, and reads this node's replica, or any if it has none. For a range that is led elsewhere, its leader first closes
-//!    the timestamp (`reads`, `closed`), unless the index is at rest (`read_lease`). Another gateway is asked `direct`ly, and
-//!    a `stale` snapshot needs nobody.
-//! 3. A row lock is taken here, at the meta leader, and at the range's leader (`locks`, `lock_batch`, `unlock`). The meta leader collects all
+//! The meta leader issues timestamps and assigns ranges. Rows, row locks and commits go straight from a session's node to the
+//! leaders of their ranges (`peer`, `links`, `service`, `wire`). A transfer from a session on a gateway goes like this:
+//! 1. The gateway has joined for an epoch (`gateway`), which the meta leader renews and ends (`epoch`). The meta leader moves the
+//!    leadership of ranges (`transfer`) and tells all nodes (`assign`), so that each has the whole `routing` table.
+//! 2. A statement gets a snapshot. It asks another leader for a single row (`get`). For more, that closes the timestamp, and it reads
+//!    a replica (`reads`, `closed`). An index at rest (`read_lease`) and a `stale` snapshot need no message.
+//! 3. A row lock is taken here and at the range's leader (`locks`, `lock_batch`, `unlock`). The meta leader collects all
 //!    waits (`lock_report`) and finds the cycles that no node sees alone (`deadlock`).
-//! 4. A commit within one range that is led here asks only for its timestamp. Any other one goes to the meta leader (`commit`,
-//!    `export`), which coordinates two phases: it has the keys latched at their leaders (`latches`), and then proposes the
-//!    parts through them (`propose`).
-//! 5. A transaction that spills has a stand-in at the meta leader, which gathers all ranges for it (`large`).
+//! 4. The gateway is the `coordinator` of the `commit`. The leaders latch and validate their keys (`latches`), the `oracle` issues
+//!    the timestamp, and the leaders write their parts (`propose`). If the gateway dies, the meta leader decides (`recovery`).
+//! 5. A transaction that spills has a stand-in at the meta leader, which gathers all ranges for it (`large`, `export`).
 //!
-//! Only the meta leader writes commit records and intents, and it holds the latches of all keys of its commits. So it can finish
-//! a commit whose participant has died, and its successor recovers what a lone node would after a restart.
+//! Three promises hold for those who follow commits by their timestamps:
+//! - A commit is known at the leaders of all its keys before it takes its timestamp.
+//! - Closing a timestamp waits until every commit at or below it is decided, also one whose coordinator has died.
+//! - A new leader takes no part at or below a timestamp that its predecessor may have closed.
 //!
-//! Locks, in order: the routing table, an epoch's state, the lock table. None is held across a wait.
+//! Locks, in order: the routing table; an epoch's state, the attempts or the held latches; the lock table or the in-flight map.
+//! None is held across a wait.
 
+mod assign;
 mod closed;
 pub(crate) mod commit;
+mod coordinator;
 mod deadlock;
-mod direct;
 mod epoch;
 mod export;
 mod gateway;
+pub(crate) mod get;
 pub(crate) mod large;
-pub(crate) mod latches;
+mod latches;
+mod links;
 pub(crate) mod lock_batch;
 mod lock_report;
 pub(crate) mod locks;
 mod member;
+mod oracle;
 mod peer;
 mod propose;
 pub(crate) mod read_lease;
 pub(crate) mod reads;
+mod recovery;
 mod routing;
 mod service;
 mod stale;
@@ -44,10 +50,10 @@ pub(crate) mod unlock;
 mod wire;
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 
-pub use direct::Dial;
+pub(crate) use coordinator::Coordinator;
 pub(crate) use export::Exported;
+pub use links::Dial;
 pub(crate) use member::{GatewayNode, LeaderNode, Member};
 use peer::Peer;
 pub(crate) use propose::RoutedBackend;
@@ -56,7 +62,11 @@ pub use transfer::Gathered;
 #[cfg(test)]
 pub(crate) use transfer::MAX_CONCURRENT_RECALLS;
 
+use crate::outage::RangeSet;
 use crate::{Error, Result};
+
+/// The version of the messages between a gateway and the other nodes. A node joins only a meta leader with the same one.
+const PROTOCOL: u32 = 1;
 
 /// What a node is to the others.
 pub(crate) enum Role {
@@ -67,6 +77,7 @@ pub(crate) enum Role {
         node: Arc<dyn GatewayNode>,
         epoch: u32,
         meta_leader: Peer,
+        dial: Dial,
     },
 }
 
@@ -76,13 +87,17 @@ pub(crate) struct Peers {
     routing: Routing,
     closed: closed::ClosedIndexes,
     read_leases: read_lease::ReadLeases,
-    direct: direct::DirectLinks,
+    links: links::Links,
+    recent_reads: get::RecentReads,
+    oracle: oracle::OracleClient,
     stale: stale::StaleSnapshot,
     waiters: deadlock::Waiters,
     announced: locks::queue::Announced,
     moves: transfer::Moves,
-    /// Numbers the attempts to latch at gateways.
-    last_commit: AtomicU64,
+    commits: coordinator::Commits,
+    latches: latches::HeldLatches,
+    /// At the meta leader: the ranges that it has recalled and cannot open. At a gateway: all unavailable ones, as of its renewal.
+    pub(crate) unavailable: tokio::sync::watch::Sender<RangeSet>,
 }
 
 impl Peers {
@@ -91,19 +106,36 @@ impl Peers {
             Role::Gateway { meta_leader, .. } => Lead::At(meta_leader.clone()),
             Role::Alone | Role::MetaLeader(_) => Lead::Here,
         });
-        let (closed, read_leases, direct, stale, waiters, announced, moves, last_commit) = Default::default();
+        let (closed, read_leases, links, recent_reads, oracle, stale) = Default::default();
+        let (waiters, announced, moves, commits, latches, unavailable) = Default::default();
         Arc::new(Peers {
             role,
             routing,
             closed,
             read_leases,
-            direct,
+            links,
+            recent_reads,
+            oracle,
             stale,
             waiters,
             announced,
             moves,
-            last_commit,
+            commits,
+            latches,
+            unavailable,
         })
+    }
+
+    /// Ends a gateway's epoch, so that the meta leader decides its commits.
+    pub(crate) fn end_own_epoch(&self) {
+        if let Role::Gateway { node, .. } = &self.role {
+            node.end();
+        }
+    }
+
+    /// Counts the changes of the routing table.
+    pub(crate) fn generation(&self) -> u64 {
+        self.routing.generation()
     }
 
     /// Whether sessions run on more than one node.

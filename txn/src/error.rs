@@ -132,6 +132,8 @@ pub enum MoveRefusal {
     Replicating,
     #[error("the range is unavailable")]
     Unavailable,
+    #[error("another node cannot reach the node")]
+    Unreachable,
     #[error("the node did not take the range")]
     NotTaken,
 }
@@ -145,6 +147,7 @@ impl MoveRefusal {
             | Self::UnhealthyNode
             | Self::Replicating
             | Self::Unavailable
+            | Self::Unreachable
             | Self::NotTaken => true,
         }
     }

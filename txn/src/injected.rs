@@ -103,6 +103,22 @@ pub(crate) enum Bug {
     MovesWithoutDraining,
     /// Its row locks do not go with it.
     LocksStayBehind,
+    /// Nor do the latches of the commits that are writing there.
+    LatchesStayBehind,
+    /// A coordinator queues at all participants at once.
+    LatchesAwaitedAtOnce,
+    /// A participant shows its part as soon as it is applied.
+    PartsUnlatchThemselves,
+    /// A commit takes its timestamp from a request that had left before it came.
+    LateRequestsJoin,
+    /// A session answers its client before other nodes have released its locks.
+    UnlocksNotAwaited,
+    /// A gateway takes parts and cleanup from an epoch that has ended.
+    EpochNotFenced,
+    /// A new leader serves the parts of an ended epoch before they are decided.
+    OrphansNotLatched,
+    /// The meta leader does not hear of a failed link between two gateways.
+    LostLinksUnreported,
     /// A gateway's ranges and locks are taken while it may still answer clients.
     EpochNotWaitedOut,
     /// Nobody looks for deadlocks over several nodes.

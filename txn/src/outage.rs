@@ -4,9 +4,11 @@
 //! keys. It gives up all its other keys (`parallel_commit::abort`). Whoever waits for a latch in an unavailable range fails with
 //! `Unavailable`, and so lets go of what it holds itself.
 //!
-//! Only the meta leader knows which ranges are unavailable. It recalls them from its gateways (`distributed::transfer`).
+//! The meta leader finds out which ranges are unavailable, and recalls them (`distributed::transfer`). Gateways learn of them with
+//! their renewals.
 
 use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -41,8 +43,12 @@ fn whole_indexes(span: &Span) -> Span {
 
 impl TxnDb {
     pub(crate) fn unavailable_ranges(&self) -> RangeSet {
-        let leader = self.backend.leader().filter(|leader| leader.ranges().has_placed());
-        leader.map(|leader| leader.unserved_ranges()).unwrap_or_default()
+        if !self.ranges().has_placed() {
+            return RangeSet::new();
+        }
+        let mut ranges = self.backend.leader().map(|leader| leader.unserved_ranges()).unwrap_or_default();
+        ranges.extend(self.peers.unavailable.borrow().iter());
+        ranges
     }
 
     pub(crate) fn unavailable_spans(&self) -> SpanSet {
@@ -56,7 +62,11 @@ impl TxnDb {
         let Some(leader) = self.backend.leader().filter(|_| !spans.is_empty()) else {
             return SpanSet::default();
         };
-        leader.undecided_keys().iter().chain(spans.iter()).map(whole_indexes).collect()
+        [leader.undecided_keys(), self.stuck_orphans(), spans]
+            .iter()
+            .flat_map(|it| it.iter())
+            .map(whole_indexes)
+            .collect()
     }
 
     /// Awaits `work`, but fails as soon as `needed` chooses one of the unavailable ranges.
@@ -65,12 +75,33 @@ impl TxnDb {
         needed: &(dyn Fn(&RangeSet) -> Option<RangeId> + Sync),
         work: impl Future<Output = T> + Unpin,
     ) -> Result<T> {
-        let Some(leader) = self.backend.leader().filter(|leader| leader.ranges().has_placed()) else {
+        if !self.ranges().has_placed() {
             return Ok(work.await);
-        };
-        match select(work, Box::pin(leader.await_unserved(needed))).await {
+        }
+        match select(work, Box::pin(self.await_unavailable(needed))).await {
             Either::Left((output, _)) => Ok(output),
             Either::Right((range, _)) => Err(unavailable(range)),
+        }
+    }
+
+    async fn await_unavailable(&self, needed: &(dyn Fn(&RangeSet) -> Option<RangeId> + Sync)) -> RangeId {
+        let mut listed = self.peers.unavailable.subscribe();
+        loop {
+            let ranges = listed.borrow_and_update().clone();
+            if !ranges.is_empty()
+                && let Some(range) = needed(&ranges)
+            {
+                return range;
+            }
+            let unserved = async {
+                match self.backend.leader() {
+                    Some(leader) => leader.await_unserved(needed).await,
+                    None => std::future::pending().await,
+                }
+            };
+            if let Either::Left((range, _)) = select(pin!(unserved), pin!(listed.changed())).await {
+                return range;
+            }
         }
     }
 
@@ -105,8 +136,13 @@ impl TxnDb {
         wanted: &(dyn Fn(&[u8]) -> bool + Sync),
     ) -> Result<()> {
         let held = || self.participant.inflight.keys_of(commit, wanted);
-        let released = commit.wait_while(|| blocks() && !(commit.is_aborted() && held().is_empty()));
-        self.unless_unavailable(&|ranges| self.range_among(ranges, &held()), Box::pin(released)).await
+        let waits = || blocks() && !(commit.is_partly_released() && held().is_empty());
+        while waits() {
+            commit.stuck_on().map_or(Ok(()), |range| Err(unavailable(range)))?;
+            let released = commit.wait_while(|| waits() && commit.stuck_on().is_none());
+            self.unless_unavailable(&|ranges| self.range_among(ranges, &held()), Box::pin(released)).await?;
+        }
+        Ok(())
     }
 
     /// Where in a span large transactions up to `ts` have rows that they cannot move into their ranges, since those are unavailable.

@@ -21,7 +21,7 @@
 //!    goes last: only it names the primary's keys, and without the intent that is missing it says all the time that nothing
 //!    has happened.
 //! 5. After a restart whoever serves the ranges goes by the rule: `recover` takes back what commits that have not
-//!    happened have written, before anybody can read it.
+//!    happened have written, before anybody can read it. The same rule decides the `orphans` of a gateway that has died.
 //!
 //! A commit in both global and placed ranges takes two rounds, so that no node needs a placed range to read the catalog. The placed
 //! parts go first. The primary is global, and its record names only the global intents: it is written when the others are there.
@@ -30,6 +30,7 @@
 //! Until a commit is decided its timestamp is pinned: old versions under its own may be needed again.
 
 mod abort;
+pub(crate) mod orphans;
 mod record;
 mod recover;
 mod resolve;
@@ -41,6 +42,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use cluster::Route;
+use cluster::proto::txn::GetKind;
 use futures::FutureExt;
 use futures::future::ready;
 use storage::Ts;
@@ -51,6 +53,7 @@ use crate::buffer::Write;
 use crate::commit::Stamped;
 use crate::db::off_thread;
 use crate::detach::Uncancellable;
+use crate::distributed::get;
 use crate::injected::Bug;
 use crate::large;
 use crate::participant::cache::Newest;
@@ -105,13 +108,13 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
                 let undone = db.unless_unavailable(&|ranges| db.range_among(ranges, keys), undo).await;
                 let Err(error) = undone.flatten() else {
                     db.backend.pause(QUEUE_PAUSE).await;
-                    parts = db.backend.parts(keys)?;
+                    parts = db.backend.parts(keys).inspect_err(|_| commit.release())?;
                     continue;
                 };
                 error
             }
             Err(Rejected::Not(error)) => error,
-            // The next leaseholder recovers the commit from its record and intents.
+            // The meta leader, or the next one, recovers the commit from its record and intents.
             Err(Rejected::Unknown(error)) => {
                 abandon(&commit);
                 return Err(error);
@@ -134,6 +137,7 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
 
 /// Parts of the commit may be in the engine. Those who wait for it may go on only when their reads fail anyway.
 fn abandon(commit: &Stamped) {
+    commit.db.peers.end_own_epoch();
     if commit.db.backend.is_over() {
         commit.release();
     }
@@ -166,6 +170,7 @@ impl Prewrite {
     /// Step 1. When it returns, all outcomes are known except those in unavailable ranges.
     async fn run(&mut self, commit: &Stamped) -> Result<(), Rejected> {
         if self.deciding < self.parts.len() {
+            commit.coordinator.iter().for_each(|coordinator| coordinator.stamp_all(commit.ts));
             self.round(commit, self.deciding..self.parts.len()).await?;
         }
         self.round(commit, 0..self.deciding).await
@@ -176,7 +181,7 @@ impl Prewrite {
         let (db, staged) = (&commit.db, metadata(commit, &self.parts[..self.deciding]));
         let batches = positions.clone().map(|at| self.batch(commit, &staged, at)).collect();
         let mut failures = vec![];
-        for (at, mut proposed) in positions.zip(db.backend.propose_together(batches)) {
+        for (at, mut proposed) in positions.zip(commit.propose_together(batches)) {
             let range = self.parts[at].0.range;
             let outcome = loop {
                 match db.unless_unavailable(&|ranges| ranges.get(&range).copied(), &mut proposed).await {
@@ -184,7 +189,7 @@ impl Prewrite {
                     outcome => break outcome,
                 }
                 let (route, batch) = self.batch(commit, &staged, at);
-                proposed = db.backend.propose(route, batch);
+                proposed = commit.propose(route, batch);
             };
             match outcome {
                 Ok(Ok(())) => drop(self.sent.insert(at, ready(Ok(())).boxed())),
@@ -202,8 +207,8 @@ impl Prewrite {
         let (route, part) = &self.parts[at];
         let (mut batch, keys) = (commit.batch(part.iter().copied()), keys_at(commit, part));
         match at {
-            0 => record::put_staged(&mut batch, staged, &keys),
-            _ => record::put_lock(&mut batch, staged, &keys),
+            0 => record::put_staged(&mut batch, staged, &keys, commit.db.epoch()),
+            _ => record::put_lock(&mut batch, staged, &keys, commit.db.epoch()),
         }
         (*route, batch)
     }
@@ -272,6 +277,15 @@ struct Undone {
 
 impl Undone {
     async fn read_all(db: &Arc<TxnDb>, keys: &[Key], ts: Ts) -> Result<Vec<Undone>> {
+        if db.peers.has_remote_ranges() {
+            let before = Box::pin(get::at_leaders(db, keys, ts, GetKind::Overwritten)).await?;
+            return Ok(keys
+                .iter()
+                .cloned()
+                .zip(before)
+                .map(|(key, before)| Undone { key, before })
+                .collect());
+        }
         let (db, keys) = (db.clone(), keys.to_vec());
         off_thread(move || keys.into_iter().map(|key| Undone::read(&db, key, ts)).collect()).await
     }
@@ -297,6 +311,12 @@ impl Undone {
             None => record::delete_version(batch, &self.key, ts),
         }
     }
+}
+
+/// At the leader of a key: the version that a commit at `ts` has written over.
+pub(crate) async fn overwritten(db: &Arc<TxnDb>, key: Key, ts: Ts) -> Result<Newest> {
+    let db = db.clone();
+    off_thread(move || Ok(Undone::read(&db, key, ts)?.before)).await
 }
 
 impl AsRef<[u8]> for Undone {

@@ -7,7 +7,7 @@ use super::Role;
 use super::services::{Admission, DRAIN, MetaLeader, Services, until};
 use super::view::{Source, sql_options};
 use crate::spread::{self, MetaLeaderClient};
-use crate::store::RANGE_LEADERS;
+use crate::store::{DIRECT_COMMITS, RANGE_LEADERS};
 use backup::ShareWriter;
 use bytes::Bytes;
 use cluster::net::Net;
@@ -145,7 +145,13 @@ impl Role {
 
     async fn serve_epoch(&self, channel: &Arc<Channel>, term: Term, orders: &watch::Receiver<Order>) {
         let mut directives = orders.clone();
-        while !(*orders.borrow() == Order::Join && self.is_available() && self.is_healthy()) {
+        // An older meta leader has another transaction protocol, and runs all sessions itself.
+        let has_protocol = || {
+            let leader = self.node.cluster.members().get(channel.peer());
+            leader.is_some_and(|leader| leader.profile.knows.iter().any(|name| name == DIRECT_COMMITS))
+        };
+        while !(*orders.borrow() == Order::Join && has_protocol() && self.is_available() && self.is_healthy())
+        {
             tokio::select! {
                 Ok(()) = directives.changed() => {}
                 () = self.closes() => return,
@@ -165,12 +171,12 @@ impl Role {
     }
 
     async fn join(&self, gateway: Gateway, channel: &Arc<Channel>) -> Result<Arc<Services>, String> {
-        self.node.store.name(RANGE_LEADERS).map_err(|e| e.to_string())?;
+        self.node.store.name(DIRECT_COMMITS).map_err(|e| e.to_string())?;
         let (lease, client) = (gateway.lease().clone(), MetaLeaderClient::new(channel.clone()));
         let lease_start = client.lease_start().await.map_err(|e| e.to_string())?;
-        let db = TxnDb::join(gateway, channel.clone(), self.node.budget.txn.clone()).await;
+        let dial = dial(self.node.net.clone().ok_or("this node has no network")?, lease.term());
+        let db = TxnDb::join(gateway, channel.clone(), dial, self.node.budget.txn.clone()).await;
         let db = db.map_err(|e| format!("transactions: {e}"))?;
-        self.node.net.clone().into_iter().for_each(|net| db.dial_gateways_with(dial(net, lease.term())));
         let mock_secret =
             sql::shared::mock_secret(&db).await.map_err(|e| format!("the login secret: {e}"))?;
         let (options, sessions) = (sql_options(self, Source::Gateway(client.clone())), self.new_sessions());

@@ -6,7 +6,7 @@ use super::placement::PolicyCache;
 use super::planner::{Action, Candidates, Decision, NodeLoad, Picture, Planner};
 use super::{CpuMeter, Directory};
 use crate::role::{Role, node_rows, until};
-use crate::store::{RANGE_LEADERS, Store};
+use crate::store::{DIRECT_COMMITS, Store};
 use cluster::keys::{FIRST_DATA, META};
 use cluster::net::Net;
 use cluster::placement::Replicas;
@@ -244,7 +244,7 @@ impl Balancer {
         if !is_voter || is_draining || !self.leader.followers().get(&node).is_some_and(|it| it.is_sound()) {
             return Err(refuse("the node is not a healthy voter"));
         }
-        self.require(RANGE_LEADERS).await.map_err(|error| refuse(&error))
+        self.require(DIRECT_COMMITS).await.map_err(|error| refuse(&error))
     }
 
     /// Sends directives to one follower and keeps its reports, until the channel closes.
@@ -336,7 +336,7 @@ impl Balancer {
             let mut planner = self.planner.lock().await;
             let plan = planner.plan(&self.picture(&sql), || self.sampled_commits());
             plan.decisions.into_iter().for_each(|decision| self.record(decision));
-            self.set_wants_gateways(plan.wants_gateways && self.require(RANGE_LEADERS).await.is_ok());
+            self.set_wants_gateways(plan.wants_gateways && self.require(DIRECT_COMMITS).await.is_ok());
             let moves = futures::stream::iter(
                 plan.moves.into_iter().filter(|_| !self.is_stepping_down.load(Relaxed)),
             );
@@ -378,7 +378,7 @@ impl Balancer {
         }
         let ranges = self.leader.ranges().all().into_keys().filter(|range| *range != META);
         let is_older = |it: &cluster::members::Member| {
-            it.id != meta_leader && !it.profile.knows.iter().any(|name| name == RANGE_LEADERS)
+            it.id != meta_leader && !it.profile.knows.iter().any(|name| name == DIRECT_COMMITS)
         };
         Picture {
             now: self.began.elapsed(),

@@ -17,9 +17,9 @@ use std::sync::Arc;
 use storage::engine::{RangeId, Span};
 use txn::SplitAt;
 
-/// Serves all layers on a new channel, until it closes or the lease ends. A gateway serves only reads.
+/// Serves all layers on a new channel, until it closes or the lease ends. A gateway serves only transactions.
 pub(crate) fn serve_follower(services: &Arc<Services>, channel: Arc<Channel>) {
-    let Some(leader) = services.of_leader() else { return services.sql.db.serve_direct(&channel) };
+    let Some(leader) = services.of_leader() else { return services.sql.db.serve_link(&channel) };
     services.sql.db.serve_gateway(&channel);
     sql::serve_gateway(&services.sql, &services.sessions, &channel);
     channel.serve(Service::Server, Arc::new(Requests(services.clone())));

@@ -2,14 +2,13 @@
 //!
 //! | Keys | Way | Round trips before the Raft round |
 //! |---|---|---|
-//! | all led by the meta leader, which runs the session | as on a lone node | 0 |
-//! | in one range that the session's gateway leads | there; the timestamp is fetched | 1 |
-//! | any other | the meta leader coordinates: `Commit`, `Latch`, `Propose` | up to 3 |
+//! | all led by the meta leader | it runs there; a gateway sends it `Commit` | 0 or 1 |
+//! | all led by the session's gateway | it runs there; the timestamp is fetched | 1 |
+//! | any other | the session's node is the `coordinator` | up to 3, and 1 to validate reads elsewhere |
 //!
-//! A commit is sent once and never again: when its answer is lost, so is the epoch, and the outcome is unknown. Writes to
+//! `Commit` is sent once and never again: when its answer is lost, so is the epoch, and the outcome is unknown. Writes to
 //! temporary tables stay on the session's node, and are applied when the others have committed.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cluster::NodeId;
@@ -19,17 +18,17 @@ use cluster::rpc::Channel;
 use storage::Ts;
 use storage::mvcc::TxnTag;
 
+use super::coordinator::{self, Latching, Outcome};
 use super::{export, wire};
-use crate::commit::{Attempt, Commit, Stamped, Work, commit_once, validate_writes};
+use crate::commit::{Commit, Stamped, Work, validate_writes};
 use crate::participant::inflight::CommitSlot;
 use crate::session::SessionState;
 use crate::{Error, Key, Result, Transaction, TxnDb, Uncancellable, unlogged};
 
-/// Commits writes that fit into memory.
-pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
+/// Commits writes that fit into memory, and are not all temporary.
+pub(crate) async fn commit(txn: &mut Transaction, mut work: Work) -> Result<Ts> {
     let (db, tag, session) = (txn.db.clone(), txn.tag(), txn.session.clone());
-    let mut work = Work::of(txn);
-    let Some(temporary) = split_off_temporary(&db, &mut work, tag).await? else {
+    let Some(temporary) = take_temporary(&db, &mut work, tag).await? else {
         return commit_logged(&db, work, tag, session.as_deref()).await;
     };
     Uncancellable::new(async move {
@@ -39,14 +38,7 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     .await
 }
 
-/// The validated writes to temporary tables, of a transaction that has others as well.
-async fn split_off_temporary(db: &Arc<TxnDb>, work: &mut Work, tag: TxnTag) -> Result<Option<Work>> {
-    match work.keys.first().is_some_and(|key| storage::key::is_unlogged(key)) {
-        true => Ok(None),
-        false => take_temporary(db, work, tag).await,
-    }
-}
-
+/// Takes out the writes to temporary tables, and validates them.
 pub(super) async fn take_temporary(db: &Arc<TxnDb>, work: &mut Work, tag: TxnTag) -> Result<Option<Work>> {
     let Some(temporary) = work.split_off_unlogged() else { return Ok(None) };
     validate_writes(db, &temporary, tag).await.map(|_| Some(temporary))
@@ -54,24 +46,33 @@ pub(super) async fn take_temporary(db: &Arc<TxnDb>, work: &mut Work, tag: TxnTag
 
 /// No latches: only the session that commits can touch these keys.
 pub(super) async fn apply_temporary(db: &Arc<TxnDb>, work: Work, ts: Ts, tag: TxnTag) -> Result<()> {
-    let (db, slot, remote) = (db.clone(), CommitSlot::new(), Default::default());
-    unlogged::commit(Stamped { db, work, ts, tag, slot, remote }).await
+    unlogged::commit(Stamped { db: db.clone(), work, ts, tag, slot: CommitSlot::new(), coordinator: None })
+        .await
 }
 
 async fn commit_logged(
     db: &Arc<TxnDb>,
-    work: Work,
+    mut work: Work,
     tag: TxnTag,
     session: Option<&SessionState>,
 ) -> Result<Ts> {
-    let leader = leader_of_most(db, &work.keys);
-    let (ts, leader) = match commit_once(db, work, tag).await? {
-        Attempt::Committed(ts) => (ts, leader),
-        Attempt::AtMetaLeader(work) => {
-            let Committed { ts, leader } = forward(db, export::of_work(work, tag)).await?;
-            (Ts(ts.ok_or_else(wire::malformed)?), leader.map(NodeId))
+    let mut latching = Latching::AtOnce;
+    let (ts, leader) = loop {
+        let leader = sole_leader(db, &work.keys);
+        if db.meta_leader().is_some_and(|channel| Some(channel.peer()) == leader) {
+            let committed = Box::pin(forward(db, export::of_work(work, tag))).await?;
+            break (Ts(committed.ts.ok_or_else(wire::malformed)?), leader);
         }
+        work = match coordinator::attempt(db, work, tag, latching).await? {
+            Outcome::Committed(ts) => break (ts, leader),
+            Outcome::Busy(work) => {
+                latching = Latching::InOrder;
+                work
+            }
+            Outcome::Moving(work) => db.await_leader().await.map(|()| work)?,
+        };
     };
+    db.observe(ts);
     session.inspect(|session| session.note_commit(leader));
     Ok(ts)
 }
@@ -97,7 +98,7 @@ async fn forward(db: &TxnDb, transaction: proto::Transaction) -> Result<Committe
 }
 
 /// The meta leader's half of `forward`.
-pub(super) async fn coordinate(db: &Arc<TxnDb>, from: &Channel, request: proto::Commit) -> Result<Committed> {
+pub(super) async fn serve(db: &Arc<TxnDb>, from: &Channel, request: proto::Commit) -> Result<Committed> {
     let state = request.transaction.ok_or_else(wire::malformed)?;
     // A stand-in has to be taken before the request behind this one ends it. Anything else leaves the connection's thread first.
     if state.large.is_some() || state.writes.len() <= export::FEW_WRITES {
@@ -112,22 +113,17 @@ pub(super) async fn coordinate(db: &Arc<TxnDb>, from: &Channel, request: proto::
 }
 
 async fn commit_copy(db: &Arc<TxnDb>, state: proto::Transaction) -> Result<Committed> {
-    let (mut txn, session) = (export::adopt(db, state)?, Arc::new(SessionState::default()));
-    txn.session = Some(session.clone());
+    let mut txn = export::adopt(db, state)?;
     let commit = crate::commit::commit(&mut txn).await;
     txn.forget_outcome();
-    Ok(Committed { ts: commit?.ts.map(|ts| ts.0), leader: session.take_commit_leader().map(|node| node.0) })
+    Ok(Committed { ts: commit?.ts.map(|ts| ts.0) })
 }
 
-/// `None`: they are temporary, or a gateway does not know.
-fn leader_of_most(db: &TxnDb, keys: &[Key]) -> Option<NodeId> {
-    let own = db.peers.member().ok()?.id();
-    let mut keys_led: BTreeMap<NodeId, usize> = BTreeMap::new();
-    let parts = db.backend.parts(keys).ok().filter(|_| !storage::key::is_unlogged(&keys[0]))?;
-    for (route, positions) in parts {
-        let leader =
-            db.peers.routing.table().of_range(route.range).peer().map_or(own, |at| at.channel.peer());
-        *keys_led.entry(leader).or_default() += positions.len();
-    }
-    keys_led.into_iter().max_by_key(|(_, keys)| *keys).map(|(node, _)| node)
+/// The node that leads all of these keys, if there is one.
+fn sole_leader(db: &TxnDb, keys: &[Key]) -> Option<NodeId> {
+    let (own, table) = (db.peers.member().ok()?.id(), db.peers.routing.table());
+    let mut leaders =
+        keys.iter().map(|key| table.of_key(db, key).peer().map_or(own, |peer| peer.channel.peer()));
+    let first = leaders.next()?;
+    leaders.all(|leader| leader == first).then_some(first)
 }

@@ -1,15 +1,15 @@
 //! The meta leader's side of epochs. An epoch lasts as long as its channel.
 //!
 //! A gateway answers clients only for the time that its last renewal has granted. So when the channel closes, the meta leader
-//! waits that time out: then the epoch has *expired*, and its locks go. It has *ended* when its ranges are led here again.
+//! waits that time out: then the epoch has *expired*, and its locks go. It has *ended* when its ranges are led here again,
+//! and its commits are decided as far as their ranges are available (`recovery`).
 
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::NodeId;
-use cluster::proto::txn::request::Kind;
-use cluster::proto::txn::{EndEpoch, Joined, Renew, Renewed, SafePoints};
+use cluster::proto::txn::{Join, Joined, Renew, Renewed, SafePoints};
 use cluster::rpc::{Channel, Service};
 use futures::future::{BoxFuture, join_all, select};
 use futures::{FutureExt, pin_mut};
@@ -19,8 +19,9 @@ use tokio::sync::watch;
 
 use super::large::StandIns;
 use super::peer::Peer;
+use super::recovery::{Progress, Recovery};
 use super::service::LeaderService;
-use super::{deadlock, locks, transfer};
+use super::{PROTOCOL, assign, deadlock, locks, transfer};
 use crate::gc::Covered;
 use crate::injected::Bug;
 use crate::{Error, Result, TxnDb};
@@ -55,10 +56,18 @@ struct EpochState {
     oldest_snapshots: [Ts; 2],
     waiting: u32,
     is_leaving: bool,
+    /// Its ranges are being recalled, because another gateway cannot reach it.
+    is_unreachable: bool,
 }
 
 impl Epoch {
-    pub(super) fn renew(&self, db: &TxnDb, renew: Renew) -> Result<Renewed> {
+    pub(super) fn renew(&self, db: &Arc<TxnDb>, renew: Renew) -> Result<Renewed> {
+        renew
+            .unreachable
+            .iter()
+            .filter_map(|epoch| db.epoch_of(*epoch))
+            .for_each(|it| it.recall_ranges(db.clone()));
+        let unavailable_ranges = db.unavailable_ranges().into_iter().map(|range| range.0).collect();
         let (node, mut state) = (db.peers.leader_node()?, self.state.lock());
         if self.peer.channel.is_closed() {
             return Err(Error::LeadershipLost);
@@ -72,7 +81,28 @@ impl Epoch {
             db.participant.covered.add(garbage.index.into(), covered);
         }
         let granted_micros = u64::try_from(granted.as_micros()).unwrap_or(u64::MAX);
-        Ok(Renewed { granted_micros, snapshot: db.snapshot_ts().0, safe_points: Some(safe_points(db)) })
+        Ok(Renewed {
+            granted_micros,
+            snapshot: db.snapshot_ts().0,
+            safe_points: Some(safe_points(db)),
+            unavailable_ranges,
+        })
+    }
+
+    /// Another gateway has lost its link to this one.
+    fn recall_ranges(self: Arc<Self>, db: Arc<TxnDb>) {
+        if std::mem::replace(&mut self.state.lock().is_unreachable, true) {
+            return;
+        }
+        tracing::info!(
+            node = self.peer.channel.peer().0,
+            "recalling the ranges of a gateway that another cannot reach"
+        );
+        self.peer.channel.clone().spawn(async move {
+            // It fails only when the lease ends.
+            drop(transfer::recall_from(&db, self.peer.epoch).await);
+            self.state.lock().is_unreachable = false;
+        });
     }
 
     /// The gateway has ended the epoch itself: there is nothing to wait out.
@@ -117,28 +147,40 @@ pub(super) fn safe_points(db: &TxnDb) -> SafePoints {
     SafePoints { lsm: db.gc_safe_point().0, btree: db.btree_safe_point().0 }
 }
 
-pub(super) fn join(db: &Arc<TxnDb>, channel: Arc<Channel>, joined: &OnceLock<Arc<Epoch>>) -> Result<Joined> {
+pub(super) fn join(
+    db: &Arc<TxnDb>,
+    channel: Arc<Channel>,
+    request: Join,
+    joined: &OnceLock<Arc<Epoch>>,
+) -> Result<Joined> {
+    if request.protocol != PROTOCOL {
+        let reason = format!(
+            "the meta leader has version {PROTOCOL} of the transaction protocol, not {}",
+            request.protocol
+        );
+        return Err(Error::Cluster(reason.into()));
+    }
     let floor = db.backend.next_ts()?;
     let state = Mutex::new(EpochState { oldest_snapshots: [floor; 2], ..EpochState::default() });
-    let (epoch, holds) = db.peers.routing.change(|table| {
+    let (epoch, holds, assignments) = db.peers.routing.change(|table| {
         table.last_epoch += 1;
         let (peer, phase) = (Peer { epoch: table.last_epoch, channel }, watch::Sender::new(Phase::Live));
         let epoch = Arc::new(Epoch { peer, stand_ins: StandIns::default(), state, phase });
         table.epochs.insert(epoch.peer.epoch, epoch.clone());
-        (epoch, locks::held_everywhere(db))
+        (epoch, locks::held_everywhere(db), assign::current(db, table))
     });
     let Peer { epoch: number, channel } = &joined.get_or_init(|| epoch.clone()).peer;
     tracing::info!(node = channel.peer().0, epoch = number, "a gateway has joined");
-    channel.spawn(run(db.clone(), epoch));
+    channel.spawn(run(db.clone(), epoch, floor));
     if *number == 1 {
         channel.spawn(monitor(Arc::downgrade(db)));
         channel.spawn(deadlock::search(Arc::downgrade(db)));
     }
-    Ok(Joined { epoch: *number, floor: floor.0, holds })
+    Ok(Joined { epoch: *number, floor: floor.0, holds, assignments })
 }
 
 /// From an epoch's beginning to its end.
-async fn run(db: Arc<TxnDb>, epoch: Arc<Epoch>) {
+async fn run(db: Arc<TxnDb>, epoch: Arc<Epoch>, floor: Ts) {
     let Ok(node) = db.peers.leader_node() else { return };
     let Peer { epoch: number, channel } = &epoch.peer;
     let (closed, lease_ended) = (channel.closed(), node.lease().ended());
@@ -156,12 +198,13 @@ async fn run(db: Arc<TxnDb>, epoch: Arc<Epoch>) {
         db.backend.pause(granted_until.saturating_sub(node.mono())).await;
     }
     epoch.stand_ins.clear();
-    db.peers.routing.change(|table| {
-        table.gateways().for_each(|peer| peer.notify(Kind::EndEpoch(EndEpoch { epoch: *number })));
-        db.participant.locks.end_epoch(*number);
-    });
+    let [newer, older] = epoch.state.lock().oldest_snapshots;
+    let pin = db.pins.pin(newer.min(older));
+    let mut recovery = db.peers.routing.change(|table| Recovery::begin(&db, table, *number, floor, pin));
     epoch.phase.send_replace(Phase::Expired);
-    if let Err(error) = transfer::give_back(&db, &epoch).await {
+    let (recalled, progress) =
+        futures::join!(transfer::give_back(&db, &epoch), recovery.run_until(&db, Progress::Stuck));
+    if let Err(error) = recalled {
         tracing::debug!(%error, "the ranges of an ended epoch are left to the next meta leader");
     }
     db.peers.routing.change(|table| {
@@ -172,6 +215,9 @@ async fn run(db: Arc<TxnDb>, epoch: Arc<Epoch>) {
     });
     epoch.phase.send_replace(Phase::Ended);
     tracing::info!(node = channel.peer().0, epoch = number, "a gateway has left");
+    if progress != Progress::Done {
+        recovery.run_until(&db, Progress::Done).await;
+    }
 }
 
 /// Gathers the unavailable ranges, and the global ones whenever replication needs that, for as long as the lease lasts.

@@ -9,12 +9,13 @@ use cluster::rpc::{Channel, Service};
 use futures::future::select;
 use futures::pin_mut;
 use storage::Ts;
+use storage::engine::RangeId;
 
 use super::epoch::RENEW_INTERVAL;
 use super::peer::Peer;
-use super::service::{GatewayEnd, GatewayService};
-use super::{GatewayNode, Role, locks};
-use crate::backend::Backend;
+use super::service::GatewayService;
+use super::{Dial, GatewayNode, PROTOCOL, Role, assign, links, locks};
+use crate::outage::RangeSet;
 use crate::{Limits, Participant, Result, TxnDb};
 
 /// How long a gateway waits for the meta leader to hear that it has left.
@@ -22,29 +23,25 @@ const LEAVE_TIMEOUT: Duration = Duration::from_millis(200);
 
 impl TxnDb {
     /// The transactions of one epoch. They become the node's handler, and end when the channel closes or the epoch's lease ends.
-    pub async fn join(node: cluster::Gateway, channel: Arc<Channel>, limits: Limits) -> Result<Arc<TxnDb>> {
-        let participant = Participant::new(&limits);
-        node.set_handler(participant.clone());
-        let node = Arc::new(node);
-        TxnDb::join_with(node.clone(), node, participant, channel, limits).await
-    }
-
-    /// The participant must already hear of every batch: the floor lies above all that it has missed.
-    pub(crate) async fn join_with(
-        backend: Arc<dyn Backend>,
-        node: Arc<dyn GatewayNode>,
-        participant: Arc<Participant>,
+    pub async fn join(
+        node: cluster::Gateway,
         channel: Arc<Channel>,
+        dial: Dial,
         limits: Limits,
     ) -> Result<Arc<TxnDb>> {
+        let participant = Participant::new(&limits);
+        // The participant hears of every batch from here on, and the floor lies above all that it has missed.
+        node.set_handler(participant.clone());
+        let node = Arc::new(node);
         let meta_leader = Peer { epoch: 0, channel: channel.clone() };
-        let Joined { epoch, floor, holds } = meta_leader.call(Kind::Join(Join {})).await?;
+        let Joined { epoch, floor, holds, assignments } =
+            meta_leader.call(Kind::Join(Join { protocol: PROTOCOL })).await?;
         participant.on_lease_gained(Ts(floor));
-        let role = Role::Gateway { node: node.clone(), epoch, meta_leader: meta_leader.clone() };
-        let db = TxnDb::unrecovered(backend, role, participant, limits);
+        let role = Role::Gateway { node: node.clone(), epoch, meta_leader: meta_leader.clone(), dial };
+        let db = TxnDb::unrecovered(node.clone(), role, participant, limits);
         locks::install(&db, holds);
-        let end = GatewayEnd { db: db.clone(), latches: Default::default() };
-        channel.serve(Service::Txn, Arc::new(GatewayService(Arc::new(end))));
+        assign::learn(&db, assignments).await?;
+        channel.serve(Service::Txn, Arc::new(GatewayService(db.clone())));
         let renewed = renew(&db, &*node, &meta_leader).await;
         channel.spawn(run(db.clone(), node, meta_leader));
         renewed.map(|()| db)
@@ -79,10 +76,12 @@ async fn run(db: Arc<TxnDb>, node: Arc<dyn GatewayNode>, meta_leader: Peer) {
             }
         }
     };
-    let ended = node.lease().ended();
-    pin_mut!(renewals, ended);
-    select(renewals, ended).await;
+    let (ended, closed) = (node.lease().ended(), meta_leader.channel.closed());
+    pin_mut!(renewals, ended, closed);
+    select(renewals, select(ended, closed)).await;
+    // The epoch ends before the latches go: they hide parts of commits that are not decided.
     node.end();
+    db.peers.latches.release_where(&db, |_, _| true);
     select(meta_leader.call::<()>(Kind::Leave(Leave {})), db.backend.pause(LEAVE_TIMEOUT)).await;
     meta_leader.channel.close();
 }
@@ -96,11 +95,18 @@ async fn renew(db: &TxnDb, node: &dyn GatewayNode, meta_leader: &Peer) -> Result
     let garbage =
         covered.map(|(index, of)| Garbage { index: index.into(), bytes: of.bytes, deletes: of.deletes });
     let waiting = u32::try_from(db.participant.locks.waiting()).unwrap_or(u32::MAX);
-    let renew = Renew { oldest_snapshot: oldest.0, waiting, garbage: garbage.collect() };
+    let renew = Renew {
+        oldest_snapshot: oldest.0,
+        waiting,
+        garbage: garbage.collect(),
+        unreachable: links::unreachable(db),
+    };
     let sent = node.mono();
     let renewed: Renewed = meta_leader.call(Kind::Renew(renew)).await?;
     db.observe(Ts(renewed.snapshot));
     db.raise_safe_points(renewed.safe_points.unwrap_or_default());
+    let unavailable = RangeSet::from_iter(renewed.unavailable_ranges.into_iter().map(RangeId));
+    db.peers.unavailable.send_if_modified(|known| std::mem::replace(known, unavailable) != *known);
     node.renew(sent, Duration::from_micros(renewed.granted_micros));
     db.close_gaps().await
 }

@@ -33,19 +33,16 @@ pub(crate) async fn acquire(
     let mut grants: Vec<Option<Grant>> = keys.iter().map(|_| None).collect();
     let mut by_leader: BTreeMap<u32, (Peer, Vec<usize>)> = BTreeMap::new();
     for (at, key) in keys.iter().enumerate() {
-        if locks::is_misrouted(db, owner, key) {
+        let lead = db.lead_of(key);
+        if lead.is_moving() || !lead.is_here() && owner.epoch() != db.peers.epoch() {
             break;
         }
         let Some(before) = db.acquire_here(owner, key, modes, WaitPolicy::Skip).await? else { break };
         undo.add(key, before);
         grants[at] = Some(Grant { before, newest: None });
-        if let Some(peer) = db.lead_of(key).peer() {
+        if let Some(peer) = lead.peer() {
             by_leader.entry(peer.epoch).or_insert((peer.clone(), vec![])).1.push(at);
         }
-    }
-    // Otherwise a key might be sent back to its owner's node.
-    if db.peers.routing.generation() != generation {
-        return Ok(vec![]);
     }
     let ask = |(peer, positions): &(Peer, Vec<usize>)| {
         peer.call::<LockedBatch>(request(db, owner, positions.iter().map(|at| &keys[*at]), modes))
@@ -77,7 +74,7 @@ fn request<'k>(db: &TxnDb, owner: TxnId, keys: impl Iterator<Item = &'k Key>, mo
     Kind::LockBatch(LockBatch { hold: Some(locks::hold(db, owner, &[], modes)), keys })
 }
 
-/// At the nodes behind the session's.
+/// At the leader of the rows.
 pub(super) async fn serve(db: &Arc<TxnDb>, batch: LockBatch) -> Result<LockedBatch> {
     let (owner, _, modes) = locks::read_hold(db, &batch.hold.ok_or_else(wire::malformed)?);
     let keys: Vec<Key> = batch.keys.iter().map(|key| wire::key(key)).collect();

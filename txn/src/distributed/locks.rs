@@ -2,13 +2,13 @@
 //!
 //! | Lock | Taken at, in this order |
 //! |---|---|
-//! | a row | the range's leader; on the way back, the meta leader and the session's node |
+//! | a row | the range's leader; the session's node |
 //! | a row, without waiting | the same in reverse, which needs no message if the row is held nearby |
 //! | a table, up to ROW EXCLUSIVE; anything temporary | the session's node, after its turn (`queue`) |
 //! | a table in SHARE UPDATE EXCLUSIVE mode; an advisory key | the meta leader; the session's node |
 //! | a table, in a mode that excludes writers | the meta leader; all other gateways; the session's node; confirmed at the meta leader |
 //!
-//! So when a gateway dies, the meta leader has the row locks of every session that lives. A request for a row holds nothing while
+//! So a session's node can restore its row locks at a range's next leader (`assign`). A request for a row holds nothing while
 //! it waits, so others pass it as on one node. It starts again when the routing table has changed meanwhile.
 
 pub(crate) mod queue;
@@ -22,7 +22,6 @@ use futures::future::{Either, select, try_join_all};
 use futures::{FutureExt, pin_mut};
 
 use super::epoch::{Epoch, Phase};
-use super::peer::Peer;
 use super::routing::Lead;
 use super::{deadlock, unlock, wire};
 use crate::backend::QUEUE_PAUSE;
@@ -140,7 +139,9 @@ impl<'r> Request<'r> {
             };
             match outcome {
                 Err(Error::NotLeader) if self.is_misrouted() => return Err(Error::NotLeader),
-                Err(error) if error.asks_again() && self.may_repeat() => self.db.await_leader().await?,
+                Err(error) if error.asks_again() && self.may_repeat() => {
+                    self.db.await_leader_of(self.key).await?
+                }
                 outcome => return outcome,
             }
         }
@@ -186,12 +187,13 @@ impl<'r> Request<'r> {
     async fn follow_route(self) -> Result<Option<Grant>> {
         let before = self.db.participant.locks.held(self.owner, self.key);
         let is_held = self.is_own() && before.contains(self.modes);
-        let Some(peer) = self.db.lead_of(self.key).peer().filter(|_| !is_held).cloned() else {
-            return Ok(self.here().await?.map(|before| Grant { before, newest: None }));
+        let peer = match self.db.lead_of(self.key) {
+            lead if is_held || lead.is_here() => {
+                return Ok(self.here().await?.map(|before| Grant { before, newest: None }));
+            }
+            Lead::At(peer) if self.is_own() => peer,
+            _ => return Err(Error::NotLeader),
         };
-        if self.is_misrouted() {
-            return Err(Error::NotLeader);
-        }
         if !self.may_wait() && self.here().await?.is_none() {
             return Ok(None);
         }
@@ -292,10 +294,7 @@ impl<'r> Request<'r> {
 
 /// Whether another node's request for a row has no business here: the sender has to look again who leads.
 pub(super) fn is_misrouted(db: &TxnDb, owner: TxnId, key: &[u8]) -> bool {
-    let is_elsewhere = |peer: &Peer| db.peers.is_gateway() || peer.epoch == owner.epoch();
-    owner.epoch() != db.peers.epoch()
-        && LockObject::of_key(key).is_none()
-        && db.lead_of(key).peer().is_some_and(is_elsewhere)
+    owner.epoch() != db.peers.epoch() && LockObject::of_key(key).is_none() && !db.lead_of(key).is_here()
 }
 
 /// Takes an attempt back on all nodes, wherever it has stopped.
@@ -332,7 +331,7 @@ impl Drop for Undo<'_> {
         let Undo { db, owner, modes, .. } = *self;
         for (key, kept) in &mut self.keys {
             // If the range has left, no unlock will come this way for what the owner held before.
-            if is_misrouted(db, owner, key) && !matches!(db.lead_of(key), Lead::Arriving(_)) {
+            if is_misrouted(db, owner, key) && !matches!(db.lead_of(key), Lead::Arriving) {
                 *kept = Modes::NONE;
             }
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use cluster::proto::txn::request::Kind;
-use cluster::proto::txn::{Request, Response};
+use cluster::proto::txn::{Address, Request, Response};
 use cluster::rpc::{Call, Channel, Service};
 use futures::FutureExt;
 use prost::Message;
@@ -22,6 +22,10 @@ pub(crate) struct Peer {
 }
 
 impl Peer {
+    pub(super) fn address(&self) -> Address {
+        Address { node: self.channel.peer().0, epoch: self.epoch }
+    }
+
     /// Sends the request at once. A channel that closes answers `Error::Disconnected`.
     pub(super) fn call<R>(&self, kind: Kind) -> Reply<R> {
         Reply(self.channel.call(Service::Txn, &Request { kind: Some(kind) }), PhantomData)

@@ -1,28 +1,29 @@
-//! Proposals to a range that another node leads. The meta leader sends the parts of its commits and its cleanup to gateways; a
-//! gateway sends only the writes of its spill areas.
+//! Proposals to a range that another node leads: the parts of commits, their cleanup, and the writes of spill areas.
 //!
-//! As with a local one, such a proposal ends when this node has applied it. If the gateway dies, the meta leader takes the range
-//! back, and then finds in its own replica whether the batch has arrived: so its outcome is never unknown while the lease lasts.
+//! When the answer is lost, the range gets another leader, which fences its log. A *probe* then asks that one whether the batch
+//! has arrived. So an outcome is unknown only if the proposer's own lease or epoch has ended.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::proto::txn::request::Kind;
-use cluster::proto::txn::{self as proto, Propose};
+use cluster::proto::txn::{self as proto, Propose, Stamp};
 use cluster::{Descriptor, Leader, Node, Ranges, Route, SpanSet, SplitAt};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use storage::Ts;
 use storage::engine::{AnyEngine, Op, RangeId, ReadMode, Snapshot as _, WriteBatch};
 
+use super::latches::Proposing;
 use super::peer::{Peer, Reply};
 use super::routing::Lead;
-use super::{Peers, wire};
+use super::{Peers, export, wire};
 use crate::backend::{Backend, Job, Proposed, QUEUE_PAUSE, Rejected};
 use crate::db::off_thread;
 use crate::injected::Bug;
+use crate::outage::{OUTAGE_POLL, unavailable};
 use crate::participant::RANGE;
-use crate::{Error, Participant, Result, TxnDb};
+use crate::{Error, Participant, Result, TxnDb, Uncancellable};
 
 /// The backend of a cluster's member: it proposes wherever the range is led.
 #[derive(Clone)]
@@ -33,78 +34,145 @@ pub(crate) struct RoutedBackend {
 }
 
 impl RoutedBackend {
-    fn leader_of(&self, range: RangeId) -> Option<Peer> {
-        self.peers.has_remote_ranges().then(|| self.peers.routing.of_range(range).peer().cloned())?
+    pub(super) fn of(db: &TxnDb) -> RoutedBackend {
+        RoutedBackend {
+            local: db.local_backend.clone(),
+            peers: db.peers.clone(),
+            participant: db.participant.clone(),
+        }
     }
 
-    fn forward(&self, to: Peer, route: Route, batch: WriteBatch) -> Proposed {
-        let request =
-            Propose { range: route.range.0, version: route.version, batch: wire::bytes(batch.as_bytes()) };
-        let (backend, reply) = (self.clone(), to.call(Kind::Propose(request)));
-        async move { backend.outcome(reply, &to, route.range, &batch).await }.boxed()
+    /// With a stamp the batches are parts of that commit. Any other batch ends only when this node can read it.
+    pub(super) fn submit(&self, batches: Vec<(Route, WriteBatch)>, stamp: Option<Stamp>) -> Vec<Proposed> {
+        let (table, mut local, mut others) = (self.peers.routing.table(), vec![], vec![]);
+        for (route, batch) in batches {
+            others.push(match table.of_range(route.range) {
+                Lead::Here | Lead::Draining => {
+                    local.push((route, batch));
+                    None
+                }
+                Lead::At(leader) if !leader.channel.is_closed() => {
+                    Some(self.forward(leader.clone(), route, batch, stamp))
+                }
+                Lead::At(_) | Lead::Leaving | Lead::Arriving => Some(self.refuse(route.range)),
+            });
+        }
+        let mut local =
+            if local.is_empty() { vec![] } else { self.local.propose_together(local) }.into_iter();
+        others.into_iter().filter_map(|proposed| proposed.or_else(|| local.next())).collect()
+    }
+
+    /// The outcome of a batch for a range that is between two leaders.
+    fn refuse(&self, range: RangeId) -> Proposed {
+        let rejected = match self.peers.unavailable.borrow().contains(&range) {
+            _ if self.local.is_over() => Rejected::Not(Error::LeadershipLost),
+            true => Rejected::Not(unavailable(range)),
+            false => Rejected::Busy,
+        };
+        export::yield_once().map(|()| Err(rejected)).boxed()
+    }
+
+    fn forward(&self, to: Peer, route: Route, batch: WriteBatch, stamp: Option<Stamp>) -> Proposed {
+        let has_feed = self.participant.taps.is_open() || self.participant.taps.relay.get().is_some();
+        let (backend, reply) =
+            (self.clone(), to.call(Kind::Propose(Propose { stamp, has_feed, ..request(route, &batch) })));
+        Box::pin(async move {
+            match backend.outcome(reply, &to, route, &batch).await? {
+                proto::Proposed { has_split: true, .. } => Err(Rejected::Moved),
+                proto::Proposed { is_applied: false, .. } => Err(Rejected::Busy),
+                proto::Proposed { applied: Some(applied), .. } => backend.reach(&applied, &batch).await,
+                proto::Proposed { applied: None, .. } => Ok(()),
+            }
+        })
     }
 
     async fn outcome(
         &self,
         reply: Reply<proto::Proposed>,
         leader: &Peer,
-        range: RangeId,
+        route: Route,
         batch: &WriteBatch,
-    ) -> Result<(), Rejected> {
+    ) -> Result<proto::Proposed, Rejected> {
         match reply.await {
-            Ok(proto::Proposed { applied: Some(applied), .. }) => {
-                self.reach(&applied).await?;
-                self.notify_if_placed(range, batch);
-                Ok(())
+            Ok(proposed) => Ok(proposed),
+            Err(error) if error.passes() || matches!(error, Error::Cluster(_)) => Err(Rejected::Not(error)),
+            Err(_) if leader.epoch == 0 => {
+                self.peers.end_own_epoch();
+                // A spill area means nothing without its commit.
+                Err(if route == RANGE.into() {
+                    Rejected::Not(Error::LeadershipLost)
+                } else {
+                    Rejected::Unknown(Error::OutcomeUnknown)
+                })
             }
-            Ok(proto::Proposed { has_split: true, .. }) => Err(Rejected::Moved),
-            Ok(_) => Err(Rejected::Busy),
-            Err(Error::DiskFull) => Err(Rejected::Not(Error::DiskFull)),
-            // A spill area means nothing without its commit.
-            Err(error) if self.peers.is_gateway() => Err(Rejected::Not(error)),
-            Err(_) if self.participant.injected.has(Bug::LostPartsCount) => Ok(()),
+            Err(_) if self.participant.injected.has(Bug::LostPartsCount) => {
+                Ok(proto::Proposed { is_applied: true, ..proto::Proposed::default() })
+            }
             Err(_) => {
                 leader.channel.close();
-                while matches!(self.peers.routing.of_range(range), Lead::At(at) if at.epoch == leader.epoch) {
-                    self.wait().await?;
-                }
-                // Proposing it again is right either way, but a change feed would hear of it twice.
-                loop {
-                    let (local, copy) = (self.local.clone(), batch.clone());
-                    match off_thread(move || Ok(has_arrived(&*local, &copy)?)).await {
-                        Ok(true) => break self.notify_if_placed(range, batch),
-                        Err(error) if error.passes() => self.wait().await?,
-                        Ok(false) | Err(_) => return Err(Rejected::Busy),
-                    }
-                }
-                Ok(())
+                self.probe(route, batch).await
             }
         }
     }
 
-    /// This node may never apply it. To hear of it twice does no harm.
-    fn notify_if_placed(&self, range: RangeId, batch: &WriteBatch) {
-        if self.local.ranges().is_placed(range) {
-            self.participant.on_applied(batch);
+    /// The channel to the range's last leader is closed, so only a later one can answer.
+    async fn probe(&self, route: Route, batch: &WriteBatch) -> Result<proto::Proposed, Rejected> {
+        loop {
+            let answer = match self.peers.routing.of_range(route.range) {
+                Lead::At(leader) if !leader.channel.is_closed() => {
+                    leader.call(Kind::Propose(Propose { is_probe: true, ..request(route, batch) })).await
+                }
+                _ => self.probe_here(route.range, batch).await,
+            };
+            match answer {
+                Ok(proposed) => return Ok(proposed),
+                Err(_) => self.wait(OUTAGE_POLL).await?,
+            }
         }
     }
 
-    async fn reach(&self, applied: &proto::Applied) -> Result<(), Rejected> {
+    async fn probe_here(&self, range: RangeId, batch: &WriteBatch) -> Result<proto::Proposed> {
+        if !self.peers.routing.of_range(range).is_here() {
+            return Err(Error::NotLeader);
+        }
+        let (local, batch) = (self.local.clone(), batch.clone());
+        let is_applied = off_thread(move || Ok(has_arrived(&*local, &batch)?)).await?;
+        // The recovery of a later lease may have changed what was read.
+        match self.peers.member()?.lease().confirmed().await {
+            true => Ok(proto::Proposed { is_applied, ..proto::Proposed::default() }),
+            false => Err(Error::LeadershipLost),
+        }
+    }
+
+    async fn reach(&self, applied: &proto::Applied, batch: &WriteBatch) -> Result<(), Rejected> {
         let member = self.peers.member().map_err(Rejected::Unknown)?;
         while member.reach(wire::applied_indexes([applied])).await.is_err() {
-            self.wait().await?;
+            self.wait(QUEUE_PAUSE).await?;
+        }
+        // This node may never apply it. To hear of it twice does no harm.
+        if self.local.ranges().is_placed(RangeId(applied.range)) {
+            self.participant.on_applied(batch);
         }
         Ok(())
     }
 
-    async fn wait(&self) -> Result<(), Rejected> {
+    async fn wait(&self, time: Duration) -> Result<(), Rejected> {
         if self.local.is_over() {
             return Err(Rejected::Unknown(Error::OutcomeUnknown));
         }
-        self.local.pause(QUEUE_PAUSE).await;
+        self.local.pause(time).await;
         // Without a runtime the pause blocks, and the proposer could never stop waiting for an unavailable range.
-        super::export::yield_once().await;
+        export::yield_once().await;
         Ok(())
+    }
+}
+
+fn request(route: Route, batch: &WriteBatch) -> Propose {
+    Propose {
+        range: route.range.0,
+        version: route.version,
+        batch: wire::bytes(batch.as_bytes()),
+        ..Propose::default()
     }
 }
 
@@ -150,25 +218,14 @@ impl Backend for RoutedBackend {
     }
 
     fn propose(&self, route: Route, batch: WriteBatch) -> Proposed {
-        match self.leader_of(route.range) {
-            Some(leader) => self.forward(leader, route, batch),
-            None => self.local.propose(route, batch),
+        match self.peers.has_remote_ranges() {
+            true => self.submit(vec![(route, batch)], None).swap_remove(0),
+            false => self.local.propose(route, batch),
         }
     }
 
     fn propose_together(&self, batches: Vec<(Route, WriteBatch)>) -> Vec<Proposed> {
-        let (mut local, mut forwarded) = (vec![], vec![]);
-        for (route, batch) in batches {
-            forwarded.push(match self.leader_of(route.range) {
-                Some(leader) => Some(self.forward(leader, route, batch)),
-                None => {
-                    local.push((route, batch));
-                    None
-                }
-            });
-        }
-        let mut local = self.local.propose_together(local).into_iter();
-        forwarded.into_iter().filter_map(|proposed| proposed.or_else(|| local.next())).collect()
+        self.submit(batches, None)
     }
 
     fn split_range<'a>(&'a self, parent: &'a Descriptor, at: SplitAt) -> BoxFuture<'a, cluster::Result<()>> {
@@ -197,19 +254,40 @@ impl Backend for RoutedBackend {
 }
 
 /// Proposes before its first wait, and so in the order of the requests.
-pub(super) async fn serve(db: &TxnDb, request: Propose) -> Result<proto::Proposed> {
+pub(super) async fn serve(db: &TxnDb, from: u32, request: Propose) -> Result<proto::Proposed> {
     let route = Route { range: RangeId(request.range), version: request.version };
     let batch = WriteBatch::from_bytes(request.batch.into())?;
-    if !db.peers.is_gateway() && route.range != RANGE {
-        return Err(wire::malformed());
+    if request.is_probe {
+        return RoutedBackend::of(db).probe_here(route.range, &batch).await;
     }
-    match db.local_backend.propose(route, batch).await {
+    if request.has_feed && db.peers.is_gateway() {
+        db.begin_relay();
+    }
+    if let Some(stamp) = request.stamp {
+        db.peers.latches.stamp(from, stamp);
+        if db.participant.injected.has(Bug::PartsUnlatchThemselves) {
+            db.peers.latches.slot((from, stamp.commit)).inspect(|slot| slot.unite());
+        }
+    }
+    let proposing = Proposing::begin(db, from, route.range)?;
+    let proposed = match db.peers.routing.table().of_range(route.range).is_here() {
+        // The sender has not seen a merge yet.
+        true if db.ranges().get(route.range).is_none() => std::future::ready(Err(Rejected::Moved)).boxed(),
+        true => db.local_backend.propose(route, batch),
+        false => RoutedBackend::of(db).refuse(route.range),
+    };
+    match Uncancellable::new(proposed.inspect(|_| drop(proposing))).await {
         Ok(()) => {
-            let applied = db.backend.ranges().get(route.range).and_then(|range| db.applied(&range));
-            Ok(proto::Proposed { applied: Some(applied.ok_or(Error::OutcomeUnknown)?), has_split: false })
+            let range = db.ranges().get(route.range).filter(|_| request.stamp.is_none());
+            Ok(proto::Proposed {
+                is_applied: true,
+                applied: range.and_then(|range| db.applied(&range)),
+                has_split: false,
+            })
         }
         Err(Rejected::Busy) => Ok(proto::Proposed::default()),
-        Err(Rejected::Moved) => Ok(proto::Proposed { applied: None, has_split: true }),
-        Err(Rejected::Not(error) | Rejected::Unknown(error)) => Err(error),
+        Err(Rejected::Moved) => Ok(proto::Proposed { has_split: true, ..proto::Proposed::default() }),
+        Err(Rejected::Not(error)) => Err(error),
+        Err(Rejected::Unknown(_)) => Err(Error::OutcomeUnknown),
     }
 }

@@ -22,14 +22,14 @@ use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Close, Closed, ClosedIndex, Read, SafePoints, Seal, Timestamp};
 use cluster::snapshot::AppliedIndexes;
 use storage::Ts;
-use storage::engine::{ApplyState, RangeId, Span};
+use storage::engine::{ApplyState, RangeId, Span, WriteBatch};
 
 use super::closed::ALL_INDEXES;
 use super::epoch::{Epoch, safe_points};
 use super::peer::Peer;
 use super::read_lease::{self, Recalls};
+use super::routing::Lead;
 use super::wire;
-use crate::feed::Relay;
 use crate::injected::Bug;
 use crate::key::{self, Coverage};
 use crate::outage::{RangeSet, unavailable};
@@ -73,20 +73,35 @@ impl TxnDb {
             return self.backend.next_ts().map(|ts| self.observe(ts));
         }
         let spans = Vec::from_iter(spans.iter().filter(|span| !self.is_fresh(span)).cloned());
-        match self.close_directly(&spans, self.snapshot_ts(), true).await {
-            Some(Closed { ts, indexes, .. }) => {
-                self.admit(&indexes, Ts(ts)).await.map(|()| self.observe(Ts(ts)))
+        // The spans only bound what is read. So with several leaders, each is asked when a read needs it.
+        let leader = self.sole_leader(&spans);
+        if let Some(gateway) = leader.as_ref().filter(|leader| leader.epoch != 0) {
+            self.participant.metrics.remote_requests.add(1);
+            let close = Close { ts: self.snapshot_ts().0, spans: wire::put_spans(&spans), is_fresh: true };
+            // The oracle's snapshot is fresh too, wherever the ranges are by now.
+            if let Ok(Closed { ts, indexes, .. }) = gateway.call(Kind::Close(close)).await {
+                return self.admit(&indexes, Ts(ts)).await.map(|()| self.observe(Ts(ts)));
             }
-            None => self.snapshot_from_meta_leader(&spans).await.map(drop),
         }
+        self.snapshot_from_meta_leader(if leader.is_some() { &spans } else { &[] }).await.map(drop)
     }
 
-    /// At a gateway: a snapshot that is fresh for all ranges, and closed for these spans as far as their leaders answer.
+    /// The other node that leads all of these spans, if there is one.
+    fn sole_leader(&self, spans: &[Span]) -> Option<Peer> {
+        let table = self.peers.routing.table();
+        let leader = table.of_key(self, &spans.first()?.lo).peer()?;
+        let is_led = |range: &Descriptor| {
+            table.of_range(range.range).peer().is_some_and(|it| it.epoch == leader.epoch)
+        };
+        spans.iter().all(|span| self.ranges().all_overlapping(span, is_led)).then(|| leader.clone())
+    }
+
+    /// At a gateway: a snapshot that is fresh for all ranges, and closed where the meta leader leads these spans.
     pub(super) async fn snapshot_from_meta_leader(&self, spans: &[Span]) -> Result<Ts> {
         let (close, asked_at) =
             (spans.iter().map(wire::put_span).collect(), self.peers.read_leases.recalls());
         self.participant.metrics.remote_requests.add(1);
-        let request = Kind::Timestamp(Timestamp { is_for_commit: false, close });
+        let request = Kind::Timestamp(Timestamp { is_for_commit: false, close, more: 0 });
         let closed: Closed = self.peers.meta_leader().ok_or(Error::NotLeader)?.call(request).await?;
         let ts = Ts(closed.ts);
         self.admit(&closed.indexes, ts).await?;
@@ -95,30 +110,19 @@ impl TxnDb {
         Ok(ts)
     }
 
-    /// At a gateway: a new timestamp. `stamp` hears of it before this waits for anything else. The spans are closed below it
-    /// if that costs nothing.
-    pub(crate) async fn fetch_timestamp(&self, spans: Vec<Span>, stamp: impl FnOnce(Ts)) -> Result<Ts> {
-        let close = spans.iter().map(wire::put_span).collect();
-        let request = Kind::Timestamp(Timestamp { is_for_commit: true, close });
-        let closed: Closed = self.peers.meta_leader().ok_or(Error::NotLeader)?.call(request).await?;
-        let ts = Ts(closed.ts);
-        if closed.has_feed {
-            self.participant.taps.relay.get_or_init(|| self.relay());
-        }
-        stamp(ts);
-        self.admit(&closed.indexes, ts.prev()).await.map(|()| ts)
-    }
-
     /// Passes on the batches of the placed ranges that this gateway leads: the meta leader may have no replica of them.
-    fn relay(&self) -> Relay {
+    pub(super) fn begin_relay(&self) {
         // The participant holds the result, and the node holds the participant.
         let (peers, backend) = (Arc::downgrade(&self.peers), Arc::downgrade(&self.local_backend));
-        Box::new(move |range, batch| {
+        let relay = move |range: RangeId, batch: &WriteBatch| {
             let Some((peers, backend)) = peers.upgrade().zip(backend.upgrade()) else { return };
-            if backend.ranges().is_placed(range) && peers.routing.of_range(range).is_here() {
+            if backend.ranges().is_placed(range)
+                && matches!(peers.routing.of_range(range), Lead::Here | Lead::Leaving)
+            {
                 peers.meta_leader().inspect(|peer| peer.notify(Kind::Relay(wire::bytes(batch.as_bytes()))));
             }
-        })
+        };
+        self.participant.taps.relay.get_or_init(|| Box::new(relay));
     }
 
     /// At a gateway: `seal`.
@@ -158,11 +162,7 @@ impl TxnDb {
     /// first attempt failed.
     pub(crate) async fn close_remote(&self, span: &Span, ts: Ts, since: &mut Option<Duration>) -> Result<()> {
         let asked_at = self.peers.read_leases.recalls();
-        let spans = std::slice::from_ref(span);
-        let indexes = match self.close_directly(spans, ts, false).await {
-            Some(closed) => closed.indexes,
-            None => close_elsewhere(self, self.peers.epoch(), spans, ts).await,
-        };
+        let indexes = close_elsewhere(self, span, ts).await;
         self.admit(&indexes, ts).await?;
         self.hold_leases(&indexes, ts, asked_at);
         let is_open =
@@ -187,7 +187,7 @@ impl TxnDb {
     }
 
     /// Applies what the leaders have closed. A range needs nothing if the index has not changed since it was last closed.
-    async fn admit(&self, indexes: &[ClosedIndex], ts: Ts) -> Result<()> {
+    pub(super) async fn admit(&self, indexes: &[ClosedIndex], ts: Ts) -> Result<()> {
         let is_known = |index: &ClosedIndex, of: &proto::Applied| {
             self.backend.ranges().get(RangeId(of.range)).is_some_and(|own| {
                 own.version >= of.version
@@ -198,7 +198,6 @@ impl TxnDb {
             indexes.iter().flat_map(|index| index.ranges.iter().filter(move |of| !is_known(index, of)));
         self.reach(wire::applied_indexes(needed)).await?;
         indexes.iter().for_each(|index| self.peers.closed.add(index, ts));
-        self.note_leaders(indexes);
         Ok(())
     }
 
@@ -212,7 +211,7 @@ impl TxnDb {
         }
     }
 
-    pub(super) async fn reach(&self, applied_indexes: AppliedIndexes) -> Result<()> {
+    async fn reach(&self, applied_indexes: AppliedIndexes) -> Result<()> {
         while !applied_indexes.is_empty()
             && self.peers.member()?.reach(applied_indexes.clone()).await.is_err()
         {
@@ -223,11 +222,13 @@ impl TxnDb {
 
     /// The newest version of a key, from its leader. `None`: look again who that is.
     pub(crate) async fn read_remote(&self, key: &[u8]) -> Result<Option<Newest>> {
-        let Some(peer) = self.lead_of(key).peer().cloned() else { return Ok(None) };
+        let Some(peer) = self.lead_of(key).peer().cloned() else {
+            return self.await_leader_of(key).await.map(|()| None);
+        };
         self.participant.metrics.remote_requests.add(1);
         match peer.call(Kind::Read(Read { key: wire::bytes(key) })).await {
             Ok(version) => Ok(Some(self.observed(version))),
-            Err(error) if error.asks_again() => self.await_leader().await.map(|()| None),
+            Err(error) if error.asks_again() => self.await_leader_of(key).await.map(|()| None),
             Err(error) => Err(error),
         }
     }
@@ -249,9 +250,12 @@ impl TxnDb {
         self.applied(range).or_else(|| decided().map(|state| put_applied(range, state)))
     }
 
-    /// One span for each index and range of these keys that is led elsewhere.
-    pub(crate) fn remote_spans<'k>(&self, keys: impl Iterator<Item = &'k Key>) -> Vec<Span> {
-        let mut remote: Vec<&Key> = keys.filter(|key| !self.leads_key(key)).collect();
+    /// One span for each index of these keys that the meta leader leads, and that this node stores but has no read lease of.
+    pub(super) fn unleased_at_meta_leader<'k>(&self, keys: impl Iterator<Item = &'k Key>) -> Vec<Span> {
+        let unleased = keys.filter(|key| !self.peers.read_leases.holds(key::index_prefix(key)));
+        let is_led = |key: &Key| self.lead_of(key).peer().is_some_and(|peer| peer.epoch == 0);
+        let mut remote: Vec<&Key> =
+            unleased.filter(|key| is_led(key) && self.ranges().is_local(key)).collect();
         remote.dedup_by_key(|key| key::index_prefix(key));
         remote.into_iter().map(span_of).collect()
     }
@@ -275,21 +279,10 @@ fn index_of(span: &Span) -> (&[u8], Span) {
     (prefix, key::span_of_prefix(prefix))
 }
 
-pub(super) async fn timestamp(db: &Arc<TxnDb>, from: &Epoch, request: Timestamp) -> Result<Closed> {
-    let spans: Vec<Span> = request.close.into_iter().map(wire::span).collect();
-    if request.is_for_commit {
-        // A wait here could be for a commit that waits for this one's timestamp.
-        let ts = Box::pin(db.now()).await?;
-        let indexes = spans.iter().filter_map(|span| try_close_here(db, span, ts.prev())).collect();
-        return Ok(Closed { ts: ts.0, indexes, has_feed: db.participant.taps.is_open() });
-    }
+/// The meta leader's half of `snapshot_from_meta_leader`.
+pub(super) async fn snapshot(db: &TxnDb, request: Timestamp) -> Result<Closed> {
     db.refresh().await?;
-    let ts = db.snapshot_ts();
-    Ok(Closed {
-        ts: ts.0,
-        indexes: Box::pin(close_all(db, from.peer.epoch, &spans, ts)).await?,
-        has_feed: false,
-    })
+    close(db, Close { ts: db.snapshot_ts().0, spans: request.close, is_fresh: false }).await
 }
 
 pub(super) async fn seal(db: &TxnDb, from: &Epoch, seal: Seal) -> Result<SafePoints> {
@@ -297,62 +290,44 @@ pub(super) async fn seal(db: &TxnDb, from: &Epoch, seal: Seal) -> Result<SafePoi
     db.seal(Ts(seal.ts)).await.map(|()| safe_points(db))
 }
 
-pub(super) async fn close(db: &Arc<TxnDb>, from: u32, close: Close) -> Result<Closed> {
-    let spans: Vec<Span> = close.spans.into_iter().map(wire::span).collect();
-    Ok(Closed {
-        ts: close.ts,
-        indexes: Box::pin(close_all(db, from, &spans, Ts(close.ts))).await?,
-        has_feed: false,
-    })
-}
-
-/// For another gateway. In this order: a node's snapshot is fresh for what it has led before.
-pub(super) async fn close_for_gateway(db: &Arc<TxnDb>, request: Close) -> Result<Closed> {
-    if !request.spans.iter().all(|span| db.leads(&wire::span(span.clone()))) {
+/// Closes the indexes of some spans where this node leads them.
+pub(super) async fn close(db: &TxnDb, request: Close) -> Result<Closed> {
+    let (spans, mut ts) = (Vec::from_iter(request.spans.into_iter().map(wire::span)), Ts(request.ts));
+    // In this order: a node's snapshot is fresh for what it has led before.
+    if request.is_fresh && !spans.iter().all(|span| db.leads(span)) {
         return Err(Error::NotLeader);
     }
-    let is_fresh = request.is_fresh && !db.participant.injected.has(Bug::DirectSnapshotsStale);
-    let ts = if is_fresh { request.ts.max(db.snapshot_ts().0) } else { request.ts };
-    close(db, 0, Close { ts, ..request }).await
+    if request.is_fresh && !db.participant.injected.has(Bug::DirectSnapshotsStale) {
+        ts = ts.max(db.snapshot_ts());
+    }
+    let mut indexes = vec![];
+    for span in &spans {
+        let is_leased = !db.peers.is_gateway() && read_lease::grant(db, span, ts);
+        indexes.push(ClosedIndex { is_leased, ..Box::pin(close_here(db, span, ts)).await? });
+    }
+    Ok(Closed { ts: ts.0, indexes, ..Closed::default() })
 }
 
 pub(super) async fn read(db: &Arc<TxnDb>, read: Read) -> Result<proto::Version> {
-    if db.peers.is_gateway() && !db.leads_key(&read.key) {
+    if !db.leads_key(&read.key) {
         return Err(Error::NotLeader);
     }
     db.read_newest(&read.key).await.map(wire::put_version)
 }
 
-/// Closes spans where this node leads them. The meta leader also asks the other gateways.
-async fn close_all(db: &TxnDb, from: u32, spans: &[Span], ts: Ts) -> Result<Vec<ClosedIndex>> {
-    let here = async {
-        let mut indexes = vec![];
-        for span in spans.iter().filter(|span| !led_here(db, span).is_empty()) {
-            let is_leased = !db.peers.is_gateway() && read_lease::grant(db, span, ts);
-            indexes.push(ClosedIndex { is_leased, ..close_here(db, span, ts).await? });
-        }
-        Ok::<_, Error>(indexes)
-    };
-    let elsewhere = close_elsewhere(db, from, if db.peers.is_gateway() { &[] } else { spans }, ts);
-    let (elsewhere, here) = futures::join!(elsewhere, here);
-    Ok([here?, elsewhere].concat())
-}
-
-/// Asks the leaders of these spans, except the epoch `but`. What fails is left out.
-async fn close_elsewhere(db: &TxnDb, but: u32, spans: &[Span], ts: Ts) -> Vec<ClosedIndex> {
-    let mut leaders: BTreeMap<u32, (Peer, Vec<proto::Span>)> = BTreeMap::new();
-    for span in spans {
-        for range in db.backend.ranges().overlapping(span) {
-            let Some(peer) = db.peers.routing.of_range(range.range).peer().cloned() else { continue };
-            let (_, of_leader) = leaders.entry(peer.epoch).or_insert((peer, vec![]));
-            of_leader.push(wire::put_span(span));
-            of_leader.dedup();
-        }
-    }
-    leaders.remove(&but);
+/// Asks the leaders of the ranges in which a span is still open. What fails is left out.
+async fn close_elsewhere(db: &TxnDb, span: &Span, ts: Ts) -> Vec<ClosedIndex> {
+    let mut open = db.backend.ranges().overlapping(span);
+    open.retain(|range| range.range != META && !db.has_closed(prefix_of(span), range, ts));
+    let leaders = open.iter().filter_map(|range| db.peers.routing.of_range(range.range).peer().cloned());
+    let leaders = BTreeMap::from_iter(leaders.map(|peer| (peer.epoch, peer)));
     db.participant.metrics.remote_requests.add(leaders.len() as u64);
-    let ask = |(peer, spans): (Peer, _)| {
-        peer.call::<Closed>(Kind::Close(Close { ts: ts.0, spans, is_fresh: false }))
+    let ask = |peer: Peer| {
+        peer.call::<Closed>(Kind::Close(Close {
+            ts: ts.0,
+            spans: vec![wire::put_span(span)],
+            is_fresh: false,
+        }))
     };
     let answers = futures::future::join_all(leaders.into_values().map(ask)).await;
     answers.into_iter().flatten().flat_map(|closed| closed.indexes).collect()
@@ -385,6 +360,10 @@ fn blockers(db: &TxnDb, index: &Span, ts: Ts) -> (Vec<Arc<CommitSlot>>, RangeSet
         commits.retain(|commit| {
             let keys = db.participant.inflight.keys_of(commit, |key| index.contains(key));
             let ranges = RangeSet::from_iter(keys.iter().filter_map(|key| db.ranges().id_of(key)));
+            if commit.stuck_on().is_some() {
+                stuck.extend(ranges);
+                return false;
+            }
             stuck.extend(ranges.intersection(&unavailable));
             ranges.is_empty() || !ranges.is_subset(&unavailable)
         });
@@ -393,7 +372,7 @@ fn blockers(db: &TxnDb, index: &Span, ts: Ts) -> (Vec<Arc<CommitSlot>>, RangeSet
 }
 
 /// Closes the whole index of a span, in all ranges that are led here and have no stuck commit. `None`: that takes a wait.
-fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIndex> {
+pub(super) fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIndex> {
     let (prefix, index) = index_of(span);
     let coverage = key::coverage(&index);
     let (commits, stuck) = blockers(db, &index, ts);
@@ -407,8 +386,7 @@ fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIndex> {
     let closed = led_here(db, &index).into_iter().filter(|range| !is_stuck(range));
     let ranges = closed.filter_map(|range| db.applied_in(&range, &index)).collect();
     let last_change = db.participant.changes.newest(coverage).0;
-    let gateway = db.peers.gateway_node().ok().map(|node| node.id().0);
-    Some(ClosedIndex { prefix: wire::bytes(prefix), last_change, ranges, is_leased: false, gateway })
+    Some(ClosedIndex { prefix: wire::bytes(prefix), last_change, ranges, is_leased: false })
 }
 
 fn led_here(db: &TxnDb, span: &Span) -> Vec<Arc<Descriptor>> {

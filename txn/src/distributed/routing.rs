@@ -1,41 +1,48 @@
-//! Which node leads each range, as far as this one has to know. The meta leader knows it of all ranges; a gateway knows its own,
-//! and asks the meta leader about every other key.
+//! Which node leads each range. Every node knows that of all ranges, before their leaders serve them (`assign`).
 
 use std::collections::BTreeMap;
+use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 
+use cluster::SpanSet;
 use parking_lot::{RwLock, RwLockReadGuard};
 use storage::engine::{RangeId, Span};
 use tokio::sync::Notify;
 
 use super::epoch::Epoch;
 use super::peer::Peer;
+use super::recovery::Unrecovered;
 use crate::TxnDb;
 use crate::backend::QUEUE_PAUSE;
+use crate::outage::unavailable;
 
 /// Where the latches and row locks of a range are.
 #[derive(Clone, Debug)]
 pub(super) enum Lead {
     Here,
-    /// Here, but it is about to leave, and takes no new commits of this node.
+    /// The meta leader serves it, but latches nothing new: it is about to leave, split or merge.
     Draining,
-    /// A gateway has its row locks, and waits for its Raft leadership. Until then this peer is asked.
-    Arriving(Peer),
+    /// This gateway has stopped serving it. Its last batches may still be in flight.
+    Leaving,
+    /// This node is its next leader, and collects its locks and latches.
+    Arriving,
     At(Peer),
 }
 
 impl Lead {
     /// Whom to ask; `None`: nobody.
     pub(super) fn peer(&self) -> Option<&Peer> {
-        match self {
-            Lead::Here | Lead::Draining => None,
-            Lead::Arriving(peer) | Lead::At(peer) => Some(peer),
-        }
+        if let Lead::At(peer) = self { Some(peer) } else { None }
     }
 
     pub(super) fn is_here(&self) -> bool {
-        self.peer().is_none()
+        matches!(self, Lead::Here | Lead::Draining)
+    }
+
+    /// Whether nobody serves the range.
+    pub(super) fn is_moving(&self) -> bool {
+        matches!(self, Lead::Leaving | Lead::Arriving)
     }
 }
 
@@ -43,6 +50,10 @@ pub(super) struct RoutingTable {
     default: Lead,
     /// The ranges that are not led by default.
     pub(super) leads: BTreeMap<RangeId, Lead>,
+    /// At a gateway: their spans, by their first keys. Its descriptors may be older, and an unlock must follow its lock.
+    spans: BTreeMap<Vec<u8>, (Span, RangeId)>,
+    /// At the meta leader: the ended epochs whose commits are not all decided.
+    pub(super) unrecovered: BTreeMap<u32, Unrecovered>,
     /// Of the meta leader: the epochs that may still hold a lock or a range.
     pub(super) epochs: BTreeMap<u32, Arc<Epoch>>,
     pub(super) last_epoch: u32,
@@ -58,7 +69,32 @@ impl RoutingTable {
         if storage::key::is_unlogged(key) {
             return &Lead::Here;
         }
-        db.backend.ranges().id_of(key).map_or(&self.default, |range| self.of_range(range))
+        let range = match self.default.is_here() {
+            true => db.backend.ranges().id_of(key),
+            false => {
+                let last = self.spans.range::<[u8], _>((Bound::Unbounded, Bound::Included(key))).next_back();
+                last.and_then(|(_, (span, range))| span.contains(key).then_some(*range))
+            }
+        };
+        range.map_or(&self.default, |range| self.of_range(range))
+    }
+
+    /// The spans of a range change only while the meta leader leads it.
+    pub(super) fn assign(&mut self, range: RangeId, spans: &SpanSet, lead: Lead) {
+        if lead.peer().is_some_and(|peer| peer.epoch == 0) {
+            spans.iter().for_each(|span| drop(self.spans.remove(&span.lo)));
+            self.leads.remove(&range);
+            return;
+        }
+        if !self.default.is_here() {
+            self.spans.extend(spans.iter().map(|span| (span.lo.clone(), (span.clone(), range))));
+        }
+        self.leads.insert(range, lead);
+    }
+
+    /// Whether another gateway leads any range.
+    pub(super) fn routes_to(&self, epoch: u32) -> bool {
+        self.leads.values().filter_map(Lead::peer).any(|peer| peer.epoch == epoch)
     }
 
     pub(super) fn gateways(&self) -> impl Iterator<Item = &Peer> {
@@ -78,9 +114,9 @@ pub(super) struct Routing {
 impl Routing {
     pub(super) fn new(default: Lead) -> Routing {
         let is_gateway = !default.is_here();
-        let (leads, epochs) = Default::default();
+        let (leads, spans, unrecovered, epochs) = Default::default();
         Routing {
-            table: RwLock::new(RoutingTable { default, leads, epochs, last_epoch: 0 }),
+            table: RwLock::new(RoutingTable { default, leads, spans, unrecovered, epochs, last_epoch: 0 }),
             is_spread: AtomicBool::new(is_gateway),
             has_remote_ranges: AtomicBool::new(is_gateway),
             generation: AtomicU64::new(0),
@@ -117,8 +153,10 @@ impl Routing {
         self.generation.fetch_add(1, SeqCst);
         let result = change(&mut table);
         let is_gateway = !table.default.is_here();
-        self.has_remote_ranges.store(is_gateway || table.leads.values().any(|lead| !lead.is_here()), SeqCst);
-        self.is_spread.store(is_gateway || !table.epochs.is_empty(), SeqCst);
+        let has_remote_ranges = is_gateway || table.leads.values().any(|lead| !lead.is_here());
+        self.has_remote_ranges.store(has_remote_ranges, SeqCst);
+        self.is_spread
+            .store(has_remote_ranges || !table.epochs.is_empty() || !table.unrecovered.is_empty(), SeqCst);
         drop(table);
         self.changed.notify_waiters();
         result
@@ -153,6 +191,14 @@ impl TxnDb {
     /// Whether a key is one of a range's.
     pub(super) fn is_in(&self, range: RangeId, key: &[u8]) -> bool {
         self.backend.ranges().id_of(key) == Some(range)
+    }
+
+    /// As `await_leader`, and fails if the range of the key is unavailable.
+    pub(super) async fn await_leader_of(&self, key: &[u8]) -> crate::Result<()> {
+        match self.ranges().id_of(key).filter(|range| self.unavailable_ranges().contains(range)) {
+            Some(range) => Err(unavailable(range)),
+            None => self.await_leader().await,
+        }
     }
 
     /// Waits before a request is repeated that has met a range between two leaders. Fails when there will be no answer.

@@ -11,10 +11,10 @@ use prost::Message;
 use storage::engine::WriteBatch;
 
 use super::epoch::Epoch;
-use super::latches::HeldLatches;
 use super::wire::{decode, malformed};
 use super::{
-    commit, deadlock, epoch, large, lock_batch, lock_report, locks, propose, reads, transfer, unlock,
+    assign, commit, deadlock, epoch, get, large, latches, links, lock_batch, lock_report, locks, oracle,
+    propose, reads, recovery, transfer, unlock,
 };
 use crate::{Error, Result, TxnDb};
 
@@ -25,21 +25,13 @@ pub(super) struct LeaderService {
 }
 
 /// A gateway's end.
-pub(super) struct GatewayService(pub(super) Arc<GatewayEnd>);
+pub(super) struct GatewayService(pub(super) Arc<TxnDb>);
 
-/// A gateway's end of a channel from another one.
-pub(super) struct DirectService(pub(super) Arc<TxnDb>);
-
-pub(super) struct GatewayEnd {
+/// A gateway's end of a link from another one.
+pub(super) struct LinkService {
     pub(super) db: Arc<TxnDb>,
-    pub(super) latches: HeldLatches,
-}
-
-impl Drop for GatewayEnd {
-    /// Before the latches go: they hide parts of commits that are not decided.
-    fn drop(&mut self) {
-        self.db.peers.gateway_node().inspect(|node| node.end()).ok();
-    }
+    /// The epoch at the other end.
+    pub(super) from: Arc<OnceLock<u32>>,
 }
 
 impl Handler for LeaderService {
@@ -47,7 +39,7 @@ impl Handler for LeaderService {
         let (db, epoch, from) = (self.db.clone(), self.epoch.clone(), from.clone());
         respond(async move {
             match (kind(body)?, epoch.get()) {
-                (Kind::Join(_), None) => epoch::join(&db, from, &epoch).map(encode),
+                (Kind::Join(join), None) => epoch::join(&db, from, join, &epoch).map(encode),
                 (kind, Some(epoch)) => within_lease(&db, kind, |kind| at_meta_leader(&db, epoch, kind)).await,
                 (_, None) => Err(malformed()),
             }
@@ -56,21 +48,27 @@ impl Handler for LeaderService {
 }
 
 impl Handler for GatewayService {
-    fn handle(&self, _: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
-        let end = self.0.clone();
-        respond(async move { within_lease(&end.db, kind(body)?, |kind| at_gateway(&end, kind)).await })
+    fn handle(&self, channel: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
+        let (db, channel) = (self.0.clone(), channel.clone());
+        respond(async move { within_lease(&db, kind(body)?, |kind| at_gateway(&db, &channel, kind)).await })
     }
 }
 
-impl Handler for DirectService {
-    fn handle(&self, _: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
-        let db = self.0.clone();
+impl Handler for LinkService {
+    fn handle(&self, channel: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
+        let (db, from, channel) = (self.db.clone(), self.from.clone(), channel.clone());
         respond(async move {
-            let serve = async |kind| match kind {
-                Kind::Close(close) => reads::close_for_gateway(&db, close).await.map(encode),
-                _ => Err(malformed()),
-            };
-            within_lease(&db, kind(body)?, serve).await
+            match (kind(body)?, from.get()) {
+                (Kind::Hello(hello), None) => {
+                    Box::pin(links::accept(&db, channel, hello)).await?;
+                    from.set(hello.from).map(encode).map_err(|_| malformed())
+                }
+                (Kind::Ping(_), Some(_)) => Ok(Bytes::new()),
+                (kind, Some(from)) => {
+                    within_lease(&db, kind, |kind| anywhere(&db, &channel, *from, kind)).await
+                }
+                (_, None) => Err(malformed()),
+            }
         })
     }
 }
@@ -81,10 +79,19 @@ async fn within_lease<F>(db: &TxnDb, kind: Kind, serve: impl FnOnce(Kind) -> F) 
 where
     F: Future<Output = Result<Bytes>>,
 {
-    use Kind::{BulkLock, Close, Latch, Lock, LockBatch, Read, Seal, Timestamp};
+    use Kind::{BulkLock, Close, Get, Latch, Lock, LockBatch, Read, ReadIntents, Seal, Timestamp};
     let reads_rows = matches!(
         kind,
-        Timestamp(_) | Seal(_) | Close(_) | Read(_) | Lock(_) | LockBatch(_) | BulkLock(_) | Latch(_)
+        Timestamp(_)
+            | Seal(_)
+            | Close(_)
+            | Read(_)
+            | Lock(_)
+            | LockBatch(_)
+            | BulkLock(_)
+            | Latch(_)
+            | Get(_)
+            | ReadIntents(_)
     );
     let response = serve(kind).await;
     if reads_rows && db.backend.is_over() { Err(Error::LeadershipLost) } else { response }
@@ -95,11 +102,10 @@ async fn at_meta_leader(db: &Arc<TxnDb>, from: &Arc<Epoch>, kind: Kind) -> Resul
         Kind::Renew(renew) => from.renew(db, renew).map(encode),
         Kind::GiveBack(_) => Box::pin(transfer::give_back(db, from)).await.map(encode),
         Kind::Leave(_) => at_once(|| from.leave()),
-        Kind::Timestamp(request) => reads::timestamp(db, from, request).await.map(encode),
+        Kind::Timestamp(request) if request.is_for_commit => oracle::serve(db, request).await.map(encode),
+        Kind::Timestamp(request) => reads::snapshot(db, request).await.map(encode),
         Kind::Seal(seal) => Box::pin(reads::seal(db, from, seal)).await.map(encode),
-        Kind::Commit(request) => {
-            Box::pin(commit::coordinate(db, &from.peer.channel, request)).await.map(encode)
-        }
+        Kind::Commit(request) => Box::pin(commit::serve(db, &from.peer.channel, request)).await.map(encode),
         Kind::BeginLarge(begin) => Box::pin(large::begin_stand_in(db, from, begin)).await.map(encode),
         Kind::UpdateLarge(update) => from.stand_ins.update(update).map(encode),
         Kind::EndLarge(end) => at_once(|| drop(from.stand_ins.take(end.id))),
@@ -110,35 +116,45 @@ async fn at_meta_leader(db: &Arc<TxnDb>, from: &Arc<Epoch>, kind: Kind) -> Resul
             db.participant.taps.applied(&WriteBatch::from_bytes(batch.into())?);
             Ok(Bytes::new())
         }
-        other => anywhere(db, from.peer.epoch, other).await,
+        other => anywhere(db, &from.peer.channel, from.peer.epoch, other).await,
     }
 }
 
-async fn at_gateway(end: &GatewayEnd, kind: Kind) -> Result<Bytes> {
-    let GatewayEnd { db, latches } = end;
+async fn at_gateway(db: &Arc<TxnDb>, channel: &Channel, kind: Kind) -> Result<Bytes> {
     match kind {
         Kind::Lead(lead) => Box::pin(transfer::accept(db, lead)).await.map(encode),
         Kind::Recall(recall) => Box::pin(transfer::surrender(db, recall)).await.map(encode),
-        Kind::Latch(latch) => latches.latch(db, latch).await.map(encode),
-        Kind::Stamp(stamp) => at_once(|| latches.stamp(stamp)),
-        Kind::Unlatch(unlatch) => at_once(|| latches.unlatch(unlatch)),
-        Kind::EndEpoch(ended) => at_once(|| db.participant.locks.end_epoch(ended.epoch)),
+        Kind::Connect(to) => Box::pin(links::connect(db, to)).await.map(encode),
+        Kind::Assign(assign) => Box::pin(assign::serve(db, assign)).await.map(encode),
+        Kind::EndEpoch(ended) => {
+            Box::pin(recovery::fence(db, ended.epoch)).await;
+            Ok(Bytes::new())
+        }
+        Kind::ReadIntents(request) => Box::pin(recovery::read_intents(db, request)).await.map(encode),
+        Kind::Recovered(recovered) => at_once(|| recovery::release(db, recovered)),
+        Kind::Resolve(_) => at_once(|| db.resolver.hurry()),
         Kind::RecallLeases(recall) => at_once(|| db.peers.read_leases.give_back(&recall)),
         Kind::AnnounceLock(request) => {
             locks::queue::serve_announcement(db, request).await;
             Ok(Bytes::new())
         }
         Kind::BreakWait(wait) => at_once(|| deadlock::break_wait(db, wait)),
-        other => anywhere(db, 0, other).await,
+        other => anywhere(db, channel, 0, other).await,
     }
 }
 
 /// `from` is the sender's epoch.
-async fn anywhere(db: &Arc<TxnDb>, from: u32, kind: Kind) -> Result<Bytes> {
+async fn anywhere(db: &Arc<TxnDb>, channel: &Channel, from: u32, kind: Kind) -> Result<Bytes> {
     match kind {
-        Kind::Close(close) => reads::close(db, from, close).await.map(encode),
+        Kind::Close(close) => reads::close(db, close).await.map(encode),
         Kind::Read(read) => Box::pin(reads::read(db, read)).await.map(encode),
-        Kind::Propose(request) => propose::serve(db, request).await.map(encode),
+        Kind::Get(request) => Box::pin(get::serve(db, request)).await.map(encode),
+        Kind::Latch(latch) => Box::pin(latches::serve(db, channel, from, latch)).await.map(encode),
+        Kind::RequestStamp(request) => db.peers.latches.request_stamp(db, (from, request.commit)).map(encode),
+        Kind::Stamp(stamp) => at_once(|| db.peers.latches.stamp(from, stamp)),
+        Kind::Propose(request) => Box::pin(propose::serve(db, from, request)).await.map(encode),
+        Kind::Unlatch(unlatch) => at_once(|| db.peers.latches.unlatch(db, from, &unlatch)),
+        Kind::Restore(restore) => assign::restore(db, from, restore).map(encode),
         Kind::Lock(lock) => Box::pin(locks::serve(db, lock)).await.map(encode),
         Kind::LockBatch(batch) => Box::pin(lock_batch::serve(db, batch)).await.map(encode),
         Kind::Unlock(request) => {

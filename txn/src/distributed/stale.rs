@@ -55,7 +55,10 @@ impl TxnDb {
     /// A range that is not closed by this is asked for by its readers.
     async fn renew_stale_snapshot(self: Arc<Self>, asked_at: Duration, max_age: Duration) {
         let _held = self.pins.pin(self.snapshot_ts());
-        let ts = self.snapshot_from_meta_leader(&[Span { lo: vec![], hi: vec![] }]).await;
+        let ts = self.snapshot_from_meta_leader(&[]).await;
+        if let Ok(ts) = ts {
+            drop(self.close_remote(&Span { lo: vec![], hi: vec![] }, ts, &mut None).await);
+        }
         let mut state = self.peers.stale.0.lock();
         state.is_renewing = false;
         if let Ok(ts) = ts {

@@ -1,13 +1,10 @@
 //! Moves the leadership of a range from the meta leader to a gateway and back. Between two gateways it goes by way of the meta
 //! leader.
 //!
-//! The node that gives a range away does so in three steps:
-//! 1. It drains: new commits of its own wait or go elsewhere, and it waits for those that hold latches. Reads go on, since those
-//!    commits may need them.
-//! 2. In one change of the routing table it stops leading and sends the row locks, so that every unlock comes behind them.
-//! 3. It transfers Raft leadership.
-//!
-//! The meta leader's commits need not end before a gateway gives a range back: their latches are at the meta leader too.
+//! 1. The old leader stops serving, or its epoch expires. The meta leader first *drains*: it latches nothing new, and waits for the
+//!    commits that hold latches. A gateway waits for no commit, since it may be cut off from their coordinators.
+//! 2. Every node restores its locks and latches at the next leader (`assign`).
+//! 3. The next leader wins the Raft group, applies all earlier entries, and serves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
@@ -17,10 +14,12 @@ use std::time::Duration;
 
 use cluster::driver::Change;
 use cluster::keys::{FIRST_DATA, META};
+use cluster::limits::UNAVAILABLE_TIMEOUT;
 use cluster::proto::txn::request::Kind;
-use cluster::proto::txn::{self as proto, Holds, Recall};
-use cluster::{Descriptor, NodeId, ProposeError, SpanSet};
+use cluster::proto::txn::{self as proto, Recall, Resolve};
+use cluster::{Descriptor, NodeId, ProposeError};
 use futures::future::{Either, pending, select, try_join_all};
+use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 use storage::Ts;
 use storage::engine::RangeId;
@@ -28,10 +27,10 @@ use tokio::sync::Notify;
 
 use super::epoch::{Epoch, Phase};
 use super::routing::Lead;
-use super::{Peers, locks, wire};
+use super::{Peers, assign, recovery};
+use crate::detach::detach;
 use crate::injected::Bug;
-use crate::lock::TxnId;
-use crate::lock::object::LockObject;
+use crate::outage::OUTAGE_POLL;
 use crate::{Error, MoveRefusal, Result, TxnDb, Uncancellable};
 
 /// Each recall is an election, and a walk over the lock table. Too many at once could outlast the time that a reclaim is given,
@@ -40,6 +39,9 @@ pub(crate) const MAX_CONCURRENT_RECALLS: usize = 32;
 
 /// How long a range takes no commits while it waits for those in progress. One may wait for a range that is unavailable.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The same before a move, which is refused after that. A commit may wait for a recall that is queued behind the move.
+const MOVE_DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The moves that are under way, one a range.
 #[derive(Default)]
@@ -152,8 +154,10 @@ impl TxnDb {
             let drains = try_join_all(drained.iter().map(|range| drain(&db, *range)));
             let is_drained =
                 matches!(select(drains, db.backend.pause(DRAIN_TIMEOUT)).await, Either::Left((Ok(_), _)));
+            db.resolver.hurry();
+            db.peers.routing.table().gateways().for_each(|peer| peer.notify(Kind::Resolve(Resolve {})));
             let result = if is_drained { work.await } else { Ok(false) };
-            db.peers.routing.change(|table| table.leads.retain(|range, _| !drained.contains(range)));
+            drained.iter().for_each(|range| end_drain(&db, *range));
             db.peers.moves.drainers.fetch_sub(1, SeqCst);
             result
         })
@@ -193,8 +197,11 @@ fn target(db: &TxnDb, range: RangeId, to: NodeId) -> Result<Option<Arc<Epoch>>> 
 /// Brings back all ranges of an epoch, which gets no others.
 pub(super) async fn give_back(db: &Arc<TxnDb>, epoch: &Epoch) -> Result<()> {
     epoch.begin_leaving();
-    let number = epoch.peer.epoch;
-    recall_where(db, move |_, leader| leader == number).await
+    recall_from(db, epoch.peer.epoch).await
+}
+
+pub(super) async fn recall_from(db: &Arc<TxnDb>, epoch: u32) -> Result<()> {
+    recall_where(db, move |_, leader| leader == epoch).await
 }
 
 pub(super) async fn gather_global(db: &Arc<TxnDb>) -> Result<()> {
@@ -205,7 +212,7 @@ pub(super) async fn gather_global(db: &Arc<TxnDb>) -> Result<()> {
 /// Statements on an unavailable range fail at the meta leader, but would wait at a gateway.
 pub(super) async fn gather_unavailable(db: &Arc<TxnDb>) -> Result<()> {
     let unavailable = Arc::new(db.unavailable_ranges());
-    if unavailable.iter().all(|range| db.peers.routing.of_range(*range).is_here()) {
+    if unavailable.iter().all(|range| db.peers.routing.of_range(*range).peer().is_none()) {
         return Ok(());
     }
     recall_where(db, move |range, _| unavailable.contains(&range)).await
@@ -232,41 +239,37 @@ async fn recall_where(
             }
         })
     };
-    for some in Vec::from_iter(ranges).chunks(MAX_CONCURRENT_RECALLS) {
-        try_join_all(some.iter().copied().map(recall_one)).await?;
-    }
-    Ok(())
+    futures::stream::iter(ranges).map(recall_one).buffer_unordered(MAX_CONCURRENT_RECALLS).try_collect().await
 }
 
 /// The range is claimed, and led here.
 async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
     let (node, peer) = (db.peers.leader_node()?, &to.peer);
+    if assign::connect_all(db, peer).await.is_err() {
+        return Err(Error::CannotMove { reason: MoveRefusal::Unreachable });
+    }
     // A range that has just been split off may not have elected this node yet.
     let after = node.reclaim(range).await.map_err(loop_error)?.index;
     // A commit in an unavailable range would never drain.
     if after == u64::MAX || db.peers.member()?.apply_state(range).is_none() {
         return Err(Error::CannotMove { reason: MoveRefusal::Unavailable });
     }
-    if drain(db, range).await.is_err() {
-        db.peers.routing.change(|table| table.leads.remove(&range));
+    let timeout = db.backend.pause(node.scale(MOVE_DRAIN_TIMEOUT));
+    if !matches!(select(pin!(drain(db, range)), timeout).await, Either::Left((Ok(()), _))) {
+        end_drain(db, range);
         return Err(Error::CannotMove { reason: MoveRefusal::Unavailable });
     }
     super::read_lease::recall_for_range(db, range).await;
-    let Descriptor { spans, version, .. } = &*descriptor(db, range);
-    let accepted = db.peers.routing.change(|table| {
-        table.leads.insert(range, Lead::At(peer.clone()));
-        // The gateway has the locks of its own sessions, and will not report their end. Their release grants waiting requests,
-        // which start again: so it comes second.
-        let holds = row_locks(db, spans, |owner| owner.epoch() != peer.epoch);
-        db.participant.locks.release_where(|key, owner| owner.epoch() == peer.epoch && is_row(spans, key));
-        let snapshot = db.snapshot_ts().0;
-        peer.call::<()>(Kind::Lead(proto::Lead { range: range.0, holds, version: *version, after, snapshot }))
-    });
-    let delegated = match node.delegate(range, peer.channel.peer()).await {
-        Ok(_) => accepted.await,
-        Err(error) => Err(loop_error(error)).inspect_err(|_| drop(accepted)),
+    let delegated = async {
+        let known = descriptor(db, range);
+        assign::to_gateway(db, &known, peer).await?;
+        let lead =
+            proto::Lead { range: range.0, version: known.version, after, snapshot: db.snapshot_ts().0 };
+        let accepted = peer.call::<()>(Kind::Lead(lead));
+        node.delegate(range, peer.channel.peer()).await.map_err(loop_error)?;
+        accepted.await
     };
-    if let Err(error) = delegated {
+    if let Err(error) = delegated.await {
         tracing::warn!(%error, range = range.0, node = peer.channel.peer().0, "a gateway did not take a range");
         recall(db, range).await?;
         return Err(Error::CannotMove { reason: MoveRefusal::NotTaken });
@@ -275,12 +278,11 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
     Ok(())
 }
 
-/// The range is claimed.
-async fn recall(db: &TxnDb, range: RangeId) -> Result<()> {
+/// The range is claimed. If it is unavailable, it may open only after this has returned.
+async fn recall(db: &Arc<TxnDb>, range: RangeId) -> Result<()> {
     let Lead::At(peer) = db.peers.routing.of_range(range) else { return Ok(()) };
     let known = descriptor(db, range);
-    let spans = known.spans.iter().map(wire::put_span).collect();
-    let reply = pin!(peer.call::<()>(Kind::Recall(Recall { range: range.0, spans })));
+    let reply = pin!(peer.call::<()>(Kind::Recall(Recall { range: range.0 })));
     let is_surrendered =
         matches!(select(reply, Box::pin(cannot_drain(db, range))).await, Either::Left((Ok(()), _)));
     if !is_surrendered {
@@ -288,11 +290,41 @@ async fn recall(db: &TxnDb, range: RangeId) -> Result<()> {
         if let Some(epoch) = db.epoch_of(peer.epoch) {
             epoch.reaches(Phase::Expired).await;
         }
-        if known.is_placed() {
-            db.participant.taps.missed(db.backend.next_ts()?);
-        }
     }
-    db.peers.leader_node()?.reclaim(range).await.map_err(loop_error)?;
+    let node = db.peers.leader_node()?;
+    let (reclaimed, ()) = futures::join!(node.reclaim(range), assign::to_meta_leader(db, &known));
+    reclaimed.map_err(loop_error)?;
+    // Until now, parts may have been applied that the gateway has not relayed.
+    if !is_surrendered && known.is_placed() {
+        db.participant.taps.missed(db.backend.next_ts()?);
+    }
+    db.participant.metrics.leader_transfers.add(1);
+    let until = node.mono() + node.scale(UNAVAILABLE_TIMEOUT);
+    while let Err(error) = open(db, &known).await {
+        if db.backend.is_over() {
+            return Err(Error::LeadershipLost);
+        }
+        if until <= node.mono() || db.unavailable_ranges().contains(&range) {
+            tracing::warn!(%error, range = range.0, "a recalled range stays closed until it can be read");
+            db.peers.unavailable.send_modify(|ranges| _ = ranges.insert(range));
+            detach(open_later(db.clone(), known));
+            break;
+        }
+        db.backend.pause(OUTAGE_POLL).await;
+    }
+    Ok(())
+}
+
+async fn open_later(db: Arc<TxnDb>, known: Arc<Descriptor>) {
+    while !db.backend.is_over() && open(&db, &known).await.is_err() {
+        db.backend.pause(OUTAGE_POLL).await;
+    }
+    db.peers.unavailable.send_modify(|ranges| _ = ranges.remove(&known.range));
+}
+
+/// Serves a range that has been reclaimed.
+async fn open(db: &Arc<TxnDb>, known: &Descriptor) -> Result<()> {
+    recovery::latch_orphans(db, known.range).await?;
     if !known.spans.iter().all(|span| db.ranges().is_span_local(span)) {
         db.participant.on_gap(&known.spans);
     }
@@ -300,8 +332,7 @@ async fn recall(db: &TxnDb, range: RangeId) -> Result<()> {
     if known.is_placed() {
         db.observe(db.backend.next_ts()?);
     }
-    db.peers.routing.change(|table| table.leads.remove(&range));
-    db.participant.metrics.leader_transfers.add(1);
+    db.peers.routing.change(|table| table.leads.remove(&known.range));
     Ok(())
 }
 
@@ -328,12 +359,8 @@ async fn lead_here(db: &TxnDb, range: RangeId) -> Result<()> {
 
 /// A gateway's half of `delegate`.
 pub(super) async fn accept(db: &TxnDb, lead: proto::Lead) -> Result<()> {
-    let (range, meta_leader) = (RangeId(lead.range), db.peers.meta_leader().ok_or(Error::NotLeader)?);
+    let range = RangeId(lead.range);
     db.observe(Ts(lead.snapshot));
-    db.peers.routing.change(|table| {
-        table.leads.insert(range, Lead::Arriving(meta_leader.clone()));
-        locks::install(db, lead.holds);
-    });
     db.peers.gateway_node()?.accept(range, lead.version, lead.after).await.map_err(loop_error)?;
     db.peers.routing.change(|table| table.leads.insert(range, Lead::Here));
     Ok(())
@@ -341,48 +368,41 @@ pub(super) async fn accept(db: &TxnDb, lead: proto::Lead) -> Result<()> {
 
 /// A gateway's half of `recall`.
 pub(super) async fn surrender(db: &TxnDb, recall: Recall) -> Result<()> {
-    let (range, meta_leader) = (RangeId(recall.range), db.peers.meta_leader().ok_or(Error::NotLeader)?);
-    if db.peers.routing.of_range(range).is_here() {
-        drain(db, range).await?;
-    }
-    let spans: SpanSet = recall.spans.into_iter().map(wire::span).collect();
-    let is_own = |owner: TxnId| owner.epoch() == db.peers.epoch();
+    let range = RangeId(recall.range);
     db.peers.routing.change(|table| {
-        table.leads.remove(&range);
-        meta_leader.notify(Kind::Holds(Holds { holds: row_locks(db, &spans, is_own) }));
-        db.participant.locks.release_where(|key, owner| !is_own(owner) && is_row(&spans, key));
+        if table.of_range(range).is_here() {
+            table.leads.insert(range, Lead::Leaving);
+        }
     });
-    // The meta leader wins the range either way.
-    let _ = db.peers.gateway_node()?.give_back(range).await;
-    Ok(())
+    db.peers.gateway_node()?.give_back(range).await.map(drop).map_err(loop_error)
 }
 
 /// Step 1. A commit latches and then looks at the routing table, so one of the two sees the other.
 async fn drain(db: &TxnDb, range: RangeId) -> Result<()> {
+    if !db.peers.routing.of_range(range).is_here() {
+        return Err(crate::outage::unavailable(range));
+    }
     db.peers.routing.change(|table| table.leads.insert(range, Lead::Draining));
     if db.participant.injected.has(Bug::MovesWithoutDraining) {
         return Ok(());
     }
     for commit in db.participant.inflight.slots_where(|key| db.is_in(range, key)) {
-        if !commit.is_foreign() {
-            db.await_release(&commit, &|| !commit.is_done(), &|key| db.is_in(range, key)).await?;
-        }
+        db.await_release(&commit, &|| !commit.is_done(), &|key| db.is_in(range, key)).await?;
     }
     Ok(())
+}
+
+fn end_drain(db: &TxnDb, range: RangeId) {
+    db.peers.routing.change(|table| {
+        if matches!(table.of_range(range), Lead::Draining) {
+            table.leads.remove(&range);
+        }
+    });
 }
 
 /// At the meta leader. Its spans do not change while the range is claimed.
 fn descriptor(db: &TxnDb, range: RangeId) -> Arc<Descriptor> {
     db.backend.ranges().get(range).expect("only a range that exists is moved")
-}
-
-fn is_row(spans: &SpanSet, key: &[u8]) -> bool {
-    LockObject::of_key(key).is_none() && !storage::key::is_unlogged(key) && spans.contains(key)
-}
-
-fn row_locks(db: &TxnDb, spans: &SpanSet, of: impl Fn(TxnId) -> bool) -> Vec<proto::Hold> {
-    let stay_behind = db.participant.injected.has(Bug::LocksStayBehind);
-    locks::holds_where(db, |key, owner, _| !stay_behind && of(owner) && is_row(spans, key))
 }
 
 fn loop_error(error: ProposeError) -> Error {

@@ -13,6 +13,7 @@ use super::peer::{Peer, Reply};
 use super::routing::RoutingTable;
 use super::wire;
 use crate::TxnDb;
+use crate::injected::Bug;
 use crate::lock::object::LockObject;
 use crate::lock::{Modes, TxnId};
 use crate::{Key, session::SessionState};
@@ -36,6 +37,7 @@ pub(crate) fn release<'k>(
     session: Option<&SessionState>,
 ) {
     let releases = keys.map(|(key, kept)| Release { key, kept, attempted });
+    let session = session.filter(|_| !db.participant.injected.has(Bug::UnlocksNotAwaited));
     release_all(db, owner, releases.collect(), |peer, unlock| match session {
         Some(session) => session.add_unlock(peer.call(unlock)),
         None => peer.notify(unlock),
@@ -81,7 +83,7 @@ fn holders<'t>(
     release: &Release<'_>,
 ) -> impl Iterator<Item = &'t Peer> + use<'t> {
     let (one, all) = match LockObject::of_key(release.key) {
-        None => (table.of_key(db, release.key).peer(), false),
+        None => (table.of_key(db, release.key).peer().filter(|_| owner.epoch() == db.peers.epoch()), false),
         Some(object) => {
             let held = db.participant.locks.held(owner, release.key).and(release.attempted);
             let scope = Scope::of(object, held.without(release.kept));

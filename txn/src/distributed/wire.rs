@@ -1,6 +1,7 @@
 //! Conversions between this crate's types and those of `cluster/proto/txn.proto`.
 
 use bytes::Bytes;
+use cluster::SpanSet;
 use cluster::proto::txn as proto;
 use cluster::snapshot::AppliedIndexes;
 use proto::ErrorCode;
@@ -9,6 +10,7 @@ use storage::engine::{ApplyState, RangeId, Span};
 use storage::mvcc::TxnTag;
 
 use crate::buffer::{Expect, Position, Write};
+use crate::commit::Work;
 use crate::lock::Modes;
 use crate::participant::cache::Newest;
 use crate::transaction::{MayChange, Require, RequiredSpan};
@@ -40,6 +42,14 @@ pub(super) fn put_span(span: &Span) -> proto::Span {
 
 pub(super) fn span(span: proto::Span) -> Span {
     Span { lo: span.lo.into(), hi: span.hi.into() }
+}
+
+pub(super) fn put_spans(spans: &[Span]) -> Vec<proto::Span> {
+    spans.iter().map(put_span).collect()
+}
+
+pub(super) fn spans(spans: Vec<proto::Span>) -> SpanSet {
+    spans.into_iter().map(span).collect()
 }
 
 pub(super) fn applied_indexes<'a>(ranges: impl IntoIterator<Item = &'a proto::Applied>) -> AppliedIndexes {
@@ -92,6 +102,25 @@ pub(super) fn write(write: proto::Write) -> Result<(Key, Write)> {
     };
     let (row, key_changes) = (write.row.map(|row| bytes(&row)), write.key_changes.map(|to| key(&to).into()));
     Ok((key(&write.key), Write { at: Position::default(), row, expect, key_changes }))
+}
+
+/// What the validation of one write needs.
+pub(super) fn put_checked_write(work: &Work, at: usize) -> proto::CheckedWrite {
+    let row = work.writes[at].row.as_ref().map(|_| Bytes::new());
+    let write = put_write(&work.keys[at], Write { row, key_changes: None, ..work.writes[at] });
+    proto::CheckedWrite { write: Some(write), require: work.own_required[at].map(put_require) }
+}
+
+/// The result is good for `validate_writes` alone.
+pub(super) fn checked_writes(sent: Vec<proto::CheckedWrite>, snapshot: Option<u64>) -> Result<Work> {
+    let mut work = Work { snapshot: snapshot.map(Ts), ..Work::default() };
+    for checked in sent {
+        let (key, write) = write(checked.write.ok_or_else(malformed)?)?;
+        work.keys.push(key);
+        work.writes.push(write);
+        work.own_required.push(checked.require.map(require));
+    }
+    if work.keys.is_sorted_by(|a, b| a < b) { Ok(work) } else { Err(malformed()) }
 }
 
 pub(super) fn put_require(require: Require) -> proto::Require {

@@ -41,6 +41,8 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     let db = txn.db.clone();
     let large = spill::spill_area_of(txn).await?;
     let _one_at_a_time = db.participant.large_commit.lock().await;
+    // An unavailable range may hold undecided parts that are not latched yet.
+    check_available(&db, &large)?;
     if !db.participant.injected.has(Bug::LargeUnfenced) {
         fence(&db, &large).await?;
     }

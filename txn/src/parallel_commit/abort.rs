@@ -7,20 +7,15 @@
 //! Once one part is missing for good, the commit has not happened, whatever becomes of the others. The client hears of the failure
 //! then. So it waits only if every part was sent to an unavailable range.
 
-use std::sync::Arc;
-
 use futures::StreamExt;
-use futures::future::join;
 use futures::stream::FuturesUnordered;
 use storage::engine::{RangeId, WriteBatch};
 use tokio::sync::oneshot;
 
 use super::{CommitMetadata, Prewrite, Undone, abandon, keys_at, record, take_back, undo_writes};
-use crate::backend::{Parts, Proposed, Rejected};
+use crate::backend::{Proposed, Rejected};
 use crate::commit::Stamped;
 use crate::detach::detach;
-use crate::distributed::latches::RemoteLatches;
-use crate::outage::OUTAGE_POLL;
 use crate::pins::Pin;
 use crate::{Error, Key, Result};
 
@@ -31,12 +26,11 @@ struct Part {
 }
 
 /// Returns when the commit can no longer happen. The remaining parts are withdrawn in the background.
-pub(super) async fn abort(mut commit: Stamped, prewrite: Prewrite, pin: Pin) -> Result<()> {
+pub(super) async fn abort(commit: Stamped, prewrite: Prewrite, pin: Pin) -> Result<()> {
     let (decide, decided) = oneshot::channel();
-    let (remote, parts) = (std::mem::take(&mut commit.remote), prewrite.parts.clone());
     detach(async move {
         let _pin = pin;
-        join(withdraw_all(&commit, prewrite, decide), unlatch_at_gateways(&commit, &parts, remote)).await;
+        withdraw_all(&commit, prewrite, decide).await;
     });
     decided.await.map_err(|_| Error::OutcomeUnknown)
 }
@@ -63,14 +57,12 @@ async fn withdraw_all(commit: &Stamped, mut prewrite: Prewrite, decide: oneshot:
 async fn withdraw(commit: &Stamped, part: Part, sent: Option<Proposed>) -> Result<()> {
     if let Some(proposed) = sent {
         match proposed.await {
-            // `Busy` also stands for a gateway that has failed, when nobody could check what it left.
-            Ok(()) | Err(Rejected::Busy) => commit.db.backend.with_retries(|| undo(commit, &part)).await?,
+            Ok(()) => commit.db.backend.with_retries(|| undo(commit, &part)).await?,
             Err(Rejected::Unknown(error)) => return Err(error),
-            Err(Rejected::Moved | Rejected::Not(_)) => {}
+            Err(Rejected::Busy | Rejected::Moved | Rejected::Not(_)) => {}
         }
     }
-    part.keys.iter().for_each(|key| commit.db.participant.inflight.unlatch(key, &commit.slot));
-    commit.slot.abort_part();
+    commit.release_part(&part.keys);
     Ok(())
 }
 
@@ -90,18 +82,4 @@ async fn undo(commit: &Stamped, part: &Part) -> Result<()> {
     Undone::read_all(&commit.db, &part.keys, ts).await?.iter().for_each(|write| write.put(&mut batch, ts));
     while !commit.db.backend.replicate(part.range.into(), || batch.clone()).await? {}
     Ok(())
-}
-
-/// Gateways release all latches of a commit together, so each part must be withdrawn by then, or led by the meta leader.
-async fn unlatch_at_gateways(commit: &Stamped, parts: &Parts, remote: RemoteLatches) {
-    let db = &commit.db;
-    for (_, positions) in parts {
-        let key = &commit.work.keys[positions[0]];
-        let is_held =
-            || db.participant.inflight.holder(key).is_some_and(|slot| Arc::ptr_eq(&slot, &commit.slot));
-        while is_held() && !db.leads_key(key) && !db.backend.is_over() {
-            db.backend.pause(OUTAGE_POLL).await;
-        }
-    }
-    drop(remote);
 }

@@ -6,6 +6,8 @@
 //! | record, staged | 1 · keys that the primary's part wrote · intents: one key of every other part of its round |
 //! | record, committed | 2 |
 //! | lock | range of the record · keys that its part wrote |
+//!
+//! A gateway appends its epoch to each of them, which needs the format feature `direct-commits`. The meta leader appends nothing.
 
 use storage::engine::batch::{get_varint, put_varint};
 use storage::engine::{RangeId, Space, WriteBatch};
@@ -30,6 +32,7 @@ pub(super) enum Record {
 pub(super) struct Lock {
     pub(super) primary: RangeId,
     pub(super) keys: Vec<Key>,
+    pub(super) epoch: u32,
 }
 
 /// The user key of a record.
@@ -53,22 +56,26 @@ fn put(batch: &mut WriteBatch, primary: RangeId, ts: Ts, record: &[u8]) {
     batch.put(Space::Data, &key, &value);
 }
 
-pub(super) fn put_staged(batch: &mut WriteBatch, metadata: &CommitMetadata, keys: &[Key]) {
+pub(super) fn put_staged(batch: &mut WriteBatch, metadata: &CommitMetadata, keys: &[Key], epoch: u32) {
     let mut record = vec![STAGED];
     put_keys(&mut record, keys);
     put_keys(&mut record, &metadata.intents);
+    put_epoch(&mut record, epoch);
     put(batch, metadata.primary, metadata.ts, &record);
 }
 
-pub(super) fn put_committed(batch: &mut WriteBatch, primary: RangeId, ts: Ts) {
-    put(batch, primary, ts, &[COMMITTED]);
+pub(super) fn put_committed(batch: &mut WriteBatch, primary: RangeId, ts: Ts, epoch: u32) {
+    let mut record = vec![COMMITTED];
+    put_epoch(&mut record, epoch);
+    put(batch, primary, ts, &record);
 }
 
 /// The lock of a part that wrote `keys`, under the first of them.
-pub(super) fn put_lock(batch: &mut WriteBatch, metadata: &CommitMetadata, keys: &[Key]) {
+pub(super) fn put_lock(batch: &mut WriteBatch, metadata: &CommitMetadata, keys: &[Key], epoch: u32) {
     let mut lock = vec![];
     put_varint(&mut lock, metadata.primary.0);
     put_keys(&mut lock, keys);
+    put_epoch(&mut lock, epoch);
     batch.put(Space::Intent, &at(&keys[0], metadata.ts), &lock);
 }
 
@@ -103,13 +110,14 @@ fn at(user_key: &[u8], ts: Ts) -> Vec<u8> {
     key
 }
 
-pub(super) fn read(bytes: &[u8]) -> Result<Record> {
+/// Also returns the epoch that has written it.
+pub(super) fn read(bytes: &[u8]) -> Result<(Record, u32)> {
     let record = match bytes.split_first() {
-        Some((&COMMITTED, [])) => Some(Record::Committed),
+        Some((&COMMITTED, rest)) => Some(Record::Committed).zip(get_epoch(rest)),
         Some((&STAGED, mut rest)) => get_keys(&mut rest)
             .zip(get_keys(&mut rest))
-            .filter(|_| rest.is_empty())
-            .map(|(keys, intents)| Record::Staged { keys, intents }),
+            .map(|(keys, intents)| Record::Staged { keys, intents })
+            .zip(get_epoch(rest)),
         _ => None,
     };
     record.ok_or(Error::Malformed { what: "record of a parallel commit" })
@@ -117,9 +125,23 @@ pub(super) fn read(bytes: &[u8]) -> Result<Record> {
 
 pub(super) fn read_lock(mut bytes: &[u8]) -> Result<Lock> {
     let primary = get_varint(&mut bytes).map(RangeId);
-    let lock = primary.zip(get_keys(&mut bytes)).filter(|_| bytes.is_empty());
-    let lock = lock.map(|(primary, keys)| Lock { primary, keys });
+    let lock = primary.zip(get_keys(&mut bytes)).zip(get_epoch(bytes));
+    let lock = lock.map(|((primary, keys), epoch)| Lock { primary, keys, epoch });
     lock.ok_or(Error::Malformed { what: "intent of a parallel commit" })
+}
+
+fn put_epoch(out: &mut Vec<u8>, epoch: u32) {
+    if epoch != 0 {
+        put_varint(out, epoch.into());
+    }
+}
+
+/// The epoch must be all that is left.
+fn get_epoch(mut rest: &[u8]) -> Option<u32> {
+    if rest.is_empty() {
+        return Some(0);
+    }
+    u32::try_from(get_varint(&mut rest)?).ok().filter(|_| rest.is_empty())
 }
 
 fn put_keys(out: &mut Vec<u8>, keys: &[Key]) {
@@ -153,22 +175,28 @@ mod tests {
         let key = |text: &str| Key::copy_from_slice(text.as_bytes());
         let metadata = CommitMetadata { primary: RangeId(300), ts: Ts(7), intents: vec![key("m")] };
         let mut batch = WriteBatch::new();
-        put_staged(&mut batch, &metadata, &[key("a"), key("bc")]);
-        put_lock(&mut batch, &metadata, &[key("m"), key("n")]);
-        put_committed(&mut batch, RangeId(300), Ts(7));
+        put_staged(&mut batch, &metadata, &[key("a"), key("bc")], 0);
+        put_lock(&mut batch, &metadata, &[key("m"), key("n")], 0);
+        put_committed(&mut batch, RangeId(300), Ts(7), 5);
         let ops: Vec<Op<'_>> = batch.iter().collect();
         let Op::Put { key: at_record, value, .. } = ops[0] else { panic!() };
         assert_eq!(owner(mvcc::split(at_record).unwrap().0), Some((RangeId(300), Ts(7))));
         let staged = mvcc::read_version(value).unwrap().row.unwrap();
         assert_eq!(staged, b"\x01\x02\x01a\x02bc\x01\x01m");
         let record = Record::Staged { keys: vec![key("a"), key("bc")], intents: vec![key("m")] };
-        assert_eq!(read(staged).unwrap(), record);
+        assert_eq!(read(staged).unwrap(), (record.clone(), 0));
+        assert_eq!(read(&[staged, b"\x05"].concat()).unwrap(), (record, 5));
         let Op::Put { space: Space::Intent, key: at_lock, value: lock } = ops[1] else { panic!() };
         assert_eq!(mvcc::split(at_lock).unwrap(), (&b"m"[..], Ts(7)));
         assert_eq!(lock, b"\xac\x02\x02\x01m\x01n");
-        assert_eq!(read_lock(lock).unwrap(), Lock { primary: RangeId(300), keys: vec![key("m"), key("n")] });
+        assert_eq!(
+            read_lock(lock).unwrap(),
+            Lock { primary: RangeId(300), keys: vec![key("m"), key("n")], epoch: 0 }
+        );
+        assert_eq!(read_lock(&[lock, b"\x05"].concat()).unwrap().epoch, 5);
+        assert!(read_lock(&[lock, b"\x05\x05"].concat()).is_err());
         let Op::Put { value, .. } = ops[2] else { panic!() };
-        assert_eq!(read(mvcc::read_version(value).unwrap().row.unwrap()).unwrap(), Record::Committed);
+        assert_eq!(read(mvcc::read_version(value).unwrap().row.unwrap()).unwrap(), (Record::Committed, 5));
         for cut in 0..staged.len() {
             assert!(read(&staged[..cut]).is_err(), "cut at {cut}");
         }

@@ -27,10 +27,50 @@ const START_POLL: Duration = Duration::from_millis(5);
 const LATER_POLL: Duration = Duration::from_millis(50);
 
 /// Names a commit: its timestamp is its own.
-type Name = (RangeId, Ts);
+pub(super) type Name = (RangeId, Ts);
+
+/// What one part of a commit has stored beside its versions.
+pub(super) enum Entry {
+    /// With the epoch that has written it.
+    Record(Record, u32),
+    Intent(Key, Lock),
+}
+
+impl Entry {
+    /// Reads one of `Backend::intents`. `None`: it belongs to no parallel commit.
+    pub(super) fn read(op: Op<'_>) -> Result<Option<(Name, Entry)>> {
+        let Op::Put { space, key, value } = op else { return Ok(None) };
+        let (key, ts) = mvcc::split(key)?;
+        Ok(match (space, record::owner(key)) {
+            (Space::Data, Some(name)) => {
+                let record = mvcc::read_version(value)?.row.map(record::read).transpose()?;
+                record.map(|(record, epoch)| (name, Entry::Record(record, epoch)))
+            }
+            (Space::Data, None) => None,
+            (Space::Intent, _) => {
+                let lock = record::read_lock(value)?;
+                Some(((lock.primary, ts), Entry::Intent(Key::copy_from_slice(key), lock)))
+            }
+        })
+    }
+
+    pub(super) fn epoch(&self) -> u32 {
+        match self {
+            Entry::Record(_, epoch) | Entry::Intent(_, Lock { epoch, .. }) => *epoch,
+        }
+    }
+
+    /// The keys of its part, unless that is known to count.
+    pub(super) fn into_keys(self) -> Vec<Key> {
+        match self {
+            Entry::Record(Record::Staged { keys, .. }, _) | Entry::Intent(_, Lock { keys, .. }) => keys,
+            Entry::Record(Record::Committed, _) => vec![],
+        }
+    }
+}
 
 #[derive(Default)]
-struct Found {
+pub(super) struct Found {
     record: Option<Record>,
     /// By intent.
     locks: BTreeMap<Key, Lock>,
@@ -105,16 +145,17 @@ impl Recovery {
         );
         let (mut held, mut failure) = (BTreeMap::<RangeId, Vec<Key>>::new(), None);
         for (name, mut found) in std::mem::take(&mut self.commits) {
-            let has_happened = found.has_happened(db, name.0, &unread);
+            // A range that is unknown may have split off an unread one.
+            let is_read =
+                |range: Option<RangeId>| range.map_or(unread.is_empty(), |range| !unread.contains(&range));
+            let is_primary_read = is_read(db.ranges().get(name.0).map(|known| known.range));
+            let has_happened = found.has_happened(db, is_primary_read, |key| is_read(db.ranges().id_of(key)));
             // Its ranges are not read again, so a commit must stay on the list whatever fails.
             if has_happened == Some(false) {
                 failure = found.roll_back(db, name).await.err().or(failure);
             }
             match has_happened {
-                Some(true) if unread.is_empty() => {
-                    let intents = found.locks.into_keys().collect();
-                    db.resolver.add(db, CommitMetadata { primary: name.0, ts: name.1, intents });
-                }
+                Some(true) if unread.is_empty() => found.resolve(db, name),
                 Some(false) if found.ranges.is_empty() => {}
                 _ => {
                     for range in found.ranges.keys().filter(|_| has_happened != Some(true)) {
@@ -147,23 +188,8 @@ impl Recovery {
 
     fn read_range(&mut self, db: &TxnDb, range: RangeId) -> Result<()> {
         for op in db.backend.intents(range)?.iter() {
-            let Op::Put { space, key, value } = op else { continue };
-            let (key, ts) = mvcc::split(key)?;
-            let (name, lock) = match (space, record::owner(key)) {
-                (Space::Data, Some(name)) => (name, None),
-                (Space::Data, None) => continue,
-                (Space::Intent, _) => {
-                    record::read_lock(value).map(|lock| ((lock.primary, ts), Some(lock)))?
-                }
-            };
-            if name.1 > self.floor {
-                continue;
-            }
-            let found = self.commits.entry(name).or_default();
-            found.ranges.entry(range).or_default().extend(lock.is_some().then(|| Key::copy_from_slice(key)));
-            match lock {
-                Some(lock) => drop(found.locks.insert(Key::copy_from_slice(key), lock)),
-                None => found.record = mvcc::read_version(value)?.row.map(record::read).transpose()?,
+            if let Some((name, entry)) = Entry::read(op)?.filter(|(name, _)| name.1 <= self.floor) {
+                self.commits.entry(name).or_default().add(range, entry);
             }
         }
         Ok(())
@@ -179,8 +205,28 @@ fn has_succeeded(result: Result<()>) -> Result<bool> {
 }
 
 impl Found {
+    pub(super) fn add(&mut self, range: RangeId, entry: Entry) {
+        let intents = self.ranges.entry(range).or_default();
+        match entry {
+            Entry::Record(record, _) => self.record = Some(record),
+            Entry::Intent(key, lock) => {
+                intents.insert(key.clone());
+                self.locks.insert(key, lock);
+            }
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.ranges.is_empty()
+    }
+
+    /// The commit has happened, and all its intents are found.
+    pub(super) fn resolve(self, db: &Arc<TxnDb>, (primary, ts): Name) {
+        db.resolver.add(db, CommitMetadata { primary, ts, intents: self.locks.into_keys().collect() });
+    }
+
     /// Undoes and forgets the parts in the available ranges. What is left still shows that the commit has not happened.
-    async fn roll_back(&mut self, db: &Arc<TxnDb>, name: Name) -> Result<()> {
+    pub(super) async fn roll_back(&mut self, db: &Arc<TxnDb>, name: Name) -> Result<()> {
         let mut ranges = Vec::from_iter(self.ranges.keys().copied());
         ranges.sort_by_key(|range| *range == name.0);
         for range in ranges {
@@ -212,26 +258,28 @@ impl Found {
     }
 
     /// `None`: that depends on a range that is unread.
-    fn has_happened(&self, db: &TxnDb, primary: RangeId, unread: &BTreeSet<RangeId>) -> Option<bool> {
-        // A range that is unknown may have split off an unread one.
-        let is_read =
-            |range: Option<RangeId>| range.map_or(unread.is_empty(), |range| !unread.contains(&range));
+    pub(super) fn has_happened(
+        &self,
+        db: &TxnDb,
+        is_primary_read: bool,
+        is_read: impl Fn(&Key) -> bool,
+    ) -> Option<bool> {
         match &self.record {
             _ if db.participant.injected.has(Bug::IntentsUncounted) => Some(true),
-            None => is_read(db.ranges().get(primary).map(|known| known.range)).then_some(false),
+            None => is_primary_read.then_some(false),
             Some(Record::Committed) => Some(true),
             Some(Record::Staged { intents, .. }) => {
                 let mut missing = intents.iter().filter(|key| !self.locks.contains_key(*key)).peekable();
                 match missing.peek() {
                     None => Some(true),
-                    Some(_) => missing.any(|key| is_read(db.ranges().id_of(key))).then_some(false),
+                    Some(_) => missing.any(is_read).then_some(false),
                 }
             }
         }
     }
 
     /// All keys that the parts wrote which are there.
-    fn keys(&self) -> Vec<Key> {
+    pub(super) fn keys(&self) -> Vec<Key> {
         written_keys(self.record.as_ref(), self.locks.values())
     }
 }

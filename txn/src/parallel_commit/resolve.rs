@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
+use futures::future::join_all;
 use parking_lot::Mutex;
 use storage::Ts;
 use storage::engine::{RangeId, WriteBatch};
@@ -17,11 +18,15 @@ use crate::injected::Bug;
 use crate::outage::RangeSet;
 use crate::{Key, Result, TxnDb};
 
+/// With several leaders the rounds are so many times rarer, since every node runs them in every range that it writes to.
+const SPREAD_PAUSES: u32 = 10;
+
 /// The commits whose records and intents can go.
 #[derive(Default)]
 pub(crate) struct Resolver {
     waiting: Mutex<Vec<CommitMetadata>>,
     running: AtomicBool,
+    is_urgent: AtomicBool,
 }
 
 impl Resolver {
@@ -31,6 +36,11 @@ impl Resolver {
         if !self.running.swap(true, SeqCst) {
             db.backend.spawn(Box::pin(run(db.clone())));
         }
+    }
+
+    /// Lets the next rounds begin early.
+    pub(crate) fn hurry(&self) {
+        self.is_urgent.store(true, SeqCst);
     }
 
     /// Ends the work if nothing waits. The next commit begins it again.
@@ -47,7 +57,15 @@ async fn run(db: Arc<TxnDb>) {
     let (mut deferred, mut unavailable) = (Vec::<CommitMetadata>::new(), RangeSet::new());
     loop {
         // A pause lets more come together: these rounds share the log with everybody's commits.
-        db.backend.pause(db.limits.resolve_pause).await;
+        for _ in 0..SPREAD_PAUSES {
+            db.backend.pause(db.limits.resolve_pause).await;
+            if db.resolver.is_urgent.swap(false, SeqCst)
+                || !db.peers.has_remote_ranges()
+                || db.backend.is_over()
+            {
+                break;
+            }
+        }
         if (deferred.is_empty() || db.backend.is_over()) && db.resolver.try_end() {
             return;
         }
@@ -94,9 +112,7 @@ async fn resolve(db: &Arc<TxnDb>, commits: &[CommitMetadata], unavailable: &Rang
         complete.extend((locks.len() - before == commit.intents.len()).then_some(commit));
     }
     if !db.participant.injected.has(Bug::LocksGoFirst) {
-        for (primary, all) in &by_primary(&commits) {
-            db.backend.replicate((*primary).into(), || committed(*primary, all)).await?;
-        }
+        in_primaries(db, &commits, |primary, all| committed(primary, all, db.epoch())).await?;
     }
     locks.sort_by_key(|intent| intent.key);
     db.backend
@@ -106,15 +122,25 @@ async fn resolve(db: &Arc<TxnDb>, commits: &[CommitMetadata], unavailable: &Rang
             batch
         })
         .await?;
-    for (primary, all) in &by_primary(&complete) {
-        db.backend.replicate((*primary).into(), || record::removal(all, *primary)).await?;
-    }
-    Ok(())
+    in_primaries(db, &complete, |primary, all| record::removal(all, primary)).await
 }
 
-fn committed(primary: RangeId, commits: &[Ts]) -> WriteBatch {
+/// Replicates one batch in each primary range of some commits.
+async fn in_primaries(
+    db: &TxnDb,
+    commits: &[&CommitMetadata],
+    batch: impl Fn(RangeId, &[Ts]) -> WriteBatch + Sync,
+) -> Result<()> {
+    let (batch, mut rounds) = (&batch, vec![]);
+    for (primary, all) in by_primary(commits) {
+        rounds.push(db.backend.replicate(primary.into(), move || batch(primary, &all)));
+    }
+    join_all(rounds).await.into_iter().try_for_each(|outcome| outcome.map(drop))
+}
+
+fn committed(primary: RangeId, commits: &[Ts], epoch: u32) -> WriteBatch {
     let mut batch = WriteBatch::new();
-    commits.iter().for_each(|ts| record::put_committed(&mut batch, primary, *ts));
+    commits.iter().for_each(|ts| record::put_committed(&mut batch, primary, *ts, epoch));
     batch
 }
 

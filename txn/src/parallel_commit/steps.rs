@@ -65,7 +65,7 @@ impl Step {
 /// The record of a parallel commit, if the engine's key names one.
 fn record_at(key: &[u8], value: &[u8]) -> Option<Record> {
     record::owner(mvcc::split(key).ok()?.0)?;
-    record::read(mvcc::read_version(value).ok()?.row?).ok()
+    record::read(mvcc::read_version(value).ok()?.row?).ok().map(|(record, _)| record)
 }
 
 /// Commits that have left a record or a lock.

@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 use storage::Ts;
-use storage::engine::Span;
+use storage::engine::{RangeId, Span};
 use tokio::sync::{Notify, oneshot};
 
 use crate::key::{self, Coverage, Key, Padded};
@@ -42,12 +42,12 @@ pub(crate) struct CommitSlot {
     stamp: AtomicU64,
     /// Its versions come one after the other: none of them counts before all are there.
     divided: AtomicBool,
-    /// Another node coordinates it.
-    is_foreign: bool,
+    /// The unavailable range without which it cannot be decided, or zero.
+    stuck_on: AtomicU64,
     /// A timestamp that is requested will lie above this one.
     above: AtomicU64,
-    /// The commit has failed, and gives up its keys range by range before it is done.
-    aborted: AtomicBool,
+    /// The commit gives up its keys range by range before it is done.
+    partly_released: AtomicBool,
     done: AtomicBool,
     ended: Notify,
 }
@@ -57,25 +57,31 @@ impl CommitSlot {
         CommitSlot::of(false)
     }
 
-    /// Of another node's commit, which may have more parts than this node sees.
-    pub(crate) fn foreign() -> Arc<CommitSlot> {
+    /// Of a commit that may have more parts than this node sees.
+    pub(crate) fn divided() -> Arc<CommitSlot> {
         CommitSlot::of(true)
     }
 
-    fn of(is_foreign: bool) -> Arc<CommitSlot> {
+    fn of(is_divided: bool) -> Arc<CommitSlot> {
         Arc::new(CommitSlot {
             stamp: AtomicU64::new(LATCHING),
-            divided: AtomicBool::new(is_foreign),
-            is_foreign,
+            divided: AtomicBool::new(is_divided),
+            stuck_on: AtomicU64::new(0),
             above: AtomicU64::new(0),
-            aborted: AtomicBool::new(false),
+            partly_released: AtomicBool::new(false),
             done: AtomicBool::new(false),
             ended: Notify::new(),
         })
     }
 
-    pub(crate) fn is_foreign(&self) -> bool {
-        self.is_foreign
+    pub(crate) fn set_stuck(&self, range: Option<RangeId>) {
+        self.stuck_on.store(range.map_or(0, |range| range.0), SeqCst);
+        self.ended.notify_waiters();
+    }
+
+    /// The unavailable range without which the commit cannot be decided. Only one without a coordinator has that.
+    pub(crate) fn stuck_on(&self) -> Option<RangeId> {
+        Some(RangeId(self.stuck_on.load(SeqCst))).filter(|range| range.0 != 0)
     }
 
     /// Must be called before the request for a timestamp leaves; `issued` is any that the oracle has issued.
@@ -164,14 +170,14 @@ impl CommitSlot {
         self.wait_while(|| !self.is_done()).await;
     }
 
-    /// The commit has failed, and has given up some of its keys. Its waiters check whether it still holds theirs.
-    pub(crate) fn abort_part(&self) {
-        self.aborted.store(true, SeqCst);
+    /// The commit has given up some of its keys. Its waiters check whether it still holds theirs.
+    pub(crate) fn note_partial_release(&self) {
+        self.partly_released.store(true, SeqCst);
         self.ended.notify_waiters();
     }
 
-    pub(crate) fn is_aborted(&self) -> bool {
-        self.aborted.load(SeqCst)
+    pub(crate) fn is_partly_released(&self) -> bool {
+        self.partly_released.load(SeqCst)
     }
 
     /// Checks the condition again after each change of the slot.
@@ -230,6 +236,21 @@ impl InFlight {
                 entry.get_mut().queue.push_back(Waiter { slot: slot.clone(), granted });
                 Some(receiver)
             }
+        }
+    }
+
+    /// Gives a stamped commit the latch that it had at an earlier leader. Of two such commits the older one is decided, since the
+    /// other got the latch after it. A holder without a timestamp is displaced too: it has yet to notice that the range has moved.
+    pub(crate) fn restore(&self, key: &Key, slot: &Arc<CommitSlot>) {
+        let shard = self.shard(key);
+        let mut keys = shard.keys.lock();
+        let entry = keys.entry(key.clone()).or_insert_with(|| {
+            shard.entries.fetch_add(1, SeqCst);
+            self.index(key).fetch_add(1, SeqCst);
+            Entry { slot: slot.clone(), queue: VecDeque::new() }
+        });
+        if entry.slot.stamp.load(SeqCst) < slot.stamp.load(SeqCst) {
+            entry.slot = slot.clone();
         }
     }
 

@@ -1,7 +1,7 @@
 //! Transactions on three nodes of the `simulator`: the shipped code from `TxnDb` down to the log, under one seed.
 //!
 //! Each process plays its `role` as the server does, so it is the meta leader or a gateway. A test holds the `cluster` from
-//! outside. It runs single statements there (`commits`, `locks`, `leases`, `direct`, `moves`, `cost`), or the random `workload` under faults
+//! outside. It runs single statements there (`commits`, `races`, `locks`, `leases`, `direct`, `moves`, `cost`), or the random `workload` under faults
 //! (`storms`), whose `history` is checked. With five nodes the ranges are `placed`, follow their `policies` and meet `disasters`.
 //! With more nodes they `scale`. Each of the `injected_bugs` must fail one of these.
 //!
@@ -24,6 +24,7 @@ mod moves;
 mod outages;
 mod placed;
 mod policies;
+mod races;
 mod role;
 mod scale;
 mod storms;

@@ -94,7 +94,7 @@ async fn a_cluster_spreads_and_gathers_under_load_and_ends_no_session() {
     let nodes = Nodes::three(INSECURE).await;
     let [leader, a, b] = nodes.parts().await;
     let (admin, features) = (local_client(&nodes, leader).await, nodes.dir(a).join("FEATURES"));
-    let is_named = || std::fs::read_to_string(&features).unwrap().contains("range-leaders");
+    let is_named = || std::fs::read_to_string(&features).unwrap().contains("direct-commits");
     counters(&admin).await;
     assert_eq!((nodes.value(a, NODE).await, is_named()), (leader.to_string(), false));
     let load = Load::start(&nodes, &[leader, a, b]).await;

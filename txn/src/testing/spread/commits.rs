@@ -115,12 +115,12 @@ fn a_node_dies_at_each_message_of_a_commit_across_nodes() {
 
 #[test]
 fn a_node_pauses_at_each_message_of_a_commit_across_nodes() {
-    each_node_suffers(&[1, 2], Fault::Pause, 20);
+    each_node_suffers(&[1, 2], Fault::Pause, 16);
 }
 
 #[test]
 fn a_node_is_cut_off_at_each_message_of_a_commit_across_nodes() {
-    each_node_suffers(&[1, 2], Fault::Partition, 20);
+    each_node_suffers(&[1, 2], Fault::Partition, 16);
 }
 
 #[test]

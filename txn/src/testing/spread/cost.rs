@@ -1,4 +1,4 @@
-//! What statements and commits cost in a spread cluster: the tables of `docs/operating/cluster.md`.
+//! What statements and commits cost in a spread cluster: the tables of `docs/operating/cluster-modes.md`.
 //!
 //! Calls take far longer here than anything else, so the virtual time of a step tells how many round trips it makes in a row.
 
@@ -11,9 +11,9 @@ use cluster::proto::txn::request::Kind;
 use simulator::channels::Message;
 use simulator::world::MS;
 
-use super::cluster::{Cluster, request};
+use super::cluster::{Cluster, request, split};
 use super::leases::lease_table;
-use super::{ADVISORY, TABLE, WAIT, key, passes, seeds, table};
+use super::{ADVISORY, TABLE, WAIT, key, passes, passes_on, seeds, table};
 use crate::reserved::span_of;
 use crate::{Key, LockMode, LockScope, LockSession, TableMode};
 
@@ -38,7 +38,7 @@ fn slow_down_calls(cluster: &mut Cluster) {
 fn without_renewals(mut messages: Vec<Message>) -> Vec<Message> {
     let mut calls = BTreeSet::new();
     messages.retain(|message| match request(message) {
-        Some(Kind::Renew(_)) => false,
+        Some(Kind::Renew(_) | Kind::Ping(_)) => false,
         Some(_) => {
             calls.insert((message.from, message.to, message.envelope.call));
             true
@@ -114,12 +114,13 @@ fn the_round_trips_of_reads_and_row_locks() {
         let [leader, gateway, _] = spread(cluster);
         // The session's node, and the range.
         let places = [(leader, 0), (leader, 1), (gateway, 1), (gateway, 0), (gateway, 2)];
-        let costs = [(0, 0), (1, 2), (0, 0), (1, 2), (2, 4)];
+        let costs = [(0, 0), (1, 2), (0, 0), (1, 2), (1, 2)];
         assert_eq!(places.map(|(node, range)| read(cluster, node, &[key(range, 0)])), costs);
         assert_eq!(places.map(|(node, range)| lock(cluster, node, &key(range, 0))), costs);
         let many = |range| Vec::from_iter((0..1000).map(|n| key(range, n)));
+        // The meta leader needs no call for its snapshot, so it gets the first row before it has the index closed.
+        let costs = [(0, 0), (2, 4), (0, 0), (1, 2), (1, 2)];
         assert_eq!(places.map(|(node, range)| read(cluster, node, &many(range))), costs);
-        assert_eq!(read(cluster, gateway, &many(2)), (1, 2), "by now the gateways have a channel");
         let snapshots = [leader, gateway].map(|node| cost(cluster, node, cluster.db(node).refresh()));
         assert_eq!(snapshots, [(0, 0), (1, 2)]);
     });
@@ -140,7 +141,7 @@ fn a_statement_over_a_thousand_rows_sends_at_most_ten_messages_per_node() {
     passes(seeds(12), |cluster| {
         let nodes = spread(cluster);
         let keys = Vec::from_iter((0..3).flat_map(|range| (0..334).map(move |n| key(range, n))));
-        for (node, round_trips) in [(nodes[0], 3), (nodes[1], 4)] {
+        for (node, round_trips) in [(nodes[0], 4), (nodes[1], 5)] {
             let (db, mut txn) = (cluster.db(node), cluster.begin(node));
             let (took, messages) = measure(cluster, node, async {
                 db.refresh_for(&[table()]).await?;
@@ -167,10 +168,10 @@ fn the_round_trips_of_commits() {
             (leader, &[0], (0, 0), 1),
             (gateway, &[1], (1, 2), 1),
             (gateway, &[0], (1, 2), 1),
-            (leader, &[1], (2, 6), 1),
-            (gateway, &[2], (3, 8), 1),
-            (leader, &[0, 1, 2], (2, 12), 3),
-            (gateway, &[0, 1, 2], (3, 14), 3),
+            (leader, &[1], (2, 5), 1),
+            (gateway, &[2], (3, 7), 1),
+            (leader, &[0, 1, 2], (2, 10), 3),
+            (gateway, &[0, 1, 2], (3, 12), 3),
         ];
         for (node, ranges, cost, entries) in table {
             let keys = Vec::from_iter(ranges.iter().flat_map(|range| [key(*range, 0), key(*range, 1)]));
@@ -195,4 +196,41 @@ fn the_round_trips_of_table_and_advisory_locks() {
             assert_eq!(cost(cluster, node, advisory), costs[1]);
         }
     });
+}
+
+/// The transaction reads a row of another gateway, refers to a second one, and changes a third and one of its own node.
+#[test]
+fn a_whole_transaction_asks_the_meta_leader_only_for_timestamps_however_many_nodes_there_are() {
+    for count in [3, 5] {
+        passes_on(count, seeds(12), |cluster| {
+            cluster.await_gateways();
+            let (leader, mut gateways) = (cluster.meta_leader(), cluster.world.nodes());
+            gateways.retain(|node| *node != leader);
+            for (range, node) in (0..).zip(&gateways) {
+                cluster.on(leader, split(&cluster.db(leader), &key(range, 0))).unwrap();
+                cluster.on(leader, split(&cluster.db(leader), &key(range + 1, 0))).unwrap();
+                cluster.await_gateways();
+                cluster.move_leader(&key(range, 0), *node);
+            }
+            let (node, db) = (gateways[0], cluster.db(gateways[0]));
+            let messages = without_renewals(cluster.record(|cluster| {
+                cluster.on(node, db.refresh_for(&[table()])).unwrap();
+                let mut txn = cluster.update(node, &[key(0, 0), key(1, 0)], "new");
+                cluster.on(node, txn.view().get(&key(1, 1))).unwrap();
+                cluster.on(node, txn.lock_row(&key(1, 2), LockMode::KeyShare, WAIT)).unwrap();
+                cluster.on(node, txn.commit()).unwrap();
+                // The cleanup counts too.
+                cluster.run_for(1000 * MS);
+            }));
+            let asked = |node: NodeId| {
+                let requests = messages.iter().filter(|it| it.to == node).filter_map(request);
+                let name =
+                    |kind: Kind| format!("{kind:?}").chars().take_while(char::is_ascii_alphabetic).collect();
+                requests.map(name).collect::<Vec<String>>().join(" ")
+            };
+            assert_eq!(asked(leader), "Timestamp Timestamp");
+            assert_eq!(asked(gateways[1]), "Lock Get Lock Latch Get Stamp Propose Unlatch Unlock Propose");
+            assert_eq!(messages.len(), 21);
+        });
+    }
 }

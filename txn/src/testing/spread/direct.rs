@@ -11,20 +11,11 @@ use super::cluster::{Cluster, request};
 use super::leases::select;
 use super::placed::remote_row;
 use super::{key, passes, seeds};
-use crate::Key;
 
 /// Who is asked to close a timestamp, or for one, during some work.
 fn asked(cluster: &mut Cluster, work: impl FnOnce(&mut Cluster)) -> Vec<NodeId> {
     let is_read = |message: &_| matches!(request(message), Some(Kind::Close(_) | Kind::Timestamp(_)));
     cluster.record(work).into_iter().filter(is_read).map(|message| message.to).collect()
-}
-
-/// Afterwards a gateway knows who leads a row, and has a channel to it.
-fn acquaint(cluster: &mut Cluster, reader: NodeId, row: &Key) {
-    for _ in 0..2 {
-        select(cluster, reader, row);
-        cluster.run_for(50 * MS);
-    }
 }
 
 /// The reader has no replica, whose entries would raise its snapshot.
@@ -37,7 +28,6 @@ pub(super) fn reads_see_the_last_commit(cluster: &mut Cluster) {
         .find(|node| ![writer, leader].contains(node))
         .expect("there are three");
     cluster.move_leader(&row, writer);
-    acquaint(cluster, reader, &row);
     for value in ["a", "b", "c", "d"] {
         cluster.write(writer, std::slice::from_ref(&row), value);
         let asked = asked(cluster, |cluster| assert_eq!(select(cluster, reader, &row), value, "stale read"));
@@ -54,13 +44,11 @@ fn a_gateway_asks_the_leader_of_a_range_directly() {
 fn the_meta_leader_answers_when_the_range_has_moved_or_its_leader_is_cut_off() {
     passes(seeds(4), |cluster| {
         let ([leader, reader, other], row) = (cluster.spread(), [key(2, 0)]);
-        acquaint(cluster, reader, &row[0]);
         cluster.world.net.cut.extend([(reader, other), (other, reader)]);
         cluster.write(other, &row, "cut off");
         assert_eq!(select(cluster, reader, &row[0]), "cut off");
         cluster.heal();
-        cluster.run_for(5 * SECOND);
-        acquaint(cluster, reader, &row[0]);
+        cluster.move_leader(&row[0], other);
         cluster.move_leader(&row[0], leader);
         cluster.write(leader, &row, "moved");
         assert_eq!(select(cluster, reader, &row[0]), "moved");

@@ -4,7 +4,7 @@ use super::cluster::Cluster;
 use super::commits::{Fault, fault_at_each_message};
 use super::leases::{Change, read_after};
 use super::workload::Mix;
-use super::{direct, locks, moves, run, storms};
+use super::{direct, locks, moves, races, run, storms};
 use crate::Isolation;
 use crate::injected::Bug;
 
@@ -78,4 +78,45 @@ fn epoch_not_waited_out() {
 #[test]
 fn deadlocks_stay_local() {
     caught(Bug::DeadlocksStayLocal, &["a deadlock lasts"], locks::deadlock_of_rows);
+}
+
+#[test]
+fn epoch_not_fenced() {
+    caught(Bug::EpochNotFenced, &["half a commit"], |cluster| races::late_batch(cluster, 1));
+    caught(Bug::EpochNotFenced, &["is left with 1 commits"], |cluster| races::late_batch(cluster, 2));
+}
+
+#[test]
+fn orphans_not_latched() {
+    caught(Bug::OrphansNotLatched, &["half a commit"], races::orphaned_part);
+}
+
+#[test]
+fn latches_stay_behind() {
+    caught(Bug::LatchesStayBehind, &["an undecided part is read"], races::undecided_parts);
+}
+
+#[test]
+fn parts_unlatch_themselves() {
+    caught(Bug::PartsUnlatchThemselves, &["an undecided part is read"], races::undecided_parts);
+}
+
+#[test]
+fn lost_links_unreported() {
+    caught(Bug::LostLinksUnreported, &["waits for over 5 s"], |cluster| races::lost_link(cluster, false));
+}
+
+#[test]
+fn latches_awaited_at_once() {
+    caught(Bug::LatchesAwaitedAtOnce, &["waits for over 5 s"], races::contended_latches);
+}
+
+#[test]
+fn unlocks_not_awaited() {
+    caught(Bug::UnlocksNotAwaited, &["is locked after its commit"], races::late_unlatch);
+}
+
+#[test]
+fn late_requests_join() {
+    caught(Bug::LateRequestsJoin, &["below an earlier one"], races::late_timestamp);
 }

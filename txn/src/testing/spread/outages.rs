@@ -2,6 +2,7 @@
 
 use std::slice::from_ref;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::NodeId;
@@ -14,6 +15,7 @@ use storage::engine::{Engine as _, ReadMode, Snapshot as _};
 
 use super::cluster::{Cluster, TIMEOUT, holds, split};
 use super::placed::{NODES, remote_row};
+use super::races::is_proposal;
 use super::{key, passes_on, seeds, sleep, table};
 use crate::large::spill::spill;
 use crate::reserved::span_of;
@@ -404,5 +406,57 @@ fn an_outage_at_any_moment_of_a_commit_leaves_other_ranges_readable() {
             assert_eq!(outcome.is_ok(), is_committed);
         }
         assert_healed(cluster, &rows.all(), if is_committed { "new" } else { "old" });
+    });
+}
+
+/// A gateway that stores none of the rows. The lost row gets the victim as its leader.
+fn bystander(cluster: &mut Cluster, rows: &Rows) -> NodeId {
+    cluster.move_leader(&rows.lost, rows.victim);
+    let busy = [cluster.meta_leader(), rows.victim, voters(cluster, &rows.healthy)[0]];
+    cluster.world.nodes().into_iter().find(|node| !busy.contains(node)).expect("there are five")
+}
+
+#[test]
+fn a_gateway_withdraws_its_other_parts_when_its_commit_meets_an_outage() {
+    for has_global_part in [false, true] {
+        passes_on(NODES, seeds(12), |cluster| {
+            let rows = rows(cluster);
+            let (gateway, mut keys) = (bystander(cluster, &rows), rows.all());
+            cluster.move_leader(&rows.healthy, voters(cluster, &rows.healthy)[0]);
+            keys.retain(|key| has_global_part || *key != rows.global);
+            let txn = cluster.update(gateway, &keys, "new");
+            let commit = cluster.spawn_until((gateway, rows.victim), (1, is_proposal), txn.commit());
+            cluster.world.pause(rows.victim, OUTAGE);
+            assert_eq!(read_available(cluster, &rows), "old");
+            assert_unavailable(commit.try_recv().expect("the commit has ended"));
+            assert_healed(cluster, &keys, "old");
+        });
+    }
+}
+
+#[test]
+fn a_commit_that_loses_its_coordinator_and_a_range_stays_undecided_and_holds_the_safe_point() {
+    passes_on(NODES, seeds(6), |cluster| {
+        let (rows, leader) = (rows(cluster), cluster.meta_leader());
+        let (gateway, keys) = (bystander(cluster, &rows), sorted(&[&rows.healthy, &rows.lost]));
+        let (db, txn) = (cluster.db(leader), cluster.update(gateway, &keys, "new"));
+        let before = cluster.on(leader, db.now()).unwrap();
+        cluster.spawn_until((gateway, rows.victim), (1, is_proposal), txn.commit());
+        cluster.world.net.cut.insert((rows.victim, gateway));
+        cluster.run_for(200 * MS);
+        holds(cluster.world.end(gateway, Ending::Kill, 100 * MS));
+        holds(cluster.world.end(rows.victim, Ending::Kill, OUTAGE));
+        await_survivors(cluster, rows.victim);
+        for node in [leader, gateway] {
+            assert_unavailable(try_read(cluster, node, &rows.healthy));
+            cluster.write(node, from_ref(&rows.global), "new");
+        }
+        assert!(db.unavailable_indexes().contains(&rows.healthy));
+        for now in [Duration::ZERO, 2 * db.gc_ttl()] {
+            // It may fail for the lost range, after it has chosen its safe point.
+            drop(cluster.on(leader, db.advance_gc(now)));
+        }
+        assert!(Ts::ZERO < db.gc_safe_point() && db.gc_safe_point() <= before);
+        assert_healed(cluster, &rows.all(), "new");
     });
 }

@@ -98,7 +98,7 @@ async fn accept(node: NodeId, services: &Services) {
         let (channel, term) = runtime.accept().await;
         match services.of(node).filter(|it| it.lease.term() == term) {
             Some(service) if service.db.epoch() == 0 => service.db.serve_gateway(&channel),
-            Some(service) => service.db.serve_direct(&channel),
+            Some(service) => service.db.serve_link(&channel),
             None => channel.close(),
         }
     }
@@ -145,11 +145,9 @@ async fn serve_epoch(
     channel: &Arc<Channel>,
     services: &Services,
 ) -> Result<()> {
-    let db = TxnDb::join(gateway.clone(), channel.clone(), Limits::default()).await?;
     let term = gateway.lease().term();
-    db.dial_gateways_with(Box::new(move |to| {
-        ready(Runtime::current().map(|runtime| runtime.dial(to, term))).boxed()
-    }));
+    let dial = Box::new(move |to| ready(Runtime::current().map(|runtime| runtime.dial(to, term))).boxed());
+    let db = TxnDb::join(gateway.clone(), channel.clone(), dial, Limits::default()).await?;
     let service =
         Service { node: node.clone(), db, lease: gateway.lease().clone(), restored: Arc::default() };
     let _offered = Offered::new(services, service);

@@ -1,0 +1,352 @@
+//! Coordinates a commit whose keys any nodes lead. Each of them is a *participant*, and the local one is a function call.
+//!
+//! | Step | At each participant |
+//! |---|---|
+//! | `Latch` | It latches its keys and validates their writes (`latches`). |
+//! | the timestamp | Nothing happens; it comes from the `oracle`. |
+//! | `Stamp` and `Get` | Only if reads have to be validated at other nodes, or wait for a commit. |
+//! | `Propose` | It replicates its parts (`propose`), which count by the rule of `parallel_commit`. |
+//! | `Unlatch`, one way | The parts become visible. |
+//!
+//! An attempt starts again if one of its ranges loses its leader before it writes. Once it writes, its latches are restored at the
+//! next leader instead (`assign`). So a coordinator always learns its outcome, unless its own epoch ends (`recovery`).
+//!
+//! Waits cannot form a cycle. Readers wait for a commit whose timestamp is requested, and a reader may be a commit that holds
+//! latches. So an attempt that tries all participants at once waits for no latch. If one is busy, the next attempt queues at one
+//! participant after the other, in the order of their epochs, and requests the timestamp only when it has all latches.
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::Poll;
+
+use cluster::proto::txn::request::Kind;
+use cluster::proto::txn::{Latch, Latched, RangeVersion, RequestStamp, RestoredCommit, Stamp, Unlatch};
+use cluster::{Route, SpanSet, Spread};
+use futures::future::{join_all, try_join_all};
+use parking_lot::Mutex;
+use storage::Ts;
+use storage::engine::WriteBatch;
+use storage::mvcc::TxnTag;
+
+use super::peer::Peer;
+use super::routing::Lead;
+use super::{RoutedBackend, get, latches, wire};
+use crate::backend::Proposed;
+use crate::buffer::Write;
+use crate::commit::{Stamped, Work, validate_reads};
+use crate::injected::Bug;
+use crate::participant::inflight::CommitSlot;
+use crate::pins::Pin;
+use crate::reserved::span_of;
+use crate::{Error, Isolation, Key, Result, TxnDb};
+
+/// The attempts that this node coordinates.
+#[derive(Default)]
+pub(super) struct Commits(Mutex<Attempts>);
+
+#[derive(Default)]
+struct Attempts {
+    last: u64,
+    /// Each with the keys that it has not released.
+    open: BTreeMap<u64, (Phase, Vec<Key>)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    Validating,
+    /// One of its ranges has lost its leader, and the latches with it.
+    Lost,
+    /// `is_restored`: the meta leader has taken over some of its latches.
+    Writing {
+        ts: Ts,
+        is_restored: bool,
+    },
+}
+
+impl Attempts {
+    fn begin(&mut self, keys: Vec<Key>) -> u64 {
+        self.last += 1;
+        self.open.insert(self.last, (Phase::Validating, keys));
+        self.last
+    }
+
+    /// `false`: it has to start again.
+    fn begin_writing(&mut self, commit: u64, ts: Ts) -> bool {
+        let Some((phase @ Phase::Validating, _)) = self.open.get_mut(&commit) else { return false };
+        *phase = Phase::Writing { ts, is_restored: false };
+        true
+    }
+
+    fn reassign(&mut self, spans: &SpanSet) -> Vec<RestoredCommit> {
+        let mut restored = vec![];
+        for (commit, (phase, keys)) in &mut self.open {
+            let keys =
+                Vec::from_iter(keys.iter().filter(|key| spans.contains(key)).map(|key| wire::bytes(key)));
+            match phase {
+                _ if keys.is_empty() => {}
+                Phase::Validating | Phase::Lost => *phase = Phase::Lost,
+                Phase::Writing { ts, is_restored } => {
+                    *is_restored = true;
+                    restored.push(RestoredCommit { commit: *commit, ts: ts.0, keys });
+                }
+            }
+        }
+        restored
+    }
+
+    /// Forgets some ascending keys of an attempt, or without any the attempt itself. `None`: it has ended before.
+    fn release(&mut self, commit: u64, some: &[Key]) -> Option<Phase> {
+        if some.is_empty() {
+            return self.open.remove(&commit).map(|(phase, _)| phase);
+        }
+        let (phase, keys) = self.open.get_mut(&commit)?;
+        keys.retain(|key| some.binary_search(key).is_err());
+        Some(*phase)
+    }
+}
+
+impl Commits {
+    /// These spans go to the meta leader, in a change of the routing table. Returns the latches that it has to take over.
+    pub(super) fn reassign(&self, db: &TxnDb, spans: &SpanSet) -> Vec<RestoredCommit> {
+        if db.participant.injected.has(Bug::LatchesStayBehind) {
+            vec![]
+        } else {
+            self.0.lock().reassign(spans)
+        }
+    }
+}
+
+/// What one participant has of a commit.
+#[derive(Default)]
+struct Share {
+    /// `None`: it is this node.
+    peer: Option<Peer>,
+    ranges: Vec<RangeVersion>,
+    /// The positions of its keys, ascending.
+    positions: Vec<usize>,
+}
+
+/// One attempt. Until it writes, dropping it releases its latches; after that only `release` does.
+pub(crate) struct Coordinator {
+    db: Arc<TxnDb>,
+    commit: u64,
+    /// In the order of their epochs.
+    shares: Vec<Share>,
+    is_writing: bool,
+    /// A rollback needs the versions below the commit, also if the meta leader has to do it.
+    _pin: Pin,
+}
+
+/// How an attempt has ended, short of an error.
+pub(super) enum Outcome {
+    Committed(Ts),
+    /// Another commit has one of the keys.
+    Busy(Work),
+    /// A range is between two leaders.
+    Moving(Work),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Latching {
+    AtOnce,
+    InOrder,
+}
+
+/// None of the keys is temporary.
+pub(super) async fn attempt(db: &Arc<TxnDb>, work: Work, tag: TxnTag, latching: Latching) -> Result<Outcome> {
+    db.await_available(&work.keys).await?;
+    db.keep_time().await;
+    let Some(mut coordinator) = Coordinator::begin(db, &work.keys)? else { return Ok(Outcome::Moving(work)) };
+    let answers = match coordinator.latch_all(&work, tag, latching).await {
+        Err(error) if error.asks_again() => return Ok(Outcome::Moving(work)),
+        answers => answers?,
+    };
+    if let Some(ts) = answers.iter().find_map(|latched| latched.committed_at) {
+        return Ok(Outcome::Committed(Ts(ts)));
+    }
+    if answers.iter().any(|latched| latched.is_busy) {
+        return Ok(Outcome::Busy(work));
+    }
+
+    let ts = db.commit_timestamp(&work).await?;
+    let slot = db.peers.latches.slot((db.peers.epoch(), coordinator.commit)).unwrap_or_else(CommitSlot::new);
+    slot.stamp_requested(ts);
+    coordinator.check_reads(&work, &slot, ts).await?;
+
+    let spread = db.backend.spread(&work.keys)?;
+    if !db.peers.commits.0.lock().begin_writing(coordinator.commit, ts) {
+        return Ok(Outcome::Moving(work));
+    }
+    if work.writes.iter().all(Write::is_nothing) {
+        return Ok(Outcome::Committed(ts));
+    }
+    if matches!(spread, Spread::One(_)) {
+        slot.unite();
+    }
+    coordinator.is_writing = true;
+    Stamped { db: db.clone(), work, ts, tag, slot, coordinator: Some(Box::new(coordinator)) }
+        .write(spread)
+        .await?;
+    Ok(Outcome::Committed(ts))
+}
+
+impl Coordinator {
+    /// `None`: a range is between two leaders.
+    fn begin(db: &Arc<TxnDb>, keys: &[Key]) -> Result<Option<Coordinator>> {
+        let (table, mut shares) = (db.peers.routing.table(), BTreeMap::<u32, Share>::new());
+        for (route, positions) in db.backend.parts(keys)? {
+            let peer = match table.of_range(route.range) {
+                Lead::Here => None,
+                Lead::At(peer) if !peer.channel.is_closed() => Some(peer.clone()),
+                _ => return Ok(None),
+            };
+            let epoch = peer.as_ref().map_or(db.peers.epoch(), |peer| peer.epoch);
+            let share = shares.entry(epoch).or_insert(Share { peer, ..Share::default() });
+            let (version, is_placed) =
+                (route.version.unwrap_or_default(), db.ranges().is_placed(route.range));
+            share.ranges.push(RangeVersion { range: route.range.0, version, is_placed });
+            share.positions.extend(positions);
+        }
+        shares.values_mut().for_each(|share| share.positions.sort_unstable());
+        let (shares, keys) = (shares.into_values().collect(), keys.to_vec());
+        let commit = db.peers.commits.0.lock().begin(keys);
+        Ok(Some(Coordinator {
+            db: db.clone(),
+            commit,
+            shares,
+            is_writing: false,
+            _pin: db.pins.pin(db.snapshot_ts()),
+        }))
+    }
+
+    async fn latch_all(&self, work: &Work, tag: TxnTag, latching: Latching) -> Result<Vec<Latched>> {
+        let request = |share: &Share, waits: bool, defers_stamp: bool| Latch {
+            commit: self.commit,
+            waits,
+            defers_stamp,
+            tag: tag.0,
+            snapshot: work.snapshot.map(|ts| ts.0),
+            ranges: share.ranges.clone(),
+            writes: vec![],
+        };
+        let (last, earlier) = self.shares.split_last().expect("a commit has a key");
+        if latching == Latching::AtOnce && !earlier.is_empty() {
+            let waits = self.db.participant.injected.has(Bug::LatchesAwaitedAtOnce);
+            let tries =
+                Vec::from_iter(self.shares.iter().map(|it| self.latch(it, request(it, waits, false), work)));
+            let mut answers = join_all(tries).await;
+            // One node reports the first key that fails, and so does a cluster.
+            answers.sort_by_key(|answer| match answer {
+                Err(Error::DuplicateKey { key, .. } | Error::WriteConflict { key }) => Some(key.clone()),
+                _ => None,
+            });
+            return answers.into_iter().collect();
+        }
+        let mut answers = vec![];
+        for share in earlier {
+            answers.push(self.latch(share, request(share, true, true), work).await?);
+        }
+        answers.push(self.latch(last, request(last, true, false), work).await?);
+        try_join_all(Vec::from_iter(earlier.iter().map(|share| self.request_stamp(share)))).await?;
+        Ok(answers)
+    }
+
+    async fn latch(&self, share: &Share, request: Latch, work: &Work) -> Result<Latched> {
+        let writes = || share.positions.iter().map(|at| wire::put_checked_write(work, *at)).collect();
+        match &share.peer {
+            Some(peer) => peer.call(Kind::Latch(Latch { writes: writes(), ..request })).await,
+            None if self.shares.len() == 1 => latches::latch_here(&self.db, &request, work).await,
+            None => {
+                latches::latch_here(&self.db, &request, &wire::checked_writes(writes(), request.snapshot)?)
+                    .await
+            }
+        }
+    }
+
+    async fn request_stamp(&self, share: &Share) -> Result<()> {
+        match &share.peer {
+            Some(peer) => peer.call(Kind::RequestStamp(RequestStamp { commit: self.commit })).await,
+            None => self.db.peers.latches.request_stamp(&self.db, (self.db.peers.epoch(), self.commit)),
+        }
+    }
+
+    /// All participants get the timestamp before this waits. Otherwise they get it with their parts.
+    async fn check_reads(&self, work: &Work, slot: &Arc<CommitSlot>, ts: Ts) -> Result<()> {
+        let db = &self.db;
+        // A gateway has no reserved reads. They gather all ranges first, and so its attempt is older, or lost.
+        if work.isolation == Isolation::Serializable {
+            db.reserved.admit(|| work.keys.iter().map(span_of).collect())?;
+        }
+        let mut checked = pin!(async {
+            let rest = get::check_remote(db, &work.required, ts.prev()).await?;
+            let is_own = |key: &Key| -> Result<bool> { Ok(work.keys.binary_search(key).is_ok()) };
+            validate_reads(db, slot, &rest, &work.spans, ts, &is_own).await
+        });
+        if let Poll::Ready(checked) = futures::poll!(&mut checked) {
+            return checked;
+        }
+        self.stamp_all(ts);
+        checked.await
+    }
+
+    pub(crate) fn stamp_all(&self, ts: Ts) {
+        self.peers().for_each(|peer| peer.notify(Kind::Stamp(Stamp { commit: self.commit, ts: ts.0 })));
+    }
+
+    pub(crate) fn propose(&self, ts: Ts, parts: Vec<(Route, WriteBatch)>) -> Vec<Proposed> {
+        RoutedBackend::of(&self.db).submit(parts, Some(Stamp { commit: self.commit, ts: ts.0 }))
+    }
+
+    /// Releases the latches of some ascending keys, or without any all of them. Their parts count, or have been withdrawn.
+    pub(crate) fn release(&self, keys: &[Key]) {
+        let (db, keys_sent) = (&self.db, keys.iter().map(|key| wire::bytes(key)).collect());
+        let unlatch = Unlatch { commit: self.commit, keys: keys_sent };
+        // The guard orders this behind a `Restore` of the same latches.
+        let _table = db.peers.routing.table();
+        db.peers.latches.unlatch(db, db.peers.epoch(), &unlatch);
+        // The outcome may be unknown, so the other nodes keep their latches for the recovery.
+        if self.is_writing && db.backend.is_over() {
+            return;
+        }
+        let Some(phase) = db.peers.commits.0.lock().release(self.commit, keys) else { return };
+        let heir =
+            db.peers.meta_leader().filter(|_| matches!(phase, Phase::Writing { is_restored: true, .. }));
+        self.peers().chain(heir).for_each(|peer| peer.notify(Kind::Unlatch(unlatch.clone())));
+    }
+
+    fn peers(&self) -> impl Iterator<Item = &Peer> {
+        self.shares.iter().filter_map(|share| share.peer.as_ref())
+    }
+}
+
+impl Drop for Coordinator {
+    fn drop(&mut self) {
+        if !self.is_writing {
+            self.release(&[]);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_move_restarts_an_attempt_until_it_writes_and_restores_it_afterwards() {
+        let [a, b] = [b"a", b"b"].map(|key| Key::copy_from_slice(key));
+        let (mut attempts, moved) = (Attempts::default(), SpanSet::from(span_of(&a)));
+        let [early, late, apart] =
+            [vec![a.clone()], vec![a.clone(), b.clone()], vec![b]].map(|it| attempts.begin(it));
+        assert!(attempts.begin_writing(late, Ts(7)));
+        assert_eq!(
+            attempts.reassign(&moved),
+            [RestoredCommit { commit: late, ts: 7, keys: vec!["a".into()] }]
+        );
+        assert_eq!([early, apart].map(|commit| attempts.begin_writing(commit, Ts(8))), [false, true]);
+
+        assert_eq!(attempts.release(late, &[a]), Some(Phase::Writing { ts: Ts(7), is_restored: true }));
+        assert_eq!(attempts.reassign(&moved), []);
+        assert!(attempts.release(late, &[]).is_some() && attempts.release(late, &[]).is_none());
+    }
+}

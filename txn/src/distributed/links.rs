@@ -1,0 +1,140 @@
+//! The channels between gateways. Each gateway dials those that lead ranges, and sends its own requests over that *link*.
+//!
+//! A link belongs to one pair of epochs, and is never resumed. When it fails, its owner says so with its next renewal, and the meta
+//! leader recalls the ranges at the other end. That restores locks and latches as any move does, and ends no epoch. Only then is a
+//! new link dialed, and the other end closes the old one first. So the requests of one epoch reach another one in order.
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::NodeId;
+use cluster::proto::txn::request::Kind;
+use cluster::proto::txn::{Address, Hello, Ping};
+use cluster::rpc::{Channel, Service};
+use futures::future::{BoxFuture, Either, select};
+use parking_lot::Mutex;
+
+use super::Role;
+use super::epoch::RENEW_INTERVAL;
+use super::peer::Peer;
+use super::service::LinkService;
+use crate::injected::Bug;
+use crate::{Error, Result, TxnDb};
+
+/// A link to a leader is tested this often, because TCP takes much longer to notice a partition.
+const PING_INTERVAL: Duration = Duration::from_secs(1);
+/// These timeouts count renewal intervals, so that a stall of this node fails no link.
+const DIAL_INTERVALS: u32 = 15;
+const PING_INTERVALS: u32 = 20;
+
+/// Opens a channel to another gateway of the same term.
+pub type Dial = Box<dyn Fn(NodeId) -> BoxFuture<'static, Option<Arc<Channel>>> + Send + Sync>;
+
+/// A gateway's links, by the epoch at the other end.
+#[derive(Default)]
+pub(super) struct Links {
+    outgoing: Mutex<BTreeMap<u32, Peer>>,
+    incoming: Mutex<BTreeMap<u32, Arc<Channel>>>,
+    dialing: tokio::sync::Mutex<()>,
+}
+
+impl Links {
+    pub(super) fn to(&self, epoch: u32) -> Option<Peer> {
+        self.outgoing.lock().get(&epoch).filter(|peer| !peer.channel.is_closed()).cloned()
+    }
+
+    /// Closes both links with an epoch, and returns when none of its requests runs any more.
+    pub(super) async fn close(&self, epoch: u32) {
+        self.outgoing.lock().remove(&epoch).inspect(|peer| peer.channel.close());
+        let incoming = self.incoming.lock().remove(&epoch);
+        close_and_wait(incoming).await;
+    }
+}
+
+impl TxnDb {
+    /// At a gateway: answers the one that has dialed, until either epoch ends.
+    pub fn serve_link(self: &Arc<Self>, channel: &Arc<Channel>) {
+        let Some(meta_leader) = self.meta_leader().cloned() else { return channel.close() };
+        channel.serve(Service::Txn, Arc::new(LinkService { db: self.clone(), from: Arc::default() }));
+        channel.spawn(close_with(meta_leader, channel.clone()));
+    }
+}
+
+/// Answers the first request of a link.
+pub(super) async fn accept(db: &TxnDb, channel: Arc<Channel>, hello: Hello) -> Result<()> {
+    if hello.to != db.peers.epoch() {
+        return Err(Error::LeadershipLost);
+    }
+    let older = db.peers.links.incoming.lock().insert(hello.from, channel);
+    close_and_wait(older).await;
+    if db.peers.latches.is_fenced(hello.from) { Err(Error::LeadershipLost) } else { Ok(()) }
+}
+
+/// Makes sure of a link to a gateway that is about to get a range.
+pub(super) async fn connect(db: &Arc<TxnDb>, to: Address) -> Result<()> {
+    let _one_at_a_time = db.peers.links.dialing.lock().await;
+    if to.epoch == db.peers.epoch() || db.peers.links.to(to.epoch).is_some() {
+        return Ok(());
+    }
+    if db.peers.routing.table().routes_to(to.epoch) {
+        return Err(Error::Disconnected);
+    }
+    dial(db, to).await
+}
+
+pub(super) async fn dial(db: &Arc<TxnDb>, to: Address) -> Result<()> {
+    let Role::Gateway { dial, epoch, meta_leader, .. } = &db.peers.role else { return Err(Error::NotLeader) };
+    let channel = within(db, DIAL_INTERVALS, dial(NodeId(to.node))).await?.ok_or(Error::Disconnected)?;
+    channel.spawn(close_with(meta_leader.channel.clone(), channel.clone()));
+    let peer = Peer { epoch: to.epoch, channel };
+    let hello = peer.call::<()>(Kind::Hello(Hello { from: *epoch, to: to.epoch }));
+    within(db, DIAL_INTERVALS, hello).await.flatten().inspect_err(|_| peer.channel.close())?;
+    peer.channel.spawn(keep_alive(db.clone(), peer.clone()));
+    db.peers.links.outgoing.lock().insert(to.epoch, peer);
+    Ok(())
+}
+
+/// The gateways that lead ranges, and to which this one has lost its link.
+pub(super) fn unreachable(db: &TxnDb) -> Vec<u32> {
+    if db.participant.injected.has(Bug::LostLinksUnreported) {
+        return vec![];
+    }
+    let mut lost = Vec::from_iter(db.peers.links.outgoing.lock().values().cloned());
+    lost.retain(|peer| peer.channel.is_closed() && db.peers.routing.table().routes_to(peer.epoch));
+    lost.into_iter().map(|peer| peer.epoch).collect()
+}
+
+async fn keep_alive(db: Arc<TxnDb>, peer: Peer) {
+    let mut closed = pin!(peer.channel.closed());
+    while let Either::Right(_) = select(&mut closed, db.backend.pause(PING_INTERVAL)).await {
+        let is_used = db.peers.routing.table().routes_to(peer.epoch);
+        if is_used && within(&db, PING_INTERVALS, peer.call::<()>(Kind::Ping(Ping {}))).await.is_err() {
+            tracing::warn!(node = peer.channel.peer().0, "another gateway does not answer");
+            peer.channel.close();
+        }
+    }
+}
+
+async fn within<T>(db: &TxnDb, intervals: u32, mut work: impl Future<Output = T> + Unpin) -> Result<T> {
+    let interval = db.peers.member()?.scale(RENEW_INTERVAL);
+    for _ in 0..intervals {
+        if let Either::Left((output, _)) = select(&mut work, db.backend.pause(interval)).await {
+            return Ok(output);
+        }
+    }
+    Err(Error::Disconnected)
+}
+
+async fn close_and_wait(channel: Option<Arc<Channel>>) {
+    if let Some(channel) = channel {
+        channel.close();
+        channel.closed().await;
+    }
+}
+
+async fn close_with(meta_leader: Arc<Channel>, link: Arc<Channel>) {
+    select(pin!(meta_leader.closed()), pin!(link.closed())).await;
+    link.close();
+}

@@ -1,0 +1,136 @@
+//! New timestamps for a gateway, in batches.
+//!
+//! A lone request leaves at once. Those that come while it is in flight share the next one. Nobody joins a request that has left,
+//! and no timestamp is kept for later: each must be issued after its commit has latched its keys.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::proto::txn::request::Kind;
+use cluster::proto::txn::{Closed, Timestamp};
+use parking_lot::Mutex;
+use storage::Ts;
+use storage::engine::Span;
+use tokio::sync::oneshot;
+
+use super::{reads, wire};
+use crate::commit::Work;
+use crate::injected::Bug;
+use crate::{Error, Result, TxnDb, key};
+
+const MAX_BATCH: usize = 1024;
+/// Requests to a meta leader that has never answered faster are not batched: the wait would cost more than it saves.
+const MAX_ROUND_TRIP: Duration = Duration::from_millis(2);
+
+#[derive(Default)]
+pub(super) struct OracleClient(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    is_near: bool,
+    is_in_flight: bool,
+    queue: Vec<Queued>,
+}
+
+/// The spans that a commit wants closed, and where its timestamp goes.
+type Queued = (Vec<Span>, oneshot::Sender<Ts>);
+
+/// The turn of the lone request. Its end, or its cancellation, starts the batches.
+struct Turn<'d>(&'d Arc<TxnDb>);
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        if let Some((batch, channel)) = self.0.peers.oracle.next_batch().zip(self.0.meta_leader()) {
+            channel.spawn(send_batches(self.0.clone(), batch));
+        }
+    }
+}
+
+impl OracleClient {
+    fn next_batch(&self) -> Option<Vec<Queued>> {
+        let mut state = self.0.lock();
+        let count = state.queue.len().min(MAX_BATCH);
+        state.is_in_flight = count > 0;
+        (count > 0).then(|| state.queue.drain(..count).collect())
+    }
+}
+
+impl TxnDb {
+    /// A timestamp for a commit that holds its latches. The answer usually closes what it has read of the catalog.
+    pub(crate) async fn commit_timestamp(self: &Arc<Self>, work: &Work) -> Result<Ts> {
+        if !self.peers.is_gateway() {
+            return self.backend.next_ts();
+        }
+        let spans = self.unleased_at_meta_leader(work.required.iter().map(|(key, _)| key));
+        let (queued, _turn) = {
+            let mut state = self.peers.oracle.0.lock();
+            if !state.is_near {
+                (None, None)
+            } else if std::mem::replace(&mut state.is_in_flight, true) {
+                let (sender, queued) = oneshot::channel();
+                state.queue.push((spans.clone(), sender));
+                (Some(queued), None)
+            } else {
+                (None, Some(Turn(self)))
+            }
+        };
+        // When a batch has failed, each of its commits gets the error by a request of its own.
+        if let Some(queued) = queued
+            && let Ok(ts) = queued.await
+        {
+            return Ok(ts);
+        }
+        let ts = self.fetch_timestamp(&spans).await?;
+        if self.participant.injected.has(Bug::LateRequestsJoin) {
+            std::mem::take(&mut self.peers.oracle.0.lock().queue)
+                .into_iter()
+                .for_each(|(_, late)| _ = late.send(ts));
+        }
+        Ok(ts)
+    }
+
+    /// At a gateway: a new timestamp. The spans are closed below it if that needs no wait.
+    pub(crate) async fn fetch_timestamp(&self, spans: &[Span]) -> Result<Ts> {
+        fetch(self, spans, 1).await?.pop().ok_or_else(wire::malformed)
+    }
+}
+
+async fn send_batches(db: Arc<TxnDb>, first: Vec<Queued>) {
+    let mut next = Some(first);
+    while let Some(batch) = next {
+        let (spans, senders): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
+        let mut spans = Vec::from_iter(spans.into_iter().flatten());
+        spans.sort_unstable_by(|a, b| a.lo.cmp(&b.lo));
+        spans.dedup_by(|a, b| key::index_prefix(&a.lo) == key::index_prefix(&b.lo));
+        for (ts, sender) in fetch(&db, &spans, senders.len()).await.into_iter().flatten().zip(senders) {
+            // The commit may have been cancelled.
+            let _ = sender.send(ts);
+        }
+        next = db.peers.oracle.next_batch();
+    }
+}
+
+async fn fetch(db: &TxnDb, spans: &[Span], count: usize) -> Result<Vec<Ts>> {
+    let (meta_leader, member) = (db.peers.meta_leader().ok_or(Error::NotLeader)?, db.peers.member()?);
+    let request = Timestamp { is_for_commit: true, close: wire::put_spans(spans), more: count as u32 - 1 };
+    let sent = member.mono();
+    let closed: Closed = meta_leader.call(Kind::Timestamp(request)).await?;
+    db.peers.oracle.0.lock().is_near |= member.mono() <= sent + MAX_ROUND_TRIP;
+    if closed.has_feed {
+        db.begin_relay();
+    }
+    db.admit(&closed.indexes, Ts(closed.ts).prev()).await?;
+    Ok(closed.earlier.into_iter().chain([closed.ts]).map(Ts).collect())
+}
+
+/// The meta leader's half of `fetch`. It waits for no commit, since that one might wait for these timestamps.
+pub(super) async fn serve(db: &TxnDb, request: Timestamp) -> Result<Closed> {
+    if request.more as usize >= MAX_BATCH {
+        return Err(wire::malformed());
+    }
+    db.keep_time().await;
+    let earlier = (0..request.more).map(|_| Ok(db.backend.next_ts()?.0)).collect::<Result<_>>()?;
+    let (ts, spans) = (db.backend.next_ts()?, request.close.into_iter().map(wire::span));
+    let indexes = spans.filter_map(|span| reads::try_close_here(db, &span, ts.prev())).collect();
+    Ok(Closed { ts: ts.0, earlier, indexes, has_feed: db.participant.taps.is_open() })
+}
