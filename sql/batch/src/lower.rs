@@ -153,6 +153,8 @@ pub(super) struct Lowerer {
 
 /// Queries inside queries: deeper ones are rejected before the stack ends.
 const MAX_DEPTH: u32 = 100;
+/// DataFusion adds LIMIT and OFFSET as signed numbers.
+const MAX_ROWS: usize = isize::MAX as usize;
 
 impl Lowerer {
     pub(super) fn new(env: Arc<QueryEnv>, mode: ThreadMode) -> Lowerer {
@@ -296,7 +298,9 @@ impl Lowerer {
         let skip = self.row_count(query.offset.as_ref(), "OFFSET")?.unwrap_or(0);
         match (skip, fetch) {
             (0, None) => Ok(builder),
-            (skip, fetch) => builder.limit(skip, fetch).map_err(from_df),
+            (skip, fetch) => {
+                builder.limit(skip, fetch.map(|fetch| fetch.min(MAX_ROWS - skip))).map_err(from_df)
+            }
         }
     }
 
@@ -307,7 +311,7 @@ impl Lowerer {
         }
         let fetch = self.row_count(query.limit.as_ref(), "LIMIT")?;
         let skip = self.row_count(query.offset.as_ref(), "OFFSET")?.unwrap_or(0);
-        Ok(fetch.map(|fetch| fetch.saturating_add(skip)))
+        Ok(fetch.map(|fetch| fetch.saturating_add(skip).min(MAX_ROWS)))
     }
 
     /// A limit whose counts are known when the query runs: they have subqueries, outer values or volatile calls.
