@@ -37,6 +37,9 @@ async fn batches_are_bounded_by_bytes_and_rows_share_long_values() {
         let query = format!("select sum(octet_length(body)) from ({rows}) s (body)");
         assert_eq!(value(&client, &query).await, "400000000", "{rows}");
     }
+    let join = "select count(*) from generate_series(1, 2) a, generate_series(1, 4000) b
+        where a < b and starts_with(repeat(md5((a * b)::text), 3125), md5(b::text))";
+    assert_eq!(value(&client, join).await, "3999");
     let status = std::fs::read_to_string(format!("/proc/{}/status", server.pid())).unwrap();
     let peak_kib: u64 =
         status.split_whitespace().skip_while(|word| *word != "VmHWM:").nth(1).unwrap().parse().unwrap();

@@ -5,6 +5,7 @@
 //! OR, whose operands it computes for all rows, in any order.
 
 use super::column::arrow_type;
+use super::slice::test_in_slices;
 use crate::resources::error::from_df;
 use crate::{Oid, Result};
 use datafusion::arrow::array::{Array, ArrayRef, BooleanArray, RecordBatch, new_empty_array};
@@ -137,15 +138,21 @@ impl ScalarUDFImpl for Guarded {
         };
         let columns = args.args.into_iter().map(|arg| arg.into_array(rows)).collect::<DfResult<_>>()?;
         let batch = RecordBatch::try_new(self.schema.clone(), columns)?;
-        let mut value = first.evaluate(&batch)?.into_array(rows)?;
-        for operand in others {
-            let open = self.chain.open_rows(&value)?;
-            if open.true_count() == 0 {
-                break;
+        let evaluate = |batch: &RecordBatch| -> DfResult<ArrayRef> {
+            let rows = batch.num_rows();
+            let mut value = first.evaluate(batch)?.into_array(rows)?;
+            for operand in others {
+                let open = self.chain.open_rows(&value)?;
+                if open.true_count() == 0 {
+                    break;
+                }
+                let next = operand.evaluate_selection(batch, &open)?.into_array(rows)?;
+                value = self.chain.combine(&value, &open, &next)?;
             }
-            let next = operand.evaluate_selection(&batch, &open)?.into_array(rows)?;
-            value = self.chain.combine(&value, &open, &next)?;
-        }
+            Ok(value)
+        };
+        let value =
+            if self.returns == Oid::BOOL { test_in_slices(&batch, evaluate)? } else { evaluate(&batch)? };
         Ok(ColumnarValue::Array(value))
     }
 }

@@ -5,7 +5,8 @@
 
 use super::size::BATCH_BYTES;
 use crate::{Result, SqlError};
-use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::array::{Array, ArrayRef, RecordBatch};
+use datafusion::arrow::compute::concat;
 use datafusion::common::Result as DfResult;
 use std::cell::Cell;
 
@@ -32,6 +33,29 @@ pub(super) fn check_column(rows: usize, bytes: usize) -> Result<()> {
     let fits = bytes <= 2 * BATCH_BYTES;
     COLUMNS.set(Some(if fits { Columns::Large } else { Columns::TooLarge(rows) }));
     if fits { Ok(()) } else { Err(SqlError::internal("a column is too large for one batch")) }
+}
+
+/// Evaluates a predicate for all rows, in slices unless its caller makes those. DataFusion's joins pass whole batches to their filters.
+pub(super) fn test_in_slices(
+    batch: &RecordBatch,
+    test: impl Fn(&RecordBatch) -> DfResult<ArrayRef>,
+) -> DfResult<ArrayRef> {
+    if COLUMNS.get().is_some() {
+        return test(batch);
+    }
+    let mut slicer = Slicer::new(false);
+    let (first, mut rest) = slicer.first(batch, &test)?;
+    if rest.is_none() {
+        return Ok(first);
+    }
+    let mut parts = vec![first];
+    while let Some(batch) = rest {
+        let (part, later) = slicer.first(&batch, &test)?;
+        parts.push(part);
+        rest = later;
+    }
+    let parts: Vec<&dyn Array> = parts.iter().map(|part| &**part).collect();
+    Ok(concat(&parts)?)
 }
 
 /// Restores the thread's state, even after a panic.

@@ -112,7 +112,7 @@ SELECT count(*) = $N - 1 FROM wide a JOIN (SELECT * FROM wide LIMIT 1) b ON a.id
 
 -- join-left-inequality
 SELECT count(*) = $N AND count(b.body) = 1 FROM (TABLE wide LIMIT $N) a
-    LEFT JOIN (TABLE wide LIMIT 2) b ON a.id < b.id AND a.body <> b.body;
+    LEFT JOIN (TABLE wide LIMIT 400) b ON a.id > b.id + $N - 2 AND a.body <> b.body;
 
 -- join-cross
 SELECT count(a.body) + count(b.body) = 4 * $N FROM (TABLE wide LIMIT $N) a, (TABLE wide LIMIT 2) b;
