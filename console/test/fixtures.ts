@@ -2,9 +2,15 @@
 
 import { test as base, expect, type Locator, type Page } from '@playwright/test';
 import { readFile } from 'node:fs/promises';
+import { expectAccessible } from './accessibility.ts';
 import { Cluster, type Database } from './cluster.ts';
 
 export { expect };
+
+export const HOSTILE = `=cmd()<img src=x onerror=alert(1)>"';--`;
+
+/** The values of a form by label: a text, the state of a checkbox, or in an array the label of an option. */
+type Values = Record<string, string | boolean | [string]>;
 
 export const SCREENS = [
   'Overview',
@@ -17,6 +23,7 @@ export const SCREENS = [
   'Activity',
   'Cluster',
   'Work',
+  'Backups',
   'Access',
 ];
 
@@ -42,9 +49,57 @@ export class Console {
     await expect(this.page.getByRole('heading', { level: 1 })).toHaveText('Overview');
   }
 
-  async open(screen: string): Promise<void> {
+  async open(screen: string, view?: string): Promise<void> {
     await this.page.getByRole('navigation', { name: 'Screens' }).getByRole('link', { name: screen }).click();
     await expect(this.page.getByRole('heading', { level: 1 })).toHaveText(screen);
+    if (view) await this.follow(view, this.page.getByRole('navigation', { name: 'Views' }));
+  }
+
+  async follow(name: string, within: Page | Locator = this.page): Promise<void> {
+    await within.getByRole('link', { name, exact: true }).click();
+  }
+
+  /** Checks that hostile text has stayed text, and that axe finds nothing. */
+  async inspect(name?: string): Promise<void> {
+    await this.loaded();
+    await expect(this.page.locator('img[src=x]')).toHaveCount(0);
+    await expectAccessible(this.page, name);
+  }
+
+  async fill(values: Values): Promise<void> {
+    for (const [name, value] of Object.entries(values)) {
+      const field = this.dialog.getByLabel(name, { exact: true });
+      if (typeof value === 'string') await field.fill(value);
+      else if (typeof value === 'boolean')
+        await this.dialog.getByRole('checkbox', { name, exact: true }).setChecked(value);
+      else await field.selectOption({ label: value[0] });
+    }
+  }
+
+  /** Opens a form with a button, fills it in, and runs it. */
+  async submit(button: string, values: Values, sql: string, within?: Locator): Promise<void> {
+    await this.click(button, within);
+    await this.fill(values);
+    await this.confirm(sql);
+  }
+
+  async drop(name: string, content: Buffer): Promise<void> {
+    const dataTransfer = await this.page.evaluateHandle(
+      ({ name, bytes }) => {
+        const data = new DataTransfer();
+        data.items.add(new File([new Uint8Array(bytes)], name));
+        return data;
+      },
+      { name, bytes: [...content] },
+    );
+    await this.page.getByRole('main').dispatchEvent('dragover', { dataTransfer });
+    await this.page.getByText('Drop the file to import it').dispatchEvent('drop', { dataTransfer });
+  }
+
+  async paste(text: string): Promise<void> {
+    await this.page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+    await this.page.evaluate((text) => navigator.clipboard.writeText(text), text);
+    await this.page.keyboard.press('Control+v');
   }
 
   /** Waits until the screen has its data. */
@@ -73,7 +128,7 @@ export class Console {
 
   /** Runs the action that the dialog shows, which must contain this SQL. */
   async confirm(sql: string): Promise<void> {
-    const dialog = this.page.getByRole('dialog');
+    const { dialog } = this;
     await expect(dialog).toContainText(sql);
     await this.click('Run', dialog);
     await expect(dialog).toBeHidden();
@@ -82,6 +137,20 @@ export class Console {
   async download(format: string): Promise<string> {
     const [file] = await Promise.all([this.page.waitForEvent('download'), this.click(format)]);
     return readFile(await file.path(), 'utf8');
+  }
+
+  async exportAll(values: Values = {}): Promise<string> {
+    await this.click('Export all');
+    await this.fill(values);
+    return this.download('Download');
+  }
+
+  get dialog(): Locator {
+    return this.page.getByRole('dialog');
+  }
+
+  cell(row: number, column: number): Locator {
+    return this.page.locator(`[aria-rowindex="${row + 2}"] [aria-colindex="${column + 1}"]`);
   }
 
   panel(name: string): Locator {
@@ -110,7 +179,8 @@ interface WorkerFixtures {
 let databases = 0;
 
 export const test = base.extend<TestFixtures, WorkerFixtures>({
-  demoOptions: [['--no-load', '--spread', 'off'], { option: true, scope: 'worker' }],
+  // By default the demo has no audit log, in which the Backups screen finds dropped tables.
+  demoOptions: [['--no-load', '--spread', 'off', '--log', 'info'], { option: true, scope: 'worker' }],
 
   cluster: [
     async ({ demoOptions }, use) => {

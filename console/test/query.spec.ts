@@ -232,3 +232,32 @@ test('a dry run counts all rows and checks deferred constraints, and the row lim
     await expect(page.getByRole('main')).toContainText(expected);
   }
 });
+
+test('a query is formatted, charted, found in the history, and exported', async ({ ui, page }) => {
+  await ui.logIn();
+  await ui.open('Query');
+  await ui.write(
+    `select 'my password'; select n / 3 as x, chr(97 + n % 3) as kind, n * n - 20 as y from generate_series(0, 11) n`,
+  );
+  await ui.click('Format');
+  await expect(page.locator('.cm-line').first()).toHaveText('SELECT');
+  await ui.click('Run all');
+  await ui.click('Chart');
+  await page.getByLabel('X axis').selectOption('x');
+  await page.getByLabel('Series by').selectOption('kind');
+  await expect(page.locator('figcaption span')).toHaveText(['a', 'b', 'c']);
+  await ui.inspect('bars');
+  await ui.click('Scatter');
+  await page.getByRole('img', { name: 'Scatter chart' }).hover({ position: { x: 1180, y: 5 } });
+  await expect(page.getByRole('tooltip')).toHaveText('3 c 101');
+
+  await ui.click('History');
+  await expect(ui.dialog.locator('tbody tr')).toHaveText([/generate_series.*SELECT 12/s]);
+  await ui.inspect('history');
+  await ui.click('Open');
+  await ui.click('Run all');
+  await ui.click('Export all');
+  await ui.inspect('export');
+  await ui.fill({ Format: ['Parquet'] });
+  expect(await ui.download('Download')).toMatch(/^PAR1.*PAR1$/s);
+});

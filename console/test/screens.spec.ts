@@ -1,32 +1,10 @@
 // Every screen, with hostile text in every kind of name, and with a role that has few rights.
 
-import type { Page } from '@playwright/test';
-import axe from 'axe-core';
 import { identifier, literal } from '../src/sql/quote.ts';
-import { expect, SCREENS, test } from './fixtures.ts';
+import { expectAccessible } from './accessibility.ts';
+import { expect, HOSTILE, SCREENS, test } from './fixtures.ts';
 
-const HOSTILE = `=cmd()<img src=x onerror=alert(1)>"';--`;
 const MAX_FIRST_SCRIPT_BYTES = 200_000;
-
-/** Only colors differ between the themes, so the dark one is checked for contrast alone. */
-async function expectAccessible(page: Page): Promise<void> {
-  await page.evaluate(`window.axe || (() => { ${axe.source} })(), 0`);
-  for (const colorScheme of ['light', 'dark'] as const) {
-    await page.emulateMedia({ colorScheme });
-    const options: axe.RunOptions = {
-      preload: false,
-      resultTypes: ['violations'],
-      ...(colorScheme === 'dark' && { runOnly: ['color-contrast'] }),
-    };
-    const violations = await page.evaluate(async (options) => {
-      const { violations } = await (window as unknown as { axe: typeof axe }).axe.run(options);
-      return violations.flatMap(({ id, nodes }) =>
-        nodes.slice(0, 3).map(({ html, failureSummary }) => `${id}: ${html} ${failureSummary}`),
-      );
-    }, options);
-    expect.soft(violations, `${page.url()}, ${colorScheme}`).toEqual([]);
-  }
-}
 
 test('hostile text stays text, and axe finds nothing in either theme', async ({ ui, db, page }) => {
   const [name, text] = [identifier(HOSTILE), literal(HOSTILE)];
@@ -42,11 +20,9 @@ test('hostile text stays text, and axe finds nothing in either theme', async ({ 
     SELECT saga_start(${text}, ROW(1));`);
   db.keepOpen(HOSTILE, `BEGIN; SELECT ${text} FROM ${name}.${name}`);
   const main = page.getByRole('main');
-  const check = async (expected = HOSTILE): Promise<void> => {
+  const check = async (expected = HOSTILE, picture?: string): Promise<void> => {
     await expect(main).toContainText(expected);
-    await ui.loaded();
-    await expect(page.locator('img[src=x]')).toHaveCount(0);
-    await expectAccessible(page);
+    await ui.inspect(picture);
   };
 
   await ui.logIn();
@@ -87,7 +63,7 @@ test('hostile text stays text, and axe finds nothing in either theme', async ({ 
   await check();
 
   await ui.open('Data');
-  await ui.cells.nth(1).dblclick();
+  await ui.click('Open row');
   await page.getByRole('dialog').getByRole('textbox').nth(1).fill(`${HOSTILE}\\`);
   await expectAccessible(page);
   await ui.click('Stage');
@@ -117,16 +93,20 @@ test('hostile text stays text, and axe finds nothing in either theme', async ({ 
   ]) {
     await ui.open(screen);
     if (screen === 'Cluster') {
+      await check('node 3', 'nodes');
+      await ui.follow('Metrics');
       await page.getByLabel('Find metrics').fill('cpu_utilization');
       await expect(ui.row('Metrics of this node', 'phantomdb_cpu').getByRole('cell').nth(1)).toHaveText(
         /^\d(\.0*\d{1,3})?$/,
       );
+      await ui.follow('Ranges');
+      await expect(page.getByRole('button', { name: /^Range 1, voter/ })).toHaveCount(2);
     }
     if (screen === 'Statements') {
       await page.getByRole('button', { name: /^CREATE INDEX/ }).click();
       await expect(ui.panel('Statement').getByRole('figure')).toBeVisible();
     }
-    await check(expected);
+    await check(expected, screen.toLowerCase());
   }
 });
 

@@ -106,7 +106,7 @@ test('screenshots', async ({ ui, cluster, page }, info) => {
   await ui.click('Cancel');
   await ui.click('History');
   await expect(page.getByRole('button', { name: 'Restore this row' })).toBeHidden();
-  await ui.cells.first().dblclick();
+  await ui.click('Open row');
   await shoot('row');
   await ui.click('Close');
 
@@ -121,7 +121,7 @@ test('screenshots', async ({ ui, cluster, page }, info) => {
   await expect(ui.panel('Blocking tree')).toContainText('waits for');
   await shoot('activity');
   db.close();
-  for (const screen of ['Advice', 'Cluster', 'Work', 'Access']) {
+  for (const screen of ['Advice', 'Cluster', 'Work', 'Backups', 'Access']) {
     await ui.open(screen);
     await shoot(screen.toLowerCase());
   }

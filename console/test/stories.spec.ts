@@ -1,6 +1,5 @@
 // What an operator comes to the console for. SQL checks the outcome of each story.
 
-import { literal } from '../src/sql/quote.ts';
 import { expect, test } from './fixtures.ts';
 
 test('find a blocker and end it', async ({ ui, db }) => {
@@ -68,19 +67,26 @@ test('drain a node, and find that in the log', async ({ ui, db, cluster }) => {
   await ui.click('Drain', ui.panel(`Node ${other}`));
   await ui.confirm(`pg_drain_node(${other})`);
   expect(await db.sql(`SELECT state FROM pg_nodes WHERE id = ${other}`)).toBe('draining');
+  await ui.follow('Log');
   await expect(ui.panel('Log')).toContainText('draining');
+  await ui.follow('Nodes');
   await ui.click('Recommission');
   await ui.confirm('pg_recommission_node');
   expect(await db.sql(`SELECT DISTINCT state FROM pg_nodes`)).toBe('active');
+
+  await ui.click('Decommission', ui.panel(`Node ${other}`));
+  await ui.dialog.getByLabel('to confirm').fill(`node ${other}`);
+  await ui.click('Run');
+  await expect(ui.dialog.getByRole('alert')).toContainText('fewer');
+  await ui.inspect('decommission');
 });
 
-test('drop a duplicate index, and pause a backup schedule', async ({ ui, db, page }, info) => {
+test('drop a duplicate index, schedule backups, and restore a truncated table', async ({ ui, db, page }, info) => {
   await db.sql(`
     CREATE TABLE tags (id smallserial, name text);
     CREATE INDEX first ON tags (name);
     CREATE INDEX second ON tags (name);
-    SELECT setval('tags_id_seq', 32000);
-    CREATE BACKUP SCHEDULE nightly TO ${literal(info.outputPath('backups'))};`);
+    SELECT setval('tags_id_seq', 32000);`);
   await ui.logIn();
   await ui.open('Advice');
   await expect(ui.panel('Sequences near their end')).toContainText('at 32000 of 32767');
@@ -90,10 +96,22 @@ test('drop a duplicate index, and pause a backup schedule', async ({ ui, db, pag
   await ui.confirm('DROP INDEX public.second');
   expect(await db.sql(`SELECT indexname FROM pg_indexes WHERE tablename = 'tags'`)).toBe('first');
 
-  await ui.open('Work');
-  await ui.click('Pause', ui.row('Backups', 'nightly'));
+  await ui.open('Backups');
+  await ui.click('New schedule');
+  await ui.fill({ Name: 'nightly', Location: info.outputPath('backups') });
+  await ui.inspect('schedule');
+  await ui.confirm('CREATE BACKUP SCHEDULE');
+  await expect(ui.panel('Backups')).toContainText('full');
+  // Only the archive has this row.
+  const time = await db.sql(`INSERT INTO tags (name) VALUES ('archived'); DO 'BEGIN PERFORM pg_sleep(0.02); END';
+    SELECT clock_timestamp(); DO 'BEGIN PERFORM pg_sleep(0.02); END'; TRUNCATE tags`);
+  await ui.submit('Restore', { Table: 'tags', 'As of': time }, 'tags_restored', ui.panel('Timeline'));
+  expect(await db.sql('SELECT name FROM tags_restored')).toBe('archived');
+  await expect(ui.panel('Dropped and truncated tables')).toContainText('TRUNCATE tags');
+  await ui.inspect('timeline');
+  await ui.click('Pause', ui.row('Schedules', 'nightly'));
   await ui.confirm('pg_pause_job');
-  await expect(ui.row('Backups', 'nightly')).toContainText('paused');
+  await expect(ui.row('Schedules', 'nightly')).toContainText('paused');
   expect(await db.sql('SELECT paused FROM pg_backup_schedules; DROP BACKUP SCHEDULE nightly')).toBe('t');
 });
 

@@ -22,6 +22,29 @@ export async function query<T>(sql: string, params: Value[] = []): Promise<T[]> 
   return (await queryWithWarnings<T>(sql, params)).rows;
 }
 
+/** A row of the catalog in which NULL is the empty text. */
+export type Entry = Record<string, string>;
+
+export async function entries(sql: string, params: Value[] = []): Promise<Entry[]> {
+  const rows = await query<Record<string, Value>>(sql, params);
+  return rows.map((row) => Object.fromEntries(Object.entries(row).map(([name, value]) => [name, value ?? ''])));
+}
+
+/** Returns the values of a query with one column. */
+export async function names(sql: string, params: Value[] = []): Promise<string[]> {
+  return (await entries(sql, params)).flatMap(Object.values);
+}
+
+/** Returns the schemas in which this role can create objects, with `public` first. */
+export function schemas(): Promise<string[]> {
+  return names(`SELECT nspname FROM pg_namespace n WHERE ${USER_SCHEMA} AND has_schema_privilege(oid, 'CREATE')
+    ORDER BY nspname <> 'public', 1`);
+}
+
+export function roles(): Promise<string[]> {
+  return names(`SELECT rolname FROM pg_roles WHERE rolname !~ '^pg_' ORDER BY 1`);
+}
+
 export interface Rows<T> {
   rows: T[];
   warnings: string[];
@@ -54,15 +77,20 @@ export interface Relation {
   is_trusted: string;
   /** Reading it evaluates its owner's expressions: those of a view, or policies. */
   runs_code: string;
+  row_security: string;
 }
 
-export function relations(): Promise<Relation[]> {
-  return query(`
+/** Returns one relation, or all. */
+export function relations(oid?: string): Promise<Relation[]> {
+  return query(
+    `
     SELECT c.oid, n.nspname AS schema, c.relname AS name, c.relkind AS kind, c.relispartition AS partition,
            r.rolname AS owner, r.rolsuper OR r.rolname = current_user AS is_trusted,
-           c.relkind = 'v' OR c.relrowsecurity AND row_security_active(c.oid) AS runs_code
+           c.relkind = 'v' OR c.relrowsecurity AND row_security_active(c.oid) AS runs_code, c.relrowsecurity AS row_security
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_roles r ON r.oid = c.relowner
-    WHERE c.relkind IN ('r', 'p', 'v', 'm') AND ${USER_RELATION} ORDER BY 2, 3`);
+    WHERE c.relkind IN ('r', 'p', 'v', 'm') AND ${oid ? 'c.oid = $1' : USER_RELATION} ORDER BY 2, 3`,
+    oid ? [oid] : [],
+  );
 }
 
 export function label(relation: Pick<Relation, 'schema' | 'name'>): string {
@@ -74,8 +102,6 @@ export interface Attribute {
   number: string;
   name: string;
   type: string;
-  not_null: string;
-  generated: string;
 }
 
 /** The columns of one relation, or of all. */
@@ -83,7 +109,7 @@ export function attributes(oid?: string): Promise<Attribute[]> {
   return query(
     `
     SELECT a.attrelid AS relation, a.attnum AS number, a.attname AS name,
-           format_type(a.atttypid, a.atttypmod) AS type, a.attnotnull AS not_null, a.attgenerated <> '' AS generated
+           format_type(a.atttypid, a.atttypmod) AS type
     FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid JOIN pg_namespace n ON n.oid = c.relnamespace
     WHERE a.attnum > 0 AND NOT a.attisdropped AND c.relkind IN ('r', 'p', 'v', 'm')
       AND ${oid ? 'a.attrelid = $1' : `${USER_SCHEMA} AND NOT c.relispartition`}

@@ -57,6 +57,16 @@ export function clusterMetrics(seconds: number): Promise<Series> {
   );
 }
 
+/** Each series has the name of its metric, a space, and the id of its node. */
+export function nodeMetrics(seconds: number): Promise<Series> {
+  const step = stepOf(seconds, 5);
+  return series(
+    `SELECT metric || ' ' || node AS name, time, value FROM pg_metrics_history(${SPAN}, ${step})`,
+    seconds,
+    step,
+  );
+}
+
 /** The mean number of sessions that run a statement, by what they wait for. */
 export async function load(seconds: number): Promise<Series> {
   const step = stepOf(seconds, 5);

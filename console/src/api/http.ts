@@ -34,19 +34,26 @@ export async function fetchOk(path: string, init: RequestInit = {}): Promise<Res
   throw new ApiError(body.error, response.status);
 }
 
-export async function request<T = undefined>(method: string, path: string, body?: object): Promise<T> {
+/** Sends a request with the login, and ends the login if the server rejects it. */
+export async function send(method: string, path: string, body?: object, signal?: AbortSignal): Promise<Response> {
   const token = login.current?.token ?? '';
   try {
-    const response = await fetchOk(`/api/v1/${path}`, {
+    return await fetchOk(`/api/v1/${path}`, {
       method,
       headers: { 'Content-Type': 'application/json', 'X-PhantomDB-Token': token },
       body: JSON.stringify(body),
       // Lets a page that is closing end its sessions.
       keepalive: method === 'DELETE',
+      // A request that the user can cancel has no timeout.
+      ...(signal && { signal }),
     });
-    return response.status === 204 ? (undefined as T) : await parse<T>(response);
   } catch (error) {
     if (error instanceof ApiError && error.status === 401 && token === login.current?.token) login.end(error.fields);
     throw error;
   }
+}
+
+export async function request<T = undefined>(method: string, path: string, body?: object): Promise<T> {
+  const response = await send(method, path, body);
+  return response.status === 204 ? (undefined as T) : parse<T>(response);
 }

@@ -124,6 +124,92 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/uploads": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Begin an upload. */
+        post: operations["createUpload"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/uploads/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Send the file's content. */
+        put: operations["storeUpload"];
+        post?: never;
+        /** Drop an upload. */
+        delete: operations["deleteUpload"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/uploads/{id}/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Read the whole file, and change nothing. */
+        post: operations["previewImport"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/uploads/{id}/import": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Load the file. Hanging up cancels that. */
+        post: operations["runImport"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Stream the whole result of a read-only query. */
+        post: operations["exportQuery"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/status": {
         parameters: {
             query?: never;
@@ -196,6 +282,11 @@ export interface components {
             schema?: string;
             table?: string;
             column?: string;
+            /** @description The line of an imported file. */
+            line?: string;
+            value?: string;
+            /** @description The import option that settles the error. */
+            option?: string;
             data_type?: string;
             constraint?: string;
         };
@@ -264,6 +355,80 @@ export interface components {
             type: "done";
             transaction: components["schemas"]["Transaction"];
         };
+        ImportOptions: {
+            schema?: string;
+            table?: string;
+            /** @enum {unknown} */
+            mode?: "create" | "append" | "replace" | "upsert";
+            key?: string[];
+            collection?: boolean;
+            /** @enum {unknown} */
+            format?: "csv" | "tsv" | "json" | "jsonl" | "parquet" | "xlsx";
+            encoding?: string;
+            delimiter?: string;
+            quote?: string;
+            header?: boolean;
+            skip?: number;
+            skip_footer?: number;
+            keep_all_rows?: boolean;
+            sheet?: string;
+            records?: string;
+            /** @enum {unknown} */
+            decimal?: "point" | "comma";
+            /** @enum {unknown} */
+            date_order?: "dmy" | "mdy" | "ymd";
+            null?: string[];
+            types?: string[];
+            ignore?: string[];
+            keep_names?: boolean;
+            skip_errors?: boolean;
+        };
+        Import: {
+            database?: string | null;
+            options?: components["schemas"]["ImportOptions"];
+        };
+        SkippedLine: {
+            line: number;
+            reason: string;
+            text: string;
+        };
+        ImportPreview: {
+            options: components["schemas"]["ImportOptions"];
+            sheets: string[];
+            exists: boolean;
+            columns: {
+                name: string;
+                source: string;
+                type: string;
+            }[];
+            sample: (string | null)[][];
+            rows: number;
+            skipped: components["schemas"]["SkippedLine"][];
+            skipped_count: number;
+            notes: string[];
+            sql: string;
+            blocks_writers: boolean;
+        };
+        ImportEvent: {
+            /** @constant */
+            type: "progress";
+            /** @enum {unknown} */
+            phase: "scan" | "load";
+            fraction: number;
+            rows: number;
+        } | {
+            /** @constant */
+            type: "done";
+            schema: string;
+            table: string;
+            rows: number;
+            rejected_count: number;
+            rejected: components["schemas"]["SkippedLine"][];
+        } | ({
+            /** @constant */
+            type: "error";
+            rejected: components["schemas"]["SkippedLine"][];
+        } & components["schemas"]["Diagnostic"]);
         Status: {
             node: number;
             leader: number | null;
@@ -292,6 +457,7 @@ export interface components {
     };
     parameters: {
         Session: string;
+        Upload: string;
     };
     requestBodies: never;
     headers: never;
@@ -491,6 +657,8 @@ export interface operations {
                     params?: (string | null)[] | null;
                     /** @description The default is postgres. */
                     database?: string | null;
+                    /** @description Unless false, CSV has an apostrophe before text that looks like a formula. */
+                    formula_guard?: boolean;
                     /** @enum {unknown} */
                     format?: "json" | "csv";
                 };
@@ -515,6 +683,170 @@ export interface operations {
                 content: {
                     "application/x-ndjson": string;
                     "application/json": components["schemas"]["Error"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    createUpload: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    name: string;
+                };
+            };
+        };
+        responses: {
+            /** @description The upload. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        id: string;
+                    };
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    storeUpload: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: components["parameters"]["Upload"];
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/octet-stream": unknown;
+            };
+        };
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    deleteUpload: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: components["parameters"]["Upload"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    previewImport: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: components["parameters"]["Upload"];
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Import"];
+            };
+        };
+        responses: {
+            /** @description What an import would do. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ImportPreview"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    runImport: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: components["parameters"]["Upload"];
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Import"];
+            };
+        };
+        responses: {
+            /** @description One event on each line. The last is done or error. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/x-ndjson": components["schemas"]["ImportEvent"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    exportQuery: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    sql: string;
+                    params?: (string | null)[] | null;
+                    database?: string | null;
+                    /** @enum {unknown} */
+                    format: "csv" | "jsonl" | "parquet";
+                    /** @description Unless false, CSV has an apostrophe before text that looks like a formula. */
+                    formula_guard?: boolean;
+                };
+            };
+        };
+        responses: {
+            /** @description The file. A late error aborts the transfer. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "text/csv": unknown;
+                    "application/x-ndjson": unknown;
+                    "application/vnd.apache.parquet": unknown;
                 };
             };
             default: components["responses"]["Error"];

@@ -18,9 +18,6 @@ export interface Result {
   milliseconds: number;
 }
 
-/** Takes the rows of a result as they arrive; the result then keeps none. */
-export type RowSink = (columns: Column[], rows: Value[][]) => void;
-
 /** The server closes a session with an open transaction after a minute without a request. */
 const KEEPALIVE_MS = 20_000;
 const open = new Set<Session>();
@@ -45,8 +42,8 @@ export class Session {
   }
 
   /** Runs after all earlier calls. A failure is part of the result. */
-  run(query: Schemas['Query'], sink?: RowSink): Promise<Result> {
-    const result = this.#queue.then(() => this.#run(query, sink));
+  run(query: Schemas['Query']): Promise<Result> {
+    const result = this.#queue.then(() => this.#run(query));
     this.#queue = result;
     return result;
   }
@@ -102,12 +99,12 @@ export class Session {
     this.transaction = 'closed';
   }
 
-  async #run(query: Schemas['Query'], sink?: RowSink): Promise<Result> {
+  async #run(query: Schemas['Query']): Promise<Result> {
     clearTimeout(this.#keepalive);
     try {
       if (!this.#id && !this.#isClosed) await this.#open();
       if (this.#isClosed) throw new Error('The session was closed.');
-      return await this.#fetch(query, sink);
+      return await this.#fetch(query);
     } catch (error) {
       // With status 400 the server has refused to start the query, and the session is as it was.
       if (!(error instanceof ApiError && error.status === 400)) this.#disconnect();
@@ -125,7 +122,7 @@ export class Session {
     if (error) throw new ApiError(error);
   }
 
-  async #fetch(query: Schemas['Query'], sink?: RowSink): Promise<Result> {
+  async #fetch(query: Schemas['Query']): Promise<Result> {
     const [result, started, path] = [emptyResult(), performance.now(), `sessions/${this.#id}`];
     let batch = await request<Schemas['Batch']>('POST', `${path}/run`, query);
     for (;;) {
@@ -134,7 +131,6 @@ export class Session {
         else if (event.transaction === 'closed') this.#forget();
         else this.transaction = event.transaction;
       }
-      if (sink && result.columns) sink(result.columns, result.rows.splice(0));
       if (!batch.pending) return { ...result, milliseconds: performance.now() - started };
       batch = await request<Schemas['Batch']>('POST', `${path}/next`, {});
     }

@@ -2,6 +2,7 @@
 <script lang="ts">
   import LogOut from '@lucide/svelte/icons/log-out';
   import Search from '@lucide/svelte/icons/search';
+  import { onDestroy } from 'svelte';
   import { query } from '../api/catalog';
   import { diagnostic, request } from '../api/http';
   import { pending } from '../state/action.svelte';
@@ -10,6 +11,7 @@
   import { currentDatabase, currentScreen, go, href } from '../state/route.svelte';
   import ErrorBox from '../ui/ErrorBox.svelte';
   import Confirm from './Confirm.svelte';
+  import FileDrop from './FileDrop.svelte';
   import logo from './logo.svg';
   import NodeState from './NodeState.svelte';
   import Palette from './Palette.svelte';
@@ -26,6 +28,8 @@
     new Set([currentDatabase(), login.current?.database, ...(databases.data ?? []).map(({ name }) => name)]),
   );
   let isSearching = $state(false);
+  // The next login may be another person's.
+  onDestroy(() => ([pending.form, pending.notices] = [undefined, []]));
 
   function onkeydown(event: KeyboardEvent): void {
     if (event.key !== 'k' || !(event.ctrlKey || event.metaKey)) return;
@@ -87,8 +91,33 @@
 
 {#if isSearching}<Palette onclose={() => (isSearching = false)} />{/if}
 {#if pending.action}<Confirm action={pending.action} onclose={() => (pending.action = undefined)} />{/if}
+{#if pending.form}<pending.form.component {...pending.form.props} />{/if}
+{#if pending.notices.length}
+  <section class="notices card stack padded" aria-label="Notices">
+    <div class="row">
+      <h2 class="grow">Done, with notices</h2>
+      <button class="small" onclick={() => (pending.notices = [])}>Dismiss</button>
+    </div>
+    <div role="status">
+      {#each pending.notices as notice, at (at)}<p>{notice}</p>{/each}
+    </div>
+  </section>
+{/if}
+<FileDrop />
 
 <style>
+  .notices {
+    position: fixed;
+    z-index: 5;
+    right: 16px;
+    bottom: 48px;
+    width: min(480px, 90vw);
+    max-height: 50vh;
+    overflow: auto;
+    overflow-wrap: anywhere;
+    background: var(--ground);
+    box-shadow: 0 8px 24px #0003;
+  }
   .frame {
     display: grid;
     grid-template: 48px minmax(0, 1fr) / 220px minmax(0, 1fr);

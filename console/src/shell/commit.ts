@@ -31,19 +31,20 @@ function notSaved(failure: unknown): ApiError {
   return new ApiError({ ...fields, hint: `Nothing was saved. ${fields.hint ?? ''}`.trim() });
 }
 
-/** An action that is in doubt does not run again: only its outcome is looked up. */
-export async function runAction(session: Session, action: Action): Promise<void> {
+/** An action that is in doubt does not run again: only its outcome is looked up. Returns the notices of the steps. */
+export async function runAction(session: Session, action: Action): Promise<string[]> {
   const { steps, isTransaction } = action;
   const key = keyOf(session.database, action);
   const doubt = doubts.get(key);
-  if (doubt) return resolve(session.database, key, doubt);
+  if (doubt) return resolve(session.database, key, doubt).then(() => []);
   if (!isTransaction && steps.length === 1) return runStep(session, steps[0]);
   const markedAt = Date.now();
   // `randomUUID` does not exist on an insecure origin.
   const mark = crypto.getRandomValues(new Uint32Array(4)).join('-');
+  const notices: string[] = [];
   try {
     await session.execute('BEGIN');
-    for (const step of steps) await runStep(session, step);
+    for (const step of steps) notices.push(...(await runStep(session, step)));
     await session.execute('SELECT pg_catalog.pg_commit_mark($1)', [mark]);
   } catch (failure) {
     throw notSaved(failure);
@@ -51,6 +52,7 @@ export async function runAction(session: Session, action: Action): Promise<void>
   await session
     .execute('COMMIT')
     .catch((failure: unknown) => resolve(session.database, key, { mark, markedAt, failure }));
+  return notices;
 }
 
 /** Returns if the transaction has committed. */
@@ -66,10 +68,11 @@ async function resolve(database: string, key: string, doubt: Doubt): Promise<voi
   throw new Error('It is too late to find out whether the changes were saved. Check before you repeat them.');
 }
 
-async function runStep(session: Session, { sql, oneRow }: Step): Promise<void> {
+async function runStep(session: Session, { sql, oneRow }: Step): Promise<string[]> {
   const { tag, rows, notices, error } = await session.change({ sql, params: [] });
   if (error) throw new ApiError(error);
-  if (oneRow && !tag.endsWith(' 1')) throw new Error('A row has changed since it was loaded.');
+  if (oneRow && !tag.endsWith(' 1')) throw new Error('A row has changed since it was loaded, or a policy protects it.');
   // Administration functions report a failure by returning false.
   if (rows[0]?.[0] === 'f') throw new Error(notices[0] ?? 'The function returned false.');
+  return notices;
 }

@@ -1,5 +1,6 @@
 import Activity from '@lucide/svelte/icons/activity';
 import ChartBar from '@lucide/svelte/icons/chart-bar-decreasing';
+import DatabaseBackup from '@lucide/svelte/icons/database-backup';
 import Gauge from '@lucide/svelte/icons/gauge';
 import KeyRound from '@lucide/svelte/icons/key-round';
 import Lightbulb from '@lucide/svelte/icons/lightbulb';
@@ -31,5 +32,6 @@ export const SCREENS: Screen[] = [
   { title: 'Activity', group: 'Operate', icon: Activity, load: () => import('../screens/activity/Activity.svelte') },
   { title: 'Cluster', icon: Server, load: () => import('../screens/cluster/Cluster.svelte') },
   { title: 'Work', icon: ListChecks, load: () => import('../screens/work/Work.svelte') },
-  { title: 'Access', icon: KeyRound, load: () => import('../screens/Access.svelte') },
+  { title: 'Backups', icon: DatabaseBackup, load: () => import('../screens/backups/Backups.svelte') },
+  { title: 'Access', icon: KeyRound, load: () => import('../screens/access/Access.svelte') },
 ];

@@ -40,3 +40,20 @@ function closingQuote(json: string, opening: number): number {
   while (at < json.length && json[at] !== '"') at += json[at] === '\\' ? 2 : 1;
   return at;
 }
+
+/** Returns why the text is not JSON, or an empty text. The parsed value is not used. */
+export function syntaxError(text: string): string {
+  try {
+    JSON.parse(text);
+    return '';
+  } catch (error) {
+    return error instanceof Error ? error.message : String(error);
+  }
+}
+
+export function indented(json: string, margin = ''): string {
+  const [text, inner] = [json.trim(), `${margin}  `];
+  const all = isContainer(text) ? members(text) : [];
+  const lines = all.map(({ key, value }) => `${inner}${key ? `${key}: ` : ''}${indented(value, inner)}`);
+  return lines.length ? `${text[0]}\n${lines.join(',\n')}\n${margin}${text.at(-1)}` : text;
+}

@@ -29,7 +29,7 @@ const ROUTINE = /^create (or replace )?(function|procedure) /;
 const DEFINITION = /^(create|prepare) /;
 
 /** The tokens without whitespace and comments. A dollar-quoted string is represented by its delimiter. */
-function* tokens(script: string): Generator<{ token: string; from: number; to: number }> {
+export function* tokens(script: string): Generator<{ token: string; from: number; to: number }> {
   for (let from = 0, to; from < script.length; from = to) {
     TOKEN.lastIndex = from;
     const token = TOKEN.exec(script)?.[0] ?? script[from];

@@ -48,12 +48,8 @@ function field(value: Value, column?: Column): string {
 }
 
 export function toCsv(columns: Column[], rows: Value[][]): string {
-  return `${columns.map(({ name }) => field(name)).join(',')}\r\n${toCsvLines(columns, rows)}`;
-}
-
-/** Without the header. */
-export function toCsvLines(columns: Column[], rows: Value[][]): string {
-  return rows.map((row) => `${row.map((value, at) => field(value, columns[at])).join(',')}\r\n`).join('');
+  const lines = rows.map((row) => row.map((value, at) => field(value, columns[at])));
+  return [columns.map(({ name }) => field(name)), ...lines].map((line) => `${line.join(',')}\r\n`).join('');
 }
 
 export function toTsv(columns: Column[], rows: Value[][]): string {

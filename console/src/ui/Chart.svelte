@@ -4,6 +4,7 @@
   import uPlot from 'uplot';
   import type { Mark } from '../api/history';
   import type { Schemas } from '../api/http';
+  import { seriesColor } from './colors';
   import { amount, bytes, type Measure } from './format';
 
   interface Props {
@@ -13,11 +14,12 @@
     series: Record<string, string>;
     format: (value: Measure) => string;
     marks?: Mark[];
+    /** The series are peers, and may be many. */
+    isComparison?: boolean;
   }
-  let { title, history, series, format, marks = [] }: Props = $props();
+  let { title, history, series, format, marks = [], isComparison }: Props = $props();
 
   const HEIGHT = 168;
-  const COLORS = ['--accent', '--second', '--warning'];
   const BYTE_STEPS = Array.from({ length: 50 }, (_, power) => 2 ** power);
   const WHOLE_STEPS = Array.from({ length: 10 }, (_, power) => [1, 2, 5].map((step) => step * 10 ** power)).flat();
   const dark = new MediaQuery('prefers-color-scheme: dark');
@@ -63,7 +65,7 @@
     const axis = { stroke: color('--muted'), font: '11px Inter, sans-serif', ticks: { show: false } };
     const line = (name: string): uPlot.Series => ({
       stroke: color(name),
-      fill: name === COLORS[0] ? `${color(name)}18` : undefined,
+      fill: !isComparison && name === seriesColor(0) ? `${color(name)}18` : undefined,
       width: 1.5,
       points: { show: false, size: 4, fill: color(name), filter: isolatedPoints },
     });
@@ -92,7 +94,7 @@
             ...(incrs && { incrs }),
           },
         ],
-        series: [{}, ...Object.keys(series).map((_, at) => line(COLORS[at]))],
+        series: [{}, ...Object.keys(series).map((_, at) => line(seriesColor(at)))],
         hooks: {
           setCursor: [({ cursor }) => (hovered = cursor.idx)],
           drawAxes: [(plot) => drawMarks(plot, color('--muted'))],
@@ -121,13 +123,16 @@
 </script>
 
 <figure class="card">
-  <figcaption class="row">
+  <figcaption class={['row', { wrap: isComparison }]}>
     <strong class="grow clip">{title}</strong>
     {#each Object.values(series) as label, at (label)}
       {const value = $derived(
         typeof hovered === 'number' ? lines[at][hovered] : (lines[at].at(-1) ?? lines[at].at(-2)),
       )}
-      <span class="key" style:border-color="var({COLORS[at]})"><span class="muted">{label}</span> {format(value)}</span>
+      <span class="key" style:border-color="var({seriesColor(at)})">
+        <span class="muted">{label}</span>
+        {format(value)}
+      </span>
     {/each}
   </figcaption>
   <div class="plot" style:height="{HEIGHT}px" bind:clientWidth={width}>
@@ -141,6 +146,9 @@
 <style>
   figcaption {
     padding: 12px 12px 4px;
+  }
+  .wrap strong {
+    flex-basis: 100%;
   }
   .key {
     padding-left: 6px;

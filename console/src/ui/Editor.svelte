@@ -19,7 +19,7 @@
     /** The offset of an error. */
     error?: { at: number; message: string };
     /** Ctrl-Enter, or with Shift. */
-    onrun: (all: boolean) => void;
+    onrun?: (all: boolean) => void;
   }
   let { text = $bindable(), error, onrun }: Props = $props();
 
@@ -53,8 +53,14 @@
     return view?.state.selection.main ?? { from: 0, to: 0 };
   }
 
+  /** The user can undo this change. */
+  export function replace(insert: string): void {
+    view?.dispatch({ changes: { from: 0, to: view.state.doc.length, insert } });
+    view?.focus();
+  }
+
   function create(parent: HTMLElement): () => void {
-    const run = (all: boolean): boolean => (onrun(all), true);
+    const run = (all: boolean): boolean => (onrun?.(all), true);
     const created = new EditorView({
       parent,
       doc: untrack(() => text),
@@ -75,7 +81,8 @@
         }),
       ],
     });
-    created.focus();
+    // In a form, the first field keeps the focus.
+    if (!parent.closest('form')) created.focus();
     view = created;
     return () => created.destroy();
   }

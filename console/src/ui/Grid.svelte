@@ -1,7 +1,13 @@
 <!-- The user's data. Only the visible rows and columns are in the document. -->
+<script lang="ts" module>
+  export type Selection = Record<'top' | 'bottom' | 'left' | 'right', number>;
+</script>
+
 <script lang="ts">
+  import ArrowUpRight from '@lucide/svelte/icons/arrow-up-right';
   import type { Column, Value } from '../api/session';
-  import { isNumeric, toTsv, typeName } from '../sql/values';
+  import { isNumeric, typeName } from '../sql/values';
+  import { readCells, writeCells } from './clipboard';
 
   interface Props {
     columns: Column[];
@@ -14,10 +20,26 @@
     onsort?: (name: string) => void;
     /** Enter or a double click. */
     onopen: (row: number, column: number) => void;
-    mark?: (row: number, column: number) => 'changed' | 'deleted' | undefined;
+    /** A character was typed at the cursor. */
+    ontype?: (row: number, column: number, character: string) => void;
+    /** Delete pastes one NULL. */
+    onpaste?: (cells: Value[][], into: Selection) => void;
+    mark?: (row: number, column: number) => 'changed' | 'deleted' | 'added' | 'default' | undefined;
     link?: (row: number, column: number) => string | undefined;
   }
-  let { columns, rows, row = $bindable(0), offset = 0, sort, onsort, onopen, mark, link }: Props = $props();
+  let {
+    columns,
+    rows,
+    row = $bindable(0),
+    offset = 0,
+    sort,
+    onsort,
+    onopen,
+    ontype,
+    onpaste,
+    mark,
+    link,
+  }: Props = $props();
 
   const ROW_HEIGHT = 28;
   const GUTTER = 56;
@@ -38,7 +60,7 @@
   const layout = $derived.by(() => {
     let left = GUTTER;
     return columns.map((column, at) => {
-      const lengths = rows.slice(0, SAMPLE).map((values) => values[at]?.length ?? 4);
+      const lengths = rows.slice(0, SAMPLE).map((values, row) => (values[at]?.length ?? 9) + (link?.(row, at) ? 2 : 0));
       const chars = Math.max(column.name.length + typeName(column).length + 3, ...lengths);
       const width = Math.min(Math.ceil(chars * CHAR_WIDTH) + 26, MAX_WIDTH);
       left += width;
@@ -71,6 +93,31 @@
     column = Math.max(Math.min(toColumn, columns.length - 1), 0);
   }
 
+  // Rows can go away under the cursor.
+  $effect(() => {
+    if (selection.bottom >= Math.max(rows.length, 1)) select(row, column, false);
+  });
+
+  export function selected(): Selection {
+    return selection;
+  }
+
+  /** Moves the cursor and scrolls to it. Returns the place of its cell in the window. */
+  export function move(down: number, across: number, extend = false): DOMRect {
+    select(row + down, column + across, extend);
+    const { left, width } = layout[column];
+    element.scrollTop = Math.min(Math.max(view.top, (row + 2) * ROW_HEIGHT - view.height), row * ROW_HEIGHT);
+    element.scrollLeft = Math.min(Math.max(view.left, left + width - view.width), left - GUTTER);
+    element.focus({ preventScroll: true });
+    const { x, y } = element.getBoundingClientRect();
+    return new DOMRect(
+      x + left - element.scrollLeft,
+      y + (row + 1) * ROW_HEIGHT - element.scrollTop,
+      width,
+      ROW_HEIGHT,
+    );
+  }
+
   function onkeydown(event: KeyboardEvent): void {
     if (event.target !== element || !rows.length || !columns.length) return;
     const page = Math.floor(view.height / ROW_HEIGHT) - 1;
@@ -84,26 +131,28 @@
       Home: [-Infinity, 0],
       End: [Infinity, 0],
     };
-    if (event.key === 'Enter') onopen(row, column);
-    else if (event.key in moves) {
-      select(row + moves[event.key][0], column + moves[event.key][1], event.shiftKey);
-      const { left, width } = layout[column];
-      element.scrollTop = Math.min(Math.max(view.top, (row + 2) * ROW_HEIGHT - view.height), row * ROW_HEIGHT);
-      element.scrollLeft = Math.min(Math.max(view.left, left + width - view.width), left - GUTTER);
-    } else return;
+    if (event.key === 'Enter' || event.key === 'F2') onopen(row, column);
+    else if (event.key in moves) move(...moves[event.key], event.shiftKey);
+    else if (onpaste && (event.key === 'Delete' || event.key === 'Backspace')) onpaste([[null]], selection);
+    else if (ontype && event.key.length === 1 && !event.ctrlKey && !event.metaKey) ontype(row, column, event.key);
+    else return;
     event.preventDefault();
   }
 
   function oncopy(event: ClipboardEvent): void {
-    if (document.activeElement !== element) return;
+    if (document.activeElement !== element || !event.clipboardData) return;
     const { top, bottom, left, right } = selection;
     const values = rows.slice(top, bottom + 1).map((values) => values.slice(left, right + 1));
-    event.clipboardData?.setData('text/plain', toTsv(columns.slice(left, right + 1), values));
+    writeCells(event.clipboardData, columns.slice(left, right + 1), values);
     event.preventDefault();
+  }
+
+  function paste({ clipboardData }: ClipboardEvent): void {
+    if (document.activeElement === element && clipboardData) onpaste?.(readCells(clipboardData), selection);
   }
 </script>
 
-<svelte:document {oncopy} />
+<svelte:document {oncopy} onpaste={paste} />
 
 <div
   class="grid mono"
@@ -162,9 +211,11 @@
             onmouseenter={(event) => event.buttons === 1 && select(at, it.at, true)}
             ondblclick={() => onopen(at, it.at)}
           >
-            {#if value === null}<i>NULL</i>
+            {#if target}<a href={target} tabindex="-1" aria-label="Follow {value}" title="Open the referenced row">
+                <ArrowUpRight size={14} />
+              </a>{/if}{#if mark?.(at, it.at) === 'default'}<i>DEFAULT</i>
+            {:else if value === null}<i>NULL</i>
             {:else if value === ''}<i>empty</i>
-            {:else if target}<a href={target} tabindex="-1">{value}</a>
             {:else}{value.slice(0, MAX_CHARS).replaceAll('\n', '↵')}{value.length > MAX_CHARS ? '…' : ''}{/if}
           </div>
         {/each}
@@ -244,12 +295,23 @@
     background: color-mix(in srgb, var(--warning) 16%, var(--ground));
     font-weight: 600;
   }
+  .cell.added,
+  .cell.default {
+    background: color-mix(in srgb, var(--good) 12%, var(--ground));
+  }
   .cell.deleted {
     color: var(--bad);
     text-decoration: line-through;
   }
-  .deleted a {
-    color: inherit;
+  .cell:has(a) {
+    padding-right: 26px;
+  }
+  a {
+    position: absolute;
+    inset: 0 0 0 auto;
+    display: grid;
+    place-items: center;
+    width: 24px;
   }
   i {
     padding: 0 4px;

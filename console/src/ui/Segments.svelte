@@ -4,5 +4,7 @@
 </script>
 
 <div class="segments">
-  {#each choices as it (it)}<button aria-pressed={chosen === it} onclick={() => (chosen = it)}>{it}</button>{/each}
+  {#each choices as it (it)}<button type="button" aria-pressed={chosen === it} onclick={() => (chosen = it)}>
+      {it}
+    </button>{/each}
 </div>

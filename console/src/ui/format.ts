@@ -5,10 +5,14 @@ export type Measure = number | string | null | undefined;
 const DIGITS = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
 const MISSING = '–';
 
+function isMissing(value: Measure): boolean {
+  return (value ?? '') === '';
+}
+
 /** Each unit has its size; the last one that fits is used. */
 function scaled(units: [number, string][]): (value: Measure) => string {
   return (value) => {
-    if (value === null || value === undefined) return MISSING;
+    if (isMissing(value)) return MISSING;
     const number = Number(value);
     const [size, unit] = units.findLast(([size]) => Math.abs(number) >= size * 0.9995) ?? units[0];
     return number === 0 ? '0' : `${DIGITS.format(number / size)}${unit}`;
@@ -34,19 +38,19 @@ export const seconds = scaled([
 const PERCENT = new Intl.NumberFormat('en', { style: 'percent', maximumFractionDigits: 1 });
 
 export function percent(value: Measure): string {
-  return value === null || value === undefined ? MISSING : PERCENT.format(Number(value));
+  return isMissing(value) ? MISSING : PERCENT.format(Number(value));
 }
 
 export function milliseconds(value: Measure): string {
-  return seconds(value === null || value === undefined ? value : Number(value) / 1000);
+  return seconds(isMissing(value) ? value : Number(value) / 1000);
 }
 
 export function integer(value: Measure): string {
-  return value === null || value === undefined ? MISSING : String(value).replace(/\B(?=(\d{3})+$)/g, ',');
+  return isMissing(value) ? MISSING : String(value).replace(/\B(?=(\d{3})+$)/g, ',');
 }
 
 export function ago(age: Measure): string {
-  if (age === null || age === undefined) return MISSING;
+  if (isMissing(age)) return MISSING;
   return Number(age) < 1 ? 'just now' : `${seconds(Math.round(Number(age)))} ago`;
 }
 

@@ -22,7 +22,7 @@
     class="small"
     onclick={() =>
       propose(`Index ${relation}`, definition.replace('CREATE INDEX', 'CREATE INDEX CONCURRENTLY'), {
-        note: 'Writers go on while it is built. Its measured effect appears here once statements use it.',
+        note: 'Its measured effect appears here once statements use it.',
       })}
   >
     Review fix

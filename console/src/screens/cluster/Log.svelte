@@ -38,7 +38,7 @@
       <Warnings of={found} />
       <Table
         rows={found.rows}
-        page={10}
+        page={25}
         empty="Nothing was logged in this time range."
         columns={[
           { label: 'Time', key: 'time' },

@@ -1,7 +1,8 @@
 <script lang="ts">
   import X from '@lucide/svelte/icons/x';
   import { param, setParams } from '../../state/route.svelte';
-  import { OPERATORS, parseFilters, type Filter, type Table } from './page';
+  import { OPERATORS, parseFilters, type Filter } from './page';
+  import type { Table } from './table';
 
   let { table }: { table: Table } = $props();
 
@@ -31,7 +32,9 @@
 
 <form class="row" onsubmit={add}>
   <select aria-label="Filter column" bind:value={column}>
-    {#each table.columns as { name } (name)}<option value={name}>{name}</option>{/each}
+    {#each table.columns.filter(({ canSelect }) => canSelect) as { name } (name)}<option value={name}>
+        {name}
+      </option>{/each}
   </select>
   <select aria-label="Filter operator" bind:value={operator}>
     {#each OPERATORS as it (it)}<option>{it}</option>{/each}
@@ -46,6 +49,9 @@
 {/each}
 
 <style>
+  select {
+    max-width: 140px;
+  }
   .mono {
     max-width: 240px;
     border-color: transparent;

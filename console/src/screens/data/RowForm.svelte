@@ -7,8 +7,8 @@
   import Dialog from '../../ui/Dialog.svelte';
   import JsonTree from '../../ui/JsonTree.svelte';
   import type { Changes } from './edits';
-  import { applyEdit, normalized } from './lines';
-  import type { Table } from './page';
+  import type { Table } from './table';
+  import ValueInput from './ValueInput.svelte';
 
   interface Props {
     table: Table;
@@ -16,43 +16,42 @@
     staged?: Changes;
     /** The column to start in. */
     focus?: number;
-    /** Absent if the row cannot be changed. */
-    onstage?: (changes: Changes) => void;
+    canChange: (column: number) => boolean;
+    onstage: (changes: Changes) => void;
     onclose: () => void;
   }
-  let { table, row, staged, focus = 0, onstage, onclose }: Props = $props();
+  let { table, row, staged, focus = 0, canChange, onstage, onclose }: Props = $props();
 
   const changes: Changes = $state(untrack(() => ({ ...staged })));
 
   function submit(event: SubmitEvent): void {
     event.preventDefault();
-    onstage?.(Object.fromEntries(Object.entries(changes).filter(([at, value]) => value !== row?.[Number(at)])));
+    onstage({ ...changes });
     onclose();
   }
 </script>
 
 <Dialog title="{row ? 'Row of' : 'New row in'} {label(table)}" {onclose}>
   <form class="stack" onsubmit={submit}>
-    {#each table.columns as column, at (column.name)}
+    {#each table.columns.slice(0, row?.length) as column, at (column.name)}
       {const value = $derived(at in changes ? changes[at] : row?.[at])}
       <div class="field">
         <div class="clip"><strong>{column.name}</strong><br /><span class="muted">{column.type}</span></div>
-        <textarea
-          class="mono"
-          rows="1"
-          aria-label={column.name}
-          readonly={!onstage}
-          value={normalized(value ?? '')}
-          placeholder={value === null ? 'NULL' : value === undefined ? 'DEFAULT' : ''}
-          oninput={(event) => (changes[at] = applyEdit(value ?? '', event.currentTarget.value))}
-          {@attach (field) => void (at === focus && queueMicrotask(() => field.focus()))}></textarea>
-        {#if onstage && column.not_null === 'f'}
+        <ValueInput
+          {table}
+          {at}
+          {value}
+          readonly={!canChange(at)}
+          isFocused={at === focus}
+          onchange={(more) => Object.assign(changes, more)}
+        />
+        {#if canChange(at) && column.isNullable}
           <label class="row muted">
             <input
               type="checkbox"
               aria-label="{column.name} is NULL"
               checked={value === null}
-              onchange={() => (changes[at] = value === null ? '' : null)}
+              onchange={() => (changes[at] = value === null ? (row?.[at] ?? '') : null)}
             />NULL
           </label>
         {/if}
@@ -62,7 +61,7 @@
         {/if}
       </div>
     {/each}
-    {#if onstage}<div class="row">
+    {#if table.columns.some((_, at) => canChange(at))}<div class="row pinned">
         <span class="grow muted">Nothing is saved until you review the SQL.</span><button class="primary">Stage</button>
       </div>{/if}
   </form>
@@ -78,9 +77,5 @@
   }
   .tree {
     grid-column: 2;
-  }
-  textarea {
-    max-height: 200px;
-    field-sizing: content;
   }
 </style>

@@ -2,43 +2,62 @@
 <script lang="ts">
   import ChevronLeft from '@lucide/svelte/icons/chevron-left';
   import ChevronRight from '@lucide/svelte/icons/chevron-right';
-  import Download from '@lucide/svelte/icons/download';
   import History from '@lucide/svelte/icons/history';
-  import { onDestroy } from 'svelte';
-  import { MARK, type Relation } from '../../api/catalog';
-  import { Session, type Value } from '../../api/session';
-  import { pending } from '../../state/action.svelte';
+  import { flushSync } from 'svelte';
+  import { label, names, type Relation } from '../../api/catalog';
+  import { diagnostic, type Diagnostic } from '../../api/http';
+  import type { Value } from '../../api/session';
+  import { openForm, pending } from '../../state/action.svelte';
   import { Resource } from '../../state/resource.svelte';
-  import { currentDatabase, href, param, setParams } from '../../state/route.svelte';
+  import { href, param, setParams } from '../../state/route.svelte';
   import Badge from '../../ui/Badge.svelte';
   import ErrorBox from '../../ui/ErrorBox.svelte';
   import Export from '../../ui/Export.svelte';
+  import ExportAll from '../../ui/ExportAll.svelte';
   import { integer, plural } from '../../ui/format';
-  import Grid from '../../ui/Grid.svelte';
+  import Grid, { type Selection } from '../../ui/Grid.svelte';
   import Loaded from '../../ui/Loaded.svelte';
+  import Segments from '../../ui/Segments.svelte';
+  import RowChart from '../chart/RowChart.svelte';
+  import { isMeasure } from '../chart/series';
+  import { structureOf } from '../schema/links';
+  import CellEditor from './CellEditor.svelte';
   import { rowId, toStep, type Changes, type Edit } from './edits';
-  import ExportAll from './ExportAll.svelte';
   import Filters from './Filters.svelte';
-  import { describe, PAGE_ROWS, parseFilters, readPage, type Table, type View } from './page';
+  import { PAGE_ROWS, parseFilters, readPage, selectView, type View } from './page';
   import RowForm from './RowForm.svelte';
+  import { Sheet } from './sheet';
   import { stagedEdits } from './staged';
+  import { describe, readingSession, type Table } from './table';
   import Timeline from './Timeline.svelte';
+  import ViewAs from './ViewAs.svelte';
 
-  let { relation }: { relation: Relation } = $props();
+  /** With `role`, the table is read as that role. */
+  let { relation, role }: { relation: Relation; role: string } = $props();
 
-  const SETUP = `SELECT ${MARK} pg_catalog.set_config('default_transaction_read_only', 'on', false), pg_catalog.set_config('statement_timeout', '1min', false)`;
-  const session = new Session(currentDatabase(), SETUP);
-  onDestroy(() => session.close());
+  let setting = $state.raw<[string, string]>();
+  const session = $derived(readingSession(role, setting));
+  $effect(() => session.close.bind(session));
+  const otherRoles = new Resource(() =>
+    names(
+      `SELECT rolname FROM pg_roles WHERE rolname !~ '^pg_' AND rolname <> current_user AND pg_has_role(oid, 'MEMBER') ORDER BY 1`,
+    ),
+  );
 
   /** The last row of each earlier page. A new filter or order returns to the first page. */
   let earlier: Value[][] = $derived.by(() => (void [param('filter'), param('sort'), param('desc')], []));
   let cursor = $state(0);
-  let exported = $state.raw<View>();
-  let form = $state.raw<{ row?: Value[]; column?: number }>();
+  let grid = $state<Grid>();
+  let display = $state('Rows');
+  // Both keep the sheet that they were opened on, because a reload can move their row.
+  let form = $state.raw<{ sheet: Sheet; row: number; column?: number }>();
+  let editor = $state.raw<{ sheet: Sheet; row: number; column: number; typed?: string; cell: DOMRect }>();
+  let refusal = $state.raw<Diagnostic>();
 
-  const described = new Resource(() => describe(relation));
+  const described = new Resource(() => describe(relation, role));
   const table = $derived(described.data);
-  const edits = $derived(stagedEdits(table));
+  const isEditable = $derived('rp'.includes(relation.kind) && !param('at') && !role);
+  const edits = $derived(stagedEdits(isEditable ? table : undefined));
   const currentView = (): View => ({
     filters: parseFilters(param('filter')),
     sort: param('sort'),
@@ -49,37 +68,62 @@
   });
   const page = new Resource(async () => table && readPage(session, table, currentView()));
   const rows = $derived(page.data?.rows ?? []);
-  const isEditable = $derived(!!table?.key.length && !param('at'));
+  const sheet = $derived(table && new Sheet(table, rows, edits));
+  const hidden = $derived(table?.columns.filter(({ canSelect }) => !canSelect) ?? []);
+  const canChange = (row: number, column: number): boolean => isEditable && !!sheet?.canChange(row, column);
 
-  const editOf = (row?: Value[]): Edit | undefined => table && row && edits.get(rowId(table, row));
-  const changesOf = (row?: Value[]): Changes => {
-    const edit = editOf(row);
-    return edit?.kind === 'update' ? edit.changes : {};
-  };
-
-  function mark(row: number, column: number): 'changed' | 'deleted' | undefined {
-    const undo = table && page.data?.undo.get(rowId(table, rows[row]));
+  function mark(row: number, column: number): ReturnType<Sheet['mark']> {
+    const undo = table && rows[row] && page.data?.undo.get(rowId(table, rows[row]));
     if (undo) return undo.kind !== 'update' ? 'deleted' : column in undo.changes ? 'changed' : undefined;
-    if (editOf(rows[row])?.kind === 'delete') return 'deleted';
-    return column in changesOf(rows[row]) ? 'changed' : undefined;
+    return sheet?.mark(row, column);
   }
 
   function link(row: number, column: number): string | undefined {
+    if (edits.size || !rows[row]) return undefined;
     const key = table?.references.find(
       ({ from }) => from.includes(column) && from.every((at) => rows[row][at] !== null),
     );
-    if (!key || edits.size) return undefined;
+    if (!key) return undefined;
     const filter = JSON.stringify(key.from.map((at, index) => [key.to[index], '=', rows[row][at]]));
-    return href('data', { table: key.target, filter, at: param('at') });
+    return href('data', { table: key.target, filter, at: param('at'), role });
   }
 
-  function stage(table: Table, row: Value[] | undefined, changes: Changes): void {
-    if (!row) edits.set(`new ${performance.now()}`, { kind: 'insert', changes });
-    else if (Object.keys(changes).length) edits.set(rowId(table, row), { kind: 'update', row, changes });
-    else edits.delete(rowId(table, row));
+  function open(row: number, column: number, typed?: string): void {
+    refusal = undefined;
+    if (!sheet || !grid) return;
+    if (typed !== ' ' && canChange(row, column)) editor = { sheet, row, column, typed, cell: grid.move(0, 0) };
+    else if (!typed?.trim()) form = { sheet, row, column };
+  }
+
+  function closeEditor(changes: Changes, down = 0, across = 0): void {
+    if (Object.keys(changes).length) editor?.sheet.stage(editor.row, changes);
+    // The grid cannot take the focus until the editor is gone.
+    flushSync(() => (editor = undefined));
+    grid?.move(down, across);
+  }
+
+  function stageForm(changes: Changes): void {
+    const isNew = form?.row === Infinity;
+    form?.sheet.stage(form.row, changes);
+    flushSync(() => (form = undefined));
+    if (isNew) grid?.move(Infinity, -Infinity);
+  }
+
+  function paste(cells: Value[][], into: Selection): void {
+    try {
+      sheet?.paste(cells, into, !page.data?.hasMore);
+      refusal = undefined;
+    } catch (error) {
+      refusal = { ...diagnostic(error), hint: 'No cell was changed.' };
+    }
+  }
+
+  function exportAll(table: Table): void {
+    openForm(ExportAll, { name: table.name, ...selectView(table, { ...currentView(), after: undefined }) });
   }
 
   function review(table: Table): void {
+    refusal = undefined;
     const steps = [...edits.values()].map((edit) => toStep(table, edit));
     const note =
       'The statements run in one transaction. It fails if someone has changed an edited value or removed its row.';
@@ -112,8 +156,9 @@
 <Loaded resource={described}>
   {#snippet children(table)}
     <div class="toolbar">
-      <Filters {table} />
-      <span class="grow"></span>
+      <h2 class="grow clip">{label(relation)}</h2>
+      {#if page.data?.columns.some(isMeasure)}<Segments choices={['Rows', 'Chart']} bind:chosen={display} />{/if}
+
       <button
         aria-pressed={!!param('at')}
         disabled={edits.size > 0}
@@ -121,32 +166,59 @@
       >
         <History size={14} />History
       </button>
-      <button disabled={!isEditable} onclick={() => (form = {})}>Add row</button>
+      {#if otherRoles.data?.length}
+        <select aria-label="View as" disabled={edits.size > 0} bind:value={() => role, (role) => setParams({ role })}>
+          <option value="">View as…</option>
+          {#each otherRoles.data as it (it)}<option value={it}>{it}</option>{/each}
+        </select>
+      {/if}
+      <a class="button" href={structureOf(relation)}>Structure</a>
+    </div>
+    <div class="toolbar">
+      <Filters {table} />
+      <span class="grow"></span>
+      <button title="Space" disabled={!sheet?.values[cursor]} onclick={() => (form = sheet && { sheet, row: cursor })}>
+        Open row
+      </button>
       <button
-        disabled={!isEditable || !rows[cursor]}
-        onclick={() => edits.set(rowId(table, rows[cursor]), { kind: 'delete', row: rows[cursor] })}
+        disabled={!isEditable || !page.data || !table.columns.some(({ canInsert }) => canInsert)}
+        onclick={() => (form = sheet && { sheet, row: Infinity })}
+      >
+        Add row
+      </button>
+      <button
+        disabled={!isEditable ||
+          !grid ||
+          (rows[cursor] ? !table.canDelete || !table.key.length : !sheet?.values[cursor])}
+        onclick={() => grid && sheet?.remove(grid.selected())}
       >
         Delete row
       </button>
     </div>
+    {#if role}<ViewAs {role} bind:setting />{/if}
     {#if param('at')}<Timeline />{/if}
     {#if page.error}
       <div class="padded"><ErrorBox error={page.error} retry={() => page.reload()} /></div>
     {:else if page.data}
       {const { columns, offset, hasMore, undo } = $derived(page.data)}
-      {#key offset}
-        <Grid
-          {columns}
-          {offset}
-          {mark}
-          {link}
-          rows={rows.map((row) => Object.assign([...row], changesOf(row)))}
-          bind:row={cursor}
-          sort={{ name: param('sort'), descending: !!param('desc') }}
-          onsort={sortBy}
-          onopen={(row, column) => (form = { row: rows[row], column })}
-        />
-      {/key}
+      {#if display === 'Chart' && columns.some(isMeasure)}<RowChart {columns} {rows} />{:else}
+        {#key offset}
+          <Grid
+            {columns}
+            {offset}
+            {mark}
+            {link}
+            rows={sheet?.values ?? []}
+            bind:this={grid}
+            bind:row={cursor}
+            sort={{ name: param('sort'), descending: !!param('desc') }}
+            onsort={sortBy}
+            onopen={open}
+            ontype={open}
+            onpaste={isEditable ? paste : undefined}
+          />
+        {/key}{/if}
+      {#if refusal}<div class="padded"><ErrorBox error={refusal} /></div>{/if}
       <div class="footer">
         <button
           class="quiet"
@@ -167,7 +239,12 @@
         >
           <ChevronRight size={16} />
         </button>
-        {#if !table.key.length}<Badge text="Read-only: no primary key" />
+        {#if hidden.length}<span title={hidden.map(({ name }) => name).join(', ')}>
+            <Badge text="{plural(hidden.length, 'column')} hidden by privileges" />
+          </span>{/if}
+        {#if !table.key.length}<Badge
+            text="Read-only: {table.hasKey ? 'the primary key is hidden' : 'no primary key'}"
+          />
         {:else if param('at')}<Badge
             tone={undo.size ? 'warning' : 'muted'}
             text="{plural(undo.size, 'row')} changed or deleted since"
@@ -179,12 +256,8 @@
         {:else}
           <button class="quiet" onclick={() => page.reload()}>Reload</button>
           <Export name={table.name} {columns} {rows} />
-          {#if hasMore || offset}
-            <button class="quiet" title="Download all pages as CSV" onclick={() => (exported = currentView())}>
-              <Download size={14} />All pages
-            </button>
-          {/if}
-          {#if undo.size}
+          {#if !role}<button class="quiet" onclick={() => exportAll(table)}>Export all</button>{/if}
+          {#if undo.size && !role && !hidden.length}
             {const atCursor = $derived(rows[cursor] && undo.get(rowId(table, rows[cursor])))}
             <button disabled={!atCursor} onclick={() => atCursor && restore(table, [atCursor])}>
               Restore this row
@@ -196,17 +269,34 @@
         {/if}
       </div>
     {/if}
-    {#if exported}<ExportAll {table} view={exported} onclose={() => (exported = undefined)} />{/if}
+    {#if editor}
+      {const { sheet, row, column, typed, cell } = $derived(editor)}
+      <CellEditor
+        {table}
+        at={column}
+        value={sheet.mark(row, column) === 'default' ? undefined : sheet.values[row][column]}
+        {typed}
+        {cell}
+        onclose={closeEditor}
+      />
+    {/if}
     {#if form}
-      {const { row, column } = $derived(form)}
+      {const { sheet, row, column } = $derived(form)}
       <RowForm
         {table}
-        {row}
+        row={sheet.stored[row]}
         focus={column}
-        staged={changesOf(row)}
-        onstage={isEditable ? (changes) => stage(table, row, changes) : undefined}
+        staged={sheet.changes(row)}
+        canChange={(at) => canChange(row, at)}
+        onstage={stageForm}
         onclose={() => (form = undefined)}
       />
     {/if}
   {/snippet}
 </Loaded>
+
+<style>
+  select {
+    width: 140px;
+  }
+</style>

@@ -3,7 +3,7 @@
 import type { Value } from '../../api/session';
 import { identifier, literal, qualified } from '../../sql/quote';
 import type { Step } from '../../state/action.svelte';
-import type { Table } from './page';
+import type { Table } from './table';
 
 /** New values by column position. */
 export type Changes = Record<number, Value>;
@@ -24,9 +24,7 @@ export function undoEdits(table: Table, earlier: Value[][], current: Map<string,
   for (const old of earlier) {
     const id = rowId(table, old);
     const row = current.get(id);
-    const differing = [...old.entries()].filter(
-      ([at, value]) => table.columns[at].generated === 'f' && value !== row?.[at],
-    );
+    const differing = [...old.entries()].filter(([at, value]) => !table.columns[at].isGenerated && value !== row?.[at]);
     const changes: Changes = Object.fromEntries(differing);
     if (!row) edits.set(id, { kind: 'insert', changes, overriding: true });
     else if (differing.length) edits.set(id, { kind: 'update', row, changes });

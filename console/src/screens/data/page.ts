@@ -1,21 +1,14 @@
 // Reads one page of a table. Filters come from the URL, so they never become SQL text: values are parameters.
 
-import { attributes, keys, numbers, query, type Attribute, type Relation } from '../../api/catalog';
 import type { Column, Session, Value } from '../../api/session';
 import { identifier, literal, qualified } from '../../sql/quote';
 import { rowId, undoEdits, type Edit } from './edits';
+import type { Table } from './table';
 
 export const PAGE_ROWS = 200;
 export const OPERATORS = ['=', '<>', '<', '<=', '>', '>=', 'contains', 'is null', 'is not null'];
 
 export type Filter = [column: string, operator: string, value: string];
-
-export interface Table extends Relation {
-  columns: Attribute[];
-  /** Positions of the primary key's columns. */
-  key: number[];
-  references: { target: string; from: number[]; to: string[] }[];
-}
 
 export interface View {
   filters: Filter[];
@@ -35,30 +28,6 @@ export interface Page {
   offset: number;
   /** For a page of an earlier time: the edits that would undo what has happened to its rows since. */
   undo: Map<string, Edit>;
-}
-
-export async function describe(relation: Relation): Promise<Table> {
-  const [columns, all, targets] = await Promise.all([
-    attributes(relation.oid),
-    keys(relation.oid),
-    query<{ relation: string; number: string; name: string }>(
-      `SELECT attrelid AS relation, attnum AS number, attname AS name FROM pg_attribute
-       WHERE attrelid IN (SELECT confrelid FROM pg_constraint WHERE conrelid = $1)`,
-      [relation.oid],
-    ),
-  ]);
-  const positions = (list?: string): number[] =>
-    numbers(list).map((number) => columns.findIndex((it) => it.number === number));
-  const references = all
-    .filter(({ kind }) => kind === 'f')
-    .map((key) => ({
-      target: key.target,
-      from: positions(key.columns),
-      to: numbers(key.target_columns).map(
-        (number) => targets.find((it) => it.relation === key.target && it.number === number)?.name ?? '',
-      ),
-    }));
-  return { ...relation, columns, key: positions(all.find(({ kind }) => kind === 'p')?.columns), references };
 }
 
 export function parseFilters(text: string): Filter[] {
@@ -108,7 +77,8 @@ export async function readPage(session: Session, table: Table, view: View): Prom
 }
 
 function selectAll(table: Table): string {
-  return `SELECT ${table.columns.map(({ name }) => identifier(name)).join(', ')} FROM ${qualified(table)}`;
+  const readable = table.columns.filter(({ canSelect }) => canSelect);
+  return `SELECT ${readable.map(({ name }) => identifier(name)).join(', ')} FROM ${qualified(table)}`;
 }
 
 /** Today's rows with the keys of these, by `rowId`. */

@@ -4,7 +4,7 @@ import { SvelteMap } from 'svelte/reactivity';
 import { login } from '../../state/login.svelte';
 import { currentDatabase } from '../../state/route.svelte';
 import type { Edit } from './edits';
-import type { Table } from './page';
+import type { Table } from './table';
 
 const tables: Record<string, SvelteMap<string, Edit>> = {};
 

@@ -98,12 +98,14 @@ function ofNode(samples: Metric[]): Problem[] {
 async function ofWork(): Promise<Problem[]> {
   const [counts] = await query<Record<string, string>>(`
     SELECT (SELECT count(*) FROM pg_sagas WHERE state = 'stuck') AS sagas,
-           (SELECT count(*) FROM pg_jobs WHERE error IS NOT NULL) AS jobs,
+           (SELECT count(*) FROM pg_jobs WHERE error IS NOT NULL AND command NOT LIKE 'BACKUP SCHEDULE %') AS jobs,
+           (SELECT count(*) FROM pg_backup_schedules WHERE error IS NOT NULL) AS schedules,
            (SELECT count(*) FROM pg_stat_activity WHERE cardinality(pg_blocking_pids(pid)) > 0
               AND query_start < now() - interval '5s') AS sessions`);
   const problems: [string, string, string, string, string][] = [
     [counts.sagas, 'saga', 'stuck', 'Repair what the step fails on, then retry, skip or abort it.', 'work'],
-    [counts.jobs, 'job', 'failing', 'The error of the job or backup schedule says why.', 'work'],
+    [counts.jobs, 'job', 'failing', 'Its error says why.', 'work'],
+    [counts.schedules, 'backup schedule', 'failing', 'Its error says why.', 'backups'],
     [counts.sessions, 'session', 'waiting for a lock', 'The root of the blocking tree holds it.', 'activity'],
   ];
   return problems

@@ -4,16 +4,17 @@
   import { split } from '../../sql/split';
   import { currentDatabase } from '../../state/route.svelte';
   import QueryTab from './QueryTab.svelte';
+  import Runs from './Runs.svelte';
   import Saved from './Saved.svelte';
   import { workspaceOf, type Tab } from './tabs.svelte';
 
   const workspace = workspaceOf(currentDatabase());
   const active = $derived(workspace.tabs[workspace.active]);
-  let showsSaved = $state(false);
+  let dialog = $state<'history' | 'saved'>();
 
   function open(sql: string): void {
     workspace.add(sql);
-    showsSaved = false;
+    dialog = undefined;
   }
 
   const title = (tab: Tab): string => split(tab.text.slice(0, 1000))[0]?.text.replace(/\s+/g, ' ') ?? 'New query';
@@ -42,13 +43,15 @@
       {/each}
       <button class="quiet" aria-label="New tab" onclick={() => workspace.add()}><Plus size={16} /></button>
       <span class="grow"></span>
-      <button class="quiet" onclick={() => (showsSaved = true)}>Saved queries</button>
+      <button class="quiet" onclick={() => (dialog = 'history')}>History</button>
+      <button class="quiet" onclick={() => (dialog = 'saved')}>Saved queries</button>
     </div>
     {#key active}<QueryTab tab={active} />{/key}
   </div>
 </div>
 
-{#if showsSaved}<Saved text={active.text} onopen={open} onclose={() => (showsSaved = false)} />{/if}
+{#if dialog === 'history'}<Runs onopen={open} onclose={() => (dialog = undefined)} />{/if}
+{#if dialog === 'saved'}<Saved text={active.text} onopen={open} onclose={() => (dialog = undefined)} />{/if}
 
 <style>
   .tabs {

@@ -6,7 +6,7 @@
   import { go } from '../../state/route.svelte';
   import Badge from '../../ui/Badge.svelte';
   import Editor from '../../ui/Editor.svelte';
-  import { integer } from '../../ui/format';
+  import { integer, plural } from '../../ui/format';
   import Parameters from '../../ui/Parameters.svelte';
   import Outcome from './Outcome.svelte';
   import type { Tab } from './tabs.svelte';
@@ -17,6 +17,7 @@
   const LIMITS = [1000, 10_000, 100_000];
   let limit = $state(LIMITS[0]);
   let editor: Editor;
+  let formatted = $state.raw<{ text: string; skipped: number }>();
 
   const statements = $derived(split(tab.text));
   const isInTransaction = $derived(tab.transaction === 'open' || tab.transaction === 'failed');
@@ -42,6 +43,11 @@
     // Completion learns the new names.
     if (tab.outcomes.some(({ tag }) => /^(CREATE|ALTER|DROP|COMMIT)/.test(tag))) reloadAll();
   }
+
+  async function format(): Promise<void> {
+    formatted = (await import('../../sql/format')).format(tab.text);
+    editor.replace(formatted.text);
+  }
 </script>
 
 <div class="toolbar">
@@ -62,6 +68,11 @@
     Dry run
   </button>
   <button onclick={() => go('plan', { sql: current()[0]?.text })}>Explain</button>
+  <button disabled={!statements.length} onclick={format}>Format</button>
+  {#if formatted?.skipped && formatted.text === tab.text}<Badge
+      tone="warning"
+      text="{plural(formatted.skipped, 'statement')} could not be formatted"
+    />{/if}
   {#if tab.isRunning}<button class="bad" onclick={() => tab.cancel()}>Cancel</button>{/if}
   <span class="grow"></span>
   {#if isInTransaction}
@@ -95,7 +106,7 @@
     Sequences keep their new values.
   </p>{/if}
 {#if outcome}
-  {#key outcome}<Outcome {outcome} />{/key}
+  {#key outcome}<Outcome {outcome} bind:preferred={tab.view} />{/key}
 {:else}
   <p class="empty">
     {tab.isRunning ? 'Running…' : 'Ctrl-Enter runs the statement at the cursor. With Shift, it runs all.'}

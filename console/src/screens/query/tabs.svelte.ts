@@ -4,9 +4,12 @@ import { emptyResult, Session, type Result, type Transaction, type Value } from 
 import { controlsTransaction, type Statement } from '../../sql/split';
 import { login } from '../../state/login.svelte';
 import { runShowingRows } from './changes';
+import { record } from './history';
 
 export interface Outcome extends Result {
   statement: Statement;
+  /** Only a statement that has run outside a dry run has these. */
+  params?: Value[];
 }
 
 /** Browsers store about 5 MB for a site. */
@@ -20,6 +23,8 @@ export class Tab {
   outcomes = $state.raw<Outcome[]>([]);
   /** The outcome on display. */
   shown = $state(0);
+  /** A chart or profile stays on display when its query runs again. */
+  view = $state('Rows');
   isRunning = $state(false);
   wasDryRun = $state(false);
   /** The last dry run has run all its statements and checks. */
@@ -92,7 +97,8 @@ export class Tab {
         ? ((await runShowingRows(this.session, query.sql, params)) ??
           (await this.session.run({ ...query, dry_run: true })))
         : await this.session.change(query);
-      this.#add({ ...result, statement });
+      this.#add({ ...result, statement, params: this.wasDryRun ? undefined : params });
+      if (!this.wasDryRun) record(this.session.database, statement.text, result);
       if (result.error || this.#isCancelled) return false;
     }
     return true;

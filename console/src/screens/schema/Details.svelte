@@ -6,6 +6,7 @@
   import { bytes, integer } from '../../ui/format';
   import Loaded from '../../ui/Loaded.svelte';
   import { details } from './definition';
+  import { structureOf } from './links';
 
   let { relation }: { relation: Relation } = $props();
 
@@ -17,6 +18,7 @@
     <h2 class="grow clip">{label(relation)}</h2>
     <button onclick={() => setParams({ around: relation.oid, q: undefined })}>Neighbors</button>
     <a class="button" href={href('data', { table: relation.oid })}>Rows</a>
+    <a class="button" href={structureOf(relation)}>Edit</a>
     <button class="quiet" aria-label="Close" onclick={() => setParams({ table: undefined })}><X size={16} /></button>
   </div>
   <Loaded {resource}>

@@ -1,0 +1,101 @@
+<!-- What can be restored from one location. -->
+<script lang="ts">
+  import type { Entry } from '../../api/catalog';
+  import { openForm } from '../../state/action.svelte';
+  import { POLL_MS, Resource } from '../../state/resource.svelte';
+  import { currentDatabase } from '../../state/route.svelte';
+  import { bytes, type Measure } from '../../ui/format';
+  import Loaded from '../../ui/Loaded.svelte';
+  import Panel from '../../ui/Panel.svelte';
+  import Table from '../../ui/Table.svelte';
+  import Warnings from '../../ui/Warnings.svelte';
+  import { listBackups, type Location } from './location';
+  import { losses } from './losses';
+  import { pointBefore, tableOf, utc, type Backup, type Loss } from './points';
+  import Restore from './Restore.svelte';
+  import Timeline from './Timeline.svelte';
+
+  let { place, schedule }: { place: Location; schedule?: Entry } = $props();
+
+  /** Object stores charge for each listing. */
+  const LISTING_INTERVAL_MS = 60_000;
+  const lastBackup = $derived(schedule?.last_backup);
+  const resource = new Resource(() => (void lastBackup, listBackups(place)), LISTING_INTERVAL_MS);
+  const usable = $derived(
+    resource.data?.backups.filter(({ database }) => !database || database === currentDatabase()) ?? [],
+  );
+  const since = $derived(usable.at(0)?.time);
+  const lost = new Resource(async () => (since ? losses(since) : []), POLL_MS);
+  const isArchiving = $derived(!!schedule?.archived && !schedule.error);
+
+  const clock = (time: Measure): string => utc(Number(time)).slice(0, 19);
+</script>
+
+{#snippet scope({ database }: Backup)}{database ? `database ${database}` : 'cluster'}{/snippet}
+{#snippet fromBackup({ id, database }: Backup)}
+  <button
+    class="small"
+    onclick={() => openForm(Restore, { place, point: { backup: id }, subject: database ? { database } : {} })}
+  >
+    Restore
+  </button>
+{/snippet}
+{#snippet beforeLoss(loss: Loss)}
+  {const point = $derived(pointBefore(loss, usable, isArchiving))}
+  {#if point}<button class="small" onclick={() => openForm(Restore, { place, point, subject: tableOf(loss) })}>
+      Restore
+    </button>{/if}
+{/snippet}
+
+<Panel title="Timeline" about="What can be restored of this database, in UTC">
+  {#snippet tools()}<button class="quiet" onclick={() => resource.reload()}>Reload</button>{/snippet}
+  <Loaded {resource} needs="a superuser">
+    {#snippet children(listing)}
+      <Warnings of={listing} />
+      {#if usable.length}<Timeline
+          backups={usable}
+          losses={lost.data ?? []}
+          onrestore={(point) => openForm(Restore, { place, point })}
+        />
+      {:else}<p class="empty">This location has no complete backup of this database yet.</p>{/if}
+    {/snippet}
+  </Loaded>
+</Panel>
+{#if resource.data?.backups.length}
+  <Panel
+    title="Dropped and truncated tables"
+    about="From the audit log, which --log can turn off and the demo does not keep"
+  >
+    <Loaded resource={lost}>
+      {#snippet children(rows)}
+        <Table
+          {rows}
+          page={5}
+          empty="The audit log has none since the first backup. The timeline restores any table by its name."
+          columns={[
+            { label: 'Statement', key: 'statement', mono: true, wide: true },
+            { label: 'Role', key: 'role' },
+            { label: 'Time, UTC', key: 'time', format: clock },
+            { label: 'Actions', cell: beforeLoss },
+          ]}
+        />
+      {/snippet}
+    </Loaded>
+  </Panel>
+  <Panel title="Backups">
+    <Table
+      rows={resource.data.backups.toReversed()}
+      id="id"
+      page={10}
+      empty=""
+      columns={[
+        { label: 'Backup', key: 'id', mono: true },
+        { label: 'Kind', key: 'kind' },
+        { label: 'Of', key: 'database', cell: scope, wide: true },
+        { label: 'Size', key: 'bytes', format: bytes },
+        { label: 'Time, UTC', key: 'time', format: clock },
+        { label: 'Actions', cell: fromBackup },
+      ]}
+    />
+  </Panel>
+{/if}

@@ -1,0 +1,23 @@
+<script lang="ts">
+  import { Check, Form } from '../../form';
+
+  let { id, remaining }: { id: string; remaining: number } = $props();
+
+  let allowsFewer = $state(false);
+</script>
+
+<Form
+  title="Decommission node {id}"
+  statements={[`SELECT pg_decommission_node(${id}, ${allowsFewer})`]}
+  typedName="node {id}"
+>
+  <p class="whole">
+    Other nodes take over its vote and its replicas. Then it exits, and its data directory cannot be used again. Until
+    then, Recommission cancels the removal.
+  </p>
+  {#if remaining < 3}<Check
+      label="Allow fewer than three nodes, although the cluster then stops if its leader fails"
+      whole
+      bind:checked={allowsFewer}
+    />{/if}
+</Form>
