@@ -42,9 +42,12 @@ pub(super) fn compare(ours: &Value, reference: &Value) -> Comparison {
 fn pair<'p>(ours: &'p Value, reference: &'p Value, pairs: &mut Vec<(&'p Value, &'p Value)>) -> bool {
     let inputs = |step: &'p Value| step["Plans"].as_array().map_or(&[][..], Vec::as_slice);
     let conjuncts = |step: &Value, name| step[name].as_str().map(|text| text.matches(" AND ").count());
+    // Equal entries of our indexes lie in primary key order, so an incremental sort may need fewer rows.
+    let presorted = |step: &Value| step["Presorted Key"].as_array().map(Vec::len);
     pairs.push((ours, reference));
     IDENTITY.iter().all(|name| ours[name] == reference[name])
         && CONDITIONS.iter().all(|name| conjuncts(ours, *name) == conjuncts(reference, *name))
+        && presorted(ours) == presorted(reference)
         && inputs(ours).len() == inputs(reference).len()
         && inputs(ours).iter().zip(inputs(reference)).all(|(ours, reference)| pair(ours, reference, pairs))
 }
