@@ -61,6 +61,9 @@ REFUSALS = [
     (gzip.compress(b"1,2\n" * (1 << 18)) * 100, "200 times its size"),
     (gzip.compress(CLEAN.encode())[:-4], "unexpected end"),
     ((SAMPLES / "orders.parquet").read_bytes()[:-1], "truncated"),
+    # These footers declare 2^31 - 1 children of the schema's root, and as many row groups.
+    (b"PAR1\x15\x02\x19\x1c\x48\x01a\x15\xfe\xff\xff\xff\x0f\0\0\x0f\0\0\0PAR1", "footer is damaged"),
+    (b"PAR1\x15\x02\x19\x1c\x48\x01a\0\x29\xfc\xff\xff\xff\xff\x07\0\x10\0\0\0PAR1", "footer is damaged"),
     ((SAMPLES / "orders.xlsx").read_bytes()[:2000], "not a readable .xlsx"),
 ]
 

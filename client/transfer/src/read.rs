@@ -2,10 +2,12 @@
 //!
 //! An `input` is decompressed, and decoded as `text`. `delimited`, `json`, `parquet` and `xlsx` each produce a `record` at a time.
 //! Those of CSV files and sheets pass through `grid`, which finds the table by the rules of `header`. A `pass` matches the fields of
-//! all files by name, and hands the rows to its caller. `archive` opens the ZIP file of a workbook.
+//! all files by name, and hands the rows to its caller. `archive` opens the ZIP file of a workbook, and `footer` checks
+//! the end of a Parquet file.
 
 mod archive;
 mod delimited;
+mod footer;
 mod grid;
 mod header;
 mod input;
