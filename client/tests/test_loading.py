@@ -40,6 +40,30 @@ class Loading(Case):
                 self.assertIn(f"line 5, {expected}", self.load(f'id,name,n,up\n2,"\n",1,\n\n{row}', mode, code=1))
         self.assertEqual(self.sql("TABLE t"), "1|old|7|∅")
 
+    def test_files_that_differ(self) -> None:
+        self.sql(TABLE)
+        files = [self.write("a", "id,name\n1,a"), self.write("b", "id,name,n\n2,b,1")]
+        self.assertIn('only some files have the column "n"', self.cli("import", *files, "--table=t", "--upsert", code=1))
+        self.cli("import", *files, "--table=t", "--upsert", "--ignore=n")
+        self.assertEqual(self.sql("TABLE t ORDER BY id"), "1|a|7|∅\n2|b|7|∅")
+        files = [self.write("a", "a;n\nx;1.234"), self.write("b", "a,n\ny,5")]
+        self.assertIn("--decimal", self.cli("import", *files, "--table=u", code=1))
+
+    def test_an_existing_timestamp_column(self) -> None:
+        self.sql("CREATE TABLE t (d timestamp)")
+        self.assertIn("not a date", self.load("d\n2024", "--append", "--type=*=text", code=1))
+        self.assertIn("lose their offset", self.load("d\n2024-01-01 10:00+09", "--append"))
+
+    def test_repeated_names_find_their_columns_again(self) -> None:
+        for _ in range(2):
+            self.load("a,a\n1,2", "--append")
+        self.assertEqual(self.sql("TABLE t"), "1|2\n1|2")
+
+    def test_documents_keep_their_keys(self) -> None:
+        long = "k" * 70
+        self.load(f"xmin,{long}\n1,2", "--collection")
+        self.assertEqual(self.sql(f"SELECT doc -> 'xmin', doc -> '{long}' FROM t"), "1|2")
+
     def test_rejects(self) -> None:
         self.sql(TABLE)
         content = "\n".join(["id,name,n,up", "2,b,1,", *(row for row, _ in BAD_ROWS), "=short", "4,d,1,2"])

@@ -97,9 +97,7 @@ pub(super) fn spellings(
     let (mark, has_commas) = (unanimous(marks()), marks().any(|mark| number::MARKS[mark] == Decimal::Comma));
     let order = unanimous(of_class(Class::is_date).filter_map(|profile| profile.orders.proven()));
     // Programs that separate fields with commas, or write JSON or Parquet, mean a fraction by 1.234.
-    let trusts_points = !has_commas
-        && findings.options.sheet.is_none()
-        && matches!(findings.options.delimiter.as_deref(), None | Some(","));
+    let trusts_points = !has_commas && !findings.may_be_localized;
     findings.options.decimal = given.decimal.or(mark.map(|at| number::MARKS[at]));
     findings.options.date_order = given.date_order.or(order.map(|at| date::ORDERS[at]));
     for column in columns {
@@ -147,6 +145,13 @@ fn note_changes(Column { name, conversion, .. }: &Column, profile: &Profile, not
     }
     if let Some(sign) = profile.currency.filter(|_| conversion.class.is_number()) {
         notes.push(format!("In the column {name}, the sign {sign} is dropped."));
+    }
+    let zoned = profile.families.iter().find(|(family, _)| *family == Family::ZonedDate);
+    if let Some((_, tally)) = zoned.filter(|_| matches!(conversion.class, Class::Date | Class::Timestamp)) {
+        notes.push(format!(
+            "In the column {name}, values such as {} lose their offset.",
+            example(&tally.first)
+        ));
     }
     if profile.has_short_year && conversion.class.is_date() {
         notes.push(format!("In the column {name}, years of two digits are between 1970 and 2069."));

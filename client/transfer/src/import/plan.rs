@@ -49,10 +49,16 @@ struct Names<'f> {
 
 impl Names<'_> {
     fn new<'f>(fields: &'f [Field], options: &Options) -> Names<'f> {
-        let mut taken = HashSet::from(SYSTEM_COLUMNS.map(str::to_owned));
+        // The keys of a document are no identifiers, so none is reserved or too long.
+        let mut taken = if options.collection {
+            HashSet::new()
+        } else {
+            HashSet::from(SYSTEM_COLUMNS.map(str::to_owned))
+        };
         let columns = fields.iter().enumerate().map(|(at, field)| {
             match if options.keep_names || options.collection { &field.name } else { &field.folded } {
                 name if name.is_empty() => distinct_name(&format!("column{}", at + 1), &mut taken),
+                name if options.collection && taken.insert(name.clone()) => name.clone(),
                 name => distinct_name(name, &mut taken),
             }
         });
@@ -92,8 +98,9 @@ impl Names<'_> {
     fn column_in<'t>(&self, table: &'t Table, at: usize) -> Result<&'t TableColumn> {
         let (field, columns) = (&self.fields[at], || table.columns.iter());
         let letters = |name: &str| snake_case(name).replace('_', "");
+        let is_repeated = self.fields[..at].iter().any(|earlier| earlier.name == field.name);
         let found = columns()
-            .find(|column| column.name == field.name)
+            .find(|column| !is_repeated && column.name == field.name)
             .or_else(|| columns().find(|column| column.name == self.columns[at]));
         let found = found.or_else(|| {
             if self.fields.iter().all(|field| field.name.is_empty()) {
@@ -115,6 +122,15 @@ impl Names<'_> {
 }
 
 impl Plan {
+    /// Fails if one of the files lacks a column, whose stored values an upsert would overwrite with NULL.
+    pub(super) fn check_same_columns(&self, files: usize) -> Result<()> {
+        match self.columns.iter().find(|column| self.findings.fields[column.field].files < files) {
+            Some(column) => Err(Error::input(format!("only some files have the column \"{}\"", column.name))
+                .settled_by("ignore", "Upsert the files one by one, or add the column to --ignore.")),
+            None => Ok(()),
+        }
+    }
+
     pub(super) fn new(
         connection: &mut Connection,
         table: &Table,
@@ -134,6 +150,7 @@ impl Plan {
             .filter(|(at, _)| !ignored.contains(at))
         {
             let (field, profile, is_chosen) = (&names.fields[at], &profiles[at], chosen.is_some());
+            let reads_serials = chosen.as_ref().is_some_and(|chosen| chosen.class.is_date());
             if field.name.is_empty()
                 && profile.is_empty()
                 && (has_header || profiles[at..].iter().all(Profile::is_empty))
@@ -164,7 +181,7 @@ impl Plan {
             {
                 undecided.push(at);
             }
-            let conversion = Conversion { reads_serials: is_chosen, ..Conversion::new(class) };
+            let conversion = Conversion { reads_serials, ..Conversion::new(class) };
             columns.push(Column { field: at, name: name.clone(), type_name, is_inferred, conversion });
         }
         if columns.is_empty() {

@@ -208,6 +208,9 @@ impl<'i> Import<'i> {
         })?;
         profiles.resize_with(findings.fields.len(), Profile::default);
         let plan = Plan::new(&mut self.connection, &self.table, options, findings, &profiles)?;
+        if self.table.exists && options.mode == Mode::Upsert && !options.collection {
+            plan.check_same_columns(self.files.inputs.len())?;
+        }
         Ok(Scan { plan, rows: is_whole.then_some(rows), bytes })
     }
 

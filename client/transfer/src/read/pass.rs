@@ -18,6 +18,8 @@ pub(crate) struct Field {
     pub(crate) folded: String,
     /// The file's schema gives this SQL type. It is unchecked text.
     pub(crate) declared: Option<String>,
+    /// This many files have the field.
+    pub(crate) files: usize,
 }
 
 /// A line that is not loaded.
@@ -93,6 +95,8 @@ pub(crate) struct Findings {
     pub(crate) fields: Vec<Field>,
     pub(crate) sheets: Vec<String>,
     pub(crate) notes: Vec<String>,
+    /// Some file is a workbook, or has another delimiter than the comma.
+    pub(crate) may_be_localized: bool,
 }
 
 pub(crate) struct Pass<'p> {
@@ -134,7 +138,11 @@ impl<'p> Pass<'p> {
         for (at, input) in inputs.iter().enumerate() {
             (pass.input, pass.file, pass.findings.options) = (at, &input.name, options.clone());
             pass.positions.fill(None);
-            match pass.read(input) {
+            let result = pass.read(input);
+            let Options { sheet, delimiter, .. } = &pass.findings.options;
+            pass.findings.may_be_localized |=
+                sheet.is_some() || !matches!(delimiter.as_deref(), None | Some(","));
+            match result {
                 Err(_) if pass.is_stopped => break,
                 Err(error) if error.cause == Cause::Input => return Err(error.in_file(&input.name)),
                 result => result?,
@@ -173,10 +181,13 @@ impl<'p> Pass<'p> {
             Some(at) if fields[at].declared != declared => {
                 return Err(Error::input("the type differs from that in an earlier file").in_column(name));
             }
-            Some(at) => self.positions[at] = position,
+            Some(at) => {
+                self.positions[at] = position;
+                fields[at].files += 1;
+            }
             None if fields.len() >= MAX_COLUMNS => return Err(too_wide()),
             None => {
-                fields.push(Field { name: name.to_owned(), folded, declared });
+                fields.push(Field { name: name.to_owned(), folded, declared, files: 1 });
                 self.positions.push(position);
             }
         }
