@@ -92,3 +92,11 @@ class Export(Case):
         ]:
             self.assertIn(expected, self.cli("export", self.write("t.parquet", "old"), "--query", query, code=1))
             self.assertEqual([file.read_text() for file in self.dir.iterdir()], ["old"])
+
+    def test_a_link_stays_and_its_file_survives_a_failure(self) -> None:
+        link, file = self.dir / "latest.csv", self.dir / self.write("t.csv", "old")
+        link.symlink_to(file.name)
+        self.cli("export", link, "--query=SELECT 1 / 0", code=1)
+        self.assertEqual(file.read_text(), "old")
+        self.cli("export", link, "--query=SELECT 1 AS n")
+        self.assertEqual((link.is_symlink(), file.read_text()), (True, "n\n1\n"))

@@ -72,18 +72,21 @@ impl Export {
     }
 }
 
-/// Writes a temporary file and renames it, unless the path is a link, a pipe or a device.
+/// Writes a temporary file and renames it, unless the path leads to a pipe or a device.
 fn replace(path: &Path, write: impl FnOnce(&mut (dyn Write + Send)) -> Result<Exported>) -> Result<Exported> {
-    let (failed, existing) = (|error: io::Error| about(path, error), path.symlink_metadata().ok());
+    // A link such as /dev/stdout stands for an open file, which a rename would not reach.
+    let is_descriptor = path.starts_with("/dev") || path.starts_with("/proc");
+    let target = path.canonicalize().ok().filter(|_| !is_descriptor).unwrap_or_else(|| path.to_owned());
+    let (failed, existing) = (|error: io::Error| about(path, error), target.symlink_metadata().ok());
     if existing.as_ref().is_some_and(|file| !file.is_file()) {
         return write(&mut BufWriter::new(File::create(path).map_err(failed)?));
     }
     let permissions = existing.map_or(Permissions::from_mode(0o666), |file| file.permissions());
     let new = tempfile::Builder::new()
         .permissions(permissions)
-        .tempfile_in(path.parent().unwrap_or(path))
+        .tempfile_in(target.parent().unwrap_or(&target))
         .map_err(failed)?;
     let exported = write(&mut BufWriter::new(new.as_file()))?;
     new.as_file().sync_all().map_err(failed)?;
-    new.persist(path).map(|_| exported).map_err(|error| about(path, error))
+    new.persist(&target).map(|_| exported).map_err(|error| about(path, error))
 }
