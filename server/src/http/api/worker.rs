@@ -10,6 +10,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
+use tokio::runtime::Handle;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::JoinHandle;
 use transfer::{Cause, Connection};
@@ -17,6 +18,8 @@ use transfer::{Cause, Connection};
 /// A node runs this many previews, imports and exports at once. Their memory is not that of any statement.
 pub(super) const MAX_WORKERS: usize = 4;
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
+/// A client that reads nothing for this long loses its worker, so that paused downloads cannot hold them all.
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The work sends the chunks of its response here.
 pub(super) type Chunks = Sender<Vec<u8>>;
@@ -77,7 +80,9 @@ pub(super) async fn run(
 }
 
 pub(super) fn send(chunks: &Chunks, chunk: Vec<u8>) -> transfer::Result<()> {
-    chunks.blocking_send(chunk).map_err(|_| transfer::Error::canceled())
+    Handle::current()
+        .block_on(chunks.send_timeout(chunk, STALL_TIMEOUT))
+        .map_err(|_| transfer::Error::canceled())
 }
 
 impl From<transfer::Error> for ApiError {
