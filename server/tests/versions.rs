@@ -19,6 +19,7 @@ async fn sessions_of_both_versions_share_a_database() {
     names_of_users_come_first(&old).await;
     copy_takes_defaults_and_skips_rows(&old).await;
     the_rest_is_refused(&new).await;
+    a_grant_without_set_gives_no_objects_away(&new).await;
 }
 
 async fn run(client: &Client, sql: &str) {
@@ -86,6 +87,14 @@ async fn the_catalogs_of_15_keep_dumps_whole(clients: [&Client; 2]) {
         both(clients, "select contype from pg_constraint where conrelid = 'k'::regclass").await,
         ["x", "u"]
     );
+}
+
+async fn a_grant_without_set_gives_no_objects_away(client: &Client) {
+    run(client, "create role chief superuser; create role aide; grant chief to aide with set false").await;
+    run(client, "set session authorization aide").await;
+    assert_eq!(outcome(client, "reassign owned by aide to chief").await, "42501");
+    run(client, "alter default privileges for role chief grant select on tables to aide").await;
+    run(client, "reset session authorization").await;
 }
 
 async fn names_of_users_come_first(old: &Client) {

@@ -10,7 +10,7 @@ use crate::access::large_object::store;
 use crate::bind::{system_column_number, system_column_type};
 use crate::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor};
 use crate::privilege::acl::{AclChange, Action, best_grantor, changed, default_list};
-use crate::privilege::{Object, default, object};
+use crate::privilege::{Object, default, member, object};
 use crate::syntax::access::{Grant, RoleName, Targets};
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -323,7 +323,9 @@ pub(super) async fn defaults(
     let own = [RoleName::Current];
     for name in if roles.is_empty() { &own } else { roles } {
         let role = role::resolve(name, cx)?;
-        role::require_member(role, cx)?;
+        if !member::has_privileges_of(cx.txn.catalog().snapshot(), cx.info.role, role) {
+            role::require_member(role, cx)?;
+        }
         let everywhere = [cx.info.database];
         let places = match schemas {
             [] => everywhere.to_vec(),

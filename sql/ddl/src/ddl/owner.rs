@@ -136,6 +136,8 @@ pub(super) async fn reassign(names: &[RoleName], to: &RoleName, cx: &mut ExecCon
     let owners = owners(names, cx, "reassign")?;
     let new = role::resolve(to, cx)?;
     require_privileges(new, cx, "reassign")?;
+    // Functions and index expressions can run as their owner, which a grant WITH SET FALSE forbids.
+    role::require_member(new, cx)?;
     for object in all(cx.txn.catalog().snapshot()) {
         let is_owned = is_owned_by(&object, &owners);
         if !is_owned && statistics_of(&object, &owners).next().is_none() {
