@@ -17,6 +17,7 @@ async fn sessions_of_both_versions_share_a_database() {
     definitions_keep_their_meaning([&old, &new]).await;
     the_catalogs_of_15_keep_dumps_whole([&old, &new]).await;
     names_of_users_come_first(&old).await;
+    newer_words_remain_names(&old).await;
     copy_takes_defaults_and_skips_rows(&old).await;
     the_rest_is_refused(&new).await;
     a_grant_without_set_gives_no_objects_away(&new).await;
@@ -95,6 +96,17 @@ async fn a_grant_without_set_gives_no_objects_away(client: &Client) {
     assert_eq!(outcome(client, "reassign owned by aide to chief").await, "42501");
     run(client, "alter default privileges for role chief grant select on tables to aide").await;
     run(client, "reset session authorization").await;
+}
+
+async fn newer_words_remain_names(client: &Client) {
+    let setup = "create table at as select 1 as at;
+        create function old(at int) returns int language sql as $$ update at set at = 2 returning old.at $$;
+        create function labeled() returns int language plpgsql as
+            $$ <<new>> declare z int = 7; r int; begin update at set at = 3 returning new.z into r; return r; end $$";
+    run(client, setup).await;
+    assert_eq!(one(client, "select old(99), labeled()").await, "99|7");
+    run(client, "update at local set at = 4").await;
+    assert_eq!(one(client, "select distinct on (at) at local from at").await, "4");
 }
 
 async fn names_of_users_come_first(old: &Client) {

@@ -223,6 +223,12 @@ impl ParamTypes {
         u16::try_from(found + 1).ok()
     }
 
+    /// Whether a name is that of the function or of a block, and so qualifies variables.
+    fn is_label(&self, name: &str) -> bool {
+        self.label.as_deref() == Some(name)
+            || self.names.iter().any(|param| param.name.starts_with(&qualified(name, "")))
+    }
+
     /// The transition table of that name, as an array.
     fn finds_changed_rows(&self, name: &str) -> bool {
         self.find(&changed_rows(name)).is_some()

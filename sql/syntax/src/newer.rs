@@ -5,6 +5,7 @@
 //! | `a at local` | `a at time zone pg_catalog.current_setting('TimeZone')` |
 //! | `returning with (old as o, new as n) a` | `returning ⟨old⟩ as o, ⟨new⟩ as n, a` |
 
+use super::conflict::closing;
 use super::keywords::{self, KeywordClass};
 use super::lexer::{self, end_of, is_plain_number, offset_of};
 use super::rewrite::{keyword, mark, word_at};
@@ -28,6 +29,13 @@ pub(super) fn is_at_local(tokens: &[TokenWithSpan], at: usize) -> bool {
         return false;
     }
     let word = word_at(tokens, at - 1);
+    let ends_distinct_on = |start: usize| {
+        (word_at(tokens, start), word_at(tokens, start + 1)) == ("distinct", "on")
+            && closing(tokens, start + 2) == Some(at - 1)
+    };
+    if word_at(tokens, at + 2) == "set" || (0..at).any(ends_distinct_on) {
+        return false;
+    }
     match tokens[at - 1].token {
         Token::RParen | Token::RBracket | Token::SingleQuotedString(_) | Token::Placeholder(_) => true,
         Token::Word(_) if word == "end" || word.starts_with("current_") || word.starts_with("localtime") => {

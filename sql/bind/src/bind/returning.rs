@@ -59,11 +59,11 @@ impl Binder<'_> {
             self.level().row_aliases.push((alias.value.clone(), unnamed.remove(at).1));
             items = rest;
         }
-        // A relation, the row of a rule and a variable of a trigger keep their names.
+        // A relation, the row of a rule, a variable and a label keep their names.
         for (name, function) in unnamed {
             let is_relation =
                 self.levels.iter().flat_map(|level| &level.items).any(|item| item.alias == name);
-            if !is_relation && self.params.find(name).is_none() {
+            if !is_relation && self.params.find(name).is_none() && !self.params.is_label(name) {
                 self.level().row_aliases.push((name.to_owned(), function));
             }
         }
