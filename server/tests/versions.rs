@@ -20,6 +20,7 @@ async fn sessions_of_both_versions_share_a_database() {
     newer_words_remain_names(&old).await;
     copy_takes_defaults_and_skips_rows(&old).await;
     the_rest_is_refused(&new).await;
+    domain_checks_are_always_enforced(&new).await;
     a_grant_without_set_gives_no_objects_away(&new).await;
 }
 
@@ -107,6 +108,12 @@ async fn newer_words_remain_names(client: &Client) {
     assert_eq!(one(client, "select old(99), labeled()").await, "99|7");
     run(client, "update at local set at = 4").await;
     assert_eq!(one(client, "select distinct on (at) at local from at").await, "4");
+}
+
+async fn domain_checks_are_always_enforced(client: &Client) {
+    assert_eq!(outcome(client, "create domain lax int check (value > 0) not enforced").await, "42601");
+    run(client, "create domain lax int").await;
+    assert_eq!(outcome(client, "alter domain lax add check (value > 0) not enforced").await, "0A000");
 }
 
 async fn names_of_users_come_first(old: &Client) {

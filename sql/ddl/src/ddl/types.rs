@@ -312,6 +312,10 @@ async fn alter_domain(ty: &mut TypeDescriptor, action: &AlterAction, cx: &mut Ex
                 let message = "unrecognized constraint subtype";
                 return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
             };
+            if check.enforced == Some(false) {
+                let message = "CHECK constraints cannot be marked NOT ENFORCED";
+                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+            }
             let mut check = new_check(cx, &name, domain, check.name.as_ref(), &check.expr).await?;
             check.not_valid = *not_valid;
             if !not_valid {

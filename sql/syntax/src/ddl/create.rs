@@ -355,7 +355,9 @@ fn domain(c: &mut Cursor<'_>) -> Result<DdlStatement> {
             Some(ColumnOption::Default(value)) => domain.default = Some(value),
             Some(ColumnOption::NotNull) => domain.not_null = true,
             Some(ColumnOption::Null) => domain.not_null = false,
-            Some(ColumnOption::Check(check)) => domain.checks.push((constraint, *check.expr)),
+            Some(ColumnOption::Check(check)) if check.enforced.is_none() => {
+                domain.checks.push((constraint, *check.expr))
+            }
             Some(ColumnOption::Collation(name)) => domain.collation = Some(name),
             _ => return Err(c.error()),
         }
