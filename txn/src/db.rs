@@ -201,9 +201,10 @@ impl TxnDb {
     /// Reads the row of a key that a snapshot at `ts` sees, where it lies in memory: in the row cache (then
     /// `read` runs under a short lock), or in the engine. Never waits.
     pub fn read_cached<R>(&self, key: &[u8], ts: Ts, mut read: impl FnMut(&[u8]) -> R) -> Lookup<R> {
-        let hash = key::hash(key);
+        let (hash, generation) = (key::hash(key), self.peers.generation());
         if self.participant.close_ts_for_key(hash, key, ts).is_some()
             || !self.is_closed(key, ts)
+            || self.peers.generation() != generation
             || !self.is_heard(key)
         {
             return Lookup::Wait;
@@ -245,15 +246,17 @@ impl TxnDb {
     ) -> Result<()> {
         let (others, mut since) = (if own.is_some() { ts.prev() } else { ts }, None);
         loop {
+            let generation = self.peers.generation();
             match self.participant.close_ts_for_key(hash, key, ts) {
                 Some(commit) if own.is_none_or(|own| !Arc::ptr_eq(&commit, own)) => {
                     self.await_commit(&commit, ts, &|held| held == key).await?;
                 }
-                _ if self.is_closed(key, others) => return Ok(()),
-                _ => {
+                _ if !self.is_closed(key, others) => {
                     Box::pin(self.close_remote(&span_of(&Key::copy_from_slice(key)), others, &mut since))
                         .await?
                 }
+                _ if self.peers.generation() == generation => return Ok(()),
+                _ => {}
             }
         }
     }
@@ -263,11 +266,13 @@ impl TxnDb {
         let (coverage, others) = (key::coverage(span), if own.is_some() { ts.prev() } else { ts });
         let mut since = None;
         loop {
+            let generation = self.peers.generation();
             let mut commits = self.participant.close_ts_for_span(span, coverage, ts);
             commits.retain(|commit| own.is_none_or(|own| !Arc::ptr_eq(commit, own)));
             if commits.is_empty() {
                 match self.is_span_closed(span, others) {
-                    true => return Ok(()),
+                    true if self.peers.generation() == generation => return Ok(()),
+                    true => {}
                     false => Box::pin(self.close_remote(span, others, &mut since)).await?,
                 }
             }

@@ -9,7 +9,8 @@
 //! however many rows it reads.
 //!
 //! Order: a reader looks at the commits in progress first, and at the routing table second. If it leads the range then, a commit
-//! that it has to see was latched here or is applied.
+//! that it has to see was latched here or is applied. It starts again if the routing table has changed in between, because a range
+//! that arrives brings latches along.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -374,7 +375,7 @@ fn blockers(db: &TxnDb, index: &Span, ts: Ts) -> (Vec<Arc<CommitSlot>>, RangeSet
 /// Closes the whole index of a span, in all ranges that are led here and have no stuck commit. `None`: that takes a wait.
 pub(super) fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIndex> {
     let (prefix, index) = index_of(span);
-    let coverage = key::coverage(&index);
+    let (coverage, generation) = (key::coverage(&index), db.peers.generation());
     let (commits, stuck) = blockers(db, &index, ts);
     if !commits.is_empty() {
         return None;
@@ -384,6 +385,9 @@ pub(super) fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIn
         stuck.contains(&range.range) || unmoved.iter().any(|span| range.spans.meets(span))
     };
     let closed = led_here(db, &index).into_iter().filter(|range| !is_stuck(range));
+    if db.peers.generation() != generation {
+        return None;
+    }
     let ranges = closed.filter_map(|range| db.applied_in(&range, &index)).collect();
     let last_change = db.participant.changes.newest(coverage).0;
     Some(ClosedIndex { prefix: wire::bytes(prefix), last_change, ranges, is_leased: false })
