@@ -208,6 +208,10 @@ impl Coordinator {
             share.ranges.push(RangeVersion { range: route.range.0, version, is_placed });
             share.positions.extend(positions);
         }
+        // The last range has just been recalled. The commit has to be forwarded, since only the meta leader knows the reserved reads.
+        if db.peers.is_gateway() && shares.keys().all(|epoch| *epoch == 0) {
+            return Ok(None);
+        }
         shares.values_mut().for_each(|share| share.positions.sort_unstable());
         let (shares, keys) = (shares.into_values().collect(), keys.to_vec());
         let commit = db.peers.commits.0.lock().begin(keys);
