@@ -81,7 +81,7 @@ impl Session {
                     error: SqlError::new(SqlState::WARNING, text),
                 };
                 self.notices.extend(listing.warnings.into_iter().map(warning));
-                return Ok(Outcome::Next(PortalState::Rows { rows, tag: tag.into() }));
+                return Ok(Outcome::Next(PortalState::of_rows(rows.collect(), tag.into())));
             }
             BackupStatement::CreateSchedule(create) => {
                 session.or_interrupt(pin!(add_schedule(node, &*backups, create, info))).await??;
