@@ -15,7 +15,7 @@ use futures::future::{BoxFuture, join_all, select};
 use futures::{FutureExt, pin_mut};
 use parking_lot::Mutex;
 use storage::Ts;
-use tokio::sync::watch;
+use tokio::sync::Notify;
 
 use super::large::StandIns;
 use super::peer::Peer;
@@ -44,7 +44,9 @@ pub(super) struct Epoch {
     pub(super) peer: Peer,
     pub(super) stand_ins: StandIns,
     state: Mutex<EpochState>,
-    phase: watch::Sender<Phase>,
+    phase: Mutex<Phase>,
+    /// A `watch` would wake the recalls of one task in a random order, which no seed of the simulator can replay.
+    advanced: Notify,
 }
 
 #[derive(Default)]
@@ -130,7 +132,18 @@ impl Epoch {
     }
 
     pub(super) async fn reaches(&self, phase: Phase) {
-        drop(self.phase.subscribe().wait_for(|reached| *reached >= phase).await);
+        loop {
+            let advanced = self.advanced.notified();
+            if *self.phase.lock() >= phase {
+                return;
+            }
+            advanced.await;
+        }
+    }
+
+    fn advance(&self, phase: Phase) {
+        *self.phase.lock() = phase;
+        self.advanced.notify_waiters();
     }
 
     fn miss_renewal(&self) {
@@ -164,8 +177,9 @@ pub(super) fn join(
     let state = Mutex::new(EpochState { oldest_snapshots: [floor; 2], ..EpochState::default() });
     let (epoch, holds, assignments) = db.peers.routing.change(|table| {
         table.last_epoch += 1;
-        let (peer, phase) = (Peer { epoch: table.last_epoch, channel }, watch::Sender::new(Phase::Live));
-        let epoch = Arc::new(Epoch { peer, stand_ins: StandIns::default(), state, phase });
+        let (peer, phase) = (Peer { epoch: table.last_epoch, channel }, Mutex::new(Phase::Live));
+        let epoch =
+            Arc::new(Epoch { peer, stand_ins: StandIns::default(), state, phase, advanced: Notify::new() });
         table.epochs.insert(epoch.peer.epoch, epoch.clone());
         (epoch, locks::held_everywhere(db), assign::current(db, table))
     });
@@ -201,7 +215,7 @@ async fn run(db: Arc<TxnDb>, epoch: Arc<Epoch>, floor: Ts) {
     let [newer, older] = epoch.state.lock().oldest_snapshots;
     let pin = db.pins.pin(newer.min(older));
     let mut recovery = db.peers.routing.change(|table| Recovery::begin(&db, table, *number, floor, pin));
-    epoch.phase.send_replace(Phase::Expired);
+    epoch.advance(Phase::Expired);
     let (recalled, progress) =
         futures::join!(transfer::give_back(&db, &epoch), recovery.run_until(&db, Progress::Stuck));
     if let Err(error) = recalled {
@@ -213,7 +227,7 @@ async fn run(db: Arc<TxnDb>, epoch: Arc<Epoch>, floor: Ts) {
             node.lease().forget_grants();
         }
     });
-    epoch.phase.send_replace(Phase::Ended);
+    epoch.advance(Phase::Ended);
     tracing::info!(node = channel.peer().0, epoch = number, "a gateway has left");
     if progress != Progress::Done {
         recovery.run_until(&db, Progress::Done).await;
