@@ -1,6 +1,8 @@
 """The routes through which the console imports and exports."""
 
 import json
+import sys
+import unittest
 from http.client import HTTPConnection, HTTPResponse, IncompleteRead
 
 from support import PASSWORD, SAMPLES, SLOW_TABLE, TIMEOUT, Case, ports
@@ -56,6 +58,30 @@ class Http(Case):
             self.call("export", {"sql": late, "format": "csv"}).read()
         self.headers["Content-Length"] = str(2 << 30)
         self.call(path, b"", 413, "PUT")
+
+    def test_the_child_process_reads_as_the_command_does(self) -> None:
+        self.cli("export", "empty.parquet", "--query", "SELECT 1 AS n WHERE false")
+        for file in [SAMPLES / "orders.xlsx", SAMPLES / "nested.parquet", self.dir / "empty.parquet"]:
+            self.cli("import", file, "--table=expected")
+            path = self.upload(file.name, file.read_bytes())
+            self.call(f"{path}/import", {"options": {"table": "found"}}).read()
+            found, expected = (self.sql(f"SELECT to_json(r)::text FROM {name} r ORDER BY 1") for name in ["found", "expected"])
+            self.assertEqual(found, expected, file.name)
+            self.sql("DROP TABLE found, expected")
+        path = self.upload("t.xlsx", (SAMPLES / "orders.xlsx").read_bytes())
+        error = json.load(self.call(f"{path}/preview", {"options": {"sheet": "Missing"}}, 422))["error"]
+        self.assertEqual((error["message"], error["option"]), ("the workbook has no such sheet", "sheet"))
+
+    @unittest.skipUnless(sys.platform == "linux", "only Linux limits the memory of the child process")
+    def test_a_file_that_exhausts_memory_is_refused(self) -> None:
+        sound = (SAMPLES / "orders.parquet").read_bytes()
+        # The eighth byte is the uncompressed size of the first page, which becomes 2 GiB.
+        path = self.upload("t.parquet", sound[:7] + b"\xfe\xff\xff\xff\x0f" + sound[8:])
+        self.assertIn("needs more memory", json.load(self.call(f"{path}/preview", {}, 422))["error"]["message"])
+        self.assertIn("needs more memory", json.load(self.call(f"{path}/import", {}))["message"])
+        self.assertEqual(self.tables(), "")
+        self.call(path, sound, 204, "PUT")
+        self.assertEqual(json.load(self.call(f"{path}/import", {}))["rows"], 5)
 
     def test_an_upload_belongs_to_its_login_and_has_its_privileges(self) -> None:
         foreign = self.upload("t.csv", b"n\n1")

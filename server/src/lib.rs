@@ -18,6 +18,7 @@
 //! - `proxy`: forwards clients to the nodes that run their sessions, and migrates these.
 //! - `spread`: decides which nodes run sessions and lead ranges.
 //! - `tls`: certificates made or read, the acceptor; `http`: health, readiness, the page of `metrics`, the console and its API.
+//! - `decoder`: the child process that reads uploaded Parquet files and workbooks.
 //! - `start`: startup, the status block, shutdown. `reload`: configuration reloads.
 
 mod access;
@@ -27,6 +28,7 @@ pub mod backups;
 mod bundle;
 pub mod cli;
 pub mod config;
+mod decoder;
 pub mod demo;
 mod descriptors;
 mod history;

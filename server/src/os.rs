@@ -2,6 +2,7 @@
 
 use std::ffi::CStr;
 use std::os::fd::{AsRawFd, BorrowedFd};
+use std::path::PathBuf;
 use std::process::Command;
 use std::{fs, io};
 use storage::os::uses_linux_calls;
@@ -90,4 +91,28 @@ pub(crate) fn kill_with_parent(command: &mut Command) {
             })
         };
     }
+}
+
+/// Returns a path of the running program. On Linux it leads to this build even after an upgrade has replaced the file.
+pub(crate) fn own_program() -> io::Result<PathBuf> {
+    if uses_linux_calls() { Ok(PathBuf::from("/proc/self/exe")) } else { std::env::current_exe() }
+}
+
+/// Makes the process die without a core dump. Linux also limits its data to `max_bytes`, and kills it first when memory runs out.
+pub(crate) fn make_expendable(max_bytes: u64) -> io::Result<()> {
+    let set_limit = |resource, bytes| {
+        let limit = libc::rlimit { rlim_cur: bytes, rlim_max: bytes };
+        // SAFETY: the kernel reads one `rlimit`.
+        if unsafe { libc::setrlimit(resource, &limit) } == 0 {
+            Ok(())
+        } else {
+            Err(io::Error::last_os_error())
+        }
+    };
+    if uses_linux_calls() {
+        set_limit(libc::RLIMIT_DATA, max_bytes)?;
+        // Some sandboxes refuse this, and the limit holds without it.
+        let _ = fs::write("/proc/self/oom_score_adj", "1000");
+    }
+    set_limit(libc::RLIMIT_CORE, 0)
 }

@@ -3,7 +3,7 @@
 use crate::cli::{Cli, Command, Demo};
 use crate::config::Options;
 use crate::start::{self, StartError};
-use crate::{admin, backups, machine, manual, recover, sql_client};
+use crate::{admin, backups, decoder, machine, manual, recover, sql_client};
 use clap::Parser;
 use std::io::Write;
 use std::time::Duration;
@@ -16,6 +16,9 @@ const THREAD_EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs the command on the command line, then exits the process.
 pub fn run() -> ! {
+    if std::env::args_os().nth(1).is_some_and(|word| word == decoder::COMMAND) {
+        machine::exit(i32::from(decoder::run().is_err()));
+    }
     let result = match Cli::parse().command {
         Command::Start(options) => start(*options),
         Command::Demo(options) => demo(*options),

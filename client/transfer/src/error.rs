@@ -2,6 +2,7 @@
 
 use fallible_iterator::FallibleIterator;
 use postgres_protocol::message::backend::ErrorFields;
+use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 use std::{fmt, io};
 
@@ -11,7 +12,7 @@ const MAX_SHOWN_CHARS: usize = 100;
 pub type Result<T> = std::result::Result<T, Error>;
 
 /// The cause tells who can act on an error.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 pub enum Cause {
     /// A file or an option is wrong.
     #[default]
@@ -24,7 +25,7 @@ pub enum Cause {
 }
 
 /// The fields of an error or a notice.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Diagnostic {
     pub cause: Cause,
     /// The severity and the SQLSTATE are empty unless the server sent them.
@@ -41,11 +42,12 @@ pub struct Diagnostic {
     pub column: Option<String>,
     pub value: Option<String>,
     /// This field of [`Options`](crate::Options) settles the matter.
+    #[serde(skip)]
     pub option: Option<&'static str>,
 }
 
 #[derive(Clone, Debug)]
-pub struct Error(Box<Diagnostic>);
+pub struct Error(pub(crate) Box<Diagnostic>);
 
 impl Error {
     fn new(cause: Cause, message: String) -> Error {

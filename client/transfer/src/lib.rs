@@ -21,4 +21,4 @@ mod value;
 pub use connection::{Connection, ResultColumn, Rows, Stream, Wire, row_values};
 pub use error::{Cause, Diagnostic, Error, Result};
 pub use options::{DateOrder, Decimal, Format, Mode, Options};
-pub use read::{Input, Skipped};
+pub use read::{Input, Skipped, decode_for_parent};

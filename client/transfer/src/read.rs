@@ -3,9 +3,10 @@
 //! An `input` is decompressed, and decoded as `text`. `delimited`, `json`, `parquet` and `xlsx` each produce a `record` at a time.
 //! Those of CSV files and sheets pass through `grid`, which finds the table by the rules of `header`. A `pass` matches the fields of
 //! all files by name, and hands the rows to its caller. `archive` opens the ZIP file of a workbook, and `footer` checks
-//! the end of a Parquet file.
+//! the end of a Parquet file. A server reads these two formats in a `child` process.
 
 mod archive;
+mod child;
 mod delimited;
 mod footer;
 mod grid;
@@ -18,6 +19,7 @@ mod record;
 mod text;
 mod xlsx;
 
+pub use child::decode_for_parent;
 pub use input::Input;
 pub use pass::Skipped;
 pub(crate) use pass::{Event, Field, Findings, Pass, Row, snake_case};

@@ -1,10 +1,12 @@
 //! A file, its compression and its format.
 
+use super::child::Isolation;
 use super::text::Guess;
 use crate::{Error, Format, Result};
 use std::fs::File;
 use std::io::{self, Read, Seek};
 use std::path::Path;
+use std::process::Command;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
@@ -18,12 +20,25 @@ pub struct Input {
     pub(crate) size: u64,
     file: File,
     pub(super) encoding: OnceLock<Guess>,
+    pub(super) isolation: Isolation,
 }
 
 impl Input {
     /// The file must be able to seek. The name appears in messages, and suggests the format and the table's name.
     pub fn new(name: String, file: File) -> io::Result<Input> {
-        Ok(Input { name, size: file.metadata()?.len(), file, encoding: OnceLock::new() })
+        Ok(Input {
+            name,
+            size: file.metadata()?.len(),
+            file,
+            encoding: OnceLock::new(),
+            isolation: Isolation::None,
+        })
+    }
+
+    /// Has a Parquet file or a workbook decoded by a child process, whose death is an error of the file. The command's program
+    /// must limit its own memory, and call [`decode_for_parent`](crate::decode_for_parent).
+    pub fn isolated(self, command: fn() -> io::Result<Command>) -> Input {
+        Input { isolation: Isolation::Parent(command), ..self }
     }
 
     /// Copies a stream into a temporary file.

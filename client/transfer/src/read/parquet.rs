@@ -1,5 +1,6 @@
 //! Parquet files, whose schema gives the types. Lists, structs and maps become JSON.
 
+use super::child::Isolation;
 use super::record::{Kind, MAX_ROW_BYTES, Record, too_long};
 use super::{Input, Pass, footer};
 use crate::export::{TYPE_KEY, push_json_string};
@@ -87,7 +88,10 @@ fn read_footer(input: &Input) -> Result<ArrowReaderMetadata> {
         }
         Ok(Arc::new(stored))
     };
-    let thread = std::thread::Builder::new().stack_size(MIN_STACK_BYTES + length * STACK_PER_FOOTER_BYTE);
+    // A child process may overflow its stack, and even an unused reserve would count against its memory limit.
+    let reserve =
+        if matches!(input.isolation, Isolation::Child) { 0 } else { length * STACK_PER_FOOTER_BYTE };
+    let thread = std::thread::Builder::new().stack_size(MIN_STACK_BYTES + reserve);
     let stored = thread.spawn(parse)?.join().map_err(|_| unreadable("its footer is damaged"))??;
     let plain =
         ArrowReaderMetadata::try_new(stored.clone(), ArrowReaderOptions::new()).map_err(unreadable)?;

@@ -1,5 +1,6 @@
 //! One reading of all files of an import.
 
+use super::child::{self, Isolation};
 use super::record::{Kind, MAX_COLUMNS, Record, too_wide};
 use super::text::Text;
 use super::{Input, delimited, json, parquet, xlsx};
@@ -48,7 +49,7 @@ pub(crate) struct Row<'r> {
     /// This is the file's position among the inputs.
     pub(crate) input: usize,
     pub(crate) findings: &'r Findings,
-    record: &'r Record,
+    pub(super) record: &'r Record,
     positions: &'r [Option<usize>],
 }
 
@@ -154,6 +155,9 @@ impl<'p> Pass<'p> {
     fn read(&mut self, input: &'p Input) -> Result<()> {
         let known = self.options.format.or(input.binary_format(self.interrupt)?);
         self.findings.options.format = known;
+        if let (Some(Format::Parquet | Format::Xlsx), Isolation::Parent(command)) = (known, input.isolation) {
+            return child::read(command, input, self);
+        }
         let text = match known {
             Some(Format::Parquet) => return parquet::read(input, self),
             Some(Format::Xlsx) => return xlsx::read(input, self),

@@ -1,6 +1,7 @@
 //! One row of a file, and its limits.
 
 use crate::{Error, Result};
+use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
 /// No row or cell may be longer. This is also the size of the largest document.
@@ -17,7 +18,7 @@ pub(super) fn too_wide() -> Error {
 }
 
 /// The kind is what the format says about a cell.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub(crate) enum Kind {
     Null,
     /// The text may spell a value of any type.

@@ -92,7 +92,8 @@ pub(super) async fn store(
     let dir = request.api.backend()?.shared.role.config.data_dir.clone();
     let written = request.api.listener()?.elsewhere.spawn(write(body, dir));
     let file = written.await.map_err(ApiError::internal)??;
-    upload.input = Some(Input::new(upload.name.clone(), file).map_err(ApiError::internal)?);
+    let input = Input::new(upload.name.clone(), file).map_err(ApiError::internal)?;
+    upload.input = Some(input.isolated(crate::decoder::command));
     Ok(StatusCode::NO_CONTENT)
 }
 
