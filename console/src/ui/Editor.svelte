@@ -1,6 +1,12 @@
 <!-- The SQL editor. It completes the names of the current database. -->
 <script lang="ts">
-  import { autocompletion, closeBrackets, type CompletionContext } from '@codemirror/autocomplete';
+  import {
+    autocompletion,
+    closeBrackets,
+    closeCompletion,
+    completionStatus,
+    type CompletionContext,
+  } from '@codemirror/autocomplete';
   import { defaultKeymap, history, historyKeymap } from '@codemirror/commands';
   import { PostgreSQL, SQLDialect, sql } from '@codemirror/lang-sql';
   import { HighlightStyle, bracketMatching, syntaxHighlighting } from '@codemirror/language';
@@ -72,6 +78,10 @@
           ...searchKeymap,
         ]),
         [lineNumbers(), history(), bracketMatching(), closeBrackets(), autocompletion({ icons: false })],
+        // CodeMirror closes only a list that is open. A pending one would open after the focus has left.
+        EditorView.domEventObservers({
+          blur: (_, editor) => completionStatus(editor.state) === 'pending' && closeCompletion(editor),
+        }),
         dialect.language.data.of({ autocomplete: (context: CompletionContext) => names.data?.(context) ?? null }),
         [sql({ dialect, upperCaseKeywords: true }), syntaxHighlighting(highlight), theme, placeholder('SELECT …')],
         EditorView.cspNonce.of(document.getElementById('csp')?.nonce ?? ''),
