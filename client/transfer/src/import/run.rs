@@ -69,7 +69,7 @@ pub struct Imported {
     pub rejected_count: u64,
 }
 
-/// The inputs, which every step reads anew.
+/// The inputs, which every step reads again.
 pub(super) struct Files<'f> {
     inputs: &'f [Input],
     pub(super) options: &'f Options,

@@ -1,4 +1,4 @@
-<!-- Uploads a file, previews it anew whenever an option changes, and loads it. -->
+<!-- Uploads a file, previews it again whenever an option changes, and loads it. -->
 <script lang="ts">
   import { onMount } from 'svelte';
   import { label, relations } from '../../api/catalog';
