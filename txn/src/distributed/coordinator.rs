@@ -314,9 +314,9 @@ impl Coordinator {
             return;
         }
         let Some(phase) = db.peers.commits.0.lock().release(self.commit, keys) else { return };
-        let heir =
+        let next_leader =
             db.peers.meta_leader().filter(|_| matches!(phase, Phase::Writing { is_restored: true, .. }));
-        self.peers().chain(heir).for_each(|peer| peer.notify(Kind::Unlatch(unlatch.clone())));
+        self.peers().chain(next_leader).for_each(|peer| peer.notify(Kind::Unlatch(unlatch.clone())));
     }
 
     fn peers(&self) -> impl Iterator<Item = &Peer> {

@@ -146,10 +146,12 @@ impl Routing {
     }
 
     /// Whoever takes or releases a lock looks at `is_spread` or `generation` afterwards. So either `change` finds that lock in
-    /// the lock table as it is, or the other one finds the change.
+    /// the lock table as it is, or the other one finds the change. Both flags are set before the generation rises, so that whoever
+    /// reads the new generation cannot skip the table.
     pub(super) fn change<T>(&self, change: impl FnOnce(&mut RoutingTable) -> T) -> T {
         let mut table = self.table.write();
         self.is_spread.store(true, SeqCst);
+        self.has_remote_ranges.store(true, SeqCst);
         self.generation.fetch_add(1, SeqCst);
         let result = change(&mut table);
         let is_gateway = !table.default.is_here();
@@ -209,5 +211,19 @@ impl TxnDb {
         }
         self.backend.pause(QUEUE_PAUSE).await;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Otherwise a row could be locked here after the locks of the first range that leaves have been sent to its next leader.
+    #[test]
+    fn no_fast_path_is_open_during_a_change() {
+        let routing = Routing::new(Lead::Here);
+        let state = || (routing.generation(), routing.is_spread(), routing.has_remote_ranges());
+        assert_eq!(routing.change(|_| state()), (1, true, true));
+        assert_eq!(state(), (1, false, false));
     }
 }
