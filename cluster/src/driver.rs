@@ -550,6 +550,11 @@ impl<W> Driver<W> {
         self.groups.iter().map(|(range, g)| (*range, g.applied_index())).collect()
     }
 
+    /// Where the log of this node's replica of a range ends.
+    pub fn last_index(&self, range: RangeId) -> Option<u64> {
+        self.groups.get(&range).map(Group::last_index)
+    }
+
     fn global_groups(&self) -> impl Iterator<Item = &Group<W>> + Clone {
         self.groups.values().filter(|group| !group.is_placed())
     }

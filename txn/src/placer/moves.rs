@@ -97,7 +97,10 @@ impl Round<'_> {
             match self.leader.change(&range, Change::Replicas(it.target.clone())).await {
                 Err(ProposeError::CannotDelegate) => return self.recall(it.range).await,
                 outcome if has_changed(outcome)? => {}
-                _ => break,
+                outcome => {
+                    tracing::debug!(range = it.range.0, ?outcome, replicas = ?range.replicas, "a move waits");
+                    break;
+                }
             }
             // The step of an interim target may change nothing.
             if self.db.ranges().get(it.range).is_some_and(|now| now.conf_version == range.conf_version) {

@@ -2,8 +2,8 @@
 //!
 //! Each process plays its `role` as the server does, so it is the meta leader or a gateway. A test holds the `cluster` from
 //! outside. It runs single statements there (`commits`, `races`, `locks`, `leases`, `direct`, `moves`, `cost`), or the random `workload` under faults
-//! (`storms`), whose `history` is checked. With five nodes the ranges are `placed`, follow their `policies` and meet `disasters`.
-//! With more nodes they `scale`. Each of the `injected_bugs` must fail one of these.
+//! (`storms`), whose `history` is checked. With five nodes the ranges are `placed`, follow their `policies` and meet `disasters`
+//! and crashes during `replica_moves`. With more nodes they `scale`. Each of the `injected_bugs` must fail one of these.
 //!
 //! Tasks interleave only where they wait, so races between threads are left to `txn/schedules`. Calls that block their thread
 //! for a round trip, such as `LockSession::try_lock`, cannot be simulated.
@@ -25,6 +25,7 @@ mod outages;
 mod placed;
 mod policies;
 mod races;
+mod replica_moves;
 mod role;
 mod scale;
 mod storms;

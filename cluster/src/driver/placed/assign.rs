@@ -338,7 +338,7 @@ impl<W> Driver<W> {
         }
     }
 
-    fn reluctance(&self, node: NodeId) -> u8 {
+    pub(super) fn reluctance(&self, node: NodeId) -> u8 {
         self.unwillingness(node) + u8::from(self.has_full_disk(node))
     }
 

@@ -94,6 +94,9 @@ impl<W> Driver<W> {
             return Err(ProposeError::CannotDelegate);
         }
         staying.retain(|voter| *voter == self.node || self.is_live(*voter));
+        // The choice is the same in every round, so it must not fall on a node that cannot campaign for lack of disk space.
+        let least = staying.iter().map(|voter| self.reluctance(*voter)).min();
+        staying.retain(|voter| Some(self.reluctance(*voter)) == least);
         if let Some(node) = staying.get(known.range.0 as usize % staying.len().max(1)).copied() {
             self.hand_on(known.range, Assignee { node, is_gateway: false });
         }

@@ -127,6 +127,12 @@ impl<W> Driver<W> {
         let Some(group) = self.groups.get(&range) else { return };
         let (leads, leadership) = (group.leads(), group.leadership);
         let phase = self.placed.leads.ranges.get(&range).map(|lead| lead.phase);
+        // An outgoing voter can win the range, and then commit the end of the joint configuration that its predecessor proposed.
+        // Raft would let it go on leading as a learner, but moves and merges need a leader that votes.
+        if !group.is_voter() && (leads || phase.is_some()) {
+            self.leave_group(range);
+            return self.end_lead(range, None);
+        }
         if !leads && leadership != Leadership::None {
             self.leave_group(range);
         }
