@@ -39,7 +39,7 @@ mod start;
 
 pub use distributed::{serve_gateway, start_gateway};
 pub use sql_batch as batch;
-use sql_bind::{bind, pgcatalog};
+use sql_bind::bind;
 use sql_catalog::privilege;
 pub use sql_catalog::{cancel, catalog, ir, settings, statistics, txn_error};
 use sql_ddl::{ddl, jobs};
@@ -51,6 +51,7 @@ use sql_runtime::analyze;
 pub use sql_runtime::{access, node, remote, resources};
 pub use sql_state::{info, log, session_line, shared};
 pub use sql_syntax::{self as syntax, words};
+use sql_system::pgcatalog;
 use sql_types::quote;
 pub use sql_types::{Oid, Result, SqlError, SqlState, error, oid, registry, types};
 pub use start::start;

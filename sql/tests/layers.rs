@@ -47,7 +47,7 @@ fn upward(module: &Path, text: &str) -> Vec<PathBuf> {
 
 #[test]
 fn no_import_goes_up() {
-    for directory in ["catalog", "state", "bind", "plan", "runtime", "exec", "ddl", "."] {
+    for directory in ["catalog", "state", "system", "plan", "runtime", "exec", "ddl", "."] {
         check_crate(&Path::new(env!("CARGO_MANIFEST_DIR")).join(directory).join("src"));
     }
 }

@@ -85,7 +85,7 @@ pub use conflict::no_arbiter;
 pub use group::keys_relied_on;
 pub use implied::{conjuncts_of, is_implied};
 pub use json::{evaluate_json_operands, json_operation, json_returning};
-pub(crate) use locale::without_collation;
+pub use locale::without_collation;
 pub use locale::{call_collation, call_types, has_own_locale, is_text};
 pub use mention::{Mentions, TextKind, check_trigger_schemas, mentions, stored_mentions};
 pub use names::Names;
@@ -95,13 +95,13 @@ pub use rule::bind_rule;
 pub use scope::{not_assigned, system_column_name, system_column_number, system_column_type};
 pub use security::{bind_policy, bind_policy_shown, names_in_policy, reject_silence};
 pub use stored::{bind_body_statement, bind_stored, bind_unread, rebind_stored};
-pub(crate) use stored::{bind_definition_shown, bind_view_shown, bind_view_unread};
+pub use stored::{bind_definition_shown, bind_view_shown, bind_view_unread};
 pub use support::{SupportFunction, aggregate_steps, support_function};
 pub use updatable::Layer;
 pub use user_call::{concrete_function, runs_statements};
 pub use volatility::{changes, may_change, text_cast_types};
 pub use walk::{same as same_expr, same_over};
-pub(crate) use written::{Change, Definition, Written};
+pub use written::{Change, Definition, Written};
 
 use crate::catalog::{
     Bindings, CatalogSnapshot, Descriptor, FunctionArg, FunctionDescriptor, StoredQuery, TableDescriptor,
@@ -363,7 +363,7 @@ pub fn bind_expr(
 }
 
 /// As `bind_with_calls`, for an expression that is shown and not computed.
-pub(crate) fn bind_shown(
+pub fn bind_shown(
     cx: &mut BindContext<'_>,
     text: &str,
     table: Option<&TableDescriptor>,

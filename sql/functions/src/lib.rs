@@ -4,7 +4,7 @@
 //! the names to `pg_proc`'s OIDs, so that one line serves every signature PostgreSQL implements with the same function.
 //! `lookup` does that, and holds the few that PostgreSQL writes in SQL. A function that is in no table is not implemented:
 //! `scalar` returns `None`. A kernel knows its statement through `context` alone; what needs more is in the module `system` of
-//! the crate `sql-bind`.
+//! the crate `sql-system`.
 //!
 //! - Numbers: `integer`, `float`, `trigonometry`, `numeric`, `money`; `size` for bytes.
 //! - Texts: `text`, `pattern` (LIKE), `regexp`, `format` (`to_char`, `to_date`), `textsearch`,

@@ -9,7 +9,7 @@ use crate::syntax::{self, Body, Statement};
 use crate::types::now;
 use crate::{Oid, Result, SqlError, SqlState};
 use cluster::proto::history::{Read, Record, Topic, record};
-use sql_bind::system::history::records;
+use sql_system::system::history::records;
 use std::collections::BTreeMap;
 
 const DAY_MICROS: i64 = 24 * 3600 * 1_000_000;

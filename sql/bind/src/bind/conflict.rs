@@ -17,9 +17,9 @@ use std::sync::Arc;
 
 /// The inference specification of ON CONFLICT, over range 0.
 #[derive(Clone)]
-pub(crate) struct Inference {
-    pub(crate) keys: Vec<Expr>,
-    pub(crate) condition: Option<Expr>,
+pub struct Inference {
+    pub keys: Vec<Expr>,
+    pub condition: Option<Expr>,
 }
 
 impl Binder<'_> {

@@ -43,7 +43,7 @@ const BY_COLLATION: [(Oid, Oid); 15] = [
 ];
 
 /// The function as it was called, for one that takes a collation besides.
-pub(crate) fn without_collation(function: Oid) -> Oid {
+pub fn without_collation(function: Oid) -> Oid {
     BY_COLLATION
         .iter()
         .find(|(_, by_collation)| *by_collation == function)

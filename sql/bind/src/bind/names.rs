@@ -30,14 +30,14 @@ pub struct Names<'a> {
 
 /// An index of the built-in catalogs: a relation without rows of its own.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct BuiltinIndex {
+pub struct BuiltinIndex {
     pub oid: Oid,
     pub schema: Oid,
     pub name: &'static str,
     pub shared: bool,
 }
 
-pub(crate) fn builtin_indexes() -> &'static [BuiltinIndex] {
+pub fn builtin_indexes() -> &'static [BuiltinIndex] {
     static INDEXES: OnceLock<Vec<BuiltinIndex>> = OnceLock::new();
     INDEXES.get_or_init(|| {
         let file = File::open("pg_class");
@@ -53,7 +53,7 @@ pub(crate) fn builtin_indexes() -> &'static [BuiltinIndex] {
     })
 }
 
-pub(crate) fn builtin_index(oid: Oid) -> Option<&'static BuiltinIndex> {
+pub fn builtin_index(oid: Oid) -> Option<&'static BuiltinIndex> {
     builtin_indexes().iter().find(|index| index.oid == oid)
 }
 
@@ -151,7 +151,7 @@ impl Names<'_> {
     }
 
     /// 42501 if the text is the qualified name of an object, and the role has no USAGE on its schema.
-    pub(crate) fn require_schema_of(&self, text: &str) -> Result<()> {
+    pub fn require_schema_of(&self, text: &str) -> Result<()> {
         let (catalog, session) = (self.catalog, self.session);
         if session.superuser || session.role == Oid::NONE {
             return Ok(());
@@ -243,7 +243,7 @@ impl Names<'_> {
     }
 
     /// The schema of a built-in or extension function. `None` if its extension is not installed.
-    pub(crate) fn schema_of_proc(&self, row: &ProcRow) -> Option<&str> {
+    pub fn schema_of_proc(&self, row: &ProcRow) -> Option<&str> {
         match row.namespace {
             Oid::NONE => self.schema(self.catalog.schema_by_extension(row.oid)?),
             schema => self.schema(schema),
@@ -276,7 +276,7 @@ impl Names<'_> {
     }
 
     /// An operator as expressions show it.
-    pub(crate) fn operator_shown(&self, row: &OperatorRow) -> String {
+    pub fn operator_shown(&self, row: &OperatorRow) -> String {
         match self.catalog.schema_by_extension(row.oid) {
             Some(schema) if !self.path().contains(&schema) => {
                 let schema = self.schema(schema).map(quote_identifier).unwrap_or_default();
@@ -287,7 +287,7 @@ impl Names<'_> {
     }
 
     /// A function's name, qualified unless the search path finds it.
-    pub(crate) fn function_shown(&self, row: &ProcRow) -> String {
+    pub fn function_shown(&self, row: &ProcRow) -> String {
         match row.namespace {
             Oid::PG_CATALOG | Oid::NONE => self.shown(row.oid, row.name),
             _ => format!("information_schema.{}", quote_identifier(row.name)),

@@ -101,19 +101,19 @@ pub fn rebind_stored(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Q
 }
 
 /// The same for a query that does not run: no policy is a part of it.
-pub(crate) fn bind_view_unread(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Query> {
+pub fn bind_view_unread(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Query> {
     let binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, &stored.text);
     Binder { is_unread: true, ..binder }.stored(stored)
 }
 
 /// The same, to be shown: calls have the arguments that were written.
-pub(crate) fn bind_view_shown(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Query> {
+pub fn bind_view_shown(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Query> {
     let binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, &stored.text);
     Binder { as_written: true, ..binder }.stored(stored)
 }
 
 /// The same for any stored statement.
-pub(crate) fn bind_definition_shown(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Definition> {
+pub fn bind_definition_shown(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Definition> {
     let binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, &stored.text);
     Binder { as_written: true, ..binder }.stored_definition(stored)
 }

@@ -24,9 +24,9 @@ const MAX_NODES: usize = 100_000;
 
 /// The targets of a statement that is bound to be shown, in their order, each with its column's number.
 #[derive(Clone, Default)]
-pub(crate) struct AssignedParts {
-    pub(crate) inserted: Vec<(i16, Expr)>,
-    pub(crate) set: Vec<(i16, Expr)>,
+pub struct AssignedParts {
+    pub inserted: Vec<(i16, Expr)>,
+    pub set: Vec<(i16, Expr)>,
 }
 
 /// One step from a value to a part of it.

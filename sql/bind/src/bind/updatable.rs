@@ -95,7 +95,7 @@ impl Layer {
     }
 
     /// The base column of a view column, or the reason why it has none.
-    pub(crate) fn beneath(&self, column: i16) -> std::result::Result<i16, &'static str> {
+    pub fn beneath(&self, column: i16) -> std::result::Result<i16, &'static str> {
         let expr = usize::try_from(column - 1).ok().and_then(|at| self.columns.get(at));
         match expr.and_then(|expr| target_column(expr, 0)) {
             None => Err("View columns that are not columns of their base relation are not updatable."),
@@ -106,7 +106,7 @@ impl Layer {
     }
 
     /// The view's columns that are columns of the base, each with its number there.
-    pub(crate) fn updatable_columns(&self) -> impl Iterator<Item = (i16, i16)> {
+    pub fn updatable_columns(&self) -> impl Iterator<Item = (i16, i16)> {
         let numbers = (1..).zip(&self.columns);
         numbers.filter_map(|(number, _)| Some((number, self.beneath(number).ok()?)))
     }

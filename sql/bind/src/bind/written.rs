@@ -14,18 +14,18 @@ use sqlparser::ast::{SetExpr, Statement};
 use std::sync::Arc;
 
 #[derive(Clone)]
-pub(crate) enum Written {
+pub enum Written {
     Query(Query),
     Change(Box<Change>),
 }
 
 /// A modification on its way to the table that it changes.
 #[derive(Clone)]
-pub(crate) struct Change {
-    pub(crate) modify: Modify,
+pub struct Change {
+    pub modify: Modify,
     /// The target of ON CONFLICT, whose index is one of that table.
-    pub(crate) inference: Option<Inference>,
-    pub(crate) parts: AssignedParts,
+    pub inference: Option<Inference>,
+    pub parts: AssignedParts,
     /// The last view that it has gone through.
     pub(super) view: Option<Arc<Descriptor>>,
     /// One of those views has a cascaded check option.
@@ -34,10 +34,10 @@ pub(crate) struct Change {
 
 /// A statement of a view, a function or a rule.
 #[derive(Clone)]
-pub(crate) struct Definition {
+pub struct Definition {
     /// Of a rule: the query around the statement, whose ranges are OLD and NEW.
-    pub(crate) rule_rows: Option<Query>,
-    pub(crate) statement: Written,
+    pub rule_rows: Option<Query>,
+    pub statement: Written,
 }
 
 impl Binder<'_> {

@@ -7,7 +7,7 @@ use crate::{Oid, Result};
 
 impl Names<'_> {
     /// Whether its name alone finds a collation; `None`: there is no such collation.
-    pub(crate) fn collation_is_visible(&self, collation: Oid) -> Option<bool> {
+    pub fn collation_is_visible(&self, collation: Oid) -> Option<bool> {
         let (_, name) = self.catalog.collation_name(collation)?;
         Some(self.catalog.collation_along(&self.session.search_path, name) == Some(collation))
     }

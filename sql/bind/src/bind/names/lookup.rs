@@ -8,7 +8,7 @@ use crate::{Oid, Result, SqlError, SqlState, syntax};
 
 impl Names<'_> {
     /// The type that a text means: `numeric(3,2)`, `"S"."Mood"[]`, `timestamp with time zone`.
-    pub(crate) fn type_meant(&self, text: &str) -> Result<Oid> {
+    pub fn type_meant(&self, text: &str) -> Result<Oid> {
         let is_word = !text.is_empty() && text.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
         if let Some(known) = builtin_type_named(text).filter(|_| is_word) {
             return Ok(known);
@@ -17,7 +17,7 @@ impl Names<'_> {
     }
 
     /// The same with its modifier.
-    pub(crate) fn modified_type_meant(&self, text: &str) -> Result<TypeRef> {
+    pub fn modified_type_meant(&self, text: &str) -> Result<TypeRef> {
         let invalid = || format!("invalid type name \"{text}\"");
         if text.trim().is_empty() {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, invalid()));

@@ -28,16 +28,16 @@ impl Names<'_> {
         found
     }
 
-    pub(crate) fn operator_is_visible(&self, operator: &OperatorDescriptor) -> bool {
+    pub fn operator_is_visible(&self, operator: &OperatorDescriptor) -> bool {
         self.operators_in(&self.path(), &operator.name).iter().any(|(found, _)| *found == operator.oid)
     }
 
-    pub(crate) fn family_is_visible(&self, it: &OperatorFamilyDescriptor) -> bool {
+    pub fn family_is_visible(&self, it: &OperatorFamilyDescriptor) -> bool {
         let found = self.catalog.operator_family_in(&self.path(), it.kind(), it.method, &it.name);
         found.is_some_and(|found| found.oid == it.oid)
     }
 
-    pub(crate) fn family_qualified(&self, it: &OperatorFamilyDescriptor) -> String {
+    pub fn family_qualified(&self, it: &OperatorFamilyDescriptor) -> String {
         let schema = self.schema(it.schema).filter(|_| !self.family_is_visible(it));
         schema.into_iter().chain([&*it.name]).map(quote_identifier).collect::<Vec<_>>().join(".")
     }
@@ -47,7 +47,7 @@ impl Names<'_> {
         format!("{} {} for access method {}", it.kind().word(), self.family_qualified(it), it.method.name())
     }
 
-    pub(crate) fn operator_qualified(&self, operator: &OperatorDescriptor) -> String {
+    pub fn operator_qualified(&self, operator: &OperatorDescriptor) -> String {
         format!(
             "{}.{}",
             self.schema(operator.schema).map(quote_identifier).unwrap_or_default(),
@@ -56,7 +56,7 @@ impl Names<'_> {
     }
 
     /// A user-defined operator as expressions show it.
-    pub(crate) fn user_operator_shown(&self, operator: &OperatorDescriptor) -> String {
+    pub fn user_operator_shown(&self, operator: &OperatorDescriptor) -> String {
         match self.operator_is_visible(operator) {
             true => operator.name.clone(),
             false => format!("OPERATOR({})", self.operator_qualified(operator)),

@@ -36,7 +36,7 @@ impl Names<'_> {
     }
 
     /// `None`: there is no such object.
-    pub(crate) fn text_search_is_visible(&self, kind: TextSearchKind, object: Oid) -> Option<bool> {
+    pub fn text_search_is_visible(&self, kind: TextSearchKind, object: Oid) -> Option<bool> {
         let (_, name) = self.catalog.text_search_name(kind, object)?;
         Some(self.visible_text_search(kind, name) == Some(object))
     }
