@@ -372,6 +372,10 @@ columnar-diff: build
 sql-diff: build
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) $(SQL_DIFF_ARGS)
 
+# The SQL suites, with nearly all values stored as large ones are.
+out-of-line: build
+	for executor in auto batch; do PHANTOMDB_TEST_OUT_OF_LINE_BYTES=2 $(SQLLOGIC) --jobs $(JOBS) --options "-c phantom.executor=$$executor" sqllogic/suites || exit; done
+
 plan-diff: build
 	$(BIN)/system-tests plan-diff --binary $(PHANTOMDB) $(PLAN_DIFF_ARGS)
 

@@ -170,6 +170,11 @@ impl Repository {
         Ok(KvfReader::over(Arc::new(MemoryFile::from(body)), Path::new(&self.store.show(name)))?)
     }
 
+    /// Whether one of the files read so far names a format feature.
+    pub(crate) fn has_read(&self, feature: &str) -> bool {
+        self.features_read.lock().contains(feature)
+    }
+
     pub(crate) fn damaged(&self, name: &str, what: impl ToString) -> Error {
         Error::Damaged { file: self.store.show(name), what: what.to_string() }
     }

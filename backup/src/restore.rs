@@ -33,6 +33,11 @@ impl Restore {
         })
     }
 
+    /// Whether the restored rows may have a format feature.
+    pub fn may_have(&self, feature: &str) -> bool {
+        self.repository.has_read(feature)
+    }
+
     pub fn plan(&self) -> &Plan {
         &self.plan
     }

@@ -94,8 +94,11 @@ impl Store {
         Ok(store)
     }
 
-    /// A restore has made the directory whole. Its first start names the features.
-    pub(crate) fn restored(dir: &Path) -> storage::Result<()> {
+    /// A restore has made the directory whole. Its first start names the features of its catalog, but cannot see `of_rows`.
+    pub(crate) fn restored(dir: &Path, of_rows: Option<&str>) -> storage::Result<()> {
+        if let Some(name) = of_rows {
+            replace_file(&RealVfs, &dir.join("FEATURES"), format!("{name} {VERSION}\n").as_bytes())?;
+        }
         write_format(dir)?;
         RealVfs.remove(&dir.join(RESTORING))?;
         RealVfs.sync_dir(dir)

@@ -216,6 +216,21 @@ async fn a_large_table_that_is_scanned_gets_a_copy_without_its_wide_column() {
     server.shutdown().await.unwrap();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn large_values_are_read_from_changed_rows_and_from_segments() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server, client) = with_table(dir.path()).await;
+    let large = "select id, length(s) from t where s like 'yy%' order by id";
+    run(&client, "update t set s = repeat('y', 9000 + id) where id in (5, 505)").await;
+    let expected = query_rows(&client, "values (5, 9005), (505, 9505)").await.unwrap();
+    assert_eq!(query_rows(&client, large).await.unwrap(), expected);
+    run(&client, "analyze t").await;
+    until_read(&client, |segments| segments == 10).await;
+    assert_eq!(query_rows(&client, large).await.unwrap(), expected);
+    drop(client);
+    server.shutdown().await.unwrap();
+}
+
 /// What EXPLAIN counts under that name.
 async fn counted(client: &Client, sql: &str, name: &str) -> usize {
     let plan = analyzed(client, sql).await;

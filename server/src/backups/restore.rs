@@ -14,6 +14,7 @@ use backup::{BackupId, Plan, RestoreSnapshot, RestoreTarget, Work, time};
 use cluster::{Env, NodeOptions, SystemEnv};
 use jiff::civil::DateTime;
 use jiff::{Timestamp, tz::TimeZone};
+use sql::catalog::feature::OUT_OF_LINE_VALUES;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +29,7 @@ const ENGINE_BYTES: usize = 256 << 20;
 const NOTHING: [&str; 2] = ["lost+found", "LOCK"];
 /// What a restore makes.
 const DIRECTORIES: [&str; 3] = ["log", hybrid::DIRECTORIES[0], hybrid::DIRECTORIES[1]];
-const FILES: [&str; 2] = ["STORE", "STORE.tmp"];
+const FILES: [&str; 4] = ["STORE", "STORE.tmp", "FEATURES", "FEATURES.tmp"];
 
 /// A clock that is past the restored timestamp, whatever this machine's says: new commits must lie above all versions.
 struct After(SystemEnv, Ts);
@@ -61,7 +62,7 @@ pub async fn run(options: Restore) -> Result<(), StartError> {
             }
         };
         restore.warnings().iter().for_each(|warning| print(&format!("Warning: {warning}\n")));
-        Store::restored(&dir)?;
+        Store::restored(&dir, Some(OUT_OF_LINE_VALUES.name).filter(|name| restore.may_have(name)))?;
         print(&format!(
             "Done: {entries} rows and index entries. Next: phantomdb start --data-dir {}\n",
             dir.display()

@@ -144,7 +144,7 @@ async fn joins_without_an_equality_spill() {
 #[tokio::test]
 async fn small_inserts_without_a_primary_key_spill_the_write_buffer() {
     let (server, client, _dir) = start().await;
-    let inserts = "begin; create table t (body text);
+    let inserts = "begin; create table t (body text); alter table t alter body set storage external;
         do 'begin for n in 1..80 loop insert into t values (repeat(md5(n::text), 3125)); end loop; end'";
     client.batch_execute(inserts).await.unwrap();
     let metrics = server.page("/metrics");

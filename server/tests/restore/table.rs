@@ -263,3 +263,24 @@ async fn expressions_are_bound_to_the_objects_of_today() {
     assert_eq!(db.rows("insert into t values ('(1,2)') returning low, code").await, "1|A7");
     site.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn large_values_come_back_whether_rows_are_copied_or_rewritten() {
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
+    db.run(
+        "create type mood as enum ('low');
+         create table copied using btree as
+             select g, repeat(g || 'a', 5000) a, repeat('-', 9000) gone, repeat(g || 'b', g * 1000) b from generate_series(1, 9) g;
+         create table rewritten as select *, 'low'::mood from copied;
+         alter table rewritten drop gone",
+    )
+    .await;
+    db.run(&format!("backup cluster to {backup_dir}")).await;
+    db.run("drop table copied, rewritten; drop type mood; create type mood as enum ('high', 'low')").await;
+    for table in ["copied", "rewritten"] {
+        db.run(&format!("restore table {table} from {backup_dir}")).await;
+        let intact = "a = repeat(g || 'a', 5000) and b = repeat(g || 'b', g * 1000)";
+        assert_eq!(db.rows(&format!("select count(*) from {table} where {intact}")).await, "9");
+    }
+    site.stop().await;
+}

@@ -22,6 +22,8 @@ const RUN: usize = 512;
 pub(super) struct RowDecoder {
     /// Position in the table, type, values so far.
     columns: Vec<(usize, TypeRef, ColumnBuilder)>,
+    /// See `stored_columns`.
+    stored: Vec<usize>,
     rows: usize,
     /// Of the current block, by row: the transactions that `xmin` shows.
     writers: Vec<u32>,
@@ -33,7 +35,12 @@ impl RowDecoder {
             let ty = scanned_type(codec, *at);
             (*at, ty, ColumnBuilder::new(ty.oid, rows))
         };
-        RowDecoder { columns: positions.iter().map(column).collect(), rows: 0, writers: vec![] }
+        RowDecoder {
+            columns: positions.iter().map(column).collect(),
+            stored: stored_columns(codec, positions),
+            rows: 0,
+            writers: vec![],
+        }
     }
 
     /// Must be called before `push` when `shows_writers`.
@@ -45,6 +52,11 @@ impl RowDecoder {
         self.rows
     }
 
+    /// The columns that `push` needs in line.
+    pub(super) fn stored(&self) -> &[usize] {
+        &self.stored
+    }
+
     /// Appends rows of a block.
     pub(super) fn push(&mut self, codec: &TableCodec, block: &KvBlock, rows: Range<usize>) -> Result<()> {
         let mut readers = Vec::with_capacity(RUN);
@@ -54,7 +66,7 @@ impl RowDecoder {
             readers.clear();
             let mut place: Option<&[Option<usize>]> = None;
             while at < rows.end && readers.len() < RUN {
-                let (reader, here) = codec.open_row(block.row(at))?;
+                let (reader, here) = codec.open_row(block.row(at), &self.stored)?;
                 // Rows of another layout have their columns elsewhere.
                 if place.is_some_and(|place| !std::ptr::eq(place, here)) {
                     break;
@@ -110,6 +122,12 @@ impl RowDecoder {
         self.rows = 0;
         self.columns.iter_mut().map(|(_, _, builder)| builder.finish()).collect()
     }
+}
+
+/// The columns of the table that some positions of a scan are read from.
+pub(super) fn stored_columns(codec: &TableCodec, positions: &[usize]) -> Vec<usize> {
+    let stored = positions.iter().map(|at| codec.path_column(*at).map_or(*at, |path| path.column));
+    stored.filter(|at| *at < codec.width()).collect()
 }
 
 /// The type of the column at a position of a scan.

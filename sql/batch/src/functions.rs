@@ -3,6 +3,7 @@
 
 use super::env::QueryEnv;
 use super::requests::Request;
+use crate::access::out_of_line::ValueSource;
 use crate::access::read::{Cursor, whole_key};
 use crate::cancel::CancelToken;
 use crate::expr::routine::{BoundSql, Rows};
@@ -102,18 +103,21 @@ impl QueryEnv {
             }
             Ok(rows.len() == max)
         };
+        let source = ValueSource::View(&self.view);
         if let Access::Key(bounds) = &read.access {
             let Some(key) = whole_key(&read.codec, bounds, eval)? else { return Ok(vec![]) };
             let found = self.view.get(&key).await.map_err(txn_error)?;
             read.codec.count_lookup(&self.info, found.is_some());
-            found.map(|row| take(&key, &row)).transpose()?;
+            if let Some(row) = found {
+                take(&key, &source.inline(&read.codec, (&key, &row), &read.wanted).await?)?;
+            }
             return Ok(rows);
         }
         let mut cursor = Box::pin(Cursor::open(read, self.view.clone(), eval)).await?;
         cursor.expect_rows(max as u64);
         loop {
             while let Some((key, row)) = cursor.next_in_block() {
-                if take(key, row)? {
+                if take(key, &source.inline(&read.codec, (key, row), &read.wanted).await?)? {
                     return Ok(rows);
                 }
             }

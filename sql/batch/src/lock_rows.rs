@@ -12,6 +12,7 @@ use super::lower::{Pins, Requery, RowSource};
 use super::physical::Planned;
 use super::requests::Request;
 use crate::access::lock::Taken;
+use crate::access::out_of_line::ValueSource;
 use crate::catalog::ColumnMap;
 use crate::ir::{CTID, LockWait, ROW_KEY, RowLock, TABLE_OID};
 use crate::resources::engine::Threads;
@@ -90,7 +91,8 @@ impl LockRows {
         let table = &*stored_in(env, source, named, values)?;
         let positions: Vec<usize> = table.table.live_columns().map(|c| c.number as usize - 1).collect();
         let mut decoded = vec![Datum::Null; table.width()];
-        table.decode(&key, &row, &positions, &mut decoded)?;
+        // Only a row of the snapshot can have pointers.
+        ValueSource::View(&env.view).decode(table, (&key, &row), &positions, &mut decoded).await?;
         let shown = ColumnMap::between(&named.table, &table.table)?.up(&decoded);
         let mut part: FxHashMap<i16, Datum> = (1..).zip(shown).collect();
         for number in TABLE_OID..=CTID {

@@ -2,6 +2,7 @@
 //!
 //! - A row: key `table prefix (index number 0) · key columns` (or the hidden row id), value `row1`.
 //!   Key columns whose key encoding gives the value back are not repeated in the value.
+//! - A large value of a row: see `out_of_line`.
 //! - An index entry: key `index prefix · index columns [· row key]`. The row key is part of the key
 //!   unless the index is unique and no column is null; then it is the entry's value.
 //! - An entry of a deferrable unique key: the index columns are followed by 0 where the row key is the value, by 1
@@ -27,6 +28,7 @@ mod exclusion;
 mod index;
 mod inverted;
 mod nested;
+mod out_of_line;
 mod partitions;
 mod path_column;
 mod path_index;
@@ -48,6 +50,7 @@ pub(crate) use inverted::{Class, InvertedColumn};
 pub use inverted::{Inverted, Operator, RangeSearch, Search, Side, is_searchable};
 pub(crate) use nested::push_item;
 pub use nested::push_value;
+pub use out_of_line::{LargeValue, UNFETCHED, is_out_of_line};
 pub use partitions::{Bounds, KeyPart, KeyRange, KeyValues, PartitionConstraint, Partitions};
 pub use path_column::{PathColumn, PathForm};
 pub use path_index::PathIndex;

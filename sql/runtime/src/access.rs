@@ -5,7 +5,7 @@
 //!   `counters`: how many rows it has changed. `instrument`: what it notes for EXPLAIN ANALYZE.
 //! - `read`: rows of one table, block by block. `search`: many lookups in key order. `catalog`: rows of system catalogs.
 //!   `candidates`: the rows that an inverted index names, from the `postings` of its terms. `multikey`: those of a path index.
-//!   `orphan`: index entries that have outlived their rows.
+//!   `orphan`: index entries that have outlived their rows. `out_of_line`: large values, which lie beside their rows.
 //! - `lock`: locks of rows and tables, and the newest version of a row that changed while it was waited for.
 //!   `child_tables`: those of the partitions that a query reads. `newest`: catalog entries that have come meanwhile.
 //! - `sequence`: the sequence functions inside expressions. `large_object`: bytes without a table.
@@ -28,6 +28,7 @@ pub mod lock;
 mod multikey;
 pub mod newest;
 pub mod orphan;
+pub mod out_of_line;
 mod postings;
 pub mod read;
 mod route;

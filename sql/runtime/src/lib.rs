@@ -2,8 +2,8 @@
 //!
 //! | Module | Contents |
 //! |---|---|
-//! | `access` | the transaction of a statement, and reading and locking rows |
 //! | `analyze` | ANALYZE |
+//! | `access` | the transaction of a statement, and reading and locking rows |
 //! | `remote` | work for the sessions of other nodes |
 //! | `node` | what all statements of a node share |
 //! | `resources` | query memory and threads |

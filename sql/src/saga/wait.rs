@@ -2,9 +2,10 @@
 
 use super::store::Fields;
 use crate::access::ExecContext;
+use crate::access::out_of_line::latest_row;
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::privilege::member::has_privileges_of;
-use crate::table::TableCodec;
+use crate::table::{TableCodec, is_out_of_line};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use std::time::Duration;
@@ -59,7 +60,11 @@ async fn newest_state(id: i64, caller: Oid, cx: &mut ExecContext<'_>) -> Result<
     values[position("id")?] = Datum::Int8(id);
     let key = codec.row_key(&values, 0)?;
     let latest = cx.txn.open(cx.node).latest(&key).await.map_err(txn_error)?;
-    codec.decode(&key, &latest.row.ok_or_else(missing)?, &wanted, &mut values)?;
+    let mut row = latest.row.ok_or_else(missing)?;
+    if is_out_of_line(&row, &wanted) {
+        row = latest_row(cx, &codec, &key).await?.ok_or_else(missing)?;
+    }
+    codec.decode(&key, &row, &wanted, &mut values)?;
 
     let mut row = Fields::of(wanted.map(|column| values[column].clone()).into());
     let state = row.required_text()?;

@@ -1,11 +1,12 @@
 //! Row bytes to columns.
 
-use super::{HAS_NULL, HEADER, Layout, PhysKind, WIDE};
+use super::pointer::{self, POINTER_BYTES, Pointer};
+use super::{HAS_NULL, HAS_POINTERS, HEADER, Layout, PhysKind, WIDE};
 use crate::{Error, Result};
 
 /// A function, because dropping an unused error costs a call.
 #[cold]
-fn malformed() -> Error {
+pub(super) fn malformed() -> Error {
     Error::Malformed { what: "row" }
 }
 
@@ -53,17 +54,23 @@ impl Ends<'_> {
 }
 
 impl<'a> RowReader<'a> {
-    /// Fails unless `row` is a whole row of `layout`.
+    /// Fails unless `row` is a whole row of `layout`, without pointers.
     #[inline]
     pub fn new(layout: &'a Layout, row: &'a [u8]) -> Result<RowReader<'a>> {
-        RowReader::parse(layout, row).ok_or_else(malformed)
+        RowReader::parse(layout, row, HAS_NULL | WIDE).ok_or_else(malformed)
+    }
+
+    /// As `new`, for a row that may have pointers. Their columns read as empty.
+    pub fn ignoring_pointers(layout: &'a Layout, row: &'a [u8]) -> Result<RowReader<'a>> {
+        let (columns, _) = pointer::split(row).ok_or_else(malformed)?;
+        RowReader::parse(layout, columns, HAS_NULL | WIDE | HAS_POINTERS).ok_or_else(malformed)
     }
 
     #[inline]
-    fn parse(layout: &'a Layout, row: &'a [u8]) -> Option<RowReader<'a>> {
+    fn parse(layout: &'a Layout, row: &'a [u8], known_flags: u8) -> Option<RowReader<'a>> {
         let (header, rest) = row.split_first_chunk::<HEADER>()?;
         let flags = header[2];
-        if header[..2] != layout.id().to_le_bytes() || flags & !(HAS_NULL | WIDE) != 0 {
+        if header[..2] != layout.id().to_le_bytes() || flags & !known_flags != 0 {
             return None;
         }
         let bitmap = if flags & HAS_NULL == 0 { 0 } else { layout.bitmap_bytes() };
@@ -156,7 +163,33 @@ impl<'a> RowReader<'a> {
 
     #[inline]
     pub fn bytes(&self, i: usize) -> &'a [u8] {
-        let at = self.slot(i, PhysKind::Bytes);
+        self.variable_bytes(self.slot(i, PhysKind::Bytes))
+    }
+
+    /// Returns the row with other bytes in some variable columns that are not null, and with these pointers.
+    pub fn splice(&self, replaced: &[(usize, &[u8])], pointers: &[Pointer]) -> Vec<u8> {
+        let mut columns =
+            Vec::from_iter((0..self.layout.variable_columns()).map(|at| self.variable_bytes(at)));
+        for &(i, bytes) in replaced {
+            columns[self.slot(i, PhysKind::Bytes)] = bytes;
+        }
+        let bytes: usize = columns.iter().map(|column| column.len()).sum();
+        let (width, wide) = if bytes > usize::from(u16::MAX) { (4, WIDE) } else { (2, 0) };
+        let flags = if self.nulls.is_empty() { wide } else { wide | HAS_NULL };
+        let mut row = [&self.layout.id().to_le_bytes()[..], &[flags], self.nulls, self.fixed].concat();
+        row.reserve_exact(width * columns.len() + bytes + POINTER_BYTES * pointers.len() + size_of::<u16>());
+        let mut end = 0;
+        for column in &columns {
+            end += column.len();
+            row.extend_from_slice(&end.to_le_bytes()[..width]);
+        }
+        columns.iter().for_each(|column| row.extend_from_slice(column));
+        pointer::append(&mut row, pointers);
+        row
+    }
+
+    #[inline]
+    fn variable_bytes(&self, at: usize) -> &'a [u8] {
         let start = if at == 0 { 0 } else { self.ends.get(at - 1) };
         &self.variable[start..self.ends.get(at)]
     }

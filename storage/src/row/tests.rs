@@ -129,3 +129,37 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_row_with_a_pointer_is_the_documented_picture() {
+    let layout = Layout::new(7, [PhysKind::Bytes, PhysKind::I16, PhysKind::Bytes]);
+    let (mut writer, mut whole, value) = (RowWriter::new(&layout), vec![], vec![b'v'; 0x1_0203]);
+    writer.set_bytes(0, &value);
+    writer.set_bytes(2, b"ab");
+    writer.finish(&mut whole).unwrap();
+    let pointer = Pointer::new(9, &value);
+    let row = RowReader::new(&layout, &whole).unwrap().splice(&[(0, b"")], &[pointer]);
+
+    let columns = [7, 0, 0b101, 0b010, 0, 0, 0, 0, 2, 0, b'a', b'b'];
+    let checksum = xxhash_rust::xxh3::xxh3_64(&value).to_le_bytes();
+    assert_eq!(row, [&columns[..], &[9, 0, 3, 2, 1, 0], &checksum, &[1, 0]].concat());
+    assert_eq!(Vec::from_iter(pointers(&row).unwrap()), [pointer]);
+    assert_eq!(full_length(&row), columns.len() + value.len());
+    assert!(RowReader::new(&layout, &row).is_err());
+    assert_eq!(RowReader::ignoring_pointers(&layout, &row).unwrap().splice(&[(0, &value)], &[]), whole);
+    for length in 0..row.len() {
+        assert!(RowReader::ignoring_pointers(&layout, &row[..length]).is_err(), "{length}");
+    }
+}
+
+#[test]
+fn a_pointer_accepts_only_its_own_value() {
+    let pointer = Pointer::new(0, &[1; 100]);
+    for (compression, method) in [(Compression::None, 0), (Compression::Lz4, 1)] {
+        let stored = compression.pack(&[1; 100]);
+        assert_eq!((stored[0], pointer.unpack(&stored).as_deref()), (method, Some(&[1; 100][..])));
+        assert_eq!(pointer.unpack(&stored[..stored.len() - 1]), None);
+        assert_eq!(pointer.unpack(&compression.pack(&[2; 100])), None);
+    }
+    assert_eq!(Compression::Lz4.pack(b"abc"), b"\0abc");
+}

@@ -68,9 +68,10 @@ impl Table {
         };
         let columns: Vec<String> = self.columns.iter().map(|c| format!("{} {}", c.name, c.of.name)).collect();
         let segment_rows = (self.rows / pick(random, &[3, 8, 30])).max(16);
+        // Compressed, the large values would not make their transaction spill.
         format!(
             "CREATE TABLE t (id integer NOT NULL, g integer NOT NULL, v bigint, pad text, {}{key}) \
-             WITH (columnar = on, segment_rows = {segment_rows})",
+             WITH (columnar = on, segment_rows = {segment_rows}); ALTER TABLE t ALTER pad SET STORAGE EXTERNAL",
             columns.join(", ")
         )
     }

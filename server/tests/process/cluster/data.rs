@@ -194,6 +194,7 @@ async fn a_follower_reads_the_partitions_of_a_table() {
 async fn the_largest_rows_reach_the_followers() {
     let mut nodes = Nodes::three(INSECURE).await;
     nodes.value(1, "CREATE TABLE t (k int PRIMARY KEY, pad text)").await;
+    nodes.value(1, "ALTER TABLE t ALTER pad SET STORAGE EXTERNAL").await;
     let insert = "INSERT INTO t VALUES (1, repeat('x', 34 << 20)) ON CONFLICT DO NOTHING";
     // On a slow disk its sync may cost the lease.
     comes("the row", async || nodes.client(1).await.batch_execute(insert).await.ok()).await;

@@ -12,6 +12,7 @@ use datafusion::arrow::array::{Array, ArrayRef, BinaryViewArray};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use storage::engine::lsm::SegmentBuilder;
+use storage::row::{has_pointers, pointers};
 use storage::segment::NewColumn;
 use txn::KvBlock;
 
@@ -24,8 +25,8 @@ const WIDE_BYTES: usize = 4096;
 /// The rows of a segment, in batches.
 struct Gathered {
     keys: Vec<ArrayRef>,
-    /// By live column.
-    columns: Vec<Vec<ArrayRef>>,
+    /// The live columns by position, without those that have an out-of-line value on another node.
+    columns: Vec<(usize, Vec<ArrayRef>)>,
     rows: usize,
     last_key: Vec<u8>,
 }
@@ -57,20 +58,22 @@ pub(super) fn next_segment(node: &SqlNode, codec: &TableCodec, key_range: &mut K
 }
 
 fn gather(segment_builder: &mut SegmentBuilder, codec: &TableCodec, max: usize) -> Result<Gathered> {
-    let live = codec.live_columns();
-    let mut all = Gathered { keys: vec![], columns: vec![vec![]; live.len()], rows: 0, last_key: vec![] };
+    let mut live = codec.live_columns().to_vec();
+    let columns = live.iter().map(|at| (*at, vec![])).collect();
+    let mut all = Gathered { keys: vec![], columns, rows: 0, last_key: vec![] };
     let (mut block, mut bytes) = (KvBlock::new(), 0);
     while all.rows < max && bytes < SEGMENT_BYTES {
         block.clear();
         let room = BATCH_ROWS.min(max - all.rows);
         while block.len() < room
             && block.bytes() < BLOCK_BYTES
-            && segment_builder.next(|key, row| block.push(key, row))?
+            && push_next(segment_builder, codec, &mut live, &mut block)?
         {}
         let Some(last) = block.len().checked_sub(1) else { break };
-        let mut decoder = RowDecoder::new(codec, live, block.len());
+        all.columns.retain(|(at, _)| live.contains(at));
+        let mut decoder = RowDecoder::new(codec, &live, block.len());
         decoder.push(codec, &block, 0..block.len())?;
-        all.columns.iter_mut().zip(decoder.finish()).for_each(|(column, batch)| column.push(batch));
+        all.columns.iter_mut().zip(decoder.finish()).for_each(|((_, column), batch)| column.push(batch));
         all.keys.push(Arc::new(BinaryViewArray::from_iter_values(
             block.iter().map(|(key, _)| codec.key_suffix(key)),
         )));
@@ -81,13 +84,36 @@ fn gather(segment_builder: &mut SegmentBuilder, codec: &TableCodec, max: usize) 
     Ok(all)
 }
 
+/// Appends the next row with `columns` in line; `false`: there is none. If this node lacks its out-of-line values, their
+/// columns are given up.
+fn push_next(
+    segment_builder: &mut SegmentBuilder,
+    codec: &TableCodec,
+    columns: &mut Vec<usize>,
+    block: &mut KvBlock,
+) -> Result<bool> {
+    let mut with_pointers = None;
+    let is_there = segment_builder.next(|key, row| match has_pointers(row) {
+        true => with_pointers = Some((key.to_vec(), row.to_vec())),
+        false => block.push(key, row),
+    })?;
+    let Some((key, row)) = with_pointers else { return Ok(is_there) };
+    let values = codec.value_keys((&key, &row), columns)?.into_iter().map(|key| segment_builder.get(&key));
+    let inlined = codec.inline(&row, columns, &values.collect::<storage::Result<Vec<_>>>()?)?;
+    if inlined.is_none() {
+        pointers(&row)?.for_each(|pointer| columns.retain(|at| *at != pointer.column()));
+    }
+    block.push(&key, &inlined.unwrap_or(row));
+    Ok(true)
+}
+
 impl Gathered {
     fn into_columns(self, codec: &TableCodec) -> Result<Vec<NewColumn>> {
         let mut columns =
             vec![NewColumn { id: ColumnarFormat::KEYS, format: 0, ascending: true, batches: self.keys }];
-        for (at, batches) in codec.live_columns().iter().zip(self.columns) {
-            if codec.column_type(*at).oid == Oid::JSONB {
-                for path in shred::frequent_paths(*at, &batches) {
+        for (at, batches) in self.columns {
+            if codec.column_type(at).oid == Oid::JSONB {
+                for path in shred::frequent_paths(at, &batches) {
                     let values = batches.iter().map(|batch| path_column::extract(&path, batch));
                     let (format, batches) = stored::to_file(path.ty().oid, values.collect::<Result<_>>()?);
                     columns.push(NewColumn { id: path.id(codec), format, ascending: false, batches });
@@ -95,8 +121,8 @@ impl Gathered {
             }
             let bytes: usize = batches.iter().map(|batch| batch.get_buffer_memory_size()).sum();
             let is_wide = bytes > BLOCK_BYTES.max(self.rows * WIDE_BYTES);
-            if let Some(id) = codec.columnar_format().column(*at).filter(|_| !is_wide) {
-                let (format, batches) = stored::to_file(codec.column_type(*at).oid, batches);
+            if let Some(id) = codec.columnar_format().column(at).filter(|_| !is_wide) {
+                let (format, batches) = stored::to_file(codec.column_type(at).oid, batches);
                 columns.push(NewColumn { id, format, ascending: false, batches });
             }
         }

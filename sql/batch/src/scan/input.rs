@@ -292,7 +292,8 @@ async fn next_rows(
 ) -> Result<Option<(Vec<ArrayRef>, usize)>> {
     if cursor.is_none() {
         let params = env.params();
-        *cursor = Some((Cursor::open(&part.read, env.view.clone(), &env.eval(&params)).await?, true));
+        let opened = Cursor::open(&part.read, env.view.clone(), &env.eval(&params)).await?;
+        *cursor = Some((opened.inlining([decoder.stored(), &part.read.wanted].concat()), true));
     }
     let Some((cursor, new)) = cursor else { return Ok(None) };
     let mut bytes = 0;

@@ -2,20 +2,23 @@
 //!
 //! What is read is cached as far as there is memory for it (`columns`), a batch at a time, so that a morsel that is not cached
 //! costs no more than the current batch. Batches end at the same rows in each scan: after `BATCH_ROWS` of them, or
-//! after `BATCH_BYTES` of stored rows, whichever columns are read.
+//! after `BATCH_BYTES` of stored rows and their out-of-line values, whichever columns are read.
 
+use crate::access::out_of_line::inline_rows;
 use crate::decode::RowDecoder;
 use crate::env::QueryEnv;
 use crate::leaf::BATCH_ROWS;
 use crate::resources::columns::{Cached, Slot, Table};
 use crate::resources::memory::QueryMemory;
 use crate::size::BATCH_BYTES;
-use crate::table::TableCodec;
+use crate::table::{TableCodec, is_out_of_line};
 use crate::{Result, SqlError, txn_error};
 use datafusion::arrow::array::ArrayRef;
 use datafusion::execution::memory_pool::MemoryPool;
+use std::ops::Range;
 use std::sync::Arc;
 use storage::engine::{Direction, Span};
+use storage::row::full_length;
 use txn::{KvBlock, Scan};
 
 /// Rows and bytes that a block holds at most.
@@ -85,7 +88,7 @@ impl MorselReader {
     }
 
     /// The next batch and its number of rows. On a thread that may wait for the disk.
-    pub(super) fn next(
+    pub(super) async fn next(
         &mut self,
         codec: &TableCodec,
         env: &QueryEnv,
@@ -95,7 +98,7 @@ impl MorselReader {
                 let cached = self.known.iter().flatten().find_map(|arrays| arrays.get(self.batches));
                 (vec![], cached.map_or((*rows - self.rows).min(BATCH_ROWS), |array| array.len()))
             }
-            MorselSource::Rows(rows) => rows.next(codec, env)?,
+            MorselSource::Rows(rows) => rows.next(codec, env).await?,
         };
         if count == 0 {
             if let Some(cache_filler) = self.cache_filler.take() {
@@ -140,7 +143,7 @@ impl Rows {
     }
 
     /// No rows: the end.
-    fn next(&mut self, codec: &TableCodec, env: &QueryEnv) -> Result<(Vec<ArrayRef>, usize)> {
+    async fn next(&mut self, codec: &TableCodec, env: &QueryEnv) -> Result<(Vec<ArrayRef>, usize)> {
         let mut bytes = 0;
         while self.decoder.rows() < BATCH_ROWS && bytes < BATCH_BYTES && !self.ended {
             if self.at == self.block.len() {
@@ -149,14 +152,35 @@ impl Rows {
                 (self.at, self.ended) = (0, !more.map_err(txn_error)?);
             }
             let (mut to, end) = (self.at, self.block.len().min(self.at + BATCH_ROWS - self.decoder.rows()));
+            let mut lacks_values = false;
             while to < end && bytes < BATCH_BYTES {
-                (to, bytes) = (to + 1, bytes + self.block.row(to).len());
+                let row = self.block.row(to);
+                lacks_values |= is_out_of_line(row, self.decoder.stored());
+                (to, bytes) = (to + 1, bytes + full_length(row));
             }
-            self.decoder.push(codec, &self.block, self.at..to)?;
+            match lacks_values {
+                true => self.push_inlined(codec, env, self.at..to).await?,
+                false => self.decoder.push(codec, &self.block, self.at..to)?,
+            }
             self.at = to;
         }
         let rows = self.decoder.rows();
         Ok((self.decoder.finish(), rows))
+    }
+
+    async fn push_inlined(
+        &mut self,
+        codec: &TableCodec,
+        env: &QueryEnv,
+        mut rows: Range<usize>,
+    ) -> Result<()> {
+        while !rows.is_empty() {
+            env.cancel.check()?;
+            let inlined =
+                inline_rows(&env.view, codec, self.decoder.stored(), &self.block, &mut rows).await?;
+            self.decoder.push(codec, &inlined, 0..inlined.len())?;
+        }
+        Ok(())
     }
 }
 

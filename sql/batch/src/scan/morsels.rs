@@ -71,7 +71,7 @@ impl Taker {
         let (codec, cut) = (&part.read.codec, self.morsels.cut.get_or_try_init(ordered).await?);
         loop {
             if let Some(reader) = &mut self.reader {
-                if let Some((columns, rows)) = reader.next(codec, env)? {
+                if let Some((columns, rows)) = reader.next(codec, env).await? {
                     let origin = if reader.is_cached() { Origin::CachedRows } else { Origin::Rows };
                     return Filtered::of(scan_filter, &columns, rows, origin).map(Some);
                 }

@@ -7,8 +7,9 @@ use super::cut::Cut;
 use super::input::{Filtered, Origin, Part};
 use super::overlay::overlay;
 use super::scan_filter::ScanFilter;
+use crate::access::out_of_line::any_out_of_line;
 use crate::columnar::{self, stored};
-use crate::decode::{RowDecoder, scanned_type};
+use crate::decode::{RowDecoder, scanned_type, stored_columns};
 use crate::env::QueryEnv;
 use crate::leaf::BATCH_ROWS;
 use crate::path_column;
@@ -73,6 +74,12 @@ impl<'r> SegmentRead<'r> {
         self.cut.view.check().map_err(txn_error)?;
         let Some(patch) = self.patch()? else { return Ok(None) };
         let (part, contents) = (self.part, &self.segment.contents);
+        let columns = stored_columns(&part.read.codec, &part.positions);
+        if any_out_of_line(&patch.replacing, &columns) || any_out_of_line(&patch.added, &columns) {
+            // Only a scan of the rows fetches such values. Its cost counts towards a new segment.
+            self.segment.pay(contents.rows as u64);
+            return Ok(None);
+        }
         let (mut sifted, work) = (Filtered::none(Origin::Skipped), &self.env.session.node.columnar);
         if scan_filter.excludes(contents.rows, &|at| part.chunk(contents, at)) {
             work.segments_skipped.fetch_add(1, Ordering::Relaxed);

@@ -49,6 +49,9 @@ pub const SPAN_MOVES: Feature = Feature { name: "span-moves", is_in: |_, _| fals
 /// Older builds would neither find nor update a document whose `_id` is an integer or a UUID.
 pub const TYPED_DOCUMENT_IDS: Feature = Feature { name: "typed-document-ids", is_in: |_, _| false };
 
+/// Older builds would take a row with an out-of-line value for corrupt.
+pub const OUT_OF_LINE_VALUES: Feature = Feature { name: "out-of-line-values", is_in: |_, _| false };
+
 /// Older builds would compute other entries for some expression indexes (`table::stale_index`).
 pub const INDEX_EXPRESSIONS: Feature = Feature { name: "index-expressions-1", is_in: |_, _| false };
 
@@ -273,6 +276,7 @@ pub const FEATURES: &[Feature] = &[
     SYSTEM_SETTINGS,
     SPAN_SETS,
     SPAN_MOVES,
+    OUT_OF_LINE_VALUES,
     Feature {
         // Sessions would begin with other settings.
         name: "settings-of-roles-in-databases",

@@ -92,6 +92,14 @@ pub fn storage_of(table: &TableDescriptor) -> Span {
     prefix_span(&lo)
 }
 
+/// The index number under which a table's out-of-line values lie. No index has it, and the last number marks a table's end.
+pub const OUT_OF_LINE_INDEX: u32 = u32::MAX - 2;
+
+/// The key prefix of a table's out-of-line values (`table::out_of_line`).
+pub fn out_of_line_prefix(table: &TableDescriptor) -> Vec<u8> {
+    table_prefix(table.storage_id, OUT_OF_LINE_INDEX)
+}
+
 /// The key prefix of an index's entries.
 pub fn entries_prefix(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<u8> {
     table_prefix(table.storage_id, index.number)

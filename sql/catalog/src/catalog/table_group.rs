@@ -20,13 +20,15 @@ pub use align::{SpanMove, SpanParts};
 pub use member::{GroupMember, GroupValue};
 pub use row_ids::ROW_COUNTER_BITS;
 
-use super::keys::{entries_prefix, key_kind_of};
+use super::keys::{OUT_OF_LINE_INDEX, entries_prefix, key_kind_of};
 use super::sagas::SAGA_SCHEMA;
 use super::{CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor};
 use crate::Oid;
 use crate::types::TypeRef;
 use std::collections::BTreeSet;
-use storage::key::{ColumnOrder, Nulls, SortOrder, UNLOGGED_SIDS, prefix_span, table_prefix};
+use storage::key::{
+    ColumnOrder, Nulls, SortOrder, UNLOGGED_SIDS, prefix_span, split_table_prefix, table_prefix,
+};
 use txn::SpanSet;
 
 #[derive(Clone, Debug)]
@@ -113,6 +115,21 @@ impl TableGroup {
 
     pub fn members(&self) -> &[GroupMember] {
         &self.members
+    }
+
+    /// Returns the out-of-line values of its tables that have a primary key. Most tables have none, so they become
+    /// members only by `add`: each member costs every range of the group a span.
+    pub fn out_of_line_values(&self) -> Vec<GroupMember> {
+        let of_rows = |rows: &GroupMember| {
+            let (table, _) = split_table_prefix(&rows.prefix).ok().filter(|(it, _)| it.index_no == 0)?;
+            Some(GroupMember { prefix: table_prefix(table.sid, OUT_OF_LINE_INDEX), ..rows.clone() })
+        };
+        self.members.iter().filter_map(of_rows).collect()
+    }
+
+    /// Lets one of its `out_of_line_values` split and move with the rows.
+    pub fn add(&mut self, values: GroupMember) {
+        self.members.push(values);
     }
 
     /// The member that stands for the group where no table is named.

@@ -3,16 +3,18 @@
 
 use super::fill::Filler;
 use crate::access::ExecContext;
-use crate::catalog::keys::index_prefixes;
+use crate::catalog::feature::OUT_OF_LINE_VALUES;
+use crate::catalog::keys::{OUT_OF_LINE_INDEX, index_prefixes, out_of_line_prefix};
 use crate::catalog::store::insert;
 use crate::catalog::{
     CatalogSnapshot, Descriptor, SequenceDescriptor, SequencePosition, TableDescriptor, storage_of,
 };
+use crate::node::SqlNode;
 use crate::shared::SequenceState;
 use crate::shared::backups::DataSnapshot;
 use crate::{Oid, Result, txn_error};
 use storage::engine::Span;
-use storage::key::table_prefix;
+use storage::key::{split_table_prefix, table_prefix};
 use txn::KvBlock;
 
 /// The objects of a database, oldest first, without what is temporary: that belongs to a session.
@@ -46,10 +48,22 @@ pub(super) async fn copy_rows(
     copy_span(data_snapshot, &storage_of(from), &prefixes_of(catalog, from), &storage_of(to), cx).await
 }
 
-/// Of a table's rows, and of the entries of its indexes.
+/// Of a table's rows, the entries of its indexes, and its out-of-line values.
 pub(super) fn prefixes_of(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Vec<Vec<u8>> {
     let indexes = catalog.indexes_of(table.oid).flat_map(|index| index_prefixes(table, index));
-    std::iter::once(table_prefix(table.storage_id, 0)).chain(indexes).collect()
+    std::iter::once(table_prefix(table.storage_id, 0))
+        .chain(indexes)
+        .chain([out_of_line_prefix(table)])
+        .collect()
+}
+
+/// Must be called before a block is copied as it is stored: a backup may bring the first out-of-line values.
+pub(super) fn require_formats(node: &SqlNode, block: &KvBlock) -> Result<()> {
+    let is_value = |key: &[u8]| split_table_prefix(key).is_ok_and(|(it, _)| it.index_no == OUT_OF_LINE_INDEX);
+    if block.iter().any(|(key, _)| is_value(key)) {
+        node.options.requirements.require(&OUT_OF_LINE_VALUES)?;
+    }
+    Ok(())
 }
 
 /// Copies the keys of a span that begin as one of `wanted` does to a span that begins otherwise. Each of `wanted` must lie
@@ -65,6 +79,7 @@ pub(super) async fn copy_span(
     let mut scan = data_snapshot.scan(from.clone());
     let (mut block, mut key) = (KvBlock::default(), vec![]);
     while scan.next_block(&mut block).await? {
+        require_formats(cx.node, &block)?;
         for (old, row) in block.iter() {
             let Some(index) = wanted.iter().position(|start| old.starts_with(start)) else { continue };
             key.clear();

@@ -1,5 +1,5 @@
 //! Options for PostgreSQL's storage and replication, which change no result here. They are validated, stored, shown in the
-//! catalogs and dumped.
+//! catalogs and dumped. Only a column's STORAGE has an effect: see `table::out_of_line`.
 
 use super::change;
 use super::column::no_column;

@@ -3,6 +3,7 @@
 use super::change;
 use super::fill::Filler;
 use super::row_value::RowValue;
+use crate::access::out_of_line::move_out;
 use crate::access::{ExecContext, TableReader};
 use crate::catalog::{Descriptor, TableDescriptor};
 use crate::expr::{CallContext, EvalContext};
@@ -28,8 +29,8 @@ pub(super) async fn fill_index(cx: &mut ExecContext<'_>, table: &TableDescriptor
         return Err(SqlError::internal("new index missing from its table"));
     }
     let mut filler = Filler::new(cx, vec![index; filled.len()]);
-    let mut rows = TableReader::all(&codec, cx).await?.with_read_ahead();
     let (inputs, mut values) = (codec.inputs_of(filled.iter().copied()), vec![Datum::Null; codec.width()]);
+    let mut rows = TableReader::all(&codec, cx).await?.of_columns(&inputs).with_read_ahead();
     let catalog = cx.txn.catalog().shared().clone();
     let owner = cx.info.of_owner(&catalog, table.owner);
     let eval = EvalContext { call: CallContext::new(&owner, &catalog), params: &[] };
@@ -60,8 +61,7 @@ pub(super) async fn rewrite_rows(
     new.storage_id = super::table::fresh_storage(cx, &new).await?;
     change::replace(cx, Descriptor::Table(new.clone())).await?;
     let codec = codec(cx, new.oid)?;
-    let indexes = codec.indexes.iter().map(|index| index.oid);
-    let mut filler = Filler::new(cx, std::iter::once(codec.table.primary_key).chain(indexes).collect());
+    let mut filler = Filler::new(cx, filled_indexes(&codec));
     let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
     let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
     let owner = info.of_owner(&catalog, new.owner);
@@ -149,6 +149,12 @@ fn written_meanwhile(table: &TableDescriptor) -> SqlError {
     SqlError::not_built(format!("a function that adds rows to \"{}\" while it is rewritten", table.name))
 }
 
+/// What `write_row` fills, by its numbers: the rows, each index, and the out-of-line values.
+pub(super) fn filled_indexes(codec: &TableCodec) -> Vec<Oid> {
+    let indexes = codec.indexes.iter().map(|index| index.oid);
+    std::iter::once(codec.table.primary_key).chain(indexes).chain([Oid::NONE]).collect()
+}
+
 /// `values` has the `key_inputs` of the encoded `row`. `eval`: for the expressions of indexes.
 pub(super) async fn write_row(
     cx: &ExecContext<'_>,
@@ -159,7 +165,10 @@ pub(super) async fn write_row(
 ) -> Result<()> {
     let row_id = if codec.has_row_id() { cx.node.next_row_id().await? } else { 0 };
     let key = codec.row_key(values, row_id)?;
-    filler.push(0, &key, row, !codec.has_row_id());
+    let shortened = move_out(cx.node, codec, (&key, row), |key, value| {
+        filler.push(1 + codec.indexes.len(), &key, &value, false);
+    })?;
+    filler.push(0, &key, shortened.as_deref().unwrap_or(row), !codec.has_row_id());
     for (at, index) in codec.indexes.iter().enumerate() {
         for entry in index.entries(values, codec.key_suffix(&key), eval)? {
             filler.push(1 + at, &entry.key, &entry.value, entry.exclusive);
@@ -193,7 +202,7 @@ pub(super) async fn check_rows(
 
 /// Whether a table has no row, own writes included.
 pub(super) async fn is_empty(cx: &mut ExecContext<'_>, codec: &Arc<TableCodec>) -> Result<bool> {
-    let mut rows = TableReader::all(codec, cx).await?;
+    let mut rows = TableReader::all(codec, cx).await?.of_columns(&[]);
     Ok(!rows.refill(codec).await?)
 }
 

@@ -17,6 +17,7 @@ pub(super) use bulk::Bulk;
 use super::build::{begin, dropped};
 use super::{shadow_table, unless_conflict};
 use crate::access::TableReader;
+use crate::access::out_of_line::ValueSource;
 use crate::cancel::CancelToken;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::CallContext;
@@ -121,7 +122,8 @@ impl Filler<'_> {
         let rest = self.rest(&record);
         let each: usize =
             self.built.iter().map(|index| if index.inverted.is_some() { TERMS } else { 1 }).sum();
-        let mut rows = TableReader::over(txn.view(), rest.clone(), (BLOCK / each).max(1));
+        let mut rows =
+            TableReader::over(txn.view(), rest.clone(), self.codec.live_columns(), (BLOCK / each).max(1));
         let (mut keys, mut unsettled) = (vec![], vec![]);
         if rows.refill(self.codec).await? {
             while let Some((key, values)) = rows.next_row(self.codec)? {
@@ -178,7 +180,8 @@ impl Filler<'_> {
             let (mut txn, mut unsettled) = (begin(self.locks), vec![]);
             for key in keys {
                 let row = txn.lock_row(key, LockMode::Share, WaitPolicy::Skip).await.map_err(txn_error)?;
-                if row.skipped || self.first_taken(&mut txn, self.entries_of(key, &row)?).await?.is_some() {
+                let entries = self.entries_of(&txn, key, &row).await?;
+                if row.skipped || self.first_taken(&mut txn, entries).await?.is_some() {
                     unsettled.push(key.clone());
                 }
             }
@@ -194,7 +197,8 @@ impl Filler<'_> {
         loop {
             let mut txn = begin(self.locks);
             let row = txn.lock_row(key, LockMode::Share, wait).await.map_err(txn_error)?;
-            if let Some((index, unique)) = self.first_taken(&mut txn, self.entries_of(key, &row)?).await? {
+            let entries = self.entries_of(&txn, key, &row).await?;
+            if let Some((index, unique)) = self.first_taken(&mut txn, entries).await? {
                 let there =
                     txn.lock_row(&unique, LockMode::Update, WaitPolicy::Skip).await.map_err(txn_error)?;
                 // Both rows are there and stay as they are.
@@ -233,10 +237,12 @@ impl Filler<'_> {
     }
 
     /// The entries of a row that has been locked; none if the row is gone.
-    fn entries_of(&self, key: &Key, locked: &Locked) -> Result<Entries> {
+    async fn entries_of(&self, txn: &Transaction, key: &Key, locked: &Locked) -> Result<Entries> {
         let Some(row) = &locked.newest else { return Ok(Entries::new()) };
         let mut values = vec![Datum::Null; self.codec.width()];
-        self.codec.decode(key, row, self.codec.live_columns(), &mut values)?;
+        ValueSource::Locked(txn)
+            .decode(self.codec, (key, row), self.codec.live_columns(), &mut values)
+            .await?;
         self.entries(key, &values)
     }
 

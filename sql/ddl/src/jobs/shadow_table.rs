@@ -1,5 +1,6 @@
 //! Rows that a shadow table cannot have.
 
+use crate::access::out_of_line::ValueSource;
 use crate::expr::{CallContext, EvalContext};
 use crate::info::SessionInfo;
 use crate::node::SqlNode;
@@ -26,7 +27,7 @@ pub(super) async fn reject_unfit(node: &SqlNode, record: &JobRecord, view: &Read
     let row = view.get(&key).await.map_err(txn_error)?;
     let row = row.ok_or_else(|| SqlError::internal("a rejection without its row"))?;
     let mut values = vec![Datum::Null; codec.width()];
-    codec.decode(&key, &row, codec.live_columns(), &mut values)?;
+    ValueSource::View(view).decode(&codec, (&key, &row), codec.live_columns(), &mut values).await?;
     let info = SessionInfo::of_absent_owner(&catalog, table.owner, &record.settings);
     shadow_table.row(&values, &EvalContext { call: CallContext::new(&info, &catalog), params: &[] })?;
     Err(SqlError::internal("a rejection of a row that fits"))

@@ -2,6 +2,7 @@
 
 use crate::access::instrument::Measured;
 use crate::access::lock::{prefetch_selected, prefetch_window, take_found};
+use crate::access::out_of_line::decode_if_passes;
 use crate::access::read::{Cursor, whole_key};
 use crate::access::sequence::fetch_for_row;
 use crate::access::{ExecContext, Progress, RowSink};
@@ -9,6 +10,7 @@ use crate::expr::{CallContext, Compiled, EvalContext};
 use crate::plan::outline::listed;
 use crate::plan::{Access, AccessPath, Bound, Plan, SelectPlan, TableRead};
 use crate::statistics::StatisticsStore;
+use crate::table::is_out_of_line;
 use crate::types::{self, Datum};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
@@ -109,15 +111,17 @@ pub fn run_now(
         Err(error) => return Some(Err(error)),
     };
     let mut values = vec![Datum::Null; read.codec.width()];
-    let decode = |row: &[u8]| read.codec.decode(&key, row, &read.wanted, &mut values);
+    let decode = |row: &[u8]| {
+        (!is_out_of_line(row, &read.wanted)).then(|| read.codec.decode(&key, row, &read.wanted, &mut values))
+    };
     let found = cx.txn.read_cached(cx.node, &key, decode);
-    if !matches!(found, Lookup::Wait) {
+    if !matches!(found, Lookup::Wait | Lookup::Found(None)) {
         read.codec.count_lookup(cx.info, matches!(found, Lookup::Found(_)));
     }
     Some(match found {
-        Lookup::Wait => return None,
+        Lookup::Wait | Lookup::Found(None) => return None,
         Lookup::Absent => Ok(Progress::Done("SELECT 0".into())),
-        Lookup::Found(decoded) => decoded.and_then(|()| match passes(read, &eval, &values)? {
+        Lookup::Found(Some(decoded)) => decoded.and_then(|()| match passes(read, &eval, &values)? {
             true => send_one(&output_of(select, &eval, &values)?, max_rows, sink),
             false => Ok(Progress::Done("SELECT 0".into())),
         }),
@@ -136,12 +140,17 @@ async fn point(
 ) -> Result<Progress> {
     let none = || Ok(Progress::Done("SELECT 0".into()));
     let Some(mut key) = whole_key(&read.codec, bounds, eval)? else { return none() };
-    let found = cx.txn.view(cx.node).get(&key).await.map_err(txn_error)?;
+    let view = cx.txn.view(cx.node);
+    let found = view.get(&key).await.map_err(txn_error)?;
     read.codec.count_lookup(cx.info, found.is_some());
     let Some(row) = found else { return none() };
     let mut values = vec![Datum::Null; read.codec.width()];
-    read.codec.decode(&key, &row, &read.wanted, &mut values)?;
-    if !passes(read, eval, &values)? {
+    let passes = match is_out_of_line(&row, &read.wanted) {
+        true => Box::pin(decode_if_passes(read, &view, (&key, &row), eval, &mut values)).await?,
+        false => decode_and_test(read, (&key, &row), eval, &mut values)?,
+    };
+    drop(view);
+    if !passes {
         return none();
     }
     if let Some(lock) = &select.lock {
@@ -162,6 +171,18 @@ async fn point(
 /// Whether the filter lets a row pass.
 pub(crate) fn passes(read: &TableRead, eval: &EvalContext<'_>, values: &[Datum]) -> Result<bool> {
     read.filter.as_ref().map_or(Ok(true), |filter| filter.passes(eval, values))
+}
+
+/// Decodes a row whose wanted columns are in line, and returns whether it passes the filter.
+#[inline]
+pub(crate) fn decode_and_test(
+    read: &TableRead,
+    (key, row): (&[u8], &[u8]),
+    eval: &EvalContext<'_>,
+    values: &mut [Datum],
+) -> Result<bool> {
+    read.codec.decode(key, row, &read.wanted, values)?;
+    passes(read, eval, values)
 }
 
 fn output_of(select: &SelectPlan, eval: &EvalContext<'_>, values: &[Datum]) -> Result<Vec<Datum>> {
@@ -314,12 +335,18 @@ pub(super) async fn scan(
     };
     let (read, mut now) = (read.by(path), 0);
     loop {
-        while let Some((key, row)) = cursor.next_in_block() {
+        while let Some(((key, row), view)) = cursor.next_with_view() {
             if *left == Some(0) {
                 return Ok(Progress::Done(format!("SELECT {sent}")));
             }
-            read.codec.decode(key, row, &read.wanted, values)?;
-            if !passes(read, eval, values)? {
+            let passes = match is_out_of_line(row, &read.wanted) {
+                true => {
+                    cx.cancel.check()?;
+                    Box::pin(decode_if_passes(read, view, (key, row), eval, values)).await?
+                }
+                false => decode_and_test(read, (key, row), eval, values)?,
+            };
+            if !passes {
                 counts.removed += 1;
                 continue;
             }
@@ -384,7 +411,7 @@ fn upcoming(
 ) -> Vec<Key> {
     let mut values = vec![Datum::Null; read.codec.width()];
     let passing = cursor.rest_of_block().map_while(|(key, row)| {
-        read.codec.decode(key, row, &read.wanted, &mut values).ok()?;
+        read.codec.decode(key, row, read.filter_columns(), &mut values).ok()?;
         Some(passes(read, eval, &values).ok()?.then(|| Key::copy_from_slice(key)))
     });
     std::iter::once(current.clone()).chain(passing.flatten()).take(max).collect()

@@ -5,9 +5,11 @@
 //! rows refer to is looked up at the end (`references`), as PostgreSQL does.
 
 use super::{Hold, References, exclusion};
+use crate::access::out_of_line::move_out;
 use crate::access::{AscendingSearch, ExecContext, Timing};
 use crate::catalog::CatalogSnapshot;
 use crate::expr::EvalContext;
+use crate::node::SqlNode;
 use crate::plan::{ForeignKeyPlan, ModifyPlan};
 use crate::table::{IndexCodec, RowEncoder, TableCodec, duplicate_key};
 use crate::types::Datum;
@@ -32,7 +34,7 @@ pub struct BulkRows {
 /// A table that gets rows.
 struct Loaded {
     codec: Arc<TableCodec>,
-    /// The number of its rows in the load; those of its indexes follow.
+    /// The number of its rows in the load; those of its indexes and of its out-of-line values follow.
     number: usize,
     foreign_keys: Vec<Arc<ForeignKeyPlan>>,
     references: References,
@@ -66,7 +68,7 @@ impl BulkRows {
         self.last = *self.places.entry(table).or_insert(self.tables.len());
         if self.last == self.tables.len() {
             self.tables.push(Loaded {
-                number: self.tables.last().map_or(0, |before| before.number + 1 + before.codec.indexes.len()),
+                number: self.tables.last().map_or(0, |before| before.number + 2 + before.codec.indexes.len()),
                 foreign_keys: modify.references.clone(),
                 references: References::new(db, &modify.references, Hold::Each),
                 key: modify.codec.prefix().to_vec(),
@@ -78,6 +80,7 @@ impl BulkRows {
     /// As `gather_encoded`, for a row whose stored columns are set.
     pub fn gather(
         &mut self,
+        node: &SqlNode,
         eval: &EvalContext<'_>,
         values: &[Datum],
         row: &mut RowEncoder<'_>,
@@ -87,7 +90,7 @@ impl BulkRows {
         let mut encoded = std::mem::take(&mut self.row);
         encoded.clear();
         row.finish(&mut encoded)?;
-        self.gather_encoded(eval, values, &encoded, row_id, mark)?;
+        self.gather_encoded(node, eval, values, &encoded, row_id, mark)?;
         self.row = encoded;
         Ok(())
     }
@@ -96,6 +99,7 @@ impl BulkRows {
     /// lowest one is named in errors.
     pub fn gather_encoded(
         &mut self,
+        node: &SqlNode,
         eval: &EvalContext<'_>,
         values: &[Datum],
         row: &[u8],
@@ -106,7 +110,11 @@ impl BulkRows {
         *key = codec.row_key_in(std::mem::take(key), values, row_id)?;
         let key = &*key;
         let unique = (!codec.has_row_id()).then_some(codec.table.primary_key.0);
-        self.load.push(*number, RunWrite { key, row, unique, mark });
+        let shortened = move_out(node, codec, (key, row), |key, value| {
+            let write = RunWrite { key: &key, row: &value, unique: None, mark };
+            self.load.push(*number + 1 + codec.indexes.len(), write);
+        })?;
+        self.load.push(*number, RunWrite { key, row: shortened.as_deref().unwrap_or(row), unique, mark });
         for (at, index) in codec.indexes.iter().enumerate() {
             for entry in index.entries(values, codec.key_suffix(key), eval)? {
                 let unique = entry.exclusive.then_some(index.oid.0);

@@ -7,6 +7,7 @@ use super::key_side::{Leaf, Side, enter_referencing};
 use super::key_value::as_key;
 use crate::access::ExecContext;
 use crate::access::lock::{Taken, policy, take};
+use crate::access::out_of_line::decode_if_passes;
 use crate::access::read::Cursor;
 use crate::catalog::{CatalogSnapshot, IndexState};
 use crate::expr::CallContext;
@@ -14,8 +15,8 @@ use crate::expr::EvalContext;
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, LockWait};
 use crate::plan::{self, ForeignKeyPlan, TableRead};
 use crate::registry::Registry;
-use crate::row::select::passes;
-use crate::table::{IndexCodec, IndexPart, InexactKey, push_key};
+use crate::row::select::decode_and_test;
+use crate::table::{IndexCodec, IndexPart, InexactKey, is_out_of_line, push_key};
 use crate::types::{Datum, TypeRef};
 use crate::words::LockStrength;
 use crate::{Oid, Result, SqlError};
@@ -52,14 +53,17 @@ async fn has_children_in(side: Side<'_>, key: &[&Datum], cx: &mut ExecContext<'_
     let mut values = vec![Datum::Null; child.width()];
     let mut rows = Cursor::open(&read, view, &eval).await?;
     loop {
-        while let Some((row_key, row)) = rows.next_in_block() {
-            child.decode(row_key, row, &read.wanted, &mut values)?;
-            if !passes(&read, &eval, &values)? {
+        while let Some(((row_key, row), view)) = rows.next_with_view() {
+            let passes = match is_out_of_line(row, &read.wanted) {
+                true => Box::pin(decode_if_passes(&read, view, (row_key, row), &eval, &mut values)).await?,
+                false => decode_and_test(&read, (row_key, row), &eval, &mut values)?,
+            };
+            if !passes {
                 continue;
             }
             let row_key = Key::copy_from_slice(row_key);
             let wait = policy(LockWait::Block, &info);
-            match take(cx, &child.table.name, &row_key, seen_at, LockStrength::KeyShare, wait).await? {
+            match take(cx, child, &row_key, seen_at, LockStrength::KeyShare, wait).await? {
                 Taken::Same => return Ok(true),
                 Taken::Gone => {}
                 Taken::Changed(row_key, row) => {

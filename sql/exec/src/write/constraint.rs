@@ -149,6 +149,10 @@ pub(super) fn with_row(
     eval: &EvalContext<'_>,
     values: &[Datum],
 ) -> SqlError {
+    // The caller comes again with the values that it has not fetched.
+    if !to.plan().codec.unfetched(values).is_empty() {
+        return error;
+    }
     let (table, call, values) = (&to.statement.codec.table, &eval.call, to.as_named(values));
     let text = |columns: &mut dyn Iterator<Item = &Column>| {
         row_text(columns.map(|c| (c.ty.oid, values[c.number as usize - 1].clone())), eval)

@@ -8,6 +8,7 @@
 
 use crate::access::deferred::Excluded;
 use crate::access::orphan::Orphans;
+use crate::access::out_of_line::{ValueSource, latest_row};
 use crate::access::{ExecContext, Timing};
 use crate::catalog::schema_name;
 use crate::expr::CallContext;
@@ -148,7 +149,9 @@ impl<'c> Candidate<'c> {
     ) -> Result<Option<Vec<Datum>>> {
         let Some(stored) = view.get(row).await.map_err(txn_error)? else { return Ok(None) };
         let mut values = vec![Datum::Null; self.codec.width()];
-        self.codec.decode(row, &stored, self.codec.live_columns(), &mut values)?;
+        ValueSource::View(view)
+            .decode(self.codec, (row, &stored), self.codec.live_columns(), &mut values)
+            .await?;
         self.exclusion.values(eval, &values)
     }
 
@@ -339,7 +342,7 @@ pub(super) async fn check_deferrable(cx: &mut ExecContext<'_>, since: usize, all
 
 /// What the transaction has written of a row; `None`: it has deleted it.
 async fn written(cx: &mut ExecContext<'_>, codec: &TableCodec, row: &Key) -> Result<Option<Vec<Datum>>> {
-    let Some(stored) = cx.txn.open(cx.node).get_latest(row).await.map_err(txn_error)? else {
+    let Some(stored) = latest_row(cx, codec, row).await? else {
         return Ok(None);
     };
     let mut values = vec![Datum::Null; codec.width()];

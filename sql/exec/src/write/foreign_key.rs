@@ -308,7 +308,7 @@ pub async fn reject_leaving(
     for table in leaves_of(&catalog, &reference.child) {
         let leaf = Leaf::new(&catalog, Side::referencing(reference), table)?;
         let Side { codec, columns } = leaf.side();
-        let mut rows = table_cursor(view.clone(), codec.span());
+        let mut rows = table_cursor(view.clone(), codec.span(), columns);
         let mut values = vec![Datum::Null; codec.width()];
         while rows.refill(codec).await? {
             cx.cancel.check()?;
@@ -370,7 +370,7 @@ pub async fn check_all_references(
     if hold == Hold::EnforcedByWriters {
         references.look_in(view.clone());
     }
-    let mut rows = table_cursor(view, child.span()).with_read_ahead();
+    let mut rows = table_cursor(view, child.span(), &reference.child_columns).with_read_ahead();
     let (mut values, mut count) = (vec![Datum::Null; child.width()], 0);
     while rows.refill(child).await? {
         cx.cancel.check()?;

@@ -5,7 +5,7 @@
 //! probed when the row is written, so that a second inserter waits for the first one; validation at commit remains
 //! authoritative.
 //!
-//! - `insert`, `update`: the three commands. `store`: rows and index entries in the buffer.
+//! - `insert`, `update`: the three commands. `store`: rows and index entries in the buffer; `out_of_line`: their large values.
 //! - `first`: subqueries that run before. `targets`: the rows to change; `row_lock`: their locks and newest versions.
 //! - `lock_batches`: locks of rows that other nodes lead, many with one message.
 //! - `conflict`: ON CONFLICT. `part`: a modification in a statement with data-modifying CTEs; `pipe`: two that alternate.
@@ -25,6 +25,7 @@ mod insert;
 mod instead;
 mod lock_batches;
 mod merge;
+mod out_of_line;
 mod part;
 mod pipe;
 mod row_check;
@@ -105,6 +106,10 @@ pub(super) struct ModifyExecutor<'e, 'c> {
     /// Tracked where both the statement itself and its functions may reach a row a second time.
     changed_keys: Option<ChangedKeys>,
     deferred_locks: Vec<UniqueLock>,
+    /// Some row that was found may have out-of-line values. Until then, no change has to look for them.
+    may_meet_pointers: bool,
+    /// From then on, the committed row that has come with the last lock: it saves a message to its node.
+    last_locked: Option<Box<(txn::Key, bytes::Bytes)>>,
     /// The values of uncorrelated subqueries, which run once.
     subqueries: FxHashMap<SubqueryId, Datum>,
     /// Rows for a RETURNING that needs a query, which runs at the end.
@@ -226,6 +231,8 @@ impl<'e, 'c> ModifyExecutor<'e, 'c> {
             action_sets: None,
             changed_keys: None,
             deferred_locks: vec![],
+            may_meet_pointers: false,
+            last_locked: None,
             subqueries: FxHashMap::default(),
             returned: RowStore::default(),
             after,

@@ -20,6 +20,8 @@ pub struct TableRead {
     pub direction: Direction,
     /// Conjuncts that the access does not already guarantee, over the table's row.
     pub filter: Option<Compiled>,
+    /// Positions of the columns that `filter` reads. `None`: any of `wanted`. Whoever changes `filter` resets it.
+    pub(super) filtered: Option<Vec<usize>>,
     /// The whole filter, when `filter` is only a part of it: for rows that changed since they were found.
     pub recheck: Option<Compiled>,
     /// Positions of the columns to decode.
@@ -210,21 +212,31 @@ impl Access {
 }
 
 impl TableRead {
+    /// Positions of the columns that have to be decoded before `filter` is evaluated.
+    pub fn filter_columns(&self) -> &[usize] {
+        self.filtered.as_ref().unwrap_or(&self.wanted)
+    }
+
     /// Whether it is the model for a table's partitions, which have its keys and indexes. Tables that inherit need not.
     pub(crate) fn is_of_partitions(&self) -> bool {
         self.codec.table.partitioned.is_some()
     }
 
+    /// For an access that guarantees none of the conjuncts.
+    fn filter_by_whole_predicate(&mut self) {
+        (self.filter, self.filtered) = (self.recheck.take().or(self.filter.take()), None);
+    }
+
     /// Makes it the read of the row where a cursor is located.
     pub(crate) fn position_at(&mut self, cursor: &str) {
-        self.filter = self.recheck.take().or(self.filter.take());
+        self.filter_by_whole_predicate();
         self.access = Access::Current(cursor.to_owned());
         (self.rivals, self.request) = (vec![], None);
     }
 
     /// Makes it the read of the rows with some values of `ctid`.
     pub(super) fn find_by_tids(&mut self, tids: Compiled) {
-        self.filter = self.recheck.take().or(self.filter.take());
+        self.filter_by_whole_predicate();
         let columns = self.codec.key_columns().len();
         self.access =
             Access::List(KeyList { index: None, columns, whole: true, items: KeyItems::Tids(tids) });

@@ -5,7 +5,7 @@
 //! `partition_tree`: partitions and inheritance children of the target. `foreign_key`: the keys that a changed row may break.
 //! `trigger`: when triggers run. `row_check`: what policies and views require of rows. `effects`: which expressions wait for
 //! their row; `steps`: how they are evaluated; `stages`: those of INSERT ... SELECT. `execute`: privileges on the functions of
-//! stored expressions. `row_versions`: `old` and `new` in RETURNING.
+//! stored expressions. `row_versions`: `old` and `new` in RETURNING. `unread`: large values that need not be fetched.
 
 mod by_query;
 mod default;
@@ -20,6 +20,7 @@ mod row_versions;
 mod stages;
 mod steps;
 mod trigger;
+mod unread;
 
 use super::SelectPlan;
 use super::access::TableRead;
@@ -74,6 +75,8 @@ pub struct ModifyPlan {
     pub has_side_effects: bool,
     /// Whether an expression calls a volatile function that runs statements, or a default or a check calls any such function.
     pub calls_functions: bool,
+    /// Positions of the columns that can be out of line and whose old values nothing reads.
+    pub unread: Vec<usize>,
     /// Positions of NOT NULL columns.
     pub not_null: Vec<usize>,
     /// Name and expression of every CHECK, over the table's row.
@@ -393,6 +396,7 @@ fn plan_filtered(
         return Err(SqlError::not_built("this system column"));
     }
     shows.versions = compiler.place_row_versions(&mut returning, &mut from_elsewhere)?;
+    let unread = compiler.unread_by_statement(codec.large_columns(), filter.as_ref());
     let filter = filter.map(|filter| compiler.over_found(vec![filter], &mut elsewhere)).transpose()?;
     let action = match &modify.kind {
         ModifyKind::Insert { columns, source, on_conflict, overriding } => {
@@ -407,7 +411,9 @@ fn plan_filtered(
         false => Some(compiler.returning(returning, &from_elsewhere)?),
     };
     let columns = returning.is_some().then(|| super::prepare::output_columns(&modify.returning));
-    let plan = compiler.plan(codec.clone(), action, returning)?;
+    // A query returns whole rows.
+    let unread = if action.read().is_some() { unread } else { vec![] };
+    let plan = compiler.plan(codec.clone(), action, returning, unread)?;
     Ok((ModifyPlan { shows, filter, partition_tree: PartitionTreePlan::of(cx, modify)?, ..plan }, columns))
 }
 
@@ -418,7 +424,7 @@ pub fn plan_referential(cx: &PlanContext, table: Oid) -> Result<ModifyPlan> {
     let compiler = RowCompiler::without_statement(cx, &codec, &modify);
     let partition_tree =
         codec.table.partitioned.as_ref().map(|_| PartitionTreePlan::new(cx.catalog.clone(), table));
-    let plan = compiler.plan(codec.clone(), ModifyAction::Referential, None)?;
+    let plan = compiler.plan(codec.clone(), ModifyAction::Referential, None, vec![])?;
     Ok(ModifyPlan { partition_tree: partition_tree.transpose()?, ..plan })
 }
 
@@ -467,12 +473,13 @@ impl RowCompiler<'_> {
         }
     }
 
-    /// The action with every check of the table's rows.
+    /// The action with every check of the table's rows. The statement itself reads none of the columns `unread`.
     fn plan(
         &self,
         codec: Arc<TableCodec>,
         action: ModifyAction,
         returning: Option<RowExprs>,
+        mut unread: Vec<usize>,
     ) -> Result<ModifyPlan> {
         let catalog = &self.cx.catalog;
         let is_replica = self.cx.info.plan_settings().is_replica;
@@ -500,6 +507,7 @@ impl RowCompiler<'_> {
         for check in self.table.checks.iter().filter(|check| !check.not_enforced).chain(&periods) {
             let mut expr = self.calling_tree(&check.expr, Some(self.table), TypeRef::of(Oid::BOOL))?;
             crate::ir::expand::expand_own_row(&mut expr, self.table, catalog)?;
+            unread::remove_read(&mut unread, &expr);
             if bind::body::needs_session(catalog, &expr)
                 || !super::sequence_calls([&expr].into_iter())?.is_empty()
             {
@@ -509,8 +517,9 @@ impl RowCompiler<'_> {
                 checks.push((check.name.clone(), self.row_expr(&expr)?));
             }
         }
-        Ok(ModifyPlan {
+        let plan = ModifyPlan {
             action,
+            unread,
             not_null: self.table.live_columns().filter(|c| c.not_null).map(position).collect(),
             checks,
             calling_checks,
@@ -529,7 +538,8 @@ impl RowCompiler<'_> {
             partition_tree: None,
             first: None,
             codec,
-        })
+        };
+        Ok(plan.with_reads_of_table(catalog))
     }
 
     /// An expression over the table's row (range 0).

@@ -278,6 +278,7 @@ impl Chooser<'_> {
     fn read(&self, choice: Choice, first: &[usize], limited: bool, wanted: Vec<usize>) -> Result<TableRead> {
         let Reached { mut read, rest, .. } = self.reach(choice, first, limited, wanted);
         read.recheck = if rest.len() == self.conjuncts.len() { None } else { self.whole_filter()? };
+        read.filtered = super::select::wanted_columns(rest.iter(), self.range, self.codec.width());
         read.filter = match rest.len() {
             0 => None,
             1 => Some(self.compile(&rest[0])?),
@@ -306,6 +307,7 @@ impl Chooser<'_> {
             access,
             direction,
             filter: None,
+            filtered: None,
             recheck: None,
             wanted,
             ordered: presorted == self.order_by.len(),

@@ -3,6 +3,7 @@
 use super::columnar::ColumnarFormat;
 use super::current::UserTypes;
 use super::index::IndexCodec;
+use super::out_of_line::{OutOfLine, is_out_of_line};
 use super::path_column::PathColumn;
 use super::shadow_table::ShadowTable;
 use super::stats::TableCounters;
@@ -15,7 +16,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::{Arc, OnceLock};
 use storage::engine::Span;
 use storage::key::{ColumnOrder, KeyDatum, KeyKind, KeyReader, KeyWriter, prefix_span, table_prefix};
-use storage::row::{Layout, Presence, RowReader, RowWriter, layout_id};
+use storage::row::{Layout, Presence, RowReader, RowWriter, has_pointers, layout_id};
 
 /// Bytes that a key gets beside its prefix at first: two integers or a short text.
 const KEY_ROOM: usize = 24;
@@ -34,6 +35,26 @@ struct CompiledLayout {
     layout: Layout,
     /// By column position: index in the layout.
     place: Vec<Option<usize>>,
+}
+
+impl CompiledLayout {
+    /// Fails if one of the `wanted` columns is out of line: it would read as empty.
+    #[inline]
+    fn open<'r>(&'r self, row: &'r [u8], wanted: &[usize]) -> Result<RowReader<'r>> {
+        if has_pointers(row) {
+            self.open_with_pointers(row, wanted)
+        } else {
+            Ok(RowReader::new(&self.layout, row)?)
+        }
+    }
+
+    #[inline(never)]
+    fn open_with_pointers<'r>(&'r self, row: &'r [u8], wanted: &[usize]) -> Result<RowReader<'r>> {
+        if is_out_of_line(row, wanted) {
+            return Err(SqlError::internal("an out-of-line value was not fetched"));
+        }
+        Ok(RowReader::ignoring_pointers(&self.layout, row)?)
+    }
 }
 
 /// A row being processed. What is not set is null.
@@ -61,7 +82,7 @@ impl<'c> RowEncoder<'c> {
 
     /// Sets columns from a stored row of another version of the table, in which they have the same types.
     pub fn copy(&mut self, from: &TableCodec, (key, row): (&[u8], &[u8]), columns: &[usize]) -> Result<()> {
-        let (row, places) = from.open_row(row)?;
+        let (row, places) = from.open_row(row, columns)?;
         for &column in columns {
             match (places[column], self.places[column]) {
                 (Some(old), Some(new)) if !row.is_null(old) => self.row.copy(new, &row, old),
@@ -97,6 +118,7 @@ pub struct TableCodec {
     key: Vec<KeyColumn>,
     layouts: Vec<CompiledLayout>,
     user_types: UserTypes,
+    pub(super) out_of_line: OutOfLine,
     /// Those of the table, then what its writers keep of its shadow table.
     pub indexes: Vec<IndexCodec>,
     /// Of a collection: the position of its documents, whose `_id` is the primary key.
@@ -157,6 +179,7 @@ impl TableCodec {
         Ok(Arc::new(TableCodec {
             missing: missing.collect::<Result<_>>()?,
             user_types: UserTypes::of(&types, catalog),
+            out_of_line: OutOfLine::of(table, &types),
             prefix: table_prefix(table.storage_id, 0),
             layouts: table.layouts.iter().map(|layout| compile_layout(layout, &types)).collect(),
             live: table.live_columns().map(|column| position(column.number)).collect(),
@@ -373,11 +396,11 @@ impl TableCodec {
         })
     }
 
-    /// Reads the `wanted` columns (positions, ascending not required) of a row into their slots of `out`.
+    /// Reads the `wanted` columns (positions, ascending not required) of a row into their slots of `out`. They must be in line.
     pub fn decode(&self, key: &[u8], row: &[u8], wanted: &[usize], out: &mut [Datum]) -> Result<()> {
         let id = layout_id(row)?;
         let compiled = self.layout(id)?;
-        let reader = RowReader::new(&compiled.layout, row)?;
+        let reader = compiled.open(row, wanted)?;
         let mut from_key_wanted = false;
         for &column in wanted {
             match compiled.place.get(column).copied().flatten() {
@@ -410,10 +433,14 @@ impl TableCodec {
         self.user_types.version
     }
 
-    /// A row's columns, and the place of each of the table's columns among them.
-    pub fn open_row<'r>(&'r self, row: &'r [u8]) -> Result<(RowReader<'r>, &'r [Option<usize>])> {
+    /// A row's columns, and the place of each of the table's columns among them. Only the `wanted` ones may be read.
+    pub fn open_row<'r>(
+        &'r self,
+        row: &'r [u8],
+        wanted: &[usize],
+    ) -> Result<(RowReader<'r>, &'r [Option<usize>])> {
         let compiled = self.layout(layout_id(row)?)?;
-        Ok((RowReader::new(&compiled.layout, row)?, &compiled.place))
+        Ok((compiled.open(row, wanted)?, &compiled.place))
     }
 
     /// The value of a column that is not in the row's bytes: of the key, or what older rows show.

@@ -4,6 +4,7 @@
 //! under whatever key it is now (`follow`): the predicate is rechecked on it, and a row that no longer fits is left out.
 
 use super::ExecContext;
+use super::out_of_line::{ValueSource, latest_row};
 use crate::catalog::store::{descriptor_key, name_key};
 use crate::expr::EvalContext;
 use crate::info::SessionInfo;
@@ -185,15 +186,17 @@ fn storage_of(key: &Key) -> Option<u64> {
     split_table_prefix(key).ok().map(|(prefix, _)| prefix.sid)
 }
 
-/// Locks a row that a snapshot at `since`, the statement's or a newer one, has, and says what it is now.
+/// Locks a row that a snapshot at `since`, the statement's or a newer one, has, and says what it is now. A changed row has
+/// all its values in line.
 pub async fn take(
     cx: &mut ExecContext<'_>,
-    table: &str,
+    codec: &TableCodec,
     key: &Key,
     since: Ts,
     strength: LockStrength,
     wait: WaitPolicy,
 ) -> Result<Taken> {
+    let table = &codec.table.name;
     let locked = lock_row(cx, table, key, strength.into(), wait, Known::Seen).await?;
     if locked.skipped {
         return Ok(Taken::Gone);
@@ -204,7 +207,7 @@ pub async fn take(
     let Some(key) = follow(cx, table, key.clone(), since, strength.into(), wait).await? else {
         return Ok(Taken::Gone);
     };
-    let newest = cx.txn.open(cx.node).get_latest(&key).await.map_err(txn_error)?;
+    let newest = latest_row(cx, codec, &key).await?;
     Ok(newest.map_or(Taken::Gone, |row| Taken::Changed(key, row)))
 }
 
@@ -216,18 +219,17 @@ pub async fn take_selected(
     lock: &RowLock,
 ) -> Result<Taken> {
     let (wait, since) = (policy(lock.wait, cx.info), cx.txn.open(cx.node).statement_ts());
-    match take(cx, &codec.table.name, key, since, lock.strength, wait).await? {
+    match take(cx, codec, key, since, lock.strength, wait).await? {
         // Only KEY SHARE gets here. The query goes on with the version of its snapshot.
         Taken::Changed(now, row) if cx.txn.options().isolation.keeps_snapshot() => {
-            match cx.txn.view(cx.node).get(key).await.map_err(txn_error)? {
-                Some(seen)
-                    if now == *key
-                        && unique_values(cx, codec, key, &seen)? == unique_values(cx, codec, key, &row)? =>
-                {
-                    Ok(Taken::Same)
+            let view = cx.txn.view(cx.node);
+            if let Some(seen) = view.get(key).await.map_err(txn_error)?.filter(|_| now == *key) {
+                let seen = ValueSource::View(&view).inline(codec, (key, &seen), codec.live_columns()).await?;
+                if unique_values(cx, codec, key, &seen)? == unique_values(cx, codec, key, &row)? {
+                    return Ok(Taken::Same);
                 }
-                _ => Err(txn_error(txn::Error::WriteConflict { key: now })),
             }
+            Err(txn_error(txn::Error::WriteConflict { key: now }))
         }
         taken => Ok(taken),
     }

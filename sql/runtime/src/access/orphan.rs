@@ -8,6 +8,7 @@
 //! thus stays in the index under its old value.
 
 use super::ExecContext;
+use super::out_of_line::ValueSource;
 use crate::expr::EvalContext;
 use crate::table::{IndexCodec, TableCodec};
 use crate::types::Datum;
@@ -41,7 +42,8 @@ impl Orphans<'_> {
     ) -> Result<bool> {
         let mut values = vec![Datum::Null; self.codec.width()];
         let columns = self.index.columns_read();
-        self.codec.decode(key, row, columns.as_deref().unwrap_or(self.codec.live_columns()), &mut values)?;
+        let columns = columns.as_deref().unwrap_or(self.codec.live_columns());
+        ValueSource::View(view).decode(self.codec, (key, row), columns, &mut values).await?;
         let current = match self.index.entries(&values, self.codec.key_suffix(key), &self.eval) {
             Ok(current) => current,
             Err(error) if error.code() == SqlState::QUERY_CANCELED => return Err(error),

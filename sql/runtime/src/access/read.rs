@@ -14,6 +14,7 @@ pub(super) use span::{push_value, span_of};
 use super::candidates::Candidates;
 use super::multikey::{self, SeenRows};
 use super::orphan::Orphans;
+use super::out_of_line::{any_out_of_line, inline_rows};
 use crate::expr::{CallContext, EvalContext};
 use crate::info::SessionInfo;
 use crate::plan::{Access, BlockSample, TableRead};
@@ -23,8 +24,10 @@ use crate::types::Datum;
 use crate::{Result, SqlError, txn_error};
 use read_ahead::ReadAhead;
 use span::listed;
+use std::ops::Range;
 use storage::engine::{Direction, Span};
 use storage::key::{KeyWriter, prefix_end};
+use storage::row::has_pointers;
 use txn::{Key, KvBlock, Lookup, ReadView, Scan};
 
 /// Rows and bytes that one block of a scan holds at most.
@@ -67,6 +70,10 @@ pub struct Cursor {
     seen: Option<Box<SeenRows>>,
     /// The session that computes entries, if the index may have orphans.
     session: Option<Box<SessionInfo>>,
+    /// The columns that its blocks have in line.
+    inlined: Vec<usize>,
+    /// A block as it is stored, and its rows that have not gone out: with their values they may fill many blocks.
+    pending: Option<Box<(KvBlock, Range<usize>)>>,
 }
 
 enum ReadSource {
@@ -130,6 +137,8 @@ impl Cursor {
             counted: None,
             is_covering: false,
             seen: None,
+            inlined: vec![],
+            pending: None,
             session: access
                 .index()
                 .filter(|at| codec.indexes[*at].may_have_orphans)
@@ -228,6 +237,36 @@ impl Cursor {
         Cursor { reads_all: true, ..self }
     }
 
+    /// Makes a new cursor fetch the out-of-line values of some columns for all its rows.
+    pub fn inlining(mut self, columns: Vec<usize>) -> Cursor {
+        self.inlined = columns;
+        self.note_pointers();
+        self
+    }
+
+    /// Sets a new block aside if it lacks values.
+    fn note_pointers(&mut self) {
+        if !self.block.iter().any(|(_, row)| has_pointers(row)) {
+            return;
+        }
+        // A suspended portal fetches values long after their rows.
+        self.view = self.view.clone().pinned();
+        if any_out_of_line(&self.block, &self.inlined) {
+            let rows = 0..self.block.len();
+            self.pending = Some(Box::new((std::mem::take(&mut self.block), rows)));
+        }
+    }
+
+    /// Makes the next rows that were set aside the current block.
+    async fn take_pending(&mut self, codec: &TableCodec) -> Result<()> {
+        if let Some((stored, rows)) = self.pending.as_deref_mut() {
+            self.block = inline_rows(&self.view, codec, &self.inlined, stored, rows).await?;
+            self.at = 0;
+        }
+        self.pending.take_if(|pending| pending.1.is_empty());
+        Ok(())
+    }
+
     /// `keys` are ascending.
     fn start_keys(&mut self, mut keys: Vec<Key>) {
         if self.direction == Direction::Reverse {
@@ -267,17 +306,23 @@ impl Cursor {
 
     /// The next row of the current block: key and row bytes.
     pub fn next_in_block(&mut self) -> Option<(&[u8], &[u8])> {
+        self.next_with_view().map(|(stored, _)| stored)
+    }
+
+    /// As `next_in_block`, with the view that has the row's out-of-line values.
+    #[inline]
+    pub fn next_with_view(&mut self) -> Option<((&[u8], &[u8]), &ReadView)> {
         if self.at >= self.block.len() {
             return None;
         }
         self.at += 1;
         let at = self.at - 1;
-        Some((self.block.key(at), self.block.row(at)))
+        Some(((self.block.key(at), self.block.row(at)), &self.view))
     }
 
     /// Whether it is known to have no more rows.
     pub fn is_at_end(&self) -> bool {
-        self.at >= self.block.len() && !self.more
+        self.at >= self.block.len() && !self.more && self.pending.is_none()
     }
 
     /// What `next_in_block` has not returned yet.
@@ -304,7 +349,7 @@ impl Cursor {
                 other => other,
             };
         }
-        while self.more {
+        while self.more && self.pending.is_none() {
             self.block.clear();
             self.at = 0;
             let rows = self.ahead;
@@ -343,10 +388,16 @@ impl Cursor {
             if !self.block.is_empty() {
                 self.max_fetched = 1 + FETCH_BYTES * self.block.len() / self.block.bytes().max(1);
                 codec.count_rows(self.counted, self.block.len());
-                return Ok(true);
+                self.note_pointers();
+                if self.pending.is_none() {
+                    return Ok(true);
+                }
             }
         }
-        Ok(false)
+        if self.pending.is_none() {
+            return Ok(false);
+        }
+        Box::pin(self.take_pending(codec)).await.map(|()| true)
     }
 }
 
@@ -444,8 +495,9 @@ async fn fetch_rows(
     Ok(())
 }
 
-/// Rows of a span of the primary index, for code that reads a whole table (backfills, checks).
-pub fn table_cursor(view: ReadView, span: Span) -> Cursor {
+/// Rows of a span of the primary index, for code that reads a whole table (backfills, checks). They have
+/// `columns` in line.
+pub fn table_cursor(view: ReadView, span: Span, columns: &[usize]) -> Cursor {
     let scan = view.scan(span, Direction::Forward);
     Cursor {
         view,
@@ -463,6 +515,8 @@ pub fn table_cursor(view: ReadView, span: Span) -> Cursor {
         is_covering: false,
         seen: None,
         session: None,
+        inlined: columns.to_vec(),
+        pending: None,
     }
 }
 
@@ -474,17 +528,22 @@ pub struct TableReader {
 impl TableReader {
     pub async fn all(codec: &TableCodec, cx: &mut super::ExecContext<'_>) -> Result<TableReader> {
         let view = cx.txn.fresh_view(cx.node).await?;
-        Ok(TableReader { cursor: table_cursor(view, codec.span()) })
+        Ok(TableReader { cursor: table_cursor(view, codec.span(), codec.live_columns()) })
     }
 
     /// The rows of a span of the table, as `view` shows them; the first block has `rows` at most.
-    pub fn over(view: ReadView, span: Span, rows: usize) -> TableReader {
-        TableReader { cursor: Cursor { ahead: rows, ..table_cursor(view, span) } }
+    pub fn over(view: ReadView, span: Span, columns: &[usize], rows: usize) -> TableReader {
+        TableReader { cursor: Cursor { ahead: rows, ..table_cursor(view, span, columns) } }
     }
 
     /// Fetches the next block; `false` at the end.
     pub async fn refill(&mut self, codec: &TableCodec) -> Result<bool> {
         self.cursor.refill(codec).await
+    }
+
+    /// Only these columns will be decoded.
+    pub fn of_columns(self, columns: &[usize]) -> TableReader {
+        TableReader { cursor: self.cursor.inlining(columns.to_vec()) }
     }
 
     /// For a pass over all rows.

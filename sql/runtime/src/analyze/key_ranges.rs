@@ -7,7 +7,7 @@
 //! the table's rows.
 
 use super::blocking_task;
-use super::sample::{Sample, SampledRow, decode};
+use super::sample::{Sample, SampledRow, fetch, full_bytes};
 use crate::cancel::CancelToken;
 use crate::catalog::key_kind;
 use crate::table::TableCodec;
@@ -17,6 +17,7 @@ use rand::Rng;
 use rand::rngs::StdRng;
 use std::cmp::Ordering;
 use storage::engine::{Direction, Span};
+use storage::row::full_length;
 use txn::{KvBlock, ReadView};
 
 /// Cells of a table; of one with wide rows only as many as have key ranges of `ALL_BYTES`.
@@ -84,14 +85,25 @@ pub(super) async fn sample(
         };
         let (weight, first) = (share / cell.share, rows as u64);
         let before = walk.last(Span { lo: codec.span().lo, hi: cell.span.lo }).await?;
-        let mut before = before.iter().next().map(|(key, row)| decode(codec, key, row)).transpose()?;
-        for ((key, row), place) in key_range.iter().zip(first..) {
-            let values = decode(codec, key, row)?;
+        let mut before = match before.is_empty() {
+            true => None,
+            false => Some(fetch(view, codec, before.key(0), before.row(0)).await?),
+        };
+        for (at, place) in (0..key_range.len()).zip(first..) {
+            let row = key_range.row(at);
+            let values = fetch(view, codec, key_range.key(at), row).await?;
             let repeats = repeats(codec, before.as_deref(), &values);
             before = Some(values.clone());
             // The smallest of the numbers that all the rows it represents would draw.
             let drawn = (random.random::<u64>() as f64 / weight) as u64;
-            sample.offer(SampledRow { drawn, place, key_range: first, bytes: row.len(), values, repeats });
+            sample.offer(SampledRow {
+                drawn,
+                place,
+                key_range: first,
+                bytes: full_length(row),
+                values,
+                repeats,
+            });
         }
         weights.push((weight, weight * key_range.len() as f64));
         rows += weight * key_range.len() as f64;
@@ -146,7 +158,7 @@ impl Walk<'_> {
         tokio::task::yield_now().await;
         let mut scan = self.view.scan(cell.span.clone(), Direction::Forward);
         let (mut rows, mut block) = (KvBlock::default(), KvBlock::default());
-        while rows.len() <= KEY_RANGE_ROWS && (rows.len() < 2 || rows.bytes() < KEY_RANGE_BYTES) {
+        while rows.len() <= KEY_RANGE_ROWS && (rows.len() < 2 || full_bytes(&rows) < KEY_RANGE_BYTES) {
             let wanted = KEY_RANGE_ROWS + 1 - rows.len();
             if !scan.next_block(wanted, KEY_RANGE_BYTES, &mut block).await.map_err(txn_error)? {
                 return Ok(Found::KeyRange(rows));

@@ -2,6 +2,7 @@
 //! of several tables merge into a sample of all their rows.
 
 use super::blocking_task;
+use crate::access::out_of_line::{ValueSource, any_out_of_line, inline_rows};
 use crate::cancel::CancelToken;
 use crate::catalog::ColumnMap;
 use crate::statistics::TARGET;
@@ -12,6 +13,7 @@ use rand::Rng;
 use rand::rngs::StdRng;
 use std::sync::Arc;
 use storage::engine::Direction;
+use storage::row::full_length;
 use txn::{KvBlock, ReadView};
 
 /// Rows of a sample: enough for a histogram of `TARGET` steps (PostgreSQL takes 300 a step).
@@ -38,7 +40,7 @@ pub(super) struct SampledRow {
     pub(super) place: u64,
     /// The place of the first of the neighbours that it was picked with; its own if it was picked alone.
     pub(super) key_range: u64,
-    /// As it is stored.
+    /// As it is stored, with its values in line.
     pub(super) bytes: usize,
     pub(super) values: Vec<Datum>,
     /// By column: the row before it has the same value. Empty if it was picked alone.
@@ -75,18 +77,35 @@ impl Sample {
         let (mut sample, mut block, mut bytes) = (Sample::default(), KvBlock::default(), 0);
         while scan.next_block(4096, 4 << 20, &mut block).await.map_err(txn_error)? {
             cancel.check()?;
-            bytes += block.bytes();
+            bytes += full_bytes(&block);
             if sample.rows > budget.rows || bytes > budget.bytes {
                 return Ok(None);
             }
-            let codec = codec.clone();
-            (sample, block, random) = blocking_task(move || {
-                sample.draw_from(&codec, &block, &mut random)?;
-                Ok((sample, block, random))
-            })
-            .await?;
+            if !any_out_of_line(&block, codec.live_columns()) {
+                (sample, block, random) = sample.draw_off_thread(codec.clone(), block, random).await?;
+                continue;
+            }
+            let mut rows = 0..block.len();
+            while !rows.is_empty() {
+                cancel.check()?;
+                let inlined = inline_rows(view, codec, codec.live_columns(), &block, &mut rows).await?;
+                (sample, _, random) = sample.draw_off_thread(codec.clone(), inlined, random).await?;
+            }
         }
         Ok(Some(sample))
+    }
+
+    async fn draw_off_thread(
+        mut self,
+        codec: Arc<TableCodec>,
+        block: KvBlock,
+        mut random: StdRng,
+    ) -> Result<(Sample, KvBlock, StdRng)> {
+        blocking_task(move || {
+            self.draw_from(&codec, &block, &mut random)?;
+            Ok((self, block, random))
+        })
+        .await
     }
 
     fn draw_from(&mut self, codec: &TableCodec, block: &KvBlock, random: &mut StdRng) -> Result<()> {
@@ -166,7 +185,17 @@ impl Sample {
     }
 }
 
-pub(super) fn decode(codec: &TableCodec, key: &[u8], row: &[u8]) -> Result<Vec<Datum>> {
+/// Returns the bytes of a block with its out-of-line values.
+pub(super) fn full_bytes(block: &KvBlock) -> usize {
+    block.iter().map(|(key, row)| key.len() + full_length(row)).sum()
+}
+
+/// Decodes a row that may have out-of-line values.
+pub(super) async fn fetch(view: &ReadView, codec: &TableCodec, key: &[u8], row: &[u8]) -> Result<Vec<Datum>> {
+    decode(codec, key, &ValueSource::View(view).inline(codec, (key, row), codec.live_columns()).await?)
+}
+
+fn decode(codec: &TableCodec, key: &[u8], row: &[u8]) -> Result<Vec<Datum>> {
     let mut values = vec![Datum::Null; codec.width()];
     codec.decode(key, row, codec.live_columns(), &mut values)?;
     Ok(values)

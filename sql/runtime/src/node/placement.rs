@@ -1,9 +1,11 @@
 //! What the catalog asks of the nodes that store each key span, and what is in a span.
 
 use super::SqlNode;
-use crate::catalog::keys::stored_prefixes;
+use crate::Oid;
+use crate::catalog::keys::{out_of_line_prefix, stored_prefixes};
 use crate::catalog::{CatalogSnapshot, Descriptor, schema_name, storage_of};
 use crate::quote::quote_identifier;
+use crate::table::TableCodec;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::engine::Span;
@@ -25,6 +27,10 @@ impl SqlNode {
     }
 }
 
+pub(super) fn may_have_large_values(catalog: &CatalogSnapshot, table: Oid) -> bool {
+    TableCodec::of(catalog, table).is_ok_and(|codec| !codec.large_columns().is_empty())
+}
+
 /// Names all that has keys in some spans: the tables and indexes of these databases, large objects and commit marks.
 pub fn contents_of(catalogs: &[Arc<CatalogSnapshot>], spans: &SpanSet) -> Vec<String> {
     let mut found = vec![];
@@ -38,6 +44,13 @@ pub fn contents_of(catalogs: &[Arc<CatalogSnapshot>], spans: &SpanSet) -> Vec<St
                 None => format!("table {shown}"),
                 Some(index) => format!("index {} of table {shown}", quote_identifier(&index.name)),
             }));
+            let rows = stored_prefixes(catalog, table).next();
+            if rows.is_some_and(|(_, rows)| !spans.meets(&prefix_span(&rows)))
+                && spans.meets(&prefix_span(&out_of_line_prefix(table)))
+                && may_have_large_values(catalog, table.oid)
+            {
+                found.push(format!("the large values of table {shown}, if it has any"));
+            }
         }
         found.extend(catalog.objects().filter_map(|object| match &**object {
             Descriptor::ShadowTable(shadow) if spans.meets(&storage_of(&shadow.table)) => {

@@ -18,7 +18,7 @@ use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
 use storage::engine::RangeId;
 use storage::key::{ColumnOrder, KeyKind, KeyWriter};
-use txn::SplitAt;
+use txn::{SpanSet, SplitAt};
 
 impl SqlNode {
     /// Splits the range that holds `value` of one member, unless it begins there. Returns the range that holds it afterwards.
@@ -41,6 +41,17 @@ impl SqlNode {
                 self.db.split_range(&range, SplitAt::Spans(given)).await.map_err(txn_error)?;
             }
         }
+    }
+
+    /// Adds to a group the out-of-line values that its tables have within some spans.
+    async fn with_values(&self, mut group: TableGroup, within: &SpanSet) -> Result<TableGroup> {
+        for values in group.out_of_line_values() {
+            let spans = within.intersection(&values.span().into());
+            if !spans.is_empty() && self.db.approx_bytes_of(spans).await.map_err(txn_error)? > 0 {
+                group.add(values);
+            }
+        }
+        Ok(group)
     }
 
     /// The groups of all databases.

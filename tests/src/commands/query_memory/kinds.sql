@@ -150,7 +150,7 @@ DECLARE c SCROLL CURSOR FOR SELECT id = 1, body FROM wide; MOVE LAST IN c; FETCH
 CREATE TEMPORARY TABLE made AS TABLE wide; SELECT count(*) = $N FROM made;
 
 -- write-loop
-CREATE TEMPORARY TABLE made (body text);
+CREATE TEMPORARY TABLE made (body text); ALTER TABLE made ALTER body SET STORAGE EXTERNAL;
 DO 'BEGIN FOR n IN 1..$N LOOP INSERT INTO made VALUES (repeat(md5(n::text), 3125)); END LOOP; END'; SELECT count(*) = $N FROM made;
 
 -- write-returning

@@ -45,7 +45,8 @@ pub struct Column {
     pub not_null_name: Option<String>,
 }
 
-/// Column options that affect no result: they are stored, shown and dumped. The codes are PostgreSQL's.
+/// Column options that affect no result: they are stored, shown and dumped, and `storage` says where large
+/// values go. The codes are PostgreSQL's.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ColumnHints {
     /// Of `ANALYZE`.

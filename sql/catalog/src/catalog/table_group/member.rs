@@ -30,7 +30,7 @@ impl GroupValue {
 #[derive(Clone, Debug)]
 pub struct GroupMember {
     pub table: Oid,
-    /// `None`: the rows.
+    /// `None`: the rows, or their out-of-line values.
     pub index: Option<Oid>,
     /// The base type of the column.
     pub ty: TypeRef,

@@ -5,17 +5,21 @@
 use super::oids::Renumbering;
 use super::source::RestoreSource;
 use crate::access::ExecContext;
+use crate::catalog::keys::out_of_line_prefix;
 use crate::catalog::{CatalogSnapshot, TableDescriptor};
 use crate::ddl::duplicate::copy_rows;
 use crate::ddl::fill::Filler;
 use crate::ddl::migrate::partition_of;
-use crate::ddl::rewrite::write_row;
+use crate::ddl::rewrite::{filled_indexes, write_row};
 use crate::expr::{CallContext, DomainRules, EvalContext};
+use crate::shared::backups::SnapshotScan;
 use crate::table::{Partitions, TableCodec};
 use crate::types::{ArrayValue, Datum, TypeLookup, TypeRef};
 use crate::{Oid, Result, SqlError, txn_error};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use storage::key::prefix_span;
 use txn::KvBlock;
 
 pub(super) fn has_user_types(table: &TableDescriptor) -> bool {
@@ -69,8 +73,7 @@ impl Translation<'_> {
         for table in wanted {
             let new = TableCodec::of(self.here, self.oids.of(*table))?;
             let first = indexes.len();
-            indexes.push(new.table.primary_key);
-            indexes.extend(new.indexes.iter().map(|index| index.oid));
+            indexes.extend(filled_indexes(&new));
             targets.insert(*table, (first, new));
         }
         let mut filler = Filler::new(cx, indexes);
@@ -80,9 +83,11 @@ impl Translation<'_> {
         let eval = EvalContext { call: CallContext::new(&owner, self.here), params: &[] };
         let (mut scan, mut block) = (self.source.data_snapshot.scan(old.span()), KvBlock::default());
         let mut values = vec![Datum::Null; old.width()];
+        let mut large = LargeValues { source: self.source, scan: None, block: KvBlock::default(), at: 0 };
         while scan.next_block(&mut block).await? {
             for at in 0..block.len() {
-                old.decode(block.key(at), block.row(at), old.live_columns(), &mut values)?;
+                let whole = large.inline(&old, block.key(at), block.row(at)).await?;
+                old.decode(block.key(at), &whole, old.live_columns(), &mut values)?;
                 let table =
                     partitions.as_ref().map_or(Ok(stored), |all| partition_of(all, &eval, &values))?;
                 let Some((first, new)) = targets.get(&table) else { continue };
@@ -95,8 +100,9 @@ impl Translation<'_> {
                 let mut row = vec![];
                 new.encode_row(&values, &mut row)?;
                 write_row(cx, &mut filler, new, (&values, &row), &eval).await?;
+                filler.write_if_full(cx).await?;
             }
-            filler.write_if_full(cx).await?;
+            cx.cancel.check()?;
         }
         cx.info.end_security_context(&owner);
         filler.finish(cx).await?;
@@ -144,6 +150,45 @@ impl Translation<'_> {
             }
         }
         Ok(changed)
+    }
+}
+
+/// Reads the out-of-line values of a table in a backup, which have the order of their rows.
+struct LargeValues<'s> {
+    source: &'s RestoreSource,
+    /// It is opened for the first value.
+    scan: Option<Box<dyn SnapshotScan>>,
+    block: KvBlock,
+    at: usize,
+}
+
+impl LargeValues<'_> {
+    /// Returns the next row with its values in line.
+    async fn inline<'r>(&mut self, codec: &TableCodec, key: &[u8], row: &'r [u8]) -> Result<Cow<'r, [u8]>> {
+        let mut values = vec![];
+        for key in codec.value_keys((key, row), codec.live_columns())? {
+            values.push(self.skip_to(&codec.table, &key).await?);
+        }
+        if values.is_empty() {
+            return Ok(Cow::Borrowed(row));
+        }
+        codec.inline(row, codec.live_columns(), &values)?.map(Cow::Owned).ok_or_else(|| codec.missing_value())
+    }
+
+    async fn skip_to(&mut self, table: &TableDescriptor, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        let scan = self
+            .scan
+            .get_or_insert_with(|| self.source.data_snapshot.scan(prefix_span(&out_of_line_prefix(table))));
+        loop {
+            if let Some(at) = (self.at..self.block.len()).find(|at| self.block.key(*at) >= key) {
+                self.at = at;
+                return Ok((self.block.key(at) == key).then(|| self.block.row(at).to_vec()));
+            }
+            self.at = 0;
+            if !scan.next_block(&mut self.block).await? {
+                return Ok(None);
+            }
+        }
     }
 }
 

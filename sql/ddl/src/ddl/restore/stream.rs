@@ -7,7 +7,7 @@
 use crate::access::ExecContext;
 use crate::catalog::store::unfinished_key;
 use crate::catalog::{CatalogSnapshot, TableDescriptor, storage_of};
-use crate::ddl::duplicate::prefixes_of;
+use crate::ddl::duplicate::{prefixes_of, require_formats};
 use crate::node::SqlNode;
 use crate::shared::backups::DataSnapshot;
 use crate::{Result, txn_error};
@@ -36,6 +36,7 @@ pub(super) async fn copy_rows(
     cx.txn.open(cx.node).require_alive(record.clone());
     batch.put_own(record.clone(), to.hi.clone().into());
     while scan.next_block(&mut block).await? {
+        require_formats(cx.node, &block)?;
         for (old, row) in block.iter().filter(|(old, _)| wanted.iter().any(|start| old.starts_with(start))) {
             batch.put_own([&to.lo[..], &old[from.lo.len()..]].concat().into(), row.to_vec().into());
             bytes += old.len() + row.len();

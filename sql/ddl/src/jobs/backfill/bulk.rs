@@ -104,7 +104,7 @@ impl Filler<'_> {
         let (inputs, mut values) =
             (codec.inputs_of(self.built.iter().copied()), vec![Datum::Null; codec.width()]);
         let mut reader =
-            TableReader::over(ingest.view().clone(), self.rest(&record), BLOCK).with_read_ahead();
+            TableReader::over(ingest.view().clone(), self.rest(&record), &inputs, BLOCK).with_read_ahead();
         let (mut run, mut rows) = (Run::new(self.built.len()), 0);
         let step = 'rows: loop {
             // Rows that are added after the snapshot get their entries from their writers.
@@ -146,7 +146,7 @@ impl Filler<'_> {
     async fn no_keys(&self, db: &TxnDb, ingest: &Ingest) -> Result<Option<KnownKeys>> {
         for index in &self.built {
             if !self.is_unique()
-                || TableReader::over(ingest.view().clone(), index.span(), 1).refill(self.codec).await?
+                || TableReader::over(ingest.view().clone(), index.span(), &[], 1).refill(self.codec).await?
             {
                 return Ok(None);
             }

@@ -9,6 +9,7 @@ use super::{Found, Row, Search, Stage};
 use crate::access::CatalogSource;
 use crate::access::child_tables::read_of;
 use crate::access::instrument::Measured;
+use crate::access::out_of_line::decode_if_passes;
 use crate::access::read::{Cursor, lookup, whole_key};
 use crate::access::shown_writer;
 use crate::expr::SetFunction;
@@ -21,8 +22,8 @@ use crate::plan::{
     PartitionTreeRead, TableRead,
 };
 use crate::resources::{RowStore, StoreReader};
-use crate::row::select::passes;
-use crate::table::system_value;
+use crate::row::select::decode_and_test;
+use crate::table::{is_out_of_line, system_value};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
 use bytes::Bytes;
@@ -131,8 +132,13 @@ impl Search<'_, '_> {
         let found = lookup(&self.view, &key).await?;
         read.codec.count_lookup(self.cx.info, found.is_some());
         let mut values = vec![Datum::Null; read.codec.width()];
-        let tuple = found.map(|bytes| self.passing_tuple((table, read), (&key, &bytes), row, &mut values));
-        let tuple = tuple.transpose()?;
+        let tuple = match &found {
+            Some(bytes) if is_out_of_line(bytes, &read.wanted) => {
+                Some(Box::pin(self.fetched_tuple((table, read), (&key, bytes), row, &mut values)).await?)
+            }
+            Some(bytes) => Some(self.passing_tuple((table, read), (&key, bytes), row, &mut values)?),
+            None => None,
+        };
         self.measurements
             .note(table, Stage::Read, |read| read.removed += u64::from(matches!(tuple, Some(None))));
         let mut tuple = tuple.flatten();
@@ -290,7 +296,10 @@ impl Search<'_, '_> {
                 let read = read.get();
                 while let Some(found) = cursor.next_in_block() {
                     let since = self.measurements.now();
-                    let tuple = self.passing_tuple((table, read), found, row, values)?;
+                    let tuple = match is_out_of_line(found.1, &read.wanted) {
+                        true => Box::pin(self.fetched_tuple((table, read), found, row, values)).await?,
+                        false => self.passing_tuple((table, read), found, row, values)?,
+                    };
                     if since.is_some() {
                         self.count_stored((table, read), since, tuple.is_some());
                     }
@@ -334,8 +343,22 @@ impl Search<'_, '_> {
         row: &Row,
         values: &mut [Datum],
     ) -> Result<Option<Tuple>> {
-        read.codec.decode(key, bytes, &read.wanted, values)?;
-        passes(read, &self.over(row), values)?.then(|| stored_tuple((table, read), key, values)).transpose()
+        let passes = decode_and_test(read, (key, bytes), &self.over(row), values)?;
+        passes.then(|| stored_tuple((table, read), key, values)).transpose()
+    }
+
+    /// The same for a row with a wanted value out of line.
+    async fn fetched_tuple(
+        &mut self,
+        (table, read): (&NestedTable, &TableRead),
+        (key, bytes): (&[u8], &[u8]),
+        row: &Row,
+        values: &mut [Datum],
+    ) -> Result<Option<Tuple>> {
+        self.cx.cancel.check()?;
+        let eval = self.over(row);
+        let passes = decode_if_passes(read, &self.view, (key, bytes), &eval, values).await?;
+        passes.then(|| stored_tuple((table, read), key, values)).transpose()
     }
 
     async fn catalog(&mut self, table: &NestedTable, read: &CatalogRead, row: &Row) -> Found<Vec<Tuple>> {

@@ -131,7 +131,7 @@ impl ModifyExecutor<'_, '_> {
             UniqueKey::Entry(index, entry) => self.row_with(*index, entry).await,
             UniqueKey::Primary(key) => {
                 let Some(row) = self.lock_latest(key).await? else { return Ok(None) };
-                Ok(Some((key.clone(), self.decode(key, &row)?)))
+                Ok(Some((key.clone(), self.decode_locked(key, &row).await?)))
             }
         }
     }
@@ -181,7 +181,7 @@ impl ModifyExecutor<'_, '_> {
             }
             if self.latest(unique).await? == Some(suffix) {
                 let row = row.ok_or_else(|| SqlError::internal("unique entry without row"))?;
-                let values = self.decode(&key, &row)?;
+                let values = self.decode_locked(&key, &row).await?;
                 return Ok(Some((key, values)));
             }
         }

@@ -239,7 +239,7 @@ impl ModifyExecutor<'_, '_> {
             let mut row = self.modify.codec.encoder()?;
             row.set_all(&values);
             bulk.switch_to(&self.cx.node.db, self.modify);
-            return bulk.gather(&self.eval, &values, &mut row, row_id, self.affected);
+            return bulk.gather(self.cx.node, &self.eval, &values, &mut row, row_id, self.affected);
         }
         let key = Key::from(self.codec().row_key(&values, row_id)?);
         if let Some(on_conflict) = on_conflict

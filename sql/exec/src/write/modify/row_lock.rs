@@ -99,7 +99,7 @@ impl ModifyExecutor<'_, '_> {
             return Ok(LockOutcome::Newer(key, row.to_vec()));
         }
         let Some(newest) = self.latest(&key).await? else { return Ok(LockOutcome::Gone) };
-        let mut newest = self.decode(&key, &newest)?;
+        let mut newest = self.decode_locked(&key, &newest).await?;
         newest.extend_from_slice(&row[self.codec().width()..]);
         let fits = match rows {
             TargetRows::Table(read) => read.fits(&self.eval, &newest)?,

@@ -3,12 +3,14 @@
 use super::ModifyExecutor;
 use crate::access::lock::{Known, lock_target};
 use crate::access::orphan::Orphans;
+use crate::access::out_of_line::move_out;
 use crate::catalog::IndexState;
 use crate::table::{Entries, Entry, duplicate_key, unfolded_key, with_unfolded_key};
 use crate::types::Datum;
 use crate::write::shared_key;
 use crate::{Oid, Result, SqlError, txn_error};
 use bytes::Bytes;
+use storage::row::has_pointers;
 use txn::{Key, Latest, LockMode, WaitPolicy};
 
 /// The lock of a unique key that the statement inserts or deletes.
@@ -29,6 +31,10 @@ impl ModifyExecutor<'_, '_> {
     pub(super) async fn write_new(&mut self, key: &Key, values: &[Datum]) -> Result<()> {
         let mut row = vec![];
         self.codec().encode_row(values, &mut row)?;
+        let mut large = vec![];
+        let shortened =
+            move_out(self.cx.node, self.codec(), (key, &row), |key, value| large.push((key, value)))?;
+        let row = shortened.unwrap_or(row);
         if self.codec().has_row_id() {
             // Such a row takes no lock, which is where other writes check the size of the buffer.
             let txn = self.cx.txn.open(self.cx.node);
@@ -37,6 +43,9 @@ impl ModifyExecutor<'_, '_> {
         } else {
             let new_in = NewIn { index: self.codec().table.primary_key, unfolded_key: None };
             self.insert_unique(key.clone(), row, new_in).await?;
+        }
+        for (key, value) in large {
+            self.cx.txn.open(self.cx.node).put_own(key.into(), value.into());
         }
         for at in 0..self.codec().indexes.len() {
             for entry in self.entries(at, values, key)? {
@@ -185,7 +194,12 @@ impl ModifyExecutor<'_, '_> {
     /// Locks a row that the statement has read and is about to change.
     pub(super) async fn lock_seen(&mut self, key: &Key, mode: LockMode) -> Result<txn::Locked> {
         let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout() };
-        lock_target(self.cx, &self.modify.codec.table.name, key, mode, wait, Known::Seen).await
+        let locked =
+            lock_target(self.cx, &self.modify.codec.table.name, key, mode, wait, Known::Seen).await?;
+        if self.may_meet_pointers {
+            self.last_locked = locked.newest.clone().map(|row| Box::new((key.clone(), row)));
+        }
+        Ok(locked)
     }
 
     /// Locks a key; its newest row, the transaction's own writes included.
@@ -206,6 +220,12 @@ impl ModifyExecutor<'_, '_> {
         self.lock(row, LockMode::Update).await.map(drop)
     }
 
+    /// Decodes the newest version of a locked row.
+    pub(super) async fn decode_locked(&mut self, key: &[u8], row: &[u8]) -> Result<Vec<Datum>> {
+        if has_pointers(row) { Box::pin(self.fetch(None, key, row)).await } else { self.decode(key, row) }
+    }
+
+    /// Decodes a row without pointers.
     pub(super) fn decode(&self, key: &[u8], row: &[u8]) -> Result<Vec<Datum>> {
         let codec = self.codec();
         let mut values = vec![Datum::Null; codec.width()];
@@ -218,13 +238,16 @@ impl ModifyExecutor<'_, '_> {
         self.cx.txn.open(self.cx.node).wrote_in_statement(key).await.map_err(txn_error)
     }
 
-    /// Removes a row and its index entries.
+    /// Removes a row, its out-of-line values and its index entries.
     pub(super) async fn erase(&mut self, key: &Key, old: &[Datum]) -> Result<()> {
         for at in 0..self.codec().indexes.len() {
             for entry in self.old_entries(at, old, key)? {
                 self.free_entry(at, entry).await?;
             }
             self.spill_terms(at).await?;
+        }
+        if self.may_meet_pointers {
+            Box::pin(self.delete_values(key)).await?;
         }
         self.cx.txn.open(self.cx.node).delete(key.clone());
         self.note_changed(key)

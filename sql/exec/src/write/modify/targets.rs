@@ -7,8 +7,10 @@ use crate::access::read::{Cursor, lookup, whole_key};
 use crate::plan::{Access, AccessPath, TableRead, TargetQuery, TargetRows};
 use crate::query::{self, QueryState};
 use crate::row::select::{note_path, passes};
+use crate::table::is_out_of_line;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
+use storage::row::has_pointers;
 use txn::{Key, LockMode, Lookup, ReadView};
 
 /// Where the next rows to change come from.
@@ -199,7 +201,9 @@ impl ModifyExecutor<'_, '_> {
             let key = Key::copy_from_slice(key);
             self.enter_holder(&key).await?;
             let stored = self.beyond_target(&key).await?;
-            found.push(Found::Unlocked(key, self.as_stored(&row, stored)));
+            let values = self.as_stored(&row, stored);
+            self.note_values(&values);
+            found.push(Found::Unlocked(key, values));
         }
         Ok(found)
     }
@@ -207,13 +211,24 @@ impl ModifyExecutor<'_, '_> {
     /// The next rows that meet the predicate; none at the end.
     async fn found_by_cursor(&mut self, read: &TableRead, cursor: &mut Cursor) -> Result<Batch> {
         let (mut batch, max_rows) = (vec![], self.batch_rows());
+        let (is_covering, mut fetched_bytes) =
+            (matches!(read.access, Access::Index { is_covering: true, .. }), 0);
         loop {
-            while let Some((key, row)) = cursor.next_in_block() {
-                let values = self.decode(key, row)?;
-                if self.counted_passes(read, &values)? {
-                    batch.push(Found::Unlocked(Key::copy_from_slice(key), values));
+            while let Some(((key, row), view)) = cursor.next_with_view() {
+                let passing = if has_pointers(row) {
+                    let passing = Box::pin(self.fetch_if_passes(read, view, key, row)).await?;
+                    fetched_bytes += passing.iter().flatten().map(crate::resources::bytes_of).sum::<usize>();
+                    passing
+                } else {
+                    let values = self.decode(key, row)?;
+                    self.counted_passes(read, &values)?.then_some(values)
+                };
+                let Some(values) = passing else { continue };
+                if is_covering {
+                    self.note_values(&values);
                 }
-                if batch.len() >= max_rows {
+                batch.push(Found::Unlocked(Key::copy_from_slice(key), values));
+                if batch.len() >= max_rows || fetched_bytes >= super::COLLECTED_BYTES {
                     return Ok(batch);
                 }
             }
@@ -222,6 +237,27 @@ impl ModifyExecutor<'_, '_> {
                 return Ok(batch);
             }
         }
+    }
+
+    /// Decodes a row that has pointers, if it meets the predicate. Nothing is fetched for one that fails by its other columns.
+    async fn fetch_if_passes(
+        &mut self,
+        read: &TableRead,
+        view: &ReadView,
+        key: &[u8],
+        row: &[u8],
+    ) -> Result<Option<Vec<Datum>>> {
+        self.cx.cancel.check()?;
+        if is_out_of_line(row, read.filter_columns()) {
+            let values = self.fetch(Some(view), key, row).await?;
+            return Ok(self.counted_passes(read, &values)?.then_some(values));
+        }
+        let mut tested = vec![Datum::Null; read.codec.width()];
+        read.codec.decode(key, row, read.filter_columns(), &mut tested)?;
+        if !self.counted_passes(read, &tested)? {
+            return Ok(None);
+        }
+        self.fetch(Some(view), key, row).await.map(Some)
     }
 
     fn counted_passes(&mut self, read: &TableRead, values: &[Datum]) -> Result<bool> {
@@ -248,11 +284,11 @@ impl ModifyExecutor<'_, '_> {
             let Some(now) = self.follow_row(&key, mode).await? else { return Ok(None) };
             let row = if now == key { self.newest(&key, locked).await? } else { self.latest(&now).await? };
             let Some(row) = row else { return Ok(None) };
-            let values = self.decode(&now, &row)?;
+            let values = self.decode_locked(&now, &row).await?;
             return Ok(read.fits(&self.eval, &values)?.then_some(Found::Locked(now, values)));
         }
         let Some(row) = self.newest(&key, locked).await? else { return Ok(None) };
-        let values = self.decode(&key, &row)?;
+        let values = self.decode_locked(&key, &row).await?;
         Ok(self.counted_passes(read, &values)?.then_some(Found::Locked(key, values)))
     }
 
@@ -263,7 +299,12 @@ impl ModifyExecutor<'_, '_> {
             Lookup::Absent => None,
             Lookup::Wait => lookup(&self.cx.txn.view(self.cx.node), key).await?,
         };
-        self.decode(key, &row.ok_or_else(|| SqlError::internal("a row that was found is not there"))?)
+        let row = row.ok_or_else(|| SqlError::internal("a row that was found is not there"))?;
+        if !has_pointers(&row) {
+            return self.decode(key, &row);
+        }
+        let view = self.cx.txn.view(self.cx.node);
+        Box::pin(self.fetch(Some(&view), key, &row)).await
     }
 
     /// The row of a key, if the current table has columns that the target lacks: no query shows these.

@@ -3,7 +3,6 @@
 use super::ModifyExecutor;
 use super::RowAction;
 use super::targets::Targets;
-use crate::Result;
 use crate::access::RowChange;
 use crate::access::newest::Restart;
 use crate::ir::CheckedRow;
@@ -12,6 +11,7 @@ use crate::table::IndexCodec;
 use crate::types::Datum;
 use crate::words::TriggerEvent;
 use crate::write::constraint;
+use crate::{Result, SqlError, SqlState};
 use txn::{Key, LockMode};
 
 impl ModifyExecutor<'_, '_> {
@@ -114,10 +114,13 @@ impl ModifyExecutor<'_, '_> {
             self.check_untouched(key, "updated").await?;
         }
         if self.leaves_partition(&mut values)? {
+            Box::pin(self.fetch_rest(key, &mut values)).await?;
             return Box::pin(self.move_row(key, old, values, elsewhere)).await;
         }
         self.check_new_row(CheckedRow::Updated, &mut values).await?;
-        constraint::complete_row(self.written(), &self.eval, &mut values)?;
+        if let Err(error) = constraint::complete_row(self.written(), &self.eval, &mut values) {
+            return Box::pin(self.fail_with_whole_row(error, key, values)).await;
+        }
         self.run_calling_checks(&values).await?;
         let codec = self.codec();
         let new_key = match codec.has_row_id() {
@@ -128,14 +131,13 @@ impl ModifyExecutor<'_, '_> {
             if self.changes_unique(key, old, &values)? {
                 self.lock_key_of(key).await?;
             }
-            let codec = self.codec();
-            let mut row = vec![];
-            codec.encode_row(&values, &mut row)?;
+            let row = self.next_version(key, &values).await?;
             self.cx.txn.open(self.cx.node).put(key.clone(), row.into());
             self.note_changed(key)?;
             self.replace_entries(key, old, &values).await?;
         } else {
             self.lock_key_of(key).await?;
+            Box::pin(self.fetch_rest(key, &mut values)).await?;
             self.erase(key, old).await?;
             self.cx.txn.open(self.cx.node).moved(key.clone(), new_key.clone());
             self.write_new(&new_key, &values).await?;
@@ -143,6 +145,21 @@ impl ModifyExecutor<'_, '_> {
         self.check_row(CheckedRow::Written, &values).await?;
         self.queue_row(TriggerEvent::Update, [Some(old), Some(&values)]).await?;
         self.changed(RowChange::Update, &values, elsewhere).await
+    }
+
+    /// The detail of a violation shows the failing row, so it is made again once all values are fetched.
+    async fn fail_with_whole_row(
+        &mut self,
+        error: SqlError,
+        key: &Key,
+        mut values: Vec<Datum>,
+    ) -> Result<()> {
+        let is_violation = [SqlState::NOT_NULL_VIOLATION, SqlState::CHECK_VIOLATION].contains(&error.code());
+        if !is_violation || error.fields().table.is_none() || self.codec().unfetched(&values).is_empty() {
+            return Err(error);
+        }
+        self.fetch_rest(key, &mut values).await?;
+        Err(constraint::with_row(error, self.written(), &self.eval, &values))
     }
 
     /// Whether the change touches a unique key, which foreign keys may refer to.

@@ -145,7 +145,8 @@ impl PartitionTreePlan {
         let (codec, modify) = (TableCodec::of(&cx.catalog, table)?, nothing(cx, table)?);
         let columns = ColumnMap::between(&statement.codec.table, &codec.table)?;
         let compiler = RowCompiler::without_statement(cx, &codec, &modify);
-        let mut plan = compiler.plan(codec.clone(), ModifyAction::Referential, None)?;
+        let unread = statement.unread.iter().filter_map(|column| columns.position(*column)).collect();
+        let mut plan = compiler.plan(codec.clone(), ModifyAction::Referential, None, unread)?;
         if plan.triggers.is_empty() && plan.generated.is_empty() {
             forget_untouched_keys(&mut plan, statement, &columns);
         }

@@ -1,8 +1,9 @@
 //! Moves spans after a change of the catalog: new storage joins the ranges of its table group, and dropped storage leaves them.
 
 use super::SqlNode;
-use crate::catalog::keys::index_prefixes;
+use crate::catalog::keys::{index_prefixes, out_of_line_prefix};
 use crate::catalog::{CatalogSnapshot, Descriptor, SPAN_MOVES, SpanMove, SpanParts, TableGroup};
+use crate::node::placement::may_have_large_values;
 use crate::{Oid, Result, txn_error};
 use std::collections::BTreeMap;
 use storage::Ts;
@@ -20,7 +21,9 @@ impl SqlNode {
         let (replaced, mut moves) = (self.catalog.replaced_since(since), vec![]);
         for catalog in self.catalog.all() {
             for group in TableGroup::all(&catalog) {
-                moves.extend(self.misplaced(&group.with_predecessors(&replaced, &catalog)));
+                let group = group.with_predecessors(&replaced, &catalog);
+                let unaligned = self.unaligned_values(&group, &catalog);
+                moves.extend(self.misplaced(&self.with_values(group, &unaligned).await?));
             }
         }
         // Dropped storage shows the splits until its successor has them.
@@ -39,6 +42,16 @@ impl SqlNode {
 
     fn misplaced(&self, group: &TableGroup) -> Vec<SpanMove> {
         group.misplaced(&|span| self.parts_of(span))
+    }
+
+    /// Returns the keys of out-of-line values that would have to move if there were any. Only these are worth measuring.
+    fn unaligned_values(&self, group: &TableGroup, catalog: &CatalogSnapshot) -> SpanSet {
+        let mut whole = group.clone();
+        group.out_of_line_values().into_iter().for_each(|values| whole.add(values));
+        let moving: SpanSet = self.misplaced(&whole).into_iter().map(|it| it.span).collect();
+        let all = group.out_of_line_values().into_iter();
+        let unaligned = all.filter(|it| moving.meets(&it.span()) && may_have_large_values(catalog, it.table));
+        unaligned.map(|values| values.span()).collect()
     }
 
     fn parts_of(&self, span: &Span) -> SpanParts {
@@ -89,7 +102,7 @@ impl SqlNode {
         for catalog in self.catalog.all() {
             for object in catalog.objects() {
                 let Descriptor::Table(table) = &**object else { continue };
-                prefixes.push(table_prefix(table.storage_id, 0));
+                prefixes.extend([table_prefix(table.storage_id, 0), out_of_line_prefix(table)]);
                 prefixes.extend(catalog.indexes_of(table.oid).flat_map(|index| index_prefixes(table, index)));
             }
         }

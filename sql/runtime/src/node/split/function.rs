@@ -33,6 +33,7 @@ impl SqlNode {
         let mut named = group.members().iter().filter(is_named);
         let first = named.next().unwrap_or(group.first());
         let value = group_value(&convert(names, given, *ty, first.ty.oid)?, first.ty.oid, first.kind)?;
+        let group = self.with_values(group.clone(), &txn::lasting().into()).await?;
         self.align_group(&group, names.catalog).await?;
         let range = self.split_group(&group, first, &value).await?;
         for member in named.filter(|member| member.key_of(&value).is_some()) {

@@ -72,7 +72,7 @@ impl SqlNode {
             }
         };
         for (at, values) in &cuts {
-            let group = &groups[*at];
+            let group = &self.with_values(groups[*at].clone(), &txn::lasting().into()).await?;
             for value in values {
                 // The first table may have a narrower type than the one that the value came from.
                 let member = group.members().iter().find(|member| member.key_of(value).is_some());

@@ -23,8 +23,11 @@ impl SqlNode {
             if bytes <= max {
                 continue;
             }
-            let groups = groups.get_or_insert_with(|| self.table_groups());
-            if let Some(at) = self.split_point(groups, &range.spans, bytes).await? {
+            let mut here = vec![];
+            for group in groups.get_or_insert_with(|| self.table_groups()).clone() {
+                here.push(self.with_values(group, &range.spans).await?);
+            }
+            if let Some(at) = self.split_point(&here, &range.spans, bytes).await? {
                 self.db.split_range(&range, at).await.map_err(txn_error)?;
             }
         }

@@ -48,6 +48,7 @@ impl Watch {
 /// A cursor over the rows of a span. It pins files and memory: keep it for seconds at most.
 pub struct SegmentBuilder {
     iter: LsmIter,
+    snapshot: LsmSnapshot,
     /// The iterator is positioned at the newest version of a key.
     valid: bool,
     watch: Arc<Watch>,
@@ -63,7 +64,7 @@ impl SegmentBuilder {
         let lo = &watch.span.lo;
         let mut iter = snapshot.iter(Space::Data, &Span { lo: lo.clone(), hi: vec![] }, ReadMode::Block)?;
         let valid = iter.seek_ge(lo)?;
-        Ok(SegmentBuilder { iter, valid, watch, newest: Ts::ZERO, key: vec![] })
+        Ok(SegmentBuilder { iter, snapshot: snapshot.clone(), valid, watch, newest: Ts::ZERO, key: vec![] })
     }
 
     /// Shows the next key and its row; `false`: there is none.
@@ -76,6 +77,14 @@ impl SegmentBuilder {
         show(key, mvcc::read_version(self.iter.value())?.row.unwrap_or_default());
         self.leave_key()?;
         Ok(true)
+    }
+
+    /// The newest row of any key in the builder's view of this engine.
+    pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        let Some((_, version)) = self.snapshot.get_le_ts(key, Ts::MAX, ReadMode::Block)? else {
+            return Ok(None);
+        };
+        Ok(mvcc::read_version(&version)?.row.map(<[u8]>::to_vec))
     }
 
     /// The key of the row that `next` would show.
