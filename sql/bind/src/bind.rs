@@ -85,6 +85,7 @@ pub use conflict::no_arbiter;
 pub use group::keys_relied_on;
 pub use implied::{conjuncts_of, is_implied};
 pub use json::{evaluate_json_operands, json_operation, json_returning};
+pub use literal::with_times_read;
 pub use locale::without_collation;
 pub use locale::{call_collation, call_types, has_own_locale, is_text};
 pub use mention::{Mentions, TextKind, check_trigger_schemas, mentions, stored_mentions};

@@ -2,7 +2,7 @@
 
 use super::coerce::place;
 use super::scope::Clause;
-use super::{Binder, bind_stored_expr, conjuncts_of, is_implied, output_type, same_over};
+use super::{Binder, bind_stored_expr, conjuncts_of, is_implied, output_type, same_over, with_times_read};
 use crate::catalog::IndexDescriptor;
 use crate::catalog::{Descriptor, IndexState, TableDescriptor};
 use crate::ir::{
@@ -122,8 +122,10 @@ impl Binder<'_> {
             (index.oid == table.primary_key && index.holds_rows())
                 || (index.unique && index.has_entries() && index.state == IndexState::Public)
         };
-        let bound =
-            |text: &str| bind_stored_expr(self.catalog, text, Some(table), Some(TypeRef::of(Oid::BOOL)));
+        let bound = |text: &str| {
+            let predicate = bind_stored_expr(self.catalog, text, Some(table), Some(TypeRef::of(Oid::BOOL)))?;
+            with_times_read(predicate, &self.session.format)
+        };
         let (mut indexes, mut partial) = (vec![], vec![]);
         for index in self.catalog.indexes_of(table.oid).filter(decides) {
             if !self.has_keys(table, index, keys)? {

@@ -39,6 +39,8 @@ pub(super) struct Bodies {
     defaults: usize,
     /// The outermost call is in a stored expression.
     is_in_stored: bool,
+    /// One of the functions sets how dates and times are read.
+    has_time_settings: bool,
 }
 
 impl Bodies {
@@ -50,6 +52,11 @@ impl Bodies {
         Ok(Bodies { defaults: self.defaults + 1, ..Bodies::default() })
     }
 
+    /// Whether the text is bound once for all sessions, but has to read dates and times as the one that evaluates it does.
+    pub(super) fn follows_writer(&self) -> bool {
+        self.is_in_stored && !self.has_time_settings
+    }
+
     /// Whether the text is the body of a function.
     pub(super) fn is_inside(&self) -> bool {
         !self.around.is_empty()
@@ -58,7 +65,7 @@ impl Bodies {
 
 impl Default for Bodies {
     fn default() -> Bodies {
-        Bodies { around: vec![], left: 1000, defaults: 0, is_in_stored: false }
+        Bodies { around: vec![], left: 1000, defaults: 0, is_in_stored: false, has_time_settings: false }
     }
 }
 
@@ -162,6 +169,9 @@ impl Binder<'_> {
         inner.bodies = self.bodies.clone();
         inner.bodies.around.push(function.oid);
         inner.bodies.is_in_stored = self.is_in_stored_expression();
+        inner.bodies.has_time_settings |= function.settings.iter().any(|(name, _)| {
+            ["timezone", "datestyle", "intervalstyle"].iter().any(|known| name.eq_ignore_ascii_case(known))
+        });
         inner.guarded.clone_from(&self.guarded);
         let bound = syntax::with_deep_stack(statement.nesting, || inner.statement(tree));
         self.bodies.left = inner.bodies.left.saturating_sub(1);

@@ -7,9 +7,10 @@ use super::scope::Clause;
 use super::stored::Naming;
 use crate::catalog::literal_key;
 use crate::info::SessionInfo;
-use crate::ir::{CastKind, Expr, ExprKind, Offset};
+use crate::ir::{CastKind, Expr, ExprKind, Offset, rewrite};
+use crate::types::format::OutputFormat;
 use crate::types::scalar::is_reg;
-use crate::types::{Datum, TypeLookup, TypeRef};
+use crate::types::{Datum, TypeLookup, TypeRef, compare};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Value;
 
@@ -84,6 +85,9 @@ impl Binder<'_> {
             Oid::DATE | Oid::TIME | Oid::TIMETZ | Oid::TIMESTAMP | Oid::TIMESTAMPTZ if is_relative(text) => {
                 self.read_later(value, ty, at)
             }
+            _ if self.bodies.follows_writer() && !self.is_stored() && depends_on_settings(ty, text) => {
+                self.read_later(value, ty, at)
+            }
             _ => match crate::types::input(ty, text, &self.session.format) {
                 Ok(read) => Ok(Expr::constant(read, ty).with_at(at)),
                 // Only the names of built-in objects can be read without the catalog.
@@ -147,4 +151,31 @@ impl Binder<'_> {
 fn is_relative(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     ["now", "today", "tomorrow", "yesterday"].iter().any(|w| text.contains(w))
+}
+
+/// Whether `TimeZone`, `DateStyle` or `IntervalStyle` decides the value of a literal.
+fn depends_on_settings(ty: TypeRef, text: &str) -> bool {
+    let read = |format: &OutputFormat| crate::types::input(ty, text, format).unwrap_or(Datum::Null);
+    let usual = read(&OutputFormat::default());
+    OutputFormat::time_variants().iter().any(|format| compare(ty.oid, &usual, &read(format)).is_ne())
+}
+
+/// Returns the text of a literal that a function in a stored expression reads under the settings of each writer.
+pub(super) fn time_literal(e: &Expr) -> Option<&str> {
+    let ExprKind::Cast { kind: CastKind::InOut, arg, .. } = &e.kind else { return None };
+    let (ExprKind::Const(Datum::Text(text)), Oid::UNKNOWN) = (&arg.kind, arg.ty.oid) else { return None };
+    (e.ty.oid < Oid::FIRST_USER && !is_relative(text) && depends_on_settings(e.ty, text))
+        .then_some(text.as_str())
+}
+
+/// Makes constants of such literals, so that the expression equals its copy in a statement with these settings.
+pub fn with_times_read(mut stored: Expr, format: &OutputFormat) -> Result<Expr> {
+    rewrite::expr(&mut stored, 0, &mut |e, _| {
+        // A literal that is invalid under these settings fails when it is evaluated.
+        if let Some(Ok(value)) = time_literal(e).map(|text| crate::types::input(e.ty, text, format)) {
+            e.kind = ExprKind::Const(value);
+        }
+        Ok(())
+    })?;
+    Ok(stored)
 }

@@ -1,5 +1,6 @@
 //! Whether an expression always has the same value for the same row, in every session.
 
+use super::literal::time_literal;
 use crate::Oid;
 use crate::ir::{CastKind, Expr, ExprKind};
 use crate::registry::{Registry, Volatility};
@@ -36,7 +37,9 @@ pub fn changes(expr: &Expr, is_immutable: &dyn Fn(Oid) -> bool) -> bool {
             }
             ExprKind::Call { function, .. } => changes(*function),
             ExprKind::Cast { kind: CastKind::Function(function), .. } => changes(*function),
-            ExprKind::Cast { kind: CastKind::InOut, arg, .. } => by_settings(arg.ty) || by_settings(e.ty),
+            ExprKind::Cast { kind: CastKind::InOut, arg, .. } => {
+                by_settings(arg.ty) || by_settings(e.ty) && time_literal(e).is_none()
+            }
             ExprKind::Session(_) => true,
             _ => false,
         };

@@ -83,7 +83,7 @@ pub fn is_collated(
         return Ok(false);
     }
     for column in &index.columns {
-        let (source, ty) = source_of(column, table, catalog)?;
+        let (source, ty) = source_of(column, index, table, catalog)?;
         if collation_of(column, &source, ty, catalog).is_some() {
             return Ok(true);
         }
@@ -170,7 +170,7 @@ impl IndexPart {
 
     pub(super) fn keyed(&self, key: impl FnOnce(Expr) -> Expr, table: &TableDescriptor) -> Result<IndexPart> {
         let text = match &self.source {
-            IndexSource::Expression(expr) => expr.bound.clone(),
+            IndexSource::Expression(expr) => expr.computed.clone(),
             IndexSource::Column(at) => {
                 let column = ColumnRef { levels_up: 0, range: FromIndex(0), column: *at as i16 + 1 };
                 Expr::new(ExprKind::Column(column), self.ty)

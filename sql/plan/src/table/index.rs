@@ -7,10 +7,10 @@ use super::exclusion::{self, Exclusion};
 use super::inverted::Inverted;
 use super::path_index::PathIndex;
 use super::shadow_table::{Part, ShadowTable};
-use super::stale_index::{DECLARED_COLLATIONS, is_stale};
+use super::stale_index::{DECLARED_COLLATIONS, WRITER_TIME_LITERALS, is_stale};
 use super::value::push_key;
-use crate::bind::bind_stored_expr;
 use crate::bind::body::bind_stored_calling;
+use crate::bind::{bind_stored_expr, with_times_read};
 use crate::catalog::keys::{entries_prefix, key_kind_of};
 use crate::catalog::{
     Bindings, CatalogSnapshot, Descriptor, IndexColumn, IndexDescriptor, IndexState, TableDescriptor,
@@ -41,7 +41,10 @@ pub enum IndexSource {
 /// An expression over the table's row (range 0), to match with a query's and to run.
 #[derive(Clone, Debug)]
 pub struct IndexExpr {
+    /// The time literals of its functions have their values under the default settings.
     pub bound: Expr,
+    /// This is what `compiled` computes: it reads those literals under the settings of the writer.
+    pub(super) computed: Expr,
     pub compiled: Compiled,
 }
 
@@ -114,19 +117,29 @@ impl IndexExpr {
     fn of_index(
         text: &str,
         want: Option<TypeRef>,
+        index: &IndexDescriptor,
         table: &TableDescriptor,
         catalog: &CatalogSnapshot,
     ) -> Result<IndexExpr> {
         let mut bound = bind_stored_calling(catalog, text, table, want)?;
         crate::ir::expand::expand_own_row(&mut bound, table, catalog)?;
-        IndexExpr::of_bound(bound, table)
+        IndexExpr::of_bound(bound, table)?.in_version_of(index, table)
     }
 
-    pub(super) fn of_bound(bound: Expr, table: &TableDescriptor) -> Result<IndexExpr> {
+    /// An older index goes on reading time literals under the default settings, or it would miss duplicates of its rows.
+    pub(super) fn in_version_of(self, index: &IndexDescriptor, table: &TableDescriptor) -> Result<IndexExpr> {
+        match index.expression_version < WRITER_TIME_LITERALS {
+            true => IndexExpr::of_bound(self.bound, table),
+            false => Ok(self),
+        }
+    }
+
+    pub(super) fn of_bound(computed: Expr, table: &TableDescriptor) -> Result<IndexExpr> {
         let width = table.columns.len();
         let slot = |column: i16| usize::try_from(column).ok()?.checked_sub(1).filter(|slot| *slot < width);
-        let compiled = compile(&bound, &|c| slot(c.column))?;
-        Ok(IndexExpr { bound, compiled })
+        let compiled = compile(&computed, &|c| slot(c.column))?;
+        let bound = with_times_read(computed.clone(), &Default::default())?;
+        Ok(IndexExpr { bound, computed, compiled })
     }
 }
 
@@ -140,7 +153,7 @@ impl IndexCodec {
             [] => None,
             _ => {
                 for column in &index.columns {
-                    let (source, ty) = source_of(column, table, catalog)?;
+                    let (source, ty) = source_of(column, index, table, catalog)?;
                     catalog.reject_inexact("an exclusion constraint", collated_type(column, &source, ty))?;
                 }
                 Some(Exclusion::new(index, table, catalog)?)
@@ -155,7 +168,7 @@ impl IndexCodec {
             columns.iter().map(|column| part(column, index, table, catalog)).collect::<Result<Vec<_>>>()?;
         let paths = if exclusion.is_none() { PathIndex::of(&parts)? } else { None };
         let compile_predicate =
-            |text: &String| IndexExpr::of_index(text, Some(TypeRef::of(Oid::BOOL)), table, catalog);
+            |text: &String| IndexExpr::of_index(text, Some(TypeRef::of(Oid::BOOL)), index, table, catalog);
         let predicate = index.predicate.as_ref().map(compile_predicate).transpose()?;
         let prefix = entries_prefix(table, index);
         let inverted = || Inverted::new(index, table, catalog, predicate.as_ref(), prefix.clone());
@@ -363,12 +376,13 @@ fn may_have_orphans(index: &IndexDescriptor, catalog: &CatalogSnapshot) -> bool 
 /// Where the values of an index column come from, and their type.
 pub(super) fn source_of(
     column: &IndexColumn,
+    index: &IndexDescriptor,
     table: &TableDescriptor,
     catalog: &CatalogSnapshot,
 ) -> Result<(IndexSource, TypeRef)> {
     Ok(match &column.expr {
         Some(text) => {
-            let expr = IndexExpr::of_index(text, None, table, catalog)?;
+            let expr = IndexExpr::of_index(text, None, index, table, catalog)?;
             let ty = expr.bound.ty;
             (IndexSource::Expression(Box::new(expr)), ty)
         }
@@ -385,7 +399,7 @@ fn part(
     table: &TableDescriptor,
     catalog: &CatalogSnapshot,
 ) -> Result<IndexPart> {
-    let (source, ty) = source_of(column, table, catalog)?;
+    let (source, ty) = source_of(column, index, table, catalog)?;
     let kind = key_kind_of(ty.oid, catalog).ok_or_else(|| no_key_encoding(ty.oid))?;
     let sort = if column.descending { SortOrder::Descending } else { SortOrder::Ascending };
     let nulls = if column.nulls_first { Nulls::First } else { Nulls::Last };

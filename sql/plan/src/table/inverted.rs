@@ -72,7 +72,7 @@ impl Inverted {
     ) -> Result<Inverted> {
         let (mut columns, mut reads) = (vec![], vec![]);
         for (place, column) in (0..ALL_TERMS).zip(&index.columns) {
-            let (source, ty) = source_of(column, table, catalog)?;
+            let (source, ty) = source_of(column, index, table, catalog)?;
             let ty = catalog.base_type(ty);
             let class = match index.method {
                 AccessMethod::Gin => Class::of(column.class, ty.oid, catalog),

@@ -122,7 +122,11 @@ impl KeyPart {
     fn new(column: &IndexColumn, table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<KeyPart> {
         let source = match &column.expr {
             None => IndexSource::Column(position(column.column)),
-            Some(text) => IndexSource::Expression(Box::new(IndexExpr::new(text, None, table, catalog)?)),
+            Some(text) => {
+                // A row belongs to one partition, whatever the settings of its writer are.
+                let key = IndexExpr::new(text, None, table, catalog)?.bound;
+                IndexSource::Expression(Box::new(IndexExpr::of_bound(key, table)?))
+            }
         };
         let ty = column.type_in(table).ok_or_else(|| SqlError::internal("a partition key without type"))?;
         let calls = match &source {

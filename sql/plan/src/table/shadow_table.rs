@@ -52,7 +52,7 @@ impl ColumnChange {
             |e: &Expr| matches!(e.kind, ExprKind::Column(c) if c.column == next.columns[column].number);
         let mut checks = vec![];
         for check in next.checks.iter().filter(|check| !check.not_valid) {
-            let IndexExpr { bound, compiled } = IndexExpr::new(&check.expr, boolean, next, catalog)?;
+            let IndexExpr { bound, compiled, .. } = IndexExpr::new(&check.expr, boolean, next, catalog)?;
             if rewrite::any(&bound, &is_changed) {
                 checks.push((compiled, check_violated(catalog, next, check)));
             }

@@ -20,6 +20,8 @@ use std::collections::BTreeSet;
 
 /// From this version on, entries follow the collations of fields, arguments and results.
 pub(super) const DECLARED_COLLATIONS: u8 = 2;
+/// From this version on, function bodies read their time literals under the settings of the writer. Older indexes stay valid.
+pub(super) const WRITER_TIME_LITERALS: u8 = 2;
 
 pub fn is_stale(index: &IndexDescriptor, table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<bool> {
     Ok(index.expression_version < IndexDescriptor::EXPRESSION_VERSION
@@ -52,7 +54,7 @@ fn differs_in_second_version(
     catalog: &CatalogSnapshot,
 ) -> Result<bool> {
     for column in index.columns.iter().filter(|_| catalog.may_have_inexact_equality()) {
-        if InexactKey::is_declared_inside(source_of(column, table, catalog)?.1, catalog) {
+        if InexactKey::is_declared_inside(source_of(column, index, table, catalog)?.1, catalog) {
             return Ok(true);
         }
     }

@@ -20,6 +20,18 @@ pub struct OutputFormat {
     pub postgres_version: PostgresVersion,
 }
 
+impl OutputFormat {
+    /// A date or time that has the same value under all of these and the defaults depends on no setting.
+    pub fn time_variants() -> [OutputFormat; 3] {
+        let (time_zone, usual) = (jiff::tz::TimeZone::fixed(jiff::tz::offset(1)), OutputFormat::default);
+        [
+            OutputFormat { time_zone, interval_style: IntervalStyle::SqlStandard, ..usual() },
+            OutputFormat { date_order: DateOrder::Dmy, ..usual() },
+            OutputFormat { date_order: DateOrder::Ymd, ..usual() },
+        ]
+    }
+}
+
 impl Default for OutputFormat {
     fn default() -> OutputFormat {
         OutputFormat {
