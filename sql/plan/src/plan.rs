@@ -70,7 +70,7 @@ pub use body::Bodies;
 pub use call::{CallPlan, ProcedurePlan};
 pub use catalog_read::{CatalogKey, CatalogRead};
 pub use choose::begins_in_batch;
-pub use constant::has_failing_constant;
+pub use constant::{check_constants, has_failing_constant};
 pub use cost::{AccessPath, ReaderKind};
 pub use cost_class::CostClass;
 pub use cursor::prepare_cursor;

@@ -87,6 +87,18 @@ pub(super) fn bind_default(cx: &ExecContext<'_>, text: &str, ty: TypeRef) -> Res
     })
 }
 
+/// Fails if a constant part of a stored text does, though there may be no row to evaluate it for.
+pub(super) fn check_constants(
+    cx: &ExecContext<'_>,
+    text: &str,
+    table: Option<&TableDescriptor>,
+) -> Result<()> {
+    crate::plan::check_constants(
+        with_binder(cx, |bind_cx| bind_with_calls(bind_cx, text, table, None))?,
+        cx.call(),
+    )
+}
+
 /// Where in a table's definition an expression is located.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ExprSite {

@@ -1,6 +1,6 @@
 //! CHECK constraints. Unless it is NO INHERIT, each table below has a check of the same name and meaning.
 
-use super::binding::{ExprSite, bind_text, check_place, with_binder};
+use super::binding::{ExprSite, bind_text, check_constants, check_place, with_binder};
 use super::constraint::{has_constraint, reject_taken};
 use super::dependency::Object;
 use super::index::current;
@@ -149,6 +149,9 @@ async fn put(
         let inherited = coming == CheckOrigin::FromParent;
         let new = CheckConstraint { oid: cx.node.next_oid().await?, inherited, ..check.clone() };
         if !new.not_valid {
+            if coming != CheckOrigin::WithTable && table.partitioned.is_none() {
+                check_constants(cx, &new.expr, Some(&table))?;
+            }
             check_rows(cx, &table, &new).await?;
         }
         table.checks.push(new);
@@ -230,6 +233,9 @@ pub(super) async fn validate(
         let mut table = current(cx, relation)?;
         change::exclude_ddl(cx, &table).await?;
         let Some(own) = named(&table, &check.name).filter(|own| own.not_valid).cloned() else { continue };
+        if table.partitioned.is_none() {
+            check_constants(cx, &own.expr, Some(&table))?;
+        }
         check_rows(cx, &table, &own).await?;
         table
             .checks

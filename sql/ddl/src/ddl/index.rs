@@ -323,6 +323,7 @@ fn reject_changing(
     if reads_system {
         return Err(over_system_column());
     }
+    super::binding::check_constants(cx, text, Some(table))?;
     if volatility::stored_may_change(cx, table, text, bound)?
         || volatility::has_mutable_text_cast(cx, table, text)?
     {

@@ -249,6 +249,9 @@ fn convert(
             _ => return Err(cannot_cast(cx, error, name, to, change.ty, using.is_some())),
         },
     };
+    if value.is_ok() {
+        super::binding::check_constants(cx, &text, Some(table))?;
+    }
     check_default(cx, table, at, to)?;
     let column = &mut new.columns[at];
     (column.ty, column.hints.storage) = (to, None);

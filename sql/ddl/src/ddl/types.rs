@@ -371,6 +371,7 @@ async fn check_rows(
 ) -> Result<()> {
     let check = match check {
         Some(check) => {
+            binding::check_constants(cx, &check.expr, Some(&domain_row(domain.base)))?;
             Some(crate::expr::bind_domain_check(cx.txn.catalog().snapshot(), domain.base, &check.expr)?)
         }
         None => None,

@@ -5,7 +5,7 @@ use super::definition::{Definition, handed_down, push, settle_generated};
 use super::neutral_text;
 use crate::access::ExecContext;
 use crate::catalog::{Column, Descriptor, SequenceDescriptor, TableDescriptor};
-use crate::ddl::binding::bind_default;
+use crate::ddl::binding::{bind_default, check_constants};
 use crate::ddl::names::fold;
 use crate::ddl::partition_tree::{self, rejected, unfit};
 use crate::ddl::table::set_layout;
@@ -86,6 +86,9 @@ async fn fill(
     let (oid, at) = (table.oid, table.columns.len() - 1);
     let old = rewrite::codec(cx, oid)?;
     let added = table.columns[at].clone();
+    if let Some(default) = added.default.as_ref().filter(|_| sequences.is_empty()) {
+        check_constants(cx, default, None)?;
+    }
     let is_empty = rewrite::is_empty(cx, &old).await?;
     let missing = match is_empty {
         true => Missing::Same(None),

@@ -5,7 +5,7 @@ use crate::access::ExecContext;
 use crate::bind::system_column_number;
 use crate::catalog::sequences::Purpose;
 use crate::catalog::{Column, ColumnHints, Identity, Persistence, SequenceDescriptor, TableDescriptor};
-use crate::ddl::binding::{self, ExprSite, bind_text, check_place, usable_type};
+use crate::ddl::binding::{self, ExprSite, bind_text, check_constants, check_place, usable_type};
 use crate::ddl::names::{fold, made_up};
 use crate::ddl::stored::{self, StoredText, for_children};
 use crate::ddl::{composite, constraint, sequence, volatility};
@@ -310,6 +310,7 @@ pub(in crate::ddl) fn settle_generated(
         );
     }
     let expr = bind_text(cx, &text, Some(&*table), table.columns[at].ty)?;
+    check_constants(cx, &text, Some(&*table))?;
     if volatility::stored_may_change(cx, table, &text, &expr)? {
         return Err(rejected("generation expression is not immutable"));
     }
