@@ -35,7 +35,6 @@ async fn objects_that_would_break_or_change_others_are_rejected() {
         ("create cast (mood as text) with function spoken", "0A000"),
         ("select 'a' collate caseless intersect select 'A'", "0A000"),
         ("select array_agg(distinct 'a' collate caseless)", "0A000"),
-        ("select array_position(array['a' collate caseless], 'A')", "0A000"),
         ("select t from (values ('a' collate caseless)) v (t) group by rollup (t)", "0A000"),
         (
             "with recursive r (t) as (select 'a' collate caseless union select upper(t) from r) table r",

@@ -4,11 +4,13 @@ pub(crate) mod order;
 mod store;
 
 use super::args::{array, int4, text};
+use super::collation::field_key;
 use super::{KernelContext, Table};
 use sql_types::memory;
 use sql_types::types::array::{MAX_DIMS, check_bounds, check_made, too_large};
 use sql_types::types::{ArrayDim, ArrayValue, Datum, Io, compare};
 use sql_types::{Oid, Result, SqlError, SqlState};
+use std::borrow::Cow;
 use std::sync::Arc;
 
 fn wrong_subscripts() -> SqlError {
@@ -143,15 +145,16 @@ fn position(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     }
     let first = lower(array);
     let start = match args.get(2) {
-        None => first,
+        None | Some(Datum::Array(_)) => first,
         Some(Datum::Null) => {
             return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "initial position must not be null"));
         }
         Some(start) => int4(start)?,
     };
+    let search = Search::new(cx, array, &args[1], args[2..].last())?;
     // The items come first: behind the last one there may be no further number.
-    let mut places = array.items.iter().zip(first..).filter(|(_, at)| *at >= start);
-    let found = places.find(|(item, _)| same(cx, array.element, item, &args[1]));
+    let mut places = search.matches().zip(first..).filter(|(_, at)| *at >= start);
+    let found = places.find(|(is_match, _)| *is_match);
     Ok(found.map_or(Datum::Null, |(_, at)| Datum::Int4(at)))
 }
 
@@ -163,14 +166,40 @@ fn positions(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
             "searching for elements in multidimensional arrays is not supported",
         ));
     }
-    let places = array.items.iter().zip(lower(array)..);
-    let found = places.filter(|(item, _)| same(cx, array.element, item, &args[1]));
+    let search = Search::new(cx, array, &args[1], args.get(2))?;
+    let found = search.matches().zip(lower(array)..).filter(|(is_match, _)| *is_match);
     Ok(Datum::array(Oid::INT4, found.map(|(_, at)| Datum::Int4(at)).collect()))
 }
 
-/// IS NOT DISTINCT FROM.
-fn same(cx: &KernelContext<'_>, element: Oid, a: &Datum, b: &Datum) -> bool {
-    a.is_null() == b.is_null() && compare(cx.io().base_of(element), a, b).is_eq()
+/// The elements of an array and a value to compare them with, or the collation keys of both.
+struct Search<'a> {
+    ty: Oid,
+    items: Cow<'a, [Datum]>,
+    value: Cow<'a, Datum>,
+}
+
+impl<'a> Search<'a> {
+    /// Where bytes do not decide, the binder appends an array of `collations` to the arguments of the call.
+    fn new(
+        cx: &KernelContext<'_>,
+        array: &'a ArrayValue,
+        value: &'a Datum,
+        collations: Option<&Datum>,
+    ) -> Result<Search<'a>> {
+        let ty = cx.io().base_of(array.element);
+        let Some(Datum::Array(collations)) = collations else {
+            return Ok(Search { ty, items: Cow::Borrowed(&array.items[..]), value: Cow::Borrowed(value) });
+        };
+        let key = |value: &Datum| field_key(cx, ty, value, &collations.items);
+        let items = array.items.iter().map(|item| Ok(key(item)?.1)).collect::<Result<Vec<_>>>()?;
+        let (ty, value) = key(value)?;
+        Ok(Search { ty, items: Cow::Owned(items), value: Cow::Owned(value) })
+    }
+
+    /// Tells for each element whether it IS NOT DISTINCT FROM the value.
+    fn matches(&self) -> impl Iterator<Item = bool> {
+        self.items.iter().map(|item| compare(self.ty, item, &self.value).is_eq())
+    }
 }
 
 fn remove(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
@@ -181,17 +210,17 @@ fn remove(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
             "removing elements from multidimensional arrays is not supported",
         ));
     }
-    let remaining: Vec<_> =
-        array.items.iter().filter(|item| !same(cx, array.element, item, &args[1])).cloned().collect();
+    let search = Search::new(cx, array, &args[1], args.get(2))?;
+    let kept = array.items.iter().zip(search.matches()).filter(|(_, is_match)| !is_match);
+    let remaining: Vec<_> = kept.map(|(item, _)| item.clone()).collect();
     with_items(array, lower(array), remaining)
 }
 
 fn replace(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let Datum::Array(array) = &args[0] else { return Ok(Datum::Null) };
-    let swap = |item: &Datum| {
-        if same(cx, array.element, item, &args[1]) { args[2].clone() } else { item.clone() }
-    };
-    let items = array.items.iter().map(swap).collect();
+    let search = Search::new(cx, array, &args[1], args.get(3))?;
+    let swap = |(item, is_match): (&Datum, bool)| if is_match { args[2].clone() } else { item.clone() };
+    let items = array.items.iter().zip(search.matches()).map(swap).collect();
     Ok(Datum::Array(Arc::new(ArrayValue { element: array.element, dims: array.dims.clone(), items })))
 }
 
@@ -305,7 +334,7 @@ fn trim(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 /// How many of the sorted thresholds a value has reached.
-fn width_bucket(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+fn width_bucket(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let thresholds = array(&args[1])?;
     if thresholds.dims.len() > 1 {
         let message = "thresholds must be one-dimensional array";
@@ -315,8 +344,9 @@ fn width_bucket(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
         let message = "thresholds array must not contain NULLs";
         return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
     }
-    let reached = |at: &Datum| compare(thresholds.element, &args[0], at).is_ge();
-    Ok(Datum::Int4(thresholds.items.partition_point(reached) as i32))
+    let search = Search::new(cx, &thresholds, &args[0], args.get(2))?;
+    let reached = |at: &Datum| compare(search.ty, &search.value, at).is_ge();
+    Ok(Datum::Int4(search.items.partition_point(reached) as i32))
 }
 
 fn dims(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {

@@ -7,7 +7,7 @@
 
 mod nested;
 
-pub(crate) use nested::keyed as sort_key;
+pub(crate) use nested::{field_key, keyed as sort_key};
 
 use super::args::{array, bytes, oid, text};
 use super::locale::Language;
@@ -181,6 +181,7 @@ pub(crate) const TABLE: Table = &[
     ("casefold", casefold),
     ("collation_key", key),
     ("row_collation_key", nested::row_key),
+    ("collation_key_with_value", nested::key_with_value),
     ("collation_key_text", text_of_key),
     ("collation_keys", element_keys),
     ("collation_key_with_text", key_with_text),

@@ -181,8 +181,8 @@ impl Binder<'_> {
         }
         let mut both = (Vec::with_capacity(direct.len()), Vec::with_capacity(sorted.len()));
         for (value, column) in direct.into_iter().zip(sorted) {
-            let (pair, ty) = self.unify(vec![column, value], "WITHIN GROUP")?;
-            let (mut pair, _) = self.keys(pair, ty)?;
+            let (pair, _) = self.unify(vec![column, value], "WITHIN GROUP")?;
+            let mut pair = self.comparison_keys(pair)?;
             both.0.extend(pair.pop());
             both.1.extend(pair.pop());
         }

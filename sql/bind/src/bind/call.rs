@@ -124,7 +124,7 @@ impl Binder<'_> {
                 let args = self.arguments(call)?.values;
                 let (args, ty) = self.unify(args, &name.to_uppercase())?;
                 let (args, text) = self.keys(args, ty)?;
-                let ty = if text.is_some() { self.ty(Oid::BYTEA) } else { ty };
+                let ty = if text.is_some() { args[0].ty } else { ty };
                 let class = Registry::get().default_btree_opclass(self.catalog.class_type(ty.oid));
                 let Some(class) = class else {
                     let message = format!(

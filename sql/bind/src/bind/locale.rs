@@ -42,6 +42,14 @@ const BY_COLLATION: [(Oid, Oid); 15] = [
     (Oid(15219), Oid(15038)),
 ];
 
+/// `collation_key_with_value(value, collations)`: a row that sorts as the value does, and has it as its second field.
+const COLLATION_KEY_WITH_VALUE: Oid = Oid(15_139);
+/// max and min of arrays and of rows, each with the aggregate over such rows.
+const OVER_KEYED_VALUES: [(Oid, Oid); 4] =
+    [(Oid(2050), Oid(6373)), (Oid(2051), Oid(6374)), (Oid(6373), Oid(6373)), (Oid(6374), Oid(6374))];
+/// `width_bucket` over an array of thresholds.
+const WIDTH_BUCKET: Oid = Oid(3218);
+
 /// The function as it was called, for one that takes a collation besides.
 pub fn without_collation(function: Oid) -> Oid {
     BY_COLLATION
@@ -192,7 +200,7 @@ impl Binder<'_> {
     pub(super) fn keys(&self, values: Vec<Expr>, ty: TypeRef) -> Result<(Vec<Expr>, Option<TypeRef>)> {
         match self.common_locale_collation(&values, "string comparison")? {
             None => Ok((values, None)),
-            Some(_) if !has_text_key(ty.oid) => Err(self.no_order(ty, &values[0])),
+            Some(_) if !has_text_key(ty.oid) => self.keys_with_values(values, ty),
             Some(collation) => {
                 let lacks_text = !self.as_written
                     && (matches!(ty.oid, Oid::CITEXT | Oid::BPCHAR) || self.are_inexact(&values));
@@ -203,16 +211,55 @@ impl Binder<'_> {
         }
     }
 
-    /// The text of a chosen key.
+    /// As `keys`, for arrays, rows and `jsonb`, which cannot be recovered from their keys.
+    fn keys_with_values(&self, values: Vec<Expr>, ty: TypeRef) -> Result<(Vec<Expr>, Option<TypeRef>)> {
+        let Some(collations) = self.collations_argument(&values)? else { return Ok((values, None)) };
+        let ty = self.common_collation(&values, ty, true)?;
+        let keyed = |value: Expr| {
+            let (at, args) = (value.at, vec![value, collations.clone()]);
+            let kind = ExprKind::Call { function: COLLATION_KEY_WITH_VALUE, operator: Oid::NONE, args };
+            Expr::new(kind, TypeRef::of(Oid::RECORD)).with_at(at)
+        };
+        Ok((values.into_iter().map(keyed).collect(), Some(ty)))
+    }
+
+    /// The argument that tells a function how to compare these values or their elements. `None`: by their bytes.
+    fn collations_argument(&self, values: &[Expr]) -> Result<Option<Expr>> {
+        let collation =
+            self.common_locale_collation(values, "string comparison")?.filter(|_| !self.as_written);
+        let typed = values.iter().find(|value| !matches!(value.kind, ExprKind::Const(Datum::Null)));
+        let Some((collation, typed)) = collation.zip(typed) else { return Ok(None) };
+        let entry = if self.has_collation_key(typed.ty) {
+            vec![collation]
+        } else {
+            self.field_collations(typed, typed.ty)?
+        };
+        let entry = Datum::array(Oid::REGCOLLATION, entry.into_iter().map(Datum::Oid).collect());
+        Ok(Some(Expr::constant(entry, TypeRef::of(Oid::REGCOLLATION_ARRAY))))
+    }
+
+    /// The keys of values that are only compared with each other.
+    pub(super) fn comparison_keys(&self, values: Vec<Expr>) -> Result<Vec<Expr>> {
+        match self.common_locale_collation(&values, "string comparison")? {
+            None => Ok(values),
+            Some(_) if values.iter().all(|value| self.is_row(value)) => self.row_keys(values),
+            Some(collation) => values.into_iter().map(|value| self.key(value, collation)).collect(),
+        }
+    }
+
+    /// The value of a chosen key.
     pub(super) fn chosen(&mut self, key: Expr, ty: Option<TypeRef>) -> Result<Expr> {
         let Some(ty) = ty else { return Ok(key) };
         let at = key.at;
+        if !has_text_key(ty.oid) {
+            return Ok(Expr::new(ExprKind::Field { arg: Box::new(key), field: 2 }, ty).with_at(at));
+        }
         let kind = ExprKind::Call { function: COLLATION_KEY_TEXT, operator: Oid::NONE, args: vec![key] };
         let text = TypeRef { collation: ty.collation, ..self.ty(Oid::TEXT) };
         self.cast(Expr::new(kind, text).with_at(at), ty)
     }
 
-    /// min and max of texts, and every other aggregate as it is.
+    /// min and max by collation, and every other aggregate as it is.
     pub(super) fn aggregate_by_collation(
         &mut self,
         found: Candidate<&'static ProcRow>,
@@ -221,16 +268,21 @@ impl Binder<'_> {
         call: &Function,
         at: Offset,
     ) -> Result<Expr> {
-        let Some((_, of_keys)) = BY_COLLATION.iter().find(|(function, _)| *function == found.row.oid) else {
-            self.reject_bytes(found.row, &values)?;
+        let Some((_, of_keys)) =
+            BY_COLLATION.iter().chain(&OVER_KEYED_VALUES).find(|(function, _)| *function == found.row.oid)
+        else {
             if found.row.name == "mode" && self.are_inexact(&values) {
                 return Err(SqlError::not_built("mode() under a nondeterministic collation"));
             }
             return self.aggregate(found.of(Callee::own), values, shape, call, at);
         };
-        let ty = self.ty(found.row.ret);
-        let text = |value| self.coerce(value, ty.oid, CastContext::Implicit);
-        let values = values.into_iter().map(text).collect::<Result<_>>()?;
+        let (ty, values) = if has_text_key(found.row.ret) {
+            let ty = self.ty(found.row.ret);
+            let text = |value| self.coerce(value, ty.oid, CastContext::Implicit);
+            (ty, values.into_iter().map(text).collect::<Result<_>>()?)
+        } else {
+            (values[0].ty, values)
+        };
         let (values, text) = self.keys(values, ty)?;
         if text.is_none() {
             return self.aggregate(found.of(Callee::own), values, shape, call, at);
@@ -238,7 +290,7 @@ impl Binder<'_> {
         let row = Registry::get().proc(*of_keys);
         let row = row.ok_or_else(|| SqlError::internal("no aggregate of collation keys"))?;
         let key = self.aggregate(
-            Candidate { row, args: vec![Oid::BYTEA], ..found }.of(Callee::own),
+            Candidate { row, args: vec![row.ret], ..found }.of(Callee::own),
             values,
             shape,
             call,
@@ -263,6 +315,13 @@ impl Binder<'_> {
             if takes_pattern(row) || matches!(row.name, "array_sort" | "casefold") {
                 self.pass_collation(args);
             }
+            let searches =
+                matches!(row.name, "array_position" | "array_positions" | "array_remove" | "array_replace");
+            if row.oid == WIDTH_BUCKET || searches && self.are_inexact(args) {
+                let compared = if row.name == "array_replace" { &args[..] } else { &args[..2] };
+                let collations = self.collations_argument(compared)?;
+                args.extend(collations);
+            }
             return Ok(row.oid);
         };
         let Some(collation) = self.common_ctype(args, &format!("{}() function", row.name))? else {
@@ -281,13 +340,13 @@ pub(super) fn indeterminate(what: &str) -> SqlError {
 }
 
 /// The functions behind the order of texts, arrays and rows, called by their names: `text_lt`, `bttextcmp`,
-/// `array_larger`, `record_lt`; `width_bucket` over an array, max and min of arrays.
+/// `array_larger`, `record_lt`.
 fn compares(function: Oid) -> bool {
     matches!(
         function.0,
         360 | 458 | 459 | 740..=743 | 1049..=1052 | 1063 | 1064 | 1078 // texts
-            | 382 | 391..=393 | 396 | 515 | 516 | 2050 | 2051 | 3218 // arrays
-            | 2983..=2987 | 6373 | 6374 // rows
+            | 382 | 391..=393 | 396 | 515 | 516 // arrays
+            | 2983..=2987 // rows
     )
 }
 

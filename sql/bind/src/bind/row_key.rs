@@ -102,20 +102,22 @@ impl Binder<'_> {
         }
         let mut collations = Vec::with_capacity(fields.len());
         for field in fields.iter() {
-            let ty = output_type(field);
-            match self.locale_collation_in(ty) {
-                Some(_) if !self.has_collation_key(ty) && !self.has_only_default_collation(ty) => {
-                    collations.push(NESTED_START);
-                    collations.extend(self.row_collations(field)?);
-                    collations.push(NESTED_END);
-                }
-                collation => collations.push(collation.unwrap_or(Oid::NONE)),
-            }
+            collations.extend(self.field_collations(field, output_type(field))?);
         }
         if collations.iter().all(|collation| *collation == Oid::NONE) {
             collations.clear();
         }
         Ok(collations)
+    }
+
+    /// The entry of one field among those collations. An array has the same entry as its elements.
+    pub(super) fn field_collations(&self, field: &Expr, ty: TypeRef) -> Result<Vec<Oid>> {
+        Ok(match self.locale_collation_in(ty) {
+            Some(_) if !self.has_collation_key(ty) && !self.has_only_default_collation(ty) => {
+                [vec![NESTED_START], self.row_collations(field)?, vec![NESTED_END]].concat()
+            }
+            collation => vec![collation.unwrap_or(Oid::NONE)],
+        })
     }
 
     /// A linguistic collation that texts in values of a type have.

@@ -21,17 +21,28 @@ pub(super) fn row_key(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     }
 }
 
+/// `collation_key_with_value(value, collations)`: a row of the value's key and the value. `collations` is the entry of one field.
+pub(super) fn key_with_value(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let key = field_key(cx, cx.arg_type(0), &args[0], &array(&args[1])?.items)?;
+    Ok(Datum::record(vec![key, (cx.arg_type(0), args[0].clone())]))
+}
+
+/// The key of a value by its entry among the collations of `row_key`.
+pub(crate) fn field_key(cx: &KernelContext<'_>, ty: Oid, value: &Datum, entry: &[Datum]) -> Result<Field> {
+    match entry {
+        [] | [Datum::Oid(Oid::NONE)] => Ok((ty, value.clone())),
+        [collation] => keyed(cx, ty, value, oid(collation)?),
+        [_, nested @ .., _] => {
+            let ty = if is_row(cx, cx.io().base_of(ty)) { Oid::RECORD } else { Oid::RECORD_ARRAY };
+            Ok((ty, with_field_keys(cx, value, nested)?))
+        }
+    }
+}
+
 fn with_field_keys(cx: &KernelContext<'_>, value: &Datum, mut collations: &[Datum]) -> Result<Datum> {
     match value {
         Datum::Record(row) => {
-            let fields = row.iter().map(|(ty, value)| match take_entry(&mut collations) {
-                [] | [Datum::Oid(Oid::NONE)] => Ok((*ty, value.clone())),
-                [collation] => keyed(cx, *ty, value, oid(collation)?),
-                [_, nested @ .., _] => {
-                    let ty = if is_row(cx, cx.io().base_of(*ty)) { Oid::RECORD } else { Oid::RECORD_ARRAY };
-                    Ok((ty, with_field_keys(cx, value, nested)?))
-                }
-            });
+            let fields = row.iter().map(|(ty, value)| field_key(cx, *ty, value, take_entry(&mut collations)));
             Ok(Datum::record(fields.collect::<Result<_>>()?))
         }
         Datum::Array(rows) => {

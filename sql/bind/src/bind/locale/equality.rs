@@ -81,8 +81,7 @@ impl Binder<'_> {
             _ if name.ends_with("like") => "LIKE",
             _ if searches.contains(&name) => "substring searches",
             _ if takes_pattern(row) => "regular expressions",
-            "array_position" | "array_positions" | "array_remove" | "array_replace" | "texteq" | "textne"
-            | "citext_eq" | "citext_ne" | "citext_cmp" | "citext_hash" | "hashtext" => {
+            "texteq" | "textne" | "citext_eq" | "citext_ne" | "citext_cmp" | "citext_hash" | "hashtext" => {
                 return self.reject_inexact(&format!("{name}()"), args);
             }
             _ => return Ok(()),
@@ -103,11 +102,12 @@ impl Binder<'_> {
         Ok(key_call(COLLATION_KEYS, array, collation, Oid::BYTEA_ARRAY))
     }
 
-    /// The function that compares two inexact texts as they are, for NULLIF.
+    /// The function that compares two inexact texts or arrays as they are, for NULLIF.
     pub(in crate::bind) fn inexact_equality(&self, operands: &mut [Expr]) -> Result<Oid> {
-        if !operands.iter().all(|value| super::has_text_key(value.ty.oid)) {
+        if !operands.iter().all(|value| self.has_collation_key(value.ty)) {
             self.reject_inexact("NULLIF", &*operands)?;
         }
+        operands.iter_mut().for_each(|value| value.ty = self.catalog.with_element_collation(value.ty));
         self.pass_collation(operands);
         Ok(COLLATED_EQ)
     }
