@@ -45,6 +45,7 @@ mod unmigrated;
 
 pub use bindings::{
     Bindings, CALL_KEY, CATALOG_18_KEY, EXTENSION_KEY, OPERATOR_KEY, SCHEMA_KEY, SQL_18_KEY, literal_key,
+    role_key, role_of_key,
 };
 pub use builtin::definition::{
     VirtualColumn, VirtualTable, virtual_named, virtual_named_in, virtual_table, virtual_table_by_oid,

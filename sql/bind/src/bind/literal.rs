@@ -5,7 +5,7 @@ use super::coerce::place;
 use super::names::Names;
 use super::scope::Clause;
 use super::stored::Naming;
-use crate::catalog::literal_key;
+use crate::catalog::{literal_key, role_key, role_of_key};
 use crate::info::SessionInfo;
 use crate::ir::{CastKind, Expr, ExprKind, Offset, rewrite};
 use crate::types::format::OutputFormat;
@@ -109,7 +109,9 @@ impl Binder<'_> {
             return Ok(None);
         }
         let key = literal_key(ty, name);
-        if let Some(oid) = self.stored_type(&key) {
+        let mut roles = self.stored_objects().iter().filter_map(|(key, _)| role_of_key(key));
+        let role = roles.find(|(_, literal)| ty == Oid::REGROLE && *literal == name).map(|(role, _)| role);
+        if let Some(oid) = role.or_else(|| self.stored_type(&key)) {
             return Ok(Some(oid));
         }
         let is_recording = matches!(self.names, Naming::Noted(_) | Naming::Traced(..));
@@ -121,9 +123,10 @@ impl Binder<'_> {
         // A default may name a relation that its own statement has yet to create.
         let found =
             if self.is_stored() || self.clause == Clause::Default { found.ok().flatten() } else { found? };
-        // Roles belong to no database, and have other OIDs after a restore.
-        if let Some(oid) = found.filter(|oid| *oid >= Oid::FIRST_USER && ty != Oid::REGROLE) {
-            self.note_type(&key, oid);
+        match found {
+            Some(role) if ty == Oid::REGROLE => self.note_type(&role_key(role, name), Oid::NONE),
+            Some(oid) if oid >= Oid::FIRST_USER => self.note_type(&key, oid),
+            _ => {}
         }
         Ok(found)
     }

@@ -15,6 +15,7 @@
 //! | `SCHEMA name` | a renamed schema, which qualifies the functions and operators of an extension |
 //! | `EXTENSION name` | the first object of an extension that has left that schema; there may be several |
 //! | `REG type literal` | the object in a literal of the `reg…` type with that OID |
+//! | `ROLE oid literal` | nothing: the key has the OID of the role in a `regrole` literal, which is no object of the database |
 //! | `SQL 18` | nothing: the text has syntax or a function that came after PostgreSQL 15 |
 //! | `CATALOG 18` | nothing: its system catalogs have the columns of PostgreSQL 18 |
 //!
@@ -85,6 +86,17 @@ impl Bindings {
 /// The key of a literal of a `reg…` type.
 pub fn literal_key(ty: Oid, literal: &str) -> String {
     format!("REG {ty} {literal}")
+}
+
+/// The key of a `regrole` literal.
+pub fn role_key(role: Oid, literal: &str) -> String {
+    format!("ROLE {role} {literal}")
+}
+
+/// The inverse of `role_key`; `None` for any other key.
+pub fn role_of_key(key: &str) -> Option<(Oid, &str)> {
+    let (role, literal) = key.strip_prefix("ROLE ")?.split_once(' ')?;
+    Some((Oid(role.parse().ok()?), literal))
 }
 
 impl CatalogSnapshot {

@@ -10,10 +10,11 @@ use crate::catalog::store::encode;
 use crate::catalog::{
     Bindings, CatalogSnapshot, Column, Descriptor, EXTENSION_KEY, FunctionDescriptor, Partition,
     PartitionBound, RangeEdge, SCHEMA_KEY, StoredQuery, TableDescriptor, TypeDefinition, TypeDescriptor,
-    domain_row, schema_name,
+    domain_row, literal_key, schema_name,
 };
 use crate::info::SessionInfo;
 use crate::oid::derived;
+use crate::quote::quote_identifier;
 use crate::registry::extension;
 use crate::syntax::lexer::tokens;
 use crate::types::{Datum, Io, TypeRef};
@@ -286,10 +287,20 @@ impl<'c> Renaming<'c> {
                 found.bindings.table.get_or_insert_with(|| name.clone());
             }
             if names_own_table || self.refers_to(&found, *oid) {
+                self.schema_literals(text, &found, *oid).apply(text);
                 found.bindings.renamed = true;
                 attach(found.bindings, text);
             }
         }
+    }
+
+    /// The `regnamespace` literals of an expression have no bindings, so they get the new name of their schema.
+    fn schema_literals(&self, text: &str, found: &Mentions, renamed: Oid) -> Edits {
+        Edits::of_literals(text, found, |ty, old| {
+            let is_renamed =
+                ty == Oid::REGNAMESPACE && found.bindings.objects.contains(&(literal_key(ty, old), renamed));
+            is_renamed.then(|| quote_identifier(&schema_name(self.after, renamed)))
+        })
     }
 
     /// Whether a text is bound to an object, or to one in that schema.

@@ -6,7 +6,7 @@ use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
 use crate::catalog::{
     Bindings, CheckConstraint, Column, DatabaseDescriptor, Descriptor, FunctionDescriptor, IndexColumn,
     IndexDescriptor, StoredQuery, StoredRowType, TableDescriptor, Trigger, TypeDefinition, TypeDescriptor,
-    UserCastMethod,
+    UserCastMethod, role_key, role_of_key,
 };
 use crate::oid::derived;
 use crate::types::TypeRef;
@@ -44,7 +44,7 @@ impl Renumbering {
     }
 
     pub(super) fn apply(&self, object: &mut Descriptor) {
-        Visitor(&mut |oid| *oid = self.of(*oid), &self.fields).object(object);
+        Visitor(&mut |oid| *oid = self.of(*oid), &self.fields, &mut |role| role).object(object);
     }
 }
 
@@ -54,11 +54,19 @@ pub(super) fn mentioned(objects: &[Descriptor]) -> BTreeSet<Oid> {
     let mut note = |oid: &mut Oid| {
         all.insert(*oid);
     };
-    objects.iter().for_each(|object| Visitor(&mut note, &FieldNumbers::new()).object(&mut object.clone()));
+    objects.iter().for_each(|object| {
+        Visitor(&mut note, &FieldNumbers::new(), &mut |role| role).object(&mut object.clone())
+    });
     all
 }
 
-struct Visitor<'v>(&'v mut dyn FnMut(&mut Oid), &'v FieldNumbers);
+/// Replaces the roles that the `regrole` literals of a definition are bound to.
+pub(super) fn map_role_literals(object: &mut Descriptor, map: &mut dyn FnMut(Oid) -> Oid) {
+    Visitor(&mut |_| {}, &FieldNumbers::new(), map).object(object);
+}
+
+/// Its parts change OIDs, the numbers of fields, and the roles of literals.
+struct Visitor<'v>(&'v mut dyn FnMut(&mut Oid), &'v FieldNumbers, &'v mut dyn FnMut(Oid) -> Oid);
 
 impl Visitor<'_> {
     fn all<'o>(&mut self, oids: impl IntoIterator<Item = &'o mut Oid>) {
@@ -212,9 +220,18 @@ impl Visitor<'_> {
 
     fn query(&mut self, query: &mut StoredQuery) {
         self.all(query.relations.iter_mut().map(|relation| &mut relation.oid));
-        self.all(query.types.iter_mut().map(|(_, ty)| ty));
+        self.bindings(&mut query.types);
         self.all(query.functions.iter_mut().map(|(_, function)| function));
         self.row_types(&mut query.row_types);
+    }
+
+    fn bindings(&mut self, objects: &mut [(String, Oid)]) {
+        for (key, oid) in objects {
+            match role_of_key(key) {
+                Some((role, literal)) => *key = role_key((self.2)(role), literal),
+                None => self.all([oid]),
+            }
+        }
     }
 
     fn row_types(&mut self, all: &mut [StoredRowType]) {
@@ -251,7 +268,7 @@ impl Visitor<'_> {
     fn texts<'t>(&mut self, texts: impl IntoIterator<Item = &'t mut String>) {
         for text in texts {
             let mut bindings = Bindings::of(text);
-            self.all(bindings.objects.iter_mut().map(|(_, oid)| oid));
+            self.bindings(&mut bindings.objects);
             self.row_types(&mut bindings.row_types);
             bindings.attach_to(text);
             self.between(text, &format!("pg_catalog.\"{FUNCTION_OID_PREFIX}"), "\"");

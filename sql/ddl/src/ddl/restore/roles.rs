@@ -4,6 +4,7 @@
 //! would run with the privileges of whoever took it over.
 
 use super::notice;
+use super::oids::map_role_literals;
 use crate::access::ExecContext;
 use crate::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor, TableDescriptor};
 use crate::ddl::owner::rename_in;
@@ -61,6 +62,7 @@ impl<'s> Roles<'s> {
     }
 
     pub(super) fn apply(&mut self, object: &mut Descriptor) -> Result<()> {
+        map_role_literals(object, &mut |role| self.find(role).unwrap_or(Oid::NONE));
         let Some(owner) = object.owner_mut() else { return Ok(()) };
         *owner = self.owner(*owner)?;
         let owner = *owner;
