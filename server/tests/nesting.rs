@@ -133,3 +133,30 @@ async fn a_timeout_stops_the_binder() {
         assert_eq!(error.code().unwrap().code(), "57014");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_timeout_stops_the_parser_and_the_optimizer() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = support::start(support::options(dir.path())).await;
+    let client = support::connect(&server).await;
+    client.batch_execute("create table t (a int, b int); set phantom.executor = batch").await.unwrap();
+    // A parser that reaches the end reports 42601, and a planner that reaches the select list 22013.
+    let statements = "select 1 + 2;".repeat(200_000) + "select +";
+    let joins: Vec<String> = (1..600).map(|n| format!("join t t{n} on t{n}.a = t{}.b", n - 1)).collect();
+    let joins = format!("select count(*) over (rows -1 preceding) from t t0 {}", joins.join(" "));
+    client.batch_execute("set statement_timeout = 50").await.unwrap();
+    for query in [statements, joins] {
+        assert_eq!(client.batch_execute(&query).await.unwrap_err().code().unwrap().code(), "57014");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_deadline_of_a_failed_statement_ends_with_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = support::start(support::options(dir.path())).await;
+    let client = support::connect(&server).await;
+    let error =
+        client.batch_execute("set local statement_timeout = 1; select pg_sleep(60)").await.unwrap_err();
+    assert_eq!(error.code().unwrap().code(), "57014");
+    client.batch_execute(&format!("select array[{}1]", "1, ".repeat(1000))).await.unwrap();
+}

@@ -337,7 +337,8 @@ impl Connection {
 
     fn fail(&mut self, error: &SqlError, text: Option<&str>, statement: Option<&str>) {
         self.notices();
-        (self.deadline, self.timed) = (None, None);
+        self.end_time();
+        self.timed = None;
         let ends = [SqlState::ADMIN_SHUTDOWN, SqlState::CONNECTION_FAILURE].contains(&error.code());
         if ends && self.session.handle().is_terminated() {
             self.fatal_in(error, statement);

@@ -14,6 +14,7 @@
 
 use super::lookup::LookupSides;
 use super::wrap::{Plan, WrapExec, Wrapping};
+use crate::resources::cancellable;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{JoinType, Result as DfResult};
@@ -70,7 +71,7 @@ pub(super) fn physical_rules() -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Syn
     rules.insert(sorts + 1, Arc::new(Rule("remove_ordering_barrier", without_barrier)));
     rules.insert(sorts, Arc::new(Rule("ordering_barrier", with_barriers)));
     rules.insert(sorts, Arc::new(LookupSides));
-    rules
+    rules.into_iter().map(cancellable::physical).collect()
 }
 
 /// Whether a column has one value in each partition, but not the same in all.

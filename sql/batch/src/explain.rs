@@ -118,7 +118,7 @@ pub async fn explain(
     let lowered = lowerer.query(query)?;
     let read = std::mem::take(&mut *env.session.child_tables.lock());
     child_tables::enter(cx, &plan.catalog, &read).await?;
-    let planned = Planned::new(&cx.node.engine, &lowered.plan, lowerer.cost_class().threads()).await?;
+    let planned = Planned::new(&env, &lowered.plan, lowerer.cost_class().threads()).await?;
     let plan = with_stages(planned, &env, false).await?.plan;
     Ok(BatchRun { env, plan, has_results: false, planning: begun.elapsed(), time: Mutex::default() })
 }

@@ -196,8 +196,7 @@ async fn first_column(
     let mut lowerer = Lowerer::new(env.clone(), mode);
     let lowered = lowerer.query(query)?;
     let ty = lowered.columns.first().map_or(Oid::UNKNOWN, |c| c.ty.oid);
-    let planned =
-        Planned::new(&env.session.node.engine, &lowered.plan, lowerer.cost_class().threads()).await?;
+    let planned = Planned::new(env, &lowered.plan, lowerer.cost_class().threads()).await?;
     let mut batches = with_stages(planned, env, false).await?.start(env)?;
     let mut values = vec![];
     loop {

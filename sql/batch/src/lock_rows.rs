@@ -107,8 +107,7 @@ impl LockRows {
 
     async fn recheck_row(&self, env: &Arc<QueryEnv>, pins: Pins) -> Result<Option<Vec<Datum>>> {
         let lowered = self.requery.lower(env.clone(), pins)?;
-        let engine = &env.session.node.engine;
-        let planned = Planned::new(engine, &lowered.plan, Threads::One).await?;
+        let planned = Planned::new(env, &lowered.plan, Threads::One).await?;
         let mut batches = planned.start(env)?;
         while let Some(batch) = batches.next().await? {
             if batch.num_rows() > 0 {

@@ -201,7 +201,7 @@ impl Lowerer {
 
     /// Plans a query and everything in it.
     pub(super) fn query(&mut self, query: &Query) -> Result<Lowered> {
-        self.env.cancel.check()?;
+        self.env.cancel.check_with_deadline()?;
         if self.depth.get() >= MAX_DEPTH {
             return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
         }
@@ -223,14 +223,14 @@ impl Lowerer {
         let pins = std::mem::take(&mut self.pins);
         // The queries of a modification have not been flattened yet.
         if self.depth.get() == 1 && !self.statement.allows(Rewrite::Prefetch) && pins.is_empty() {
-            pull_up(&mut query, &self.env.catalog)?;
+            pull_up(&mut query, &self.env.catalog, &self.env.info)?;
         }
         self.settle(&mut query)?;
         // A pinned range has to stay in this query.
         if pins.is_empty() {
             dependent_join::enclose_dependent_joins(&mut query)?;
         }
-        narrow_shared_ctes(&mut query, &self.env.catalog)?;
+        narrow_shared_ctes(&mut query, &self.env.catalog, &self.env.info)?;
         let marked = self.mark_rows(&mut query)?;
         let is_seen = self.order_is_seen;
         self.order_is_seen = input_order::counts(&query, is_seen) || self.statement.has_side_effects;

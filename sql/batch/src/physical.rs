@@ -16,7 +16,7 @@ use super::unary::UnaryNode;
 use super::width::with_width_checks;
 use super::wrap::WrapExec;
 use crate::Result;
-use crate::resources::Engine;
+use crate::resources::cancellable;
 use crate::resources::engine::{Batches, Threads};
 use crate::resources::error::from_df;
 use crate::resources::threads::Priority;
@@ -41,8 +41,9 @@ pub(crate) struct Planned {
 
 impl Planned {
     /// Optimises a plan and makes it runnable.
-    pub(super) async fn new(engine: &Engine, logical: &LogicalPlan, threads: Threads) -> Result<Planned> {
-        let plan = engine.session(threads).create_physical_plan(logical).await;
+    pub(super) async fn new(env: &QueryEnv, logical: &LogicalPlan, threads: Threads) -> Result<Planned> {
+        let planning = env.session.node.engine.session(threads).create_physical_plan(logical);
+        let plan = cancellable::with_token(env.cancel.clone(), planning).await;
         let plan = match threads {
             Threads::Short | Threads::One | Threads::Alone => plan.and_then(in_written_order),
             Threads::All => plan,

@@ -151,8 +151,6 @@ async fn open(
     if noted.is_some() {
         env.reruns.get_or_init(Default::default);
     }
-    let node = cx.node;
-    let engine = &node.engine;
     let mut query = query.clone();
     let mode = match cx.depth {
         0 if attempt.is_alone => ThreadMode::Alone,
@@ -168,7 +166,7 @@ async fn open(
     child_tables::enter(cx, &plan.catalog, &read).await?;
     let threads = lowerer.cost_class().threads();
     let demand = Arc::new(Demand::default());
-    let planned = Planned::new(engine, &lowered.plan, threads).await?;
+    let planned = Planned::new(&env, &lowered.plan, threads).await?;
     cx.note_outline(|| outline(&planned.plan, &plan.catalog));
     let planned = with_stages(planned, &env, noted.is_some()).await?;
     let planned = match noted {

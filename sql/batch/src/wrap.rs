@@ -1,6 +1,7 @@
 //! Operators that give the rows of their one input, and change only how they come or what is known of them. EXPLAIN has no
 //! line for them, and filters and limits are pushed through. Sorts are not.
 
+use crate::resources::cancellable;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Result as DfResult, Statistics};
@@ -99,6 +100,8 @@ impl<W: Wrapping> ExecutionPlan for WrapExec<W> {
 
     /// Also how a plan is reset for its next run.
     fn with_new_children(self: Arc<Self>, mut children: Vec<Plan>) -> DfResult<Plan> {
+        // A physical rule goes through the whole plan in one call, but comes here above each join.
+        cancellable::check()?;
         Ok(self.wrapping.renewed().over(children.pop().unwrap_or_else(|| self.input.clone())))
     }
 

@@ -1,6 +1,7 @@
 //! Memory and threads that all statements of a node share.
 //!
 //! - `engine`: DataFusion's runtime, on `threads`; `error` carries SQLSTATEs through it; `push_down` fixes one of its rules.
+//! - `cancellable`: how a cancel stops its optimizers.
 //! - `slots`: the queue of large queries.
 //! - `memory`: the one pool; `columns`: what scans keep in it, with a `patch` for each changed segment; `held`: rows
 //!   that statements keep for later; `row_store`: those that go to a file when they are many.
@@ -8,6 +9,7 @@
 //! - `blocking_task`: where work runs that may compute for long.
 
 pub mod blocking_task;
+pub mod cancellable;
 pub mod columns;
 mod dependencies;
 pub mod engine;

@@ -109,6 +109,11 @@ pub struct PlanSettings {
 }
 
 impl SessionInfo {
+    /// Fails after a cancel request or a timeout, for work that has no token. It locks the session table.
+    pub fn check_cancel(&self) -> Result<()> {
+        self.sessions.find(self.pid).map_or(Ok(()), |handle| handle.cancel.check_with_deadline())
+    }
+
     /// `phantom.postgres_version`.
     pub fn postgres_version(&self) -> PostgresVersion {
         self.format.postgres_version

@@ -99,6 +99,10 @@ impl Dialect for PhantomDialect {
     }
 
     fn parse_prefix(&self, parser: &mut Parser) -> Option<Parsed> {
+        if super::cancel::step().is_err() {
+            // After any other error, `sqlparser` backtracks.
+            return Some(Err(ParserError::RecursionLimitExceeded));
+        }
         prefix(parser)
     }
 

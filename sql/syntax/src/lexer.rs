@@ -57,6 +57,7 @@ fn read(text: &str, takes_names: bool, escapes: bool) -> Result<Vec<TokenWithSpa
     let mut lexer = Lexer { text, bytes: text.as_bytes(), at: 0, out, takes_names, escapes };
     while lexer.step()? {
         sql_types::memory::check()?;
+        super::cancel::step()?;
     }
     Ok(lexer.out)
 }

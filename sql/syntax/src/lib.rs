@@ -1,7 +1,7 @@
 //! Text to syntax: the `sqlparser` crate under our own dialect, and the statements it does not know.
 //!
 //! - `lexer`: PostgreSQL's lexical rules; names arrive folded, spans are byte offsets.
-//! - `split`: cuts a query string into statements and sends each to its parser.
+//! - `split`: cuts a query string into statements and sends each to its parser. `cancel` stops them.
 //! - `rewrite`: clauses that `sqlparser` does not read, in a form that it does; `only`: ONLY; `locking`: FOR UPDATE and
 //!   its relatives among them.
 //! - `xml`: the same for the functions of SQL/XML; `traversal`: for SEARCH and CYCLE. `json`: the forms of SQL/JSON.
@@ -22,6 +22,7 @@ pub mod access;
 pub mod alone;
 mod as_of;
 pub mod backup;
+mod cancel;
 mod conflict;
 mod copy;
 mod cursor;
@@ -55,6 +56,7 @@ pub mod verbatim;
 pub mod words;
 pub mod xml;
 
+pub use cancel::parse_cancellable;
 pub use conflict::{ConflictElement, conflict_element};
 pub use cursor::Cursor;
 pub use ddl::DdlStatement;

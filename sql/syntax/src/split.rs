@@ -7,7 +7,7 @@ use super::lexer::{end_of, offset_of, tokens};
 use super::rewrite::{rewritten, word_at};
 use super::shape::check_shape;
 use super::{
-    Body, Statement, access, as_of, backup, copy, ddl, explain, json, session, tablespace, verbatim,
+    Body, Statement, access, as_of, backup, cancel, copy, ddl, explain, json, session, tablespace, verbatim,
 };
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::parser::{Parser, ParserError};
@@ -92,11 +92,12 @@ pub fn with_deep_stack<T: Send>(nesting: usize, work: impl FnOnce() -> Result<T>
     if nesting < SHALLOW {
         return work();
     }
+    let check = cancel::current();
     std::thread::scope(|scope| {
         std::thread::Builder::new()
             .name("deep-statement".into())
             .stack_size(DEEP_STACK)
-            .spawn_scoped(scope, work)
+            .spawn_scoped(scope, || cancel::with_check(check, work))
             .map_err(|e| SqlError::internal(format!("cannot start a thread for a deep statement: {e}")))?
             .join()
             .unwrap_or_else(|_| Err(SqlError::internal("a deep statement failed")))
@@ -209,7 +210,7 @@ fn run_parser<T: Send>(
     end: usize,
     read: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError> + Send,
 ) -> Result<(T, usize)> {
-    /// The parser takes about this much for a copy of a token and its part of the tree, and cannot be cancelled.
+    /// The parser takes about this much for a copy of a token and its part of the tree.
     const TOKEN_BYTES: usize = 400;
     let _memory = sql_types::memory::reserve(tokens.len() * TOKEN_BYTES)?;
     with_deep_stack(nesting(input), move || {

@@ -247,6 +247,7 @@ impl Lowerer {
     }
 
     pub(super) fn join(&mut self, left: Rel, right: Rel, kind: JoinKind, on: Option<&Expr>) -> Result<Rel> {
+        self.env.cancel.check_with_deadline()?;
         let mut conjuncts: Vec<Expr> =
             on.map(|on| conjuncts_of(on).into_iter().cloned().collect()).unwrap_or_default();
         let (mut left, mut right) = self.side_subqueries(left, right, &mut conjuncts)?;
@@ -432,6 +433,7 @@ impl Lowerer {
         query: &Query,
         cx: &mut FromCx,
     ) -> Result<Rel> {
+        self.env.cancel.check_with_deadline()?;
         let Descriptor::Table(table) = descriptor else {
             return Err(SqlError::not_built(format!("reading \"{}\"", descriptor.name())));
         };

@@ -170,15 +170,31 @@ fn connects(edge: &Edge, a: &Part, b: &Part) -> bool {
     holds(a, edge.left) && holds(b, edge.right) || holds(b, edge.left) && holds(a, edge.right)
 }
 
+/// Groups the edges by the ascending positions of the parts that they connect.
+fn edges_by_pair<'e>(parts: &[Part], edges: &'e [Edge]) -> FxHashMap<(usize, usize), Vec<&'e Edge>> {
+    let places: FxHashMap<FromIndex, usize> = parts
+        .iter()
+        .enumerate()
+        .flat_map(|(at, part)| part.ranges.iter().map(move |range| (*range, at)))
+        .collect();
+    let mut pairs: FxHashMap<_, Vec<_>> = FxHashMap::default();
+    for edge in edges {
+        if let (Some(&a), Some(&b)) = (places.get(&edge.left.range), places.get(&edge.right.range)) {
+            pairs.entry((a.min(b), a.max(b))).or_default().push(edge);
+        }
+    }
+    pairs
+}
+
 /// Positions of the pair to join next (ascending), and the rows that it gives. Pairs with a predicate between them come before
 /// all others.
 fn cheapest(parts: &[Part], edges: &[Edge], sizes: &Sizes) -> (usize, usize, f64) {
-    let mut best: Option<(bool, f64, usize, usize)> = None;
+    let (links, mut best) = (edges_by_pair(parts, edges), None::<(bool, f64, usize, usize)>);
     for b in 1..parts.len() {
         for a in 0..b {
-            let between: Vec<&Edge> = edges.iter().filter(|e| connects(e, &parts[a], &parts[b])).collect();
-            let rows = (parts[a].rows * parts[b].rows * selectivity(&between, sizes)).max(1.0);
-            let candidate = (between.is_empty(), rows, a, b);
+            let share = links.get(&(a, b)).map(|between| selectivity(between, sizes));
+            let rows = (parts[a].rows * parts[b].rows * share.unwrap_or(1.0)).max(1.0);
+            let candidate = (share.is_none(), rows, a, b);
             if best.is_none_or(|best| (candidate.0, candidate.1) < (best.0, best.1)) {
                 best = Some(candidate);
             }

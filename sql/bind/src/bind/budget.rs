@@ -54,7 +54,7 @@ impl Budget {
         if !count.is_multiple_of(EXPRESSIONS_PER_CANCEL_CHECK) || !self.0.is_cancellable.load(Relaxed) {
             return Ok(());
         }
-        session.sessions.find(session.pid).map_or(Ok(()), |handle| handle.cancel.check_with_deadline())
+        session.check_cancel()
     }
 
     pub(super) fn spent(&self) -> usize {

@@ -116,7 +116,7 @@ impl Advisor<'_> {
                 ModifyKind::Insert { .. } | ModifyKind::Merge(_) => return Ok(None),
             },
         };
-        pull_up(&mut query, &self.catalog)?;
+        pull_up(&mut query, &self.catalog, self.session)?;
         let Some(cost) = self.cost(&query, &self.catalog)?.filter(|cost| *cost > MIN_GAIN) else {
             return Ok(None);
         };

@@ -36,7 +36,7 @@ pub(super) enum Reader {
 }
 
 pub(super) fn plan_query(cx: &PlanContext, mut query: Query, reader: Reader) -> Result<PlanKind> {
-    pull_up(&mut query, &cx.catalog)?;
+    pull_up(&mut query, &cx.catalog, &cx.info)?;
     let executor = executor(&cx.info);
     if executor == "batch" {
         return Ok(PlanKind::Query(Box::new(QueryPlan::new(query))));

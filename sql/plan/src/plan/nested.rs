@@ -186,12 +186,12 @@ pub(super) struct Rewritten {
 }
 
 /// `None`: its WITH queries need the batch executor.
-pub(super) fn rewritten(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Rewritten>> {
+pub(super) fn rewritten(query: &Query, eval: &EvalContext<'_>) -> Result<Option<Rewritten>> {
     let (mut query, mut reads) = (query.clone(), vec![]);
-    if !cte::inline_ctes(&mut query, catalog)? {
+    if !cte::inline_ctes(&mut query, eval.call.catalog)? {
         return Ok(None);
     }
-    pull_up(&mut query, catalog)?;
+    pull_up(&mut query, eval.call.catalog, eval.call.session)?;
     from::add_reads(&query, &mut reads);
     Ok(Some(Rewritten { query, params: reads.last().map_or(0, |last| last + 1) }))
 }

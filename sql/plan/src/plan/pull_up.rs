@@ -26,6 +26,7 @@ pub use shared_cte::narrow_shared_ctes;
 use crate::bind::conjuncts_of;
 use crate::bind::same_expr;
 use crate::catalog::CatalogSnapshot;
+use crate::info::SessionInfo;
 use crate::ir::expand::expand_ranges;
 use crate::ir::{
     ColumnRef, CteBody, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, ROW_KEY,
@@ -35,6 +36,7 @@ use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 use push_down::push_predicates;
 use rustc_hash::FxHashMap;
+use std::cell::Cell;
 
 /// Where in FROM a query is located.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,34 +47,55 @@ enum FromPosition {
     Optional,
 }
 
+/// Looks for a cancel request or a timeout between the steps of a rewrite, each of which may walk the whole query.
+struct CancelCheck<'s> {
+    session: &'s SessionInfo,
+    steps: Cell<usize>,
+}
+
+impl CancelCheck<'_> {
+    /// Short statements end before the first check.
+    const INTERVAL: usize = 64;
+
+    fn new(session: &SessionInfo) -> CancelCheck<'_> {
+        CancelCheck { session, steps: Cell::new(0) }
+    }
+
+    fn step(&self) -> Result<()> {
+        self.steps.set(self.steps.get() + 1);
+        if self.steps.get().is_multiple_of(Self::INTERVAL) { self.session.check_cancel() } else { Ok(()) }
+    }
+}
+
 /// Flattens a query and those inside it.
-pub fn pull_up(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
+pub fn pull_up(query: &mut Query, catalog: &CatalogSnapshot, session: &SessionInfo) -> Result<()> {
     let mut modifies = false;
     query.for_each_query(0, &mut |q, _| {
         modifies |= q.ctes.iter().any(|cte| matches!(cte.body, CteBody::Modify(_)));
     });
-    if modifies { Ok(()) } else { flatten(query, catalog) }
+    if modifies { Ok(()) } else { flatten(query, catalog, &CancelCheck::new(session)) }
 }
 
-fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
+fn flatten(query: &mut Query, catalog: &CatalogSnapshot, cancel: &CancelCheck<'_>) -> Result<()> {
+    cancel.step()?;
     for cte in &mut query.ctes {
         if let CteBody::Query(body) = &mut cte.body {
-            flatten(body, catalog)?;
+            flatten(body, catalog, cancel)?;
         }
     }
     for entry in &mut query.ranges {
         if let FromKind::Subquery { query: inner, .. } = &mut entry.kind {
-            flatten(inner, catalog)?;
+            flatten(inner, catalog, cancel)?;
         }
     }
     if let Some(set_op) = &mut query.set_op {
-        flatten(&mut set_op.left, catalog)?;
-        flatten(&mut set_op.right, catalog)?;
+        flatten(&mut set_op.left, catalog, cancel)?;
+        flatten(&mut set_op.right, catalog, cancel)?;
     }
     rewrite::query(query, 0, &mut |e, at| {
         rewrite::simplify_exists(e);
         match &mut e.kind {
-            ExprKind::Subquery(subquery) if at == 0 => flatten(&mut subquery.query, catalog),
+            ExprKind::Subquery(subquery) if at == 0 => flatten(&mut subquery.query, catalog, cancel),
             _ => Ok(()),
         }
     })?;
@@ -89,19 +112,20 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     reduce_outer_joins(query);
     let mut merged = vec![];
     for range in (0..query.ranges.len() as u32).map(FromIndex) {
+        cancel.step()?;
         let place = query.from.iter().find_map(|item| place_of(item, range, true));
         if let Some(place) = place.filter(|place| fits(query, range, *place, catalog)) {
             merge(query, range, place)?;
             merged.push(range);
         }
     }
-    merged.extend(join_removal::remove_joins(query, catalog)?);
+    merged.extend(join_removal::remove_joins(query, catalog, cancel)?);
     if !merged.is_empty() {
         reduce_outer_joins(query);
         forget(query, &merged)?;
     }
     disjunction::factor_disjunctions(query);
-    push_predicates(query, catalog)?;
+    push_predicates(query, catalog, cancel)?;
     limit::push_limit(query, catalog)
 }
 

@@ -114,7 +114,7 @@ impl QueryPlan {
         if let Some(known) = self.rewritten.get() {
             return Ok(known.as_ref());
         }
-        let made = rewritten(&self.query, eval.call.catalog)?;
+        let made = rewritten(&self.query, eval)?;
         Ok(self.rewritten.get_or_init(|| made).as_ref())
     }
 

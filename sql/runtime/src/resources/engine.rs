@@ -362,7 +362,7 @@ fn state(
     let own: Arc<dyn OptimizerRule + Send + Sync> = Arc::new(PushDown::default());
     rules.iter_mut().filter(|rule| rule.name() == own.name()).for_each(|rule| *rule = own.clone());
     planner(SessionStateBuilder::new(), inner)
-        .with_optimizer_rules(rules)
+        .with_optimizer_rules(rules.into_iter().map(super::cancellable::logical).collect())
         .with_config(config)
         .with_runtime_env(runtime.clone())
         .with_analyzer_rules(vec![])

@@ -110,11 +110,11 @@ impl ExplainPlan {
             (Some(Bound::Query(bound)), PlanKind::Parts(_)) => query = Some(bound),
             (Some(Bound::Modify(modify)), PlanKind::Parts(_)) => query = Some(modify.query),
             (Some(Bound::Query(bound)), PlanKind::Select(_) | PlanKind::PartitionTree(_)) => {
-                pull_up(query.insert(bound), &cx.catalog)?;
+                pull_up(query.insert(bound), &cx.catalog, &cx.info)?;
             }
             (Some(Bound::Modify(modify)), _) => {
                 if let ModifyKind::Insert { source: InsertSource::Query(rows), .. } = modify.kind {
-                    pull_up(source.insert(*rows), &cx.catalog)?;
+                    pull_up(source.insert(*rows), &cx.catalog, &cx.info)?;
                 }
                 query = Some(modify.query);
             }
@@ -160,6 +160,6 @@ fn for_row_executor(
     let Bound::Query(mut query) = bind::bind(&mut cx.bind_context(&mut types.clone()), statement)? else {
         return Ok(plan);
     };
-    pull_up(&mut query, &cx.catalog)?;
+    pull_up(&mut query, &cx.catalog, &cx.info)?;
     Ok(plan.with_kind(PlanKind::Query(Box::new(QueryPlan::new(query)))))
 }

@@ -1,6 +1,6 @@
 //! Join removal: a LEFT JOIN changes nothing if no column of its right side is read, and a row has one match at most.
 
-use super::{count, expand_joins, for_each_reference};
+use super::{CancelCheck, count, expand_joins, for_each_reference};
 use crate::Result;
 use crate::bind::{conjuncts_of, same_expr};
 use crate::catalog::CatalogSnapshot;
@@ -12,7 +12,11 @@ use crate::plan::nested::sides;
 use crate::plan::table_read::comparable;
 
 /// Returns the ranges that have left FROM.
-pub(super) fn remove_joins(query: &mut Query, catalog: &CatalogSnapshot) -> Result<Vec<FromIndex>> {
+pub(super) fn remove_joins(
+    query: &mut Query,
+    catalog: &CatalogSnapshot,
+    cancel: &CancelCheck<'_>,
+) -> Result<Vec<FromIndex>> {
     let mut candidates = vec![];
     query.from.iter().rev().for_each(|item| add_candidates(query, item, catalog, &mut candidates));
     // The entry of a join names all columns of its sides, whether they are read or not.
@@ -20,7 +24,7 @@ pub(super) fn remove_joins(query: &mut Query, catalog: &CatalogSnapshot) -> Resu
     {
         let mut expanded = query.clone();
         expand_joins(&mut expanded)?;
-        let removed = remove_joins(&mut expanded, catalog)?;
+        let removed = remove_joins(&mut expanded, catalog, cancel)?;
         if !removed.is_empty() {
             *query = expanded;
         }
@@ -28,6 +32,7 @@ pub(super) fn remove_joins(query: &mut Query, catalog: &CatalogSnapshot) -> Resu
     }
     let mut removed = vec![];
     for (range, in_condition) in candidates {
+        cancel.step()?;
         let mut references = 0;
         for_each_reference(query, range, &mut |_| references += 1);
         if references == in_condition {

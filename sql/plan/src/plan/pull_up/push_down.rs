@@ -2,7 +2,7 @@
 //! that a predicate rejects. Below groups, windows and DISTINCT go only those that reject whole groups or partitions.
 
 use super::limit::push_rank_limit;
-use super::{FromPosition, both, place_of};
+use super::{CancelCheck, FromPosition, both, place_of};
 use crate::Result;
 use crate::bind::{conjuncts_of, runs_statements, same_expr};
 use crate::catalog::CatalogSnapshot;
@@ -19,7 +19,11 @@ use crate::plan::table_read::{comparable, depends_on_rows};
 /// executor expands further.
 const MAX_COMPUTED_USES: usize = 32;
 
-pub(super) fn push_predicates(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
+pub(super) fn push_predicates(
+    query: &mut Query,
+    catalog: &CatalogSnapshot,
+    cancel: &CancelCheck<'_>,
+) -> Result<()> {
     for (entry, range) in query.ranges.iter_mut().zip((0..).map(FromIndex)) {
         let FromKind::Subquery { query: inner, .. } = &mut entry.kind else { continue };
         let is_free =
@@ -37,16 +41,17 @@ pub(super) fn push_predicates(query: &mut Query, catalog: &CatalogSnapshot) -> R
         }
         push_document_filters(&predicates, range, inner, catalog)?;
         for predicate in predicates {
+            cancel.step()?;
             push_into(predicate, range, inner, catalog)?;
             push_rank_limit(predicate, range, inner, catalog)?;
         }
         if matches!(query.from[..], [FromItem::Range(_)]) && properties.allows(Rewrite::PushPredicate) {
             query.filter = move_side_effects(query.filter.take(), range, inner, catalog)?;
         }
-        push_predicates(inner, catalog)?;
+        push_predicates(inner, catalog, cancel)?;
     }
     let sides = query.set_op.iter_mut().flat_map(|set_op| [&mut set_op.left, &mut set_op.right]);
-    sides.into_iter().try_for_each(|side| push_predicates(side, catalog))
+    sides.into_iter().try_for_each(|side| push_predicates(side, catalog, cancel))
 }
 
 /// Filters of documents are not leakproof, because a regular expression can fail. They enter a security barrier over one table as

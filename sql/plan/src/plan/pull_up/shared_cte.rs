@@ -5,6 +5,7 @@ use super::push_down::{predicates_of, push_into, push_predicates};
 use super::{FromPosition, place_of};
 use crate::bind::same_expr;
 use crate::catalog::CatalogSnapshot;
+use crate::info::SessionInfo;
 use crate::ir::{CteBody, Expr, ExprKind, FromIndex, FromKind, Query, Rewrite, rewrite};
 use crate::plan::nested::all_of;
 use crate::types::TypeRef;
@@ -15,13 +16,15 @@ use std::collections::BTreeMap;
 type Needs = BTreeMap<i16, Vec<Expr>>;
 
 /// Narrows the WITH queries of this query, but not those of the queries in it.
-pub fn narrow_shared_ctes(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
+pub fn narrow_shared_ctes(query: &mut Query, catalog: &CatalogSnapshot, session: &SessionInfo) -> Result<()> {
+    let cancel = super::CancelCheck::new(session);
     // A later WITH query may read an earlier one.
     for index in (0..query.ctes.len()).rev() {
         let cte = &query.ctes[index];
         if cte.recursive || cte.materialized.is_some() {
             continue;
         }
+        cancel.step()?;
         let readers = readers(query, index as u32, catalog)?;
         let ([first, _, ..], CteBody::Query(body)) = (&readers[..], &mut query.ctes[index].body) else {
             continue;
@@ -32,7 +35,7 @@ pub fn narrow_shared_ctes(query: &mut Query, catalog: &CatalogSnapshot) -> Resul
         for predicate in first.keys().filter_map(|column| any_of(&readers, *column)) {
             push_into(&predicate, FromIndex(0), body, catalog)?;
         }
-        push_predicates(body, catalog)?;
+        push_predicates(body, catalog, &cancel)?;
     }
     Ok(())
 }
