@@ -94,7 +94,7 @@ pub use names::function::shown as function_shown;
 pub use procedure::bind_call;
 pub use rule::bind_rule;
 pub use scope::{not_assigned, system_column_name, system_column_number, system_column_type};
-pub use security::{bind_policy, bind_policy_shown, names_in_policy, reject_silence};
+pub use security::{bind_policy, bind_policy_shown, distinct_conjuncts, names_in_policy, reject_silence};
 pub use stored::{bind_body_statement, bind_stored, bind_unread, rebind_stored};
 pub use stored::{bind_definition_shown, bind_view_shown, bind_view_unread};
 pub use support::{SupportFunction, aggregate_steps, support_function};

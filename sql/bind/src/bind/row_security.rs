@@ -55,7 +55,8 @@ impl Binder<'_> {
     pub(super) fn keep_to_updatable(&mut self, query: &mut Query) -> Result<()> {
         if let Some(Descriptor::Table(table)) = query.secured_table().map(|table| &**table) {
             let updatable = all_of(self.visible(table, PolicyCommand::Update)?);
-            query.filter = Some(both(updatable, query.filter.take()));
+            let all = both(updatable, query.filter.take());
+            query.filter = Some(all_of(super::distinct_conjuncts(&all, self.catalog)));
             return Ok(());
         }
         for lock in &query.locking {

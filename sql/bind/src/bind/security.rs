@@ -11,8 +11,8 @@ use super::{BindContext, Binder, ParamTypes, conjuncts_of};
 use crate::catalog::{CatalogSnapshot, Descriptor, Policy, PolicyPredicate, StoredQuery, TableDescriptor};
 use crate::info::SessionInfo;
 use crate::ir::{
-    CheckedRow, ConflictAction, Expr, ExprKind, FromItem, JoinKind, Modify, ModifyKind, RowCheck, TABLE_OID,
-    rewrite,
+    CheckedRow, ConflictAction, Expr, ExprKind, FromItem, JoinKind, Modify, ModifyKind, Rewrite, RowCheck,
+    TABLE_OID, rewrite,
 };
 use crate::privilege::is_subject;
 use crate::privilege::member::has_privileges_of;
@@ -201,7 +201,11 @@ impl Binder<'_> {
         };
         let (mut visible, mut checks) = (vec![], vec![]);
         for command in finds.into_iter().filter(|command| reads || *command != Select) {
-            visible.extend(self.visible(table, command)?);
+            for policy in self.visible(table, command)? {
+                if !visible.iter().any(|known| super::same_expr(known, &policy)) {
+                    visible.push(policy);
+                }
+            }
         }
         for (row, command, pick) in rules.into_iter().filter(|(_, command, _)| reads || *command != Select) {
             let predicates = self.predicates(table, command, pick)?.into_iter();
@@ -209,6 +213,18 @@ impl Binder<'_> {
         }
         Ok((visible, checks))
     }
+}
+
+/// Returns the conjuncts of a filter without repetitions, such as those of a policy that applies to two commands.
+pub fn distinct_conjuncts(filter: &Expr, catalog: &CatalogSnapshot) -> Vec<Expr> {
+    let mut kept: Vec<Expr> = vec![];
+    for conjunct in conjuncts_of(filter) {
+        let is_repeated = kept.iter().any(|known| super::same_expr(known, conjunct));
+        if !is_repeated || !conjunct.properties(Some(catalog)).allows(Rewrite::Move) {
+            kept.push(conjunct.clone());
+        }
+    }
+    kept
 }
 
 /// Fails with 42501 if the session requires an error instead of filtered rows.

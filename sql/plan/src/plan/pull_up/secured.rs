@@ -4,7 +4,7 @@
 
 use super::{FromPosition, expand_joins, merge, place_of};
 use crate::Result;
-use crate::bind::conjuncts_of;
+use crate::bind::{conjuncts_of, distinct_conjuncts};
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{Expr, ExprKind, FromIndex, FromKind, Query, Rewrite, RowLock, Target, rewrite};
 use crate::plan::is_true;
@@ -26,6 +26,8 @@ pub(in crate::plan) fn merge_locked_tables(query: &mut Query, catalog: &CatalogS
         let guarded = |e: &Expr| if may_leak(e, lock.range) { e.clone().only_if(&passes) } else { e.clone() };
         query.filter = all_of(query.filter.iter().flat_map(conjuncts_of).map(guarded).collect());
         merge(query, lock.range, FromPosition::Free)?;
+        // The subquery had copies of the leakproof predicates.
+        query.filter = query.filter.as_ref().and_then(|filter| all_of(distinct_conjuncts(filter, catalog)));
     }
     Ok(())
 }
