@@ -209,7 +209,7 @@ impl Recipe {
     fn is_constant(&self) -> bool {
         self.outer.is_empty()
             && self.guard.is_none()
-            && matches!(self.sub.kind, SubPlanKind::Scalar | SubPlanKind::Exists | SubPlanKind::Array(_))
+            && matches!(self.sub.kind, SubPlanKind::Scalar | SubPlanKind::Exists | SubPlanKind::Array { .. })
     }
 }
 

@@ -11,7 +11,6 @@ use super::measure::rerun;
 use super::size::{BATCH_BYTES, bytes_of_rows, split_by};
 use crate::expr::Compiled;
 use crate::plan::row_key;
-use crate::registry::Registry;
 use crate::resources::error::{from_df, to_df};
 use crate::resources::{RowStore, StoreReader, bytes_of};
 use crate::types::order::integer;
@@ -41,8 +40,11 @@ pub(super) enum SubPlanKind {
     /// The value of its only row; null without a row.
     Scalar,
     Exists,
-    /// All values, as an array of elements of that type.
-    Array(Oid),
+    /// All values, as an array of elements of that type. `nested`: they are arrays, and get one more dimension.
+    Array {
+        element: Oid,
+        nested: bool,
+    },
     /// `left op ANY/ALL (rows)`: the comparison of slots (left values, then the row's).
     Quantified {
         all: bool,
@@ -75,7 +77,7 @@ impl SubPlan {
         let plan = state.create_physical_plan(&self.logical).await?;
         let may_stop_early = match self.kind {
             SubPlanKind::Scalar | SubPlanKind::Exists => true,
-            SubPlanKind::Array(_) => false,
+            SubPlanKind::Array { .. } => false,
             SubPlanKind::Quantified { .. } | SubPlanKind::Lateral { .. } => self.has_effects,
         };
         Ok(if may_stop_early { plan } else { gathered(plan, None) })
@@ -169,11 +171,10 @@ impl Runner {
                     "more than one row returned by a subquery used as an expression",
                 )),
             },
-            SubPlanKind::Array(element) => {
+            SubPlanKind::Array { element, nested } => {
                 let rows = self.run(outer, usize::MAX).await?;
                 let values: Vec<Datum> = rows.into_iter().filter_map(|row| row.into_iter().next()).collect();
-                let of_arrays = self.sub.columns.first().is_some_and(|c| is_array(c.ty.oid));
-                if of_arrays && !values.is_empty() {
+                if nested && !values.is_empty() {
                     return nest(&values);
                 }
                 Ok(Datum::array(element, values))
@@ -317,10 +318,6 @@ impl Runner {
             Some(_) => Some(Some(false)),
         })
     }
-}
-
-fn is_array(ty: Oid) -> bool {
-    Registry::get().array_element(ty).is_some()
 }
 
 /// For streams that DataFusion polls.

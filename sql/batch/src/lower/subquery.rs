@@ -113,13 +113,13 @@ impl Lowerer {
             SubqueryKind::Scalar => SubPlanKind::Scalar,
             SubqueryKind::Exists => SubPlanKind::Exists,
             SubqueryKind::Array => {
-                let element = Registry::get().type_by_oid(ty.oid).map(|t| t.elem).or_else(|| {
-                    let element = self.env.catalog.user_array_element(ty.oid)?;
-                    (lowered.columns.first()?.ty.oid == element).then_some(element)
-                });
-                SubPlanKind::Array(
-                    element.ok_or_else(|| SqlError::not_built("ARRAY(SELECT ...) of this type"))?,
-                )
+                let element = Registry::get().type_by_oid(ty.oid).map(|t| t.elem);
+                let element = element.or_else(|| self.env.catalog.user_array_element(ty.oid));
+                let element = element.ok_or_else(|| SqlError::internal("an array type without elements"))?;
+                SubPlanKind::Array {
+                    element,
+                    nested: lowered.columns.first().is_some_and(|c| c.ty.oid == ty.oid),
+                }
             }
             SubqueryKind::Quantified { all, left, op, functions, negated } => {
                 let types: Vec<TypeRef> = left.iter().map(|e| e.ty).collect();

@@ -222,8 +222,7 @@ impl<'c> SubPlanBuilder<'c> {
             SubqueryKind::Array => {
                 let element = Registry::get().type_by_oid(ty.oid).map(|row| row.elem);
                 let Some(element) = element else { return Ok(None) };
-                let nested =
-                    outputs.first().is_some_and(|ty| Registry::get().array_element(ty.oid).is_some());
+                let nested = outputs.first().is_some_and(|output| output.oid == ty.oid);
                 Question::Array { element, nested }
             }
             SubqueryKind::Quantified { all, mut left, op, functions, negated } => {
