@@ -237,6 +237,7 @@ impl Binder<'_> {
             Oid::FLOAT4 | Oid::FLOAT8 => (Oid::FLOAT8, Oid::FLOAT8),
             Oid::DATE | Oid::TIMESTAMP => (Oid::TIMESTAMP, Oid::INTERVAL),
             Oid::TIMESTAMPTZ => (Oid::TIMESTAMPTZ, Oid::INTERVAL),
+            Oid::TIMETZ => (Oid::NUMERIC, Oid::INTERVAL),
             Oid::TIME | Oid::INTERVAL => (Oid::INTERVAL, Oid::INTERVAL),
             other => {
                 let shown = self.type_label(other);
@@ -245,7 +246,11 @@ impl Binder<'_> {
                 return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), key.expr.at));
             }
         };
-        let range_key = self.coerce(key.expr.clone(), wide, CastContext::Explicit)?;
+        let has_zone = key.expr.ty.oid == Oid::TIMETZ;
+        let range_key = match has_zone {
+            true => self.instant_and_zone(&key.expr)?,
+            false => self.coerce(key.expr.clone(), wide, CastContext::Explicit)?,
+        };
         let bound = |binder: &mut Self,
                      bound: &WindowFrameBound,
                      is_lower: bool|
@@ -268,10 +273,11 @@ impl Binder<'_> {
                 return Err(place(error, value.at));
             }
             let value = binder.coerce(value, offset, CastContext::Implicit)?;
-            let is_time = key.expr.ty.oid == Oid::TIME && !binder.as_written;
+            let is_time = matches!(key.expr.ty.oid, Oid::TIME | Oid::TIMETZ) && !binder.as_written;
             let value = if is_time { binder.without_days(value)? } else { value };
             let operator = if preceding != key.descending { "-" } else { "+" };
-            let limit = binder.operator(operator, range_key.clone(), value.clone(), value.at)?;
+            let distance = if has_zone { binder.extracted("epoch", &value)? } else { value.clone() };
+            let limit = binder.operator(operator, range_key.clone(), distance, value.at)?;
             let limit = binder.past_infinity(limit, &value, is_lower)?;
             let value = Box::new(value);
             let side = if preceding { FrameBound::Preceding(value) } else { FrameBound::Following(value) };
@@ -281,6 +287,19 @@ impl Binder<'_> {
         let (end, last) = bound(self, end, key.descending)?;
         let range = Some(Box::new(FrameRange { key: range_key, start: first, end: last }));
         Ok(Frame { mode: FrameMode::Range, start, end, range, ..default_frame() })
+    }
+
+    fn extracted(&mut self, field: &str, value: &Expr) -> Result<Expr> {
+        let field = self.literal(Datum::text(field), Oid::TEXT, None)?;
+        self.call_named("extract", vec![field, value.clone()], value.at)
+    }
+
+    /// The seconds of a `timetz` in UTC. Its zone orders equal instants, so it counts as a fraction of a microsecond.
+    fn instant_and_zone(&mut self, time: &Expr) -> Result<Expr> {
+        let (instant, zone) = (self.extracted("epoch", time)?, self.extracted("timezone", time)?);
+        let scale = self.literal(Datum::text("1e-12"), Oid::NUMERIC, None)?;
+        let fraction = self.operator("*", zone, scale, time.at)?;
+        self.operator("-", instant, fraction, time.at)
     }
 
     /// An interval without its months and days, which do not move a time of day.
