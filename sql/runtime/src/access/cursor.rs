@@ -1,7 +1,7 @@
 //! A cursor: a query in progress at the snapshot of its opening, and a position among its rows. It reads no further than it is
 //! moved, and keeps rows only to go back to them.
 
-use super::scroll::{CursorRows, Forward};
+use super::scroll::{CursorRows, Forward, stays};
 use super::transaction::OuterStatement;
 use super::{ExecContext, Progress, RowSink, Running, StoreSink};
 use crate::info::objects::SessionObjects;
@@ -131,6 +131,11 @@ impl Cursor {
         }
     }
 
+    /// Returns the count of `MOVE 0`, which reads no row, or `None` for another move.
+    pub fn count_in_place(&self, direction: FetchDirection) -> Option<usize> {
+        stays(direction).then(|| usize::from(self.rows.is_on_row()))
+    }
+
     /// What a move is to `pass`; `None`: it is one to `scroll`. 55000 for one that it cannot make.
     pub fn passes(&self, direction: FetchDirection) -> Result<Option<Forward>> {
         match self.rows.forward(direction) {
@@ -197,6 +202,9 @@ impl Cursor {
         };
         if skip > 0 {
             self.pass(cx, Some(skip), None).await?;
+        }
+        if take == Some(0) {
+            return Ok(());
         }
         self.pass(cx, take, Some(sink)).await.map(drop)
     }

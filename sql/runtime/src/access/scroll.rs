@@ -35,7 +35,7 @@ impl Iterator for Passage {
 pub(crate) struct CursorRows {
     pub stored: StoreReader,
     pub position: usize,
-    /// Of one that keeps no rows: it has gone past the last.
+    /// It has gone past the last row.
     pub(crate) is_behind: bool,
 }
 
@@ -63,6 +63,10 @@ impl CursorRows {
         self.stored.store.rows()
     }
 
+    pub(crate) fn is_on_row(&self) -> bool {
+        self.position > 0 && !self.is_behind
+    }
+
     /// The part of a FETCH that a forward-only cursor can do; 55000 for the rest.
     pub(crate) fn forward(&self, direction: FetchDirection) -> Result<Forward> {
         let rejected = || {
@@ -77,6 +81,10 @@ impl CursorRows {
             FetchDirection::Absolute(n) if n > 0 && n as u64 > self.position as u64 => {
                 one(n as u64 - 1 - self.position as u64)
             }
+            FetchDirection::Backward(Some(n @ ..0)) => Ok(Forward { skip: 0, take: Some(n.unsigned_abs()) }),
+            // Fetching the current row again is a move back, unless there is none.
+            _ if stays(direction) && !self.is_on_row() => Ok(Forward { skip: 0, take: Some(0) }),
+            FetchDirection::Absolute(0) if self.position == 0 => Ok(Forward { skip: 0, take: Some(0) }),
             _ => Err(rejected()),
         }
     }
@@ -84,9 +92,8 @@ impl CursorRows {
     /// The rows of a FETCH on a cursor that keeps its rows; moves the position.
     pub(crate) fn scroll(&mut self, direction: FetchDirection) -> Passage {
         let at = self.position as i64;
-        match direction {
-            FetchDirection::Forward(Some(0)) | FetchDirection::Backward(Some(0)) => self.current(),
-            FetchDirection::Relative(0) => self.current(),
+        let passage = match direction {
+            _ if stays(direction) => self.current(),
             FetchDirection::Forward(Some(n)) if n < 0 => self.backward(Some(n.unsigned_abs())),
             FetchDirection::Backward(Some(n)) if n < 0 => self.ahead(Some(n.unsigned_abs())),
             FetchDirection::Forward(n) => self.ahead(n.map(|n| n as u64)),
@@ -94,7 +101,9 @@ impl CursorRows {
             FetchDirection::Absolute(n) if n >= 0 => self.jump(n),
             FetchDirection::Absolute(n) => self.jump((self.count() as i64 + 1).saturating_add(n)),
             FetchDirection::Relative(n) => self.jump(at.saturating_add(n)),
-        }
+        };
+        self.is_behind = self.position > self.count();
+        passage
     }
 
     fn current(&self) -> Passage {
@@ -123,4 +132,12 @@ impl CursorRows {
         self.position = to.min(self.count() + 1);
         self.current()
     }
+}
+
+/// Whether a move is by no rows.
+pub(crate) fn stays(direction: FetchDirection) -> bool {
+    matches!(
+        direction,
+        FetchDirection::Forward(Some(0)) | FetchDirection::Backward(Some(0)) | FetchDirection::Relative(0)
+    )
 }

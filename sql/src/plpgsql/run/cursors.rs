@@ -69,6 +69,22 @@ impl Run {
         Ok((moved?, shape))
     }
 
+    /// Runs a MOVE, and returns its count.
+    async fn rows_moved(
+        &mut self,
+        name: &str,
+        direction: FetchDirection,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<u64> {
+        let cursor = Cursor::take(&cx.info.objects, name)?;
+        let in_place = cursor.count_in_place(direction);
+        cursor.bring_back(&cx.info.objects);
+        match in_place {
+            Some(count) => Ok(count as u64),
+            None => Ok(self.moved_by_name(name, direction, cx).await?.0.count),
+        }
+    }
+
     /// A cursor without a name. What changes or locks rows does all of that before the body continues.
     async fn unnamed(
         &mut self,
@@ -256,12 +272,14 @@ impl Run {
             Direction::Absolute => FetchDirection::Absolute(count()?),
             Direction::Relative => FetchDirection::Relative(count()?),
         };
+        if targets.is_empty() {
+            self.body.machine.row_count = self.rows_moved(&name, direction, cx).await?;
+            self.set_found();
+            return Ok(());
+        }
         let (mut first, shape) = self.moved_by_name(&name, direction, cx).await?;
         self.body.machine.row_count = first.count;
         self.set_found();
-        if targets.is_empty() {
-            return Ok(());
-        }
         self.body.with(cx, |machine, env| machine.put_row(env, targets, &shape, first.rows.pop()))
     }
 

@@ -107,6 +107,9 @@ impl Session {
         direction: FetchDirection,
         move_only: bool,
     ) -> Result<Outcome> {
+        if let Some(count) = cursor.count_in_place(direction).filter(|_| move_only) {
+            return Ok(Outcome::Next(PortalState::of_rows(RowStore::default(), format!("MOVE {count}"))));
+        }
         if let Some(forward) = cursor.passes(direction)? {
             return Ok(Outcome::Next(PortalState::Fetch(Box::new(Fetch {
                 cursor: name.to_owned(),
