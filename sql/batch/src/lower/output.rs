@@ -4,7 +4,6 @@
 use super::input_order::ONE_BATCH;
 use super::locking::Marked;
 use super::{Lowered, Lowerer, PlanColumn, Rel, Scope, column, has_running_limit};
-use crate::Result;
 use crate::ir::rewrite::{self, fingerprint};
 use crate::ir::{ColumnRef, Distinct, Expr, ExprKind, Query, Rewrite, SortKey};
 use crate::key::key_expr;
@@ -13,6 +12,7 @@ use crate::registry::Registry;
 use crate::resources::error::from_df;
 use crate::types::Datum;
 use crate::unary::Work;
+use crate::{Oid, Result};
 use datafusion::common::Column;
 use datafusion::logical_expr::{LogicalPlanBuilder, SortExpr};
 
@@ -139,19 +139,17 @@ impl Lowerer {
         })
     }
 
-    /// Headlines and the divisions of averages wait for the limit, where few of many rows come out.
+    /// Costly calls and the divisions of averages wait for the limit, where few of many rows come out.
     fn postpone_costly(&self, query: &Query, list: &mut SelectList, means: &[bool]) -> Result<Postponed> {
         let has_means = means.contains(&true) && !query.group_by.is_empty() && !self.cost_class.is_short();
-        let has_headlines = query.locking.is_empty()
+        let has_costly = query.locking.is_empty()
             && self.statement.allows(Rewrite::Move)
-            && list.exprs.iter().any(is_headline);
-        let are_few = (has_means || has_headlines)
+            && list.exprs.iter().any(is_costly);
+        let are_few = (has_means || has_costly)
             && !query.order_by.is_empty()
             && matches!(query.distinct, Distinct::No)
             && self.max_rows(query)?.is_some_and(|max| max <= ONE_BATCH);
-        Ok(postpone(list, |at, e| {
-            are_few && (means.get(at) == Some(&true) || (has_headlines && is_headline(e)))
-        }))
+        Ok(postpone(list, |at, e| are_few && (means.get(at) == Some(&true) || (has_costly && is_costly(e)))))
     }
 
     /// Computes what is not postponed, and carries along the columns that the rest reads.
@@ -273,11 +271,12 @@ fn postpone(list: &mut SelectList, may_wait: impl Fn(usize, &Expr) -> bool) -> P
     postponed
 }
 
-/// Whether an expression calls `ts_headline`, which parses a whole document, and is computed from its row alone.
-fn is_headline(e: &Expr) -> bool {
+/// Whether an expression calls a user-defined function or `ts_headline`, and is computed from its row alone.
+fn is_costly(e: &Expr) -> bool {
     let is_call = |e: &Expr| match e.kind {
         ExprKind::Call { function, .. } => {
-            Registry::get().proc(function).is_some_and(|row| row.name == "ts_headline")
+            function >= Oid::FIRST_USER
+                || Registry::get().proc(function).is_some_and(|row| row.name == "ts_headline")
         }
         _ => false,
     };
