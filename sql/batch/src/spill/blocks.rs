@@ -134,6 +134,10 @@ impl JoinPartition {
         self.memory.free();
         let (mut batches, mut rows, mut bytes) = (Vec::<RecordBatch>::new(), 0, 0);
         while let Some(batch) = self.right.try_next().await? {
+            // An empty batch may hold large buffers, and a block without rows would end the partition.
+            if batch.num_rows() == 0 {
+                continue;
+            }
             (rows, bytes) = (rows + batch.num_rows(), bytes + held_bytes(&batch));
             batches.push(compacted(&batch)?);
             let is_refused = bytes > BATCH_BYTES && self.memory.try_resize(bytes).is_err();
