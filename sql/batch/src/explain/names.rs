@@ -195,8 +195,6 @@ impl Names {
             Ok(())
         });
         let text = query_expression(&self.env.catalog, &self.env.info, &Query::default(), &expr);
-        // The printer spreads a CASE over several lines.
-        let text = text.trim().lines().map(str::trim_start).collect::<Vec<_>>().join(" ");
         args.iter().enumerate().fold(text, |text, (at, arg)| text.replace(&format!("${}", number(at)), arg))
     }
 

@@ -230,7 +230,26 @@ pub fn predicate_text(
         indent: 0,
     };
     printer.expr(expr, false);
-    printer.out
+    on_one_line(&printer.out)
+}
+
+/// Removes the line breaks and indentation of the printer, which are those outside quotes.
+fn on_one_line(text: &str) -> String {
+    let (mut line, mut quote, mut is_indent) = (String::with_capacity(text.len()), None, false);
+    for c in text.trim_start().chars() {
+        if quote.is_none() && (c == '\n' || is_indent && c == ' ') {
+            is_indent = true;
+            continue;
+        }
+        if std::mem::take(&mut is_indent) && !line.ends_with(['(', '[']) {
+            line.push(' ');
+        }
+        if quote.map_or(matches!(c, '\'' | '"'), |open| open == c) {
+            quote = quote.xor(Some(c));
+        }
+        line.push(c);
+    }
+    line
 }
 
 /// An expression of a query as EXPLAIN prints it: of a single table its columns are unqualified.
@@ -263,7 +282,7 @@ pub fn query_expression(
         indent: 0,
     };
     printer.expr(expr, false);
-    printer.out
+    on_one_line(&printer.out)
 }
 
 /// Whether an index prints the expression without parentheses of its own.
