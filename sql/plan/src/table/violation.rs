@@ -36,8 +36,15 @@ pub fn could_not_create(catalog: &CatalogSnapshot, index: Oid, key: &[u8]) -> Sq
     let mut error =
         SqlError::new(SqlState::UNIQUE_VIOLATION, format!("could not create unique index \"{name}\""))
             .with_constraint(name);
-    if let Some(table) = catalog.index(index).and_then(|index| catalog.table(index.table)) {
+    if let Some(index) = catalog.index(index)
+        && let Some(table) = catalog.table(index.table)
+    {
         error = error.with_table(schema_name(catalog, table.schema), table.name.clone());
+        // An index is built as the owner of its table.
+        let columns = Vec::from_iter(index.columns.iter().map(|column| column.column));
+        if !Viewer::new(catalog, table.owner).may_see(Source::Columns(table, &columns)) {
+            return error.with_detail("Duplicate keys exist.");
+        }
     }
     match duplicate_key_of(catalog, index, key) {
         Some(values) => error.with_detail(format!("Key {values} is duplicated.")),
