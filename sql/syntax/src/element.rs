@@ -1,6 +1,7 @@
 //! Subscripts in what SET and INSERT assign to: `sqlparser` knows names with dots there. Subscripts become one more part of the
 //! name, a marker with their text: `a[1][2].b` is read as `a.⟨[1][2]⟩.b`.
 
+use super::conflict::closing;
 use super::lexer::{end_of, offset_of};
 use super::rewrite::{is_paren, mark, mark_of, word_at};
 use sql_types::{Result, SqlError};
@@ -21,7 +22,9 @@ pub fn subscripts_of(part: &Ident) -> Result<Option<Vec<AccessExpr>>> {
 /// Rewrites the assignments that begin at `at`.
 pub(super) fn rewrite(text: &str, tokens: &mut Vec<TokenWithSpan>, mut at: usize) {
     loop {
-        if is_assigned(text, tokens, at) {
+        if is_assigned_list(tokens, at) {
+            rewrite_names(text, tokens, at);
+        } else if is_assigned(text, tokens, at) {
             rewrite_name(text, tokens, at);
         }
         let end = end_of_value(tokens, at);
@@ -30,6 +33,15 @@ pub(super) fn rewrite(text: &str, tokens: &mut Vec<TokenWithSpan>, mut at: usize
             _ => return,
         }
     }
+}
+
+/// Whether `=` follows a list in parentheses, in a statement that can have assignments.
+fn is_assigned_list(tokens: &[TokenWithSpan], at: usize) -> bool {
+    is_paren(tokens, at)
+        && closing(tokens, at)
+            .and_then(|close| tokens.get(close + 1))
+            .is_some_and(|next| next.token == Token::Eq)
+        && (0..at).any(|before| word_at(tokens, before) == "update")
 }
 
 /// Whether `=` follows a name with fields and subscripts: SET may also be the name of a column.
@@ -52,6 +64,11 @@ pub(super) fn rewrite_columns(text: &str, tokens: &mut Vec<TokenWithSpan>, mut a
     if !is_paren(tokens, at) || matches!(word_at(tokens, at + 1), "select" | "values" | "with" | "table") {
         return;
     }
+    rewrite_names(text, tokens, at);
+}
+
+/// Rewrites the list of names after the parenthesis at `at`.
+fn rewrite_names(text: &str, tokens: &mut Vec<TokenWithSpan>, mut at: usize) {
     loop {
         at = rewrite_name(text, tokens, at + 1);
         if !matches!(tokens.get(at).map(|t| &t.token), Some(Token::Comma)) {

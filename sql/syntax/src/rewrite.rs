@@ -184,7 +184,14 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
                     continue;
                 }
             }
-            ("set", _, _) if is_query => element::rewrite(text, &mut tokens, i + 1),
+            ("set", _, _)
+                if is_query
+                    && tokens
+                        .get(i + 1)
+                        .is_some_and(|next| !matches!(next.token, Token::Period | Token::Comma)) =>
+            {
+                element::rewrite(text, &mut tokens, i + 1)
+            }
             ("insert", "into", _) if is_query => element::rewrite_columns(text, &mut tokens, i + 2),
             ("on", "conflict", _) if is_paren(&tokens, i + 2) => conflict::rewrite(text, &mut tokens, i + 2),
             ("for", "no" | "key" | "update" | "share", _) => locking::rewrite(&mut tokens, i),

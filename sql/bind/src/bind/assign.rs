@@ -10,6 +10,14 @@ use crate::ir::{Expr, ExprKind, Offset};
 use crate::syntax::lexer::offset_of;
 use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::{self, Assignment, AssignmentTarget, Spanned};
+use std::borrow::Cow;
+
+/// What SET assigns to one target.
+pub(super) enum SetValue<'t> {
+    Written(Cow<'t, ast::Expr>),
+    /// It is a column of the subquery in `(a, b) = (SELECT …)`.
+    Selected(Expr),
+}
 
 impl Binder<'_> {
     /// SET: column numbers with their values.
@@ -22,16 +30,19 @@ impl Binder<'_> {
         let mut in_parts: Vec<&Column> = vec![];
         for assignment in assignments {
             let values = match &assignment.target {
-                AssignmentTarget::ColumnName(name) if is_part(name) => {
-                    self.set_part(table, (name, &assignment.value), &mut set, &mut in_parts)?;
+                AssignmentTarget::ColumnName(name) => {
+                    vec![(name, SetValue::Written(Cow::Borrowed(&assignment.value)))]
+                }
+                AssignmentTarget::Tuple(names) => {
+                    names.iter().zip(self.several(names.len(), &assignment.value)?).collect()
+                }
+            };
+            for (name, value) in values {
+                if is_part(name) {
+                    self.set_part(table, (name, value), &mut set, &mut in_parts)?;
                     continue;
                 }
-                AssignmentTarget::ColumnName(name) => {
-                    vec![(name, self.assignment(table, name, &assignment.value)?)]
-                }
-                AssignmentTarget::Tuple(names) => self.several(table, names, &assignment.value)?,
-            };
-            for (name, (number, value)) in values {
+                let (number, value) = self.assignment(table, name, value)?;
                 if set.iter().any(|(n, _)| *n == number) {
                     return Err(assigned_twice(name));
                 }
@@ -55,14 +66,9 @@ impl Binder<'_> {
     }
 
     /// `(a, b) = (1, 2)`, `(a, b) = (SELECT …)`.
-    fn several<'n>(
-        &mut self,
-        table: &TableDescriptor,
-        names: &'n [ast::ObjectName],
-        value: &ast::Expr,
-    ) -> Result<Vec<(&'n ast::ObjectName, (i16, Expr))>> {
+    fn several(&mut self, targets: usize, value: &ast::Expr) -> Result<Vec<SetValue<'static>>> {
         let at = offset_of(value.span()).map(|at| self.opening(at));
-        let check_count = |count: usize| match count == names.len() {
+        let check_count = |count: usize| match count == targets {
             true => Ok(()),
             false => {
                 let message = "number of columns does not match number of values";
@@ -72,11 +78,7 @@ impl Binder<'_> {
         if let ast::Expr::Subquery(query) = value {
             let fields = self.row_of_query(query)?;
             check_count(fields.len())?;
-            let assign = |(name, field)| {
-                let column = self.assigned_column(table, name)?;
-                Ok((name, (column.number, self.assign(field, column.ty, Some(&column.name))?)))
-            };
-            return names.iter().zip(fields).map(assign).collect();
+            return Ok(fields.into_iter().map(SetValue::Selected).collect());
         }
         let values = match row_fields(value) {
             Some(fields) => self.spread(fields)?,
@@ -87,30 +89,26 @@ impl Binder<'_> {
             }
         };
         check_count(values.len())?;
-        let assign = |(name, value)| Ok((name, self.assignment(table, name, value)?));
-        names.iter().zip(values.iter()).map(assign).collect()
+        Ok(values.iter().map(|value| SetValue::Written(Cow::Owned(ast::Expr::clone(value)))).collect())
     }
 
     fn assignment(
         &mut self,
         table: &TableDescriptor,
         name: &ast::ObjectName,
-        value: &ast::Expr,
+        value: SetValue<'_>,
     ) -> Result<(i16, Expr)> {
-        let column = self.assigned_column(table, name)?;
-        if !is_default(value) {
+        let ident = name.0.first().and_then(|part| part.as_ident());
+        let ident = ident.ok_or_else(|| SqlError::internal("a column name is empty"))?;
+        let column = named_column(table, &ident.value, offset_of(ident.span))?;
+        if !matches!(&value, SetValue::Written(tree) if is_default(tree)) {
             reject_update(column)?;
         }
-        Ok((column.number, self.assigned_value(Clause::Update, value, column)?))
-    }
-
-    fn assigned_column<'t>(&self, table: &'t TableDescriptor, name: &ast::ObjectName) -> Result<&'t Column> {
-        let parts: Vec<&ast::Ident> = name.0.iter().filter_map(|p| p.as_ident()).collect();
-        let [ident] = parts.as_slice() else {
-            let at = parts.first().and_then(|p| offset_of(p.span));
-            return Err(place(SqlError::not_built("assignment to fields of several columns"), at));
+        let value = match value {
+            SetValue::Written(tree) => self.assigned_value(Clause::Update, &tree, column)?,
+            SetValue::Selected(field) => self.assign(field, column.ty, Some(&column.name))?,
         };
-        named_column(table, &ident.value, offset_of(ident.span))
+        Ok((column.number, value))
     }
 
     /// A value for a column: DEFAULT, or an expression coerced to the column's type.

@@ -2,7 +2,7 @@
 //! made of its old parts and the new one. Fields are here, `element` has subscripts.
 
 use super::Binder;
-use super::assign::{is_default, named_column, reject_update};
+use super::assign::{SetValue, is_default, named_column, reject_update};
 use super::coerce::place;
 use super::dml::{check_width, only_values};
 use super::scope::Clause;
@@ -79,15 +79,19 @@ impl Binder<'_> {
     pub(super) fn set_part<'t>(
         &mut self,
         table: &'t TableDescriptor,
-        (name, value): (&ObjectName, &ast::Expr),
+        (name, value): (&ObjectName, SetValue<'_>),
         set: &mut Vec<(i16, Expr)>,
         in_parts: &mut Vec<&'t Column>,
     ) -> Result<()> {
         let place = place_of(table, name)?;
         let column = place.column;
         reject_update(column)?;
+        let value = match value {
+            SetValue::Written(tree) => self.part_value(Clause::Update, &place, &tree)?,
+            SetValue::Selected(field) => field,
+        };
         if self.as_written {
-            let (part, value) = (self.written_part(&place)?, self.expr_in(Clause::Update, value)?);
+            let part = self.written_part(&place)?;
             set.push((column.number, self.assign(value, part.ty, None)?));
             self.level().assigned_parts.set.push((column.number, part));
             return Ok(());
@@ -104,7 +108,6 @@ impl Binder<'_> {
                 Expr::new(ExprKind::Column(own), self.base_type(column.ty))
             }
         };
-        let value = self.part_value(Clause::Update, &place, value)?;
         set.push((column.number, self.changed(Clause::Update, old, place.given(value))?));
         Ok(())
     }

@@ -142,19 +142,23 @@ impl<'a> Printer<'a> {
             set.chunk_by(|(_, a), (_, b)| source_row(a).is_some() && source_row(a) == source_row(b));
         for (at, group) in together.enumerate() {
             self.text(if at > 0 { ", " } else { " SET " });
-            let (columns, value) =
-                (column_list(modify, group.iter().map(|(number, _)| *number)), &group[0].1);
-            match row_query(value, group.len()) {
+            let value = &group[0].1;
+            let row = row_query(value, group.len());
+            self.text(if row.is_some() { "(" } else { "" });
+            for (at, (number, _)) in group.iter().enumerate() {
+                self.text(if at > 0 { ", " } else { "" });
+                self.text(&column_list(modify, [*number].into_iter()));
+                if let Some(at) = parts.iter().position(|(column, _)| column == number) {
+                    self.assigned_part(&parts.remove(at).1);
+                }
+            }
+            match row {
                 Some(query) => {
-                    self.text(&format!("({columns}) = ("));
+                    self.text(") = (");
                     self.unwrapped(query);
                     self.text(")");
                 }
                 None => {
-                    self.text(&columns);
-                    if let Some(at) = parts.iter().position(|(column, _)| *column == group[0].0) {
-                        self.assigned_part(&parts.remove(at).1);
-                    }
                     self.text(" = ");
                     self.expr(value, false);
                 }
