@@ -1,4 +1,4 @@
-"""Prints the licences and notices of the crates and the console's packages in phantomdb. build.sh calls it."""
+"""Prints the licences and notices of the crates and the console's packages in phantomdb. The packages and the image ship them."""
 
 import gzip
 import io
@@ -17,6 +17,8 @@ ROOT = Path(__file__).resolve().parents[1]
 NOTICE = re.compile(r"(licen[cs]e|copying|copyright|notice|unlicense)(?!.*\.(rs|c|h|py)$)", re.IGNORECASE)
 # Directories of a crate, or of the C library in it, of which nothing is compiled.
 UNUSED = {"assets", "contrib", "examples", "programs", "tests"}
+# These crates were published without the licence file of their repository, which the other crate has.
+LICENSED_WITH = {"tonic-prost": "tonic"}
 HEAD = """\
 PhantomDB contains Rust's standard library (MIT OR Apache-2.0, copyright The Rust Project Developers) and the crates below, whose
 sources are at https://crates.io/crates/NAME/VERSION. Where a crate offers a choice of licences, all of its texts are shown.
@@ -65,10 +67,13 @@ def main() -> None:
     cast(io.TextIOWrapper, sys.stdout).reconfigure(encoding="utf-8")
     users: dict[str, list[str]] = defaultdict(list)
     print(HEAD)
-    for package in linked():
+    packages = linked()
+    by_name = {package["name"]: package for package in packages}
+    for package in packages:
+        holder = by_name[LICENSED_WITH[package["name"]]] if package["name"] in LICENSED_WITH else package
         crate = f"{package['name']} {package['version']}"
         print(f"{crate}: {package['license'] or 'see its text'}")
-        for place, text in texts(package).items():
+        for place, text in texts(holder).items():
             users[text.strip("\n")].append(f"{crate} ({place})")
     for text, crates in users.items():
         print("", RULE, *crates, RULE, text, sep="\n")
