@@ -5,7 +5,7 @@
 //!   It is a `stream` with or without TLS. Its messages are protobuf (`wire`), or `legacy` towards a node of release 0.1.0.
 //! - Towards each other node there is one for heartbeats and one for frames (`peers`), so that a lease acknowledgement
 //!   never waits behind data; each is recreated when no `keepalive` comes. A snapshot has one of its own (`transfer`), and so has
-//!   each client that is handed on. Remote `reads` keep some open.
+//!   each client that is handed on. Remote `reads` keep some open. The `resolver` caches their addresses.
 //! - A `request` comes from a node or an operator; the leader handles it (`admin`, `lost_ranges`). `timers` is what every node does
 //!   by itself. `features` keeps nodes of different versions from data that they cannot read.
 //!
@@ -27,6 +27,7 @@ mod peers;
 mod port;
 mod reads;
 mod request;
+mod resolver;
 mod rpc;
 mod stream;
 mod timers;
@@ -118,6 +119,7 @@ pub struct Net {
     peers: peers::Peers,
     /// Where nodes have said they are: newer than their records.
     addresses: Mutex<BTreeMap<NodeId, String>>,
+    dns: resolver::DnsCache,
     /// Held over a change of the members; and over a snapshot, from its first byte until it is installed.
     changing: tokio::sync::Mutex<()>,
     importing: tokio::sync::Mutex<()>,
@@ -150,6 +152,7 @@ impl Net {
             host: OnceLock::new(),
             peers: peers::Peers::default(),
             addresses: Mutex::default(),
+            dns: Default::default(),
             changing: Default::default(),
             importing: Default::default(),
             expelled: watch::Sender::new(None),
@@ -240,7 +243,8 @@ impl Net {
         to: Option<NodeId>,
         purpose: link::Purpose,
     ) -> Result<Link, NetError> {
-        let mut socket = link::connect(address).await?;
+        let found = self.dns.resolve(address, self.env.mono(), resolver::lookup(address)).await?;
+        let mut socket = link::connect_to_any(found).await?;
         if let Some(round_trip) = to.and_then(|to| self.simulated_latency(to)) {
             socket = latency::delayed(socket, round_trip).await?;
         }

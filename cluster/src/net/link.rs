@@ -7,6 +7,7 @@
 //!    announces protobuf. A node that knows protobuf too answers in it, and so both ends learn the connection's `Encoding`.
 
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -16,7 +17,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, Re
 use tokio::net::TcpStream;
 
 use super::tls::{self, Prover};
-use super::{ClusterId, Encoding, Identity, MaybeTlsStream, NetError, Security, legacy, wire};
+use super::{ClusterId, Encoding, Identity, MaybeTlsStream, NetError, Security, legacy, resolver, wire};
 use crate::NodeId;
 use crate::members::Start;
 use crate::os::TcpOption;
@@ -168,8 +169,12 @@ pub(super) async fn within<T, E: From<io::Error>>(
 }
 
 pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
+    connect_to_any(resolver::lookup(address).await?).await
+}
+
+pub(super) async fn connect_to_any(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
     let mut last = io::Error::other("the name has no address");
-    for found in within(HANDSHAKE_TIMEOUT, tokio::net::lookup_host(address)).await? {
+    for found in addresses {
         match within(CONNECT_TIMEOUT, TcpStream::connect(found)).await {
             Ok(socket) => return Ok(socket),
             Err(error) => last = error,
