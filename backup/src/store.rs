@@ -1,6 +1,7 @@
 //! Files by name at a `location`: in a `directory`, or in an object store. Files are written atomically.
 
 mod directory;
+mod federation;
 mod location;
 
 pub(crate) use location::Location;

@@ -12,6 +12,7 @@ use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey};
 use object_store::{BackoffConfig, ClientConfigKey, ObjectStore, RetryConfig};
 use url::Url;
 
+use super::federation::FederatedCredentials;
 use crate::error::wrong;
 use crate::{Error, Result};
 
@@ -132,10 +133,15 @@ impl Bucket {
 
     fn google(&self, client: &[(ClientConfigKey, &str)]) -> Result<GoogleCloudStorageBuilder> {
         use GoogleConfigKey as Key;
-        let builder = GoogleCloudStorageBuilder::from_env().with_bucket_name(&self.name);
+        let mut builder = GoogleCloudStorageBuilder::from_env().with_bucket_name(&self.name);
         let keys = [Key::ServiceAccount, Key::ServiceAccountKey, Key::ApplicationCredentials];
         let has_keys = keys.iter().any(|key| builder.get_config_value(key).is_some());
         self.require(has_keys, "GOOGLE_APPLICATION_CREDENTIALS")?;
+        if let [None, None, Some(path)] = keys.map(|key| builder.get_config_value(&key))
+            && let Some(credentials) = FederatedCredentials::read(&path).map_err(Error::Wrong)?
+        {
+            builder = builder.with_credentials(Arc::new(credentials));
+        }
         let own = self.endpoint.as_deref().map(|endpoint| (Key::BaseUrl, endpoint));
         let options = client.iter().map(|(key, value)| (Key::Client(*key), *value)).chain(own);
         Ok(options.fold(builder, |builder, (key, value)| builder.with_config(key, value)))
