@@ -98,6 +98,9 @@ pub struct Options {
     /// Memory of the node: a size (4GiB) or a share of the machine's or its container's [default: 25%]
     #[arg(long, env = "PHANTOMDB_MEMORY", value_name = "SIZE|PERCENT")]
     pub memory: Option<String>,
+    /// Processors that the node can count on, such as 0.5 or 4; its load is measured against them, but not limited [default: all that affinity and cgroup quotas allow]
+    #[arg(long, env = "PHANTOMDB_CPUS", value_name = "N")]
+    pub cpus: Option<f64>,
     /// How long old row versions are retained: a time with unit (ms, s, min, h, d) [default: 10min]
     #[arg(long, env = "PHANTOMDB_GC_TTL", value_name = "TIME")]
     pub gc_ttl: Option<String>,
@@ -189,6 +192,8 @@ pub struct Config {
     pub cluster: Option<ClusterConfig>,
     /// Bytes.
     pub memory: u64,
+    /// Thousandths of a processor that the node can count on; `None`: all that it may use.
+    pub millicpus: Option<u32>,
     /// Age at which old row versions may be removed.
     pub gc_ttl: Duration,
     pub btree_gc_ttl: Duration,
@@ -265,6 +270,7 @@ impl Options {
             snapshot_rate: self.snapshot_rate.or(file.snapshot_rate),
             region_latency: self.region_latency.or(file.region_latency),
             memory: self.memory.or(file.memory),
+            cpus: self.cpus.or(file.cpus),
             gc_ttl: self.gc_ttl.or(file.gc_ttl),
             btree_gc_ttl: self.btree_gc_ttl.or(file.btree_gc_ttl),
             range_size: self.range_size.or(file.range_size),
@@ -345,6 +351,7 @@ impl Options {
             console,
             cluster,
             memory,
+            millicpus: self.cpus.map(millicpus).transpose()?,
             gc_ttl: gc_ttl("gc-ttl", self.gc_ttl.as_deref().unwrap_or("10min"))?,
             btree_gc_ttl: gc_ttl("btree-gc-ttl", self.btree_gc_ttl.as_deref().unwrap_or("10s"))?,
             range_size: self.range_size.as_deref().map(range_size).transpose()?,
@@ -375,6 +382,13 @@ fn address(name: &str, text: &str) -> Result<SocketAddr, ConfigError> {
         Ok(Some(address)) => Ok(address),
         _ => wrong(format!("{name}: \"{text}\" is not an address like 127.0.0.1:5432")),
     }
+}
+
+fn millicpus(cpus: f64) -> Result<u32, ConfigError> {
+    if !cpus.is_finite() || cpus < 0.001 {
+        return wrong(format!("cpus: {cpus} is not a number of processors like 0.5 or 4"));
+    }
+    Ok((cpus * 1000.0).round() as u32)
 }
 
 /// `25%` of the machine's memory, or of the container's if that has less, or a size with a unit.

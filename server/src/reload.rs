@@ -108,6 +108,7 @@ fn needs_start(old: &Config, new: &Config) -> Vec<&'static str> {
         ("an option of the console", old.console == new.console),
         ("an option of the cluster", old.cluster == new.cluster),
         ("memory", old.memory == new.memory),
+        ("cpus", old.millicpus == new.millicpus),
         ("gc-ttl", old.gc_ttl == new.gc_ttl),
         ("btree-gc-ttl", old.btree_gc_ttl == new.btree_gc_ttl),
         ("range-size", old.range_size == new.range_size),

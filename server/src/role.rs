@@ -117,6 +117,7 @@ impl Role {
                 }))
             }),
             node,
+            cpu: Arc::new(CpuMeter::new(config.millicpus)),
             config,
             saga_client: Arc::new(SagaHttpClient::new(saga_targets)),
             configured: RwLock::new(configured),
@@ -125,7 +126,6 @@ impl Role {
             gateway: RwLock::default(),
             ending: Ending::default(),
             directory: Arc::default(),
-            cpu: Arc::default(),
             sessions: RwLock::default(),
             closing: watch::Sender::new(false),
             reload: Notify::new(),

@@ -7,7 +7,7 @@ use toml::de::DeTable;
 type IsSet = fn(&Options) -> bool;
 
 /// The keys that the file may use.
-const KEYS: [(&str, IsSet); 37] = [
+const KEYS: [(&str, IsSet); 38] = [
     ("data-dir", |o| o.data_dir.is_some()),
     ("sql-addr", |o| o.sql_addr.is_some()),
     ("socket-dir", |o| o.socket_dir.is_some()),
@@ -23,6 +23,7 @@ const KEYS: [(&str, IsSet); 37] = [
     ("snapshot-rate", |o| o.snapshot_rate.is_some()),
     ("region-latency", |o| o.region_latency.is_some()),
     ("memory", |o| o.memory.is_some()),
+    ("cpus", |o| o.cpus.is_some()),
     ("gc-ttl", |o| o.gc_ttl.is_some()),
     ("btree-gc-ttl", |o| o.btree_gc_ttl.is_some()),
     ("range-size", |o| o.range_size.is_some()),
@@ -152,6 +153,7 @@ mod tests {
             ("tls-key = 'key.pem'", "2: tls-cert and tls-key go together"),
             ("password-file = ''", "2: password-file: cannot read"),
             ("join = 'a'\njoin-token-file = ''", "3: join-token-file: cannot read"),
+            ("cpus = 0", "2: cpus: 0 is not a number of processors"),
             ("join-token-file = 'token'", "2: join-token-file is for a node of a cluster"),
         ] {
             let error = error(Options::default(), text);

@@ -265,6 +265,7 @@ fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
     let urls = config.saga_urls.iter().map(|(name, url)| format!("{name}={url}"));
     let texts = [
         ("--memory", Some((config.memory / nodes as u64).max(MIN_MEMORY).to_string())),
+        ("--cpus", config.millicpus.map(|millis| (f64::from(millis) / 1000.0).to_string())),
         ("--gc-ttl", Some(format!("{}ms", config.gc_ttl.as_millis()))),
         ("--btree-gc-ttl", Some(format!("{}ms", config.btree_gc_ttl.as_millis()))),
         ("--range-size", config.range_size.map(|bytes| bytes.to_string())),
