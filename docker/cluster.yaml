@@ -6,6 +6,7 @@ x-node: &node
   build:
     context: ..
     dockerfile: docker/Dockerfile
+    args: [PHANTOMDB_BUILD_COMMIT]
   environment:
     PHANTOMDB_DATA_DIR: /data
     PHANTOMDB_SQL_ADDR: 0.0.0.0:5432

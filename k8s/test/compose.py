@@ -12,7 +12,8 @@ DOCKER = ROOT / "docker"
 
 def instruction(name: str) -> str:
     """What follows the last instruction of that name in the Dockerfile."""
-    found: list[str] = re.findall(rf"^{name} (.*)$", (DOCKER / "Dockerfile").read_text(), re.MULTILINE)
+    text = (DOCKER / "Dockerfile").read_text().replace("\\\n", "")
+    found: list[str] = re.findall(rf"^{name} (.*)$", text, re.MULTILINE)
     return found[-1]
 
 
@@ -28,12 +29,13 @@ def containers(file: str, shell: dict[str, str]) -> list[Container]:
 
 
 def container(name: str, service: dict[str, Any], shell: dict[str, str], secrets: dict[str, bytes]) -> Container:
-    ((port, path),) = re.findall(r"http://127\.0\.0\.1:(\d+)(/\S*)", instruction("HEALTHCHECK"))
+    ((port, path),) = re.findall(r":(\d+)\};.*\}(/\w+)", instruction("HEALTHCHECK"))
+    defaults = dict(re.findall(r'export (\w+)="\$\{\w+:-(.*)\}"', (DOCKER / "entrypoint.sh").read_text()))
     volumes: dict[str, dict[str, bytes]] = {volume.split(":")[1]: {} for volume in service["volumes"]}
     return Container(
         host=name,
         args=service.get("command", json.loads(instruction("CMD"))),
-        env={key: interpolate(value, shell) for key, value in service.get("environment", {}).items()},
+        env=defaults | {key: interpolate(value, shell) for key, value in service.get("environment", {}).items()},
         mounts=volumes | {"/run/secrets": {secret: secrets[secret] for secret in service["secrets"]}},
         sql_port=int(service["ports"][0].split(":")[-1]),
         metrics=Probe(int(port), "/metrics"),
