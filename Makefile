@@ -312,6 +312,11 @@ test-deploy:
 	@scripts/setup.sh deploy
 	k8s/test/run.sh $(PHANTOMDB)
 
+# The image gets the ci build, or BINARY. T selects tests.
+test-kubernetes: $(if $(BINARY),,demo-build)
+	@scripts/setup.sh deploy kubernetes
+	k8s/test/e2e/run.sh $(or $(BINARY),$(call target_dir,ci)/release/phantomdb) $(if $(OLDER),--older $(OLDER)) $(T)
+
 test-docs:
 	@scripts/setup.sh clients
 	docs/test/run.sh $(PHANTOMDB) $(DOCS_ARGS)

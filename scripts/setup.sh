@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
-# Each argument adds the tools of one job: rsync, clippy, nextest, lint, postgres, clients, sdk, console, deploy, package, test-package, backups, guard, sysbench, pgbouncer, mongodb, pgo.
+# Each argument adds the tools of one job: rsync, clippy, nextest, lint, postgres, clients, sdk, console, deploy, kubernetes, package, test-package, backups, guard, sysbench, pgbouncer, mongodb, pgo.
 set -eu
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
@@ -92,7 +92,12 @@ if wants package; then
     command -v dpkg-shlibdeps >/dev/null 2>&1 || missing="$missing dpkg-dev"
     command -v python3 >/dev/null 2>&1 || missing="$missing python3"
 fi
-if wants test-package; then
+if wants kubernetes; then
+    command -v buildah >/dev/null 2>&1 || missing="$missing buildah"
+    command -v bwrap >/dev/null 2>&1 || missing="$missing bubblewrap"
+    command -v ip >/dev/null 2>&1 || missing="$missing iproute2"
+fi
+if wants test-package || wants kubernetes; then
     command -v debootstrap >/dev/null 2>&1 || missing="$missing debootstrap"
 fi
 if wants postgres || wants backups; then

@@ -1,12 +1,14 @@
 # One or two nodes survive no failure, and three survive one. More add space: see docs/operating/placement.md.
-# At most 256. A lower number decommissions nodes and deletes their volumes; three or more do not shrink below three.
+# At most 256. Three or more do not shrink below three.
 replicas: 3
+# A lower `replicas` decommissions nodes and deletes their volumes. The upgrade is refused unless this is the same number.
+confirmScaleDownTo: 0
 # An empty node looks for the cluster at this many pods, counted from pod 0. A change restarts all pods.
 joinPods: 3
 
-# Who replaces the pods after an upgrade. `job`: a Job, for which the chart creates a Role. `manual`: you do (k8s/README.md).
+# Who waits for the pods and replaces them after an upgrade. `job`: a Job with a Role. `manual`: you do (k8s/README.md).
 rollout: job
-# Who decommissions the nodes that leave and deletes their volumes: `job` or `manual`, as above.
+# Who decommissions the nodes that leave, and grows or deletes volumes: `job` or `manual`, as above.
 scaling: job
 # How long that Job waits for all of them. The default fits into Helm's --timeout 30m.
 decommissionTimeoutSeconds: 1500
@@ -43,6 +45,26 @@ locality: ""
 # More options of `phantomdb start` (docs/reference/options.md), such as --memory=50%, and more variables.
 extraArgs: []
 extraEnv: []
+# More volumes and mounts of the nodes, as in a Pod: for access rules, client CAs, passphrases and backup directories.
+extraVolumes: []
+extraVolumeMounts: []
+
+# A new release starts from a backup, with these options of `phantomdb restore`. A release that has had data ignores them.
+restore:
+  # A URL, or a directory in extraVolumeMounts.
+  from: ""
+  # A point in time, or the id of a backup. Empty: the newest state.
+  to: ""
+  backup: ""
+  passphraseFile: ""
+
+# The nodes' service account, which can carry a cloud role for backups.
+serviceAccount:
+  # Empty: the chart creates NAME-locality, with these annotations.
+  existingName: ""
+  annotations: {}
+# The user, group and fsGroup of all pods. `auto` lets the platform assign them, as OpenShift does. Set it at the installation.
+userId: 10001
 
 # The service for clients.
 service:
@@ -50,12 +72,13 @@ service:
   port: 5432
   annotations: {}
 
-# A volume for each node. Kubernetes rejects changes to these after the installation.
+# A volume for each node. The size can grow if the class allows volume expansion. The class cannot change.
 storage:
   size: 20Gi
   # Empty: the default class.
   className: ""
 
+# A node derives --memory and --cpus from these (k8s/README.md).
 resources:
   requests:
     cpu: "1"
@@ -71,6 +94,8 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
+# The pods of the Jobs get these too.
+podLabels: {}
 
 # A PodMonitor for the Prometheus Operator, whose CRDs must be installed.
 podMonitor:

@@ -4,13 +4,12 @@ import base64
 import json
 import os
 import re
-from functools import cache, partial
+from functools import cache
 from typing import Any
 
 import kubernetes_validate
 import yaml
-from api import Machines, serving
-from local import ROOT, Container, Node, Probe, check, run
+from local import ROOT, Container, Probe, check, run
 
 Object = dict[str, Any]
 Secrets = dict[str, dict[str, bytes]]
@@ -79,8 +78,10 @@ def pod(objects: list[Object], service: Object, secrets: Secrets, index: int) ->
     stateful_set = one(objects, "StatefulSet")
     name, spec = f"{stateful_set['metadata']['name']}-{index}", stateful_set["spec"]
     (container,) = spec["template"]["spec"]["containers"]
+    check("initContainers" not in spec["template"]["spec"], "init containers need the control plane of e2e/")
     fields = {
         "metadata.name": name,
+        "status.podIP": "0.0.0.0",
         "spec.nodeName": f"machine-{index}",
         "metadata.labels['topology.kubernetes.io/region']": "north",
         "metadata.labels['topology.kubernetes.io/zone']": f"north-{index % 3}",
@@ -88,7 +89,6 @@ def pod(objects: list[Object], service: Object, secrets: Secrets, index: int) ->
     env = environment(container, fields, secrets)
     ports = {port["name"]: port["containerPort"] for port in container["ports"]}
     ready = container["readinessProbe"]["httpGet"]
-    labels = {f"topology.kubernetes.io/{level}": value for level, value in (("region", "south"), ("zone", f"south-{index % 3}"))}
     return Container(
         host=f"{name}.{spec['serviceName']}.{NAMESPACE}.svc.cluster.local",
         args=[expand(arg, env) for arg in container["args"]],
@@ -99,18 +99,7 @@ def pod(objects: list[Object], service: Object, secrets: Secrets, index: int) ->
         probes=[Probe(ports[ready["port"]], ready["path"])],
         command=script(container),
         health_checks=[container[kind]["exec"]["command"] for kind in ("startupProbe", "livenessProbe")],
-        init=partial(initialize, objects, labels),
     )
-
-
-def initialize(objects: list[Object], labels: dict[str, str] | None, node: Node) -> None:
-    """Runs a pod's init containers on a machine with these labels. None: the API fails."""
-    spec = one(objects, "StatefulSet")["spec"]["template"]["spec"]
-    for container in spec.get("initContainers", []):
-        env = environment(container, {"spec.nodeName": "machine"}, {})
-        local = {"LOCALITY_FILE": node.translate(env["LOCALITY_FILE"]), "PATH": node.network.path, "RETRIES": "0"}
-        with serving(Machines(labels), rules(objects, spec)) as api:
-            run(script(container), env | local | api)
 
 
 def script(container: Object) -> list[str]:
@@ -138,15 +127,24 @@ def expand(text: str, env: dict[str, str]) -> str:
 
 def environment(container: Object, fields: dict[str, str], secrets: Secrets) -> dict[str, str]:
     env: dict[str, str] = {}
-    for variable in container["env"]:
+    for variable in container.get("env", []):
         match variable:
             case {"valueFrom": {"fieldRef": {"fieldPath": path}}}:
                 env[variable["name"]] = fields[path]
             case {"valueFrom": {"secretKeyRef": {"name": secret, "key": key}}}:
                 env[variable["name"]] = secrets[secret][key].decode()
+            case {"valueFrom": {"resourceFieldRef": {"resource": resource, "divisor": divisor}}}:
+                kind, name = resource.split(".")
+                amount = container.get("resources", {}).get(kind, {}).get(name, "0")
+                env[variable["name"]] = str(round(quantity(amount) / quantity(divisor)))
             case _:
-                env[variable["name"]] = expand(variable["value"], env)
+                env[variable["name"]] = expand(variable.get("value", ""), env)
     return env
+
+
+def quantity(text: str) -> float:
+    number = text.rstrip("mMGi")
+    return float(number) * {"": 1, "m": 0.001, "Mi": 2**20, "Gi": 2**30}[text.removeprefix(number)]
 
 
 def volume(spec: Object, name: str, secrets: Secrets) -> dict[str, bytes]:
@@ -154,4 +152,5 @@ def volume(spec: Object, name: str, secrets: Secrets) -> dict[str, bytes]:
     claims = [claim["metadata"] for claim in spec["volumeClaimTemplates"]]
     found = [each for each in claims + spec["template"]["spec"]["volumes"] if each["name"] == name]
     check(len(found) == 1, f"the pod has {len(found)} volumes {name}")
-    return secrets[found[0]["secret"]["secretName"]] if "secret" in found[0] else {}
+    secret = found[0].get("secret")
+    return secrets[secret["secretName"]] if secret and not secret.get("optional") else {}

@@ -24,9 +24,10 @@ ROOT = Path(__file__).resolve().parents[2]
 # Seconds after which something counts as hanging. No measure of speed: the machine may be busy.
 TIMEOUT = 90
 # The machine's settings for the server, for libpq or for Helm must not stand in for those of the deployment.
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("PHANTOMDB_", "PG", "HELM_"))}
+IGNORED = ("PHANTOMDB_", "PG", "HELM_", "COMPOSE_", "GOOGLE_", "TMPDIR")
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(IGNORED)}
 # What scripts may call besides phantomdb. docker/Dockerfile installs curl, and its Debian has the others.
-PROGRAMS = "awk cat curl cut date grep head mv rm sed seq sh sleep sort timeout touch tr wc".split()
+PROGRAMS = "awk cat curl grep mkdir rm sed sh sleep timeout touch tr".split()
 
 
 class Failure(Exception):
@@ -47,21 +48,20 @@ def failure(action: Callable[[], object]) -> str:
     return ""
 
 
-def run(command: list[str], env: dict[str, str] | None = None, stdin: str = "") -> str:
+def run(command: list[str], env: dict[str, str] | None = None, stdin: str = "", timeout: int = TIMEOUT) -> str:
     """The output of a command that has to succeed."""
     env = ENVIRONMENT | (env or {})
-    done = subprocess.run(command, env=env, input=stdin, capture_output=True, text=True, timeout=TIMEOUT)
+    done = subprocess.run(command, env=env, input=stdin, capture_output=True, text=True, timeout=timeout)
     check(done.returncode == 0, f"{' '.join(command)}: exit code {done.returncode}\n{done.stdout}{done.stderr}")
     return done.stdout.strip()
 
 
-def image_path(directory: Path, binary: str | None = None) -> str:
+def image_path(directory: Path, binary: str) -> str:
     """A PATH with only the image's programs."""
     directory.mkdir()
     for name in PROGRAMS:
         (directory / name).symlink_to(shutil.which(name) or name)
-    if binary:
-        (directory / "phantomdb").symlink_to(binary)
+    (directory / "phantomdb").symlink_to(binary)
     return str(directory)
 
 
@@ -84,7 +84,6 @@ class Container:
     probes: list[Probe]  # in the order in which they have to pass
     command: list[str] = field(default_factory=lambda: ["phantomdb"])  # what precedes args
     health_checks: list[list[str]] = field(default_factory=list)  # probes that are commands
-    init: Callable[["Node"], object] = lambda _node: None  # the init container of a pod
 
     def option(self, name: str) -> str:
         """The value of an option of `phantomdb start`, wherever it is given; empty if nowhere."""
@@ -105,7 +104,6 @@ class Node:
         self.root = network.directory / self.name
         self.log = network.directory / f"{self.name}.log"
         self.process: subprocess.Popen[bytes] | None = None
-        self.restarts = 0
         self.create_volumes()
 
     def create_volumes(self) -> None:
@@ -138,20 +136,9 @@ class Node:
         if "/tmp" in self.container.mounts:
             shutil.rmtree(self.translate("/tmp"))
             Path(self.translate("/tmp")).mkdir()
-        self.restarts = 0
-        self.container.init(self)
-        self.spawn()
-
-    def spawn(self) -> None:
         command = [*self.container.command, *map(self.translate, self.container.args)]
         with self.log.open("ab") as log:
             self.process = subprocess.Popen(command, env=ENVIRONMENT | self.variables(), cwd=self.root, stdout=log, stderr=log)
-
-    def restart_if_ended(self) -> None:
-        """As the kubelet does it: in the same pod."""
-        if self.process and self.process.poll() is not None:
-            self.restarts += 1
-            self.spawn()
 
     def execute(self, *args: str) -> str:
         """Like `kubectl exec POD -- phantomdb ARGS --data-dir DIR`."""

@@ -1,7 +1,7 @@
 """Tests the Helm chart, the compose files and the alerts without Kubernetes or Docker: main.py PATH-OF-PHANTOMDB [TEST ...]
 
 chart.py and compose.py read containers from the deployments, local.py runs them as processes, cluster.py uses them.
-rollout.py and scale.py run the Jobs of an upgrade against api.py, monitoring.py asks promtool.
+monitoring.py asks promtool. The image, the Jobs and the init containers are tested in e2e/.
 """
 
 import secrets
@@ -10,20 +10,20 @@ import sys
 import tempfile
 import time
 import traceback
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 import chart
 import compose
 import monitoring
-import rollout
-import scale
 from cluster import Cluster, metrics
-from local import check, deployed, failure, run
+from federation import workload_identity
+from local import TIMEOUT, check, deployed, failure, run
 
 ENCRYPTED = {"PGSSLMODE": "require"}
 PASSWORD = secrets.token_hex(16)
+# The pods run without the init container that asks Kubernetes.
+OFFLINE: chart.Object = {"localityFromNode": False}
 # Every value that changes what is rendered.
 CUSTOM: chart.Object = {
     "replicas": 4,
@@ -44,6 +44,12 @@ CUSTOM: chart.Object = {
     "tolerations": [{"key": "databases", "operator": "Exists"}],
     "priorityClassName": "high",
     "podAnnotations": {"prometheus.io/port": "8080"},
+    "podLabels": {"team": "shop", "app.kubernetes.io/name": "ignored"},
+    "enabled": True,
+    "userId": "auto",
+    "serviceAccount": {"annotations": {"eks.amazonaws.com/role-arn": "backups"}},
+    "extraVolumes": [{"name": "backups", "emptyDir": {}}],
+    "extraVolumeMounts": [{"name": "backups", "mountPath": "/backups"}],
 }
 REJECTED: list[chart.Object] = [
     {"replicas": 0},
@@ -55,6 +61,9 @@ REJECTED: list[chart.Object] = [
     {"decommissionTimeoutSeconds": 0},
     {"localityFromNode": "no"},
     {"joinPods": 1},
+    {"userId": 0},
+    {"confirmScaleDownTo": True},
+    {"restore": {"from": "backups"}},
     {"tls": {"secret": "certificate"}},
     {"storage": {"size": "20GB"}},
     {"service": {"port": 70000}},
@@ -66,7 +75,8 @@ REJECTED: list[chart.Object] = [
 
 def chart_values(_binary: str) -> None:
     optional = ("password", "rollout", "joinPods", "scaling", "decommissionTimeoutSeconds", "localityFromNode")
-    for values in ({}, CUSTOM, dict.fromkeys(optional)):
+    newer = ("confirmScaleDownTo", "extraVolumes", "extraVolumeMounts", "restore", "serviceAccount", "userId", "podLabels")
+    for values in ({}, CUSTOM, dict.fromkeys(optional + newer)):
         chart.helm("lint", "--strict", values=values)
     for values in REJECTED:
         output = failure(partial(chart.helm, "template", chart.RELEASE, values=values))
@@ -76,7 +86,7 @@ def chart_values(_binary: str) -> None:
 
 
 def chart_defaults(binary: str) -> None:
-    objects = chart.render({})
+    objects = chart.render(OFFLINE)
     with deployed(binary, chart.containers(objects, {})) as nodes:
         check(len(nodes) == 3, f"{len(nodes)} pods")
         cluster = Cluster(nodes, ENCRYPTED, chart.password(objects))
@@ -92,29 +102,42 @@ def chart_defaults(binary: str) -> None:
         cluster.write_and_read()
 
 
-def chart_rollout(_binary: str) -> None:
-    rollout.check_order()
+def chart_hooks(_binary: str) -> None:
+    objects = chart.render({"restore": {"from": "s3://backups", "backup": "20261223-101507-2ead749b"}})
+    scale, rollout = (chart.job(objects, name) for name in ("scale", "rollout"))
+    for owner in (scale, rollout, chart.one(objects, "StatefulSet")):
+        pod = owner["spec"]["template"]["spec"]
+        for container in pod["containers"] + pod.get("initContainers", []):
+            run(["sh", "-n"], stdin=chart.script(container)[2])
+    check(int(scale["metadata"]["annotations"]["helm.sh/hook-weight"]) < 0, "the rollout would wait for an idle pod")
+    check(rollout["metadata"]["annotations"]["argocd.argoproj.io/hook"] == "Sync", "Argo CD would not replace a crashing pod")
 
 
-def chart_scale(binary: str) -> None:
-    scale.check_hooks()
-    with scale.installed(binary, ENCRYPTED) as release:
-        for step in scale.STEPS:
-            step(release)
+def chart_resources(binary: str) -> None:
+    """What start.sh derives from the pod's requests and limits."""
+    for resources, memory, cpus in (
+        ({}, "2048MiB", "1"),
+        ({"requests": {"memory": "4Gi"}, "limits": {"cpu": "2"}}, "3072MiB", None),
+        ({"requests": {"memory": "1Gi", "cpu": "250m"}, "limits": None}, "512MiB", "0.25"),
+        ({"limits": {"memory": "16Gi"}}, "4096MiB", "1"),
+        (None, None, None),
+    ):
+        objects = chart.render(OFFLINE | {"replicas": 1, "resources": resources})
+        with deployed(binary, chart.containers(objects, {})) as (node,):
+            spill = Path(node.translate("/data/spill/.left-behind"))
+            spill.mkdir(parents=True)
+            node.start()
+            node.wait_for_probes()
+            assert node.process
+            variables = Path(f"/proc/{node.process.pid}/environ").read_text().split("\0")
+            env = dict(variable.partition("=")[::2] for variable in variables)
+            found = env.get("PHANTOMDB_MEMORY"), env.get("PHANTOMDB_CPUS")
+            check(found == (memory, cpus), f"with {resources} the node gets {found}")
+            check(env["TMPDIR"] == str(spill.parent) and not spill.exists(), "spills are not on the volume, or outlast a crash")
 
 
-def chart_locality(binary: str) -> None:
-    region, zone = "topology.kubernetes.io/region", "topology.kubernetes.io/zone"
+def chart_privileges(_binary: str) -> None:
     objects = chart.render({})
-    machines = [{region: "eu", zone: "eu-1a"}, {zone: "b"}, {}]
-    pods = zip(chart.containers(objects, {}), machines, strict=True)
-    with deployed(binary, [replace(pod, init=partial(chart.initialize, objects, labels)) for pod, labels in pods]) as nodes:
-        check("localityFromNode=false" in failure(lambda: chart.initialize(objects, None, nodes[0])), "a new pod starts blind")
-        cluster = Cluster(nodes, ENCRYPTED, chart.password(objects))
-        nodes[1].container = replace(nodes[1].container, init=partial(chart.initialize, objects, None))
-        cluster.restart(nodes[1])
-        found = [cluster.status()[node.address]["locality"] for node in nodes]
-        check(found == ["region=eu,zone=eu-1a", "zone=b", ""], f"the pods are in {found}")
     spec = chart.one(objects, "StatefulSet")["spec"]["template"]["spec"]
     check(chart.rules(objects, spec) == [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["get"]}], "a pod may do more")
     mounts = [mount["name"] for mount in spec["containers"][0]["volumeMounts"]]
@@ -126,7 +149,7 @@ def chart_locality(binary: str) -> None:
 
 def chart_lost_majority(binary: str) -> None:
     """The README's steps, with a survivor that is not among the first three pods."""
-    objects = chart.render({"replicas": 4, "joinPods": 4})
+    objects = chart.render(OFFLINE | {"replicas": 4, "joinPods": 4})
     with deployed(binary, chart.containers(objects, {})) as nodes:
         cluster = Cluster(nodes, ENCRYPTED, chart.password(objects))
         cluster.write_and_read()
@@ -169,11 +192,18 @@ def certificate(directory: Path, host: str) -> dict[str, bytes]:
 
 
 def chart_one_node(binary: str) -> None:
-    objects = chart.render({"replicas": 1})
+    objects = chart.render(OFFLINE | {"replicas": 1})
     with deployed(binary, chart.containers(objects, {})) as nodes:
         cluster = Cluster(nodes, ENCRYPTED, chart.password(objects))
         cluster.write_and_read()
-        cluster.restart(nodes[0])
+        (node,) = nodes
+        Path(node.translate(node.container.env["INITIALIZED_FILE"])).touch()
+        cluster.restart(node)
+        node.kill()
+        shutil.rmtree(node.translate(node.container.option("data-dir")))
+        node.start()
+        assert node.process
+        check(node.process.wait(TIMEOUT) == 1 and "refusing" in node.log.read_text(), "a lost volume gives an empty database")
 
 
 def compose_one_node(binary: str) -> None:
@@ -207,15 +237,16 @@ def monitoring_files(_binary: str) -> None:
 TESTS = [
     chart_values,
     chart_defaults,
-    chart_rollout,
-    chart_scale,
-    chart_locality,
+    chart_hooks,
+    chart_resources,
+    chart_privileges,
     chart_lost_majority,
     chart_custom,
     chart_one_node,
     compose_one_node,
     compose_cluster,
     monitoring_files,
+    workload_identity,
 ]
 
 

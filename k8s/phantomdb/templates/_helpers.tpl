@@ -42,9 +42,12 @@ name resolves to all pods, so that empty ones do not bootstrap a cluster beside 
 {{- define "phantomdb.podSettings" -}}
 securityContext:
   runAsNonRoot: true
-  runAsUser: 10001
-  runAsGroup: 10001
-  fsGroup: 10001
+  {{- $user := .Values.userId | default 10001 }}
+  {{- if ne (toString $user) "auto" }}
+  runAsUser: {{ int64 $user }}
+  runAsGroup: {{ int64 $user }}
+  fsGroup: {{ int64 $user }}
+  {{- end }}
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 {{- with .Values.nodeSelector }}
@@ -71,15 +74,36 @@ imagePullSecrets:
 {{ if and (not .Values.locality) (ne (toString .Values.localityFromNode) "false") }}true{{ end }}
 {{- end -}}
 
-{{/* The command of a container that runs the script `.file`, and its first variables. Kubernetes leaves each $(...) alone that
-names no variable. */}}
-{{- define "phantomdb.apiScript" -}}
+{{/* The nodes' service account; empty if they need none. */}}
+{{- define "phantomdb.serviceAccount" -}}
+{{- if (.Values.serviceAccount).existingName -}}
+{{ .Values.serviceAccount.existingName }}
+{{- else if or (include "phantomdb.readsNodeLabels" .) (.Values.serviceAccount).annotations -}}
+{{ include "phantomdb.name" . }}-locality
+{{- end -}}
+{{- end -}}
+
+{{/* The labels of a pod of `.name`. Only the nodes have the name that the services and the PodDisruptionBudget select. */}}
+{{- define "phantomdb.podLabels" -}}
+{{- $own := dict "app.kubernetes.io/name" .name "app.kubernetes.io/instance" .root.Release.Name -}}
+{{ merge $own (.root.Values.podLabels | default dict) | toYaml }}
+{{- end -}}
+
+{{/* The command of a container that runs `.files` as one script. Kubernetes leaves each $(...) alone that names no variable. */}}
+{{- define "phantomdb.script" -}}
 command:
   - sh
   - -c
   - |
-    {{- .root.Files.Get "files/api.sh" | trim | nindent 4 }}
-    {{- .root.Files.Get (printf "files/%s" .file) | trim | nindent 4 }}
+    {{- range .files }}
+    {{- $.root.Files.Get (printf "files/%s" .) | trim | nindent 4 }}
+    {{- end }}
+  - {{ last .files }}
+{{- end -}}
+
+{{/* The same for a script that calls Kubernetes, and its first variables. */}}
+{{- define "phantomdb.apiScript" -}}
+{{ include "phantomdb.script" (dict "root" .root "files" (prepend .files "api.sh")) }}
 env:
   - {name: API, value: "https://kubernetes.default.svc"}
   - {name: ACCOUNT, value: /var/run/secrets/kubernetes.io/serviceaccount}
@@ -95,6 +119,7 @@ timeoutSeconds: 5
 {{- define "phantomdb.containerSettings" -}}
 image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true

@@ -1,14 +1,6 @@
 {{- if include "phantomdb.readsNodeLabels" . }}
 {{- $name := include "phantomdb.name" . }}
 # Lets a pod read the labels of its machine (files/locality.sh). RBAC cannot limit that to one machine, or to labels.
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: {{ $name }}-locality
-  labels:
-    {{- include "phantomdb.labels" . | nindent 4 }}
-automountServiceAccountToken: false
----
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -27,5 +19,5 @@ metadata:
     {{- include "phantomdb.labels" . | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $name }}-locality.{{ .Release.Namespace }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ $name }}-locality, namespace: {{ quote .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ include "phantomdb.serviceAccount" . | quote }}, namespace: {{ quote .Release.Namespace }}}
 {{- end }}

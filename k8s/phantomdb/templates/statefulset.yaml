@@ -22,7 +22,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "phantomdb.selector" . | nindent 8 }}
+        {{- include "phantomdb.podLabels" (dict "root" . "name" "phantomdb") | nindent 8 }}
       {{- with .Values.podAnnotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
@@ -57,12 +57,16 @@ spec:
           labelSelector:
             matchLabels:
               {{- include "phantomdb.selector" . | nindent 14 }}
-      {{- if include "phantomdb.readsNodeLabels" . }}
-      serviceAccountName: {{ include "phantomdb.name" . }}-locality
+      {{- with include "phantomdb.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      {{- if or (include "phantomdb.readsNodeLabels" .) (.Values.restore).from }}
       initContainers:
+      {{- end }}
+      {{- if include "phantomdb.readsNodeLabels" . }}
         - name: locality
           {{- include "phantomdb.containerSettings" . | nindent 10 }}
-          {{- include "phantomdb.apiScript" (dict "root" . "file" "locality.sh") | nindent 10 }}
+          {{- include "phantomdb.apiScript" (dict "root" . "files" (list "locality.sh")) | nindent 10 }}
             - {name: LOCALITY_FILE, value: /data/locality}
             - name: NODE_NAME
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
@@ -75,15 +79,24 @@ spec:
             - {name: data, mountPath: /data}
             - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       {{- end }}
+      {{- if (.Values.restore).from }}
+        - name: restore
+          {{- include "phantomdb.containerSettings" . | nindent 10 }}
+          {{- include "phantomdb.script" (dict "root" . "files" (list "pod.sh" "restore.sh")) | nindent 10 }}
+          args:
+            {{- range $key, $value := .Values.restore }}
+            {{- if $value }}
+            - {{ printf "--%s=%s" (kebabcase $key) $value | quote }}
+            {{- end }}
+            {{- end }}
+          {{- include "phantomdb.nodeContainer" . | nindent 10 }}
+      {{- else if values (.Values.restore | default dict) | compact }}
+      {{- fail "a restore needs restore.from" }}
+      {{- end }}
       containers:
         - name: phantomdb
           {{- include "phantomdb.containerSettings" . | nindent 10 }}
-          command:
-            - sh
-            - -c
-            - |
-              {{- .Files.Get "files/start.sh" | trim | nindent 14 }}
-            - start.sh
+          {{- include "phantomdb.script" (dict "root" . "files" (list "pod.sh" "start.sh")) | nindent 10 }}
           args:
             - start
             # Below the volume's root, which belongs to root and may hold lost+found.
@@ -105,25 +118,7 @@ spec:
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
-          env:
-            - name: POD_NAME
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: NODE_NAME
-              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
-            - name: REGION
-              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/region']"}}
-            - name: ZONE
-              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
-            - {name: DATA_DIR, value: /data/db}
-            - {name: POD_DIR, value: /tmp}
-            - {name: PEERS, value: {{ include "phantomdb.join" . | quote }}}
-            - {name: TOKEN_FILE, value: /secrets/join/token}
-            {{- if include "phantomdb.readsNodeLabels" . }}
-            - {name: LOCALITY_FILE, value: /data/locality}
-            {{- end }}
-            {{- with .Values.extraEnv }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+          {{- include "phantomdb.nodeContainer" . | nindent 10 }}
           ports:
             - {name: sql, containerPort: 5432}
             - {name: rpc, containerPort: 7432}
@@ -146,18 +141,6 @@ spec:
             # The service sends new clients here for a short time after the pod was instructed to end.
             preStop:
               exec: {command: [sleep, "5"]}
-          {{- with .Values.resources }}
-          resources:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
-          volumeMounts:
-            - {name: data, mountPath: /data}
-            - {name: tmp, mountPath: /tmp}
-            - {name: join-token, mountPath: /secrets/join, readOnly: true}
-            - {name: password, mountPath: /secrets/password, readOnly: true}
-            {{- if .Values.tls.existingSecret }}
-            - {name: tls, mountPath: /secrets/tls, readOnly: true}
-            {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
         # Mode 288 is 0440: the files belong to root and to fsGroup.
@@ -165,6 +148,8 @@ spec:
           secret: {secretName: {{ include "phantomdb.tokenSecret" . | quote }}, defaultMode: 288}
         - name: password
           secret: {secretName: {{ include "phantomdb.passwordSecret" . | quote }}, defaultMode: 288}
+        - name: initialized
+          secret: {secretName: {{ include "phantomdb.name" . }}-initialized, defaultMode: 288, optional: true}
         {{- if include "phantomdb.readsNodeLabels" . }}
         # Only the init container mounts it: the server has no access to Kubernetes.
         - name: account
@@ -177,6 +162,9 @@ spec:
         - name: tls
           secret: {secretName: {{ quote . }}, defaultMode: 288}
         {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
@@ -185,4 +173,5 @@ spec:
         storageClassName: {{ quote . }}
         {{- end }}
         resources:
+          # files/storage.sh expects the size on the last line.
           requests: {storage: {{ .Values.storage.size }}}
