@@ -13,7 +13,7 @@
 //! - `advice`: indexes that would make a workload cheaper.
 //! - `size`: how many rows a table gives; `cost`: the cost model, and which access path an execution takes.
 //! - `key_subquery`, `order`, `predicate`, `explain`: what both executors go by.
-//! - `inner`, `body`: plans of the statements in functions.
+//! - `inner`, `body`: plans of the statements in functions. `prepared`: EXECUTE.
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
 //! - `modifying_cte`: data-modifying CTEs. `rewritten`: what rules make of a statement. `tables`: the tables a statement uses, and their locks.
 //! - `call`: a user-defined function, called by a statement of its own. `cursor`: queries whose rows know their places.
@@ -52,6 +52,7 @@ mod path_scan;
 mod predicate;
 mod prefix;
 pub mod prepare;
+pub mod prepared;
 mod prune;
 mod pull_up;
 mod query;

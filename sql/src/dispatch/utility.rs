@@ -1,9 +1,10 @@
 //! Statements without a plan that a session and a function can both run: `analyze`, `lock` (LOCK TABLE) and `constraints`
-//! (SET CONSTRAINTS).
+//! (SET CONSTRAINTS). `state` has those by which a function changes its session.
 
 mod analyze;
 mod constraints;
 mod lock;
+mod state;
 
 pub(crate) use analyze::vacuum;
 pub(crate) use constraints::set_constraints;
@@ -13,8 +14,9 @@ use crate::access::ExecContext;
 use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::info::SessionInfo;
+use crate::privilege::member::{CHECKPOINT, has_privileges_of};
 use crate::syntax::SessionStatement;
-use crate::{Result, SqlError};
+use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// Runs one for a function; its command tag.
@@ -30,8 +32,19 @@ pub(super) async fn run(statement: &SessionStatement, cx: &mut ExecContext<'_>) 
         SessionStatement::SetConstraints { names, deferred } => {
             set_constraints(names.as_deref(), *deferred, cx).await.map(|()| "SET CONSTRAINTS")
         }
-        _ => Err(SqlError::not_built("this statement in a function")),
+        SessionStatement::Checkpoint => checkpoint(cx.txn.catalog().snapshot(), cx.info.role),
+        SessionStatement::Load => Ok("LOAD"),
+        other => state::change(other, cx).await,
     }
+}
+
+/// Checks the privilege for CHECKPOINT. The Raft log is durable at every commit, so there is nothing to wait for.
+pub(crate) fn checkpoint(catalog: &CatalogSnapshot, role: Oid) -> Result<&'static str> {
+    if has_privileges_of(catalog, role, CHECKPOINT) {
+        return Ok("CHECKPOINT");
+    }
+    let message = "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT";
+    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
 }
 
 /// The relation that a name means.

@@ -81,7 +81,7 @@ fn announce(effects: Vec<Effect>, info: &SessionInfo, sagas: &Sagas) {
                 }
             }
             Effect::Sagas => sagas.ring(),
-            Effect::Setting(_) | Effect::Warning(_) => {}
+            Effect::Setting(_) | Effect::Listen(_) | Effect::Unlisten(_) | Effect::Warning(_) => {}
         }
     }
     info.sessions.notify(info.database.0, info.pid, notifications);

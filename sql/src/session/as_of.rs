@@ -10,6 +10,7 @@ use super::utility::{Outcome, done};
 use crate::access::TxnHandle;
 use crate::catalog::CatalogSnapshot;
 use crate::info::identity::Modes;
+use crate::plan::prepared::constant;
 use crate::shared::Phase;
 use crate::shared::backup_values::ts_of;
 use crate::syntax::{Body, Isolation, SessionStatement, Statement, TransactionModes};
@@ -145,7 +146,7 @@ impl Session {
         self.ensure_handle()?;
         let info = self.info()?;
         let catalog = run::snapshot(self.txn.handle.as_ref().expect("ensured above")).clone();
-        let (ty, value) = run::constant(&catalog, &info, text)?;
+        let (ty, value) = constant(&catalog, &info, text)?;
         let is_interval = match (&value, ty) {
             (Datum::Text(text), _) => text.trim_start().starts_with(['-', '+']),
             (_, ty) => ty == Oid::INTERVAL,
@@ -154,7 +155,7 @@ impl Session {
             true => format!("now() + ({text})::interval"),
             false => format!("({text})::timestamptz"),
         };
-        let (_, value) = run::constant(&catalog, &info, &text)?;
+        let (_, value) = constant(&catalog, &info, &text)?;
         let Datum::Timestamp(micros) = value else {
             let message = "AS OF SYSTEM TIME must be a time, not null";
             return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));

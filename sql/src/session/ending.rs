@@ -239,7 +239,7 @@ impl Session {
         drop(self.info.effects.take());
         self.info.effects.take_notices(&mut self.notices);
         self.info.objects.close_since(0);
-        self.adopt_cursors();
+        self.adopt_objects();
         match self.txn.phase {
             Phase::Idle => {}
             Phase::Implicit => self.rollback(),

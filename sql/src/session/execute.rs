@@ -14,7 +14,7 @@ use crate::dispatch::{self, Execution};
 use crate::error::Notice;
 use crate::info::effects::Effect;
 use crate::node::Analysis;
-use crate::plan::PlanKind;
+use crate::plan::{self, PlanContext, PlanKind};
 use crate::settings::{ReadFrom, SettingSource};
 use crate::shared::Phase;
 use crate::syntax::{Body, Isolation, SessionStatement, Statement};
@@ -76,9 +76,10 @@ impl Session {
         let info = self.info()?;
         let catalog = run::snapshot(self.txn.handle.as_ref().expect("ensured above")).clone();
         let (search_path, settings) = (info.search_path.clone(), info.plan_settings());
-        let explained = self.explained(&statement, &info)?;
+        let cx = PlanContext { catalog, info };
+        let inlined = plan::prepared::inlined(&cx, &statement)?;
         let began = now();
-        let plan = run::prepare(catalog, info, explained.as_ref().unwrap_or(&statement), &declared)?;
+        let plan = plan::prepare(&cx, inlined.as_ref().unwrap_or(&statement), &declared)?;
         let mut prepared = Prepared::of(Analysis {
             statement: Some(statement),
             params: plan.params.clone(),
@@ -317,11 +318,15 @@ impl Session {
         for effect in info.effects.take() {
             self.apply(effect)?;
         }
-        self.adopt_cursors();
+        self.adopt_objects();
         Ok(progress)
     }
 
-    pub(super) fn adopt_cursors(&mut self) {
+    /// Takes over what functions have done to cursors and prepared statements.
+    pub(super) fn adopt_objects(&mut self) {
+        if self.info.objects.has_changed_statements() {
+            self.statements.adopt_changes();
+        }
         self.portals.adopt_cursors(self.txn.savepoints.len(), self.statement_start);
     }
 
@@ -332,15 +337,13 @@ impl Session {
                 self.notify(&channel, &payload)?;
             }
             Effect::Sagas => self.txn.deferred.push(Deferred::Sagas),
+            Effect::Listen(channel) => self.txn.deferred.push(Deferred::Listen(channel)),
+            Effect::Unlisten(channel) => self.txn.deferred.push(Deferred::Unlisten(channel)),
             Effect::Setting(change) => {
-                if !self.set_special(&change.name, Some(&change.value), change.local)? {
+                let value = (!change.resets).then_some(change.value.as_str());
+                if !self.set_special(&change.name, value, change.local)? {
                     // The privilege was checked at the request, possibly under another role.
-                    self.settings.set(
-                        &change.name,
-                        Some(&change.value),
-                        change.local,
-                        SettingSource::Server,
-                    )?;
+                    self.settings.set(&change.name, value, change.local, SettingSource::Server)?;
                 }
             }
         }
@@ -360,7 +363,7 @@ impl Session {
         let done = session.or_interrupt(pin!(work(&mut cx))).await??;
         info.effects.take_notices(&mut self.notices);
         info.effects.take().into_iter().try_for_each(|effect| self.apply(effect))?;
-        self.adopt_cursors();
+        self.adopt_objects();
         Ok(done)
     }
 }

@@ -154,7 +154,10 @@ pub fn rewind_if_outdated(frontend: &mut impl Frontend, start: OutputPosition) -
 
 /// Discards the failed attempt and begins a new transaction. Returns `false` if the client must see the error.
 fn restart(frontend: &mut impl Frontend, error: &SqlError, start: OutputPosition) -> bool {
-    if error.code() != SqlState::SERIALIZATION_FAILURE || !rewind(frontend, start) {
+    let session = frontend.session();
+    let has_lasting_effects =
+        session.statements.prevents_retry || session.info.objects.has_changed_statements();
+    if error.code() != SqlState::SERIALIZATION_FAILURE || has_lasting_effects || !rewind(frontend, start) {
         return false;
     }
     let session = frontend.session();
@@ -190,13 +193,14 @@ impl Session {
 
     /// A second copy of a portal whose statement is a transaction of its own, to be run when the first cannot be
     /// serialized. READ COMMITTED has no such failures.
-    fn spare(&self, portal: &Portal) -> Option<Portal> {
+    fn spare(&mut self, portal: &Portal) -> Option<Portal> {
         let PortalState::Ready { prepared, params } = &portal.state else { return None };
         let alone = self.txn.phase == Phase::Implicit && !self.txn.has_queried && !self.txn.has_run_utility;
         let plan = prepared.plan.as_ref().filter(|_| alone && self.txn.modes.isolation.keeps_snapshot())?;
         if matches!(plan.kind, PlanKind::Ddl(_)) {
             return None;
         }
+        self.statements.prevents_retry = false;
         let state = PortalState::Ready { prepared: prepared.clone(), params: params.clone() };
         let (prepared, columns, formats) =
             (portal.prepared.clone(), portal.columns.clone(), portal.formats.clone());

@@ -1,19 +1,18 @@
 //! Names, values and plans as a session reads them, and what the catalog says of a client that logs in.
 
 use crate::access::{ExecContext, Progress, RowSink, TxnHandle};
-use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::CatalogSnapshot;
 use crate::dispatch::Execution;
-use crate::expr::{CallContext, EvalContext, compile};
+use crate::expr::CallContext;
 use crate::info::SessionInfo;
 use crate::info::identity::Modes;
 use crate::ir::OutputColumn;
 use crate::node::SqlNode;
-use crate::plan::{self, Plan, PlanContext};
+use crate::plan::Plan;
 use crate::privilege::Object;
 use crate::privilege::member::{DATABASE_OWNER, MembershipKind, roles_of};
 use crate::shared::session_registry::{Limited, SessionEntry};
-use crate::syntax::{Isolation, Statement};
+use crate::syntax::Isolation;
 use crate::types::{self, Datum, TypeRef, now};
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -25,16 +24,6 @@ pub fn catalog(node: &SqlNode, database: Oid) -> Result<Arc<CatalogSnapshot>> {
     node.catalog.snapshot(database).ok_or_else(|| {
         SqlError::new(SqlState::DATABASE_DROPPED, "the database of this session has been dropped")
     })
-}
-
-/// Plans everything but the session's own statements.
-pub fn prepare(
-    catalog: Arc<CatalogSnapshot>,
-    info: Arc<SessionInfo>,
-    statement: &Statement,
-    declared: &[Oid],
-) -> Result<Arc<Plan>> {
-    plan::prepare(&PlanContext { catalog, info }, statement, declared)
 }
 
 /// The result columns of a plan, shared.
@@ -62,16 +51,6 @@ pub fn options(modes: &Modes) -> TxnOptions {
         },
         access: if modes.read_only { Access::ReadOnly } else { Access::ReadWrite },
     }
-}
-
-/// An expression's type and value; it reads no table.
-pub fn constant(catalog: &CatalogSnapshot, info: &Arc<SessionInfo>, text: &str) -> Result<(Oid, Datum)> {
-    let mut params = ParamTypes::default();
-    let search_path = &info.search_path;
-    let mut cx = BindContext { catalog, search_path, session: info, params: &mut params };
-    let expr = crate::syntax::with_expression(text, |tree| bind::bind_expr(&mut cx, text, tree, None, None))?;
-    let eval = EvalContext { call: CallContext::new(info, catalog), params: &[] };
-    Ok((expr.ty.oid, compile(&expr, &|_| None)?.eval(&eval, &[])?))
 }
 
 /// The catalog as a transaction sees it.

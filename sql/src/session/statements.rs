@@ -4,21 +4,18 @@ use super::counters::Counted;
 use super::quick_runs::QuickRuns;
 use crate::catalog::CatalogSnapshot;
 use crate::info::SessionInfo;
-use crate::info::objects::{SessionObjects, StatementEntry};
-use crate::ir::OutputColumn;
+use crate::info::objects::{SessionObjects, StatementEntry, no_statement};
 use crate::node::Analysis;
 use crate::plan::Plan;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::plan::prepared::check_result_type;
+use crate::{Oid, Result, SqlError, syntax};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Statements one session may keep; a client that leaks them gets 53400 before the node runs out of memory.
-const MAX_STATEMENTS: usize = 100_000;
-
 /// A session's part of a named statement: its `Prepared`, and its entries here and in `pg_prepared_statements`.
-const STATEMENT_BYTES: usize = 400;
+const STATEMENT_BYTES: usize = 440;
 
 /// A session's handle on an analysed statement, which other sessions may share. It dereferences to the analysis.
 pub struct Prepared {
@@ -50,15 +47,7 @@ impl Prepared {
 
     /// A new analysis of `old`, to take its place; 0A000 if it has other columns.
     pub(super) fn replacing(mut self, old: &Prepared) -> Result<Prepared> {
-        let shape = |columns: &Option<Arc<[OutputColumn]>>| {
-            columns.as_ref().map(|c| c.iter().map(|c| (c.name.clone(), c.ty)).collect::<Vec<_>>())
-        };
-        if shape(&self.columns) != shape(&old.columns) {
-            return Err(SqlError::new(
-                SqlState::FEATURE_NOT_SUPPORTED,
-                "cached plan must not change result type",
-            ));
-        }
+        check_result_type(old.columns.as_deref(), self.columns.as_deref())?;
         self.from_sql = old.from_sql;
         self.uses = old.uses.clone();
         self.counted.get_mut().parameters = old.counted.lock().parameters;
@@ -82,6 +71,8 @@ pub struct Statements {
     shown: Arc<SessionObjects>,
     /// Incremented when a named statement is added or removed.
     version: u64,
+    /// Whether a function has changed them in the attempt that may be retried. No rollback undoes that.
+    pub(super) prevents_retry: bool,
 }
 
 impl Statements {
@@ -97,19 +88,21 @@ impl Statements {
 
     /// 42P05 when the name is taken; the unnamed statement is replaced.
     pub fn check_free(&self, name: &str) -> Result<()> {
-        if !name.is_empty() && self.named.contains_key(name) {
-            return Err(SqlError::new(
-                SqlState::DUPLICATE_PREPARED_STATEMENT,
-                format!("prepared statement \"{name}\" already exists"),
-            ));
+        self.shown.check_statement_free(name)
+    }
+
+    /// Follows what functions have prepared and deallocated. A new statement is planned at its first use.
+    #[cold]
+    pub(super) fn adopt_changes(&mut self) {
+        self.version += 1;
+        self.prevents_retry = true;
+        for name in self.shown.take_changed_statements() {
+            self.named.remove(&name);
+            match self.shown.statement(&name).and_then(Prepared::of_entry) {
+                Ok(prepared) => drop(self.named.insert(name, Arc::new(prepared))),
+                Err(_) => self.shown.remove_statement(&name),
+            }
         }
-        if self.named.len() >= MAX_STATEMENTS {
-            return Err(SqlError::new(
-                SqlState::CONFIGURATION_LIMIT_EXCEEDED,
-                format!("a session can keep at most {MAX_STATEMENTS} prepared statements"),
-            ));
-        }
-        Ok(())
     }
 
     /// Keeps a statement since `now`.
@@ -160,17 +153,6 @@ impl Statements {
     }
 }
 
-pub(super) fn no_statement(name: &str) -> SqlError {
-    if name.is_empty() {
-        SqlError::new(SqlState::INVALID_SQL_STATEMENT_NAME, "unnamed prepared statement does not exist")
-    } else {
-        SqlError::new(
-            SqlState::INVALID_SQL_STATEMENT_NAME,
-            format!("prepared statement \"{name}\" does not exist"),
-        )
-    }
-}
-
 impl Prepared {
     pub(super) fn text(&self) -> Arc<str> {
         self.statement.as_ref().map(|statement| statement.text.clone()).unwrap_or_default()
@@ -181,12 +163,26 @@ impl Prepared {
         let (uses, used_before) = (self.uses.clone(), self.uses.load(Ordering::Relaxed));
         StatementEntry {
             text: self.text(),
+            range: self.statement.as_ref().map_or(0..0, |statement| statement.range.clone()),
+            is_historical: self.statement.as_ref().is_some_and(|statement| statement.as_of.is_some()),
+            columns: self.columns.clone(),
             params: self.params.as_slice().into(),
             from_sql: self.from_sql,
             uses,
             since,
             used_before,
         }
+    }
+
+    fn of_entry(entry: StatementEntry) -> Result<Prepared> {
+        let analysis = Analysis {
+            statement: syntax::parse(entry.source())?.pop(),
+            params: entry.params.to_vec(),
+            declared: entry.params.to_vec(),
+            columns: entry.columns,
+            ..Analysis::default()
+        };
+        Ok(Prepared { from_sql: true, uses: entry.uses, ..Prepared::of(analysis) })
     }
 
     pub(super) fn of(analysis: impl Into<Arc<Analysis>>) -> Prepared {

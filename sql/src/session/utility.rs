@@ -20,7 +20,6 @@ use super::statements::Prepared;
 use crate::dispatch::utility;
 use crate::error::Notice;
 use crate::ir::OutputColumn;
-use crate::privilege::member::{CHECKPOINT, has_privileges_of};
 use crate::syntax::{Body, Discard, SessionStatement, Statement, VacuumTarget};
 use crate::types::{Datum, TypeRef};
 use crate::words::Ending;
@@ -132,7 +131,6 @@ impl Session {
                     done("LOCK TABLE")
                 }
                 SessionStatement::Backup(backup) => Box::pin(self.backup(whole, backup)).await,
-                // The raft log is durable at every commit: there is nothing to wait for.
                 SessionStatement::Checkpoint => self.checkpoint(),
                 SessionStatement::Load => done("LOAD"),
                 SessionStatement::Vacuum { vacuum, analyze, tables } => {
@@ -180,13 +178,7 @@ impl Session {
 
     fn checkpoint(&mut self) -> Result<Outcome> {
         let info = self.info()?;
-        if !has_privileges_of(&info.catalog, info.role, CHECKPOINT) {
-            return Err(SqlError::new(
-                SqlState::INSUFFICIENT_PRIVILEGE,
-                "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT",
-            ));
-        }
-        done("CHECKPOINT")
+        done(utility::checkpoint(&info.catalog, info.role)?)
     }
 
     async fn discard(&mut self, what: Discard) -> Result<Outcome> {

@@ -153,6 +153,16 @@ impl Origins {
         chosen.map_or(id.definition().default_in(version), String::as_str)
     }
 
+    /// As `reset_value`, by name. A custom setting without a default is reset to the empty string.
+    pub fn reset_value_of(&self, name: &str, version: PostgresVersion) -> &str {
+        if let Some(id) = find(name) {
+            return self.reset_value(id, version);
+        }
+        let name = name.to_lowercase();
+        let layers = self.defaults.layers().into_iter().chain([&*self.base]);
+        layers.rev().find_map(|layer| layer.custom.get(&name)).map_or("", String::as_str)
+    }
+
     /// PostgreSQL's word for the operator's choice, if that is in force.
     pub fn chosen_by(&self, name: &str) -> Option<&'static str> {
         let has = |values: &Values| match find(name) {

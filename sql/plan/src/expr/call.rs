@@ -149,6 +149,7 @@ impl Caller for CallContext<'_> {
             name: name.to_owned(),
             value,
             local: false,
+            resets: false,
         }));
     }
 

@@ -5,8 +5,8 @@ use crate::catalog::CatalogSnapshot;
 use crate::expr::routine::shape_of_result;
 use crate::info::{PlanCacheKey, SessionInfo};
 use crate::plan::{self, Plan, PlanContext, PlanKind};
-use crate::quote::quote_literal;
-use crate::settings::joined;
+use crate::quote::{quote_identifier, quote_literal};
+use crate::settings::{find, joined};
 use crate::syntax::alone::{body_may_end, may_end, runs_alone};
 use crate::syntax::{self, Body, Fragment, SessionStatement, SetScope, Statement};
 use crate::types::RowShape;
@@ -64,13 +64,27 @@ impl Planned {
     }
 }
 
-/// SET and NOTIFY as the functions that do the same: only the session itself changes its settings, and notifies others.
-fn as_call(statement: &Statement) -> Result<Option<Statement>> {
+/// Turns SET, RESET, SHOW and NOTIFY into the queries that do the same: only the session itself changes its settings, and
+/// notifies others.
+fn as_query(statement: &Statement) -> Result<Option<Statement>> {
     let Body::Session(session) = &statement.body else { return Ok(None) };
     let call = match &**session {
-        SessionStatement::Set { scope, name, values: Some(values) } => {
-            let (value, local) = (quote_literal(&joined(name, values)?), *scope == SetScope::Local);
-            format!("set_config({}, {value}, {local})", quote_literal(name))
+        SessionStatement::Set { scope, name, values } => {
+            let value = values.as_ref().map(|values| joined(name, values)).transpose()?;
+            let value = value.map_or_else(|| "NULL".to_owned(), |value| quote_literal(&value));
+            format!("set_config({}, {value}, {})", quote_literal(name), *scope == SetScope::Local)
+        }
+        SessionStatement::Reset { name: Some(name) } => {
+            format!("set_config({}, NULL, false)", quote_literal(name))
+        }
+        SessionStatement::Show { name: Some(name) } => {
+            let column = find(name).map_or(name.as_str(), |id| id.definition().name);
+            format!("current_setting({}) AS {}", quote_literal(name), quote_identifier(column))
+        }
+        SessionStatement::Show { name: None } => {
+            let all = "SELECT name, pg_catalog.current_setting(name) AS setting, short_desc AS description \
+                       FROM pg_catalog.pg_settings";
+            return Ok(syntax::parse(all)?.pop());
         }
         SessionStatement::Notify { channel, payload } => {
             format!("pg_notify({}, {})", quote_literal(channel), quote_literal(payload))
@@ -87,6 +101,15 @@ fn needs_session(statement: &Statement) -> bool {
             **session,
             SessionStatement::Vacuum { .. }
                 | SessionStatement::LockTable(_)
+                | SessionStatement::Reset { .. }
+                | SessionStatement::Prepare { .. }
+                | SessionStatement::Execute { .. }
+                | SessionStatement::Deallocate { .. }
+                | SessionStatement::Listen(_)
+                | SessionStatement::Unlisten(_)
+                | SessionStatement::Discard(_)
+                | SessionStatement::Checkpoint
+                | SessionStatement::Load
                 | SessionStatement::SetConstraints { .. }
         ),
         Body::Copy(_) => true,
@@ -128,8 +151,9 @@ pub(super) fn planned(
     let (Some(given), true) = (statements.pop(), statements.is_empty()) else {
         return Err(SqlError::not_built("several statements in one of PL/pgSQL"));
     };
-    let setting = as_call(&given)?;
-    let is_set = setting.is_some();
+    let setting = as_query(&given)?;
+    let is_show = matches!(&given.body, Body::Session(it) if matches!(**it, SessionStatement::Show { .. }));
+    let is_set = setting.is_some() && !is_show;
     let statement = setting.unwrap_or(given);
     if let Some(what) = runs_alone(&statement) {
         let message = format!("{what} cannot be executed from a function");
@@ -139,9 +163,18 @@ pub(super) fn planned(
         return Err(SqlError::not_built("this statement in PL/pgSQL"));
     }
     let cx = PlanContext { catalog: catalog.clone(), info: info.clone() };
-    let mut plan = plan::prepare_with(&cx, &statement, params.clone())?;
+    let inlined = plan::prepared::inlined(&cx, &statement)?;
+    let mut plan = plan::prepare_with(&cx, inlined.as_ref().unwrap_or(&statement), params.clone())?;
     if let (true, Some(plan)) = (is_set, Arc::get_mut(&mut plan)) {
         plan.columns = None;
+    }
+    let shape = plan.columns.as_ref().map(|columns| shape_of_result(columns, catalog));
+    let only_computes = plan.locks.tables.is_empty();
+    let planned =
+        Arc::new(Planned { params, plan_cache_key, plan, shape, only_computes, keyed: OnceLock::new() });
+    // Another session has other prepared statements.
+    if inlined.is_some() {
+        return Ok(planned);
     }
     let mut all = plans.lock();
     if all.len() >= MAX_PLANS {
@@ -149,14 +182,10 @@ pub(super) fn planned(
     }
     let plans = all.entry(text.clone()).or_default();
     // What no statement can use any more goes, and so does the oldest of too many.
-    plans.retain(|known| known.plan.catalog.version >= plan.catalog.version);
+    plans.retain(|known| known.plan.catalog.version >= planned.plan.catalog.version);
     if plans.len() >= MAX_VIEWS {
         plans.remove(0);
     }
-    let shape = plan.columns.as_ref().map(|columns| shape_of_result(columns, catalog));
-    let only_computes = plan.locks.tables.is_empty();
-    let planned =
-        Arc::new(Planned { params, plan_cache_key, plan, shape, only_computes, keyed: OnceLock::new() });
     plans.push(planned.clone());
     Ok(planned)
 }

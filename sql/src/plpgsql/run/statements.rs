@@ -7,15 +7,17 @@ use crate::access::newest::{Restart, follow_catalog, lock_and_learn, renew};
 use crate::access::{ExecContext, Progress, RowSink, lock};
 use crate::bind::{NamedParam, ParamTypes};
 use crate::expr::routine::{Machine, Rows, Value, within_fragment};
+use crate::plan::prepared::{arguments_query, check_count, check_result_type};
 use crate::plan::{PlanKind, Planned};
 use crate::quote::quote_identifier;
 use crate::settings::Track;
 use crate::shared::stats::micros_between;
 use crate::syntax::plpgsql::program::{FragmentId, Into, QuerySource, Target};
-use crate::syntax::{self, Fragment};
+use crate::syntax::{self, Body, Fragment, SessionStatement};
 use crate::types::{Datum, now};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// A statement with its plan and the values of its parameters.
 pub(super) struct Ready {
@@ -51,6 +53,14 @@ impl RowSink for FirstRows {
 }
 
 impl Ready {
+    /// Returns the name and the arguments, if it is SQL's EXECUTE.
+    fn executes(&self) -> Option<(&str, &[String])> {
+        let PlanKind::Ddl(statement) = &self.planned.plan.kind else { return None };
+        let Body::Session(statement) = &statement.body else { return None };
+        let SessionStatement::Execute { name, args } = &**statement else { return None };
+        Some((name, args))
+    }
+
     /// The first words of its tag.
     pub(super) fn command(&self) -> String {
         let words = self.text.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_empty());
@@ -89,6 +99,38 @@ impl Run {
 
     /// `None`: the text of EXECUTE is empty.
     async fn ready_if_any(&mut self, source: QuerySource, cx: &mut ExecContext<'_>) -> Result<Option<Ready>> {
+        match self.as_written(source, cx).await? {
+            Some(ready) if ready.executes().is_some() => Box::pin(self.resolved(ready, cx)).await.map(Some),
+            ready => Ok(ready),
+        }
+    }
+
+    /// Replaces SQL's EXECUTE with the prepared statement and the values of its arguments.
+    async fn resolved(&mut self, ready: Ready, cx: &mut ExecContext<'_>) -> Result<Ready> {
+        let Some((name, args)) = ready.executes() else { return Ok(ready) };
+        let found = self.check_volatility(&ready).and_then(|()| cx.info.objects.statement(name));
+        let prepared = found.map_err(|error| self.failed(error, &ready))?;
+        check_count(name, args.len(), prepared.params.len()).map_err(|error| self.failed(error, &ready))?;
+        if prepared.is_historical {
+            return Err(SqlError::not_built("AS OF SYSTEM TIME in a function"));
+        }
+        let mut values = vec![];
+        if !args.is_empty() {
+            let query = arguments_query(args, &prepared.params).into();
+            let mut query = self.of_text(query, ready.planned.params.clone(), ready.params.clone(), cx)?;
+            values = self.run(&mut query, Some(1), cx).await?.rows.pop().unwrap_or_default();
+        }
+        let types = ParamTypes::declared(&prepared.params);
+        let mut target = self.of_text(prepared.source().into(), types.clone(), values, cx)?;
+        if self.is_outdated(&target, cx).await? {
+            target = self.of_text(target.text, types, target.params, cx)?;
+        }
+        check_result_type(prepared.columns.as_deref(), target.planned.plan.columns.as_deref())?;
+        prepared.uses.fetch_add(1, Ordering::Relaxed);
+        Ok(target)
+    }
+
+    async fn as_written(&mut self, source: QuerySource, cx: &mut ExecContext<'_>) -> Result<Option<Ready>> {
         if self.body.routine.signature.is_volatile && follow_catalog(cx) {
             self.body.follow(cx)?;
         }
@@ -161,7 +203,8 @@ impl Run {
         let (types, mut texts) = (ParamTypes::named(names), separate(&text));
         let last = texts.pop().unwrap_or_else(|| text.as_str().into());
         for text in texts {
-            let mut ready = self.of_text(text, types.clone(), params.clone(), cx)?;
+            let ready = self.of_text(text, types.clone(), params.clone(), cx)?;
+            let mut ready = Box::pin(self.resolved(ready, cx)).await?;
             self.run(&mut ready, None, cx).await?;
         }
         let ready = match self.of_text(last.clone(), types.clone(), params, cx) {
@@ -207,14 +250,20 @@ impl Run {
         if computes { error } else { self.within(error, ready.fragment, &ready.text) }
     }
 
-    /// Locks the tables of a statement. In a volatile function it gets a snapshot of its own; in others it has that of the
-    /// calling statement, and may change nothing.
-    pub(super) async fn begin(&mut self, ready: &Ready, cx: &mut ExecContext<'_>) -> Result<()> {
+    fn check_volatility(&self, ready: &Ready) -> Result<()> {
         let (plan, is_volatile) = (&ready.planned.plan, self.body.routine.signature.is_volatile);
         if !is_volatile && (plan.kind.modifies() || matches!(plan.kind, PlanKind::Ddl(_))) {
             let message = format!("{} is not allowed in a non-volatile function", ready.command());
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
+        Ok(())
+    }
+
+    /// Locks the tables of a statement. In a volatile function it gets a snapshot of its own; in others it has that of the
+    /// calling statement, and may change nothing.
+    pub(super) async fn begin(&mut self, ready: &Ready, cx: &mut ExecContext<'_>) -> Result<()> {
+        let (plan, is_volatile) = (&ready.planned.plan, self.body.routine.signature.is_volatile);
+        self.check_volatility(ready)?;
         let outer = (!is_volatile).then(|| cx.txn.outer_statement());
         lock::lock_tables(cx, plan).await?;
         match outer {

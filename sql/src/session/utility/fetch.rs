@@ -160,7 +160,7 @@ impl Session {
         let passed = session.or_interrupt(pin!(cursor.pass(&mut cx, max, sink))).await??;
         session.cancel.check()?;
         info.effects.take().into_iter().try_for_each(|effect| self.apply(effect))?;
-        self.adopt_cursors();
+        self.adopt_objects();
         Ok(passed)
     }
 

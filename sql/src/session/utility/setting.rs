@@ -1,6 +1,7 @@
 //! SET, RESET, SHOW: settings, and those that are state of the transaction or the role.
 
 use super::{Outcome, done};
+use crate::bind::Names;
 use crate::privilege::disclosure::{Source, require_examine};
 use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
@@ -19,12 +20,18 @@ impl Session {
                 "SET LOCAL can only be used in transaction blocks",
             );
         }
-        let value = values.map(|values| joined(name, values)).transpose()?;
+        let mut value = values.map(|values| joined(name, values)).transpose()?;
         if self.set_special(name, value.as_deref(), local)? {
             return done("SET");
         }
         if name.eq_ignore_ascii_case("default_tablespace") {
             self.check_default_tablespace(value.as_deref().unwrap_or_default())?;
+        }
+        if let Some(value) =
+            value.as_mut().filter(|_| name.eq_ignore_ascii_case("default_text_search_config"))
+        {
+            let info = self.info()?;
+            *value = Names { catalog: &info.catalog, session: &info }.resolved_setting(name, value)?;
         }
         let source = self.source();
         self.settings.set(name, value.as_deref(), local, source)?;

@@ -23,6 +23,9 @@ pub enum Effect {
         channel: String,
         payload: String,
     },
+    Listen(Arc<str>),
+    /// `None` stands for all channels.
+    Unlisten(Option<Arc<str>>),
     /// `saga_start`: there is work once the transaction has committed.
     Sagas,
 }
@@ -34,6 +37,8 @@ pub struct SettingChange {
     pub value: String,
     /// Until the end of the transaction only.
     pub local: bool,
+    /// The value is that of RESET, after which the session follows the defaults again.
+    pub resets: bool,
 }
 
 /// The pending effects of a statement.

@@ -23,8 +23,12 @@ impl SessionInfo {
             statement_start: now,
             ..SessionInfo::neutral()
         };
-        let changes =
-            settings.iter().cloned().map(|(name, value)| SettingChange { name, value, local: true });
+        let changes = settings.iter().cloned().map(|(name, value)| SettingChange {
+            name,
+            value,
+            local: true,
+            resets: false,
+        });
         nobody.of_owner(catalog, owner).changed(&changes.collect::<Vec<_>>(), catalog)
     }
 
@@ -103,7 +107,7 @@ impl SessionInfo {
         let change = |(name, value): &(String, String)| {
             check_identity(self, catalog, name, value)?;
             Settings::preview(name, value, SettingSource::Session { superuser: self.superuser })?;
-            Ok(SettingChange { name: name.clone(), value: value.clone(), local: true })
+            Ok(SettingChange { name: name.clone(), value: value.clone(), local: true, resets: false })
         };
         let changes = settings.iter().map(change).collect::<Result<Vec<_>>>()?;
         Ok(self.clone().changed(&changes, catalog))

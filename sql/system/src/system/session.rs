@@ -104,14 +104,15 @@ fn set_config(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "SET requires parameter name"));
     }
     let name = text(&args[0])?;
-    if args[1].is_null() {
-        return Err(SqlError::not_built("set_config with a null value"));
-    }
-    let value = text(&args[1])?;
+    let resets = args[1].is_null();
+    let value = &match resets {
+        true => cx.session.origins.reset_value_of(name, cx.session.postgres_version()).to_owned(),
+        false => cx.names().resolved_setting(name, text(&args[1])?)?,
+    };
     let local = !args[2].is_null() && args::boolean(&args[2])?;
     check_identity(cx.session, cx.catalog, name, value)?;
     let shown = Settings::preview(name, value, SettingSource::Session { superuser: cx.session.superuser })?;
-    let change = SettingChange { name: name.to_owned(), value: value.to_owned(), local };
+    let change = SettingChange { name: name.to_owned(), value: value.to_owned(), local, resets };
     cx.session.effects.request(Effect::Setting(change));
     Ok(Datum::text(shown))
 }

@@ -35,6 +35,24 @@ impl Names<'_> {
         })
     }
 
+    /// Returns the value to store for a setting. `default_text_search_config` gets its schema, so that a later search path
+    /// cannot change its meaning.
+    pub fn resolved_setting(&self, setting: &str, value: &str) -> Result<String> {
+        if !setting.eq_ignore_ascii_case("default_text_search_config") {
+            return Ok(value.to_owned());
+        }
+        let kind = TextSearchKind::Configuration;
+        let qualified = || {
+            let object = self.text_search_meant(kind, &super::split(value).ok()?).ok()?;
+            let (schema, name) = self.catalog.text_search_name(kind, object)?;
+            Some(format!("{}.{}", quote_identifier(self.schema(schema)?), quote_identifier(name)))
+        };
+        qualified().ok_or_else(|| {
+            let message = format!("invalid value for parameter \"{setting}\": \"{value}\"");
+            SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+        })
+    }
+
     /// `None`: there is no such object.
     pub fn text_search_is_visible(&self, kind: TextSearchKind, object: Oid) -> Option<bool> {
         let (_, name) = self.catalog.text_search_name(kind, object)?;
