@@ -110,3 +110,13 @@ pub fn is_bare_label(word: &str) -> bool {
 pub(super) fn is_parser_keyword(word: &str) -> bool {
     tables().classes.contains_key(word) || tables().other.contains(word)
 }
+
+/// Whether a word would be taken for the start of a clause or a special form, even as the last part of a qualified name.
+pub(super) fn begins_syntax(word: &str) -> bool {
+    match class(word) {
+        Some(KeywordClass::Reserved | KeywordClass::FunctionOrType) => true,
+        Some(KeywordClass::ColumnName) => word == "exists" || word.starts_with("xml"),
+        Some(KeywordClass::Unreserved) => matches!(word, "rows" | "set" | "insert" | "merge"),
+        None => false,
+    }
+}

@@ -185,10 +185,7 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
                 }
             }
             ("set", _, _)
-                if is_query
-                    && tokens
-                        .get(i + 1)
-                        .is_some_and(|next| !matches!(next.token, Token::Period | Token::Comma)) =>
+                if is_query && tokens.get(i + 1).is_some_and(|next| next.token != Token::Period) =>
             {
                 element::rewrite(text, &mut tokens, i + 1)
             }

@@ -219,7 +219,8 @@ pub(super) fn time_zone(name: &str) -> Option<TimeZone> {
     if let Ok(zone) = TimeZone::get(name) {
         return Some(zone);
     }
-    posix_offset(name).or_else(|| TimeZone::posix(name).ok())
+    // A POSIX zone keeps its abbreviation, but needs one of at least three characters.
+    TimeZone::posix(&name.to_ascii_uppercase()).ok().or_else(|| posix_offset(name))
 }
 
 /// `UTC+3`, `<+03>-03`, `+05:30`: an offset with POSIX's sign (west is positive).

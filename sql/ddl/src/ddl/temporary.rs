@@ -76,7 +76,11 @@ pub async fn discard(cx: &mut ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let Some(schema) = cx.info.temporary_schema(catalog) else { return Ok(()) };
     let all = dependency::all_of(catalog, &[dependency::Object::Whole(schema)]);
-    super::drop::remove(all, cx).await
+    // A read-only transaction may do this too: poolers reset sessions whatever their settings are.
+    let options = cx.txn.options();
+    cx.txn.set_options(txn::TxnOptions { access: txn::Access::ReadWrite, ..options })?;
+    let removed = super::drop::remove(all, cx).await;
+    cx.txn.set_options(options).and(removed)
 }
 
 /// Runs the ON COMMIT actions of temporary tables: deletes their rows or drops them.
