@@ -160,6 +160,11 @@ pub fn changed_rows(table: &str) -> String {
     format!("table {table}")
 }
 
+/// The name of the parameter that holds a system column of a trigger's OLD or NEW. It is no field of that record.
+pub fn system_field(record: &str, column: &str) -> String {
+    format!("system column {record}.{column}")
+}
+
 /// A parameter that a statement may also find by name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamedParam {

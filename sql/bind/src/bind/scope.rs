@@ -334,8 +334,9 @@ impl Binder<'_> {
             _ if row.ty.oid == Oid::RECORD => return Some(Err(not_assigned(name))),
             _ => self.fields_of(&row)?,
         };
-        let found = fields.into_iter().find(|(known, _)| known == field);
-        Some(found.map(|(_, value)| value.with_at(at)).ok_or_else(|| {
+        let found = fields.into_iter().find(|(known, _)| known == field).map(|(_, value)| value);
+        let found = found.or_else(|| self.variable(&super::system_field(name, field), at));
+        Some(found.map(|value| value.with_at(at)).ok_or_else(|| {
             let message = format!("record \"{name}\" has no field \"{field}\"");
             place(SqlError::new(SqlState::UNDEFINED_COLUMN, message), at)
         }))

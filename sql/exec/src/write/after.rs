@@ -62,6 +62,7 @@ pub(super) struct RowTriggers {
     codec: Arc<TableCodec>,
     event: TriggerEvent,
     old: Option<Vec<Datum>>,
+    old_xmin: Option<u32>,
     new: Option<Vec<Datum>>,
     /// Whose transition tables the triggers see.
     command: Option<CommandId>,
@@ -188,18 +189,19 @@ impl<'e> Firing<'e, '_> {
 
     /// Runs row triggers. Those of deferred constraints move to the transaction's queue.
     async fn row_triggers(&mut self, row: &RowTriggers) -> Result<()> {
-        let RowTriggers { triggers, codec, event, old, new, command } = row;
+        let RowTriggers { triggers, codec, event, old, old_xmin, new, command } = row;
         for plan in triggers {
             let (constraint, constraints) = (plan.trigger.constraint.as_ref(), &mut self.cx.txn.constraints);
             if constraint.is_some_and(|it| constraints.timing(it.oid, it.deferral) == Timing::Deferred) {
                 let (plan, codec, old, new) = (plan.clone(), codec.clone(), old.clone(), new.clone());
-                let waiting = WaitingTrigger { plan, codec, event: *event, old, new };
+                let waiting = WaitingTrigger { plan, codec, event: *event, old, old_xmin: *old_xmin, new };
                 constraints.wait_for_trigger(&self.cx.node.engine, waiting)?;
                 continue;
             }
             let (old, new) = (old.as_deref(), new.as_deref());
             let mut variables =
                 trigger::variables(&plan.trigger, codec, self.eval.call.catalog, *event, old, new);
+            variables.old_xmin = *old_xmin;
             if let Some(command) = command {
                 self.queue.commands.add_transition_tables(*command, &plan.trigger, &mut variables);
             }

@@ -122,6 +122,8 @@ pub(super) struct ModifyExecutor<'e, 'c> {
     removed: u64,
     /// This is only tracked for a RETURNING with `old`, `new` or `merge_action()`.
     action: RowAction,
+    /// The writer of the row that is being changed, if a trigger may read it.
+    pub(super) old_xmin: Option<u32>,
     /// The source's values for the row that a MERGE is inserting.
     merge_source: Vec<Datum>,
 }
@@ -239,6 +241,7 @@ impl<'e, 'c> ModifyExecutor<'e, 'c> {
             returning: RowStore::default(),
             bulk: None,
             removed: 0,
+            old_xmin: None,
             action: RowAction::Insert,
             merge_source: vec![],
         }

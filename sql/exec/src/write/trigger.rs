@@ -3,20 +3,30 @@
 use super::modify::ModifyExecutor;
 use super::referential::is_identical;
 use crate::access::deferred::triggers::WaitingTrigger;
-use crate::access::{ExecContext, MayEnd, Record, Returned, Variables, deferred};
-use crate::bind::Names;
+use crate::access::{ExecContext, MayEnd, Record, Returned, Variables, deferred, shown_writer};
+use crate::bind::{Names, system_field};
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor, Trigger, schema_name};
 use crate::expr::constrain;
-use crate::oid::derived::row_type;
+use crate::oid::derived::{relation_of_row_type, row_type};
 use crate::plan::{ConflictUpdate, MergeStep, MergeStepAction, ModifyAction, TriggerPlan, trigger_plans};
 use crate::privilege::need::require_execute;
 use crate::table::TableCodec;
 use crate::types::{ArrayDim, ArrayValue, Coercion, Datum, TypeRef};
 use crate::words::{TriggerEvent as Event, TriggerTiming as Timing};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use std::sync::Arc;
 
 impl ModifyExecutor<'_, '_> {
+    /// Reads `OLD.xmin` of a locked row before its change. The version may be newer than the statement's snapshot.
+    pub(super) async fn note_writer(&mut self, key: &[u8]) -> Result<()> {
+        if self.modify.triggers.iter().any(|plan| plan.reads_xmin && plan.trigger.each_row) {
+            let view = Box::pin(self.cx.txn.fresh_view(self.cx.node)).await?;
+            let writer = Box::pin(view.writer(key)).await.map_err(txn_error)?;
+            self.old_xmin = Some(shown_writer(writer, self.cx.info)?);
+        }
+        Ok(())
+    }
+
     /// BEFORE ROW triggers; the row to write, or `None`: the row is left out.
     pub(super) async fn before_row(
         &mut self,
@@ -171,7 +181,7 @@ impl ModifyExecutor<'_, '_> {
             return Ok(Returned::Record(record(codec, new.or(old))));
         }
         let variables = variables(&plan.trigger, codec, self.eval.call.catalog, event, old, new);
-        run(plan, variables, self.cx).await
+        run(plan, Variables { old_xmin: self.old_xmin, ..variables }, self.cx).await
     }
 
     /// A row of the table from the fields that a function gave back. It may return any record, so the values that differ from
@@ -295,14 +305,14 @@ pub(super) async fn run_waiting(cx: &mut ExecContext<'_>, all: bool) -> Result<b
             continue;
         }
         cx.cancel.check()?;
-        let WaitingTrigger { plan, codec, event, old, new } = waiting;
+        let WaitingTrigger { plan, codec, event, old, old_xmin, new } = waiting;
         let catalog = cx.txn.catalog().shared().clone();
         let is_there = |table: &TableDescriptor| table.triggers.iter().any(|now| now.oid == plan.trigger.oid);
         if !catalog.table(codec.table.oid).is_some_and(is_there) {
             continue;
         }
         let variables = variables(&plan.trigger, &codec, &catalog, event, old.as_deref(), new.as_deref());
-        run(&plan, variables, cx).await?;
+        run(&plan, Variables { old_xmin, ..variables }, cx).await?;
         ran = true;
     }
     let since = cx.txn.constraints.triggers.take();
@@ -310,13 +320,36 @@ pub(super) async fn run_waiting(cx: &mut ExecContext<'_>, all: bool) -> Result<b
     Ok(ran)
 }
 
+/// Adds `xmin` and `tableoid` of OLD and NEW. A row that is not stored has the `xmin` 0.
+fn add_system_columns(plan: &TriggerPlan, variables: &mut Variables, cx: &ExecContext<'_>) -> Result<()> {
+    let rows = Vec::from_iter(variables.records.iter().map(|(name, row)| (*name, row.ty, row.is_null)));
+    for (name, ty, is_null) in rows {
+        let xmin = match name {
+            "old" => variables.old_xmin.unwrap_or(0),
+            _ if plan.reads_xmin && plan.trigger.timing == Timing::After => {
+                shown_writer(txn::Writer::Own, cx.info)?
+            }
+            _ => 0,
+        };
+        let table = relation_of_row_type(ty).unwrap_or(Oid::NONE);
+        for (column, ty, value) in [("xmin", Oid::XID, Oid(xmin)), ("tableoid", Oid::OID, table)] {
+            let value = if is_null { Datum::Null } else { Datum::Oid(value) };
+            variables.add(&system_field(name, column), TypeRef::of(ty), value);
+        }
+    }
+    Ok(())
+}
+
 pub(super) async fn run(
     plan: &TriggerPlan,
-    variables: Variables,
+    mut variables: Variables,
     cx: &mut ExecContext<'_>,
 ) -> Result<Returned> {
     if plan.trigger.function < Oid::FIRST_USER {
         return super::builtin_trigger::run(&plan.trigger, variables, cx);
+    }
+    if plan.reads_xmin || plan.reads_tableoid {
+        add_system_columns(plan, &mut variables, cx)?;
     }
     let (may_end, since) = (std::mem::replace(&mut cx.txn.may_end, MayEnd::No), cx.now_if_measured());
     let table = since.and_then(|_| variables.values.iter().find(|(name, ..)| name == "tg_relid"));

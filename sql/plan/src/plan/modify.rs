@@ -134,6 +134,9 @@ pub struct TriggerPlan {
     pub condition: Option<RowExprs>,
     /// The functions of WHEN on which the writer needs `EXECUTE`.
     pub calls: Vec<Oid>,
+    /// Whether its function may read these system columns of OLD or NEW. `xmin` costs a read for each row.
+    pub reads_xmin: bool,
+    pub reads_tableoid: bool,
 }
 
 impl ModifyPlan {

@@ -41,6 +41,8 @@ impl Record {
 pub struct Variables {
     pub values: Vec<(SmolStr, TypeRef, Datum)>,
     pub records: Vec<(&'static str, Record)>,
+    /// The writer of OLD, if the function may read it.
+    pub old_xmin: Option<u32>,
 }
 
 impl Variables {

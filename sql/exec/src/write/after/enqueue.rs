@@ -151,7 +151,8 @@ impl ModifyExecutor<'_, '_> {
         }
         let [old, new] = rows.map(|row| row.map(<[_]>::to_vec));
         let (codec, command) = (self.modify.codec.clone(), self.transition_command(event));
-        let row = Box::new(RowTriggers { triggers, codec, event, old, new, command });
+        let row =
+            Box::new(RowTriggers { triggers, codec, event, old, old_xmin: self.old_xmin, new, command });
         self.after.push(&self.cx.node.engine, AfterEvent::RowTriggers(row))
     }
 

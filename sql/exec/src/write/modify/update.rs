@@ -67,6 +67,7 @@ impl ModifyExecutor<'_, '_> {
             if self.modify.is_instead() {
                 return Box::pin(self.instead(TriggerEvent::Delete, Some(&row), None, &elsewhere)).await;
             }
+            self.note_writer(key).await?;
             if self.before_row(TriggerEvent::Delete, Some(&row), None).await?.is_none() {
                 return Ok(());
             }
@@ -107,6 +108,7 @@ impl ModifyExecutor<'_, '_> {
                 return Box::pin(self.instead(TriggerEvent::Update, Some(old), Some(values), elsewhere))
                     .await;
             }
+            self.note_writer(key).await?;
             match self.before_row(TriggerEvent::Update, Some(old), Some(values)).await? {
                 Some(row) => values = row,
                 None => return Ok(()),

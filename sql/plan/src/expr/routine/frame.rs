@@ -27,7 +27,7 @@ pub struct Typed {
 pub struct Frame {
     pub values: Vec<Datum>,
     pub types: Vec<Typed>,
-    /// What a trigger's function finds as tables, by the names of their parameters.
+    /// What a trigger's function finds as tables and system columns, by the names of their parameters.
     pub tables: Vec<(String, Slot)>,
 }
 

@@ -32,7 +32,15 @@ pub fn plans(
         .collect();
     triggers.sort_by(|a, b| a.name.cmp(&b.name));
     let plan = |trigger: &Trigger| {
-        let mut plan = TriggerPlan { trigger: trigger.clone(), condition: None, calls: vec![] };
+        let body =
+            catalog.function(trigger.function).map(|it| it.body.to_ascii_lowercase()).unwrap_or_default();
+        let mut plan = TriggerPlan {
+            trigger: trigger.clone(),
+            condition: None,
+            calls: vec![],
+            reads_xmin: body.contains("xmin"),
+            reads_tableoid: body.contains("tableoid"),
+        };
         if let Some(text) = &trigger.condition {
             let query = syntax::with_expression(text, |tree| {
                 bind::trigger_condition(catalog, table, text, tree, Oid::NONE)

@@ -20,6 +20,7 @@ pub struct WaitingTrigger {
     pub codec: Arc<TableCodec>,
     pub event: TriggerEvent,
     pub old: Option<Vec<Datum>>,
+    pub old_xmin: Option<u32>,
     pub new: Option<Vec<Datum>>,
 }
 
