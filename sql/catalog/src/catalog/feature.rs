@@ -213,6 +213,11 @@ pub const FEATURES: &[Feature] = &[
     PARTITION_TREES,
     SAGA_OBJECTS,
     Feature {
+        // The values of one side would be looked up on the other without their conversion.
+        name: "foreign-keys-with-casts",
+        is_in: |object, catalog| table_of(object).is_some_and(|table| has_converted_key(table, catalog)),
+    },
+    Feature {
         // All columns of the key would be set.
         name: "foreign-keys-that-set-some-columns",
         is_in: |object, _| {
@@ -297,6 +302,20 @@ fn has_nested_keys(table: &TableDescriptor, catalog: &CatalogSnapshot) -> bool {
     let indexes =
         catalog.indexes_of(table.oid).filter(|index| index.is_sorted() && index.exclusion.is_empty());
     indexes.flat_map(|index| &index.columns).any(|column| column.type_in(table).is_some_and(is_nested))
+}
+
+/// Whether a foreign key from or to the table pairs `character` or `date` with another type.
+fn has_converted_key(table: &TableDescriptor, catalog: &CatalogSnapshot) -> bool {
+    let is_special = |table: &TableDescriptor, number: &i16| {
+        table
+            .column(*number)
+            .is_some_and(|it| matches!(catalog.base_type(it.ty).oid, Oid::BPCHAR | Oid::DATE))
+    };
+    table.foreign_keys.iter().map(|key| (table, key)).chain(catalog.keys_over(table)).any(|(child, key)| {
+        let mut pairs = key.columns.iter().zip(&key.referenced_columns);
+        let parent = catalog.table(key.referenced_table);
+        parent.is_some_and(|parent| pairs.any(|(from, to)| is_special(child, from) != is_special(parent, to)))
+    })
 }
 
 fn table_of(object: &Descriptor) -> Option<&TableDescriptor> {

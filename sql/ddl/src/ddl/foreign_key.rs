@@ -315,13 +315,14 @@ pub(super) fn reject_other_types(
             [&[Oid::INT2, Oid::INT4, Oid::INT8], &[Oid::NUMERIC], &[Oid::FLOAT4, Oid::FLOAT8]];
         let rank = |ty: Oid| NUMBERS.iter().position(|partition_tree| partition_tree.contains(&ty));
         let is_cast = rank(a_base).zip(rank(b_base)).is_some_and(|(a, b)| a <= b);
-        let has_same_values = both(&[Oid::TEXT, Oid::VARCHAR, Oid::NAME]) || both(&[Oid::BIT, Oid::VARBIT]);
+        let has_same_values = both(&[Oid::TEXT, Oid::VARCHAR, Oid::NAME])
+            || both(&[Oid::TEXT, Oid::VARCHAR, Oid::BPCHAR])
+            || both(&[Oid::DATE, Oid::TIMESTAMP])
+            || both(&[Oid::BIT, Oid::VARBIT]);
         if a_base == b_base || is_cast || has_same_values {
             continue;
         }
-        if both(&[Oid::TEXT, Oid::VARCHAR, Oid::BPCHAR, Oid::NAME])
-            || both(&[Oid::DATE, Oid::TIMESTAMP, Oid::TIMESTAMPTZ])
-        {
+        if both(&[Oid::BPCHAR, Oid::NAME]) || both(&[Oid::DATE, Oid::TIMESTAMP, Oid::TIMESTAMPTZ]) {
             return Err(SqlError::not_built(format!(
                 "foreign key \"{name}\" between columns of these types"
             )));

@@ -4,7 +4,6 @@
 //! key, needs no other lock. Where an index can reveal new rows, the commit rechecks it, because locks are only in memory.
 
 use super::key_side::{Leaf, Side, enter_referencing};
-use super::key_value::as_key;
 use crate::access::ExecContext;
 use crate::access::lock::{Taken, policy, take};
 use crate::access::out_of_line::decode_if_passes;
@@ -12,7 +11,7 @@ use crate::access::read::Cursor;
 use crate::catalog::{CatalogSnapshot, IndexState};
 use crate::expr::CallContext;
 use crate::expr::EvalContext;
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, LockWait};
+use crate::ir::{Expr, ExprKind, FromIndex, LockWait};
 use crate::plan::{self, ForeignKeyPlan, TableRead};
 use crate::registry::Registry;
 use crate::row::select::decode_and_test;
@@ -96,7 +95,10 @@ pub(super) async fn keep_out_new(
 
 /// The span of an index (or the primary key) of the child that begins with the foreign key's columns.
 fn child_span(side: Side<'_>, key: &[&Datum], catalog: &CatalogSnapshot) -> Result<Option<Span>> {
-    let Side { codec: child, columns: wanted } = side;
+    let Side { codec: child, columns: wanted, .. } = side;
+    if (0..wanted.len()).any(|at| side.ignores_padding(at)) {
+        return Ok(None);
+    }
     // A column of the primary key has no part.
     let fill = |mut out: KeyWriter, parts: Vec<(usize, Option<&IndexPart>)>| -> Result<Option<Span>> {
         if parts.len() < wanted.len() || !parts[..wanted.len()].iter().all(|(c, _)| wanted.contains(c)) {
@@ -105,8 +107,9 @@ fn child_span(side: Side<'_>, key: &[&Datum], catalog: &CatalogSnapshot) -> Resu
         for (column, part) in &parts[..wanted.len()] {
             let at = wanted.iter().position(|c| c == column).expect("checked above");
             let ty = child.column_type(*column).oid;
-            let value =
-                as_key(key[at], ty).ok_or_else(|| SqlError::internal("a key that its column cannot hold"))?;
+            let value = side
+                .value(at, key[at], ty)
+                .ok_or_else(|| SqlError::internal("a key that its column cannot hold"))?;
             match part {
                 Some(part) => push_key(&mut out, &part.key_of(&value, catalog)?, part.ty.oid, part.order)?,
                 None => push_key(&mut out, &value, ty, ColumnOrder::KEY)?,
@@ -141,20 +144,30 @@ pub(super) fn referring(
 ) -> Result<Option<TableRead>> {
     let child = side.codec;
     let mut conjuncts = vec![];
-    for (column, value) in side.columns.iter().zip(key) {
+    for (at, (column, value)) in side.columns.iter().zip(key).enumerate() {
         let ty = child.column_type(*column);
-        let Some(value) = as_key(value, ty.oid) else { return Ok(None) };
-        conjuncts.push(equals(*column, ty, value, catalog)?);
+        let Some(value) = side.value(at, value, ty.oid) else { return Ok(None) };
+        let column = Expr::column(FromIndex(0), *column as i16 + 1, ty);
+        let mut args = vec![column, Expr::constant(value, ty)];
+        if side.ignores_padding(at) {
+            args = args.into_iter().map(trimmed).collect();
+        }
+        conjuncts.push(equals(args, ty, catalog)?);
     }
     let filter = Expr::new(ExprKind::And(conjuncts), TypeRef::of(Oid::BOOL));
     let all = child.table.live_columns().map(|c| c.number as usize - 1).collect();
     plan::choose(child, FromIndex(0), Some(&filter), &[], false, all).map(Some)
 }
 
-/// `column = value`, by the operator of the type's default order.
-fn equals(column: usize, ty: TypeRef, value: Datum, catalog: &CatalogSnapshot) -> Result<Expr> {
-    let column = ColumnRef { levels_up: 0, range: FromIndex(0), column: column as i16 + 1 };
-    let mut args = vec![Expr::new(ExprKind::Column(column), ty), Expr::constant(value, ty)];
+/// Removes the trailing spaces of a text.
+fn trimmed(text: Expr) -> Expr {
+    const RTRIM: Oid = Oid(882);
+    let ty = TypeRef { oid: Oid::TEXT, typmod: -1, ..text.ty };
+    Expr::new(ExprKind::Call { function: RTRIM, operator: Oid::NONE, args: vec![text] }, ty)
+}
+
+/// Compares two values by the equality of the type's default order.
+fn equals(mut args: Vec<Expr>, ty: TypeRef, catalog: &CatalogSnapshot) -> Result<Expr> {
     if let Some(key) = InexactKey::of(ty, catalog) {
         args = args.into_iter().map(|value| key.over(value)).collect();
     }

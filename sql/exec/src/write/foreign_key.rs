@@ -6,7 +6,6 @@
 
 use super::children::has_children;
 use super::key_side::{Leaf, Side, enter_referenced, referenced_leaf};
-use super::key_value::as_key;
 use super::{Hold, References};
 use crate::access::ExecContext;
 use crate::access::deferred::keys::{Cause, Missing};
@@ -102,7 +101,7 @@ pub(super) async fn parent_exists(
 }
 
 /// A partition's part of the unique index that a key relies on.
-fn index_in(leaf: &Leaf, reference: &ForeignKeyPlan, catalog: &CatalogSnapshot) -> Result<Oid> {
+fn index_in(leaf: &Leaf<'_>, reference: &ForeignKeyPlan, catalog: &CatalogSnapshot) -> Result<Oid> {
     let index = catalog.index_within(reference.key.referenced_index, leaf.codec.table.oid);
     index.map(|index| index.oid).ok_or_else(|| SqlError::internal("foreign key without its unique index"))
 }
@@ -173,7 +172,7 @@ pub(super) fn lookup_key(
     let parent = side.codec;
     let typed = side.columns.iter().zip(key);
     let typed: Option<Vec<Datum>> =
-        typed.map(|(c, value)| as_key(value, parent.column_type(*c).oid)).collect();
+        typed.enumerate().map(|(at, (c, value))| side.value(at, value, parent.column_type(*c).oid)).collect();
     let Some(key) = typed else { return Ok(None) };
     let value_of = |column: usize| {
         let at = side.columns.iter().position(|c| *c == column);
@@ -307,7 +306,7 @@ pub async fn reject_leaving(
     let view = cx.txn.fresh_view(cx.node).await?.pinned();
     for table in leaves_of(&catalog, &reference.child) {
         let leaf = Leaf::new(&catalog, Side::referencing(reference), table)?;
-        let Side { codec, columns } = leaf.side();
+        let Side { codec, columns, .. } = leaf.side();
         let mut rows = table_cursor(view.clone(), codec.span(), columns);
         let mut values = vec![Datum::Null; codec.width()];
         while rows.refill(codec).await? {

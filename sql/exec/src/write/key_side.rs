@@ -23,40 +23,71 @@ use txn::{Key, LatestSource, LockObject, TableMode, WaitPolicy};
 pub(super) struct Side<'s> {
     pub(super) codec: &'s Arc<TableCodec>,
     pub(super) columns: &'s [usize],
+    key: &'s ForeignKeyPlan,
+    is_referenced: bool,
 }
 
 impl<'s> Side<'s> {
     pub(super) fn referencing(key: &'s ForeignKeyPlan) -> Self {
-        Side { codec: &key.child, columns: &key.child_columns }
+        Side { codec: &key.child, columns: &key.child_columns, key, is_referenced: false }
     }
 
     pub(super) fn referenced(key: &'s ForeignKeyPlan) -> Self {
-        Side { codec: &key.parent, columns: &key.parent_columns }
+        Side { codec: &key.parent, columns: &key.parent_columns, key, is_referenced: true }
+    }
+
+    /// Whether the referencing and the referenced column at a position of the key have the type `character`.
+    fn padded(&self, at: usize) -> [bool; 2] {
+        [Side::referencing(self.key), Side::referenced(self.key)]
+            .map(|side| side.codec.column_type(side.columns[at]).oid == Oid::BPCHAR)
+    }
+
+    /// Converts either side's value at a position of the key to `ty`. Returns `None` if no value here is equal to it.
+    pub(super) fn value(&self, at: usize, value: &Datum, ty: Oid) -> Option<Datum> {
+        match value {
+            Datum::Text(text) if self.is_referenced && self.loses_padding(at, value) => {
+                Some(Datum::text(text.trim_end_matches(' ')))
+            }
+            _ => as_key(value, ty),
+        }
+    }
+
+    /// Whether the cast from `character` to the referenced type would remove trailing spaces of the value. No row can refer to
+    /// such a value of the referenced column.
+    pub(super) fn loses_padding(&self, at: usize, value: &Datum) -> bool {
+        matches!(value, Datum::Text(text) if text.ends_with(' ')) && self.padded(at) == [true, false]
+    }
+
+    /// Whether the column is compared as `character` without being one. Several of its values then refer to the same key, so
+    /// neither an index nor a partition bound finds them.
+    pub(super) fn ignores_padding(&self, at: usize) -> bool {
+        !self.is_referenced && self.padded(at) == [false, true]
     }
 }
 
 /// A side that no plan has.
-pub(super) struct Leaf {
+pub(super) struct Leaf<'s> {
+    above: Side<'s>,
     pub(super) codec: Arc<TableCodec>,
     columns: SmallVec<[usize; 4]>,
 }
 
-impl Leaf {
+impl<'s> Leaf<'s> {
     /// What represents a side in a child table.
-    pub(super) fn new(catalog: &CatalogSnapshot, side: Side<'_>, child_table: Oid) -> Result<Leaf> {
+    pub(super) fn new(catalog: &CatalogSnapshot, side: Side<'s>, child_table: Oid) -> Result<Leaf<'s>> {
         if side.codec.table.oid == child_table {
-            return Ok(Leaf { codec: side.codec.clone(), columns: side.columns.into() });
+            return Ok(Leaf { above: side, codec: side.codec.clone(), columns: side.columns.into() });
         }
         let codec = TableCodec::of(catalog, child_table)?;
         let position = |at: &usize| {
             let column = codec.table.column_named(&side.codec.table.columns[*at].name);
             column.map(|column| column.number as usize - 1).ok_or_else(SqlError::schema_changed)
         };
-        Ok(Leaf { columns: side.columns.iter().map(position).collect::<Result<_>>()?, codec })
+        Ok(Leaf { above: side, columns: side.columns.iter().map(position).collect::<Result<_>>()?, codec })
     }
 
     pub(super) fn side(&self) -> Side<'_> {
-        Side { codec: &self.codec, columns: &self.columns }
+        Side { codec: &self.codec, columns: &self.columns, ..self.above }
     }
 }
 
@@ -79,8 +110,8 @@ fn candidates(
     for (column, part) in columns.zip(&partitions.parts) {
         let name = table.column(column.column).map(|column| &column.name);
         let at = side.columns.iter().position(|at| Some(&side.codec.table.columns[*at].name) == name);
-        let Some(at) = at else { return Ok(Candidates::All) };
-        let Some(value) = as_key(key[at], part.ty.oid) else { return Ok(Candidates::Only(None)) };
+        let Some(at) = at.filter(|at| !side.ignores_padding(*at)) else { return Ok(Candidates::All) };
+        let Some(value) = side.value(at, key[at], part.ty.oid) else { return Ok(Candidates::Only(None)) };
         values.push(value);
     }
     let session = partitions.has_user_hash().then(SessionInfo::neutral);
@@ -90,11 +121,11 @@ fn candidates(
 }
 
 /// The leaf that has the referenced row, if any has. A unique key has the columns of all partition keys.
-pub(super) fn referenced_leaf(
+pub(super) fn referenced_leaf<'r>(
     catalog: &CatalogSnapshot,
-    reference: &ForeignKeyPlan,
+    reference: &'r ForeignKeyPlan,
     key: &[&Datum],
-) -> Result<Option<Leaf>> {
+) -> Result<Option<Leaf<'r>>> {
     let mut oid = reference.key.referenced_table;
     loop {
         let table = catalog.table(oid).ok_or_else(SqlError::schema_changed)?;
@@ -110,11 +141,11 @@ pub(super) fn referenced_leaf(
 }
 
 /// As `referenced_leaf`, by the transaction's catalog afterwards. The leaf's schema stays.
-pub(super) async fn enter_referenced(
-    reference: &ForeignKeyPlan,
+pub(super) async fn enter_referenced<'r>(
+    reference: &'r ForeignKeyPlan,
     key: &[&Datum],
     cx: &mut ExecContext<'_>,
-) -> Result<Option<Leaf>> {
+) -> Result<Option<Leaf<'r>>> {
     loop {
         let catalog = cx.txn.catalog().snapshot();
         let known = catalog.version;

@@ -1,7 +1,8 @@
-//! The values of a foreign key whose two sides have different types of numbers.
+//! The values of a foreign key whose two sides have different types of numbers, or are a date and a timestamp.
 
 use crate::Oid;
 use crate::access::read::as_type;
+use crate::types::datetime::calendar::MICROS_PER_DAY;
 use crate::types::{Datum, Numeric, compare};
 
 fn number_type(value: &Datum) -> Option<Oid> {
@@ -19,6 +20,22 @@ fn number_type(value: &Datum) -> Option<Oid> {
 /// The equal value of another type; `None`: that has none. Each value has at most one, and is that one's: both sides of a
 /// key agree on who refers to whom.
 pub(super) fn as_key(value: &Datum, ty: Oid) -> Option<Datum> {
+    match (value, ty) {
+        (Datum::Date(i32::MIN), Oid::TIMESTAMP) => Some(Datum::Timestamp(i64::MIN)),
+        (Datum::Date(i32::MAX), Oid::TIMESTAMP) => Some(Datum::Timestamp(i64::MAX)),
+        (Datum::Date(days), Oid::TIMESTAMP) => {
+            i64::from(*days).checked_mul(MICROS_PER_DAY).map(Datum::Timestamp)
+        }
+        (Datum::Timestamp(i64::MIN), Oid::DATE) => Some(Datum::Date(i32::MIN)),
+        (Datum::Timestamp(i64::MAX), Oid::DATE) => Some(Datum::Date(i32::MAX)),
+        (Datum::Timestamp(micros), Oid::DATE) => {
+            (micros % MICROS_PER_DAY == 0).then_some(Datum::Date((micros / MICROS_PER_DAY) as i32))
+        }
+        _ => as_number(value, ty),
+    }
+}
+
+fn as_number(value: &Datum, ty: Oid) -> Option<Datum> {
     let Some(own) = number_type(value).filter(|own| *own != ty) else { return Some(value.clone()) };
     let there = assigned(value, ty)?;
     compare(own, &assigned(&there, own)?, value).is_eq().then_some(there)

@@ -40,7 +40,8 @@ impl KeyChange {
         new: Option<&[Datum]>,
     ) -> Option<KeyChange> {
         let columns = &reference.parent_columns;
-        if columns.iter().any(|at| old[*at].is_null())
+        let side = Side::referenced(reference);
+        if columns.iter().enumerate().any(|(at, c)| old[*c].is_null() || side.loses_padding(at, &old[*c]))
             || new.is_some_and(|new| is_identical(columns, old, new))
         {
             return None;
