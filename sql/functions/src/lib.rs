@@ -69,6 +69,8 @@ pub use context::{Caller, KernelContext, ScalarFn};
 pub use hash::{PARTITION_SEED, combine_hashes, is_hashable, partition_hash, typed_hash};
 pub use locale::check_locale;
 pub use lookup::{by_oid, scalar, set_returning};
+pub use textsearch::rewrite::rewrite_by_rules;
+pub use xml::rows_to_xml;
 
 use context::Table;
 

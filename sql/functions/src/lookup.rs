@@ -89,6 +89,8 @@ pub(super) const BY_OID: &[(u32, ScalarFn)] = &[
     (2547, datetime::swap_pl_interval),
     (2548, datetime::swap_pl_interval),
     (2549, datetime::swap_pl_interval),
+    (2932, xml::query::xpath),
+    (3050, xml::query::xpath_exists),
     (2550, datetime::integer_pl_date),
 ];
 
@@ -101,6 +103,7 @@ pub(super) const SET_FUNCTION_GROUPS: &[SetTable] = &[
     citext::SETS,
     hstore::SETS,
     tablefunc::SETS,
+    xml::SETS,
 ];
 
 /// The kernel of a function; `None` when it is not implemented, or needs the session.

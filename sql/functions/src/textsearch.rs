@@ -4,7 +4,7 @@
 //! - `matching`: `@@`; `rank`: `ts_rank`; `cover`: `ts_rank_cd`; `headline`: `ts_headline`.
 //!
 //! The built-in configurations are `simple` and one per language in `stem`. A user-defined one has a `mapping` of token types
-//! to a `dictionary` or several. `stat`: `ts_stat`.
+//! to a `dictionary` or several. `stat`: `ts_stat`. `rewrite`: `ts_rewrite`.
 
 mod cover;
 mod dictionary;
@@ -14,6 +14,7 @@ mod json;
 mod mapping;
 mod matching;
 mod rank;
+pub(crate) mod rewrite;
 mod stat;
 mod stem;
 
@@ -411,6 +412,7 @@ fn compare(args: &[Datum]) -> std::cmp::Ordering {
 }
 
 pub(crate) const TABLE: Table = &[
+    ("tsquery_rewrite", |_, args| rewrite::rewrite(&args[0], [&args[1], &args[2]])),
     ("to_tsvector", to_vector),
     ("to_tsvector_byid", to_vector),
     ("json_string_to_tsvector", |cx, args| json::to_vector(cx, args, false)),

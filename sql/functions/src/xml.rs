@@ -1,5 +1,12 @@
 //! Functions of xml. Those with a grammar of their own (`XMLELEMENT`, …) get their arguments in the order that
 //! `bind::xml` gives them.
+//!
+//! `query` has the functions with XPath: `tree` reads their document, `path` their expression, and `evaluate` runs it.
+
+mod evaluate;
+mod path;
+pub(crate) mod query;
+mod tree;
 
 use super::args::{self, text};
 use super::{KernelContext, Table, json};
@@ -7,7 +14,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use sql_types::types::Datum;
 use sql_types::types::format::XmlBinary;
-use sql_types::types::xml::{self, Declaration, XmlOption, check, declaration, printed};
+use sql_types::types::xml::{self, Declaration, XmlOption, check, declaration, printed, xml_name};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::fmt::Write;
 
@@ -30,7 +37,12 @@ pub(crate) const TABLE: Table = &[
     ("xml_root", root),
     ("xml_instruction", instruction),
     ("xml_concat", |_, args| concat(args)),
+    ("xpath", query::xpath),
+    ("xpath_exists", query::xpath_exists),
+    ("xmlexists", query::xpath_exists),
 ];
+
+pub(crate) const SETS: super::set::SetTable = &[("xml_table", query::table)];
 
 fn is_well_formed(value: &Datum, option: XmlOption) -> Result<Datum> {
     Ok(Datum::Bool(check(text(value)?, option).is_ok()))
@@ -236,4 +248,40 @@ fn instruction(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
         }
         None => Datum::text(format!("<?{target}?>")),
     })
+}
+
+/// Maps records to XML for `query_to_xml`, or with the name of their table for `table_to_xml`. `options` are the arguments
+/// `nulls`, `tableforest` and `targetns`.
+pub fn rows_to_xml(
+    cx: &KernelContext<'_>,
+    rows: &[Datum],
+    table: Option<&str>,
+    options: &[Datum],
+) -> Result<Datum> {
+    let [Datum::Bool(shows_nulls), Datum::Bool(is_forest), Datum::Text(target)] = options else {
+        return Err(SqlError::internal("a mapping to XML without its options"));
+    };
+    let name = xml_name(table.unwrap_or(if *is_forest { "row" } else { "table" }), true);
+    let mut start = format!("<{name} xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\"");
+    if !target.is_empty() {
+        attribute(&mut start, "xmlns", target);
+    }
+    let (row_start, row_name) = if *is_forest { (start.as_str(), name.as_str()) } else { ("<row", "row") };
+    let mut out = String::new();
+    for row in rows {
+        let Datum::Record(row) = row else { return Err(SqlError::internal("a row that is no record")) };
+        sql_types::memory::check()?;
+        out.extend([row_start, ">\n"]);
+        for (at, (ty, value)) in row.iter().enumerate() {
+            let column = xml_name(&row.name(at), true);
+            if !value.is_null() {
+                let _ =
+                    writeln!(out, "  <{column}>{}</{column}>", shown(cx, cx.io().base_of(*ty), value, true)?);
+            } else if *shows_nulls {
+                let _ = writeln!(out, "  <{column} xsi:nil=\"true\"/>");
+            }
+        }
+        out.extend(["</", row_name, ">\n\n"]);
+    }
+    Ok(Datum::text(if *is_forest { out } else { format!("{start}>\n\n{out}</{name}>\n") }))
 }

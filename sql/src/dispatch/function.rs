@@ -55,6 +55,9 @@ pub(crate) async fn call_function(
         let [Datum::Text(query)] = &args[..] else { return Err(SqlError::internal("no query to run")) };
         return Box::pin(inner::queried(query, cx)).await.map(all);
     }
+    if function.folds_query() {
+        return Box::pin(fold_query(&args, cx)).await.map(one);
+    }
     if function == Oid::PG_COMMIT_MARK {
         return Box::pin(commit_mark::mark(&args, cx)).await.map(one);
     }
@@ -115,6 +118,31 @@ pub(crate) async fn call_function(
         Returned::Nothing => Ok(one(Datum::Null)),
         Returned::Record(_) => Err(SqlError::internal("a record instead of a value")),
     }
+}
+
+/// Runs `ts_rewrite` with a query, `query_to_xml` or `table_to_xml`, which differ in their arguments.
+async fn fold_query(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
+    let catalog = cx.txn.catalog().shared().clone();
+    let (query, table) = match args {
+        _ if args.iter().any(Datum::is_null) => return Ok(Datum::Null),
+        [query, Datum::Text(rules)] => {
+            return functions::rewrite_by_rules(query, &inner::queried(rules, cx).await?);
+        }
+        [Datum::Oid(table), ..] => {
+            let names = Names { catalog: &catalog, session: cx.info };
+            let (shown, (_, name)) =
+                names.relation_shown(*table).zip(names.relation(*table)).ok_or_else(|| {
+                    SqlError::new(
+                        SqlState::UNDEFINED_TABLE,
+                        format!("relation with OID {table} does not exist"),
+                    )
+                })?;
+            (format!("SELECT * FROM {shown}"), Some(name.to_owned()))
+        }
+        _ => (functions::args::text(&args[0])?.to_owned(), None),
+    };
+    let rows = inner::queried(&query, cx).await?;
+    functions::rows_to_xml(&cx.call().kernel(&[], Oid::XML), &rows, table.as_deref(), &args[1..])
 }
 
 /// A dry run of the HTTP API refuses the functions whose changes a rollback does not undo.

@@ -254,8 +254,6 @@ impl Form<'_> {
         let behind_query = at > 0 && self.is(at - 1, &Token::RParen);
         let error = match (self.word(at), self.word(at + 1), self.word(at + 2)) {
             ("treat", ..) if called => not_built("TREAT"),
-            ("xmlexists", ..) if called => not_built("XMLEXISTS"),
-            ("xmltable", ..) if called => not_built("XMLTABLE"),
             ("with", ..) if self.word(0) == "with" && self.is_whole_query(at) => {
                 syntax("multiple WITH clauses not allowed").map(|e| e.at(0))
             }

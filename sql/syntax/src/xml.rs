@@ -8,7 +8,13 @@
 //! | `xmlparse(document a preserve whitespace)` | `⟨xmlparse⟩('document', a)` |
 //! | `xmlserialize(content a as text)` | `cast(⟨xmlserialize⟩('content', a) as text)` |
 //! | `xmlroot(a, version b, standalone yes)` | `⟨xmlroot⟩(a, b, 'yes')` |
+//! | `xmlexists(a passing by ref b)` | `⟨xmlexists⟩(a, b)` |
+//! | `xmltable(xmlnamespaces(u as p), a passing b columns …)` | `⟨xmltable⟩(⟨list⟩('p', u), a, b, …)` |
+//! | its column `c int path d not null` | `⟨list⟩('c', cast(null as int), 'path', d, 'not', null)` |
+//! | its column `c for ordinality` | `⟨list⟩('c')` |
 //! | `a is document` | `a is not distinct from ⟨document⟩` |
+
+mod table;
 
 use super::rewrite::{is_paren, mark, word_at};
 use sqlparser::keywords::Keyword;
@@ -20,7 +26,18 @@ pub const DOCUMENT: &str = "document";
 pub(super) fn is_function(word: &str) -> bool {
     matches!(
         word.strip_prefix("xml"),
-        Some("element" | "forest" | "attributes" | "pi" | "parse" | "serialize" | "root" | "concat")
+        Some(
+            "element"
+                | "forest"
+                | "attributes"
+                | "pi"
+                | "parse"
+                | "serialize"
+                | "root"
+                | "concat"
+                | "exists"
+                | "table"
+        )
     )
 }
 
@@ -41,6 +58,11 @@ pub(super) fn rewrite(tokens: &mut Vec<TokenWithSpan>, at: usize) {
         }
         "xmlforest" | "xmlattributes" => name_items(tokens, first, end),
         "xmlconcat" => {}
+        "xmlexists" | "xmltable" => {
+            let read = if function == "xmltable" { table::arguments } else { table::path_and_document };
+            let Some(arguments) = read(&tokens[first..end], span) else { return };
+            tokens.splice(first..end, arguments);
+        }
         "xmlparse" if matches!(word_at(tokens, first), "document" | "content") => {
             if word_at(tokens, end - 1) == "whitespace"
                 && matches!(word_at(tokens, end - 2), "strip" | "preserve")

@@ -45,6 +45,19 @@ impl Oid {
     pub const SQL_JSON_STABLE: Oid = Oid(15_641);
     pub const SQL_JSON_TABLE: Oid = Oid(15_642);
 
+    /// The call that XMLTABLE is bound to.
+    pub const XML_TABLE: Oid = Oid(15_069);
+
+    pub const TABLE_TO_XML: Oid = Oid(2923);
+    pub const QUERY_TO_XML: Oid = Oid(2924);
+    /// `ts_rewrite(tsquery, text)`.
+    pub const TS_REWRITE_BY_QUERY: Oid = Oid(3685);
+
+    /// Whether the function with this OID makes one value of the rows of a query.
+    pub fn folds_query(self) -> bool {
+        matches!(self, Oid::TABLE_TO_XML | Oid::QUERY_TO_XML | Oid::TS_REWRITE_BY_QUERY)
+    }
+
     /// Whether a function of that OID works on large objects.
     pub fn is_of_large_objects(self) -> bool {
         matches!(self.0, 715 | 764 | 765 | 767 | 952..=958 | 964 | 1004 | 3170..=3172 | 3457..=3460)
@@ -60,6 +73,7 @@ impl Oid {
             || self == Oid::PG_SEQUENCE_LAST_VALUE
             || self == Oid::PG_GET_SEQUENCE_DATA
             || self.is_of_large_objects()
+            || self.folds_query()
             || self.controls_jobs()
             || self.administers_cluster()
             || self.considers_indexes()

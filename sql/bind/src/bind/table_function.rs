@@ -24,6 +24,9 @@ impl Binder<'_> {
     ) -> Result<FromItem> {
         let own = name.0.last().and_then(|p| p.as_ident());
         let calls = match own {
+            Some(ident) if mark_of(ident) == Some("xmltable") && !ordinality => {
+                return self.xml_table(&call(name, args), alias);
+            }
             Some(ident) if mark_of(ident) == Some(ROWS_FROM) => {
                 let calls = args.iter().map(separate_call).collect::<Result<Vec<_>>>()?;
                 calls.into_iter().flat_map(each_array).collect()

@@ -1,4 +1,6 @@
-//! The functions of SQL/XML, as `syntax::xml` hands them on.
+//! The functions of SQL/XML, as `syntax::xml` hands them on. `table` has XMLTABLE.
+
+mod table;
 
 use super::Binder;
 use super::coerce::place;
@@ -7,6 +9,7 @@ use crate::registry::{CastContext, Registry};
 use crate::syntax::lexer::offset_of;
 use crate::syntax::rewrite::mark_of;
 use crate::types::Datum;
+use crate::types::xml::xml_name;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Spanned};
 
@@ -69,6 +72,10 @@ impl Binder<'_> {
                 let args =
                     vec![self.operand(first, Oid::XML)?, self.operand(version, Oid::TEXT)?, standalone];
                 Ok(self.own_call("xml_root", args, Oid::XML, at))
+            }
+            "xmlexists" if rest.len() == 1 => {
+                let args = vec![self.operand(first, Oid::TEXT)?, self.operand(rest[0], Oid::XML)?];
+                Ok(self.own_call("xmlexists", args, Oid::BOOL, at))
             }
             "xmlconcat" => {
                 let args = operands.iter().map(|value| self.operand(value, Oid::XML));
@@ -153,48 +160,4 @@ impl Binder<'_> {
 fn is_attributes(call: &Function) -> bool {
     let name = call.name.0.first().and_then(|part| part.as_ident());
     name.and_then(mark_of) == Some("xmlattributes")
-}
-
-/// Maps an SQL name to an XML name, escaping invalid characters by code point. Column names are fully escaped.
-fn xml_name(name: &str, wholly: bool) -> String {
-    let mut out = String::new();
-    let mut rest = name.char_indices().peekable();
-    while let Some((at, c)) = rest.next() {
-        let is_first = at == 0;
-        let begins_xml = || name.get(..3).is_some_and(|start| start.eq_ignore_ascii_case("xml"));
-        let fits = match c {
-            ':' => !is_first && !wholly,
-            '_' => rest.peek().is_none_or(|(_, next)| *next != 'x'),
-            _ if is_first && wholly && begins_xml() => false,
-            _ if is_first => c.is_alphabetic(),
-            _ => c.is_alphanumeric() || matches!(c, '-' | '.'),
-        };
-        if fits {
-            out.push(c);
-        } else {
-            out.push_str(&format!("_x{:04X}_", u32::from(c)));
-        }
-    }
-    out
-}
-
-#[cfg(test)]
-mod tests {
-    use super::xml_name;
-
-    #[test]
-    fn names_are_escaped() {
-        for (name, wholly, wanted) in [
-            ("a b", false, "a_x0020_b"),
-            ("_xfoo", false, "_x005F_xfoo"),
-            (":b", false, "_x003A_b"),
-            ("a:b", false, "a:b"),
-            ("a:b", true, "a_x003A_b"),
-            ("1b", false, "_x0031_b"),
-            ("xmlfoo", true, "_x0078_mlfoo"),
-            ("xmlfoo", false, "xmlfoo"),
-        ] {
-            assert_eq!(xml_name(name, wholly), wanted);
-        }
-    }
 }

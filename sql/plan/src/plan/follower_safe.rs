@@ -30,7 +30,7 @@ const OF_SESSION: [&str; 8] = [
 ];
 
 /// How `prosrc` begins of the kernels that run a query which they get as a text.
-const RUN_QUERIES: [&str; 3] = ["connectby", "crosstab", "ts_stat"];
+const RUN_QUERIES: [&str; 4] = ["connectby", "crosstab", "table_to_xml", "ts_stat"];
 
 /// A query that another node can bind and run.
 #[derive(Debug)]

@@ -4,6 +4,7 @@ use super::newest::Restart;
 use super::sink::AllRows;
 use super::{ExecContext, lock};
 use crate::bind::ParamTypes;
+use crate::expr::routine::shape_of;
 use crate::ir::OutputColumn;
 use crate::plan::{Plans, plan_inner};
 use crate::syntax::Fragment;
@@ -41,13 +42,16 @@ pub async fn run_inner(
 
 /// The rows of a query that a function got as text, each a record. It may change nothing.
 pub async fn queried(text: &str, cx: &mut ExecContext<'_>) -> Result<Vec<Datum>> {
+    let (plans, text) = (Plans::default(), Fragment::from(text));
+    // A read-only transaction would let PREPARE and DEALLOCATE run, and no rollback undoes them.
+    let planned = plan_inner(&plans, &text, ParamTypes::default(), cx.txn.catalog().shared(), cx.info)?;
+    let columns =
+        planned.columns.as_ref().ok_or_else(|| SqlError::not_built("a function over what is no query"))?;
     let (outer, options) = (cx.txn.outer_statement(), cx.txn.options());
     cx.txn.set_options(TxnOptions { access: Access::ReadOnly, ..options })?;
-    let ran = run_inner(&Plans::default(), &text.into(), ParamTypes::default(), vec![], cx).await;
+    let ran = run_inner(&plans, &text, ParamTypes::default(), vec![], cx).await;
     cx.txn.set_options(options)?;
     cx.txn.resume(outer);
-    let result = ran?;
-    let columns = result.columns.ok_or_else(|| SqlError::not_built("a function over what is no query"))?;
-    let row = |row: Vec<Datum>| Datum::record(columns.iter().map(|column| column.ty.oid).zip(row).collect());
-    Ok(result.rows.into_iter().map(row).collect())
+    let shape = shape_of(columns.iter().map(|column| (column.name.as_str(), column.ty)));
+    Ok(ran?.rows.into_iter().map(|row| shape.row(row)).collect())
 }

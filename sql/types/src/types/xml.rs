@@ -128,9 +128,48 @@ pub fn printed(text: &str) -> Cow<'_, str> {
     }
 }
 
+/// Maps an SQL name to an XML name, escaping invalid characters by code point. Column names are fully escaped.
+pub fn xml_name(name: &str, wholly: bool) -> String {
+    let mut out = String::new();
+    let mut rest = name.char_indices().peekable();
+    while let Some((at, c)) = rest.next() {
+        let is_first = at == 0;
+        let begins_xml = || name.get(..3).is_some_and(|start| start.eq_ignore_ascii_case("xml"));
+        let fits = match c {
+            ':' => !is_first && !wholly,
+            '_' => rest.peek().is_none_or(|(_, next)| *next != 'x'),
+            _ if is_first && wholly && begins_xml() => false,
+            _ if is_first => c.is_alphabetic(),
+            _ => c.is_alphanumeric() || matches!(c, '-' | '.'),
+        };
+        if fits {
+            out.push(c);
+        } else {
+            out.push_str(&format!("_x{:04X}_", u32::from(c)));
+        }
+    }
+    out
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn names_are_escaped() {
+        for (name, wholly, wanted) in [
+            ("a b", false, "a_x0020_b"),
+            ("_xfoo", false, "_x005F_xfoo"),
+            (":b", false, "_x003A_b"),
+            ("a:b", false, "a:b"),
+            ("a:b", true, "a_x003A_b"),
+            ("1b", false, "_x0031_b"),
+            ("xmlfoo", true, "_x0078_mlfoo"),
+            ("xmlfoo", false, "xmlfoo"),
+        ] {
+            assert_eq!(xml_name(name, wholly), wanted);
+        }
+    }
 
     #[test]
     fn declarations_are_printed_where_they_say_something() {

@@ -32,6 +32,20 @@ impl<'a> Printer<'a> {
             ("xml_text", [kind, value]) => {
                 self.enclosed(&format!("XMLSERIALIZE({} ", word(kind).to_uppercase()), value, " AS text)");
             }
+            ("xmlexists", [path, document]) => {
+                self.enclosed("XMLEXISTS((", path, ")");
+                self.enclosed(" PASSING (", document, "))");
+            }
+            (
+                "xml_table",
+                [path, document, Expr { kind: ExprKind::Const(Datum::Int4(count)), .. }, rest @ ..],
+            ) => {
+                let Some((namespaces, columns)) = rest.split_at_checked(2 * count.unsigned_abs() as usize)
+                else {
+                    return false;
+                };
+                self.xml_table(path, document, namespaces, columns);
+            }
             ("xml_is_document", [value]) => self.enclosed("(", value, " IS DOCUMENT)"),
             ("xml_root", [value, version, standalone]) => {
                 self.enclosed("XMLROOT(", value, ", VERSION ");
@@ -53,6 +67,40 @@ impl<'a> Printer<'a> {
         self.text(before);
         self.expr(value, true);
         self.text(after);
+    }
+
+    fn xml_table(&mut self, path: &'a Expr, document: &'a Expr, namespaces: &'a [Expr], columns: &'a [Expr]) {
+        self.text("XMLTABLE(");
+        if !namespaces.is_empty() {
+            self.xml_items("XMLNAMESPACES (", namespaces);
+            self.text(", ");
+        }
+        self.enclosed("(", path, ")");
+        self.enclosed(" PASSING (", document, ")");
+        for (at, column) in columns.as_chunks().0.iter().enumerate() {
+            self.text(if at > 0 { ", " } else { " COLUMNS " });
+            self.xml_column(column);
+        }
+        self.text(")");
+    }
+
+    fn xml_column(&mut self, [name, ty, typmod, not_null, path, default]: &'a [Expr; 6]) {
+        self.text(&quote_identifier(word(name)));
+        match (&ty.kind, &typmod.kind) {
+            (ExprKind::Const(Datum::Oid(ty)), ExprKind::Const(Datum::Int4(typmod))) if *ty != Oid::NONE => {
+                self.text(&format!(" {}", self.names.format_type(*ty, *typmod)));
+            }
+            _ => return self.text(" FOR ORDINALITY"),
+        }
+        if !matches!(default.kind, ExprKind::Const(Datum::Null)) {
+            self.enclosed(" DEFAULT (", default, ")");
+        }
+        if path.ty.oid != Oid::NAME {
+            self.enclosed(" PATH (", path, ")");
+        }
+        if matches!(not_null.kind, ExprKind::Const(Datum::Bool(true))) {
+            self.text(" NOT NULL");
+        }
     }
 
     fn xml_node(&mut self, form: &str, name: &Expr, attributes: &'a [Expr], content: &'a [Expr]) {

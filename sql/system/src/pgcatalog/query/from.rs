@@ -157,13 +157,13 @@ impl<'a> Printer<'a> {
         self.text(if calls.iter().any(|it| rewrite::any(&it.call, &is_lateral)) { "LATERAL " } else { "" });
         let mut list = self.listed(range).unwrap_or_default();
         match calls {
-            [only] if matches!(only.call.kind, ExprKind::SetCall { function: Oid::SQL_JSON_TABLE, .. }) => {
+            [only] if let Some(implicit_alias) = table_form(only) => {
                 self.expr(&only.call, true);
                 let names = self.column_names().and_then(|names| names.listed(range)).unwrap_or_default();
                 if names.iter().eq(only.columns.iter().map(|(name, _)| name)) {
                     list.clear();
                 }
-                if list.is_empty() && self.range_shown(query, range) == "json_table" {
+                if list.is_empty() && self.range_shown(query, range) == implicit_alias {
                     return;
                 }
             }
@@ -258,6 +258,15 @@ impl<'a> Printer<'a> {
                 LockWait::NoWait => " NOWAIT",
             });
         }
+    }
+}
+
+/// Returns the name of a function that defines its columns in a syntax of its own.
+fn table_form(function: &TableFunction) -> Option<&'static str> {
+    match function.call.kind {
+        ExprKind::SetCall { function: Oid::SQL_JSON_TABLE, .. } => Some("json_table"),
+        ExprKind::SetCall { function: Oid::XML_TABLE, .. } => Some("xmltable"),
+        _ => None,
     }
 }
 
