@@ -161,6 +161,9 @@ pub struct Options {
     /// File of rules for who may connect, in the format of pg_hba.conf [default: everybody with a password, from other machines by TLS]
     #[arg(long, env = "PHANTOMDB_HBA_FILE", value_name = "FILE")]
     pub hba_file: Option<PathBuf>,
+    /// Directory with the control files and scripts of extensions that are written in SQL
+    #[arg(long, env = "PHANTOMDB_EXTENSION_DIR", value_name = "DIR")]
+    pub extension_dir: Option<PathBuf>,
     /// Format of the log: human or json [default: human]
     #[arg(long, env = "PHANTOMDB_LOG_FORMAT", value_name = "FORMAT")]
     pub log_format: Option<LogFormat>,
@@ -221,6 +224,7 @@ pub struct Config {
     pub tls_client_ca: Option<PathBuf>,
     /// The file of access rules.
     pub hba_file: Option<PathBuf>,
+    pub extension_dir: Option<PathBuf>,
     pub log_format: LogFormat,
     pub log: String,
     /// Names and values of settings that the sessions of clients begin with.
@@ -293,6 +297,7 @@ impl Options {
             tls_key: self.tls_key.or(file.tls_key),
             tls_client_ca: self.tls_client_ca.or(file.tls_client_ca),
             hba_file: self.hba_file.or(file.hba_file),
+            extension_dir: self.extension_dir.or(file.extension_dir),
             log_format: self.log_format.or(file.log_format),
             log: self.log.or(file.log),
             set: [file.set, self.set].concat(),
@@ -318,6 +323,9 @@ impl Options {
         }
         if insecure && self.hba_file.is_some() {
             return wrong("insecure and hba-file exclude each other: write a rule with the method trust");
+        }
+        if self.extension_dir.as_ref().is_some_and(|dir| !dir.is_dir()) {
+            return wrong("extension-dir is not a directory");
         }
         if self.tls_client_ca.is_some() && self.hba_file.is_none() {
             return wrong("tls-client-ca needs hba-file: only a rule can ask a client for its certificate");
@@ -369,6 +377,7 @@ impl Options {
             tls_files,
             tls_client_ca: self.tls_client_ca,
             hba_file: self.hba_file,
+            extension_dir: self.extension_dir,
             log_format: self.log_format.unwrap_or_default(),
             log,
             defaults: defaults::checked(self.spread.as_deref(), &self.set)?,

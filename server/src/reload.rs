@@ -1,6 +1,6 @@
 //! Reloads the configuration on SIGHUP and `pg_reload_conf()`.
 //!
-//! `log`, `set`, `authentication-timeout`, `hba-file`, the options of TLS and sagas and the files that they name take effect
+//! `log`, `set`, `authentication-timeout`, `hba-file`, `extension-dir`, the options of TLS and sagas and the files that they name take effect
 //! for what comes after; everything else needs a new start. A configuration with a fault changes nothing. What ALTER SYSTEM has
 //! stored is in no file, and takes effect nevertheless.
 
@@ -39,6 +39,7 @@ impl Server {
             tls_files: read.tls_files.clone(),
             tls_client_ca: read.tls_client_ca.clone(),
             hba_file: read.hba_file.clone(),
+            extension_dir: read.extension_dir.clone(),
             saga_urls: read.saga_urls.clone(),
             saga_tls_ca: read.saga_tls_ca.clone(),
             saga_headers_file: read.saga_headers_file.clone(),
@@ -90,6 +91,7 @@ pub(crate) fn shown(config: &Config) -> Configured {
         settings,
         defaults: config.defaults.clone(),
         read_rules: config.hba_file.clone().map(reader),
+        extension_dir: config.extension_dir.clone(),
     }
 }
 

@@ -290,6 +290,7 @@ fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
     let defaults =
         config.defaults.iter().map(|(name, value)| ["--set".into(), format!("{name}={value}").into()]);
     let access = [
+        ("--extension-dir", &config.extension_dir),
         ("--hba-file", &config.hba_file),
         ("--tls-client-ca", &config.tls_client_ca),
         ("--saga-tls-ca", &config.saga_tls_ca),

@@ -6,6 +6,7 @@
 //! - `sequence`, `counter`: allocators of unique numbers. `jobs`: online schema changes under way.
 //! - `stats`: statistics counters. `recorder`: what goes into the history. `pending_rows`: new rows under exclusion constraints.
 //! - `cluster`: the other nodes; `peers`: those that run sessions. `configured`: this one's configuration.
+//! - `extension_files`: the control files and scripts of external extensions.
 //! - `backups`: the backup interface; `backup_values`: conversions for its SQL values.
 //! - `system`: the settings of ALTER SYSTEM. `secret`: the login secret.
 
@@ -17,6 +18,7 @@ mod cluster;
 mod configured;
 pub mod counter;
 mod exports;
+pub mod extension_files;
 pub mod jobs;
 pub mod notification;
 pub mod peers;

@@ -469,6 +469,9 @@ pub enum AlterAction {
     SetSchema(Ident),
     /// ALTER EXTENSION UPDATE [TO version], ALTER COLLATION REFRESH VERSION.
     Update(Option<String>),
+    /// ALTER EXTENSION ADD and DROP.
+    AddMember(Box<CommentOn>),
+    DropMember(Box<CommentOn>),
     OwnerTo(RoleName),
     SetOptions(Vec<(String, String)>),
     ResetOptions(Vec<String>),
@@ -686,6 +689,12 @@ fn comment(c: &mut Cursor<'_>) -> Result<DdlStatement> {
         let change = LargeObjectChange::Comment(comment_text(c)?);
         return Ok(DdlStatement::LargeObject { number, change });
     }
+    let on = named_object(c, "COMMENT ON")?;
+    Ok(DdlStatement::Comment { on, text: comment_text(c)? })
+}
+
+/// Reads the kind and the name of an object. `command` is for errors.
+fn named_object(c: &mut Cursor<'_>, command: &str) -> Result<CommentOn> {
     let on = if c.take(&["column"]) {
         let mut table = c.object_name()?;
         let column = table.0.pop().and_then(|part| part.as_ident().cloned());
@@ -716,17 +725,17 @@ fn comment(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     } else if let Some(kind) = routine_kind(c) {
         CommentOn::Routine { kind, name: routine_name(c)? }
     } else {
-        absent::reject(c, "COMMENT ON")?;
+        absent::reject(c, command)?;
         match kind(c) {
             Some(kind) => CommentOn::Object { kind, name: c.object_name()? },
             None if c.take(&["operator"]) => CommentOn::Operator(operator::signature(c)?),
             None => {
                 let what = c.word().unwrap_or_default().to_uppercase();
-                return Err(sql_types::SqlError::not_built(format!("COMMENT ON {what}")));
+                return Err(sql_types::SqlError::not_built(format!("{command} {what}")));
             }
         }
     };
-    Ok(DdlStatement::Comment { on, text: comment_text(c)? })
+    Ok(on)
 }
 
 fn comment_text(c: &mut Cursor<'_>) -> Result<Option<String>> {

@@ -208,6 +208,33 @@ impl Descriptor {
         }
     }
 
+    pub fn schema_mut(&mut self) -> Option<&mut Oid> {
+        match self {
+            Descriptor::Table(d) => Some(&mut d.schema),
+            Descriptor::Index(d) => Some(&mut d.schema),
+            Descriptor::Sequence(d) => Some(&mut d.schema),
+            Descriptor::View(d) => Some(&mut d.schema),
+            Descriptor::Type(d) => Some(&mut d.schema),
+            Descriptor::Composite(d) => Some(&mut d.schema),
+            Descriptor::Function(d) => Some(&mut d.schema),
+            Descriptor::Collation(d) => Some(&mut d.schema),
+            Descriptor::Saga(d) => Some(&mut d.schema),
+            Descriptor::TextSearchDictionary(d) => Some(&mut d.schema),
+            Descriptor::TextSearchConfiguration(d) => Some(&mut d.schema),
+            Descriptor::OperatorFamily(d) => Some(&mut d.schema),
+            Descriptor::Operator(d) => Some(&mut d.schema),
+            Descriptor::Database(_)
+            | Descriptor::Role(_)
+            | Descriptor::Tablespace(_)
+            | Descriptor::Schema(_)
+            | Descriptor::ShadowTable(_)
+            | Descriptor::Extension(_)
+            | Descriptor::Builtin(_)
+            | Descriptor::EventTrigger(_)
+            | Descriptor::Rule(_) => None,
+        }
+    }
+
     pub fn owner_mut(&mut self) -> Option<&mut Oid> {
         match self {
             Descriptor::Database(d) => Some(&mut d.owner),

@@ -120,6 +120,11 @@ pub const FEATURES: &[Feature] = &[
     extension!("unaccent", "extension-unaccent"),
     extension!("vector", "extension-vector"),
     Feature {
+        // Its members would be dumped and dropped as ordinary objects.
+        name: "external-extensions",
+        is_in: |object, _| matches!(object, Descriptor::Extension(it) if it.external.is_some()),
+    },
+    Feature {
         // Such a body would run with the caller's privileges, or find the caller's tables.
         name: "functions-with-a-session",
         is_in: |object, _| matches!(object, Descriptor::Function(function) if function.has_own_session()),
@@ -416,6 +421,7 @@ mod tests {
             fields::<CompositeDescriptor>(),
             fields::<FunctionDescriptor>(),
             fields::<ExtensionDescriptor>(),
+            fields::<ExternalExtension>(),
             fields::<ShadowTableDescriptor>(),
             fields::<RoleSettings>(),
             fields::<AclItem>(),

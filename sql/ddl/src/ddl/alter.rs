@@ -341,13 +341,7 @@ async fn set_schema(oid: Oid, schema: &Ident, cx: &mut ExecContext<'_>) -> Resul
     let all: Vec<Descriptor> =
         catalog.get(oid).into_iter().chain(parts).map(|d| Descriptor::clone(d)).collect();
     for mut descriptor in all {
-        let place = match &mut descriptor {
-            Descriptor::Table(d) => &mut d.schema,
-            Descriptor::Sequence(d) => &mut d.schema,
-            Descriptor::View(d) => &mut d.schema,
-            Descriptor::Index(d) => &mut d.schema,
-            _ => continue,
-        };
+        let Some(place) = descriptor.schema_mut() else { continue };
         if std::mem::replace(place, schema) != schema {
             change::replace(cx, descriptor).await?;
         }

@@ -37,6 +37,7 @@ pub(super) async fn create(create: &CreateCast, cx: &mut ExecContext<'_>) -> Res
     let mut database = own_database(cx)?;
     database.casts.push(UserCast { oid, source, target, method, context: create.context, comment: None });
     change::replace(cx, Descriptor::Database(database)).await?;
+    super::extension::member::note_created(oid, cx);
     // Stored expressions are rebound at each use, and must go on meaning what they did.
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     let [changed, _, ..] = dependency::all_of(names.catalog, &[dependency::Object::Cast(oid)])[..] else {

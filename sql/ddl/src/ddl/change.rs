@@ -39,6 +39,7 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Res
     txn.insert(key, encode(&descriptor)?.into(), 0);
     let oid = descriptor.oid();
     cx.txn.catalog_mut().put(descriptor);
+    super::extension::member::note_created(oid, cx);
     Box::pin(enum_literal::pin(cx, oid, None)).await
 }
 

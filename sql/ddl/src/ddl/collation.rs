@@ -35,13 +35,14 @@ pub(super) async fn create(
         None => (provider(given)?, given.flag("deterministic")?.unwrap_or(true)),
     };
     check(&provider, deterministic)?;
-    if cx.txn.catalog().snapshot().collation_in(schema, &name).is_some() {
+    if let Some(existing) = cx.txn.catalog().snapshot().collation_in(schema, &name) {
         let encoding =
             if matches!(provider, CollationProvider::Libc { .. }) { " for encoding \"UTF8\"" } else { "" };
         let message = format!("collation \"{name}\"{encoding} already exists");
         if !if_not_exists {
             return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
         }
+        super::extension::member::reject_foreign(existing, cx)?;
         cx.notice(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("{message}, skipping")));
         return Ok(());
     }

@@ -106,7 +106,7 @@ fn relation(name: &ObjectName, cx: &ExecContext<'_>) -> Result<Descriptor> {
     names::relation(name, cx).map(|found| Descriptor::clone(&found))
 }
 
-fn object(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<Descriptor> {
+pub(super) fn object(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<Descriptor> {
     let catalog = cx.txn.catalog().snapshot();
     let last = || parts(name).map(|mut p| p.pop().unwrap_or_default());
     let found = match kind {

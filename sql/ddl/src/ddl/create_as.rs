@@ -23,7 +23,10 @@ use txn::TableMode;
 pub(super) async fn create(create: &CreateTableAs, cx: &mut ExecContext<'_>) -> Result<String> {
     let without_rows = if create.materialized { "CREATE MATERIALIZED VIEW" } else { "CREATE TABLE AS" };
     let (schema, name) = temporary::target(&create.name, create.temporary, cx).await?;
-    if create.if_not_exists && cx.txn.catalog().snapshot().relation(schema, &name).is_some() {
+    if create.if_not_exists
+        && let Some(existing) = cx.txn.catalog().snapshot().relation(schema, &name)
+    {
+        super::extension::member::reject_foreign(existing.oid(), cx)?;
         let message = format!("relation \"{name}\" already exists, skipping");
         cx.notice(SqlError::new(SqlState::DUPLICATE_TABLE, message));
         return Ok(without_rows.to_owned());

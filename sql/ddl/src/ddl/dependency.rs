@@ -17,6 +17,7 @@ pub(super) use message::{confirm, describe, kind_word, required_by};
 pub(super) use operator_family::partitioned_by;
 use texts::{of_call, of_cast, of_collation, of_extension, of_type_name};
 
+use super::extension::member::{as_object, holder};
 use super::partition::is_in_key;
 use super::stored::StoredText;
 use crate::Oid;
@@ -109,6 +110,13 @@ pub(super) fn all_of(catalog: &CatalogSnapshot, objects: &[Object]) -> Vec<Depen
     for object in objects {
         search.visit(Dependent { object: *object, on: None, dependency_kind: DependencyKind::Use });
     }
+    // The members of a dropped extension, and their columns and triggers, go with it however they were reached.
+    for dependent in &mut search.found {
+        let extension = catalog.owning_extension(dependent.object.home());
+        if extension.is_some_and(|it| search.places.contains_key(&Object::Whole(it.oid))) {
+            dependent.dependency_kind = DependencyKind::Part;
+        }
+    }
     search.found
 }
 
@@ -184,6 +192,7 @@ fn dependents(
     let mut found = vec![];
     let mut add = |object, dependency_kind| found.push((object, dependency_kind));
     keys::dependents(catalog, object, &mut add);
+    of_external_extensions(catalog, object, &mut add);
     if let Object::Whole(oid) = object {
         operator_family::dependents(catalog, oid, &mut add);
         catalog.rules_of(oid).for_each(|rule| add(Object::Whole(rule.oid), DependencyKind::Part));
@@ -267,6 +276,7 @@ fn dependents(
             Some(Descriptor::Schema(_)) => {
                 let is_standalone = |object: &Descriptor| match object {
                     Descriptor::Index(_) => false,
+                    _ if catalog.owning_extension(object.oid()).is_some_and(|it| it.schema == oid) => false,
                     Descriptor::Function(function) => {
                         function.extension.or(function.constructor_of).is_none()
                     }
@@ -350,6 +360,25 @@ fn dependents(
         }
     }
     found
+}
+
+/// An external extension takes its members along, and cannot exist without any of them or an extension that it requires.
+fn of_external_extensions(
+    catalog: &CatalogSnapshot,
+    object: Object,
+    add: &mut dyn FnMut(Object, DependencyKind),
+) {
+    if let Some(extension) = holder(object, catalog) {
+        add(Object::Whole(extension.oid), DependencyKind::Use);
+    }
+    let Object::Whole(oid) = object else { return };
+    for (extension, external) in catalog.external_extensions() {
+        if extension.oid == oid {
+            external.members.iter().for_each(|member| add(as_object(*member, catalog), DependencyKind::Part));
+        } else if external.requires.contains(&oid) {
+            add(Object::Whole(extension.oid), DependencyKind::Use);
+        }
+    }
 }
 
 fn tables(catalog: &CatalogSnapshot) -> impl Iterator<Item = &TableDescriptor> {

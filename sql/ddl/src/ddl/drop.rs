@@ -273,6 +273,7 @@ pub(super) async fn with_dependents(
     cascade: bool,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
+    super::extension::member::reject_drop(objects, cx)?;
     let all = dependency::all_of(cx.txn.catalog().snapshot(), objects);
     dependency::confirm(cx, objects, &all, cascade)?;
     remove(all, cx).await

@@ -1,20 +1,34 @@
-//! CREATE and ALTER EXTENSION. `drop` drops them with their functions and views.
+//! CREATE and ALTER EXTENSION. `drop` drops them with their members.
+//!
+//! The built-in extensions are here. `external` installs and updates those from control files, `script` runs their scripts,
+//! and `member` tracks their objects.
+
+mod external;
+pub(super) mod member;
+mod script;
 
 use super::names::{fold, new_schema, parts, schema_named, target};
-use super::{builtin, change, function, language, view};
+use super::{builtin, change, function, language, schema, view};
 use crate::access::ExecContext;
-use crate::catalog::{CatalogSnapshot, Descriptor, ExtensionDescriptor, FunctionDescriptor, ViewDescriptor};
+use crate::catalog::{
+    CatalogSnapshot, Descriptor, ExtensionDescriptor, FunctionDescriptor, PLPGSQL_EXTENSION, ViewDescriptor,
+};
 use crate::info::SessionInfo;
-use crate::privilege::Object;
 use crate::registry::extension::{self, Known, PLPGSQL};
+use crate::shared::extension_files::ExtensionFiles;
 use crate::syntax::ddl::{AlterAction, CreateExtension, CreateFunction, CreateView};
 use crate::syntax::{self, Body, DdlStatement};
-use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
+use std::pin::Pin;
 use std::sync::Arc;
 
 pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -> Result<()> {
+    create_for(create, &[], cx).await
+}
+
+/// `dependents` are the extensions whose CASCADE has led to this one.
+async fn create_for(create: &CreateExtension, dependents: &[&str], cx: &mut ExecContext<'_>) -> Result<()> {
     let name = fold(&create.name);
     let catalog = cx.txn.catalog().snapshot();
     if language::is_plpgsql(&name, cx) || catalog.extension(&name).is_some() {
@@ -25,32 +39,15 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
         cx.notice(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("{message}, skipping")));
         return Ok(());
     }
+    reject_nested("CREATE", cx)?;
     let known = if name == PLPGSQL.name { Some(&PLPGSQL) } else { extension::named(&name) };
-    let known = known.ok_or_else(|| not_available(&name))?;
-    if let Some(version) = create.version.as_ref().filter(|version| !known.has_version(version)) {
-        let message = format!(
-            "extension \"{name}\" has no installation script nor update path for version \"{version}\""
-        );
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
-    }
-    let denied = || {
-        SqlError::new(
-            SqlState::INSUFFICIENT_PRIVILEGE,
-            format!("permission denied to create extension \"{name}\""),
-        )
+    let Some(known) = known else {
+        return Box::pin(external::create(&files_of(&name, cx)?, create, dependents, cx)).await;
     };
-    if !known.is_trusted() && !cx.info.superuser {
-        return Err(denied().with_hint("Must be superuser to create this extension."));
+    if let Some(version) = create.version.as_ref().filter(|version| !known.has_version(version)) {
+        return Err(no_version(&name, version));
     }
-    let database = catalog.get(cx.info.database).ok_or_else(|| SqlError::internal("no database"))?;
-    let object = Object::of(database);
-    if object
-        .is_some_and(|o| !o.effective_privileges(catalog, cx.info.role).held.contains(Privileges::CREATE))
-    {
-        return Err(
-            denied().with_hint("Must have CREATE privilege on current database to create this extension.")
-        );
-    }
+    require_installer(&name, "create", known.is_trusted(), cx)?;
     if name == PLPGSQL.name {
         return language::create_plpgsql(cx).await;
     }
@@ -58,7 +55,9 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
         Some(schema) => new_schema(schema, cx)?,
         None => target(&ObjectName::from(vec![create.name.clone()]), cx)?.0,
     };
-    create_required(known, create, cx).await?;
+    if let Some(required) = known.requires() {
+        require(required, create, dependents, cx).await?;
+    }
     let extension = ExtensionDescriptor {
         oid: cx.node.next_oid().await?,
         database: cx.info.database,
@@ -67,6 +66,7 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
         schema,
         owner: cx.info.role,
         comment: Some(known.comment.to_owned()),
+        external: None,
     };
     let oid = extension.oid;
     change::create(cx, Descriptor::Extension(extension.clone())).await?;
@@ -74,17 +74,69 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
     run_script(known, oid, schema, cx).await
 }
 
-async fn create_required(known: &Known, given: &CreateExtension, cx: &mut ExecContext<'_>) -> Result<()> {
-    let is_missing = |name: &&str| cx.txn.catalog().snapshot().extension(name).is_none();
-    let Some(name) = known.requires().filter(is_missing) else { return Ok(()) };
-    if !given.cascade {
-        let message = format!("required extension \"{name}\" is not installed");
-        return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message)
-            .with_hint("Use CREATE EXTENSION ... CASCADE to install required extensions too."));
+fn reject_nested(verb: &str, cx: &ExecContext<'_>) -> Result<()> {
+    match cx.txn.catalog().snapshot().running_script() {
+        Some(_) => Err(SqlError::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            format!("nested {verb} EXTENSION is not supported"),
+        )),
+        None => Ok(()),
     }
-    let message = format!("installing required extension \"{name}\"");
-    cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
-    Box::pin(create(&CreateExtension { name: Ident::new(name), version: None, ..given.clone() }, cx)).await
+}
+
+fn no_version(name: &str, version: &str) -> SqlError {
+    let message =
+        format!("extension \"{name}\" has no installation script nor update path for version \"{version}\"");
+    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+}
+
+/// Fails with 42501 unless the role is a superuser, or the extension is trusted and the role has CREATE on the database.
+fn require_installer(name: &str, verb: &str, is_trusted: bool, cx: &ExecContext<'_>) -> Result<()> {
+    if cx.info.superuser || is_trusted && schema::require_create(cx).is_ok() {
+        return Ok(());
+    }
+    let needed = if is_trusted { "have CREATE privilege on current database" } else { "be superuser" };
+    Err(SqlError::new(
+        SqlState::INSUFFICIENT_PRIVILEGE,
+        format!("permission denied to {verb} extension \"{name}\""),
+    )
+    .with_hint(format!("Must {needed} to {verb} this extension.")))
+}
+
+/// Returns the OID of a required extension, or 42704.
+fn required(name: &str, cx: &ExecContext<'_>) -> Result<Oid> {
+    let installed = cx.txn.catalog().snapshot().extension(name).map(|it| it.oid);
+    installed.or(language::is_plpgsql(name, cx).then_some(PLPGSQL_EXTENSION)).ok_or_else(|| {
+        SqlError::new(SqlState::UNDEFINED_OBJECT, format!("required extension \"{name}\" is not installed"))
+    })
+}
+
+/// Installs a missing extension that `given` requires, if that has CASCADE.
+fn require<'f>(
+    name: &'f str,
+    given: &'f CreateExtension,
+    dependents: &'f [&'f str],
+    cx: &'f mut ExecContext<'_>,
+) -> Pin<Box<dyn Future<Output = Result<()>> + Send + 'f>> {
+    Box::pin(async move {
+        let (Err(missing), dependent) = (required(name, cx), fold(&given.name)) else { return Ok(()) };
+        if !given.cascade {
+            return Err(
+                missing.with_hint("Use CREATE EXTENSION ... CASCADE to install required extensions too.")
+            );
+        }
+        if dependents.contains(&name) {
+            let message =
+                format!("cyclic dependency detected between extensions \"{name}\" and \"{dependent}\"");
+            return Err(SqlError::new(SqlState::INVALID_RECURSION, message));
+        }
+        let message = format!("installing required extension \"{name}\"");
+        cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+        let create = CreateExtension { name: Ident::with_quote('"', name), version: None, ..given.clone() };
+        let mut dependents = dependents.to_vec();
+        dependents.push(&dependent);
+        create_for(&create, &dependents, cx).await
+    })
 }
 
 /// The installing role must not be able to replace the extension's objects, so the bootstrap superuser owns them all.
@@ -151,10 +203,14 @@ fn reject_taken(function: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<(
     Err(SqlError::new(SqlState::DUPLICATE_FUNCTION, message))
 }
 
-fn not_available(name: &str) -> SqlError {
-    let known: Vec<&str> = extension::ALL.iter().map(|known| known.name).collect();
-    SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, format!("extension \"{name}\" is not available"))
-        .with_hint(format!("PhantomDB has {}. See docs/limits.md.", known.join(", ")))
+fn files_of(name: &str, cx: &ExecContext<'_>) -> Result<ExtensionFiles> {
+    ExtensionFiles::find(&cx.info.sessions, name)?.ok_or_else(|| {
+        SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, format!("extension \"{name}\" is not available"))
+            .with_detail(
+                "It is not built in, and this node has no control file for it in its --extension-dir.",
+            )
+            .with_hint("pg_available_extensions lists the available ones. See docs/using/extensions.md.")
+    })
 }
 
 pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut ExecContext<'_>) -> Result<()> {
@@ -162,6 +218,12 @@ pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut Exec
     let mut extension = named(&name, cx)?;
     change::require_owner(cx, "extension", &name, extension.owner)?;
     match action {
+        AlterAction::AddMember(object) => member::add(extension, object, cx).await,
+        AlterAction::DropMember(object) => member::release(extension, object, cx).await,
+        AlterAction::Update(version) if extension.external.is_some() => {
+            reject_nested("ALTER", cx)?;
+            Box::pin(external::update(&files_of(&name, cx)?, &extension, version.as_deref(), cx)).await
+        }
         AlterAction::Update(version) => update(&extension, version.as_deref(), cx).await,
         AlterAction::SetSchema(schema) => {
             extension.schema = move_members(&extension, schema, cx).await?;
@@ -180,6 +242,16 @@ async fn update(extension: &ExtensionDescriptor, to: Option<&str>, cx: &mut Exec
         let updated = ExtensionDescriptor { version: known.version.to_owned(), ..extension.clone() };
         return change::replace(cx, Descriptor::Extension(updated)).await;
     }
+    report_no_update(extension, to, cx)
+}
+
+/// Fails with 22023 unless the extension already has the wanted version.
+fn report_no_update(
+    extension: &ExtensionDescriptor,
+    to: Option<&str>,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let (name, version) = (&extension.name, &extension.version);
     if let Some(to) = to.filter(|to| to != version) {
         let message =
             format!("extension \"{name}\" has no update path from version \"{version}\" to version \"{to}\"");
@@ -190,7 +262,7 @@ async fn update(extension: &ExtensionDescriptor, to: Option<&str>, cx: &mut Exec
     Ok(())
 }
 
-/// Moves an extension's functions and views to another schema.
+/// Moves an extension's members to another schema.
 async fn move_members(
     extension: &ExtensionDescriptor,
     schema: &Ident,
@@ -200,6 +272,7 @@ async fn move_members(
         same if schema_named(same, cx)? == extension.schema => return Ok(extension.schema),
         _ => new_schema(schema, cx)?,
     };
+    member::relocate(extension, schema, cx).await?;
     for mut function in functions_of(cx.txn.catalog().snapshot(), extension.oid) {
         function.schema = schema;
         reject_taken(&function, cx)?;

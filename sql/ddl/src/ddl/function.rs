@@ -46,6 +46,7 @@ pub(super) async fn add(
         return Err(SqlError::new(SqlState::DUPLICATE_FUNCTION, message));
     }
     change::require_owner(cx, "function", &existing.name, existing.owner)?;
+    super::extension::member::reject_foreign(existing.oid, cx)?;
     if existing.kind() != function.kind() {
         let kind = match existing.kind() {
             'p' => "a procedure",

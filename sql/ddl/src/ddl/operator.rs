@@ -70,6 +70,7 @@ async fn create(name: &OperatorName, given: &Parameters, cx: &mut ExecContext<'_
         Some(taken) => {
             match cx.txn.catalog().snapshot().operator(taken).filter(|it| it.function == Oid::NONE) {
                 Some(shell) => {
+                    super::extension::member::reject_foreign(taken, cx)?;
                     change::require_owner(cx, "operator", &shell.name, shell.owner).map(|()| taken)?
                 }
                 None => return Err(change::taken(&Descriptor::Operator(new))),

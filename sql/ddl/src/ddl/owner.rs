@@ -93,6 +93,7 @@ fn owner_without_acl(object: &Descriptor) -> Option<Oid> {
         Descriptor::TextSearchConfiguration(it) => Some(it.owner),
         Descriptor::TextSearchDictionary(it) => Some(it.owner),
         Descriptor::OperatorFamily(it) => Some(it.owner),
+        Descriptor::Extension(it) if it.external.is_some() => Some(it.owner),
         Descriptor::EventTrigger(it) => Some(it.owner),
         _ => None,
     }

@@ -23,7 +23,8 @@ pub(super) async fn create(
     let (name, owner) = name_and_owner(name, cx)?;
     reject_reserved(&name)?;
     let catalog = cx.txn.catalog().snapshot();
-    if if_not_exists && catalog.schema(&name).is_some() {
+    if if_not_exists && let Some(existing) = catalog.schema(&name) {
+        super::extension::member::reject_foreign(existing, cx)?;
         let message = format!("schema \"{name}\" already exists, skipping");
         cx.notice(SqlError::new(SqlState::DUPLICATE_SCHEMA, message));
         return Ok("CREATE SCHEMA");

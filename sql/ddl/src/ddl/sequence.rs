@@ -20,7 +20,8 @@ pub(super) async fn create(
     cx: &mut ExecContext<'_>,
 ) -> Result<&'static str> {
     let (schema, name) = temporary::target(name, is_temporary, cx).await?;
-    if if_not_exists && cx.txn.catalog().snapshot().relation(schema, &name).is_some() {
+    if if_not_exists && let Some(existing) = cx.txn.catalog().snapshot().relation(schema, &name) {
+        super::extension::member::reject_foreign(existing.oid(), cx)?;
         let message = format!("relation \"{name}\" already exists, skipping");
         cx.notice(SqlError::new(SqlState::DUPLICATE_TABLE, message));
         return Ok("CREATE SEQUENCE");

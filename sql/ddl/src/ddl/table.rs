@@ -18,7 +18,10 @@ pub(super) async fn create(create: &CreateTable, cx: &mut ExecContext<'_>) -> Re
     let at = create.name.0.first().and_then(|part| offset_of(part.as_ident()?.span));
     let target = temporary::target(&create.name, create.temporary, cx).await;
     let (schema, name) = target.map_err(|error| at.map_or(error.clone(), |at| error.at(at)))?;
-    if create.if_not_exists && cx.txn.catalog().snapshot().relation(schema, &name).is_some() {
+    if create.if_not_exists
+        && let Some(existing) = cx.txn.catalog().snapshot().relation(schema, &name)
+    {
+        super::extension::member::reject_foreign(existing.oid(), cx)?;
         let message = format!("relation \"{name}\" already exists, skipping");
         cx.notice(SqlError::new(SqlState::DUPLICATE_TABLE, message));
         return Ok(());

@@ -32,6 +32,7 @@ pub(super) async fn create(create: &CreateView, cx: &mut ExecContext<'_>) -> Res
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{name}\" is not a view")));
         };
         change::require_owner(cx, "view", &name, old.owner)?;
+        super::extension::member::reject_foreign(old.oid, cx)?;
         change::exclude_users(cx, &old.as_table()).await?;
         // An older build may have derived a modifier from the same query where this one derives none.
         let mut expected = old.columns.clone();

@@ -12,6 +12,8 @@ pub struct Configured {
     pub defaults: Vec<(String, String)>,
     /// Reads the file of access rules as it is now, whichever rules are in effect; `None`: the node has no such file.
     pub read_rules: Option<RulesReader>,
+    /// `--extension-dir`.
+    pub extension_dir: Option<std::path::PathBuf>,
 }
 
 pub type RulesReader = Arc<dyn Fn() -> Result<Vec<RuleRow>> + Send + Sync>;

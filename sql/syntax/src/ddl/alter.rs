@@ -90,8 +90,11 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
                 let version = if c.take(&["to"]) { Some(version(c)?) } else { None };
                 vec![AlterAction::Update(version)]
             }
-            ObjectKind::Extension if matches!(c.word(), Some("add" | "drop")) => {
-                return Err(SqlError::not_built("ALTER EXTENSION ADD and DROP"));
+            ObjectKind::Extension if c.take(&["add"]) => {
+                vec![AlterAction::AddMember(Box::new(super::named_object(c, "ALTER EXTENSION ADD")?))]
+            }
+            ObjectKind::Extension if c.take(&["drop"]) => {
+                vec![AlterAction::DropMember(Box::new(super::named_object(c, "ALTER EXTENSION DROP")?))]
             }
             ObjectKind::EventTrigger => vec![super::event_trigger::action(c)?],
             ObjectKind::TextSearchConfiguration => vec![super::text_search::configuration_action(c)?],

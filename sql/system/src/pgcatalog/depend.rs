@@ -68,6 +68,12 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             Descriptor::Extension(e) => {
                 rows.push(row((PG_EXTENSION, e.oid, 0), (PG_NAMESPACE, e.schema, 0), 'n'));
                 rows.extend(members(e));
+                let (own, Some(external)) = ((PG_EXTENSION, e.oid, 0), &e.external) else { continue };
+                rows.extend(external.requires.iter().map(|it| row(own, (PG_EXTENSION, *it, 0), 'n')));
+                let members = external.members.iter().filter_map(|member| {
+                    cx.catalog.get(*member).map_or(Some((PG_CAST, *member)), |it| address(it))
+                });
+                rows.extend(members.map(|(class, member)| row((class, member, 0), own, 'e')));
             }
             Descriptor::View(ViewDescriptor { oid, extension: Some(extension), .. }) => {
                 rows.push(row((PG_CLASS, *oid, 0), (PG_EXTENSION, *extension, 0), 'e'));

@@ -1,61 +1,139 @@
 //! Extensions: those that a database has, and those that it could have.
 
-use super::CatalogCx;
+use super::{CatalogCx, depend, privilege};
 use crate::catalog::builtin::Row;
-use crate::catalog::builtin::value::{flag, name, named, oid, optional};
-use crate::catalog::{Descriptor, ExtensionDescriptor, PLPGSQL_EXTENSION, VirtualTable};
+use crate::catalog::builtin::value::{flag, letter, name, named, oid, oids, optional, texts};
+use crate::catalog::{AclItem, ExtensionDescriptor, PLPGSQL_EXTENSION, VirtualTable};
 use crate::registry::extension::{ALL, Known, PLPGSQL};
+use crate::shared::extension_files::{Control, ExtensionFiles};
+use crate::types::{ArrayValue, Datum};
 use crate::{Oid, Result};
+use std::sync::Arc;
 
 /// The catalog `pg_extension`.
 pub(crate) const PG_EXTENSION: Oid = Oid(3079);
 
-fn created<'c>(cx: &'c CatalogCx<'_>) -> impl Iterator<Item = &'c ExtensionDescriptor> {
-    cx.catalog.objects().filter_map(|object| match &**object {
-        Descriptor::Extension(extension) => Some(extension),
-        _ => None,
-    })
-}
-
 /// `pg_extension`.
 pub(super) fn rows(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let row = |id, extension: &str, owner, schema, version: &str, relocatable| {
+    let row = |extension: &ExtensionDescriptor| {
+        let external = extension.external.as_ref();
+        let config = external.map(|it| &it.config).filter(|config| !config.is_empty());
         let known = [
-            ("oid", oid(id)),
-            ("extname", name(extension)),
-            ("extowner", oid(owner)),
-            ("extnamespace", oid(schema)),
-            ("extrelocatable", flag(relocatable)),
-            ("extversion", name(version)),
+            ("oid", oid(extension.oid)),
+            ("extname", name(&extension.name)),
+            ("extowner", oid(extension.owner)),
+            ("extnamespace", oid(extension.schema)),
+            (
+                "extrelocatable",
+                flag(external.map_or(extension.oid != PLPGSQL_EXTENSION, |it| it.relocatable)),
+            ),
+            ("extversion", name(&extension.version)),
+            ("extconfig", config.map_or(Datum::Null, |all| oids(all.iter().map(|(relation, _)| *relation)))),
+            (
+                "extcondition",
+                config.map_or(Datum::Null, |all| texts(all.iter().map(|(_, condition)| condition))),
+            ),
         ];
         named(view, &known)
     };
     // PL/pgSQL has no descriptor, but PostgreSQL's OID.
-    let own =
-        row(PLPGSQL_EXTENSION, PLPGSQL.name, Oid::BOOTSTRAP_ROLE, Oid::PG_CATALOG, PLPGSQL.version, false);
-    let created = created(cx).map(|e| row(e.oid, &e.name, e.owner, e.schema, &e.version, true));
-    Ok(cx.catalog.has_plpgsql().then_some(own).into_iter().chain(created).collect())
+    let plpgsql = cx.catalog.has_plpgsql().then(|| ExtensionDescriptor {
+        oid: PLPGSQL_EXTENSION,
+        database: cx.catalog.database,
+        name: PLPGSQL.name.to_owned(),
+        version: PLPGSQL.version.to_owned(),
+        schema: Oid::PG_CATALOG,
+        owner: Oid::BOOTSTRAP_ROLE,
+        comment: None,
+        external: None,
+    });
+    Ok(plpgsql.iter().chain(cx.catalog.extensions()).map(row).collect())
 }
 
-/// `pg_available_extensions` and `pg_available_extension_versions`.
-pub(super) fn available(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let row = |known: &Known| {
-        let is_own = known.name == PLPGSQL.name;
-        let installed = created(cx).find(|e| e.name == known.name).map(|e| e.version.as_str());
-        let installed = installed.or((is_own && cx.catalog.has_plpgsql()).then_some(known.version));
-        let known = [
-            ("name", name(known.name)),
-            ("default_version", name(known.version)),
-            ("installed_version", optional(installed)),
-            ("comment", name(known.comment)),
-            ("version", name(known.version)),
-            ("installed", flag(installed == Some(known.version))),
-            ("superuser", flag(true)),
-            ("trusted", flag(known.is_trusted())),
-            ("relocatable", flag(!is_own)),
-            ("schema", optional(is_own.then_some("pg_catalog"))),
-        ];
-        named(view, &known)
+/// Returns the rows of `pg_init_privs` for the members of external extensions, without the roles that are gone.
+pub(super) fn initial_privileges(cx: &CatalogCx<'_>) -> Vec<Row> {
+    let exists = |role: Oid| role < Oid::FIRST_USER || cx.catalog.role_by_oid(role).is_some();
+    let row = |(member, column, items): &(Oid, i16, Vec<AclItem>)| {
+        let (class, object) = depend::address(cx.catalog.get(*member)?)?;
+        let mut items = items.clone();
+        items.retain(|item| exists(item.grantee) && exists(item.grantor));
+        Some(vec![
+            oid(object),
+            oid(class),
+            Datum::Int4((*column).into()),
+            letter('e'),
+            privilege::acl(&cx.names(), Some(&items)),
+        ])
     };
-    Ok(ALL.iter().chain([&PLPGSQL]).map(row).collect())
+    cx.catalog.external_extensions().flat_map(|(_, it)| &it.initial_privileges).filter_map(row).collect()
+}
+
+/// `pg_available_extensions`.
+pub(super) fn available(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let external = all_files(cx)?.into_iter().map(|it| available_row(view, cx, &it.name, "", &it.control));
+    Ok(builtin_rows(view, cx).into_iter().chain(external).collect())
+}
+
+/// `pg_available_extension_versions`.
+pub(super) fn available_versions(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let mut rows = builtin_rows(view, cx);
+    for files in all_files(cx)? {
+        for version in files.versions().into_iter().filter(|version| files.install_path(version).is_some()) {
+            rows.push(available_row(view, cx, &files.name, version, &files.control_of(version)?));
+        }
+    }
+    Ok(rows)
+}
+
+fn all_files(cx: &CatalogCx<'_>) -> Result<Vec<ExtensionFiles>> {
+    let node = &cx.session.sessions;
+    ExtensionFiles::names(node)?
+        .iter()
+        .filter_map(|name| ExtensionFiles::find(node, name).transpose())
+        .collect()
+}
+
+fn builtin_rows(view: &VirtualTable, cx: &CatalogCx<'_>) -> Vec<Row> {
+    let row = |known: &Known| {
+        let control = Control {
+            default_version: Some(known.version.to_owned()),
+            comment: Some(known.comment.to_owned()),
+            schema: (known.name == PLPGSQL.name).then(|| "pg_catalog".to_owned()),
+            requires: Vec::from_iter(known.requires().map(str::to_owned)),
+            relocatable: known.name != PLPGSQL.name,
+            superuser: true,
+            trusted: known.is_trusted(),
+            directory: None,
+        };
+        available_row(view, cx, known.name, known.version, &control)
+    };
+    ALL.iter().chain([&PLPGSQL]).map(row).collect()
+}
+
+/// Returns a row of either view.
+fn available_row(
+    view: &VirtualTable,
+    cx: &CatalogCx<'_>,
+    extension: &str,
+    version: &str,
+    control: &Control,
+) -> Row {
+    let plpgsql = (extension == PLPGSQL.name && cx.catalog.has_plpgsql()).then_some(PLPGSQL.version);
+    let installed = cx.catalog.extension(extension).map(|it| it.version.as_str()).or(plpgsql);
+    let requires =
+        Datum::Array(Arc::new(ArrayValue::of(Oid::NAME, control.requires.iter().map(name).collect())));
+    let known = [
+        ("name", name(extension)),
+        ("default_version", optional(control.default_version.as_ref())),
+        ("installed_version", optional(installed)),
+        ("comment", optional(control.comment.as_ref())),
+        ("version", name(version)),
+        ("installed", flag(installed == Some(version))),
+        ("superuser", flag(control.superuser)),
+        ("trusted", flag(control.trusted)),
+        ("relocatable", flag(control.relocatable)),
+        ("schema", optional(control.schema.as_ref())),
+        ("requires", if control.requires.is_empty() { Datum::Null } else { requires }),
+    ];
+    named(view, &known)
 }

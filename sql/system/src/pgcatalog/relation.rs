@@ -130,6 +130,7 @@ pub(super) fn first_privileges(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         let class = if matches!(object, Descriptor::View(_)) { PG_CLASS } else { PG_PROC };
         Some(vec![oid(object.oid()), oid(class), Datum::Int4(0), letter('e'), acl])
     }));
+    all.extend(super::extension::initial_privileges(cx));
     Ok(all)
 }
 

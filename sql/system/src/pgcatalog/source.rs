@@ -45,7 +45,7 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_attribute", VirtualSource::Keyed(attribute::rows, 0)),
     ("pg_auth_members", VirtualSource::Computed(role::members)),
     ("pg_authid", VirtualSource::Computed(role::authid)),
-    ("pg_available_extension_versions", VirtualSource::Shared(extension::available)),
+    ("pg_available_extension_versions", VirtualSource::Shared(extension::available_versions)),
     ("pg_available_extensions", VirtualSource::Shared(extension::available)),
     ("pg_backup_schedules", VirtualSource::Shared(backups::schedules)),
     ("pg_captures", VirtualSource::History),

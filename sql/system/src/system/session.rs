@@ -117,6 +117,25 @@ fn set_config(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(Datum::text(shown))
 }
 
+/// Marks a table or sequence of the extension whose script is running as one whose rows `pg_dump` writes.
+fn extension_config_dump(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (extension, script) = cx.catalog.running_script().ok_or_else(|| {
+        let message =
+            "pg_extension_config_dump() can only be called from an SQL script executed by CREATE EXTENSION";
+        SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+    })?;
+    let relation = args::oid(&args[0])?;
+    let name = cx.names().relation_shown(relation).ok_or_else(|| {
+        SqlError::new(SqlState::UNDEFINED_TABLE, format!("OID {relation} does not refer to a table"))
+    })?;
+    if cx.catalog.owning_extension(relation).is_none_or(|owner| owner.oid != extension.oid) {
+        let message = format!("table \"{name}\" is not a member of the extension being created");
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
+    }
+    script.lock().config.push((relation, text(&args[1])?.to_owned()));
+    Ok(Datum::text(""))
+}
+
 /// Requests the sleep; the executor waits.
 fn sleep(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     /// Longer sleeps end after this time: a century.
@@ -223,6 +242,7 @@ fn port(end: Option<SocketAddr>) -> Result<Datum> {
 pub(crate) const TABLE: Table = &[
     ("nameconcatoid", name_with_oid),
     ("pg_sleep", sleep),
+    ("pg_extension_config_dump", extension_config_dump),
     ("pg_notify", notify),
     ("current_query", |cx, _| Ok(activity(cx).map_or(Datum::Null, |own| Datum::text(own.query)))),
     ("set_config_by_name", set_config),

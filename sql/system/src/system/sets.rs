@@ -25,17 +25,8 @@ pub(crate) const SETS: SetTable = &[
     ("ts_token_type_byid", token_types),
     ("ts_token_type_byname", token_types),
     // What views show.
-    ("pg_available_extension_versions", |cx, _| of_view(cx, "pg_available_extension_versions", 8)),
-    ("pg_available_extensions", |cx, _| {
-        let own = |row: Row| {
-            let [name, version, _, comment] =
-                <[Datum; 4]>::try_from(row).unwrap_or([const { Datum::Null }; 4]);
-            Datum::record(vec![(Oid::NAME, name), (Oid::TEXT, version), (Oid::TEXT, comment)])
-        };
-        let view = virtual_table("pg_catalog", "pg_available_extensions");
-        let rows = view.map_or(Ok(vec![]), |view| source::rows(view, &cx.catalog_cx()))?;
-        Ok(Box::new(rows.into_iter().map(own).map(Ok)))
-    }),
+    ("pg_available_extension_versions", |cx, _| without_installed(cx, "pg_available_extension_versions")),
+    ("pg_available_extensions", |cx, _| without_installed(cx, "pg_available_extensions")),
     ("pg_cursor", |cx, _| of_view(cx, "pg_cursors", 6)),
     ("pg_lock_status", |cx, _| of_view(cx, "pg_locks", 16)),
     ("pg_prepared_statement", |cx, _| of_view(cx, "pg_prepared_statements", 7)),
@@ -70,6 +61,15 @@ fn sequence_data(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Rows> {
         None => vec![Datum::record(vec![(Oid::INT8, Datum::Null), (Oid::BOOL, Datum::Null)])],
     };
     Ok(Box::new(rows.into_iter().map(Ok)))
+}
+
+/// Returns the rows of a view of available extensions without its third column, which says what the database has.
+fn without_installed(cx: &SystemContext<'_>, view: &str) -> Result<Rows> {
+    Ok(Box::new(of_view(cx, view, usize::MAX)?.map(|row| {
+        let mut fields = crate::functions::args::record(&row?)?.fields.clone();
+        fields.remove(2);
+        Ok(Datum::record(fields))
+    })))
 }
 
 /// The first columns of a view's rows.

@@ -4,6 +4,7 @@ use super::{Dependent, Object, column_type, through_array};
 use crate::access::ExecContext;
 use crate::bind::{Names, function_shown};
 use crate::catalog::{Descriptor, PLPGSQL_EXTENSION};
+use crate::ddl::extension::member::as_object;
 use crate::oid::derived;
 use crate::pgcatalog::class_shown;
 use crate::quote::quote_identifier;
@@ -114,7 +115,7 @@ pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
 /// Reports 2BP01 for an object that goes only with the one that has brought it.
 pub(in crate::ddl) fn required_by(part: Oid, whole: Oid, cx: &ExecContext<'_>) -> SqlError {
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
-    let [part, whole] = [part, whole].map(|oid| describe(&names, Object::Whole(oid)));
+    let [part, whole] = [part, whole].map(|oid| describe(&names, as_object(oid, names.catalog)));
     SqlError::new(
         SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
         format!("cannot drop {part} because {whole} requires it"),

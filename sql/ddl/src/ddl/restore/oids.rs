@@ -103,7 +103,15 @@ impl Visitor<'_> {
             Descriptor::TextSearchDictionary(it) => self.all([&mut it.oid, &mut it.schema]),
             Descriptor::Saga(it) => self.all([&mut it.oid, &mut it.schema]),
             Descriptor::Collation(it) => self.all([&mut it.oid, &mut it.schema]),
-            Descriptor::Extension(it) => self.all([&mut it.oid, &mut it.schema]),
+            Descriptor::Extension(it) => {
+                self.all([&mut it.oid, &mut it.schema]);
+                let Some(external) = &mut it.external else { return };
+                let mut members = Vec::from_iter(external.members.iter().copied());
+                self.all(members.iter_mut().chain(&mut external.requires));
+                external.members = members.into_iter().collect();
+                self.all(external.config.iter_mut().map(|(relation, _)| relation));
+                self.all(external.initial_privileges.iter_mut().map(|(object, ..)| object));
+            }
             Descriptor::Sequence(it) => {
                 self.all([&mut it.oid, &mut it.schema]);
                 self.all(it.owned_by.as_mut().map(|(table, _)| table));

@@ -72,6 +72,10 @@ impl<'s> Roles<'s> {
         match object {
             Descriptor::Table(table) => self.table(table)?,
             Descriptor::View(view) => self.columns(&mut view.columns, owner),
+            Descriptor::Extension(extension) => {
+                let initial = extension.external.iter_mut().flat_map(|it| &mut it.initial_privileges);
+                initial.for_each(|(_, _, items)| self.privileges(items, owner));
+            }
             Descriptor::Schema(schema) => self.defaults(&mut schema.default_acls),
             Descriptor::Database(database) => {
                 self.defaults(&mut database.default_acls);
