@@ -166,7 +166,7 @@ impl Execution {
                 Box::pin(rewritten::run(state, plan, steps, params, cx, max_rows, sink))
             }
             (ExecutionState::Ddl, PlanKind::Ddl(statement)) => {
-                Box::pin(ddl::run(statement, cx).map_ok(Progress::Done))
+                Box::pin(ddl::run(statement, params, cx).map_ok(Progress::Done))
             }
             (ExecutionState::Explain(state), PlanKind::Explain(explained)) => {
                 Box::pin(explain::run(state, explained, params, cx, max_rows, sink))

@@ -104,5 +104,5 @@ pub use language::require_usage as require_language;
 pub use migrate::migrate;
 pub use restore::database_scope;
 pub use schema::create_own as create_own_schema;
-pub use statement::run;
+pub use statement::run_plan;
 pub use temporary::{at_commit, discard as discard_temporary};

@@ -169,7 +169,7 @@ pub enum PlanKind {
     Parts(Box<PartsPlan>),
     /// A modification that has fired rules.
     Rewritten(Box<RewrittenPlan>),
-    Ddl(Box<Statement>),
+    Ddl(Box<DdlPlan>),
     Explain(Box<ExplainPlan>),
     /// The role may not run it. PostgreSQL says so when the statement starts, not when it is prepared.
     Denied(SqlError),
@@ -177,6 +177,22 @@ pub enum PlanKind {
     Call(Box<CallPlan>),
     /// CALL.
     Procedure(Box<ProcedurePlan>),
+}
+
+/// A statement that is bound when it runs. It dereferences to that statement.
+#[derive(Debug)]
+pub struct DdlPlan {
+    pub statement: Statement,
+    /// Only the query of CREATE TABLE AS can use them.
+    pub params: crate::bind::ParamTypes,
+}
+
+impl std::ops::Deref for DdlPlan {
+    type Target = Statement;
+
+    fn deref(&self) -> &Statement {
+        &self.statement
+    }
 }
 
 impl Plan {

@@ -2,13 +2,15 @@
 
 use crate::access::ExecContext;
 use crate::log::audit::Entry;
+use crate::plan::DdlPlan;
 use crate::syntax::access::{AccessStatement, Grant, Targets};
 use crate::syntax::ddl::{CommentOn, ObjectKind};
-use crate::syntax::{Body, DdlStatement, Statement};
+use crate::syntax::{Body, DdlStatement};
+use crate::types::Datum;
 use crate::{Result, ddl, plpgsql, saga, words};
 
 /// Runs one; its command tag.
-pub(super) async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<String> {
+pub(super) async fn run(statement: &DdlPlan, params: &[Datum], cx: &mut ExecContext<'_>) -> Result<String> {
     if let Body::OwnDdl(definition) = &statement.body
         && let DdlStatement::Do(text) = &**definition
     {
@@ -20,14 +22,14 @@ pub(super) async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Resu
         return Box::pin(super::utility::run(statement, cx)).await.map(str::to_owned);
     }
     let entry = Entry::begin(statement, cx.info);
-    let ran = define(statement, cx).await;
+    let ran = define(statement, params, cx).await;
     if let Some(entry) = entry {
         cx.txn.audit.add(entry, &ran);
     }
     ran
 }
 
-async fn define(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<String> {
+async fn define(statement: &DdlPlan, params: &[Datum], cx: &mut ExecContext<'_>) -> Result<String> {
     if let Some(tag) = ddl::event_trigger::tag_of(statement) {
         cx.txn.check_writable(format_args!("{tag}"))?;
     }
@@ -40,9 +42,9 @@ async fn define(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<Strin
         return saga::create(create, cx).await.map(|()| "CREATE SAGA".into());
     }
     if cx.txn.catalog().snapshot().event_triggers().next().is_some() {
-        return Box::pin(super::event_trigger::around(statement, cx)).await;
+        return Box::pin(super::event_trigger::around(statement, params, cx)).await;
     }
-    ddl::run(statement, cx).await
+    ddl::run_plan(statement, params, cx).await
 }
 
 fn names_saga(body: &Body) -> bool {

@@ -4,17 +4,22 @@ use crate::access::{ExecContext, MayEnd, Steps, Variables};
 use crate::catalog::DdlEvent;
 use crate::ddl::event_trigger::{Report, tag_of};
 use crate::info::event::FiredEvent;
-use crate::syntax::{Body, Statement};
+use crate::plan::DdlPlan;
+use crate::syntax::Body;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, ddl, plpgsql};
 use sqlparser::ast::Statement as Ast;
 
 /// Runs a statement in a database that has event triggers; its command tag.
-pub(super) async fn around(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<String> {
-    let Some(tag) = tag_of(statement) else { return ddl::run(statement, cx).await };
+pub(super) async fn around(
+    statement: &DdlPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<String> {
+    let Some(tag) = tag_of(statement) else { return ddl::run_plan(statement, params, cx).await };
     let is_replica = cx.info.plan_settings().is_replica;
     if !cx.txn.catalog().snapshot().event_triggers().any(|it| it.runs(it.event, &tag, is_replica)) {
-        return ddl::run(statement, cx).await;
+        return ddl::run_plan(statement, params, cx).await;
     }
     // A job could fail after the triggers' work has been committed.
     if !matches!(&statement.body, Body::Ddl(ast) if matches!(&**ast, Ast::CreateIndex(index) if index.concurrently))
@@ -23,7 +28,7 @@ pub(super) async fn around(statement: &Statement, cx: &mut ExecContext<'_>) -> R
     }
     fire(DdlEvent::DdlCommandStart, &tag, FiredEvent { commands: vec![], dropped: None }, cx).await?;
     let report = Report::begin(&statement.body, &tag, cx);
-    let done = ddl::run(statement, cx).await?;
+    let done = ddl::run_plan(statement, params, cx).await?;
     // Both are taken before a trigger changes the catalog.
     let (commands, dropped) = (report.commands(cx), report.dropped(cx));
     if !dropped.is_empty() {

@@ -136,8 +136,7 @@ async fn measure(
     let mut instrument = Instrument::at_depth(cx.depth);
     (instrument.sample, instrument.plans_itself) = (explain.options.sample, explain.creation.is_some());
     let (outer, begun) = (cx.txn.instrument.replace(instrument), Instant::now());
-    let (plan, params) =
-        explain.creation.as_ref().map_or((&explain.plan, params), |creation| (creation, &[]));
+    let plan = explain.creation.as_ref().unwrap_or(&explain.plan);
     let ran = cx.runner.run_plan(plan, params.to_vec(), cx, &mut Discard).await;
     let instrument = std::mem::replace(&mut cx.txn.instrument, outer);
     ran.map(|_| (instrument.unwrap_or_default(), begun.elapsed()))

@@ -6,10 +6,11 @@ use super::table::{check_options, new_table, persistence, set_layout};
 use super::tablespace::assign;
 use super::{change, temporary, truncate, view};
 use crate::access::{ExecContext, RowSink};
-use crate::bind::rebind_stored;
-use crate::catalog::{Descriptor, MaterializedView, TableDescriptor, schema_name};
+use crate::bind::{BindContext, ParamTypes, bind_stored, bind_unread, rebind_stored};
+use crate::catalog::{Descriptor, MaterializedView, StoredQuery, TableDescriptor, schema_name};
 use crate::ir::{
-    FromColumn, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Modify, ModifyKind, Query,
+    ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Modify, ModifyKind, Query,
+    rewrite,
 };
 use crate::plan::{Around, CostClass, Locks, ModifyPlan, Plan, PlanContext, PlanKind, plan_modify};
 use crate::privilege::need;
@@ -20,7 +21,12 @@ use sqlparser::ast::ObjectName;
 use std::sync::Arc;
 use txn::TableMode;
 
-pub(super) async fn create(create: &CreateTableAs, cx: &mut ExecContext<'_>) -> Result<String> {
+pub(super) async fn create(
+    create: &CreateTableAs,
+    params: ParamTypes,
+    values: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<String> {
     let without_rows = if create.materialized { "CREATE MATERIALIZED VIEW" } else { "CREATE TABLE AS" };
     let (schema, name) = temporary::target(&create.name, create.temporary, cx).await?;
     if create.if_not_exists
@@ -31,11 +37,7 @@ pub(super) async fn create(create: &CreateTableAs, cx: &mut ExecContext<'_>) -> 
         cx.notice(SqlError::new(SqlState::DUPLICATE_TABLE, message));
         return Ok(without_rows.to_owned());
     }
-    if matches!(create.query.body, crate::syntax::Body::Session(_)) {
-        return Err(SqlError::not_built("CREATE TABLE AS EXECUTE in a function"));
-    }
-    let (query, stored) =
-        if create.with_data { view::bound(cx, &create.query)? } else { view::unread(cx, &create.query)? };
+    let (query, stored) = bound(create, params, values, cx)?;
     if create.materialized && view::reads_temporary(cx, &stored) {
         let message = "materialized views must not use temporary tables or views";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
@@ -69,6 +71,31 @@ pub(super) async fn create(create: &CreateTableAs, cx: &mut ExecContext<'_>) -> 
         false => fill(cx, oid, query).await?,
     };
     Ok(format!("SELECT {rows}"))
+}
+
+/// Binds the query, with constants in the places of its parameters or of a function's variables.
+fn bound(
+    create: &CreateTableAs,
+    mut params: ParamTypes,
+    values: &[Datum],
+    cx: &ExecContext<'_>,
+) -> Result<(Query, StoredQuery)> {
+    let (catalog, bind) =
+        (cx.txn.catalog().snapshot(), if create.with_data { bind_stored } else { bind_unread });
+    let mut bind_cx =
+        BindContext { catalog, search_path: &cx.info.search_path, session: cx.info, params: &mut params };
+    let (mut query, stored) = bind(&mut bind_cx, &create.query)?;
+    rewrite::query(&mut query, 0, &mut |expr, _| {
+        let ExprKind::Param(n) = expr.kind else { return Ok(()) };
+        let missing = || SqlError::new(SqlState::UNDEFINED_PARAMETER, format!("there is no parameter ${n}"));
+        expr.kind = ExprKind::Const(values.get(usize::from(n) - 1).ok_or_else(missing)?.clone());
+        if create.materialized {
+            let message = "materialized views may not be defined using bound parameters";
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        Ok(())
+    })?;
+    view::for_storage(cx, (query, stored))
 }
 
 /// REFRESH MATERIALIZED VIEW: the rows come into fresh storage, and take the old ones' place at commit. They are what the

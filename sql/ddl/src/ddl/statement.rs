@@ -11,15 +11,27 @@ use super::{
     trigger, truncate, view,
 };
 use crate::access::{ExecContext, Steps};
+use crate::plan::DdlPlan;
 use crate::syntax::access::AccessStatement;
 use crate::syntax::ddl::{AlterAction, ObjectKind};
 use crate::syntax::{Body, DdlStatement, Statement};
+use crate::types::Datum;
 use crate::{Result, SqlError};
 use sqlparser::ast::{ObjectName, Statement as Ast};
 use std::pin::Pin;
 
-/// Runs one DDL statement; its command tag.
-pub async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<String> {
+/// Runs one DDL statement with the values of its parameters, and returns its command tag.
+pub async fn run_plan(plan: &DdlPlan, values: &[Datum], cx: &mut ExecContext<'_>) -> Result<String> {
+    match &plan.body {
+        Body::OwnDdl(definition) if let DdlStatement::CreateTableAs(create) = &**definition => {
+            create_as::create(create, plan.params.clone(), values, cx).await
+        }
+        _ => run(plan, cx).await,
+    }
+}
+
+/// Runs a statement without parameters.
+pub(super) async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<String> {
     match &statement.body {
         Body::Ddl(ast) => read_by_crate(ast, cx).await,
         Body::OwnDdl(definition) => read_by_us(definition, cx).await,
@@ -95,7 +107,9 @@ async fn read_by_us(definition: &DdlStatement, cx: &mut ExecContext<'_>) -> Resu
         DdlStatement::CreateTable(create) => {
             Box::pin(table::create(create, cx)).await.map(|()| "CREATE TABLE")?
         }
-        DdlStatement::CreateTableAs(create) => return create_as::create(create, cx).await,
+        DdlStatement::CreateTableAs(create) => {
+            return create_as::create(create, Default::default(), &[], cx).await;
+        }
         DdlStatement::CreateSchema { schema, elements } => {
             Box::pin(filled_schema(schema, elements, cx)).await.map(|()| "CREATE SCHEMA")?
         }

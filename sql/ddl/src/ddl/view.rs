@@ -135,7 +135,7 @@ pub(super) fn unread(cx: &ExecContext<'_>, query: &Statement) -> Result<(Query, 
     for_storage(cx, with_binder(cx, |bind_cx| bind_unread(bind_cx, query))?)
 }
 
-fn for_storage(
+pub(super) fn for_storage(
     cx: &ExecContext<'_>,
     (query, mut stored): (Query, StoredQuery),
 ) -> Result<(Query, StoredQuery)> {

@@ -78,7 +78,21 @@ pub(crate) fn prepare_with(
             }
         }
         Body::Ddl(_) | Body::OwnDdl(_) | Body::Access(_) | Body::Session(_) => {
-            (PlanKind::Ddl(Box::new(statement.clone())), None)
+            if let Body::OwnDdl(definition) = &statement.body
+                && let crate::syntax::DdlStatement::CreateTableAs(create) = &**definition
+                && matches!(create.query.body, Body::Bindable(_))
+                && create.query.has_params()
+            {
+                // The client needs the types of the parameters before it runs the statement.
+                bind::bind_unread(&mut cx.bind_context(&mut types), &create.query)?;
+            }
+            (
+                PlanKind::Ddl(Box::new(super::DdlPlan {
+                    statement: statement.clone(),
+                    params: types.clone(),
+                })),
+                None,
+            )
         }
         Body::Explain(_) | Body::Copy(_) => {
             return Err(SqlError::internal("COPY is not planned here"));

@@ -11,7 +11,7 @@ use crate::quote::quote_identifier;
 use crate::settings::{NoticeLevel, notice_level};
 use crate::shared::extension_files::Control;
 use crate::syntax::alone::runs_alone;
-use crate::syntax::{self, Body, Fragment, Statement};
+use crate::syntax::{self, Body, DdlStatement, Fragment, Statement};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
@@ -52,9 +52,11 @@ async fn run_all(statements: &[Statement], start: &PlanContext, cx: &mut ExecCon
 }
 
 async fn run_one(statement: &Statement, start: &PlanContext, cx: &mut ExecContext<'_>) -> Result<()> {
-    if matches!(statement.body, Body::Ddl(_) | Body::OwnDdl(_) | Body::Access(_))
-        && runs_alone(statement).is_none()
-    {
+    let only_defines = match &statement.body {
+        Body::OwnDdl(definition) => !matches!(**definition, DdlStatement::CreateTableAs(_)),
+        other => matches!(other, Body::Ddl(_) | Body::Access(_)),
+    };
+    if only_defines && runs_alone(statement).is_none() {
         // DDL is bound when it runs. A plan that held the newest catalog would make each statement copy that.
         let plan = plan::prepare(start, statement, &[])?;
         cx.txn.start_fresh_statement(cx.node).await?;

@@ -47,9 +47,6 @@ impl ExplainPlan {
                 return Err(SqlError::not_built("EXPLAIN of EXECUTE and of DECLARE"));
             }
             Body::OwnDdl(definition) if let DdlStatement::CreateTableAs(create) = &**definition => {
-                if matches!(create.query.body, Body::Session(_)) {
-                    return Err(SqlError::not_built("CREATE TABLE AS EXECUTE in a function"));
-                }
                 (&*create.query, Some(prepare_with(cx, &explain.statement, types.clone())?))
             }
             _ => (&explain.statement, None),
