@@ -110,7 +110,8 @@ pub(super) const SET_FUNCTION_GROUPS: &[SetTable] = &[
 pub fn scalar(function: Oid) -> Option<ScalarFn> {
     static KERNELS: LazyLock<FxHashMap<Oid, ScalarFn>> = LazyLock::new(|| {
         let senders = Registry::get().types().iter().map(|ty| (ty.send, any::send as ScalarFn));
-        by_oid(lines())
+        any::text_functions()
+            .chain(by_oid(lines()))
             .chain(senders)
             .chain(BY_OID.iter().map(|(oid, kernel)| (Oid(*oid), *kernel)))
             .collect()

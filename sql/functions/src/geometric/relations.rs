@@ -45,6 +45,14 @@ fn polygons_overlap(a: &[Point], b: &[Point]) -> bool {
     begins_in(a, b) || begins_in(b, a) || sides(a).any(|one| sides(b).any(|other| segments_meet(one, other)))
 }
 
+/// Whether two polygons have the same corners, from any start and in either direction.
+fn is_same_polygon(a: &[Point], b: &[Point]) -> bool {
+    let is_same = |(p, q): (&Point, &Point)| same(p.x, q.x) && same(p.y, q.y);
+    let mut rotations = (0..b.len()).map(|start| b[start..].iter().chain(&b[..start]));
+    a.len() == b.len()
+        && rotations.any(|b| a.iter().zip(b.clone()).all(is_same) || a.iter().zip(b.rev()).all(is_same))
+}
+
 /// Paths are ordered by their number of points.
 fn compare_paths(cx: &KernelContext<'_>, args: &[Datum], test: fn(Ordering) -> bool) -> Result<Datum> {
     Ok(Datum::Bool(test(polygon_of(cx, args, 0)?.len().cmp(&polygon_of(cx, args, 1)?.len()))))
@@ -102,6 +110,9 @@ pub(crate) const TABLE: Table = &[
     ("box_circle", |_, args| {
         let (high, low) = corners(&args[0])?;
         Ok(Shape::Circle(centre(high, low), distance(centre(high, low), high)).datum())
+    }),
+    ("poly_same", |cx, args| {
+        Ok(Datum::Bool(is_same_polygon(&polygon_of(cx, args, 0)?, &polygon_of(cx, args, 1)?)))
     }),
     ("poly_overlap", |cx, args| {
         Ok(Datum::Bool(polygons_overlap(&polygon_of(cx, args, 0)?, &polygon_of(cx, args, 1)?)))

@@ -49,14 +49,18 @@ pub enum Back {
 
 impl Back {
     /// For SCROLL, NO SCROLL or neither. With neither, only rows that come in the order of their keys can be read again: others
-    /// are kept if a LIMIT bounds them, or go `otherwise`.
+    /// are kept if they are sorted or a LIMIT bounds them, or go `otherwise`.
     pub fn of(scroll: Option<bool>, plan: &Plan, otherwise: Back) -> Back {
         match (scroll, &plan.kind) {
             (Some(true), _) => Back::Buffered,
             (Some(false), _) => Back::Never,
             _ if !only_reads(plan) => Back::Never,
             (None, PlanKind::Select(_) | PlanKind::PartitionTree(_)) => Back::Restart,
-            (None, PlanKind::Query(plan)) if plan.query.limit.is_some() => Back::Buffered,
+            (None, PlanKind::Query(plan))
+                if plan.query.limit.is_some() || !plan.query.order_by.is_empty() =>
+            {
+                Back::Buffered
+            }
             (None, _) => otherwise,
         }
     }
