@@ -4,6 +4,7 @@ use super::random::Random;
 use sql_types::types::format::OutputFormat;
 use sql_types::types::locale::{Collation, Ctype};
 use sql_types::types::{Datum, Io, TypeLookup, TypeRef};
+use sql_types::version::Behavior;
 use sql_types::{Oid, Result};
 
 /// A scalar function. The caller returns NULL for a strict function with a NULL argument, so such a kernel never sees one.
@@ -73,6 +74,10 @@ pub struct KernelContext<'a> {
 }
 
 impl KernelContext<'_> {
+    pub fn behavior(&self) -> &'static Behavior {
+        self.fmt.postgres_version.behavior()
+    }
+
     /// Reads and prints values under the caller's settings and catalog.
     pub fn io(&self) -> Io<'_> {
         Io { fmt: self.fmt, lookup: self.caller, now: Some(self.caller.transaction_start()) }

@@ -35,6 +35,10 @@ fn out_of_range(what: &str) -> SqlError {
     SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, format!("{what} out of range"))
 }
 
+fn overflow(message: &str) -> SqlError {
+    SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, message)
+}
+
 fn finite(micros: i64) -> bool {
     !matches!(micros, i64::MIN | i64::MAX)
 }
@@ -114,6 +118,13 @@ fn add_calendar(local: i64, span: Interval) -> Option<i64> {
 
 /// A timestamp and an interval. With a zone the timestamp is an instant, and months and days count on that calendar.
 pub fn add_interval(zone: Option<&TimeZone>, micros: i64, span: Interval) -> Result<i64> {
+    if !span.is_finite() {
+        return if finite(micros) || micros == span.micros {
+            Ok(span.micros)
+        } else {
+            Err(out_of_range("timestamp"))
+        };
+    }
     if !finite(micros) {
         return Ok(micros);
     }
@@ -136,6 +147,7 @@ fn shift(cx: &KernelContext<'_>, value: &Datum, ty: Oid, span: Interval) -> Resu
             let zone = (ty == Oid::TIMESTAMPTZ).then_some(&cx.fmt.time_zone);
             add_interval(zone, *micros, span).map(Datum::Timestamp)
         }
+        _ if !span.is_finite() => Err(overflow("cannot add infinite interval to time")),
         Datum::Time(micros) => {
             Ok(Datum::Time((micros + span.micros % MICROS_PER_DAY).rem_euclid(MICROS_PER_DAY)))
         }
@@ -162,13 +174,25 @@ pub(super) fn swap_pl_interval(cx: &KernelContext<'_>, args: &[Datum]) -> Result
     shift(cx, &args[1], cx.arg_type(1), interval(&args[0])?)
 }
 
-fn timestamp_minus(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+/// The difference of two timestamps, one or both of which are infinite. `refusal` is the message of PostgreSQL 15.
+fn infinite_difference(cx: &KernelContext<'_>, a: i64, b: i64, refusal: &str) -> Result<Datum> {
+    match cx.behavior().has_infinite_intervals {
+        false => Err(overflow(refusal)),
+        true if a == b => Err(out_of_range("interval")),
+        true => Ok(Datum::Interval(Interval::infinity(a > b))),
+    }
+}
+
+fn timestamp_minus(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (a, b) = (timestamp(&args[0])?, timestamp(&args[1])?);
     if !finite(a) || !finite(b) {
-        return Err(SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "cannot subtract infinite timestamps"));
+        return infinite_difference(cx, a, b, "cannot subtract infinite timestamps");
     }
-    // The ends of the range are further apart than an interval's time reaches: PostgreSQL wraps there.
-    let micros = a.wrapping_sub(b);
+    // The ends of the range are further apart than an interval's time reaches: PostgreSQL 15 wraps there.
+    let (micros, wraps) = a.overflowing_sub(b);
+    if wraps && cx.behavior().checks_datetimes_strictly {
+        return Err(out_of_range("interval"));
+    }
     Ok(Datum::Interval(Interval {
         months: 0,
         days: (micros / MICROS_PER_DAY) as i32,
@@ -177,9 +201,9 @@ fn timestamp_minus(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 /// The difference of two local times in years, months, days and time.
-fn age_between(a: i64, b: i64) -> Result<Datum> {
+fn age_between(cx: &KernelContext<'_>, a: i64, b: i64) -> Result<Datum> {
     if !finite(a) || !finite(b) {
-        return Err(out_of_range("timestamp"));
+        return infinite_difference(cx, a, b, "timestamp out of range");
     }
     let (later, earlier) = if a >= b { (a, b) } else { (b, a) };
     let (l, e) = (split_timestamp(later), split_timestamp(earlier));
@@ -204,12 +228,12 @@ fn age_between(a: i64, b: i64) -> Result<Datum> {
     Ok(Datum::Interval(if a >= b { value } else { negated(value)? }))
 }
 
-fn age2(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    age_between(timestamp(&args[0])?, timestamp(&args[1])?)
+fn age2(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    age_between(cx, timestamp(&args[0])?, timestamp(&args[1])?)
 }
 
 fn age2_instant(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    age_between(to_local(cx, timestamp(&args[0])?), to_local(cx, timestamp(&args[1])?))
+    age_between(cx, to_local(cx, timestamp(&args[0])?), to_local(cx, timestamp(&args[1])?))
 }
 
 /// The age at today's midnight.
@@ -217,7 +241,7 @@ pub(super) fn age1(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let today = to_local(cx, cx.caller.transaction_start()).div_euclid(MICROS_PER_DAY) * MICROS_PER_DAY;
     let value = timestamp(&args[0])?;
     let local = if cx.arg_type(0) == Oid::TIMESTAMPTZ { to_local(cx, value) } else { value };
-    age_between(today, local)
+    age_between(cx, today, local)
 }
 
 fn time_of(micros: i64) -> Datum {
@@ -250,7 +274,7 @@ const TABLE: Table = &[
     ("time_mi_time", |_, args| {
         Ok(Datum::Interval(Interval { micros: time(&args[0])? - time(&args[1])?, ..Interval::default() }))
     }),
-    ("interval_finite", |_, _| Ok(Datum::Bool(true))),
+    ("interval_finite", |_, args| Ok(Datum::Bool(infinite(&args[0]).is_none()))),
     ("timestamp_finite", |_, args| Ok(Datum::Bool(infinite(&args[0]).is_none()))),
     ("date_finite", |_, args| Ok(Datum::Bool(infinite(&args[0]).is_none()))),
     ("timestamp_age", age2),
@@ -266,7 +290,10 @@ const TABLE: Table = &[
     ("time_interval", |_, args| {
         Ok(Datum::Interval(Interval { micros: time(&args[0])?, ..Interval::default() }))
     }),
-    ("interval_time", |_, args| Ok(Datum::Time(interval(&args[0])?.micros.rem_euclid(MICROS_PER_DAY)))),
+    ("interval_time", |_, args| match interval(&args[0])? {
+        span if span.is_finite() => Ok(Datum::Time(span.micros.rem_euclid(MICROS_PER_DAY))),
+        _ => Err(overflow("cannot convert infinite interval to time")),
+    }),
     ("now", |cx, _| Ok(Datum::Timestamp(cx.caller.transaction_start()))),
     ("statement_timestamp", |cx, _| Ok(Datum::Timestamp(cx.caller.statement_start()))),
     ("timeofday", |cx, _| {

@@ -82,6 +82,9 @@ fn timestamps(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Rows> {
     if order.is_eq() {
         return Err(no_step());
     }
+    if !step.is_finite() {
+        return Err(super::args::invalid("step size cannot be infinite".to_owned()));
+    }
     let zone = match args.get(3) {
         Some(name) => Some(zone::named(text(name)?)?),
         None => (cx.arg_type(0) == Oid::TIMESTAMPTZ).then(|| cx.fmt.time_zone.clone()),

@@ -21,7 +21,7 @@ pub struct Behavior {
     pub removed_settings: &'static [&'static str],
     /// The input of integers and `numeric` takes `0x1F` and `1_000`.
     pub reads_nondecimal_numbers: bool,
-    /// `infinity` is valid input for an interval.
+    /// An infinite interval prints as `infinity`, and is the difference to an infinite timestamp.
     pub has_infinite_intervals: bool,
     /// Each NOT NULL is a constraint with a name and a row in `pg_constraint`.
     pub has_not_null_constraints: bool,
@@ -35,6 +35,10 @@ pub struct Behavior {
     pub virtual_column_code: char,
     /// A deparsed query over a single relation qualifies its columns.
     pub qualifies_all_columns: bool,
+/// `extract` takes weeks from an interval, and negative quarters from a negative one.
+pub has_weeks_of_intervals: bool,
+/// Date and time functions fail where a result would wrap around, and interval input allows no stray unit or `ago`.
+pub checks_datetimes_strictly: bool,
 }
 
 const V15: Behavior = Behavior {
@@ -52,6 +56,8 @@ const V15: Behavior = Behavior {
     has_membership_options: false,
     virtual_column_code: 's',
     qualifies_all_columns: true,
+has_weeks_of_intervals: false,
+checks_datetimes_strictly: false,
 };
 
 const V18: Behavior = Behavior {
@@ -80,6 +86,8 @@ const V18: Behavior = Behavior {
     has_membership_options: true,
     virtual_column_code: 'v',
     qualifies_all_columns: false,
+has_weeks_of_intervals: true,
+checks_datetimes_strictly: true,
 };
 
 impl PostgresVersion {

@@ -274,11 +274,15 @@ impl Binder<'_> {
             }
             let value = binder.coerce(value, offset, CastContext::Implicit)?;
             let is_time = matches!(key.expr.ty.oid, Oid::TIME | Oid::TIMETZ) && !binder.as_written;
-            let value = if is_time { binder.without_days(value)? } else { value };
+            let is_infinite = matches!(&value.kind, ExprKind::Const(Datum::Interval(it)) if !it.is_finite());
+            let value = if is_time && !is_infinite { binder.without_days(value)? } else { value };
             let operator = if preceding != key.descending { "-" } else { "+" };
             let distance = if has_zone { binder.extracted("epoch", &value)? } else { value.clone() };
             let limit = binder.operator(operator, range_key.clone(), distance, value.at)?;
-            let limit = binder.past_infinity(limit, &value, is_lower)?;
+            let limit = match is_infinite && !has_zone {
+                true => binder.past_infinite_interval(limit, &range_key, operator, is_lower)?,
+                false => binder.past_infinity(limit, &value, is_lower)?,
+            };
             let value = Box::new(value);
             let side = if preceding { FrameBound::Preceding(value) } else { FrameBound::Following(value) };
             Ok((side, Some(limit)))
@@ -307,6 +311,24 @@ impl Binder<'_> {
         let (unit, at) = (self.literal(Datum::text("day"), Oid::TEXT, None)?, interval.at);
         let days = self.call_named("date_trunc", vec![unit, interval.clone()], at)?;
         self.operator("-", interval, days, at)
+    }
+
+    /// As `past_infinity`, for types in which that difference is an error.
+    fn past_infinite_interval(
+        &mut self,
+        limit: Expr,
+        key: &Expr,
+        operator: &str,
+        is_lower: bool,
+    ) -> Result<Expr> {
+        let ty = limit.ty;
+        let infinity = |is_negative| Datum::text(if is_negative { "-infinity" } else { "infinity" });
+        let opposite = self.literal(infinity(operator == "+"), ty.oid, None)?;
+        let arms = vec![(
+            self.operator("=", key.clone(), opposite, None)?,
+            self.literal(infinity(is_lower), ty.oid, None)?,
+        )];
+        Ok(Expr::new(ExprKind::Case { operand: None, arms, otherwise: Some(Box::new(limit)) }, ty))
     }
 
     /// Infinity minus infinity is NaN. As a frame bound it must exclude no value.

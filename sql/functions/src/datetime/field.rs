@@ -188,6 +188,9 @@ fn part(cx: &KernelContext<'_>, source: FieldSource, args: &[Datum]) -> Result<O
     let word = text(&args[0])?;
     let unit = find_unit(word, source.name())?;
     let missing = || unsupported(word, source.name());
+    if let Datum::Interval(value) = args[1] {
+        return field_of_interval(cx, unit, value).ok_or_else(missing);
+    }
     if let Some(positive) = infinite(&args[1]) {
         let grows = matches!(
             unit,
@@ -225,10 +228,27 @@ fn part(cx: &KernelContext<'_>, source: FieldSource, args: &[Datum]) -> Result<O
         (Datum::Timestamp(micros), _) => {
             timestamp_part(unit, *micros, (source == FieldSource::TimestampTz).then_some(&cx.fmt.time_zone))
         }
-        (Datum::Interval(value), _) => interval_part(unit, *value),
         _ => None,
     };
     found.map(|part| Some(PartValue::Finite(part))).ok_or_else(missing)
+}
+
+/// As `part`, where `None` is a field that intervals do not have.
+fn field_of_interval(cx: &KernelContext<'_>, unit: Unit, value: Interval) -> Option<Option<PartValue>> {
+    let is_revised = cx.behavior().has_weeks_of_intervals;
+    let part = match unit {
+        Unit::Week if is_revised => whole(i64::from(value.days / 7)),
+        Unit::Quarter if is_revised && value.months < 0 => whole(i64::from(value.months % 12 / 3 - 1)),
+        _ => interval_part(unit, value)?,
+    };
+    if value.is_finite() {
+        return Some(Some(PartValue::Finite(part)));
+    }
+    let grows = matches!(
+        unit,
+        Unit::Hour | Unit::Day | Unit::Year | Unit::Decade | Unit::Century | Unit::Millennium | Unit::Epoch
+    );
+    Some(grows.then_some(PartValue::Infinite(value.months > 0)))
 }
 
 enum PartValue {
@@ -239,11 +259,15 @@ enum PartValue {
     Julian(i64),
 }
 
-/// The sign of an infinite date or timestamp.
+/// The sign of an infinite date, timestamp or interval.
 pub(super) fn infinite(value: &Datum) -> Option<bool> {
     match value {
-        Datum::Date(i32::MAX) | Datum::Timestamp(i64::MAX) => Some(true),
-        Datum::Date(i32::MIN) | Datum::Timestamp(i64::MIN) => Some(false),
+        Datum::Date(i32::MAX) | Datum::Timestamp(i64::MAX) | Datum::Interval(Interval::INFINITY) => {
+            Some(true)
+        }
+        Datum::Date(i32::MIN) | Datum::Timestamp(i64::MIN) | Datum::Interval(Interval::NEG_INFINITY) => {
+            Some(false)
+        }
         _ => None,
     }
 }
@@ -275,7 +299,7 @@ fn summed_epoch(value: &Datum) -> Option<f64> {
     const DAY: f64 = 86_400.0;
     Some(match value {
         Datum::TimeTz(value) => value.micros as f64 / 1e6 + f64::from(value.zone),
-        Datum::Interval(value) => {
+        Datum::Interval(value) if value.is_finite() => {
             let (years, months) = (f64::from(value.months / 12), f64::from(value.months % 12));
             value.micros as f64 / 1e6
                 + 365.25 * DAY * years
@@ -360,10 +384,18 @@ fn trunc_unit(value: &Datum, ty: &str) -> Result<Unit> {
     }
 }
 
-fn timestamp_trunc(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+/// An infinite timestamp stays as it is.
+fn truncate_infinite(cx: &KernelContext<'_>, source: FieldSource, args: &[Datum]) -> Result<Datum> {
+    if cx.behavior().checks_datetimes_strictly {
+        trunc_unit(&args[0], source.name())?;
+    }
+    Ok(args[1].clone())
+}
+
+fn timestamp_trunc(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let value = timestamp(&args[1])?;
     if !finite(value) {
-        return Ok(args[1].clone());
+        return truncate_infinite(cx, FieldSource::Timestamp, args);
     }
     checked_timestamp(truncate(trunc_unit(&args[0], FieldSource::Timestamp.name())?, value))
 }
@@ -384,13 +416,17 @@ pub fn truncate_in_zone(unit: Unit, value: i64, zone: &jiff::tz::TimeZone) -> Op
 
 fn timestamptz_trunc(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let value = timestamp(&args[1])?;
-    if finite(value) { truncate_instant(value, &args[0], &cx.fmt.time_zone) } else { Ok(args[1].clone()) }
+    if finite(value) {
+        truncate_instant(value, &args[0], &cx.fmt.time_zone)
+    } else {
+        truncate_infinite(cx, FieldSource::TimestampTz, args)
+    }
 }
 
-fn timestamptz_trunc_zone(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+fn timestamptz_trunc_zone(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let value = timestamp(&args[1])?;
     if !finite(value) {
-        return Ok(args[1].clone());
+        return truncate_infinite(cx, FieldSource::TimestampTz, args);
     }
     truncate_instant(value, &args[0], &zone::named(text(&args[2])?)?)
 }
@@ -402,7 +438,7 @@ fn interval_trunc(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let months =
         |size: i32| Ok(Datum::Interval(Interval { months: value.months / size * size, days: 0, micros: 0 }));
     let time = |size: i64| Ok(Datum::Interval(Interval { micros: value.micros / size * size, ..value }));
-    match find_unit(word, ty)? {
+    let truncated = match find_unit(word, ty)? {
         Unit::Microseconds => time(1),
         Unit::Milliseconds => time(1000),
         Unit::Second => time(MICROS_PER_SECOND),
@@ -418,7 +454,8 @@ fn interval_trunc(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
         Unit::Week => Err(unsupported(word, ty).with_detail("Months usually have fractional weeks.")),
         unit if is_field(unit) => Err(unknown(word, ty)),
         _ => Err(unsupported(word, ty)),
-    }
+    }?;
+    Ok(if value.is_finite() { truncated } else { Datum::Interval(value) })
 }
 
 /// `date_bin(stride, value, origin)`: the start of the bin that the value lies in.
@@ -429,6 +466,9 @@ fn bin(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     }
     if !finite(origin) {
         return Err(out_of_range("origin"));
+    }
+    if !stride.is_finite() {
+        return Err(super::overflow("timestamps cannot be binned into infinite intervals"));
     }
     if stride.months != 0 {
         return Err(SqlError::new(

@@ -1,26 +1,35 @@
 //! Arithmetic of intervals, whose months, days and time do not convert into each other by themselves.
 
 use super::out_of_range;
-use crate::Table;
 use crate::args::{self, division_by_zero, interval};
+use crate::{KernelContext, Table};
 use sql_types::Result;
 use sql_types::types::datetime::MICROS_PER_DAY;
+use sql_types::types::datetime::interval::sort_key;
 use sql_types::types::{Datum, Interval};
 
+/// The result of finite operands must be finite too.
+pub(super) fn finite_result(months: Option<i32>, days: Option<i32>, micros: Option<i64>) -> Result<Interval> {
+    let value =
+        months.zip(days).zip(micros).map(|((months, days), micros)| Interval { months, days, micros });
+    value.filter(|value| value.is_finite()).ok_or_else(|| out_of_range("interval"))
+}
+
 pub(super) fn negated(value: Interval) -> Result<Interval> {
-    let fields = (value.months.checked_neg(), value.days.checked_neg(), value.micros.checked_neg());
-    match fields {
-        (Some(months), Some(days), Some(micros)) => Ok(Interval { months, days, micros }),
-        _ => Err(out_of_range("interval")),
-    }
+    subtract_intervals(Interval::default(), value)
 }
 
 /// The sum of two intervals, field by field.
 pub(crate) fn add_intervals(a: Interval, b: Interval) -> Result<Interval> {
-    let fields = (a.months.checked_add(b.months), a.days.checked_add(b.days), a.micros.checked_add(b.micros));
-    match fields {
-        (Some(months), Some(days), Some(micros)) => Ok(Interval { months, days, micros }),
-        _ => Err(out_of_range("interval")),
+    match (a.is_finite(), b.is_finite()) {
+        (true, true) => finite_result(
+            a.months.checked_add(b.months),
+            a.days.checked_add(b.days),
+            a.micros.checked_add(b.micros),
+        ),
+        (false, false) if a != b => Err(out_of_range("interval")),
+        (false, _) => Ok(a),
+        (true, false) => Ok(b),
     }
 }
 
@@ -31,6 +40,10 @@ fn round6(value: f64) -> f64 {
 
 /// Scales an interval; fractions of months become days, of days time.
 fn scale_interval(value: Interval, by: impl Fn(f64) -> f64) -> Result<Interval> {
+    // An infinite operand gives an infinity, or NaN where the result is undefined.
+    if !value.is_finite() {
+        return infinite_result(by(f64::from(value.months) * f64::INFINITY));
+    }
     let fits = |value: f64| value.is_finite() && value.abs() < 2_147_483_648.0;
     let (months, days) = (by(f64::from(value.months)), by(f64::from(value.days)));
     if !fits(months) || !fits(days) {
@@ -55,7 +68,33 @@ fn scale_interval(value: Interval, by: impl Fn(f64) -> f64) -> Result<Interval> 
 
 /// The difference of two intervals, field by field.
 pub(crate) fn subtract_intervals(a: Interval, b: Interval) -> Result<Interval> {
-    add_intervals(a, negated(b)?)
+    match (a.is_finite(), b.is_finite()) {
+        (true, true) => finite_result(
+            a.months.checked_sub(b.months),
+            a.days.checked_sub(b.days),
+            a.micros.checked_sub(b.micros),
+        ),
+        (false, true) => Ok(a),
+        (_, false) => add_intervals(a, Interval::infinity(b.months < 0)),
+    }
+}
+
+fn infinite_result(sign: f64) -> Result<Interval> {
+    if sign.is_nan() { Err(out_of_range("interval")) } else { Ok(Interval::infinity(sign > 0.0)) }
+}
+
+fn product(cx: &KernelContext<'_>, value: &Datum, factor: &Datum) -> Result<Datum> {
+    let (value, factor) = (interval(value)?, args::float8(factor)?);
+    match factor.is_infinite() && cx.behavior().has_infinite_intervals {
+        true => infinite_result(sort_key(&value).signum() as f64 * factor),
+        false => multiply_interval(value, factor),
+    }
+    .map(Datum::Interval)
+}
+
+fn justified(value: &Datum, justify: fn(Interval) -> Result<Interval>) -> Result<Datum> {
+    let value = interval(value)?;
+    Ok(Datum::Interval(if value.is_finite() { justify(value)? } else { value }))
 }
 
 /// An interval times a number.
@@ -123,21 +162,15 @@ fn justify_interval(value: Interval) -> Result<Interval> {
 pub(super) const TABLE: Table = &[
     ("interval_pl", |_, args| Ok(Datum::Interval(add_intervals(interval(&args[0])?, interval(&args[1])?)?))),
     ("interval_mi", |_, args| {
-        Ok(Datum::Interval(add_intervals(interval(&args[0])?, negated(interval(&args[1])?)?)?))
+        Ok(Datum::Interval(subtract_intervals(interval(&args[0])?, interval(&args[1])?)?))
     }),
     ("interval_um", |_, args| Ok(Datum::Interval(negated(interval(&args[0])?)?))),
-    ("interval_mul", |_, args| {
-        let by = args::float8(&args[1])?;
-        Ok(Datum::Interval(scale_interval(interval(&args[0])?, |field| field * by)?))
-    }),
-    ("mul_d_interval", |_, args| {
-        let by = args::float8(&args[0])?;
-        Ok(Datum::Interval(scale_interval(interval(&args[1])?, |field| field * by)?))
-    }),
+    ("interval_mul", |cx, args| product(cx, &args[0], &args[1])),
+    ("mul_d_interval", |cx, args| product(cx, &args[1], &args[0])),
     ("interval_div", |_, args| {
         Ok(Datum::Interval(divide_interval(interval(&args[0])?, args::float8(&args[1])?)?))
     }),
-    ("interval_justify_hours", |_, args| Ok(Datum::Interval(justify_hours(interval(&args[0])?)?))),
-    ("interval_justify_days", |_, args| Ok(Datum::Interval(justify_days(interval(&args[0])?)?))),
-    ("interval_justify_interval", |_, args| Ok(Datum::Interval(justify_interval(interval(&args[0])?)?))),
+    ("interval_justify_hours", |_, args| justified(&args[0], justify_hours)),
+    ("interval_justify_days", |_, args| justified(&args[0], justify_days)),
+    ("interval_justify_interval", |_, args| justified(&args[0], justify_interval)),
 ];

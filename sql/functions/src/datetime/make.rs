@@ -84,8 +84,8 @@ fn timestamp_from(args: &[Datum]) -> Result<i64> {
     micros.filter(|micros| calendar::timestamp_is_valid(*micros)).ok_or_else(|| out_of_range("timestamp"))
 }
 
-/// Years, months, weeks, days, hours, minutes, seconds. Years, months, weeks and days wrap, as PostgreSQL's do.
-fn make_interval(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+/// Years, months, weeks, days, hours, minutes, seconds. They wrap under PostgreSQL 15.
+fn make_interval(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let counts = args[..6].iter().map(int4).collect::<Result<Vec<_>>>()?;
     let seconds = args::float8(&args[6])?;
     if !seconds.is_finite() {
@@ -93,6 +93,11 @@ fn make_interval(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     }
     let whole = (i64::from(counts[4]) * 3600 + i64::from(counts[5]) * 60) * MICROS_PER_SECOND;
     let micros = (seconds * 1e6).round_ties_even();
+    if cx.behavior().checks_datetimes_strictly {
+        let sum = |at: usize, size: i32| counts[at].checked_mul(size)?.checked_add(counts[at + 1]);
+        let time = i64::try_from(micros as i128).ok().and_then(|micros| micros.checked_add(whole));
+        return super::interval::finite_result(sum(0, 12), sum(2, 7), time).map(Datum::Interval);
+    }
     let micros = if micros.abs() < 9.2e18 { micros as i64 } else { i64::MIN };
     Ok(Datum::Interval(Interval {
         months: counts[0].wrapping_mul(12).wrapping_add(counts[1]),

@@ -89,7 +89,7 @@ fn format_timestamp(micros: i64, zone: Option<(i64, String)>, template: &str) ->
 
 pub(super) fn interval_to_char(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (span, template) = (args::interval(&args[0])?, args::text(&args[1])?);
-    if template.is_empty() {
+    if template.is_empty() || !span.is_finite() {
         return Ok(Datum::Null);
     }
     let (months, day) = (i64::from(span.months), i64::from(span.days));

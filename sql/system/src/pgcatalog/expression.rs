@@ -596,7 +596,10 @@ impl<'a> Printer<'a> {
 
     fn constant(&mut self, value: &Datum, ty: TypeRef, typed: bool) {
         let shown = self.names.format_type(ty.oid, ty.typmod);
-        let fmt = OutputFormat::default();
+        let fmt = OutputFormat {
+            postgres_version: self.names.session.postgres_version(),
+            ..OutputFormat::default()
+        };
         let io = Io { fmt: &fmt, lookup: self.names, now: None };
         let Some(text) = io.to_text(ty.oid, value) else {
             self.text("NULL");

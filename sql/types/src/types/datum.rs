@@ -74,6 +74,21 @@ pub struct Interval {
     pub micros: i64,
 }
 
+impl Interval {
+    /// As in PostgreSQL, the infinities are the two extreme values, so they sort and hash like any other.
+    pub const INFINITY: Interval = Interval { months: i32::MAX, days: i32::MAX, micros: i64::MAX };
+    pub const NEG_INFINITY: Interval = Interval { months: i32::MIN, days: i32::MIN, micros: i64::MIN };
+
+    pub fn infinity(is_positive: bool) -> Interval {
+        if is_positive { Interval::INFINITY } else { Interval::NEG_INFINITY }
+    }
+
+    #[inline]
+    pub fn is_finite(self) -> bool {
+        self != Interval::INFINITY && self != Interval::NEG_INFINITY
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NumericSign {
     Positive,

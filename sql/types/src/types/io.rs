@@ -117,15 +117,6 @@ impl<'a> Io<'a> {
         })
     }
 
-    #[cold]
-    fn invalid_interval(&self, text: &str, error: SqlError) -> SqlError {
-        let is_infinite = text.trim().trim_start_matches(['-', '+']).eq_ignore_ascii_case("infinity");
-        match is_infinite && self.fmt.postgres_version.behavior().has_infinite_intervals {
-            true => SqlError::not_built("an infinite interval"),
-            false => error,
-        }
-    }
-
     /// Reads a type's text format. A modifier is enforced as the type's input function does: a too long `varchar(n)` is an
     /// error.
     pub fn input(&self, ty: TypeRef, text: &str) -> Result<Datum> {
@@ -152,10 +143,7 @@ impl<'a> Io<'a> {
             Oid::TIMETZ => Datum::TimeTz(datetime::timetz_in(self, text)?),
             Oid::TIMESTAMP => Datum::Timestamp(datetime::timestamp_in(self, text)?),
             Oid::TIMESTAMPTZ => Datum::Timestamp(datetime::timestamptz_in(self, text)?),
-            Oid::INTERVAL => Datum::Interval(
-                datetime::interval_in(text, ty.typmod, self.fmt)
-                    .map_err(|error| self.invalid_interval(text, error))?,
-            ),
+            Oid::INTERVAL => Datum::Interval(datetime::interval_in(text, ty.typmod, self.fmt)?),
             Oid::JSON => json::input(text)?,
             Oid::XML => xml::input(text, self.fmt.xml_option)?,
             Oid::JSONB => Datum::Bytes(jsonb::from_text(text)?),
@@ -249,6 +237,11 @@ impl<'a> Io<'a> {
                 datetime::timestamptz_out(*value, self.fmt, out);
             }
             Datum::Timestamp(value) => datetime::timestamp_out(*value, self.fmt, out),
+            Datum::Interval(value)
+                if !value.is_finite() && self.fmt.postgres_version.behavior().has_infinite_intervals =>
+            {
+                out.extend_from_slice(if value.months > 0 { "infinity" } else { "-infinity" }.as_bytes());
+            }
             Datum::Interval(value) => datetime::interval_out(*value, self.fmt.interval_style, out),
             Datum::Uuid(value) => scalar::uuid_out(value, out),
             Datum::Array(_) if range::is_multirange(ty) => self.family_out(ty, value, out),

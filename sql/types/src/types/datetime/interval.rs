@@ -34,7 +34,7 @@ fn fields_of(typmod: i32) -> i32 {
 
 /// Cuts an interval to the fields and precision of its modifier.
 pub fn apply_typmod(value: Interval, typmod: i32) -> Result<Interval> {
-    if typmod < 0 {
+    if typmod < 0 || !value.is_finite() {
         return Ok(value);
     }
     let precision = typmod & 0xffff;
@@ -58,6 +58,8 @@ pub fn apply_typmod(value: Interval, typmod: i32) -> Result<Interval> {
         value.micros = value.micros / unit * unit;
     }
     if precision < 6 {
+        let half = 10_u64.pow(6 - precision as u32) / 2;
+        i64::try_from(value.micros.unsigned_abs() + half).map_err(|_| super::overflow("interval"))?;
         value.micros = super::round_micros(value.micros, precision);
     }
     Ok(value)

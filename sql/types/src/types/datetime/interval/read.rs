@@ -16,6 +16,9 @@ use crate::{Result, SqlError, SqlState};
 /// Maximum length of the text that is read.
 const MAX_LEN: usize = 240;
 
+/// This is how `-infinity` prints under PostgreSQL 15. Its time is out of range without the sign.
+const LOWEST: &str = "-178956970 years -8 mons -2147483648 days -2562047788:00:54.775808";
+
 enum Fault {
     Format,
     /// A field too large for its place.
@@ -24,8 +27,12 @@ enum Fault {
 
 /// Reads an interval; the modifier's fields decide what a bare number means and what is kept.
 pub fn input(text: &str, typmod: i32, fmt: &OutputFormat) -> Result<Interval> {
-    let read = match read(text, fields_of(typmod), fmt.interval_style) {
-        Err(Fault::Format) => iso::read(text),
+    let read = match read(text, fields_of(typmod), fmt) {
+        Err(Fault::Format) => match &*text.trim().to_ascii_lowercase() {
+            "infinity" | "+infinity" => return Ok(Interval::INFINITY),
+            "-infinity" | LOWEST => return Ok(Interval::NEG_INFINITY),
+            _ => iso::read(text),
+        },
         read => read,
     };
     let sum = read.map_err(|fault| match fault {
@@ -155,11 +162,14 @@ impl Seen {
     }
 }
 
-fn read(text: &str, range: i32, style: IntervalStyle) -> Result<Sum, Fault> {
+fn read(text: &str, range: i32, fmt: &OutputFormat) -> Result<Sum, Fault> {
     let fields = split(text, MAX_LEN).ok_or(Fault::Format)?;
+    if fmt.postgres_version.behavior().checks_datetimes_strictly && has_stray_word(&fields) {
+        return Err(Fault::Format);
+    }
     let signed = |field: &Field| matches!(field, Field::Zone(_) | Field::Signed(_));
     // In the SQL standard's style a leading sign counts for every field, if it is the only one.
-    let all_negative = style == IntervalStyle::SqlStandard
+    let all_negative = fmt.interval_style == IntervalStyle::SqlStandard
         && matches!(fields.first(), Some(Field::Zone(text)) if text.starts_with('-'))
         && !fields.iter().skip(1).any(signed);
     let mut sum = Sum::default();
@@ -214,6 +224,15 @@ fn read(text: &str, range: i32, style: IntervalStyle) -> Result<Sum, Fault> {
         sum.negate()?;
     }
     Ok(sum)
+}
+
+/// Whether a unit follows no number, or `ago` is not last.
+fn has_stray_word(fields: &[Field]) -> bool {
+    fields.iter().enumerate().any(|(at, field)| match field {
+        Field::Word(word) if word == "ago" => at + 1 < fields.len(),
+        Field::Word(_) => at == 0 || matches!(fields[at - 1], Field::Word(_)),
+        _ => false,
+    })
 }
 
 /// A signed number, or `years-months`.
