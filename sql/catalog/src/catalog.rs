@@ -229,6 +229,21 @@ impl CatalogSnapshot {
         owned.max_by_key(|sequence| sequence.oid)
     }
 
+    /// The sequence of an identity column, which a partition may share with a table above it.
+    pub fn identity_sequence(&self, table: &TableDescriptor, column: &Column) -> Option<&SequenceDescriptor> {
+        let above =
+            |it: &TableDescriptor| self.sequence_of_column(it.oid, it.column_named(&column.name)?.number);
+        self.sequence_of_column(table.oid, column.number)
+            .or_else(|| self.partitioned_above(table).find_map(above))
+    }
+
+    /// Whether a partition's column has the identity of a table above it.
+    pub fn shares_identity(&self, table: &TableDescriptor, column: &Column) -> bool {
+        column.identity.is_some()
+            && table.partition.is_some()
+            && self.sequence_of_column(table.oid, column.number).is_none()
+    }
+
     /// The identity column whose sequence it is, with its table: the two go together.
     pub fn identity_of(&self, sequence: &SequenceDescriptor) -> Option<(&TableDescriptor, &Column)> {
         let (table, column) = sequence.owned_by?;

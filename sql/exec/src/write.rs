@@ -5,7 +5,7 @@
 //! - `constraint`: what a row has to pass by itself. `shared_key`: deferrable unique keys. `exclusion`: exclusion constraints.
 //! - `foreign_key`: lookups on both sides of one; `children`: the rows that refer to a key; `referential`: its actions.
 //!   `key_side`: the partitions that its rows are in; `key_value`: its values as the other side's type.
-//!   `referenced_locks`: referenced rows that other nodes lead, in batches.
+//!   `referenced_locks`: referenced rows that other nodes lead, in batches. `period`: keys with PERIOD.
 //! - `route`: the partition that takes a row.
 //! - `trigger`: fires triggers; `builtin_trigger`: the built-in ones.
 //!   `after`: what waits for the statement's end; `deferred`: for the transaction's.
@@ -22,6 +22,7 @@ mod key_side;
 mod key_value;
 pub mod modify;
 pub mod modifying_cte;
+mod period;
 mod referenced_locks;
 mod references;
 mod referential;

@@ -58,7 +58,7 @@ pub use policy::{CreatePolicy, PolicyTerms};
 pub use rule::{CreateRule, RuleName, RuleStatement};
 pub use saga::{CreateSaga, Retry, SagaStep, Work};
 pub use statistics::{CreateStatistics, StatisticsChange};
-pub use table::{CreateTable, LikePart, TableElement, TableOrigin};
+pub use table::{CreateTable, LikePart, NotNullClause, TableElement, TableOrigin};
 pub use tablespace::CreateTablespace;
 pub use text_search::{CreateTextSearch, DictionaryOptions, MappingChange};
 pub use trigger::CreateTrigger;
@@ -453,9 +453,11 @@ pub enum AlterAction {
         value: Expr,
     },
     /// `ADD [CONSTRAINT name] NOT NULL column`.
-    AddNotNull {
-        name: Option<Ident>,
-        column: Ident,
+    AddNotNull(NotNullClause),
+    /// ALTER CONSTRAINT … [NO] INHERIT.
+    InheritConstraint {
+        name: Ident,
+        no_inherit: bool,
     },
     DropExpression {
         column: Ident,
@@ -759,7 +761,10 @@ fn reindex(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     };
     let concurrently = c.take(&["concurrently"])
         || options.iter().any(|(name, value)| name == "concurrently" && is_on(value));
-    Ok(Some(DdlStatement::Reindex { what, name: c.object_name()?, concurrently, tablespace }))
+    // An empty name stands for the current database.
+    let is_unnamed = c.at_end() && matches!(what, Reindexed::Database | Reindexed::System);
+    let name = if is_unnamed { ObjectName(vec![]) } else { c.object_name()? };
+    Ok(Some(DdlStatement::Reindex { what, name, concurrently, tablespace }))
 }
 
 /// `(name [value], …)` after the first word of a command; nothing where no parenthesis is.

@@ -110,7 +110,9 @@ impl Dialect for PhantomDialect {
         &self,
         parser: &mut Parser,
     ) -> Result<Option<Result<Option<ColumnOption>, ParserError>>, ParserError> {
-        Ok(super::identity::identity(parser)?.map(|option| Ok(Some(option))))
+        Ok(super::identity::identity(parser)?
+            .or_else(|| super::newer::column_option(parser))
+            .map(|option| Ok(Some(option))))
     }
 
     fn parse_infix(&self, parser: &mut Parser, left: &Expr, precedence: u8) -> Option<Parsed> {

@@ -8,6 +8,7 @@
 //! | `a int constraint c unique nulls not distinct` | `a int constraint ⟨c⟩ unique` |
 //! | `unique (a) include (b) with (fillfactor = 70)` | `unique (a) include (b, ⟨fillfactor=70⟩)` |
 //! | `unique (a, b without overlaps)` | `unique (a, b ⟨without overlaps⟩)` |
+//! | `foreign key (a, period b)` | `foreign key (a, b, ⟨period⟩)`; so too in REFERENCES |
 
 use super::errors::syntax;
 use super::lexer::offset_of;
@@ -47,6 +48,27 @@ pub fn is_temporal(columns: &[IndexColumn]) -> bool {
         .is_some_and(|class| unmarked(class).0 == [WITHOUT_OVERLAPS])
 }
 
+const PERIOD: &str = "period";
+
+/// The columns of one side of a foreign key, and whether the last is its PERIOD.
+pub fn with_period(columns: &[Ident]) -> (&[Ident], bool) {
+    match columns.split_last() {
+        Some((last, columns)) if mark_of(last) == Some(PERIOD) => (columns, true),
+        _ => (columns, false),
+    }
+}
+
+/// Outside of a foreign key, the word is a column's name that its type follows.
+fn is_period(tokens: &[TokenWithSpan], at: usize) -> bool {
+    let is_last = tokens[at - 1].token == Token::Comma
+        && tokens.get(at + 2).is_some_and(|it| it.token == Token::RParen);
+    let open = tokens[..at].iter().rposition(|it| !matches!(it.token, Token::Word(_) | Token::Comma));
+    is_last
+        && open.filter(|open| *open > 2 && is_paren(tokens, *open)).is_some_and(|open| {
+            matches!(word_at(tokens, start_of_name(tokens, open - 1) - 1), "foreign" | "references")
+        })
+}
+
 pub(super) fn take(text: &str, tokens: &mut Vec<TokenWithSpan>, end: usize) -> Result<()> {
     if !matches!(word_at(tokens, 0), "create" | "alter") || word_at(tokens, 1) == "schema" {
         return Ok(());
@@ -82,13 +104,9 @@ pub(super) fn take(text: &str, tokens: &mut Vec<TokenWithSpan>, end: usize) -> R
                 tokens[at + 1] = mark(WITHOUT_OVERLAPS, tokens[at + 1].span);
                 tokens.remove(at);
             }
-            ("period", _, "", "references")
-                if tokens[at - 1].token == Token::Comma && is_closed(tokens, at + 3) =>
-            {
-                return Err(SqlError::not_built("a foreign key with PERIOD"));
-            }
-            ("not", "null", "no", "inherit") if word_at(tokens, 1) != "domain" => {
-                return Err(SqlError::not_built("NOT NULL ... NO INHERIT"));
+            ("period", ..) if is_period(tokens, at) => {
+                let span = tokens.remove(at).span;
+                tokens.splice(at + 1..at + 1, [TokenWithSpan::new(Token::Comma, span), mark(PERIOD, span)]);
             }
             ("unique", "nulls", "distinct", _) if !is_paren(tokens, at + 3) => {
                 drop(tokens.drain(at + 1..at + 3))

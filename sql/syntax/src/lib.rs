@@ -249,6 +249,8 @@ pub enum SessionStatement {
 
 #[derive(Clone, Debug)]
 pub struct VacuumTarget {
+    /// ONLY: its partitions are left out.
+    pub only: bool,
     pub name: Vec<String>,
     pub columns: Vec<String>,
 }

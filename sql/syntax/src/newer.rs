@@ -6,11 +6,14 @@
 //! | `returning with (old as o, new as n) a` | `returning ⟨old⟩ as o, ⟨new⟩ as n, a` |
 
 use super::conflict::closing;
+use super::ddl::ColumnHint;
 use super::keywords::{self, KeywordClass};
 use super::lexer::{self, end_of, is_plain_number, offset_of};
 use super::rewrite::{keyword, mark, word_at};
 use sql_types::{SqlError, SqlState};
+use sqlparser::ast::ColumnOption;
 use sqlparser::keywords::Keyword;
+use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 use std::ops::Range;
 
@@ -64,6 +67,29 @@ pub(super) fn rewrite_at_local(tokens: &mut Vec<TokenWithSpan>, at: usize) {
     tokens.splice(at + 1..at + 2, zone);
 }
 
+/// Reads NOT NULL NO INHERIT, STORAGE or COMPRESSION in a column's definition, and keeps its tokens.
+pub(super) fn column_option(parser: &mut Parser<'_>) -> Option<ColumnOption> {
+    let tokens = parser.peek_tokens_with_location::<4>();
+    let length = match [0, 1, 2, 3].map(|at| word_at(&tokens, at)) {
+        ["not", "null", "no", "inherit"] => 4,
+        ["storage" | "compression", value, ..] if !value.is_empty() => 2,
+        _ => return None,
+    };
+    Some(ColumnOption::DialectSpecific((0..length).map(|_| parser.next_token().token).collect()))
+}
+
+pub fn is_not_null(option: &ColumnOption) -> bool {
+    matches!(option, ColumnOption::NotNull)
+        || matches!(option, ColumnOption::DialectSpecific(tokens) if tokens.len() == 4)
+}
+
+pub fn column_hint(option: &ColumnOption) -> Option<ColumnHint> {
+    let ColumnOption::DialectSpecific(tokens) = option else { return None };
+    let [Token::Word(kind), Token::Word(value)] = &tokens[..] else { return None };
+    let hint = if kind.value == "storage" { ColumnHint::Storage } else { ColumnHint::Compression };
+    Some(hint(value.value.clone()))
+}
+
 /// A malformed list stays, to cause a syntax error.
 pub(super) fn rewrite_row_aliases(tokens: &mut Vec<TokenWithSpan>, with: usize) {
     let mut items = vec![];
@@ -100,12 +126,6 @@ pub(super) fn explained(error: SqlError, text: &str, range: Range<usize>) -> Sql
         tokens.partition_point(|it| offset_of(it.span).is_some_and(|start| range.start + start < offset));
     let word = |at: usize| word_at(&tokens, at);
     let what = match (word(0), word(at.saturating_sub(1)), word(at), word(at + 1)) {
-        ("create" | "alter", _, "storage", "plain" | "external" | "extended" | "main" | "default") => {
-            "STORAGE in a column's definition"
-        }
-        ("create", "statistics", "on", _) => "CREATE STATISTICS without a name",
-        ("reindex", "database" | "system", ..) if at == tokens.len() => "REINDEX without the database's name",
-        ("vacuum" | "analyze" | "analyse", _, "only", _) => "ONLY in VACUUM and ANALYZE",
         ("alter", "on", "large", "objects") => "a default privilege on large objects",
         (_, _, "indent", _) | (_, _, "no", "indent") if (0..at).any(|at| word(at) == "xmlserialize") => {
             "INDENT in XMLSERIALIZE"

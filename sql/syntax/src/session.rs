@@ -576,7 +576,7 @@ fn vacuum(c: &mut Cursor<'_>) -> Result<SessionStatement> {
         if !tables.is_empty() {
             c.expect_token(&Token::Comma)?;
         }
-        let mut table = VacuumTarget { name: c.qualified()?, columns: vec![] };
+        let mut table = VacuumTarget { only: c.take(&["only"]), name: c.qualified()?, columns: vec![] };
         if c.take_token(&Token::LParen) {
             table.columns = c.names()?;
             c.expect_token(&Token::RParen)?;

@@ -35,10 +35,20 @@ pub struct Behavior {
     pub virtual_column_code: char,
     /// A deparsed query over a single relation qualifies its columns.
     pub qualifies_all_columns: bool,
-/// `extract` takes weeks from an interval, and negative quarters from a negative one.
-pub has_weeks_of_intervals: bool,
-/// Date and time functions fail where a result would wrap around, and interval input allows no stray unit or `ago`.
-pub checks_datetimes_strictly: bool,
+    /// A virtual column has no index, foreign key, user-defined type or user-defined function.
+    pub restricts_virtual_columns: bool,
+    /// The action RESTRICT of a foreign key fails with 23001 and a message of its own.
+    pub has_restrict_violation: bool,
+    /// A partitioned table can have exclusion constraints and NOT VALID foreign keys, and can drop a constraint under ONLY.
+    pub has_all_partitioned_constraints: bool,
+    /// A partition has the identity columns of its table, and none of its own.
+    pub partitions_share_identity: bool,
+    /// A child's column is generated if and only if its parent's is, and may have another expression.
+    pub children_override_generation: bool,
+    /// `extract` takes weeks from an interval, and negative quarters from a negative one.
+    pub has_weeks_of_intervals: bool,
+    /// Date and time functions fail where a result would wrap around, and interval input allows no stray unit or `ago`.
+    pub checks_datetimes_strictly: bool,
 }
 
 const V15: Behavior = Behavior {
@@ -56,8 +66,13 @@ const V15: Behavior = Behavior {
     has_membership_options: false,
     virtual_column_code: 's',
     qualifies_all_columns: true,
-has_weeks_of_intervals: false,
-checks_datetimes_strictly: false,
+    restricts_virtual_columns: false,
+    has_restrict_violation: false,
+    has_all_partitioned_constraints: false,
+    partitions_share_identity: false,
+    children_override_generation: false,
+    has_weeks_of_intervals: false,
+    checks_datetimes_strictly: false,
 };
 
 const V18: Behavior = Behavior {
@@ -86,8 +101,13 @@ const V18: Behavior = Behavior {
     has_membership_options: true,
     virtual_column_code: 'v',
     qualifies_all_columns: false,
-has_weeks_of_intervals: true,
-checks_datetimes_strictly: true,
+    restricts_virtual_columns: true,
+    has_restrict_violation: true,
+    has_all_partitioned_constraints: true,
+    partitions_share_identity: true,
+    children_override_generation: true,
+    has_weeks_of_intervals: true,
+    checks_datetimes_strictly: true,
 };
 
 impl PostgresVersion {

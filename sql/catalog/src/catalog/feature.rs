@@ -274,7 +274,7 @@ pub const FEATURES: &[Feature] = &[
                 || table_of(object).is_some_and(|table| option(&table.options, REPLICAS).is_some())
         },
     },
-    Feature { name: "postgres-18", is_in: |object, _| object.needs_postgres_18() },
+    Feature { name: "postgres-18", is_in: Descriptor::needs_postgres_18 },
     // These are not catalog records, so the code that first writes one registers the feature.
     LARGE_OBJECTS_FEATURE,
     COMMIT_MARKS,

@@ -1,6 +1,6 @@
 //! The parts of descriptors that came after PostgreSQL 15. Builds without the feature `postgres-18` would ignore them.
 
-use super::{AclItem, Bindings, CATALOG_18_KEY, Descriptor, SQL_18_KEY, TableDescriptor};
+use super::{AclItem, Bindings, CATALOG_18_KEY, CatalogSnapshot, Descriptor, SQL_18_KEY, TableDescriptor};
 use crate::Oid;
 use crate::syntax::newer::is_used;
 use crate::words::Privileges;
@@ -26,15 +26,27 @@ impl Descriptor {
         }
     }
 
-    pub(super) fn needs_postgres_18(&self) -> bool {
+    /// Whether it is a table with a NOT NULL constraint that is NOT VALID or NO INHERIT.
+    pub fn has_not_null_options(&self) -> bool {
+        let Descriptor::Table(table) = self else { return false };
+        table.columns.iter().any(|it| it.not_null_options.no_inherit || (it.rejects_nulls() && !it.not_null))
+    }
+
+    pub(super) fn needs_postgres_18(&self, catalog: &CatalogSnapshot) -> bool {
         let is_newer = |text: &str, objects: &[(String, Oid)]| {
             objects.iter().any(|(key, _)| key == SQL_18_KEY || key == CATALOG_18_KEY) || is_used(text)
         };
         let selects =
             |settings: &[(String, String)]| settings.iter().any(|(name, _)| name == PostgresVersion::SETTING);
         let has_field = match self {
-            Descriptor::Table(table) => has_newer_field(table),
-            Descriptor::Index(index) => index.without_overlaps,
+            Descriptor::Table(table) => {
+                has_newer_field(table) || table.columns.iter().any(|it| catalog.shares_identity(table, it))
+            }
+            Descriptor::Index(index) => {
+                index.without_overlaps
+                    || (!index.exclusion.is_empty()
+                        && catalog.table(index.table).is_some_and(|it| it.partitioned.is_some()))
+            }
             Descriptor::Role(role) => selects(&role.settings) || selects(&role.settings_of_all),
             Descriptor::Database(it) => {
                 selects(&it.settings) || it.role_settings.iter().any(|it| selects(&it.settings))
@@ -44,6 +56,7 @@ impl Descriptor {
         has_field
             || self.has_membership_options()
             || self.grants_maintain()
+            || self.has_not_null_options()
             || self.any_expression(|text| is_newer(text, &Bindings::of(text).objects))
             || self.stored_queries().iter().any(|query| is_newer(&query.text, &query.types))
     }
@@ -52,5 +65,5 @@ impl Descriptor {
 fn has_newer_field(table: &TableDescriptor) -> bool {
     table.columns.iter().any(|it| it.is_virtual || it.not_null_name.is_some())
         || table.checks.iter().any(|it| it.not_enforced)
-        || table.foreign_keys.iter().any(|it| it.not_enforced)
+        || table.foreign_keys.iter().any(|it| it.not_enforced || it.has_period)
 }

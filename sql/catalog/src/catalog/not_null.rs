@@ -12,10 +12,20 @@ pub struct NotNull<'t> {
     pub parents: usize,
 }
 
+impl NotNull<'_> {
+    pub fn is_local(&self) -> bool {
+        self.parents == 0 || self.column.not_null_options.is_local
+    }
+}
+
 impl CatalogSnapshot {
+    pub fn not_null_of<'t>(&self, table: &'t TableDescriptor, column: &str) -> Option<NotNull<'t>> {
+        self.not_nulls(table).into_iter().find(|it| it.column.name == column)
+    }
+
     /// The NOT NULL constraints of a table, in the order of its columns. An inherited one has its first parent's name.
     pub fn not_nulls<'t>(&self, table: &'t TableDescriptor) -> Vec<NotNull<'t>> {
-        let columns = || table.live_columns().filter(|column| column.not_null);
+        let columns = || table.live_columns().filter(|column| column.rejects_nulls());
         let taken: Vec<&String> = columns()
             .filter_map(|column| column.not_null_name.as_ref())
             .chain(table.checks.iter().map(|check| &check.name))
@@ -26,6 +36,7 @@ impl CatalogSnapshot {
         for column in columns() {
             let (mut origin, mut own) = (table, column);
             while own.not_null_name.is_none()
+                && !own.not_null_options.is_local
                 && let Some(above) = self.not_null_above(origin, &column.name).first()
             {
                 (origin, own) = *above;
@@ -44,10 +55,12 @@ impl CatalogSnapshot {
     }
 
     /// The parents in which a column is NOT NULL.
-    fn not_null_above(&self, table: &TableDescriptor, column: &str) -> Vec<(&TableDescriptor, &Column)> {
+    pub fn not_null_above(&self, table: &TableDescriptor, column: &str) -> Vec<(&TableDescriptor, &Column)> {
         let parents = table.parents().filter_map(|parent| self.table(parent));
         parents
-            .filter_map(|parent| Some((parent, parent.column_named(column).filter(|it| it.not_null)?)))
+            .filter_map(|parent| {
+                Some((parent, parent.column_named(column).filter(|it| it.hands_down_not_null())?))
+            })
             .collect()
     }
 }

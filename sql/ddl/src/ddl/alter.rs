@@ -89,7 +89,7 @@ pub(super) fn pass(action: &AlterAction) -> u8 {
         | AlterAction::DropExpression { .. } => 0,
         AlterAction::SetType { .. } => RETYPING,
         AlterAction::AddColumn { .. } => 2,
-        AlterAction::Default { .. } | AlterAction::NotNull { .. } | AlterAction::AddNotNull { .. } => 3,
+        AlterAction::Default { .. } | AlterAction::NotNull { .. } | AlterAction::AddNotNull(_) => 3,
         AlterAction::AddConstraint { .. } => 5,
         _ => 4,
     }

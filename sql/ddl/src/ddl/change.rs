@@ -44,7 +44,10 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Res
 }
 
 /// Writes a changed object, and what has to change with it: the texts that name a type.
-pub(super) async fn replace(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Result<()> {
+pub(super) async fn replace(cx: &mut ExecContext<'_>, mut descriptor: Descriptor) -> Result<()> {
+    if let Descriptor::Table(table) = &mut descriptor {
+        super::column::not_null::keep_names(cx, table);
+    }
     let old = cx.txn.catalog().snapshot().get(descriptor.oid());
     if let Some(renamed) = old.and_then(|old| Renamed::between(old, &descriptor)) {
         return write_renamed(cx, descriptor, renamed).await;

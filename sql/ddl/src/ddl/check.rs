@@ -139,7 +139,16 @@ async fn put(
             && spelling(cx, &table, &known.expr) == spelling(cx, &table, &check.expr)
     });
     if let Some(at) = same {
-        reject_conflict(&table, &table.checks[at], check)?;
+        reject_conflict(&table, &table.checks[at], check, coming)?;
+        if table.checks[at].not_enforced && !check.not_enforced {
+            if partition_tree::has_children(cx, table.oid) {
+                return Err(SqlError::not_built("enforcing an inherited check in a table with children"));
+            }
+            if !check.not_valid {
+                check_rows(cx, &table, check).await?;
+            }
+            (table.checks[at].not_enforced, table.checks[at].not_valid) = (false, check.not_valid);
+        }
         let message = format!("merging constraint \"{}\" with inherited definition", check.name);
         cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
         let known = &mut table.checks[at];
@@ -162,12 +171,18 @@ async fn put(
 }
 
 /// Reports 42P17 for two checks of one name and meaning that cannot be one.
-fn reject_conflict(table: &TableDescriptor, known: &CheckConstraint, new: &CheckConstraint) -> Result<()> {
+fn reject_conflict(
+    table: &TableDescriptor,
+    known: &CheckConstraint,
+    new: &CheckConstraint,
+    coming: CheckOrigin,
+) -> Result<()> {
+    let (above, own) = if coming == CheckOrigin::FromParent { (new, known) } else { (known, new) };
     let kind = match () {
         () if known.no_inherit => "non-inherited",
         () if new.no_inherit => "inherited",
-        () if known.not_enforced && !new.not_enforced => "NOT ENFORCED",
-        () if known.not_valid && !new.not_valid => "NOT VALID",
+        () if own.not_enforced && !above.not_enforced => "NOT ENFORCED",
+        () if known.not_valid && !new.not_valid && !known.not_enforced => "NOT VALID",
         () => return Ok(()),
     };
     let message = format!(
@@ -288,7 +303,11 @@ pub(super) async fn drop(
             table.name
         )));
     }
-    if only && table.partitioned.is_some() && partition_tree::has_children(cx, table.oid) {
+    if only
+        && table.partitioned.is_some()
+        && !cx.info.behavior().has_all_partitioned_constraints
+        && partition_tree::has_children(cx, table.oid)
+    {
         return Err(not_only(
             "cannot remove constraint from only the partitioned table when partitions exist",
         ));

@@ -2,15 +2,19 @@
 //!
 //! `definition`: columns as they are declared. `add`: ADD COLUMN. `identity`: identity columns. `only` is ONLY of ALTER TABLE
 //! everywhere. `expression`: SET EXPRESSION. `not_null`: NOT NULL as a constraint with a name.
+//! `virtuals`: the restrictions of virtual columns.
 
 mod add;
 mod definition;
 mod expression;
-mod identity;
+pub(super) mod identity;
 pub(super) mod not_null;
+pub(super) mod virtuals;
 
 pub(super) use add::add;
-pub(super) use definition::{Definition, handed_down, push, reject_system_name, settle_generated};
+pub(super) use definition::{
+    Definition, handed_down, push, reject_system_name, require_same_generation, settle_generated,
+};
 pub(super) use identity::sequence_of;
 
 use super::alter::lock_mode;
@@ -95,14 +99,16 @@ pub(super) async fn alter(
         AlterAction::SetExpression { value, .. } => {
             return Box::pin(expression::set(cx, &table, name, value, only)).await;
         }
-        AlterAction::AddIdentity { always, options, .. } => {
-            return identity::add(cx, table, at, *always, options).await;
+        AlterAction::AddIdentity { .. }
+        | AlterAction::SetIdentity { .. }
+        | AlterAction::DropIdentity { .. } => {
+            return Box::pin(identity::alter(cx, table, at, action, only)).await;
         }
-        AlterAction::SetIdentity { always, options, .. } => {
-            return identity::set(cx, table, at, *always, options).await;
-        }
-        AlterAction::DropIdentity { if_exists, .. } => {
-            return identity::drop(cx, table, at, *if_exists).await;
+        AlterAction::NotNull { on, .. } if cx.info.behavior().has_not_null_constraints => {
+            return match on {
+                true => Box::pin(not_null::set(cx, &table, name, only)).await,
+                false => Box::pin(not_null::drop(cx, &table, name, only)).await,
+            };
         }
         _ => reject_apart(cx, &table, name, action, only)?,
     }
@@ -176,8 +182,10 @@ async fn change_one(
                 true => rewrite::reject_nulls(cx, table, at).await?,
                 false => allow_nulls(cx, table, at)?,
             }
-            table.columns[at].not_null = *on;
-            table.columns[at].not_null_name.take_if(|_| !*on);
+            match on {
+                true => table.columns[at].not_null = true,
+                false => table.columns[at].drop_not_null(),
+            }
         }
         AlterAction::Default { value, .. } => {
             reject_default(table, at, value.is_some())?;

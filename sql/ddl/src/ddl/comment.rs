@@ -209,8 +209,9 @@ fn constraint(
         index.constraint_comment = text;
         return Ok(Descriptor::Index(index));
     }
-    if super::column::not_null::named(cx, table, &name).is_some() {
-        return Err(SqlError::not_built("a comment on a NOT NULL constraint"));
+    if let Some(number) = super::column::not_null::named(cx, table, &name).map(|it| it.column.number) {
+        table.columns[number as usize - 1].not_null_options.comment = text;
+        return Ok(descriptor);
     }
     let checks = table.checks.iter_mut().map(|c| (&c.name, &mut c.comment));
     let keys = table.foreign_keys.iter_mut().map(|k| (&k.name, &mut k.comment));

@@ -112,7 +112,7 @@ pub(super) async fn add(
         TableConstraint::UniqueUsingIndex(using) => {
             unique_key::using_index(cx, oid, using, false, only).await
         }
-        TableConstraint::Exclude(exclude) => exclusion::add(cx, oid, exclude).await,
+        TableConstraint::Exclude(exclude) => exclusion::add(cx, oid, exclude, only).await,
         other => Err(SqlError::not_built(format!("constraint {other}"))),
     }
 }

@@ -19,9 +19,14 @@ use crate::types::{TypeRef, format_type};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{ExcludeConstraint, ExcludeConstraintElement, ExcludeConstraintOperator};
 
-pub(super) async fn add(cx: &mut ExecContext<'_>, oid: Oid, exclude: &ExcludeConstraint) -> Result<()> {
+pub(super) async fn add(
+    cx: &mut ExecContext<'_>,
+    oid: Oid,
+    exclude: &ExcludeConstraint,
+    only: bool,
+) -> Result<()> {
     let table = current(cx, oid)?;
-    if table.partitioned.is_some() {
+    if table.partitioned.is_some() && !cx.info.behavior().has_all_partitioned_constraints {
         let message = "exclusion constraints are not supported on partitioned tables";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
@@ -67,7 +72,8 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, oid: Oid, exclude: &ExcludeCon
         ..Default::default()
     };
     let index = index::add(cx, oid, NewIndex(new)).await?;
-    check_rows(cx, oid, index).await
+    check_rows(cx, oid, index).await?;
+    index::partitioned::spread(cx, index, only).await
 }
 
 /// Makes a key WITHOUT OVERLAPS an exclusion constraint: `&&` on its last column, and `=` on the others.
@@ -89,10 +95,8 @@ pub(super) fn make_temporal(
         );
         return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
     }
-    if table.partitioned.is_some() || key.nulls_not_distinct {
-        return Err(SqlError::not_built(
-            "WITHOUT OVERLAPS on a partitioned table or with NULLS NOT DISTINCT",
-        ));
+    if key.nulls_not_distinct {
+        return Err(SqlError::not_built("WITHOUT OVERLAPS with NULLS NOT DISTINCT"));
     }
     for column in &key.columns {
         let name = ExcludeConstraintOperator::Token(
@@ -197,6 +201,9 @@ pub(super) fn reject_rewrite(
 
 /// Fails with 23P01 when two rows that are there conflict.
 pub(super) async fn check_rows(cx: &mut ExecContext<'_>, table: Oid, index: Oid) -> Result<()> {
+    if current(cx, table)?.partitioned.is_some() {
+        return Ok(());
+    }
     let codec = rewrite::codec(cx, table)?;
     let at = codec.indexes.iter().position(|i| i.oid == index);
     let at = at.ok_or_else(|| SqlError::internal("new index missing from its table"))?;

@@ -19,7 +19,7 @@ use crate::exec::write::{Hold, check_all_references};
 use crate::plan::ForeignKeyPlan;
 use crate::privilege::Object;
 use crate::privilege::need::may_use;
-use crate::syntax::keys::unmarked;
+use crate::syntax::keys::{unmarked, with_period};
 use crate::types::TypeRef;
 use crate::words::{Deferral, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -45,16 +45,19 @@ pub(super) async fn add(
     let (set, parent_name) = unmarked(&key.foreign_table);
     let parent = self::table(&parent_name, cx)?;
     reject_fleeting(&table, &parent)?;
-    if table.partitioned.is_some() && (only || not_valid) {
+    if table.partitioned.is_some()
+        && (only || (not_valid && !cx.info.behavior().has_all_partitioned_constraints))
+    {
         return Err(on_partitioned(&table, &parent, only));
     }
     change::lock_table(cx, &table, TableMode::ShareRowExclusive).await?;
     if parent.oid != table.oid {
         change::lock_table(cx, &parent, TableMode::ShareRowExclusive).await?;
     }
-    let columns = numbers(&table, &key.columns)?;
+    let (columns, has_period) = with_period(&key.columns);
+    let columns = numbers(&table, columns)?;
     let set_columns = set_columns(&table, &set, &columns)?;
-    let referenced_columns = match &key.referred_columns[..] {
+    let referenced_columns = match with_period(&key.referred_columns).0 {
         [] => primary_key_columns(cx, &parent)?,
         given => numbers(&parent, given)?,
     };
@@ -66,7 +69,8 @@ pub(super) async fn add(
         let message = "number of referencing and referenced columns for foreign key disagree";
         return Err(SqlError::new(SqlState::INVALID_FOREIGN_KEY, message));
     }
-    let referenced_index = unique_index(cx, &parent, &referenced_columns)?.ok_or_else(|| {
+    check_period(cx, key, &parent)?;
+    let referenced_index = unique_index(cx, &parent, &referenced_columns, has_period)?.ok_or_else(|| {
         let name = display(&parent_name);
         let message =
             format!("there is no unique constraint matching given keys for referenced table \"{name}\"");
@@ -92,11 +96,15 @@ pub(super) async fn add(
         not_valid,
         set_columns,
         not_enforced,
+        has_period,
         deferrable: deferral.is_deferrable(),
         initially_deferred: deferral == Deferral::Initially,
         ..Default::default()
     };
     reject_generated(&table, &new)?;
+    super::column::virtuals::reject(cx, &table, "foreign key constraints", |it| {
+        new.columns.contains(&it.number)
+    })?;
     table.foreign_keys.push(new.clone());
     change::replace(cx, Descriptor::Table(table)).await?;
     let mut all = vec![(oid, new.clone())];
@@ -105,6 +113,28 @@ pub(super) async fn add(
     let parent = current(cx, parent.oid)?;
     partitioned::rewrite_descriptors(cx, &parent).await?;
     if not_valid { Ok(()) } else { partitioned::validate_all(cx, all).await }
+}
+
+/// Both sides have a PERIOD or neither has, and such a key has no action.
+fn check_period(cx: &ExecContext<'_>, key: &ForeignKeyConstraint, parent: &TableDescriptor) -> Result<()> {
+    let has_period = with_period(&key.columns).1;
+    let refers_to_period = match &key.referred_columns[..] {
+        [] => cx.txn.catalog().snapshot().indexes_of(parent.oid).any(|it| it.primary && it.without_overlaps),
+        given => with_period(given).1,
+    };
+    if refers_to_period != has_period {
+        let (with, without) =
+            if has_period { ("referencing", "referenced") } else { ("referenced", "referencing") };
+        let message = format!("foreign key uses PERIOD on the {with} table but not the {without} table");
+        return Err(SqlError::new(SqlState::INVALID_FOREIGN_KEY, message));
+    }
+    for (event, given) in [("UPDATE", key.on_update), ("DELETE", key.on_delete)] {
+        if has_period && action(given) != ReferentialAction::NoAction {
+            let message = format!("unsupported ON {event} action for foreign key constraint using PERIOD");
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+    }
+    Ok(())
 }
 
 /// Reports 42601 for an action that would assign to a generated column.
@@ -262,6 +292,7 @@ pub(super) fn unique_index(
     cx: &ExecContext<'_>,
     parent: &TableDescriptor,
     columns: &[i16],
+    has_period: bool,
 ) -> Result<Option<Oid>> {
     let catalog = cx.txn.catalog().snapshot();
     let compares_as_column = |part: &IndexColumn| {
@@ -272,7 +303,11 @@ pub(super) fn unique_index(
             })
     };
     let same = |index: &&IndexDescriptor| {
-        index.unique
+        let is_key = match has_period {
+            true => index.without_overlaps && index.columns.last().map(|last| &last.column) == columns.last(),
+            false => index.unique,
+        };
+        is_key
             && index.is_valid()
             && index.predicate.is_none()
             && index.columns.len() == columns.len()

@@ -98,13 +98,14 @@ fn with_options(
     index: IndexDescriptor,
     cx: &ExecContext<'_>,
 ) -> Result<IndexDescriptor> {
-    Ok(IndexDescriptor {
+    let index = IndexDescriptor {
         unique: create.unique,
         predicate: create.predicate.as_ref().map(|expr| predicate_text(cx, table, expr)).transpose()?,
         nulls_not_distinct: create.nulls_distinct == Some(false),
         options: checked_options(index.method, create.with.iter().map(option).collect::<Result<_>>()?)?,
         ..index
-    })
+    };
+    super::column::virtuals::reject_index(cx, table, &index).map(|()| index)
 }
 
 /// The notice for an index that is accepted, but that no query will use.
@@ -472,7 +473,7 @@ pub(super) fn generated_name(
     let suffix = match index.constraint {
         _ if index.primary => "pkey",
         Oid::NONE => "idx",
-        _ if index.exclusion.is_empty() => "key",
+        _ if index.exclusion.is_empty() || index.without_overlaps => "key",
         _ => "excl",
     };
     let names: Vec<&str> = names.iter().map(String::as_str).collect();

@@ -107,6 +107,7 @@ pub(super) async fn add(
         return Err(twice(&parent));
     }
     require_all_of(cx, &parent, &child)?;
+    super::column::not_null::mark_local(cx, &mut child);
     child.inherits.push(parent.oid);
     change::replace(cx, Descriptor::Table(child)).await
 }

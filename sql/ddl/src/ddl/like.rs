@@ -1,6 +1,6 @@
 //! LIKE in CREATE TABLE: the columns of another relation, and what else of it is requested.
 
-use super::column::{Definition, sequence_of};
+use super::column::Definition;
 use super::index::{self, NewIndex};
 use super::names::{find, made_up, no_relation, system_catalog};
 use super::stored::{for_children, spelling};
@@ -62,6 +62,9 @@ pub(super) async fn columns(
         numbers.push((column.number, add_column(definition, source.oid(), column, parts, cx).await?));
     }
     let Descriptor::Table(table) = &*source else { return Ok(None) };
+    if cx.info.behavior().has_not_null_constraints {
+        super::column::not_null::copy(cx, table, definition, parts.contains(&LikePart::Comments))?;
+    }
     for check in table.checks.iter().filter(|_| parts.contains(&LikePart::Constraints)) {
         let text = for_children(cx, table, &check.expr)?;
         // The copy is bound by its names: it needs those of today.
@@ -88,7 +91,7 @@ async fn add_column(
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     let storage = column.hints.storage.unwrap_or_else(|| type_storage(&names, column.ty.oid));
     let new = Column {
-        not_null: column.not_null,
+        not_null: column.rejects_nulls(),
         is_virtual: column.is_virtual && has(LikePart::Generated),
         default: column.default.filter(|_| has(LikePart::Defaults)),
         generated: column.generated.filter(|_| has(LikePart::Generated)),
@@ -109,10 +112,12 @@ async fn add_column(
         return Ok(number);
     }
     definition.add_sequence(number, column.ty.oid, &[], cx).await?;
-    if let (Some(there), Some(new)) =
-        (sequence_of(cx, source, column.number), definition.sequences.last_mut())
-    {
-        let SequenceDescriptor { start, increment, min, max, cache, cycle, .. } = there;
+    let catalog = cx.txn.catalog().snapshot();
+    let there = catalog
+        .table(source)
+        .and_then(|table| catalog.identity_sequence(table, table.column(column.number)?));
+    if let (Some(there), Some(new)) = (there, definition.sequences.last_mut()) {
+        let SequenceDescriptor { start, increment, min, max, cache, cycle, .. } = *there;
         *new = SequenceDescriptor { start, increment, min, max, cache, cycle, ..new.clone() };
     }
     Ok(number)
@@ -169,7 +174,7 @@ async fn make_indexes(copied: &LikeSource, table: Oid, cx: &mut ExecContext<'_>)
         let is_constraint = index.constraint != Oid::NONE;
         let suffix = match is_constraint {
             true if index.primary => "pkey",
-            true if !index.exclusion.is_empty() => "excl",
+            true if !index.exclusion.is_empty() && !index.without_overlaps => "excl",
             true => "key",
             false => "idx",
         };

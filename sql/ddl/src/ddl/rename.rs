@@ -111,6 +111,7 @@ async fn in_partition_tree(
     {
         return Err(rejected(format!("cannot rename inherited column \"{old}\"")));
     }
+    let before = cx.txn.catalog().shared().clone();
     for relation in relations {
         let mut table = partition_tree::take(cx, relation).await?;
         reject_taken(table.live_columns().map(|c| &*c.name), &table.name, old, new)?;
@@ -120,6 +121,11 @@ async fn in_partition_tree(
             change::replace(cx, Descriptor::Index(index)).await?;
         }
         constraints::rename_in_texts(cx, &mut table, number, new);
+        if cx.info.behavior().has_not_null_constraints {
+            // An inherited name derives from the parent's column, which is renamed first.
+            table.columns[number as usize - 1].not_null_name =
+                before.not_null_of(&table, old).map(|it| it.name);
+        }
         new.clone_into(&mut table.columns[number as usize - 1].name);
         change::replace(cx, Descriptor::Table(table)).await?;
     }

@@ -5,7 +5,7 @@ use super::stored::{StoredText, granted_text};
 use super::{change, index, owner, role};
 use crate::access::ExecContext;
 use crate::bind::bind_stored_expr;
-use crate::catalog::{Descriptor, ExtendedStatistics, TableDescriptor};
+use crate::catalog::{Descriptor, ExtendedStatistics, TableDescriptor, made_up_names, schema_name};
 use crate::syntax::ddl::{CreateStatistics, StatisticsChange};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName};
@@ -31,7 +31,10 @@ pub(super) async fn create(create: &CreateStatistics, cx: &mut ExecContext<'_>) 
         }
     }
     reject_columns(&columns, &expressions)?;
-    let (schema, name) = target(&create.name, cx)?;
+    let (schema, name) = match &create.name {
+        Some(name) => target(name, cx)?,
+        None => target(&generated_name(cx, &table, &create.columns), cx)?,
+    };
     if named(cx, schema, &name).is_some() {
         let message = format!("statistics object \"{name}\" already exists");
         if !create.if_not_exists {
@@ -58,6 +61,17 @@ pub(super) async fn create(create: &CreateStatistics, cx: &mut ExecContext<'_>) 
         comment: None,
     });
     change::annotate(cx, Descriptor::Table(table)).await
+}
+
+/// The name of an object that was given none, in its table's schema.
+fn generated_name(cx: &ExecContext<'_>, table: &TableDescriptor, columns: &[Expr]) -> ObjectName {
+    let words = Vec::from_iter(
+        columns.iter().map(|it| if let Expr::Identifier(name) = it { name.value.as_str() } else { "expr" }),
+    );
+    let name =
+        made_up_names(&table.name, &words, "stat").find(|name| named(cx, table.schema, name).is_none());
+    let parts = [schema_name(cx.txn.catalog().snapshot(), table.schema), name.unwrap_or_default()];
+    ObjectName::from(parts.map(|part| Ident::with_quote('"', part)).to_vec())
 }
 
 fn kind(name: &Ident) -> Result<char> {

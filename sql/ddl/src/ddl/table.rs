@@ -87,7 +87,7 @@ async fn add_columns(
         match element {
             TableElement::Column(column) => add_column(&create.origin, definition, column, cx).await?,
             TableElement::Constraint(constraint) => definition.constraints.push(constraint.clone()),
-            TableElement::NotNull { .. } => {}
+            TableElement::NotNull(clause) => definition.not_nulls.push(clause.clone()),
             TableElement::Like(source, parts) => {
                 copied.extend(like::columns(definition, source, parts, cx).await?)
             }
@@ -96,15 +96,7 @@ async fn add_columns(
     if matches!(create.origin, TableOrigin::Inherits(_)) {
         inherited.merge(cx, definition)?;
     }
-    // Such a constraint may precede its column.
-    for element in &create.elements {
-        let TableElement::NotNull { name, column } = element else { continue };
-        let at = super::column::position(&definition.table, &super::names::fold(column))?;
-        definition.table.columns[at].not_null = true;
-        if let Some(name) = name {
-            super::column::not_null::name(cx, &mut definition.table, at, super::names::fold(name))?;
-        }
-    }
+    super::column::not_null::declare(cx, definition)?;
     Ok(copied)
 }
 

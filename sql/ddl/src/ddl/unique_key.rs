@@ -92,6 +92,10 @@ async fn add(
     if cx.txn.catalog().snapshot().relation(table.schema, &index.name).is_none() {
         constraint::reject_taken(cx, &table, &index.name)?;
     }
+    if index.primary {
+        super::column::not_null::require_for_key(cx, &table, &index.columns)?;
+    }
+    super::column::virtuals::reject_index(cx, &table, &index)?;
     let (oid, period) = (table.oid, index.period_check(&table));
     if let Some(check) = &period {
         super::exclusion::make_temporal(cx, &table, &mut index)?;
@@ -116,7 +120,7 @@ async fn forbid_nulls_below(
     columns: &[IndexColumn],
     only: bool,
 ) -> Result<()> {
-    if only && table.partitioned.is_none() {
+    if only && table.partitioned.is_none() && !cx.info.behavior().has_not_null_constraints {
         return Ok(());
     }
     let numbers: Vec<i16> = columns.iter().map(|column| column.column).collect();
@@ -271,6 +275,7 @@ pub(super) async fn using_index(
     drop::with_dependents(&[Object::Whole(index.oid)], false, cx).await?;
     if primary {
         let table = current(cx, oid)?;
+        super::column::not_null::require_for_key(cx, &table, &index.columns)?;
         forbid_nulls_below(cx, &table, &index.columns, only).await?;
         primary_key(cx, table, NewIndex(IndexDescriptor { nulls_not_distinct: false, ..index })).await?;
     } else {

@@ -4,6 +4,7 @@
 //! key, needs no other lock. Where an index can reveal new rows, the commit rechecks it, because locks are only in memory.
 
 use super::key_side::{Leaf, Side, enter_referencing};
+use super::period::Period;
 use crate::access::ExecContext;
 use crate::access::lock::{Taken, policy, take};
 use crate::access::out_of_line::decode_if_passes;
@@ -29,12 +30,22 @@ pub(super) async fn has_children(
     key: &[&Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<bool> {
+    has_children_during(reference, key, None, cx).await
+}
+
+/// With a period, the last column of a row has to overlap it, instead of being equal to the key's.
+pub(super) async fn has_children_during(
+    reference: &ForeignKeyPlan,
+    key: &[&Datum],
+    period: Option<&Period>,
+    cx: &mut ExecContext<'_>,
+) -> Result<bool> {
     if reference.child.table.partitioned.is_none() {
-        return has_children_in(Side::referencing(reference), key, cx).await;
+        return has_children_in(Side::referencing(reference), key, period, cx).await;
     }
     for table in Box::pin(enter_referencing(reference, key, cx)).await? {
         let leaf = Leaf::new(cx.txn.catalog().snapshot(), Side::referencing(reference), table)?;
-        if Box::pin(has_children_in(leaf.side(), key, cx)).await? {
+        if Box::pin(has_children_in(leaf.side(), key, period, cx)).await? {
             return Ok(true);
         }
     }
@@ -42,7 +53,15 @@ pub(super) async fn has_children(
 }
 
 /// The same of one table that stores rows.
-async fn has_children_in(side: Side<'_>, key: &[&Datum], cx: &mut ExecContext<'_>) -> Result<bool> {
+async fn has_children_in(
+    side: Side<'_>,
+    key: &[&Datum],
+    period: Option<&Period>,
+    cx: &mut ExecContext<'_>,
+) -> Result<bool> {
+    let last = side.columns[side.columns.len() - 1];
+    let overlaps = |row: &[Datum]| period.is_none_or(|period| period.overlaps(&row[last]));
+    let side = if period.is_some() { side.without_period() } else { side };
     let (child, key) = (side.codec, key.iter().copied().cloned().collect::<Vec<_>>());
     let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
     let Some(read) = referring(side, &key, &catalog)? else { return Ok(false) };
@@ -57,7 +76,7 @@ async fn has_children_in(side: Side<'_>, key: &[&Datum], cx: &mut ExecContext<'_
                 true => Box::pin(decode_if_passes(&read, view, (row_key, row), &eval, &mut values)).await?,
                 false => decode_and_test(&read, (row_key, row), &eval, &mut values)?,
             };
-            if !passes {
+            if !passes || !overlaps(&values) {
                 continue;
             }
             let row_key = Key::copy_from_slice(row_key);
@@ -67,7 +86,7 @@ async fn has_children_in(side: Side<'_>, key: &[&Datum], cx: &mut ExecContext<'_
                 Taken::Gone => {}
                 Taken::Changed(row_key, row) => {
                     child.decode(&row_key, &row, &read.wanted, &mut values)?;
-                    if read.fits(&eval, &values)? {
+                    if read.fits(&eval, &values)? && overlaps(&values) {
                         return Ok(true);
                     }
                 }

@@ -6,12 +6,12 @@
 
 use super::children::has_children;
 use super::key_side::{Leaf, Side, enter_referenced, referenced_leaf};
-use super::{Hold, References};
+use super::{Hold, References, period};
 use crate::access::ExecContext;
 use crate::access::deferred::keys::{Cause, Missing};
 use crate::access::lock::follow;
 use crate::access::read::{lookup, table_cursor};
-use crate::catalog::{CatalogSnapshot, TableDescriptor, schema_name};
+use crate::catalog::{CatalogSnapshot, ReferentialAction, TableDescriptor, schema_name};
 use crate::expr::EvalContext;
 use crate::plan::ForeignKeyPlan;
 use crate::privilege::disclosure::Source;
@@ -61,12 +61,18 @@ pub(super) async fn settle(
 ) -> Result<()> {
     let reference = &missing.reference;
     let key: Vec<&Datum> = missing.key.iter().collect();
-    if parent_exists(reference, &key, cx).await? || !has_children(reference, &key, cx).await? {
+    let is_violated = match missing.cause {
+        Cause::Referenced if reference.key.has_period => {
+            Box::pin(period::has_orphans(reference, &key, cx)).await?
+        }
+        _ => !parent_exists(reference, &key, cx).await? && has_children(reference, &key, cx).await?,
+    };
+    if !is_violated {
         return Ok(());
     }
     Err(match missing.cause {
         Cause::Referencing => missing_parent(reference, eval, &key),
-        Cause::Referenced => still_referenced(reference, eval, &key),
+        Cause::Referenced => still_referenced(reference, ReferentialAction::NoAction, eval, &key),
     })
 }
 
@@ -85,6 +91,9 @@ pub(super) async fn parent_exists(
     key: &[&Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<bool> {
+    if reference.key.has_period {
+        return Box::pin(period::is_covered(reference, key, cx)).await;
+    }
     if !reference.is_routed() {
         return lock_referenced(
             reference,
@@ -114,6 +123,9 @@ pub(super) async fn is_in_partition(
     view: &ReadView,
 ) -> Result<bool> {
     let Some(leaf) = referenced_leaf(catalog, reference, key)? else { return Ok(false) };
+    if reference.key.has_period {
+        return Box::pin(period::is_covered_in(leaf.side(), key, catalog, view)).await;
+    }
     let index = index_in(&leaf, reference, catalog)?;
     let Some(found_by) = lookup_key(leaf.side(), index, key, catalog)? else { return Ok(false) };
     Ok(lookup(view, &found_by.into()).await?.is_some())
@@ -215,19 +227,25 @@ pub(crate) fn missing_parent(reference: &ForeignKeyPlan, eval: &EvalContext<'_>,
             parent.table.name
         )
     };
-    fk_error(message, detail, child, reference.key.name.clone(), eval)
+    fk_error(SqlState::FOREIGN_KEY_VIOLATION, message, detail, child, reference.key.name.clone(), eval)
 }
 
 /// Reports 23503 for a key that rows still refer to; `key` holds its values in the constraint's order.
 pub(super) fn still_referenced(
     reference: &ForeignKeyPlan,
+    action: ReferentialAction,
     eval: &EvalContext<'_>,
     key: &[&Datum],
 ) -> SqlError {
     let (child, parent) = (&reference.child, &reference.parent);
     let name = eval.call.catalog.name_of_key_at((&child.table, &reference.key), &parent.table);
+    let (code, setting, still) =
+        match action == ReferentialAction::Restrict && eval.call.session.behavior().has_restrict_violation {
+            true => (SqlState::RESTRICT_VIOLATION, "RESTRICT setting of ", ""),
+            false => (SqlState::FOREIGN_KEY_VIOLATION, "", "still "),
+        };
     let message = format!(
-        "update or delete on table \"{}\" violates foreign key constraint \"{name}\" on table \"{}\"",
+        "update or delete on table \"{}\" violates {setting}foreign key constraint \"{name}\" on table \"{}\"",
         parent.table.name, child.table.name
     );
     let key = match may_know_key(parent, &reference.parent_columns, eval) {
@@ -237,18 +255,19 @@ pub(super) fn still_referenced(
         }
         false => "Key".to_owned(),
     };
-    let detail = format!("{key} is still referenced from table \"{}\".", child.table.name);
-    fk_error(message, detail, child, name, eval)
+    let detail = format!("{key} is {still}referenced from table \"{}\".", child.table.name);
+    fk_error(code, message, detail, child, name, eval)
 }
 
 fn fk_error(
+    code: SqlState,
     message: String,
     detail: String,
     child: &TableCodec,
     constraint: String,
     eval: &EvalContext<'_>,
 ) -> SqlError {
-    SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message)
+    SqlError::new(code, message)
         .with_detail(detail)
         .with_table(schema_name(eval.call.catalog, child.table.schema), child.table.name.clone())
         .with_constraint(constraint)
@@ -347,7 +366,7 @@ fn cannot_leave(
     } else {
         format!("Key is still referenced from table \"{}\".", child.table.name)
     };
-    fk_error(message, detail, child, name, &eval)
+    fk_error(SqlState::FOREIGN_KEY_VIOLATION, message, detail, child, name, &eval)
 }
 
 /// Looks up the key of every row of the referencing table. With `Hold::Table`, which is for a caller that has locked the

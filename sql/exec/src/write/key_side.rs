@@ -63,6 +63,11 @@ impl<'s> Side<'s> {
     pub(super) fn ignores_padding(&self, at: usize) -> bool {
         !self.is_referenced && self.padded(at) == [false, true]
     }
+
+    /// The side without its last column.
+    pub(super) fn without_period(self) -> Self {
+        Side { columns: &self.columns[..self.columns.len() - 1], ..self }
+    }
 }
 
 /// A side that no plan has.
@@ -189,7 +194,13 @@ async fn referencing_leaves(
             continue;
         }
         reject_newer(name_key(found)?.into(), cx).await?;
-        match candidates(&catalog, table, Side::referencing(reference), key)? {
+        let side = Side::referencing(reference);
+        match candidates(
+            &catalog,
+            table,
+            if reference.key.has_period { side.without_period() } else { side },
+            key,
+        )? {
             Candidates::Only(partition) => open.extend(partition),
             Candidates::All => open.extend(catalog.children(oid).map(|partition| partition.oid)),
         }

@@ -37,7 +37,7 @@ pub(super) async fn prefetch(cx: &mut ExecContext<'_>, checks: &[&Missing]) -> R
 
 /// `None` also for a key whose partition has to be found first.
 fn found_by(Missing { reference, key, .. }: &Missing, catalog: &CatalogSnapshot) -> Result<Option<Key>> {
-    if reference.is_routed() {
+    if reference.needs_search() {
         return Ok(None);
     }
     let values: Vec<&Datum> = key.iter().collect();

@@ -107,7 +107,7 @@ impl References {
             if !own.known.insert(KeyValues::from_slice(&self.scratch)) {
                 continue;
             }
-            let found_by = match reference.is_routed() {
+            let found_by = match reference.needs_search() {
                 true => Some(self.scratch.clone()),
                 false => {
                     lookup_key(Side::referenced(reference), reference.key.referenced_index, &key, catalog)?
@@ -251,8 +251,8 @@ impl Referenced {
             if n % BREATH == 0 {
                 cx.cancel.check()?;
             }
-            if reference.is_routed() {
-                if !Box::pin(is_routed_there(reference, write.row, hold, &view, cx)).await? {
+            if reference.needs_search() {
+                if !Box::pin(search(reference, write.row, hold, &view, cx)).await? {
                     missing.push(FINDABLE, write);
                 }
                 continue;
@@ -273,7 +273,7 @@ impl Referenced {
     }
 }
 
-async fn is_routed_there(
+async fn search(
     reference: &ForeignKeyPlan,
     values: &[u8],
     hold: Hold,

@@ -145,7 +145,7 @@ impl Firing<'_, '_> {
             Action::Restrict => {
                 let key: Vec<&Datum> = missing.key.iter().collect();
                 if has_children(&missing.reference, &key, self.cx).await? {
-                    return Err(foreign_key::still_referenced(&missing.reference, &self.eval, &key));
+                    return Err(foreign_key::still_referenced(&missing.reference, action, &self.eval, &key));
                 }
                 Ok(())
             }

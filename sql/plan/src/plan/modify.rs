@@ -523,7 +523,7 @@ impl RowCompiler<'_> {
         let plan = ModifyPlan {
             action,
             unread,
-            not_null: self.table.live_columns().filter(|c| c.not_null).map(position).collect(),
+            not_null: self.table.live_columns().filter(|c| c.rejects_nulls()).map(position).collect(),
             checks,
             calling_checks,
             row_checks: self.row_checks()?,

@@ -28,11 +28,14 @@ pub(crate) async fn vacuum(
     // With the tables that the transaction has just made.
     let catalog = cx.txn.catalog().shared().clone();
     let found = match tables {
-        [] => all_tables(&catalog),
+        [] => all_tables(&catalog).into_iter().map(|table| (table, false)).collect(),
         named => {
             let mut found = vec![];
             for target in named.iter().filter(|target| !is_catalog(&target.name)) {
-                found.extend(table_of(&*relation(&catalog, info, &target.name)?, &target.columns, what, cx)?);
+                found.extend(
+                    table_of(&*relation(&catalog, info, &target.name)?, &target.columns, what, cx)?
+                        .map(|table| (table, target.only)),
+                );
             }
             found
         }
@@ -117,11 +120,15 @@ async fn complete_copy(
     }
 }
 
-/// Tables, each once, with the partitions below them.
-fn with_partitions(catalog: &CatalogSnapshot, tables: Vec<Oid>) -> Vec<Oid> {
+/// Tables, each once, with the partitions below them unless ONLY is set.
+fn with_partitions(catalog: &CatalogSnapshot, tables: Vec<(Oid, bool)>) -> Vec<Oid> {
     let (mut all, mut seen) = (vec![], FxHashSet::default());
-    for table in tables.into_iter().filter_map(|table| catalog.table(table)) {
-        let tree = if table.partitioned.is_some() { catalog.partition_tree(table.oid) } else { vec![table] };
+    for (table, only) in tables.into_iter().filter_map(|(table, only)| Some((catalog.table(table)?, only))) {
+        let tree = if table.partitioned.is_some() && !only {
+            catalog.partition_tree(table.oid)
+        } else {
+            vec![table]
+        };
         all.extend(tree.into_iter().map(|table| table.oid).filter(|oid| seen.insert(*oid)));
     }
     all

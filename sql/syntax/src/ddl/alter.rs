@@ -323,8 +323,8 @@ fn unbuilt(c: &Cursor<'_>) -> SqlError {
 
 fn add(c: &mut Cursor<'_>) -> Result<AlterAction> {
     c.expect(&["add"])?;
-    if let Some((name, column)) = table::not_null(c)? {
-        return Ok(AlterAction::AddNotNull { name, column });
+    if let Some(clause) = table::not_null(c)? {
+        return Ok(AlterAction::AddNotNull(clause));
     }
     if table::begins_constraint(c) {
         let (constraint, not_valid) = table::constraint(c)?;
@@ -355,6 +355,10 @@ fn drop(c: &mut Cursor<'_>) -> Result<AlterAction> {
 fn alter_constraint(c: &mut Cursor<'_>) -> Result<AlterAction> {
     c.expect(&["alter", "constraint"])?;
     let name = c.ident()?;
+    let no_inherit = c.take(&["no", "inherit"]);
+    if no_inherit || c.take(&["inherit"]) {
+        return Ok(AlterAction::InheritConstraint { name, no_inherit });
+    }
     let given = c.part(|p| p.parse_constraint_characteristics())?.unwrap_or_default();
     let initially_deferred = given.initially == Some(sqlparser::ast::DeferrableInitial::Deferred);
     let deferrable = given.deferrable.unwrap_or(initially_deferred);
@@ -365,9 +369,6 @@ fn alter_constraint(c: &mut Cursor<'_>) -> Result<AlterAction> {
     if let Some(words) = [["no", "inherit"], ["not", "valid"]].iter().find(|words| c.take(&words[..])) {
         let message = format!("FOREIGN KEY constraints cannot be marked {}", words.join(" ").to_uppercase());
         return Err(SqlError::new(sql_types::SqlState::FEATURE_NOT_SUPPORTED, message));
-    }
-    if c.take(&["inherit"]) {
-        return Err(SqlError::not_built("ALTER CONSTRAINT ... INHERIT"));
     }
     let deferral = match (deferrable, initially_deferred) {
         _ if given.enforced.is_some() && given.deferrable.is_none() && given.initially.is_none() => None,

@@ -9,7 +9,7 @@ use sqlparser::tokenizer::Token;
 
 #[derive(Clone, Debug)]
 pub struct CreateStatistics {
-    pub name: ObjectName,
+    pub name: Option<ObjectName>,
     pub if_not_exists: bool,
     pub kinds: Vec<Ident>,
     pub columns: Vec<Expr>,
@@ -27,10 +27,8 @@ pub enum StatisticsChange {
 /// Parses what follows CREATE STATISTICS.
 pub(super) fn create(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     let if_not_exists = c.take(&["if", "not", "exists"]);
-    if c.word() == Some("on") {
-        return Err(c.error());
-    }
-    let name = c.object_name()?;
+    let is_unnamed = !if_not_exists && (c.word() == Some("on") || c.peek() == Some(&Token::LParen));
+    let name = if is_unnamed { None } else { Some(c.object_name()?) };
     let mut kinds = vec![];
     if c.take_token(&Token::LParen) {
         kinds = c.list(Cursor::ident)?;

@@ -41,12 +41,29 @@ pub enum TableElement {
     /// In a typed table and in a partition it has no type, and only says more about a column that is there.
     Column(ColumnDef),
     Constraint(TableConstraint),
-    NotNull {
-        name: Option<Ident>,
-        column: Ident,
-    },
+    NotNull(NotNullClause),
     /// With what is included, in the order of `LikePart::ALL`.
     Like(ObjectName, Vec<LikePart>),
+}
+
+/// `[CONSTRAINT name] NOT NULL column [NOT VALID] [NO INHERIT]`.
+#[derive(Clone, Debug)]
+pub struct NotNullClause {
+    pub name: Option<Ident>,
+    pub column: Ident,
+    pub not_valid: bool,
+    pub no_inherit: bool,
+}
+
+impl NotNullClause {
+    pub fn of(column: &str) -> NotNullClause {
+        NotNullClause {
+            name: None,
+            column: Ident::with_quote('"', column),
+            not_valid: false,
+            no_inherit: false,
+        }
+    }
 }
 
 /// What LIKE copies beside names, types and NOT NULL.
@@ -146,8 +163,8 @@ fn element(c: &mut Cursor<'_>) -> Result<TableElement> {
     if c.take(&["like"]) {
         return like(c);
     }
-    if let Some((name, column)) = not_null(c)? {
-        return Ok(TableElement::NotNull { name, column });
+    if let Some(clause) = not_null(c)? {
+        return Ok(TableElement::NotNull(clause));
     }
     match begins_constraint(c) {
         // A new table has no rows, so NOT VALID has no effect.
@@ -207,7 +224,7 @@ pub(super) fn begins_constraint(c: &Cursor<'_>) -> bool {
 }
 
 /// `[CONSTRAINT name] NOT NULL column`, when that appears here.
-pub(super) fn not_null(c: &mut Cursor<'_>) -> Result<Option<(Option<Ident>, Ident)>> {
+pub(super) fn not_null(c: &mut Cursor<'_>) -> Result<Option<NotNullClause>> {
     let ahead = if c.word() == Some("constraint") { 2 } else { 0 };
     if (c.word_at(ahead), c.word_at(ahead + 1)) != (Some("not"), Some("null")) {
         return Ok(None);
@@ -215,10 +232,9 @@ pub(super) fn not_null(c: &mut Cursor<'_>) -> Result<Option<(Option<Ident>, Iden
     let name = if c.take(&["constraint"]) { Some(c.ident()?) } else { None };
     c.expect(&["not", "null"])?;
     let column = c.ident()?;
-    if let Some(words) = [["no", "inherit"], ["not", "valid"]].iter().find(|words| c.take(&words[..])) {
-        return Err(SqlError::not_built(format!("NOT NULL ... {}", words.join(" ").to_uppercase())));
-    }
-    Ok(Some((name, column)))
+    let no_inherit = c.take(&["no", "inherit"]);
+    let not_valid = c.take(&["not", "valid"]);
+    Ok(Some(NotNullClause { name, column, not_valid, no_inherit: no_inherit || c.take(&["no", "inherit"]) }))
 }
 
 /// A table's constraint, and whether it is NOT VALID.

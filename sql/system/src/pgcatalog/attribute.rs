@@ -193,7 +193,8 @@ fn column(names: &Names<'_>, relation: Oid, c: &Column) -> Row {
         name: if c.dropped { &dropped } else { &c.name },
         ty: c.ty,
         number: c.number,
-        not_null: c.not_null && !c.dropped,
+        not_null: !c.dropped
+            && (c.not_null || (c.rejects_nulls() && names.session.behavior().has_not_null_constraints)),
         has_default: !c.dropped && (c.default.is_some() || c.generated.is_some()),
         identity: c.identity.filter(|_| !c.dropped),
         generated: (c.generated.is_some() && !c.dropped).then_some(if c.is_virtual {

@@ -138,6 +138,14 @@ fn of_table(table: &TableDescriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<
     let keys = table.foreign_keys.iter().map(|k| (k.oid, &k.comment));
     let checks = table.checks.iter().map(|c| (c.oid, &c.comment));
     keys.chain(checks).for_each(|(oid, comment)| add(PG_CONSTRAINT, oid, 0, comment));
+    for column in table.live_columns().filter(|it| it.rejects_nulls()) {
+        add(
+            PG_CONSTRAINT,
+            crate::oid::derived::not_null(table.oid, column.number),
+            0,
+            &column.not_null_options.comment,
+        );
+    }
     table.triggers.iter().for_each(|t| add(PG_TRIGGER, t.oid, 0, &t.comment));
     table.row_security.policies.iter().for_each(|p| add(PG_POLICY, p.oid, 0, &p.comment));
     table.statistics.iter().for_each(|s| add(PG_STATISTIC_EXT, s.oid, 0, &s.comment));

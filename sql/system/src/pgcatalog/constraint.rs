@@ -27,8 +27,7 @@ struct Constraint<'a> {
     /// Of an exclusion constraint.
     operators: &'a [Oid],
     foreign: Option<&'a ForeignKey>,
-    /// How many parents have a NOT NULL constraint too.
-    parents: usize,
+    not_null: Option<&'a NotNull<'a>>,
 }
 
 impl Constraint<'_> {
@@ -47,7 +46,7 @@ impl Constraint<'_> {
             Some(check) => {
                 (!check.inherited, cx.catalog.parents_with_check(self.table, &check.name).count() as i32)
             }
-            None if self.parents > 0 => (false, self.parents as i32),
+            None if let Some(it) = self.not_null => (it.is_local(), it.parents as i32),
             None => (parent == Oid::NONE, i32::from(parent != Oid::NONE)),
         };
         let action = |action: fn(&ForeignKey) -> char| letter(key.map_or(' ', action));
@@ -194,7 +193,7 @@ fn of_table(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
             deferral: key.deferral(),
             operators: &[],
             foreign: Some(key),
-            parents: 0,
+            not_null: None,
         };
         rows.push(constraint.row(cx));
     }
@@ -213,7 +212,7 @@ fn of_table(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
             deferral: constraint.deferral,
             operators: &[],
             foreign: None,
-            parents: 0,
+            not_null: None,
         };
         rows.push(constraint.row(cx));
     }
@@ -229,15 +228,15 @@ fn of_not_null<'a>(table: &'a TableDescriptor, not_null: &'a NotNull<'_>) -> Con
         name: &not_null.name,
         table,
         kind: 'n',
-        validated: true,
+        validated: not_null.column.not_null,
         index: Oid::NONE,
-        no_inherit: false,
+        no_inherit: not_null.column.not_null_options.no_inherit,
         columns: smallints([not_null.column.number]),
         expr: Datum::Null,
         deferral: Deferral::Never,
         operators: &[],
         foreign: None,
-        parents: not_null.parents,
+        not_null: Some(not_null),
     }
 }
 
@@ -266,7 +265,7 @@ fn of_index<'a>(
         deferral: index.deferral,
         operators: &index.exclusion,
         foreign: None,
-        parents: 0,
+        not_null: None,
     }
 }
 
@@ -292,6 +291,6 @@ fn of_check<'a>(
         deferral: Deferral::Never,
         operators: &[],
         foreign: None,
-        parents: 0,
+        not_null: None,
     }
 }

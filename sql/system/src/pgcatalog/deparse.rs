@@ -6,7 +6,7 @@ use super::index::class_name;
 use crate::Oid;
 use crate::bind::Names;
 use crate::catalog::{
-    AccessMethod, CatalogSnapshot, CheckConstraint, Descriptor, Domain, ForeignKey, IndexColumn,
+    AccessMethod, CatalogSnapshot, CheckConstraint, Column, Descriptor, Domain, ForeignKey, IndexColumn,
     IndexDescriptor, ReferentialAction, TableDescriptor, TypeDefinition,
 };
 use crate::info::SessionInfo;
@@ -23,8 +23,7 @@ pub enum Constraint<'a> {
     Index(&'a TableDescriptor, &'a IndexDescriptor),
     Domain(&'a Domain, &'a CheckConstraint),
     Trigger(Deferral),
-    /// Holds the column's name.
-    NotNull(&'a str),
+    NotNull(&'a Column),
 }
 
 /// Finds a constraint by scanning all tables.
@@ -38,8 +37,8 @@ pub fn find<'a>(names: &Names<'a>, oid: Oid) -> Option<Constraint<'a>> {
             let trigger = || triggers.find(|it| it.oid == oid).map(|it| Constraint::Trigger(it.deferral));
             let not_null = || {
                 t.live_columns()
-                    .find(|it| it.not_null && crate::oid::derived::not_null(t.oid, it.number) == oid)
-                    .map(|it| Constraint::NotNull(&it.name))
+                    .find(|it| it.rejects_nulls() && crate::oid::derived::not_null(t.oid, it.number) == oid)
+                    .map(Constraint::NotNull)
             };
             let is_derived = crate::oid::derived::is_member(oid);
             check.or_else(key).or_else(trigger).or_else(|| is_derived.then(not_null).flatten()).or_else(
@@ -97,7 +96,14 @@ pub fn constraint(names: &Names<'_>, found: &Constraint<'_>, style: Style) -> St
             };
             format!("{word} {keys}{include}{}", deferral(index.deferral))
         }
-        Constraint::NotNull(column) => format!("NOT NULL {}", quote_identifier(column)),
+        Constraint::NotNull(column) => {
+            let no_inherit = if column.not_null_options.no_inherit { " NO INHERIT" } else { "" };
+            format!(
+                "NOT NULL {}{no_inherit}{}",
+                quote_identifier(&column.name),
+                validity(false, !column.not_null)
+            )
+        }
         Constraint::Trigger(when) => format!("TRIGGER{}", deferral(*when)),
         Constraint::ForeignKey(table, key) => foreign_key(names, table, key),
         Constraint::Derived(table, key) => foreign_key(names, table, key),
@@ -117,13 +123,22 @@ fn validity(not_enforced: bool, not_valid: bool) -> &'static str {
     }
 }
 
+/// The columns of one side of a foreign key.
+fn key_columns(table: &TableDescriptor, numbers: &[i16], key: &ForeignKey) -> String {
+    let mut text = columns(table, numbers.iter().copied());
+    if let Some(period) = numbers.last().and_then(|last| table.column(*last)).filter(|_| key.has_period) {
+        text.insert_str(text.len() - 1 - quote_identifier(&period.name).len(), "PERIOD ");
+    }
+    text
+}
+
 fn foreign_key(names: &Names<'_>, table: &TableDescriptor, key: &ForeignKey) -> String {
-    let own = columns(table, key.columns.iter().copied());
+    let own = key_columns(table, &key.columns, key);
     let parent = names.relation_shown(key.referenced_table).unwrap_or_default();
     let referenced = names
         .catalog
         .table(key.referenced_table)
-        .map_or_else(String::new, |t| columns(t, key.referenced_columns.iter().copied()));
+        .map_or_else(String::new, |t| key_columns(t, &key.referenced_columns, key));
     let mut text = format!("FOREIGN KEY {own} REFERENCES {parent}{referenced}");
     if key.match_full {
         text += " MATCH FULL";
@@ -202,7 +217,7 @@ pub fn index(names: &Names<'_>, index: &IndexDescriptor, table: &TableDescriptor
         index.columns.iter().map(|c| index_column(names, table, index.method, c, style)).collect();
     let mut text = format!(
         "CREATE {}INDEX {} ON {}{} USING {} ({})",
-        if index.unique { "UNIQUE " } else { "" },
+        if index.unique || index.without_overlaps { "UNIQUE " } else { "" },
         quote_identifier(&index.name),
         if table.partitioned.is_some() { "ONLY " } else { "" },
         on.unwrap_or_default(),

@@ -1,9 +1,10 @@
 //! The catalog columns that came after PostgreSQL 15. A relation's source may supply the first of them; the rest are derived here.
 
 use super::CatalogCx;
+use super::expression::{self, StoredExprKind, Style};
 use crate::Oid;
 use crate::catalog::builtin::Row;
-use crate::catalog::{Descriptor, VirtualColumn, VirtualTable};
+use crate::catalog::{Descriptor, TableDescriptor, VirtualColumn, VirtualTable};
 use crate::types::Datum;
 use crate::{SqlError, SqlState};
 use sql_types::error::Notice;
@@ -60,19 +61,38 @@ pub(super) fn complete(table: &VirtualTable, mut rows: Vec<Row>) -> Vec<Row> {
 /// Warns `pg_dump` and `pg_dumpall` of what they cannot see under the session's version.
 pub(super) fn warn_of_incomplete_dump(table: &VirtualTable, cx: &CatalogCx<'_>) {
     let behavior = cx.session.behavior();
-    let (what, is_in): (&str, fn(&Descriptor) -> bool) = match table.name {
+    let (what, is_in): (&str, fn(&CatalogCx<'_>, &Descriptor) -> bool) = match table.name {
         "pg_auth_members" if !behavior.has_membership_options => {
-            ("the INHERIT and SET options of role grants", Descriptor::has_membership_options)
+            ("the INHERIT and SET options of role grants", |_, it| it.has_membership_options())
+        }
+        "pg_inherits" if !behavior.has_not_null_constraints => {
+            ("NOT NULL ... NOT VALID, and the NO INHERIT of a NOT NULL", |_, it| it.has_not_null_options())
+        }
+        "pg_attrdef" if !behavior.children_override_generation => {
+            ("a child's own generation expression", overrides_generation)
         }
         "pg_default_acl" if !behavior.has_maintain_privilege => {
-            ("the privilege MAINTAIN", Descriptor::grants_maintain)
+            ("the privilege MAINTAIN", |_, it| it.grants_maintain())
         }
         _ => return,
     };
     let is_dump = cx.session.settings.get("application_name").is_some_and(|name| name.starts_with("pg_dump"));
-    if is_dump && cx.catalog.objects().any(|object| is_in(object)) {
+    if is_dump && cx.catalog.objects().any(|object| is_in(cx, object)) {
         let error = SqlError::new(SqlState::WARNING, format!("a dump for PostgreSQL 15 omits {what}"))
             .with_hint("Use the programs of PostgreSQL 18 with PGOPTIONS='-c phantom.postgres_version=18'.");
         cx.session.effects.add_notice_once(Notice { severity: "WARNING", error });
     }
+}
+
+fn overrides_generation(cx: &CatalogCx<'_>, object: &Descriptor) -> bool {
+    let Descriptor::Table(child) = object else { return false };
+    let generation = |table: &TableDescriptor, name: &str| {
+        let column = table.column_named(name)?;
+        let (kind, text) = (StoredExprKind::Column(column.number), column.generated.as_ref()?);
+        Some(expression::shown(&cx.names(), table, kind, text, Style::Plain))
+    };
+    child.parents().filter_map(|parent| cx.catalog.table(parent)).any(|parent| {
+        let mut generated = parent.live_columns().filter(|it| it.generated.is_some());
+        generated.any(|it| generation(parent, &it.name) != generation(child, &it.name))
+    })
 }

@@ -91,9 +91,7 @@ impl Binder<'_> {
     }
 
     fn default_value(&self, table: &TableDescriptor, column: &Column) -> Result<Expr> {
-        if let Some(sequence) =
-            column.identity.and_then(|_| self.catalog.sequence_of_column(table.oid, column.number))
-        {
+        if let Some(sequence) = column.identity.and_then(|_| self.catalog.identity_sequence(table, column)) {
             return self.column_expression(&format!("nextval('{}'::regclass)", sequence.oid), None, column);
         }
         Ok(self

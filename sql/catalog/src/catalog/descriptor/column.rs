@@ -10,6 +10,7 @@ pub struct Column {
     pub number: i16,
     pub name: String,
     pub ty: TypeRef,
+    /// No row has a null here. A constraint that is NOT VALID does not set this.
     pub not_null: bool,
     /// SQL text of the default expression, bound when used.
     #[serde(default)]
@@ -43,6 +44,26 @@ pub struct Column {
     /// The name that was given to its NOT NULL constraint.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_null_name: Option<String>,
+    #[serde(default, skip_serializing_if = "NotNullOptions::is_default")]
+    pub not_null_options: NotNullOptions,
+}
+
+/// The attributes of a NOT NULL constraint.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NotNullOptions {
+    /// It was added as NOT VALID, and remains so until `Column::not_null` is set.
+    pub not_valid: bool,
+    pub no_inherit: bool,
+    /// The table declares it although a parent has it too, and keeps it when the parent drops it.
+    pub is_local: bool,
+    pub comment: Option<String>,
+}
+
+impl NotNullOptions {
+    fn is_default(&self) -> bool {
+        *self == NotNullOptions::default()
+    }
 }
 
 /// Column options that affect no result: they are stored, shown and dumped, and `storage` says where large
@@ -78,7 +99,22 @@ impl Column {
             options: vec![],
             is_virtual: false,
             not_null_name: None,
+            not_null_options: NotNullOptions::default(),
         }
+    }
+
+    /// Whether it has a NOT NULL constraint, valid or not.
+    pub fn rejects_nulls(&self) -> bool {
+        self.not_null || self.not_null_options.not_valid
+    }
+
+    /// Whether the children of its table inherit such a constraint.
+    pub fn hands_down_not_null(&self) -> bool {
+        self.rejects_nulls() && !self.not_null_options.no_inherit
+    }
+
+    pub fn drop_not_null(&mut self) {
+        (self.not_null, self.not_null_name, self.not_null_options) = (false, None, NotNullOptions::default());
     }
 
     /// Marks the column as dropped: its number is never reused, and old rows still have a value for it.

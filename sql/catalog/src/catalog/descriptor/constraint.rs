@@ -62,6 +62,9 @@ pub struct ForeignKey {
     /// NOT ENFORCED, which implies `not_valid`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub not_enforced: bool,
+    /// PERIOD: the referenced rows with equal other columns must together cover the range in the last column.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_period: bool,
 }
 
 impl ForeignKey {

@@ -39,11 +39,12 @@ pub(in crate::ddl) async fn add(
     let (oid, at) = (table.oid, table.columns.len());
     let mut definition = Definition::of(table);
     definition.add_column(column, cx).await?;
+    super::not_null::declare(cx, &mut definition)?;
     let Definition { mut table, constraints, sequences, .. } = definition;
     settle_generated(&mut table, at, cx)?;
     match partition_tree::has_children(cx, oid) {
         true if only => return Err(rejected("column must be added to child tables too")),
-        true if table.columns[at].identity.is_some() => {
+        true if table.columns[at].identity.is_some() && !super::identity::reaches_partitions(cx, &table) => {
             return Err(rejected("cannot recursively add identity column to table that has child tables"));
         }
         _ => {}
@@ -66,6 +67,9 @@ async fn hand_down(cx: &mut ExecContext<'_>, parent: Oid, column: &Column) -> Re
             cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
             // The column is inherited from now on: a transaction that waited to change it must notice.
             change::replace(cx, Descriptor::Table(table)).await?;
+            if column.not_null && cx.info.behavior().has_not_null_constraints {
+                super::not_null::inherit(cx, child, &column.name).await?;
+            }
             continue;
         }
         let own_row = crate::oid::derived::row_type(child);
@@ -92,7 +96,7 @@ async fn fill(
     let is_empty = rewrite::is_empty(cx, &old).await?;
     let missing = match is_empty {
         true => Missing::Same(None),
-        false => missing(cx, &added, !sequences.is_empty())?,
+        false => missing(cx, &added, !sequences.is_empty() || added.identity.is_some())?,
     };
     if added.default.is_some() || !matches!(missing, Missing::Same(None)) {
         composite::reject_rewrite(cx.txn.catalog().snapshot(), &table)?;

@@ -10,7 +10,8 @@ use crate::ddl::names::{fold, made_up};
 use crate::ddl::stored::{self, StoredText, for_children};
 use crate::ddl::{composite, constraint, sequence, volatility};
 use crate::pgcatalog::expression::columns_read;
-use crate::syntax::ddl::SequenceOption;
+use crate::syntax::ddl::{NotNullClause, SequenceOption};
+use crate::syntax::newer::{column_hint, is_not_null};
 use crate::syntax::sequence_name;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -27,6 +28,8 @@ pub(in crate::ddl) struct Definition {
     pub(in crate::ddl) table: TableDescriptor,
     pub(in crate::ddl) constraints: Vec<TableConstraint>,
     pub(in crate::ddl) sequences: Vec<SequenceDescriptor>,
+    /// These are declared once all columns are known.
+    pub(in crate::ddl) not_nulls: Vec<NotNullClause>,
     /// The numbers of the columns that the statement names, in its order.
     pub(in crate::ddl) declared: Vec<i16>,
     /// Those that declare a default, even NULL.
@@ -97,6 +100,18 @@ impl Definition {
         for option in &given.options {
             let what = match source_of(&option.option) {
                 Some(ValueSource::Identity) => "identity",
+                Some(ValueSource::Generation)
+                    if self.table.partition.is_some() && cx.info.behavior().children_override_generation =>
+                {
+                    let inherited = self.column(number).clone();
+                    self.apply(number, option, cx).await?;
+                    require_same_generation(
+                        &inherited,
+                        self.column(number),
+                        SqlState::INVALID_COLUMN_DEFINITION,
+                    )?;
+                    continue;
+                }
                 Some(ValueSource::Generation) => "generated",
                 // Its texts sort as they do where it comes from.
                 _ if matches!(option.option, ColumnOption::Collation(_)) => continue,
@@ -124,14 +139,16 @@ impl Definition {
         let column = self.column(number);
         match &given.option {
             ColumnOption::Null => {}
-            ColumnOption::NotNull => {
-                column.not_null = true;
+            option if is_not_null(option) => {
                 // PostgreSQL 15 discards the name.
-                if let Some(name) =
-                    given.name.as_ref().filter(|_| cx.info.behavior().has_not_null_constraints)
-                {
-                    super::not_null::name(cx, &mut self.table, number as usize - 1, fold(name))?;
-                }
+                let name = given.name.clone().filter(|_| cx.info.behavior().has_not_null_constraints);
+                let no_inherit = *option != ColumnOption::NotNull;
+                let clause = NotNullClause { name, no_inherit, ..NotNullClause::of(&column.name) };
+                self.not_nulls.push(clause);
+            }
+            option if let Some(hint) = column_hint(option) => {
+                let name = column.name.clone();
+                crate::ddl::hint::set(cx, &mut self.table, &name, &hint)?;
             }
             ColumnOption::Default(expr) => {
                 column.default = stored::default_text(cx, expr, column.ty)?;
@@ -195,6 +212,7 @@ impl Definition {
         };
         sequence::apply(&mut sequence, options, Purpose::New, cx).await?;
         self.sequences.push(sequence);
+        self.not_nulls.push(NotNullClause::of(&column));
         Ok(oid)
     }
 }
@@ -210,21 +228,42 @@ pub(in crate::ddl) fn push(table: &mut TableDescriptor, column: Column) -> Resul
     Ok(number)
 }
 
-/// A column as the children of its table get it. An identity is the table's alone.
+/// A column as the children of its table get it. Only partitions can share an identity.
 pub(in crate::ddl) fn handed_down(
     cx: &ExecContext<'_>,
     parent: &TableDescriptor,
     column: &Column,
 ) -> Result<Column> {
     Ok(Column {
-        not_null: column.not_null,
+        not_null: column.hands_down_not_null(),
         default: column.default.clone(),
         generated: column.generated.as_ref().map(|text| for_children(cx, parent, text)).transpose()?,
         hints: ColumnHints { statistics_target: None, ..column.hints },
         inherited: true,
+        identity: column.identity.filter(|_| super::identity::reaches_partitions(cx, parent)),
         is_virtual: column.is_virtual,
         ..Column::new(0, column.name.clone(), column.ty)
     })
+}
+
+/// A child's column is generated in the same way as its parent's, or neither is.
+pub(in crate::ddl) fn require_same_generation(
+    inherited: &Column,
+    own: &Column,
+    code: SqlState,
+) -> Result<()> {
+    let fault = match (&inherited.generated, &own.generated) {
+        (None, Some(_)) if code == SqlState::INVALID_COLUMN_DEFINITION => {
+            let message = format!("child column \"{}\" specifies generation expression", own.name);
+            return Err(SqlError::new(code, message));
+        }
+        (None, Some(_)) => "in child table must not be a generated column",
+        (Some(_), Some(_)) if inherited.is_virtual != own.is_virtual => {
+            "inherits from generated column of different kind"
+        }
+        _ => return Ok(()),
+    };
+    Err(SqlError::new(code, format!("column \"{}\" {fault}", own.name)))
 }
 
 fn twice(name: &str) -> SqlError {
@@ -265,9 +304,7 @@ fn reject_contradictions(table: &TableDescriptor, given: &ColumnDef, is_serial: 
     let mut sources: Vec<ValueSource> =
         options().filter_map(source_of).chain(is_serial.then_some(ValueSource::Default)).collect();
     sources.sort_unstable();
-    let not_null = is_serial
-        || sources.contains(&ValueSource::Identity)
-        || options().any(|it| matches!(it, ColumnOption::NotNull));
+    let not_null = is_serial || sources.contains(&ValueSource::Identity) || options().any(is_not_null);
     let fault = match sources[..] {
         [ValueSource::Default, ValueSource::Default, ..] => "multiple default values specified",
         [ValueSource::Default, ValueSource::Identity, ..] => "both default and identity specified",
@@ -309,6 +346,7 @@ pub(in crate::ddl) fn settle_generated(
             rejected(&message).with_detail("A generated column cannot reference another generated column.")
         );
     }
+    super::virtuals::reject_user_defined(cx, table, at, &text)?;
     let expr = bind_text(cx, &text, Some(&*table), table.columns[at].ty)?;
     check_constants(cx, &text, Some(&*table))?;
     if volatility::stored_may_change(cx, table, &text, &expr)? {

@@ -1,11 +1,12 @@
-//! Identity columns. An identity belongs to one table: those below it have a plain column.
+//! Identity columns. An identity and its sequence belong to one table. Under PostgreSQL 18, its partitions share them.
 
 use super::{Definition, unfit};
 use crate::access::ExecContext;
 use crate::catalog::{Descriptor, Identity, SequenceDescriptor, TableDescriptor};
 use crate::ddl::dependency::Object;
-use crate::ddl::{change, drop as dropping, names, sequence};
-use crate::syntax::ddl::SequenceOption;
+use crate::ddl::partition_tree::{self, not_only, rejected};
+use crate::ddl::{change, drop as dropping, index, names, sequence};
+use crate::syntax::ddl::{AlterAction, SequenceOption};
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// Reports 22023 for a type that no sequence counts in.
@@ -26,7 +27,76 @@ pub(in crate::ddl) fn sequence_of(
     cx.txn.catalog().snapshot().sequence_of_column(table, column).cloned()
 }
 
-pub(super) async fn add(
+pub(super) fn reaches_partitions(cx: &ExecContext<'_>, table: &TableDescriptor) -> bool {
+    table.partitioned.is_some() && cx.info.behavior().partitions_share_identity
+}
+
+/// ADD GENERATED, SET GENERATED or DROP IDENTITY.
+pub(super) async fn alter(
+    cx: &mut ExecContext<'_>,
+    table: TableDescriptor,
+    at: usize,
+    action: &AlterAction,
+    only: bool,
+) -> Result<()> {
+    let (oid, column) = (table.oid, &table.columns[at]);
+    let what = match action {
+        AlterAction::AddIdentity { .. } => "add identity to a",
+        AlterAction::DropIdentity { .. } => "drop identity from a",
+        _ => "change identity",
+    };
+    let is_plain_partition = table.partition.is_some() && column.identity.is_none();
+    if (is_plain_partition && cx.info.behavior().partitions_share_identity)
+        || cx.txn.catalog().snapshot().shares_identity(&table, column)
+    {
+        return Err(rejected(format!("cannot {what} column of a partition")));
+    }
+    if only && reaches_partitions(cx, &table) {
+        return Err(not_only(&format!("cannot {what} column of only the partitioned table")));
+    }
+    match action {
+        AlterAction::AddIdentity { always, options, .. } => add(cx, table, at, *always, options).await?,
+        AlterAction::SetIdentity { always, options, .. } => set(cx, table, at, *always, options).await?,
+        AlterAction::DropIdentity { if_exists, .. } => drop(cx, table, at, *if_exists).await?,
+        _ => return Err(SqlError::internal("not an action on an identity")),
+    }
+    follow_parents(cx, oid).await
+}
+
+/// Reports 55000 for a table that cannot become a partition because of its own identity column.
+pub(in crate::ddl) fn reject_attached(cx: &ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
+    match table
+        .live_columns()
+        .find(|it| it.identity.is_some() && cx.info.behavior().partitions_share_identity)
+    {
+        Some(column) => Err(unfit(format!(
+            "table \"{}\" being attached contains an identity column \"{}\"",
+            table.name, column.name
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Updates the shared identities in and below a table, after its own have changed or it was attached or detached.
+pub(in crate::ddl) async fn follow_parents(cx: &mut ExecContext<'_>, top: Oid) -> Result<()> {
+    for oid in partition_tree::relations(cx, top, false) {
+        let (mut table, mut is_changed) = (index::current(cx, oid)?, false);
+        let parent = table.partition.as_ref().map(|it| index::current(cx, it.of)).transpose()?;
+        for column in &mut table.columns {
+            let above = parent.as_ref().and_then(|parent| parent.column_named(&column.name)?.identity);
+            let follows = column.identity.is_some() || cx.info.behavior().partitions_share_identity;
+            if follows && column.identity != above && sequence_of(cx, oid, column.number).is_none() {
+                (column.identity, is_changed) = (above, true);
+            }
+        }
+        if is_changed {
+            change::replace(cx, Descriptor::Table(table)).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn add(
     cx: &mut ExecContext<'_>,
     table: TableDescriptor,
     at: usize,
@@ -60,7 +130,7 @@ fn identity(always: bool) -> Identity {
     if always { Identity::Always } else { Identity::ByDefault }
 }
 
-pub(super) async fn set(
+async fn set(
     cx: &mut ExecContext<'_>,
     mut table: TableDescriptor,
     at: usize,
@@ -84,7 +154,7 @@ pub(super) async fn set(
     }
 }
 
-pub(super) async fn drop(
+async fn drop(
     cx: &mut ExecContext<'_>,
     mut table: TableDescriptor,
     at: usize,

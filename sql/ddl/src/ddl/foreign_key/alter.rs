@@ -19,7 +19,7 @@ pub(in crate::ddl) async fn set_attributes(
     let catalog = cx.txn.catalog().snapshot();
     let derived = catalog.derived_keys(table);
     let Some(key) = table.foreign_keys.iter().chain(derived.iter()).find(|key| key.name == name) else {
-        return Err(no_foreign_key(cx, table, name));
+        return Err(wrong_constraint(cx, table, name, "foreign key"));
     };
     if key.parent != Oid::NONE {
         return Err(derived_from(catalog, table, key, &derived));
@@ -77,10 +77,16 @@ fn with_copies(catalog: &CatalogSnapshot, table: Oid, key: Oid) -> Vec<(Oid, Oid
     all.into_iter().map(|(table, key)| (table.oid, key.oid)).collect()
 }
 
-fn no_foreign_key(cx: &ExecContext<'_>, table: &TableDescriptor, name: &str) -> SqlError {
+/// The error for a name that no constraint of a kind has.
+pub(in crate::ddl) fn wrong_constraint(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    name: &str,
+    kind: &str,
+) -> SqlError {
     if constraint::has_constraint(cx, table, name) {
         let message =
-            format!("constraint \"{name}\" of relation \"{}\" is not a foreign key constraint", table.name);
+            format!("constraint \"{name}\" of relation \"{}\" is not a {kind} constraint", table.name);
         return SqlError::new(SqlState::WRONG_OBJECT_TYPE, message);
     }
     let message = format!("constraint \"{name}\" of relation \"{}\" does not exist", table.name);

@@ -112,14 +112,14 @@ pub(in crate::ddl) async fn rewrite_descriptors(
 /// Looks at the rows of tables with one key, or its copies. The referenced table has no writer.
 pub(in crate::ddl) async fn validate_all(cx: &mut ExecContext<'_>, keys: Made) -> Result<()> {
     let mut hold = Hold::Table;
-    for (table, key) in keys.into_iter().filter(|(_, key)| !key.not_enforced) {
+    for (table, key) in keys.into_iter().filter(|(_, key)| !key.not_valid) {
         validate(cx, table, key, hold).await?;
         hold = Hold::EnforcedByWriters;
     }
     Ok(())
 }
 
-/// VALIDATE CONSTRAINT in the partitions of a table. Only RESTORE and older builds leave its keys NOT VALID.
+/// VALIDATE CONSTRAINT in the partitions of a table.
 pub(in crate::ddl) async fn validate_copies(
     cx: &mut ExecContext<'_>,
     table: &TableDescriptor,
@@ -166,8 +166,25 @@ async fn give_all(cx: &mut ExecContext<'_>, mut open: Vec<(Oid, ForeignKey, Oid)
             parent: key.oid,
             ..key
         };
-        if let Some(own) = partition.foreign_keys.iter_mut().find(|own| may_represent(own, &copy)) {
-            own.parent = copy.parent;
+        let takes_invalid = cx.info.behavior().has_all_partitioned_constraints;
+        let fits = |own: &ForeignKey| {
+            may_represent(own, &copy) && (takes_invalid || own.not_enforced || !own.not_valid)
+        };
+        if let Some(at) = partition.foreign_keys.iter().position(fits) {
+            let own = partition.foreign_keys[at].clone();
+            if own.not_enforced != copy.not_enforced {
+                let message = format!(
+                    "constraint \"{}\" enforceability conflicts with constraint \"{}\" on relation \"{}\"",
+                    copy.name, own.name, partition.name
+                );
+                return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message));
+            }
+            if own.not_valid && !copy.not_valid {
+                validate(cx, partition.oid, own.clone(), Hold::EnforcedByWriters).await?;
+                validate_copies(cx, &partition, &own).await?;
+            }
+            partition.foreign_keys[at] =
+                ForeignKey { parent: copy.parent, not_valid: own.not_valid && copy.not_valid, ..own };
         } else {
             copy.oid = cx.node.next_oid().await?;
             if has_constraint(cx, &partition, &copy.name) {
@@ -185,8 +202,6 @@ async fn give_all(cx: &mut ExecContext<'_>, mut open: Vec<(Oid, ForeignKey, Oid)
 
 fn may_represent(own: &ForeignKey, copy: &ForeignKey) -> bool {
     own.parent == Oid::NONE
-        && own.not_enforced == copy.not_enforced
-        && (own.not_enforced || !own.not_valid)
         && (own.referenced_table, &own.referenced_columns)
             == (copy.referenced_table, &copy.referenced_columns)
         && own.referenced_index == copy.referenced_index

@@ -6,16 +6,28 @@ use crate::access::ExecContext;
 use crate::bind::{Names, bind_stored_expr};
 use crate::catalog::{Descriptor, IndexColumn, IndexDescriptor, IndexState, TableDescriptor};
 use crate::ddl::stored::stored_text;
-use crate::ddl::{change, names, unique_key};
+use crate::ddl::{change, check, exclusion, names, unique_key};
 use crate::pgcatalog::deparse;
 use crate::pgcatalog::expression::{self, StoredExprKind, Style};
+use crate::registry::Registry;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 /// Reports 0A000 for a unique index that two partitions could have the same key of.
 pub(in crate::ddl) fn require_key(table: &TableDescriptor, index: &IndexDescriptor) -> Result<()> {
-    let Some(key) = table.partitioned.as_ref().filter(|_| index.unique) else { return Ok(()) };
-    let kind = if index.primary { "PRIMARY KEY" } else { "UNIQUE" };
+    let Some(key) = table.partitioned.as_ref().filter(|_| index.unique || !index.exclusion.is_empty()) else {
+        return Ok(());
+    };
+    let kind = if index.primary {
+        "PRIMARY KEY"
+    } else if index.unique || index.without_overlaps {
+        "UNIQUE"
+    } else {
+        "EXCLUDE"
+    };
+    let operator = |at: usize| {
+        index.exclusion.get(at).map_or("=", |it| Registry::get().operator(*it).map_or("", |row| row.name))
+    };
     let rejected = |message: String, detail: String| {
         Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail))
     };
@@ -28,7 +40,18 @@ pub(in crate::ddl) fn require_key(table: &TableDescriptor, index: &IndexDescript
         };
         let collation =
             |of: &IndexColumn| if of.collation == Oid::NONE { column.ty.collation } else { of.collation };
-        if !index.columns.iter().any(|own| own.column == part.column && collation(own) == collation(part)) {
+        let found = index
+            .columns
+            .iter()
+            .position(|own| own.column == part.column && collation(own) == collation(part));
+        if let Some(operator) = found.map(operator).filter(|name| *name != "=") {
+            let message = format!(
+                "cannot match partition key to index on column \"{}\" using non-equal operator \"{operator}\"",
+                column.name
+            );
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        if found.is_none() {
             return rejected(
                 "unique constraint on partitioned table must include all partitioning columns".to_owned(),
                 format!(
@@ -115,10 +138,18 @@ async fn make(
     if part.constraint != Oid::NONE {
         part.constraint = cx.node.next_oid().await?;
     }
-    match part.primary {
+    if let Some(period) = part.period_check(&partition) {
+        check::check_rows(cx, &partition, &period).await?;
+    }
+    let (table, excludes) = (partition.oid, !part.exclusion.is_empty());
+    let made = match part.primary {
         true => unique_key::primary_key(cx, partition, NewIndex(part)).await,
         false => add(cx, partition.oid, NewIndex(part)).await,
+    }?;
+    if excludes {
+        exclusion::check_rows(cx, table, made).await?;
     }
+    Ok(made)
 }
 
 /// What a partition's part of an index is like.
@@ -150,6 +181,8 @@ fn part_for(
         columns: index.columns.iter().map(column).collect::<Result<_>>()?,
         include: partition.numbers_of(&table, &index.include),
         unique: index.unique,
+        exclusion: index.exclusion.clone(),
+        without_overlaps: index.without_overlaps,
         primary: index.primary,
         constraint: index.constraint,
         deferral: index.deferral,

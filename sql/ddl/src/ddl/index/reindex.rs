@@ -181,7 +181,8 @@ fn indexes_in(what: Reindexed, name: &ObjectName, cx: &ExecContext<'_>) -> Resul
                 .collect()
         }
         _ => {
-            let name = parts(name)?.join(".");
+            let name =
+                if name.0.is_empty() { cx.info.database_name.to_string() } else { parts(name)?.join(".") };
             let database = catalog.database(&name).filter(|database| database.oid == catalog.database);
             let Some(database) = database else {
                 let message = "can only reindex the currently open database";

@@ -3,6 +3,7 @@
 use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::{CheckConstraint, Column, TableDescriptor};
+use crate::ddl::column::{not_null, require_same_generation};
 use crate::ddl::stored::spelling;
 use crate::types::TypeRef;
 use crate::{Result, SqlError, SqlState};
@@ -73,10 +74,17 @@ fn require_column(
         .column_named(name)
         .ok_or_else(|| mismatch(format!("child table is missing column \"{name}\"")))?;
     require_same_type(cx, child, own, column.ty)?;
+    not_null::require_inheritable(cx, column, child, own)?;
+    let may_override = cx.info.behavior().children_override_generation;
+    if may_override {
+        require_same_generation(column, own, SqlState::DATATYPE_MISMATCH)?;
+    }
     let fault = match (&column.generated, &own.generated) {
-        _ if column.not_null && !own.not_null => "must be marked NOT NULL",
+        _ if column.hands_down_not_null() && !own.rejects_nulls() => "must be marked NOT NULL",
         (Some(_), None) => "must be a generated column",
-        (Some(above), Some(below)) if spelling(cx, parent, above) != spelling(cx, child, below) => {
+        (Some(above), Some(below))
+            if !may_override && spelling(cx, parent, above) != spelling(cx, child, below) =>
+        {
             "has a conflicting generation expression"
         }
         _ => return Ok(()),

@@ -3,7 +3,7 @@
 use super::fit::{is_same_type, mismatch, require_same_collation, type_shown};
 use crate::access::ExecContext;
 use crate::catalog::{CheckConstraint, Column, TableDescriptor};
-use crate::ddl::column::{Definition, handed_down, push};
+use crate::ddl::column::{Definition, handed_down, push, require_same_generation};
 use crate::ddl::stored::{for_children, spelling};
 use crate::pgcatalog::type_storage;
 use crate::{Result, SqlError, SqlState};
@@ -84,7 +84,7 @@ fn of_two_parents(cx: &ExecContext<'_>, first: Column, second: Column) -> Result
     let subject = format!("inherited column \"{}\"", first.name);
     require_alike(cx, &first, &second, &subject)?;
     require_same_storage(cx, &first, &second, &subject)?;
-    if first.generated.is_some() != second.generated.is_some() {
+    if first.generated.is_some() != second.generated.is_some() || first.is_virtual != second.is_virtual {
         return Err(mismatch(format!("{subject} has a generation conflict")));
     }
     let mut both = Column { not_null: first.not_null || second.not_null, ..first };
@@ -104,6 +104,9 @@ fn merge_own(cx: &ExecContext<'_>, inherited: &Column, own: &mut Column, has_def
     own.not_null |= inherited.not_null;
     own.hints.storage = inherited.hints.storage;
     own.hints.compression = own.hints.compression.or(inherited.hints.compression);
+    if own.generated.is_some() && cx.info.behavior().children_override_generation {
+        return require_same_generation(inherited, own, SqlState::INVALID_COLUMN_DEFINITION);
+    }
     if inherited.generated.is_none() {
         if !has_default && own.identity.is_none() {
             own.default.clone_from(&inherited.default);

@@ -4,6 +4,7 @@ use super::{bound, default_of, invalid, keys, narrow_default, reject_lifetime, r
 use crate::access::ExecContext;
 use crate::bind::bind_stored_expr;
 use crate::catalog::{CheckConstraint, Descriptor, Partition, PartitionBound, TableDescriptor};
+use crate::ddl::column::identity;
 use crate::ddl::constraint::has_constraint;
 use crate::ddl::names::{find, made_up, no_relation};
 use crate::ddl::partition_tree::{self, unfit};
@@ -31,11 +32,14 @@ pub(in crate::ddl) async fn attach(
     change::reject_waiting(cx, &child, "ALTER TABLE")?;
     change::exclude_writers(cx, &child).await?;
     reject_table(cx, parent, &child)?;
+    identity::reject_attached(cx, &child)?;
     bound::reject_overlap(cx, parent, &child.name, &bound, given)?;
     inherit::require_all_of(cx, parent, &child)?;
 
     child.partition = Some(Partition { of: parent.oid, bound, has_rows: true });
-    child.columns.iter_mut().for_each(|column| column.inherited = !column.dropped);
+    for column in &mut child.columns {
+        (column.inherited, column.not_null_options.is_local) = (!column.dropped, false);
+    }
     for check in &mut child.checks {
         check.inherited = parent.checks.iter().any(|above| above.name == check.name);
     }
@@ -44,6 +48,7 @@ pub(in crate::ddl) async fn attach(
     let message = |name: &str| format!("partition constraint of relation \"{name}\" is violated by some row");
     require_belonging(cx, oid, message).await?;
     narrow_default(cx, parent.oid, oid).await?;
+    identity::follow_parents(cx, oid).await?;
     keys::adopt(cx, parent.oid, oid, keys::How::Attached).await
 }
 
@@ -105,6 +110,7 @@ pub(in crate::ddl) async fn detach(
     table.partition = None;
     partition_tree::keep_orphans(cx, &mut table);
     change::replace(cx, Descriptor::Table(table)).await?;
+    identity::follow_parents(cx, child).await?;
     change::renew_partition_tree(cx, child).await
 }
 

@@ -81,7 +81,7 @@ fn counterpart(
     };
     let referenced_columns =
         key.referenced_columns.iter().map(number).collect::<Result<Vec<_>, SqlError>>()?;
-    let referenced_index = unique_index(cx, parent, &referenced_columns)?;
+    let referenced_index = unique_index(cx, parent, &referenced_columns, key.has_period)?;
     let referenced_index =
         referenced_index.ok_or_else(|| notice(format!("{shown} has no such unique key")))?;
     reject_other_types(cx, &key.name, (child, &key.columns), (parent, &referenced_columns))?;

@@ -106,7 +106,7 @@ impl RowCompiler<'_> {
     }
 
     fn owned_sequence(&self, column: &Column) -> Result<Oid> {
-        let found = self.cx.catalog.sequence_of_column(self.table.oid, column.number);
+        let found = self.cx.catalog.identity_sequence(self.table, column);
         found
             .map(|sequence| sequence.oid)
             .ok_or_else(|| SqlError::internal("identity column without sequence"))

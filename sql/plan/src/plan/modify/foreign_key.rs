@@ -22,6 +22,11 @@ impl ForeignKeyPlan {
     pub fn is_routed(&self) -> bool {
         self.parent.table.partitioned.is_some() || self.parent.table.oid != self.key.referenced_table
     }
+
+    /// Whether no single key of the referenced table decides a check.
+    pub fn needs_search(&self) -> bool {
+        self.key.has_period || self.is_routed()
+    }
 }
 
 pub(super) fn references(

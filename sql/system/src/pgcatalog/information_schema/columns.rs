@@ -254,7 +254,8 @@ fn plain<'a>(
         number: column.number,
         ty: cx.catalog.base_type(column.ty),
         declared: column.ty.oid,
-        not_null: column.not_null,
+        not_null: column.not_null
+            || (column.rejects_nulls() && cx.session.behavior().has_not_null_constraints),
         default: Datum::Null,
         identity: None,
         generated: Datum::Null,
