@@ -9,11 +9,12 @@
 
 mod admin;
 mod ddl;
-mod event_trigger;
+pub(crate) mod event_trigger;
 mod function;
 mod procedure;
 mod rewritten;
 mod runner;
+mod statistics;
 pub(crate) mod utility;
 
 pub use runner::context;

@@ -13,5 +13,5 @@ pub(super) fn checked(locale: Option<String>, icu: Option<String>) -> Result<Dat
     if let Some(Err(error)) = icu.as_deref().map(check_locale) {
         return wrong(format!("icu-locale: {error}"));
     }
-    Ok(DatabaseLocale { collate: name.clone(), ctype: name, icu })
+    Ok(DatabaseLocale { collate: name.clone(), ctype: name, icu, builtin: None })
 }

@@ -234,7 +234,7 @@ impl Listener {
         else {
             return Ok(Some(Received::ClientConnection(Box::new(client_conn))));
         };
-        Ok(match login::in_time(client_conn, &self.shared, &services, pass).await? {
+        Ok(match login::in_time(client_conn, &self.shared, &services, pass, &self.elsewhere).await? {
             Admitted::Session(connection) => Some(Received::Session(connection)),
             Admitted::Elsewhere(client_conn) => Some(Received::ClientConnection(Box::new(client_conn))),
             Admitted::No => None,
@@ -281,7 +281,7 @@ impl Listener {
         };
         let client_conn =
             ClientConnection::new(socket, Input::default(), Vec::with_capacity(1024), handshake);
-        match login::in_time(client_conn, &self.shared, &services, pass).await? {
+        match login::in_time(client_conn, &self.shared, &services, pass, &self.elsewhere).await? {
             Admitted::Session(connection) => Ok(Some(Received::Session(connection))),
             Admitted::Elsewhere(mut client_conn) => leave(&mut client_conn.socket, None).await.map(|()| None),
             Admitted::No => Ok(None),

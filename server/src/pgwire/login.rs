@@ -13,13 +13,16 @@ use crate::proxy::tunnel::{ClientRequest, Origin, keepalive, parse_session_state
 use crate::role::{Services, until};
 use cluster::net::ConnectionPermit;
 use pgwire::messages::startup::Authentication;
+use sql::resources::BlockingTask;
 use sql::session::run::Login;
 use sql::session::{Session, SessionStart};
 use sql::settings::SettingSource;
+use sql::shared::SessionHandle;
 use sql::shared::session_registry::{Client, Rank, Rejected};
 use sql::{SqlError, SqlState};
 use std::io;
 use std::sync::Arc;
+use tokio::runtime::Handle;
 
 /// The outcome of a login.
 #[expect(clippy::large_enum_variant, reason = "it is taken apart at once")]
@@ -37,9 +40,10 @@ pub(crate) async fn in_time(
     shared: &Shared,
     services: &Arc<Services>,
     pass: &ConnectionPermit,
+    elsewhere: &Handle,
 ) -> io::Result<Admitted> {
     let Some(_login) = services.begin_login() else { return Ok(Admitted::Elsewhere(client_conn)) };
-    let admitted = shared.while_unknown(pass, begin(client_conn, shared, services, pass)).await?;
+    let admitted = shared.while_unknown(pass, begin(client_conn, shared, services, pass, elsewhere)).await?;
     if !matches!(admitted, Admitted::Elsewhere(_)) {
         pass.is_known();
     }
@@ -51,6 +55,7 @@ async fn begin(
     shared: &Shared,
     services: &Arc<Services>,
     pass: &ConnectionPermit,
+    elsewhere: &Handle,
 ) -> io::Result<Admitted> {
     let (origin, want) = (client_conn.handshake.origin.clone(), client_conn.handshake.want.clone());
     let session = match &want {
@@ -71,10 +76,19 @@ async fn begin(
                 () = evicted(pass) => Err(SqlError::from(Rejected::TooMany).into()),
                 login = log_in(&mut client_conn, shared, services, startup) => login?,
             };
-            login.and_then(|(login, method)| {
+            let started = async {
+                let (login, method) = login?;
                 check_cluster_slots(services, &shared.role.config, &login)?;
-                Ok((start(services, &origin, startup, &login)?, Some(method)))
-            })
+                let mut session = start(services, &origin, startup, &login)?;
+                if let Some(identity) = system_user(method, &startup.user) {
+                    session.handle().system_user.get_or_init(|| identity);
+                }
+                if session.has_login_triggers()? {
+                    session = Box::pin(fire_triggers(session, elsewhere)).await?;
+                }
+                Ok::<_, Rejection>((session, Some(method)))
+            };
+            started.await
         }
     };
     let (session, method) = match session {
@@ -100,6 +114,40 @@ async fn begin(
         connection.go_on().await?;
     }
     Ok(Admitted::Session(Box::new(connection)))
+}
+
+/// Terminates a session whose login is given up, as at `authentication_timeout`.
+struct PendingLogin(Option<Arc<SessionHandle>>);
+
+impl Drop for PendingLogin {
+    fn drop(&mut self) {
+        self.0.iter().for_each(|session| session.terminate());
+    }
+}
+
+/// Runs the login triggers where long statements run, since the acceptor must not compute.
+async fn fire_triggers(mut session: Session, elsewhere: &Handle) -> Result<Session, SqlError> {
+    let handle = session.handle().clone();
+    let work = handle.cancel.charge(async move {
+        let fired = session.fire_login_triggers().await;
+        if fired.is_err() {
+            session.close().await;
+        }
+        fired.map(|()| session)
+    });
+    let mut pending = PendingLogin(Some(handle));
+    let fired = elsewhere.spawn(BlockingTask::new(work)).await;
+    pending.0.take();
+    fired.map_err(|error| SqlError::internal(format!("login triggers: {error}")))?
+}
+
+/// The value of SYSTEM_USER. No method maps names, so the identity is the role's name.
+fn system_user(method: Method, role: &str) -> Option<String> {
+    match method {
+        Method::Trust | Method::Reject => None,
+        Method::Cert => Some(format!("cert:CN={role}")),
+        Method::Scram | Method::Md5 | Method::Peer => Some(format!("{}:{role}", method.name())),
+    }
 }
 
 async fn log_in(

@@ -117,7 +117,9 @@ impl ClientConnection {
             let directed = self.destination.take().and_then(|node| Route::to(node, &shared.role, &place));
             self.handshake.is_directed = directed.is_some();
             match directed.or_else(|| Route::nearest(&shared.role, &place)) {
-                Some(Route::Here(services)) => match login::in_time(self, shared, &services, pass).await? {
+                Some(Route::Here(services)) => match login::in_time(self, shared, &services, pass, elsewhere)
+                    .await?
+                {
                     Admitted::Session(connection) => {
                         let Some(moved) = connection.serve(elsewhere.clone()).await? else { return Ok(()) };
                         (self, leader_wait) = (*moved, LeaderWait::default());

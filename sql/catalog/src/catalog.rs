@@ -59,6 +59,7 @@ pub use feature::{PREPARED_SERIALIZABLE, SPAN_MOVES, SPAN_SETS, SYSTEM_SETTINGS}
 pub use keys::key_kind;
 pub use keys::{has_key, has_nested_key, storage_of};
 pub use naming::{MAX_NAME_LENGTH, made_up_names};
+pub use newer::{NEWER_ROLES, is_newer_role};
 pub use not_null::NotNull;
 pub use overlay::{Change, TxnCatalog};
 pub use partition_tree::ColumnMap;
@@ -169,13 +170,16 @@ impl CatalogSnapshot {
     }
 
     pub fn role(&self, name: &str) -> Option<&RoleDescriptor> {
-        self.roles.get(name).and_then(|oid| self.role_by_oid(*oid))
+        self.roles
+            .get(name)
+            .and_then(|oid| self.role_by_oid(*oid))
+            .or_else(|| NEWER_ROLES.iter().find(|it| it.name == name))
     }
 
     pub fn role_by_oid(&self, oid: Oid) -> Option<&RoleDescriptor> {
         match self.get(oid).map(|d| &**d) {
             Some(Descriptor::Role(role)) => Some(role),
-            _ => None,
+            _ => NEWER_ROLES.iter().find(|it| it.oid == oid),
         }
     }
 

@@ -173,6 +173,22 @@ pub fn text_of(ty: Oid, value: &Datum) -> String {
 }
 
 impl ColumnStatistics {
+    /// Statistics that say nothing yet.
+    pub fn unknown(ty: TypeRef, of_labels: bool) -> ColumnStatistics {
+        ColumnStatistics {
+            ty,
+            of_labels,
+            null_fraction: 0.0,
+            width: 0,
+            distinct: 0.0,
+            common: vec![],
+            bounds: vec![],
+            correlation: None,
+            elements: None,
+            values: OnceLock::new(),
+        }
+    }
+
     /// Distinct values of a table with that many rows.
     pub fn distinct_of(&self, rows: f64) -> f64 {
         if self.distinct < 0.0 { -self.distinct * rows } else { self.distinct }

@@ -155,7 +155,11 @@ fn cased(
     each: fn(Ctype, &str) -> String,
 ) -> Result<String> {
     let value = text(value)?;
-    let language = if matches!(locale, Locale::Icu(_)) { Language::of(locale)? } else { None };
+    let language = match locale {
+        Locale::Icu(_) => Language::of(locale)?,
+        Locale::UnicodeFast => Language::of(Locale::Icu("und"))?,
+        _ => None,
+    };
     Ok(language.map_or_else(|| each(locale.ctype(), value), |language| by(value, &language)))
 }
 

@@ -28,7 +28,7 @@ impl Language {
         static ICU: Cache = LazyLock::new(RwLock::default);
         static LIBC: Cache = LazyLock::new(RwLock::default);
         match locale {
-            Locale::C | Locale::CUtf8 => Ok(None),
+            Locale::C | Locale::CUtf8 | Locale::UnicodeFast => Ok(None),
             Locale::Libc(name) => Language::cached(&LIBC, name, LIKE_LIBC).map(Some),
             Locale::Icu(name) => Language::cached(&ICU, name, "").map(Some),
         }

@@ -266,7 +266,7 @@ impl SqlNode {
     }
 
     /// Makes statistics durable, and known to the planners of all nodes.
-    pub(crate) async fn put_statistics(&self, table: TableId, statistics: TableStatistics) -> Result<()> {
+    pub async fn put_statistics(&self, table: TableId, statistics: TableStatistics) -> Result<()> {
         if let Some(all) = self.peers.all() {
             return all.put_statistics(table, &statistics).await;
         }

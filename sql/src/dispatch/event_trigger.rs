@@ -1,8 +1,9 @@
-//! Runs the event triggers of a DDL statement around it, in its transaction.
+//! Runs the event triggers of a DDL statement around it, in its transaction, and those of a login.
 
 use crate::access::{ExecContext, MayEnd, Steps, Variables};
-use crate::catalog::DdlEvent;
+use crate::catalog::{CatalogSnapshot, DdlEvent};
 use crate::ddl::event_trigger::{Report, tag_of};
+use crate::info::SessionInfo;
 use crate::info::event::FiredEvent;
 use crate::plan::DdlPlan;
 use crate::syntax::Body;
@@ -17,8 +18,9 @@ pub(super) async fn around(
     cx: &mut ExecContext<'_>,
 ) -> Result<String> {
     let Some(tag) = tag_of(statement) else { return ddl::run_plan(statement, params, cx).await };
-    let is_replica = cx.info.plan_settings().is_replica;
-    if !cx.txn.catalog().snapshot().event_triggers().any(|it| it.runs(it.event, &tag, is_replica)) {
+    if !DdlEvent::ALL.into_iter().any(|event| {
+        event != DdlEvent::Login && !due(event, &tag, cx.txn.catalog().snapshot(), cx.info).is_empty()
+    }) {
         return ddl::run_plan(statement, params, cx).await;
     }
     // A job could fail after the triggers' work has been committed.
@@ -38,11 +40,22 @@ pub(super) async fn around(
     fire(DdlEvent::DdlCommandEnd, &tag, FiredEvent { commands, dropped: None }, cx).await.map(|()| done)
 }
 
-async fn fire(event: DdlEvent, tag: &str, fired: FiredEvent, cx: &mut ExecContext<'_>) -> Result<()> {
+/// The functions of the triggers that an event fires.
+pub(crate) fn due(event: DdlEvent, tag: &str, catalog: &CatalogSnapshot, info: &SessionInfo) -> Vec<Oid> {
+    let is_on = || info.settings.get("event_triggers").is_none_or(|value| value == "on");
+    let triggers =
+        catalog.event_triggers().filter(|it| it.runs(event, tag, info.plan_settings().is_replica) && is_on());
+    triggers.map(|it| it.function).collect()
+}
+
+pub(crate) async fn fire(
+    event: DdlEvent,
+    tag: &str,
+    fired: FiredEvent,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
     let (catalog, info) = (cx.txn.catalog().shared().clone(), cx.info.clone());
-    let is_replica = info.plan_settings().is_replica;
-    let functions: Vec<Oid> =
-        catalog.event_triggers().filter(|it| it.runs(event, tag, is_replica)).map(|it| it.function).collect();
+    let functions = due(event, tag, &catalog, &info);
     let mut variables = Variables::default();
     variables.add("tg_event", TypeRef::of(Oid::TEXT), Datum::text(event.name()));
     variables.add("tg_tag", TypeRef::of(Oid::TEXT), Datum::text(tag));

@@ -76,6 +76,9 @@ pub(crate) async fn call_function(
     if function.considers_indexes() {
         return advice::call(function, &args, cx).map(all);
     }
+    if function.restores_statistics() {
+        return Box::pin(super::statistics::restore(function, types, &args, cx)).await.map(one);
+    }
     if function.splits_range() {
         let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
         return Box::pin(cx.node.pg_split_range(names, types, &args)).await.map(one);
@@ -150,6 +153,7 @@ fn check_dry_run(function: Oid, cx: &ExecContext<'_>) -> Result<()> {
     let outlasts_rollback = (function.administers_cluster() && function != Oid::PG_CLUSTER_STATUS)
         || function.controls_jobs()
         || function.splits_range()
+        || function.restores_statistics()
         || function == commit_mark::RESOLVE;
     if outlasts_rollback && cx.info.settings.get("phantomdb.dry_run").is_some_and(|value| value == "on") {
         let name = Registry::get().proc(function).map_or("", |row| row.name);

@@ -1,7 +1,7 @@
 //! Statements without a plan that a session and a function can both run: `analyze`, `lock` (LOCK TABLE) and `constraints`
 //! (SET CONSTRAINTS). `state` has those by which a function changes its session.
 
-mod analyze;
+pub(super) mod analyze;
 mod constraints;
 mod lock;
 mod state;

@@ -3,13 +3,19 @@
 use super::lifecycle::{Session, SessionStart};
 use super::run;
 use crate::access::ExecContext;
+use crate::catalog::DdlEvent;
+use crate::dispatch::event_trigger;
 use crate::info::SessionInfo;
+use crate::info::event::FiredEvent;
 use crate::info::identity::Modes;
 use crate::node::SqlNode;
 use crate::shared::{Phase, Sessions};
 use crate::syntax::Isolation;
 use crate::{Oid, Result, SqlError, SqlState, dispatch};
+use futures::future::BoxFuture;
 use std::sync::Arc;
+
+const LOGIN_TAG: &str = "LOGIN";
 
 impl Session {
     /// A session of a role in a database, with the role's settings. It acts as that role, whatever the role becomes when it
@@ -40,6 +46,29 @@ impl Session {
             login.settings.into_iter().partition(|(name, _)| name.eq_ignore_ascii_case("role"));
         session.apply_startup(&settings, &[])?;
         Ok(session)
+    }
+
+    pub fn has_login_triggers(&mut self) -> Result<bool> {
+        let catalog = run::catalog(&self.node, self.info.database)?;
+        Ok(catalog.event_triggers().next().is_some()
+            && !event_trigger::due(DdlEvent::Login, LOGIN_TAG, &catalog, &*self.info()?).is_empty())
+    }
+
+    /// Runs the login triggers of the database in one transaction. An error refuses the login.
+    pub fn fire_login_triggers(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let info = self.begin_alone(Isolation::ReadCommitted, "login triggers").await?;
+            let event = FiredEvent { commands: vec![], dropped: None };
+            let handle = self.handle().clone();
+            let work = async {
+                event_trigger::fire(DdlEvent::Login, LOGIN_TAG, event, &mut self.context(&info)?).await
+            };
+            let done = handle.or_interrupt(Box::pin(work).as_mut()).await.and_then(|done| done);
+            let notices = self.take_notices();
+            let ended = self.end_alone(done).await;
+            self.notices = notices;
+            ended
+        })
     }
 
     /// Begins an internal transaction and returns its `SessionInfo`. Other sessions see `shown` as its query.

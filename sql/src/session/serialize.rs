@@ -40,6 +40,8 @@ pub struct SerializedSession {
     statements: Vec<SerializedStatement>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     transient: Option<Transient>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    system_user: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -199,7 +201,16 @@ impl Session {
         statements.sort_unstable_by(|a, b| a.name.cmp(&b.name));
         let (handle, roles) = (self.handle(), self.roles.in_use(&self.settings));
         let (pid, secret, database) = (handle.pid, handle.secret, self.info.database);
-        Some(SerializedSession { pid, secret, database, roles, settings, statements, transient: None })
+        Some(SerializedSession {
+            pid,
+            secret,
+            database,
+            roles,
+            settings,
+            statements,
+            transient: None,
+            system_user: handle.system_user.get().cloned(),
+        })
     }
 
     /// All of the session, for a migration that its client must not notice. `None` also if it could not resume.
@@ -287,6 +298,9 @@ impl Session {
             role_name: role_name.into(),
             superuser: login.superuser,
         });
+        if let Some(identity) = &serialized_state.system_user {
+            session.handle().system_user.get_or_init(|| identity.clone());
+        }
         session.join_pool(&login.settings);
         session.settings.resume(&serialized_state.settings)?;
         // No version: its next command brings this leader's.

@@ -78,11 +78,22 @@ impl Oid {
             || self.administers_cluster()
             || self.considers_indexes()
             || self.splits_range()
+            || self.restores_statistics()
     }
 
     /// Whether the function with this OID is `pg_index_advice`, or one for hypothetical indexes.
     pub fn considers_indexes(self) -> bool {
         matches!(self.0, 15_104..=15_108)
+    }
+
+    /// Whether the collation with this OID is `unicode`, `pg_c_utf8` or `pg_unicode_fast`, which PostgreSQL 15 lacks.
+    pub fn is_newer_collation(self) -> bool {
+        matches!(self.0, 14_284..=14_286)
+    }
+
+    /// Whether the function with this OID is `pg_restore_relation_stats` or `pg_restore_attribute_stats`.
+    pub fn restores_statistics(self) -> bool {
+        matches!(self.0, 6362 | 6363)
     }
 
     /// Whether the function with this OID is `pg_split_range`.

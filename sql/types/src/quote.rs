@@ -121,6 +121,8 @@ const QUOTED_WORDS: &[&str] = &[
     "some",
     "substring",
     "symmetric",
+    // PostgreSQL 16 reserves it, and would restore a column of this name as the function.
+    "system_user",
     "table",
     "tablesample",
     "then",

@@ -7,7 +7,7 @@ use super::membership::join;
 use super::row::{check_row_lengths, constructor_fields, null_value_test, row_compare_op, row_fields};
 use super::scope::Clause;
 use crate::ir::{BoolTest, CastKind, Expr, ExprKind, Offset, rewrite};
-use crate::registry::CastContext;
+use crate::registry::{CastContext, Registry};
 use crate::syntax::lexer::{end_of, offset_of};
 use crate::syntax::rewrite::mark_of;
 use crate::syntax::xml::DOCUMENT;
@@ -108,7 +108,20 @@ impl Binder<'_> {
             let message = "DEFAULT is not allowed in this context";
             return Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), offset_of(name.span)));
         }
-        self.column(name)
+        match self.column(name) {
+            // The word is not reserved here, since PostgreSQL 15 allows it as a name.
+            Err(error)
+                if error.code() == SqlState::UNDEFINED_COLUMN
+                    && name.quote_style.is_none()
+                    && name.value == "system_user" =>
+            {
+                let row = *Registry::get().newer_procs_named(&name.value).first().ok_or(error)?;
+                self.note_version(row.since);
+                let call = ExprKind::Call { function: row.oid, operator: Oid::NONE, args: vec![] };
+                Ok(Expr::new(call, TypeRef::of(row.ret)).with_at(offset_of(name.span)))
+            }
+            column => column,
+        }
     }
 
     fn cast_to(&mut self, inner: &ast::Expr, data_type: &ast::DataType) -> Result<Expr> {

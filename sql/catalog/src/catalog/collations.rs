@@ -147,7 +147,10 @@ impl CatalogSnapshot {
 
     /// The collation that a name without a schema means under a search path.
     pub fn collation_along(&self, path: &[Oid], name: &str) -> Option<Oid> {
-        [Oid::PG_CATALOG].iter().chain(path).find_map(|schema| self.collation_in(*schema, name))
+        let found =
+            [Oid::PG_CATALOG].iter().chain(path).filter_map(|schema| self.collation_in(*schema, name));
+        // A user's collation may be older than the built-in one of its name.
+        found.min_by_key(|oid| oid.is_newer_collation())
     }
 
     /// The user's collation of that name, if no second schema has one.

@@ -1,10 +1,40 @@
 //! The parts of descriptors that came after PostgreSQL 15. Builds without the feature `postgres-18` would ignore them.
 
-use super::{AclItem, Bindings, CATALOG_18_KEY, CatalogSnapshot, Descriptor, SQL_18_KEY, TableDescriptor};
+use super::{
+    AclItem, Bindings, CATALOG_18_KEY, CatalogSnapshot, CollationProvider, DdlEvent, Descriptor,
+    RoleDescriptor, SQL_18_KEY, TableDescriptor, TypeDefinition,
+};
 use crate::Oid;
 use crate::syntax::newer::is_used;
 use crate::words::Privileges;
 use sql_types::version::PostgresVersion;
+use std::sync::LazyLock;
+
+/// The roles that PostgreSQL 16 to 18 predefine. They have no records, so that a cluster of any age has them.
+pub static NEWER_ROLES: LazyLock<[RoleDescriptor; 4]> = LazyLock::new(|| {
+    [
+        (Oid(4550), "pg_use_reserved_connections"),
+        (Oid(6304), "pg_create_subscription"),
+        (RoleDescriptor::MAINTAIN, "pg_maintain"),
+        (Oid(6392), "pg_signal_autovacuum_worker"),
+    ]
+    .map(|(oid, name)| RoleDescriptor {
+        oid,
+        name: name.to_owned(),
+        inherit: true,
+        connection_limit: -1,
+        ..Default::default()
+    })
+});
+
+impl RoleDescriptor {
+    /// This role has MAINTAIN on every relation.
+    pub const MAINTAIN: Oid = Oid(6337);
+}
+
+pub fn is_newer_role(role: Oid) -> bool {
+    NEWER_ROLES.iter().any(|it| it.oid == role)
+}
 
 impl Descriptor {
     /// Whether it is a role with a grant that PostgreSQL 15 cannot express.
@@ -44,12 +74,25 @@ impl Descriptor {
             }
             Descriptor::Index(index) => {
                 index.without_overlaps
+                    || index.columns.iter().any(|it| it.collation.is_newer_collation())
                     || (!index.exclusion.is_empty()
                         && catalog.table(index.table).is_some_and(|it| it.partitioned.is_some()))
             }
-            Descriptor::Role(role) => selects(&role.settings) || selects(&role.settings_of_all),
+            Descriptor::Role(role) => {
+                selects(&role.settings)
+                    || selects(&role.settings_of_all)
+                    || role.memberships.iter().any(|it| is_newer_role(it.role))
+            }
+            Descriptor::Collation(it) => matches!(it.provider, CollationProvider::Builtin { .. }),
+            Descriptor::EventTrigger(it) => it.event == DdlEvent::Login,
+            Descriptor::Composite(it) => it.columns.iter().any(|it| it.ty.collation.is_newer_collation()),
+            Descriptor::Type(it) => {
+                matches!(&it.definition, TypeDefinition::Domain(it) if it.base.collation.is_newer_collation())
+            }
             Descriptor::Database(it) => {
-                selects(&it.settings) || it.role_settings.iter().any(|it| selects(&it.settings))
+                it.locale.builtin.is_some()
+                    || selects(&it.settings)
+                    || it.role_settings.iter().any(|it| selects(&it.settings))
             }
             _ => false,
         };
@@ -63,7 +106,10 @@ impl Descriptor {
 }
 
 fn has_newer_field(table: &TableDescriptor) -> bool {
-    table.columns.iter().any(|it| it.is_virtual || it.not_null_name.is_some())
+    table
+        .columns
+        .iter()
+        .any(|it| it.is_virtual || it.ty.collation.is_newer_collation() || it.not_null_name.is_some())
         || table.checks.iter().any(|it| it.not_enforced)
         || table.foreign_keys.iter().any(|it| it.not_enforced || it.has_period)
 }

@@ -4,7 +4,7 @@ use super::member::{self, MembershipKind, READ_ALL_DATA, WRITE_ALL_DATA, roles_o
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::catalog::{
     AclItem, BuiltinClass, BuiltinDescriptor, CatalogSnapshot, Column, Descriptor, FunctionDescriptor,
-    SagaDescriptor, SequenceDescriptor, TableDescriptor,
+    RoleDescriptor, SagaDescriptor, SequenceDescriptor, TableDescriptor,
 };
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -130,7 +130,8 @@ impl<'a> Object<'a> {
             ObjectKind::Schema => [(READ_ALL_DATA, Privileges::USAGE), (WRITE_ALL_DATA, Privileges::USAGE)],
             _ => return effective_privileges,
         };
-        for (_, given) in data.iter().filter(|(role, _)| roles.contains(role)) {
+        let maintenance = (RoleDescriptor::MAINTAIN, all.and(Privileges::MAINTAIN));
+        for (_, given) in data.iter().chain([&maintenance]).filter(|(role, _)| roles.contains(role)) {
             effective_privileges.held = effective_privileges.held.with(*given);
         }
         effective_privileges.held = effective_privileges.held.without(self.reserved(catalog));

@@ -8,9 +8,8 @@ use crate::types::{Datum, Encoding, Io, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// The values a setting may take here; anything else is rejected with 0A000.
-const ONLY: [(&str, &[&str]); 11] = [
+const ONLY: [(&str, &[&str]); 10] = [
     ("createrole_self_grant", &[""]),
-    ("event_triggers", &["on"]),
     ("scram_iterations", &["4096"]),
     ("default_with_oids", &["off"]),
     ("transform_null_equals", &["off"]),

@@ -31,7 +31,7 @@ const DEFAULTS: [(&str, &str); 16] = [
 
 /// PostgreSQL's settings that change what a session does here, in the order of the alphabet. Each has a reader: `Live`, or code
 /// that looks it up by name. The others are accepted, so that clients can set them, and do nothing.
-const ACTING: [&str; 56] = [
+const ACTING: &[&str] = &[
     "admission_timeout",
     "application_name",
     "autovacuum",
@@ -53,6 +53,7 @@ const ACTING: [&str; 56] = [
     "enable_partition_pruning",
     "enable_partitionwise_aggregate",
     "enable_partitionwise_join",
+    "event_triggers",
     "extra_float_digits",
     "idle_in_transaction_session_timeout",
     "idle_session_timeout",

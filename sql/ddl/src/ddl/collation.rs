@@ -8,7 +8,7 @@ use crate::catalog::{CollationDescriptor, CollationProvider, Descriptor};
 use crate::functions::check_locale;
 use crate::registry::Registry;
 use crate::syntax::ddl::{AlterAction, Parameters};
-use crate::types::locale::Locale;
+use crate::types::locale::{Locale, builtin_name};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 use std::sync::Arc;
@@ -72,7 +72,7 @@ fn provider(given: &Parameters) -> Result<CollationProvider> {
     match &*given.text("provider").unwrap_or("libc").to_ascii_lowercase() {
         "libc" => Ok(CollationProvider::Libc { collate: locale("lc_collate")?, ctype: locale("lc_ctype")? }),
         "icu" => Ok(CollationProvider::Icu { locale: locale("locale")? }),
-        "builtin" => Err(SqlError::not_built("the locale provider builtin")),
+        "builtin" => Ok(CollationProvider::Builtin { locale: builtin_name(&locale("locale")?)? }),
         other => Err(invalid(format!("unrecognized collation provider: {other}"))),
     }
 }
@@ -88,6 +88,10 @@ fn copied(name: &ObjectName, cx: &ExecContext<'_>) -> Result<(CollationProvider,
     let libc = |name: String| CollationProvider::Libc { collate: name.clone(), ctype: name };
     let provider = match row.collation.collate {
         Locale::Icu(locale) => CollationProvider::Icu { locale: locale.to_owned() },
+        Locale::UnicodeFast => CollationProvider::Builtin { locale: "PG_UNICODE_FAST".to_owned() },
+        Locale::CUtf8 if oid.is_newer_collation() => {
+            CollationProvider::Builtin { locale: "C.UTF-8".to_owned() }
+        }
         Locale::Libc(name) => libc(format!("{name}.utf8")),
         Locale::C | Locale::CUtf8 => libc(if row.name == "ucs_basic" { "C" } else { row.name }.to_owned()),
     };
@@ -97,10 +101,11 @@ fn copied(name: &ObjectName, cx: &ExecContext<'_>) -> Result<(CollationProvider,
 fn check(provider: &CollationProvider, deterministic: bool) -> Result<()> {
     match provider {
         CollationProvider::Icu { locale } => check_locale(locale),
-        CollationProvider::Libc { .. } if !deterministic => {
+        _ if !deterministic => {
             let message = "nondeterministic collations not supported with this provider";
             Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
         }
+        CollationProvider::Builtin { .. } => Ok(()),
         CollationProvider::Libc { collate, ctype } => {
             let unknown = [collate, ctype].into_iter().find(|name| !Locale::is_libc_name(name));
             let Some(name) = unknown else { return Ok(()) };

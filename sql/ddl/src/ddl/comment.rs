@@ -121,6 +121,11 @@ pub(super) fn object(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) 
         | ObjectKind::EventTrigger
         | ObjectKind::TextSearchConfiguration
         | ObjectKind::TextSearchDictionary => drop::lookup(kind, name, cx)?,
+        ObjectKind::Role
+            if catalog.role(&last()?).is_some_and(|it| crate::catalog::is_newer_role(it.oid)) =>
+        {
+            return Err(SqlError::not_built("a comment on this predefined role"));
+        }
         ObjectKind::Role => catalog.role(&last()?).and_then(|r| catalog.get(r.oid)).cloned(),
         ObjectKind::Type | ObjectKind::Domain => {
             let found = types::find(name, cx)?;

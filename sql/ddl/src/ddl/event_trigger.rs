@@ -32,9 +32,14 @@ pub(super) async fn create(create: &CreateEventTrigger, cx: &mut ExecContext<'_>
     let event = DdlEvent::ALL.into_iter().find(|event| event.name() == create.event);
     let event = event.ok_or_else(|| match &*create.event {
         "table_rewrite" => SqlError::not_built("the event table_rewrite"),
-        "login" => SqlError::not_built("a login trigger"),
         other => syntax_error(format!("unrecognized event name \"{other}\"")),
     })?;
+    if event == DdlEvent::Login && !create.filters.is_empty() {
+        return Err(SqlError::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "tag filtering is not supported for login event triggers",
+        ));
+    }
     let tags = tags(&create.filters)?;
     let function = function::find(&create.function, Some(&[]), cx)?.ok_or_else(|| {
         let message = format!("function {}() does not exist", display(&create.function));

@@ -2,7 +2,7 @@
 
 use super::{change, names, owner};
 use crate::access::ExecContext;
-use crate::catalog::{Descriptor, Membership, RoleDescriptor, is_md5_hash};
+use crate::catalog::{Descriptor, Membership, RoleDescriptor, is_md5_hash, is_newer_role};
 use crate::privilege::member::{self, DATABASE_OWNER};
 use crate::syntax::access::{MembershipChange, MembershipOptions, RoleName, RoleOption};
 use crate::types::{Datum, TypeRef};
@@ -284,7 +284,7 @@ async fn add_member(
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     let (role, mut joined) = (by_oid(role, cx)?, by_oid(member, cx)?);
-    if joined.oid == DATABASE_OWNER {
+    if joined.oid == DATABASE_OWNER || is_newer_role(joined.oid) {
         let message = format!("role \"{}\" cannot be a member of any role", joined.name);
         return Err(SqlError::new(SqlState::INTERNAL_ERROR, message));
     }

@@ -6,7 +6,6 @@ use crate::catalog::key_kind;
 use crate::functions::args::array;
 use crate::statistics::{ColumnStatistics, ElementStatistics, TARGET, text_of};
 use crate::types::{Datum, TypeRef, compare};
-use std::sync::OnceLock;
 
 /// Longer values are counted, not compared.
 pub(super) const MAX_LENGTH: usize = 1024;
@@ -63,16 +62,10 @@ pub(super) fn column_statistics(
     let mut values: Vec<(usize, &Datum)> = present.collect();
     let of_labels = matches!(values.first(), Some((_, Datum::Enum(_))));
     let mut statistics = ColumnStatistics {
-        ty: if of_labels { TypeRef::of(Oid::TEXT) } else { ty },
-        of_labels,
         null_fraction: share(sample.len() - values.len(), sample.len()),
         width: (values.iter().map(|(_, value)| width(value)).sum::<usize>() / values.len().max(1)) as i32,
-        distinct: 0.0,
-        common: vec![],
-        bounds: vec![],
-        correlation: None,
         elements: element_statistics(&values, sample, rows).map(Box::new),
-        values: OnceLock::new(),
+        ..ColumnStatistics::unknown(if of_labels { TypeRef::of(Oid::TEXT) } else { ty }, of_labels)
     };
     values.retain(|(_, value)| width(value) <= MAX_LENGTH);
     if values.is_empty() || !(of_labels || key_kind(ty.oid).is_some()) {

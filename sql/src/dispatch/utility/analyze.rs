@@ -42,7 +42,7 @@ pub(crate) async fn vacuum(
     };
     let mut found = with_partitions(&catalog, found);
     found.retain(|table| {
-        let is_own = owns(&catalog, info, *table) || may_maintain(&catalog, info.role, *table);
+        let is_own = may_analyze(&catalog, info, *table);
         if !is_own {
             let name = catalog.get(*table).map_or("", |table| table.name());
             let message = format!("skipping \"{name}\" --- only table or database owner can {what} it");
@@ -162,11 +162,12 @@ fn is_catalog(name: &[String]) -> bool {
     virtual_named(&parts).is_some()
 }
 
-/// Whether the session's role has the privileges of the table's owner, or of the database's.
-fn owns(catalog: &CatalogSnapshot, info: &SessionInfo, table: Oid) -> bool {
+/// Whether the session's role has MAINTAIN, or the privileges of the table's owner or the database's.
+pub(crate) fn may_analyze(catalog: &CatalogSnapshot, info: &SessionInfo, table: Oid) -> bool {
     let owner = |oid: Oid| Object::of(catalog.get(oid)?).map(|object| object.owner);
     let owners = [owner(table), owner(info.database)];
     owners.into_iter().flatten().any(|owner| has_privileges_of(catalog, info.role, owner))
+        || may_maintain(catalog, info.role, table)
 }
 
 fn all_tables(catalog: &CatalogSnapshot) -> Vec<Oid> {

@@ -44,6 +44,8 @@ pub struct SessionHandle {
     pub secret: [u8; 4],
     pub cancel: CancelToken,
     pub place: Place,
+    /// The method and identity of the authentication, if there was one.
+    pub system_user: OnceLock<String>,
     /// Wakes the statement that runs.
     running: AtomicWaker,
     /// Wakes the loop that waits for the client, when `push` has been set.
@@ -71,6 +73,7 @@ impl SessionHandle {
             secret,
             cancel: CancelToken::default(),
             place: Place::default(),
+            system_user: OnceLock::new(),
             running: AtomicWaker::new(),
             idle: AtomicWaker::new(),
             push: AtomicBool::new(false),

@@ -187,6 +187,17 @@ impl Compiler<'_> {
     }
 
     pub(super) fn declared(&mut self) -> Result<Declared> {
+        let element = self.named_type()?;
+        let mut is_array = self.c.take(&["array"]);
+        while self.c.take_token(&Token::LBracket) {
+            self.c.integer()?;
+            self.c.expect_token(&Token::RBracket)?;
+            is_array = true;
+        }
+        Ok(if is_array { Declared::ArrayOf(Box::new(element)) } else { element })
+    }
+
+    fn named_type(&mut self) -> Result<Declared> {
         let (start, at) = (self.c.at, self.c.offset());
         if let Ok(parts) = self.dotted()
             && self.c.take_token(&Token::Mod)

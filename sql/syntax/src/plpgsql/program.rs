@@ -96,6 +96,8 @@ pub enum Declared {
     LikeColumn(ObjectName),
     /// `table%ROWTYPE`.
     RowOf(ObjectName),
+    /// One of those three, followed by `[]` or ARRAY.
+    ArrayOf(Box<Declared>),
     /// A cursor that is declared with its query. Its name is that of the variable, unless it gets another one.
     Cursor,
     /// The assigned value determines the type.

@@ -22,6 +22,9 @@ fn row(collation: &CollationDescriptor) -> Row {
     const UTF8: i32 = 6;
     let (provider, encoding, locales) = match &collation.provider {
         CollationProvider::Libc { collate, ctype } => ('c', UTF8, [name(collate), name(ctype), Datum::Null]),
+        CollationProvider::Builtin { locale } => {
+            ('b', if locale == "C" { ANY_ENCODING } else { UTF8 }, [Datum::Null, Datum::Null, name(locale)])
+        }
         CollationProvider::Icu { locale } => ('i', ANY_ENCODING, [Datum::Null, Datum::Null, name(locale)]),
     };
     let place = [oid(collation.oid), name(&collation.name), oid(collation.schema), oid(collation.owner)];

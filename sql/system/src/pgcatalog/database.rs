@@ -4,7 +4,7 @@ use super::{CatalogCx, privilege, relation};
 use crate::catalog::builtin::value::{flag, letter, name, oid};
 use crate::catalog::builtin::{Row, rows_of};
 use crate::catalog::placement::REGIONS;
-use crate::catalog::{DefaultAcl, Descriptor, TablespaceDescriptor};
+use crate::catalog::{DdlEvent, DefaultAcl, Descriptor, TablespaceDescriptor};
 use crate::types::Datum;
 use crate::words::ObjectKind;
 use crate::{Oid, Result};
@@ -23,7 +23,7 @@ pub(super) fn databases(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
                 name(&d.name),
                 oid(d.owner),
                 Datum::Int4(UTF8),
-                letter(if d.locale.icu.is_some() { 'i' } else { 'c' }),
+                letter(d.locale.provider().1),
                 flag(d.is_template()),
                 flag(d.allows_connections()),
                 Datum::Int4(d.connection_limit.map_or(-1, u32::cast_signed)),
@@ -32,12 +32,19 @@ pub(super) fn databases(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
                 oid(d.tablespace.unwrap_or(TablespaceDescriptor::DEFAULT)),
                 Datum::text(&d.locale.collate),
                 Datum::text(&d.locale.ctype),
-                d.locale.icu.as_ref().map_or(Datum::Null, Datum::text),
+                d.locale.icu.as_ref().or(d.locale.builtin.as_ref()).map_or(Datum::Null, Datum::text),
                 Datum::Null,
                 privilege::acl(&names, d.acl.as_ref()),
+                // PostgreSQL 18 has `dathasloginevt`.
+                flag(has_login_triggers(cx, d.oid)),
             ]
         })
         .collect())
+}
+
+fn has_login_triggers(cx: &CatalogCx<'_>, database: Oid) -> bool {
+    let catalog = cx.session.node.as_ref().and_then(|node| node.catalog.snapshot(database));
+    catalog.is_some_and(|catalog| catalog.event_triggers().any(|it| it.event == DdlEvent::Login))
 }
 
 pub(super) fn namespaces(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {

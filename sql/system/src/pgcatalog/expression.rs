@@ -99,7 +99,9 @@ pub(super) fn bound(
         session: names.session,
         params: &mut params,
     };
-    bind_shown(&mut cx, text, Some(table), want)
+    // A default reads no column, not even one named `system_user`.
+    let is_default = matches!(kind, StoredExprKind::Column(number) if table.column(number).is_some_and(|it| it.generated.is_none()));
+    bind_shown(&mut cx, text, (!is_default).then_some(table), want)
 }
 
 /// A stored expression in PostgreSQL's spelling. One that no longer binds is shown as it was written.

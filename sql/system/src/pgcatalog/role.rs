@@ -3,13 +3,23 @@
 use super::CatalogCx;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, name, oid, oids, optional, texts};
-use crate::catalog::{Descriptor, Membership, RoleDescriptor};
+use crate::catalog::{Descriptor, Membership, NEWER_ROLES, RoleDescriptor};
 use crate::types::Datum;
 use crate::{Oid, Result};
 
 /// The roles of the catalog, by OID.
 fn own<'a>(cx: &CatalogCx<'a>) -> Vec<&'a RoleDescriptor> {
-    cx.all(|d| if let Descriptor::Role(role) = d { Some(role) } else { None })
+    let mut roles = cx.all(|d| if let Descriptor::Role(role) = d { Some(role) } else { None });
+    for newer in NEWER_ROLES.iter() {
+        // A dump of any version needs the roles that have members.
+        if cx.session.behavior().has_maintain_privilege
+            || roles.iter().flat_map(|it| &it.memberships).any(|it| it.role == newer.oid)
+        {
+            roles.push(newer);
+        }
+    }
+    roles.sort_by_key(|role| role.oid);
+    roles
 }
 
 /// Columns of `pg_authid`, the password included.

@@ -257,6 +257,10 @@ pub(crate) const TABLE: Table = &[
     ("pg_backend_pid", |cx, _| Ok(Datum::Int4(cx.session.pid))),
     ("pg_type_is_visible", type_is_visible),
     ("to_regtype", to_regtype),
+    ("system_user", |cx, _| {
+        let own = cx.session.sessions.find(cx.session.pid);
+        Ok(own.and_then(|own| own.system_user.get().map(Datum::text)).unwrap_or(Datum::Null))
+    }),
     ("to_regclass", to_regclass),
     ("inet_client_addr", |cx, _| address(cx, activity(cx).and_then(|a| a.client?.address()))),
     ("inet_client_port", |cx, _| port(activity(cx).and_then(|a| a.client?.address()))),

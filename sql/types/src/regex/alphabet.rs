@@ -52,7 +52,7 @@ impl Alphabet {
         match ctype {
             Locale::C => Alphabet::Ascii,
             Locale::CUtf8 | Locale::Libc(_) => Alphabet::Libc,
-            Locale::Icu(_) => Alphabet::Unicode,
+            Locale::UnicodeFast | Locale::Icu(_) => Alphabet::Unicode,
         }
     }
 

@@ -430,6 +430,7 @@ pub(super) fn collations() -> Vec<CollationRow> {
         oid: f.oid("oid"),
         name: f.str("collname"),
         collation: match (f.optional("colliculocale"), f.optional("collcollate")) {
+            (Some(locale), _) if f.str("collprovider") == "b" => Collation::builtin(locale),
             (Some(locale), _) => Collation::icu(locale),
             (None, Some(collate)) => Collation::libc(collate, f.str("collctype")),
             (None, None) => Collation::C,

@@ -3,6 +3,7 @@
 //! The operating system is never asked, so all nodes of a cluster agree. Its locale names are served by the compiled-in ICU data.
 
 use crate::registry::Registry;
+use crate::{Result, SqlError, SqlState};
 
 /// A locale, by its provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -11,6 +12,8 @@ pub enum Locale<'a> {
     C,
     /// `C.UTF-8`: byte order, and Unicode's letters.
     CUtf8,
+    /// `PG_UNICODE_FAST`: the same, with Unicode's full case mapping.
+    UnicodeFast,
     /// A name like `en_US.UTF-8`, without its encoding.
     Libc(&'a str),
     Icu(&'a str),
@@ -46,7 +49,7 @@ impl<'a> Locale<'a> {
     }
 
     pub fn is_byte_order(self) -> bool {
-        matches!(self, Locale::C | Locale::CUtf8)
+        matches!(self, Locale::C | Locale::CUtf8 | Locale::UnicodeFast)
     }
 
     pub fn ctype(self) -> Ctype {
@@ -59,6 +62,18 @@ impl<'a> Locale<'a> {
             }
             _ => Ctype::Unicode,
         }
+    }
+}
+
+/// The canonical name of a locale of the provider `builtin`, or 42809.
+pub fn builtin_name(name: &str) -> Result<String> {
+    match name {
+        "C" | "C.UTF-8" | "PG_UNICODE_FAST" => Ok(name.to_owned()),
+        "C.UTF8" => Ok("C.UTF-8".to_owned()),
+        _ => Err(SqlError::new(
+            SqlState::WRONG_OBJECT_TYPE,
+            format!("invalid locale name \"{name}\" for builtin provider"),
+        )),
     }
 }
 
@@ -76,6 +91,12 @@ impl<'a> Collation<'a> {
 
     pub fn libc(collate: &'a str, ctype: &'a str) -> Collation<'a> {
         Collation { collate: Locale::libc(collate), ctype: Locale::libc(ctype), deterministic: true }
+    }
+
+    /// From a name that [`builtin_name`] has returned.
+    pub fn builtin(name: &'a str) -> Collation<'a> {
+        let locale = if name == "PG_UNICODE_FAST" { Locale::UnicodeFast } else { Locale::libc(name) };
+        Collation { collate: locale, ctype: locale, deterministic: true }
     }
 
     pub fn icu(locale: &'a str) -> Collation<'a> {

@@ -23,6 +23,7 @@ pub struct CollationDescriptor {
 pub enum CollationProvider {
     Libc { collate: String, ctype: String },
     Icu { locale: String },
+    Builtin { locale: String },
 }
 
 impl CollationDescriptor {
@@ -30,6 +31,7 @@ impl CollationDescriptor {
         let collation = match &self.provider {
             CollationProvider::Libc { collate, ctype } => Collation::libc(collate, ctype),
             CollationProvider::Icu { locale } => Collation::icu(locale),
+            CollationProvider::Builtin { locale } => Collation::builtin(locale),
         };
         Collation { deterministic: self.deterministic, ..collation }
     }
@@ -42,11 +44,14 @@ pub struct DatabaseLocale {
     pub ctype: String,
     /// With ICU as the provider, this one makes the default collation.
     pub icu: Option<String>,
+    /// With the provider `builtin`, this one does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub builtin: Option<String>,
 }
 
 impl Default for DatabaseLocale {
     fn default() -> DatabaseLocale {
-        DatabaseLocale { collate: "C".to_owned(), ctype: "C".to_owned(), icu: None }
+        DatabaseLocale { collate: "C".to_owned(), ctype: "C".to_owned(), icu: None, builtin: None }
     }
 }
 
@@ -57,7 +62,20 @@ impl DatabaseLocale {
 
     /// The default collation.
     pub fn collation(&self) -> Collation<'_> {
-        self.icu.as_deref().map_or_else(|| Collation::libc(&self.collate, &self.ctype), Collation::icu)
+        match (&self.icu, &self.builtin) {
+            (Some(locale), _) => Collation::icu(locale),
+            (_, Some(locale)) => Collation::builtin(locale),
+            _ => Collation::libc(&self.collate, &self.ctype),
+        }
+    }
+
+    /// The name of the provider, and its code in `pg_database`.
+    pub fn provider(&self) -> (&'static str, char) {
+        match (&self.icu, &self.builtin) {
+            (Some(_), _) => ("icu", 'i'),
+            (_, Some(_)) => ("builtin", 'b'),
+            _ => ("libc", 'c'),
+        }
     }
 
     pub fn ctype(&self) -> Ctype {

@@ -25,16 +25,19 @@ pub enum DdlEvent {
     DdlCommandStart,
     SqlDrop,
     DdlCommandEnd,
+    Login,
 }
 
 impl DdlEvent {
-    pub const ALL: [DdlEvent; 3] = [DdlEvent::DdlCommandStart, DdlEvent::SqlDrop, DdlEvent::DdlCommandEnd];
+    pub const ALL: [DdlEvent; 4] =
+        [DdlEvent::DdlCommandStart, DdlEvent::SqlDrop, DdlEvent::DdlCommandEnd, DdlEvent::Login];
 
     pub fn name(self) -> &'static str {
         match self {
             DdlEvent::DdlCommandStart => "ddl_command_start",
             DdlEvent::SqlDrop => "sql_drop",
             DdlEvent::DdlCommandEnd => "ddl_command_end",
+            DdlEvent::Login => "login",
         }
     }
 }

@@ -1,6 +1,7 @@
 //! What PostgreSQL 18 refuses for a virtual column. All of it would work here, but PostgreSQL could not restore its dump.
 
 use crate::access::ExecContext;
+use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
 use crate::catalog::{Column, IndexDescriptor, TableDescriptor};
 use crate::ddl::stored::StoredText;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -46,6 +47,6 @@ pub(super) fn reject_user_defined(
 ) -> Result<()> {
     reject(cx, table, "user-defined types and functions", |column| {
         column.number == table.columns[at].number
-            && (column.ty.oid >= Oid::FIRST_USER || text.contains(crate::catalog::FUNCTION_OID_PREFIX))
+            && (column.ty.oid >= Oid::FIRST_USER || text.contains(FUNCTION_OID_PREFIX))
     })
 }

@@ -3,7 +3,7 @@
 use crate::access::ExecContext;
 use crate::catalog::{DatabaseDescriptor, DatabaseLocale, Descriptor};
 use crate::functions::check_locale;
-use crate::types::locale::Locale;
+use crate::types::locale::{Locale, builtin_name};
 use crate::{Result, SqlError, SqlState};
 
 pub(super) const OPTIONS: [&str; 7] =
@@ -16,23 +16,21 @@ pub(super) fn chosen(
     cx: &ExecContext<'_>,
 ) -> Result<DatabaseLocale> {
     let given = |name: &str| options.iter().find(|(option, _)| option == name).map(|(_, value)| value);
-    if let Some(option) = ["builtin_locale", "icu_rules"].into_iter().find(|name| given(name).is_some()) {
-        return Err(SqlError::not_built(option.to_uppercase()));
+    if given("icu_rules").is_some() {
+        return Err(SqlError::not_built("ICU_RULES"));
     }
     let inherited = &template.locale;
     let libc = |name: &str, inherited: &String| match given(name).or(given("locale")).unwrap_or(inherited) {
         name if Locale::is_libc_name(name) => Ok(name.clone()),
         name => Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("invalid locale name: \"{name}\""))),
     };
-    let is_icu = match given("locale_provider").map(|name| name.to_ascii_lowercase()).as_deref() {
-        None => inherited.icu.is_some(),
-        Some("icu") => true,
-        Some("libc") => false,
-        Some("builtin") => return Err(SqlError::not_built("the locale provider builtin")),
-        Some(other) => return Err(undefined(format!("unrecognized locale provider: {other}"))),
-    };
+    let provider = given("locale_provider")
+        .map_or_else(|| inherited.provider().0.to_owned(), |name| name.to_ascii_lowercase());
+    if !matches!(&*provider, "libc" | "icu" | "builtin") {
+        return Err(undefined(format!("unrecognized locale provider: {provider}")));
+    }
     let (collate, ctype) = (libc("lc_collate", &inherited.collate)?, libc("lc_ctype", &inherited.ctype)?);
-    let icu = match (is_icu, given("icu_locale")) {
+    let icu = match (provider == "icu", given("icu_locale")) {
         (false, None) => None,
         (false, Some(_)) => {
             return Err(undefined("ICU locale cannot be specified unless locale provider is ICU".into()));
@@ -44,7 +42,23 @@ pub(super) fn chosen(
             Some(locale.clone())
         }
     };
-    let locale = DatabaseLocale { collate, ctype, icu };
+    let builtin = match (provider == "builtin", given("builtin_locale")) {
+        (false, None) => None,
+        (false, Some(_)) => {
+            return Err(undefined(
+                "BUILTIN_LOCALE cannot be specified unless locale provider is builtin".into(),
+            ));
+        }
+        (true, locale) => {
+            let missing = || {
+                SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "LOCALE or BUILTIN_LOCALE must be specified")
+            };
+            Some(builtin_name(
+                locale.or(given("locale")).or(inherited.builtin.as_ref()).ok_or_else(missing)?,
+            )?)
+        }
+    };
+    let locale = DatabaseLocale { collate, ctype, icu, builtin };
     if has_objects(template, cx) {
         require_same(&locale, inherited)?;
     }
@@ -64,13 +78,19 @@ fn has_objects(template: &DatabaseDescriptor, cx: &ExecContext<'_>) -> bool {
 }
 
 fn require_same(new: &DatabaseLocale, template: &DatabaseLocale) -> Result<()> {
-    let provider = |locale: &DatabaseLocale| if locale.icu.is_some() { "icu" } else { "libc" };
     let differs = |a: &str, b: &str| Locale::libc(a) != Locale::libc(b);
     let (what, ours, theirs) = match (&new.icu, &template.icu) {
         _ if differs(&new.collate, &template.collate) => ("collation", &*new.collate, &*template.collate),
         _ if differs(&new.ctype, &template.ctype) => ("LC_CTYPE", &*new.ctype, &*template.ctype),
         (Some(ours), Some(theirs)) if ours != theirs => ("ICU locale", &**ours, &**theirs),
-        (Some(_), None) | (None, Some(_)) => ("locale provider", provider(new), provider(template)),
+        _ if new.provider() != template.provider() => {
+            ("locale provider", new.provider().0, template.provider().0)
+        }
+        _ if let (Some(ours), Some(theirs)) = (&new.builtin, &template.builtin)
+            && ours != theirs =>
+        {
+            ("builtin locale", &**ours, &**theirs)
+        }
         _ => return Ok(()),
     };
     let message =

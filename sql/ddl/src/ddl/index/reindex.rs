@@ -6,6 +6,7 @@ use crate::catalog::{Descriptor, IndexDescriptor, IndexState, TableDescriptor, s
 use crate::ddl::names::{self, parts};
 use crate::ddl::tablespace::assign;
 use crate::ddl::{change, online, rewrite, truncate};
+use crate::privilege::member::has_privileges_of;
 use crate::syntax::ddl::Reindexed;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
@@ -168,10 +169,13 @@ fn named(what: Reindexed, name: &ObjectName, concurrently: bool, cx: &ExecContex
 /// The indexes of a schema or the database, whose owner need not own the tables in it.
 fn indexes_in(what: Reindexed, name: &ObjectName, cx: &ExecContext<'_>) -> Result<Vec<Oid>> {
     let catalog = cx.txn.catalog().snapshot();
+    let maintains_all = has_privileges_of(catalog, cx.info.role, crate::catalog::RoleDescriptor::MAINTAIN);
     let mut within: Vec<Oid> = match what {
         Reindexed::Schema => {
             let schema = names::schema_named(&parts(name)?.join("."), cx)?;
-            if let Some(Descriptor::Schema(schema)) = catalog.get(schema).map(|found| &**found) {
+            if let Some(Descriptor::Schema(schema)) = catalog.get(schema).map(|found| &**found)
+                && !maintains_all
+            {
                 change::require_owner(cx, "schema", &schema.name, schema.owner)?;
             }
             catalog
@@ -188,7 +192,9 @@ fn indexes_in(what: Reindexed, name: &ObjectName, cx: &ExecContext<'_>) -> Resul
                 let message = "can only reindex the currently open database";
                 return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
             };
-            change::require_owner(cx, "database", &name, database.owner)?;
+            if !maintains_all {
+                change::require_owner(cx, "database", &name, database.owner)?;
+            }
             // System catalogs are generated from descriptors: they have no indexes.
             let found = catalog.objects().filter(|_| what == Reindexed::Database);
             found.filter(|found| matches!(&***found, Descriptor::Index(_))).map(|index| index.oid()).collect()

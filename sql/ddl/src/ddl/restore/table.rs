@@ -51,6 +51,7 @@ pub(super) async fn restore(
         give_names(&mut part, is_the_table, (&old.name, &name), cx.txn.catalog().snapshot());
         change::add(cx, part.in_database(cx.info.database)).await?;
     }
+    crate::ddl::column::identity::follow_parents(cx, oids.of(old.oid)).await?;
     let here = cx.txn.catalog().shared().clone();
     for table in &tables {
         texts::require_meaning((then, table), (&here, &index::current(cx, oids.of(table.oid))?), cx.info)?;

@@ -109,10 +109,9 @@ impl Frame {
         };
     }
 
-    /// Resets a variable.
-    pub(super) fn declare(&mut self, env: &Env<'_>, slot: Slot, value: Option<Value>) -> Result<()> {
-        let variable = &env.routine.program.variables[slot];
-        self.types[slot] = match &variable.ty {
+    fn declared_type(&self, env: &Env<'_>, slot: Slot, declared: &Declared) -> Result<Typed> {
+        Ok(match declared {
+            Declared::ArrayOf(element) => array_of(env, self.declared_type(env, slot, element)?)?,
             Declared::Like(other, None) if self.types[*other].is_record => Typed::record(Oid::RECORD, None),
             Declared::Like(other, None) => self.types[*other].clone(),
             Declared::Like(other, Some(field)) => {
@@ -126,7 +125,13 @@ impl Frame {
                     env.routine.declared[slot].get_or_init(|| typed).clone()
                 }
             },
-        };
+        })
+    }
+
+    /// Resets a variable.
+    pub(super) fn declare(&mut self, env: &Env<'_>, slot: Slot, value: Option<Value>) -> Result<()> {
+        let variable = &env.routine.program.variables[slot];
+        self.types[slot] = self.declared_type(env, slot, &variable.ty)?;
         if let Some(collation) = &variable.collation {
             let ty = &mut self.types[slot].ty;
             ty.collation = with_binder(env, |cx| bind::collated(cx, *ty, collation))?.collation;
@@ -248,6 +253,18 @@ fn type_named(cx: &mut BindContext<'_>, declared: &Declared) -> Result<TypeRef> 
         Declared::Type(name) => bind::resolve_type(cx, name),
         Declared::RowOf(table) => Ok(TypeRef::of(row_type(bind::resolve_relation(cx, table)?.oid()))),
         Declared::LikeColumn(column) => bind::resolve_column_type(cx, column),
-        Declared::Like(..) | Declared::Given => Err(SqlError::internal("a declaration that names no type")),
+        Declared::ArrayOf(_) | Declared::Like(..) | Declared::Given => {
+            Err(SqlError::internal("a declaration that names no type"))
+        }
+    }
+}
+
+/// The array type of a type, or the type itself if it is one.
+fn array_of(env: &Env<'_>, element: Typed) -> Result<Typed> {
+    let (catalog, ty) = (env.call.catalog, element.domain.map_or(element.ty, TypeRef::of));
+    match crate::registry::Registry::get().array_of(ty.oid).or_else(|| catalog.user_array_of(ty.oid)) {
+        Some(oid) => Ok(Typed::of(catalog, TypeRef { oid, ..ty })),
+        None if env.call.io().array_element(ty.oid).is_some() => Ok(element),
+        None => Err(SqlError::new(SqlState::UNDEFINED_OBJECT, "could not find array type for data type")),
     }
 }

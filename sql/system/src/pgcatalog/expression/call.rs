@@ -8,6 +8,8 @@ use crate::quote::quote_identifier;
 use crate::registry::{OperatorKind, Registry};
 use crate::types::{Datum, record};
 
+const SYSTEM_USER: Oid = Oid(6311);
+
 impl<'a> Printer<'a> {
     pub(super) fn call(&mut self, expr: &'a Expr, function: Oid, operator: Oid, args: &'a [Expr]) {
         if let Some(row) = Registry::get().operator(operator) {
@@ -23,6 +25,9 @@ impl<'a> Printer<'a> {
         }
         if self.xml(function, args) || self.json(expr) {
             return;
+        }
+        if function == SYSTEM_USER {
+            return self.text("SYSTEM_USER");
         }
         if function == Oid::LARGE_OBJECT_DESCRIPTION {
             self.text("obj_description(");
