@@ -387,6 +387,10 @@ plan-diff: build
 dump-diff: build
 	$(SCHEMA_DUMP) --expressions 10000 sqllogic/suites
 
+POSTGRES_18 ?= /usr/lib/postgresql/18/bin
+version-diff: build
+	$(WITH) -- python3 -B tests/versions/compare.py $(POSTGRES_18)
+
 nested-diff: build
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested $(NESTED_ARGS)
 
@@ -491,13 +495,15 @@ grammar-verdicts: ## what PostgreSQL's own grammar says of the statements in sql
 	cd sql/grammar-reference && for f in statements errors; do \
 	  $(CARGO) run --release --quiet -- ../syntax/tests/grammar/$$f.sql > ../syntax/tests/grammar/$$f.verdicts || exit 1; done
 
+POSTGRES_VERSION ?= 15
+WITH_VERSION = $(WITH) --start-args=--set=phantom.postgres_version=$(POSTGRES_VERSION)
 drivers: build
 	@scripts/setup.sh clients
-	$(WITH) --secure -- tests/clients/run.sh
+	$(WITH_VERSION) --secure -- tests/clients/run.sh $(DRIVERS)
 
 apps: build
 	@scripts/setup.sh clients
-	$(WITH) -- tests/clients/apps/run.sh $(APPS)
+	$(WITH_VERSION) -- tests/clients/apps/run.sh $(APPS)
 
 sdk-scenarios: build
 	@scripts/setup.sh sdk

@@ -22,6 +22,8 @@ async fn sessions_of_both_versions_share_a_database() {
     the_rest_is_refused(&new).await;
     domain_checks_are_always_enforced(&new).await;
     a_grant_without_set_gives_no_objects_away(&new).await;
+    newer_objects_work_under_15([&old, &new]).await;
+    login_triggers_run_first(&server, &old).await;
 }
 
 async fn run(client: &Client, sql: &str) {
@@ -168,16 +170,54 @@ async fn copy_takes_defaults_and_skips_rows(client: &Client) {
 
 async fn the_rest_is_refused(new: &Client) {
     for sql in [
-        "select interval 'infinity'",
-        "create table s (a text storage external)",
-        "select 1; reindex database",
         "select xmlserialize(document '<a/>' as text indent)",
-        "alter table log add not null a not valid",
-        "create table f (id int, during daterange, foreign key (id, period during) references k)",
-        "create collation c (provider = builtin, locale = 'C.UTF-8')",
         "update log set a = 1 returning old.xmin",
         "explain (analyze, serialize) select 1",
     ] {
         assert_eq!(outcome(new, sql).await, "0A000", "{sql}");
+    }
+}
+
+async fn newer_objects_work_under_15(clients @ [old, new]: [&Client; 2]) {
+    let [digits, word] = both(clients, "select interval '-infinity'").await;
+    assert_eq!(word, "-infinity");
+    assert_eq!(one(new, &format!("select interval '{digits}'")).await, word);
+    assert_eq!(
+        both(clients, "select count(*) from pg_roles where rolname = 'pg_maintain'").await,
+        ["0", "1"]
+    );
+    run(old, "create collation unicode (locale = 'C')").await;
+    assert_eq!(
+        one(old, "select 'B' < 'a' collate unicode, system_user from (select 1 as system_user) s").await,
+        "t|1"
+    );
+    run(new, "create table whole (id int generated always as identity) partition by list (id); create table part partition of whole default").await;
+    assert_eq!(one(old, "insert into part default values returning id").await, "1");
+    run(old, "alter table whole alter id drop identity").await;
+    assert_eq!(outcome(old, "insert into part default values").await, "23502");
+    run(old, "reindex database").await;
+}
+
+async fn login_triggers_run_first(server: &server::start::Server, admin: &Client) {
+    let setup = "create table logins (who text primary key);
+        create function record_login() returns event_trigger language plpgsql as
+            $$ begin insert into logins values (concat(tg_tag, system_user)); set application_name = greeted; end $$;
+        create event trigger record_login on login execute function record_login();
+        alter role aide login";
+    run(admin, setup).await;
+    let greeted = support::connect(server).await;
+    assert_eq!(
+        one(&greeted, "select who, current_setting('application_name') from logins").await,
+        "LOGIN|greeted"
+    );
+    for (role, triggers, refusal) in
+        [("postgres", "on", Some("23505")), ("aide", "off", Some("42501")), ("postgres", "off", None)]
+    {
+        let target = format!(
+            "host=127.0.0.1 port={} dbname=postgres user={role} options=--event_triggers={triggers}",
+            server.sql_addr.port()
+        );
+        let error = tokio_postgres::connect(&target, tokio_postgres::NoTls).await.err();
+        assert_eq!(error.as_ref().map(|error| error.code().unwrap().code()), refusal);
     }
 }

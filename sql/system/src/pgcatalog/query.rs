@@ -358,7 +358,10 @@ impl<'a> Printer<'a> {
             };
             let wanted = columns.and_then(|names| names.get(at)).unwrap_or(&target.name);
             if own.as_ref() != Some(wanted) && !(wanted == "?column?" && columns.is_none()) {
-                let wanted = quote_identifier(wanted);
+                // The name of an SQL/JSON function is a keyword in the versions that have it.
+                let is_keyword = wanted.starts_with("json")
+                    && self.out[start..].trim_start().starts_with(&format!("{}(", wanted.to_uppercase()));
+                let wanted = if is_keyword { format!("\"{wanted}\"") } else { quote_identifier(wanted) };
                 self.text(&format!(" AS {wanted}"));
             }
             if at > 0 && !self.out[start..].starts_with('\n') {
