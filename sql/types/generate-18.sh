@@ -20,7 +20,7 @@ create temp table added as
     select oid as theirs, oid as ours from pg_proc p
     where oid < 10000 and oid::text not in (select oid from old_pg_proc) and 'internal'::regtype <> all (proargtypes)
         and (proname, proargtypes::text) not in (select proname, proargtypes from old_pg_proc)
-        and proname !~ '^(binary_upgrade|pg_stat_get|gist_|(bytea|int[248])\$)|hash'
+        and proname !~ '^(binary_upgrade|pg_stat_get|gist_)|hash'
     union all values (3261, 9000), (3262, 9001);
 -- The forms of 15 stand for the defaults of those two.
 copy (select $(header pg_proc | sed 's/^oid/ours/; s/prosupport/0/; s/prosqlbody/null/;

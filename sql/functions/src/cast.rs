@@ -152,15 +152,39 @@ fn jsonb_bool(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     }
 }
 
+/// Runs a cast from `jsonb`, which fails for a JSON null.
+fn of_jsonb(cx: &KernelContext<'_>, args: &[Datum], cast: super::ScalarFn) -> Result<Datum> {
+    use sql_types::types::{json::Json, jsonb::decode};
+    match cast(cx, args) {
+        Err(_) if cx.behavior().casts_json_null && matches!(decode(args::bytes(&args[0])?), Json::Null) => {
+            Ok(Datum::Null)
+        }
+        result => result,
+    }
+}
+
 macro_rules! jsonb_integer {
     ($name:literal, $variant:ident, $what:literal) => {
-        ($name, |_, args| {
-            to_integer(&json_number(&args[0], $what)?, $what)?
-                .try_into()
-                .map(Datum::$variant)
-                .map_err(|_| integer_range($what))
+        ($name, |cx, args| {
+            of_jsonb(cx, args, |_, args| {
+                to_integer(&json_number(&args[0], $what)?, $what)?
+                    .try_into()
+                    .map(Datum::$variant)
+                    .map_err(|_| integer_range($what))
+            })
         })
     };
+}
+
+/// The bytes of a big-endian integer, padded with zeros.
+fn integer_bytes<const N: usize>(value: &Datum, ty: &str) -> Result<[u8; N]> {
+    let (bytes, mut padded) = (args::bytes(value)?, [0; N]);
+    padded[N.checked_sub(bytes.len()).ok_or_else(|| integer_range(ty))?..].copy_from_slice(bytes);
+    Ok(padded)
+}
+
+fn integer_to_bytea(value: &Datum, width: usize) -> Result<Datum> {
+    Ok(Datum::Bytes(args::integer(value)?.to_be_bytes()[8 - width..].to_vec().into()))
 }
 
 pub const TABLE: Table = &[
@@ -235,13 +259,25 @@ pub const TABLE: Table = &[
         }
         name => cx.io().input(TypeRef::of(Oid::REGCLASS), name),
     }),
-    ("jsonb_bool", jsonb_bool),
-    ("jsonb_numeric", |_, args| Ok(Datum::Numeric(json_number(&args[0], "numeric")?))),
+    ("int2_bytea", |_, args| integer_to_bytea(&args[0], 2)),
+    ("bytea_int2", |_, args| Ok(Datum::Int2(i16::from_be_bytes(integer_bytes(&args[0], "smallint")?)))),
+    ("int4_bytea", |_, args| integer_to_bytea(&args[0], 4)),
+    ("bytea_int4", |_, args| Ok(Datum::Int4(i32::from_be_bytes(integer_bytes(&args[0], "integer")?)))),
+    ("int8_bytea", |_, args| integer_to_bytea(&args[0], 8)),
+    ("bytea_int8", |_, args| Ok(Datum::Int8(i64::from_be_bytes(integer_bytes(&args[0], "bigint")?)))),
+    ("jsonb_bool", |cx, args| of_jsonb(cx, args, jsonb_bool)),
+    ("jsonb_numeric", |cx, args| {
+        of_jsonb(cx, args, |_, args| Ok(Datum::Numeric(json_number(&args[0], "numeric")?)))
+    }),
     jsonb_integer!("jsonb_int2", Int2, "smallint"),
     jsonb_integer!("jsonb_int4", Int4, "integer"),
     jsonb_integer!("jsonb_int8", Int8, "bigint"),
     ("jsonb_float8", |cx, args| {
-        numeric_float8(cx, &[Datum::Numeric(json_number(&args[0], "double precision")?)])
+        of_jsonb(cx, args, |cx, args| {
+            numeric_float8(cx, &[Datum::Numeric(json_number(&args[0], "double precision")?)])
+        })
     }),
-    ("jsonb_float4", |cx, args| numeric_float4(cx, &[Datum::Numeric(json_number(&args[0], "real")?)])),
+    ("jsonb_float4", |cx, args| {
+        of_jsonb(cx, args, |cx, args| numeric_float4(cx, &[Datum::Numeric(json_number(&args[0], "real")?)]))
+    }),
 ];

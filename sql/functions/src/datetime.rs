@@ -111,8 +111,8 @@ fn add_calendar(local: i64, span: Interval) -> Option<i64> {
         let day = c.day.min(calendar::days_in_month(year, month));
         local = Civil { year, month, day, ..c }.timestamp()?;
     }
-    local
-        .checked_add(i64::from(span.days).checked_mul(MICROS_PER_DAY)?)
+    i64::try_from(i128::from(local) + i128::from(span.days) * i128::from(MICROS_PER_DAY))
+        .ok()
         .filter(|l| calendar::timestamp_is_valid(*l))
 }
 

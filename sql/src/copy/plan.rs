@@ -100,7 +100,7 @@ pub fn plan_copy(cx: &PlanContext, copy: &Copy, statement: &Statement) -> Result
         CopyTarget::Query(query) => plan_query(cx, query)?,
         CopyTarget::Table { name, columns, .. } => {
             let descriptor = bind::relation_named(&mut cx.bind_context(&mut ParamTypes::default()), name)?;
-            let table = &*table_of(&descriptor, copy.from)?;
+            let table = &*table_of(cx, &descriptor, copy.from)?;
             let chosen = chosen_columns(table, columns)?;
             match copy.from {
                 true => plan_in(cx, copy, statement, &descriptor, table, chosen)?,
@@ -149,11 +149,28 @@ fn check_endpoint(cx: &PlanContext, copy: &Copy) -> Result<()> {
         .with_hint("Anyone can COPY to stdout or from stdin. psql's \\copy command also works for anyone."))
 }
 
-fn table_of(descriptor: &Descriptor, from: bool) -> Result<Cow<'_, TableDescriptor>> {
+fn table_of<'d>(
+    cx: &PlanContext,
+    descriptor: &'d Descriptor,
+    from: bool,
+) -> Result<Cow<'d, TableDescriptor>> {
     let name = descriptor.name();
     let preposition = if from { "to" } else { "from" };
     let wrong = |message: String| SqlError::new(SqlState::WRONG_OBJECT_TYPE, message);
     match descriptor {
+        Descriptor::Table(table)
+            if let Some(view) = &table.materialized
+                && !from
+                && cx.info.behavior().copies_materialized_views =>
+        {
+            match view.populated {
+                true => Ok(Cow::Borrowed(table)),
+                false => Err(SqlError::new(
+                    SqlState::FEATURE_NOT_SUPPORTED,
+                    format!("cannot copy from unpopulated materialized view \"{name}\""),
+                )),
+            }
+        }
         Descriptor::Table(table) if table.materialized.is_some() => {
             let error = wrong(format!("cannot copy {preposition} materialized view \"{name}\""));
             Err(if from { error } else { error.with_hint("Try the COPY (SELECT ...) TO variant.") })

@@ -354,6 +354,7 @@ pub struct CreateDomain {
     pub collation: Option<ObjectName>,
     pub default: Option<Expr>,
     pub not_null: bool,
+    pub not_null_name: Option<Ident>,
     pub checks: Vec<(Option<Ident>, Expr)>,
 }
 

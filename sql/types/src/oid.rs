@@ -60,7 +60,7 @@ impl Oid {
 
     /// Whether a function of that OID works on large objects.
     pub fn is_of_large_objects(self) -> bool {
-        matches!(self.0, 715 | 764 | 765 | 767 | 952..=958 | 964 | 1004 | 3170..=3172 | 3457..=3460)
+        matches!(self.0, 715 | 764 | 765 | 767 | 952..=958 | 964 | 1004 | 3170..=3172 | 3457..=3460 | 6348..=6350)
             || self == Oid::LARGE_OBJECT_DESCRIPTION
     }
 

@@ -35,6 +35,12 @@ pub struct Behavior {
     pub virtual_column_code: char,
     /// A deparsed query over a single relation qualifies its columns.
     pub qualifies_all_columns: bool,
+    /// `to_timestamp` takes the fields TZ and OF.
+    pub reads_zones_by_template: bool,
+    /// COPY TO takes a materialized view.
+    pub copies_materialized_views: bool,
+    /// The cast of a JSON null to a number or a boolean is null.
+    pub casts_json_null: bool,
     /// A virtual column has no index, foreign key, user-defined type or user-defined function.
     pub restricts_virtual_columns: bool,
     /// The action RESTRICT of a foreign key fails with 23001 and a message of its own.
@@ -66,6 +72,9 @@ const V15: Behavior = Behavior {
     has_membership_options: false,
     virtual_column_code: 's',
     qualifies_all_columns: true,
+    reads_zones_by_template: false,
+    copies_materialized_views: false,
+    casts_json_null: false,
     restricts_virtual_columns: false,
     has_restrict_violation: false,
     has_all_partitioned_constraints: false,
@@ -101,6 +110,9 @@ const V18: Behavior = Behavior {
     has_membership_options: true,
     virtual_column_code: 'v',
     qualifies_all_columns: false,
+    reads_zones_by_template: true,
+    copies_materialized_views: true,
+    casts_json_null: true,
     restricts_virtual_columns: true,
     has_restrict_violation: true,
     has_all_partitioned_constraints: true,

@@ -87,7 +87,7 @@ impl Descriptor {
             Descriptor::EventTrigger(it) => it.event == DdlEvent::Login,
             Descriptor::Composite(it) => it.columns.iter().any(|it| it.ty.collation.is_newer_collation()),
             Descriptor::Type(it) => {
-                matches!(&it.definition, TypeDefinition::Domain(it) if it.base.collation.is_newer_collation())
+                matches!(&it.definition, TypeDefinition::Domain(it) if it.not_null_name.is_some() || it.base.collation.is_newer_collation())
             }
             Descriptor::Database(it) => {
                 it.locale.builtin.is_some()

@@ -78,7 +78,9 @@ pub(super) async fn add_at(
 pub(super) async fn create_domain(create: &CreateDomain, cx: &mut ExecContext<'_>) -> Result<()> {
     let base = binding::collated(cx, usable_type(cx, &create.base)?, create.collation.as_ref())?;
     let default = cx.txn.catalog().snapshot().domain(base.oid).and_then(|parent| parent.default.clone());
-    let mut domain = Domain { base, not_null: create.not_null, default, checks: vec![] };
+    let not_null_name =
+        create.not_null_name.as_ref().filter(|_| cx.info.behavior().has_not_null_constraints).map(fold);
+    let mut domain = Domain { base, not_null_name, not_null: create.not_null, default, checks: vec![] };
     if let Some(default) = &create.default {
         let text = stored_value_text(cx, default.to_string(), None, base)?;
         bind_default(cx, &text, base)?;
@@ -101,7 +103,9 @@ async fn new_check(
 ) -> Result<CheckConstraint> {
     let text = granted_text(cx, expr.to_string(), Some(&domain_row(domain.base)))?;
     crate::expr::bind_domain_check(cx.txn.catalog().snapshot(), domain.base, &text)?;
-    let taken = |name: &str| domain.checks.iter().any(|check| check.name == name);
+    let taken = |name: &str| {
+        domain.checks.iter().any(|check| check.name == name) || domain.not_null_name.as_deref() == Some(name)
+    };
     let name = match constraint {
         Some(constraint) => fold(constraint),
         None => (0..)
@@ -291,7 +295,21 @@ async fn alter_domain(ty: &mut TypeDescriptor, action: &AlterAction, cx: &mut Ex
         let message = format!("relation \"{name}\" does not exist");
         return Err(SqlError::new(SqlState::UNDEFINED_TABLE, message));
     };
+    let is_shown = domain.not_null_name.is_some() || cx.info.behavior().has_not_null_constraints;
+    let not_null = domain.not_null_constraint(&name).filter(|_| is_shown);
     match action {
+        AlterAction::AddNotNull(clause) => {
+            if !std::mem::replace(&mut domain.not_null, true) {
+                name_not_null(domain, clause.name.as_ref().map(fold))?;
+                check_rows(cx, oid, domain, None).await?;
+            }
+        }
+        AlterAction::DropConstraint { name, .. } if not_null == Some(fold(name)) => {
+            (domain.not_null, domain.not_null_name) = (false, None)
+        }
+        AlterAction::RenameConstraint { name, to } if not_null == Some(fold(name)) => {
+            name_not_null(domain, Some(fold(to)))?
+        }
         AlterAction::Default { value, .. } => {
             let text = value
                 .as_ref()
@@ -303,6 +321,7 @@ async fn alter_domain(ty: &mut TypeDescriptor, action: &AlterAction, cx: &mut Ex
             domain.default = text;
         }
         AlterAction::NotNull { on, .. } => {
+            domain.not_null_name.take_if(|_| !*on);
             if !std::mem::replace(&mut domain.not_null, *on) && *on {
                 check_rows(cx, oid, domain, None).await?;
             }
@@ -343,6 +362,17 @@ async fn alter_domain(ty: &mut TypeDescriptor, action: &AlterAction, cx: &mut Ex
         }
         _ => return Err(SqlError::not_built("this form of ALTER DOMAIN")),
     }
+    Ok(())
+}
+
+fn name_not_null(domain: &mut Domain, name: Option<String>) -> Result<()> {
+    if let Some(check) = domain.checks.iter().find(|check| Some(&check.name) == name.as_ref()) {
+        return Err(SqlError::new(
+            SqlState::DUPLICATE_OBJECT,
+            format!("constraint \"{}\" for domain already exists", check.name),
+        ));
+    }
+    domain.not_null_name = name;
     Ok(())
 }
 

@@ -278,7 +278,7 @@ fn round_digits(digits: &str, keep: usize) -> String {
 }
 
 /// Roman numerals; 15 hashes outside 1 to 3999.
-fn roman(value: i32) -> String {
+pub(super) fn roman(value: i32) -> String {
     const STEPS: [(i32, &str); 13] = [
         (1000, "M"),
         (900, "CM"),

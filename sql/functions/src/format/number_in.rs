@@ -1,11 +1,11 @@
 //! `to_number`: a number read by template, node by node as PostgreSQL does.
 
-use super::number::Shape;
+use super::number::{Shape, roman};
 use super::pattern::{Node, number_template};
 use crate::{KernelContext, args};
 use sql_types::types::typmod::numeric_typmod;
 use sql_types::types::{Datum, Numeric};
-use sql_types::{Result, SqlError};
+use sql_types::{Result, SqlError, SqlState};
 
 pub(super) fn to_number(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (text, template) = (args::text(&args[0])?, args::text(&args[1])?);
@@ -14,10 +14,11 @@ pub(super) fn to_number(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> 
     }
     let nodes = number_template(template);
     let shape = Shape::of(&nodes)?;
-    for (used, word) in [(shape.exponent, "EEEE"), (shape.roman, "RN")] {
-        if used {
-            return Err(SqlError::not_built(format!("\"{word}\" for input")));
-        }
+    if shape.exponent {
+        return Err(SqlError::not_built("\"EEEE\" for input"));
+    }
+    if shape.roman {
+        return read_roman(text, &nodes).map(|value| Datum::Numeric(Numeric::from_i64(value.into())));
     }
     let multi = shape.multi;
     let mut reader =
@@ -34,6 +35,29 @@ pub(super) fn to_number(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> 
         return Ok(Datum::Numeric(value));
     }
     Ok(Datum::Numeric(value.mul(&Numeric::from_i64(10).power(&Numeric::from_i64(-(multi as i64)))?)?))
+}
+
+/// A numeral is valid if it is what `to_char` writes for its value.
+fn read_roman(text: &str, nodes: &[Node]) -> Result<i32> {
+    /// MMMDCCCLXXXVIII is the longest.
+    const MAX_LETTERS: usize = 15;
+    let is_key = |node: &&Node| matches!(node, Node::Key { word, .. } if !word.eq_ignore_ascii_case("FM"));
+    if nodes.iter().filter(is_key).count() > 1 {
+        return Err(SqlError::new(SqlState::SYNTAX_ERROR, "\"RN\" is incompatible with other formats"));
+    }
+    let literals = nodes.iter().take_while(|node| !matches!(node, Node::Key { .. })).count();
+    let letters =
+        text.chars().skip(literals).skip_while(char::is_ascii_whitespace).map(|c| c.to_ascii_uppercase());
+    let (letters, values): (String, Vec<i32>) = letters
+        .map_while(|c| Some((c, [1, 5, 10, 50, 100, 500, 1000]["IVXLCDM".find(c)?])))
+        .take(MAX_LETTERS)
+        .unzip();
+    let signed = |(at, value): (usize, &i32)| if values.get(at + 1) > Some(value) { -value } else { *value };
+    let value = values.iter().enumerate().map(signed).sum();
+    match roman(value).trim_start() == letters {
+        true => Ok(value),
+        false => Err(SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, "invalid Roman numeral")),
+    }
 }
 
 struct NumberParser<'t> {

@@ -5,14 +5,14 @@ use super::pattern::{Node, date_template};
 use crate::{KernelContext, args};
 use sql_types::types::Datum;
 use sql_types::types::datetime::calendar::{self, JULIAN_EPOCH};
-use sql_types::types::datetime::{Civil, MICROS_PER_SECOND, days_of_civil, round_micros, zone};
+use sql_types::types::datetime::{Civil, MICROS_PER_SECOND, abbreviation, days_of_civil, round_micros, zone};
 use sql_types::{Result, SqlError, SqlState};
 
 const FM_HINT: &str = "If your source string is not fixed-width, try using the \"FM\" modifier.";
 
-pub(super) fn to_date(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+pub(super) fn to_date(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let text = args::text(&args[0])?;
-    let (civil, ..) = read(text, args::text(&args[1])?)?;
+    let (civil, ..) = read(cx, text, args::text(&args[1])?)?;
     let days = civil.days();
     if !calendar::date_is_valid(days) {
         return Err(SqlError::new(
@@ -24,7 +24,7 @@ pub(super) fn to_date(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 pub(super) fn to_timestamp(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let (civil, offset, precision) = read(args::text(&args[0])?, args::text(&args[1])?)?;
+    let (civil, offset, precision) = read(cx, args::text(&args[0])?, args::text(&args[1])?)?;
     let micros = civil.timestamp().and_then(|local| match offset {
         Some(seconds) => {
             Some(local - seconds * MICROS_PER_SECOND).filter(|m| calendar::timestamp_is_valid(*m))
@@ -65,6 +65,7 @@ struct Found {
     zone_sign: i64,
     zone_hour: i64,
     zone_minute: i64,
+    abbreviation: Option<&'static str>,
 }
 
 pub(super) fn invalid(message: impl Into<String>) -> SqlError {
@@ -79,9 +80,16 @@ fn overflow(text: &str) -> SqlError {
 }
 
 /// The local date and time, and the offset in seconds when the text has one.
-fn read(text: &str, template: &str) -> Result<(Civil, Option<i64>, Option<i32>)> {
+fn read(cx: &KernelContext<'_>, text: &str, template: &str) -> Result<(Civil, Option<i64>, Option<i32>)> {
     let nodes = date_template(template);
-    let mut scanner = Scanner { whole: text, rest: text, fixed: false, skipped: 0, found: Found::default() };
+    let mut scanner = Scanner {
+        whole: text,
+        rest: text,
+        fixed: false,
+        reads_zones: cx.behavior().reads_zones_by_template,
+        skipped: 0,
+        found: Found::default(),
+    };
     for (at, node) in nodes.iter().enumerate() {
         if scanner.rest.is_empty() {
             break;
@@ -89,12 +97,25 @@ fn read(text: &str, template: &str) -> Result<(Civil, Option<i64>, Option<i32>)>
         scanner.node(at == 0, node, nodes.get(at + 1))?;
     }
     let offset = scanner.found.offset(text)?;
-    Ok((scanner.found.civil(text)?, offset, scanner.found.precision))
+    let civil = scanner.found.civil(text)?;
+    let named = scanner
+        .found
+        .abbreviation
+        .zip(civil.timestamp())
+        .map(|(name, local)| zone::named_offset_of_local(name, local));
+    Ok((civil, offset.or(named.transpose()?.map(i64::from)), scanner.found.precision))
 }
 
 /// As `read`, where the text and the template have to match character for character.
 pub(super) fn read_strictly(text: &str, nodes: &[Node]) -> Result<(Civil, Option<i64>)> {
-    let mut scanner = Scanner { whole: text, rest: text, fixed: true, skipped: 0, found: Found::default() };
+    let mut scanner = Scanner {
+        whole: text,
+        rest: text,
+        fixed: true,
+        reads_zones: false,
+        skipped: 0,
+        found: Found::default(),
+    };
     for (at, node) in nodes.iter().enumerate() {
         match node {
             _ if scanner.rest.is_empty() => {
@@ -121,6 +142,7 @@ struct Scanner<'t> {
     rest: &'t str,
     /// After FX.
     fixed: bool,
+    reads_zones: bool,
     /// Characters skipped beyond those that the template has.
     skipped: i64,
     found: Found,
@@ -258,6 +280,7 @@ impl Scanner<'_> {
                 self.found.micros *= 10i64.pow(6usize.saturating_sub(digits) as u32);
             }
             "SSSS" | "SSSSS" => drop(self.integer(f, f.word.len(), |found| &mut found.seconds)?),
+            "TZ" | "OF" if self.reads_zones => self.zone(f)?,
             "TZ" | "OF" => {
                 return Err(SqlError::new(
                     SqlState::FEATURE_NOT_SUPPORTED,
@@ -344,6 +367,23 @@ impl Scanner<'_> {
                 set(&mut self.found.weekday, value, f)
             }
         }
+    }
+
+    /// Reads an offset, or for TZ the longest abbreviation that fits.
+    fn zone(&mut self, f: &Field<'_>) -> Result<()> {
+        if f.upper == "TZ" && self.rest.starts_with(|c: char| c.is_ascii_alphabetic()) {
+            let mut names = Vec::from_iter(abbreviation::all().map(|(name, _)| name));
+            names.sort_by_key(|name| std::cmp::Reverse(name.len()));
+            self.found.abbreviation = Some(names[self.word(f, &names)? as usize]);
+            return Ok(());
+        }
+        self.zone_sign();
+        self.integer(f, 2, |found| &mut found.zone_hour)?;
+        if self.rest.starts_with(':') {
+            self.skip();
+            self.integer(f, 2, |found| &mut found.zone_minute)?;
+        }
+        Ok(())
     }
 
     fn zone_sign(&mut self) {

@@ -339,6 +339,15 @@ fn populate(cx: &KernelContext<'_>, args: &[Datum], name: &str) -> Result<Datum>
     }
 }
 
+fn can_populate(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    const NAME: &str = "jsonb_populate_record";
+    to_populate(cx, &args[0], NAME)?;
+    match populate(cx, args, NAME) {
+        Err(error) if !error.is_of_input() => Err(error),
+        result => Ok(Datum::Bool(result.is_ok())),
+    }
+}
+
 fn populate_all(cx: &KernelContext<'_>, args: &[Datum], name: &str) -> Result<Rows> {
     let columns = to_populate(cx, &args[0], name)?;
     if args[1].is_null() {
@@ -384,6 +393,7 @@ fn objects(
 
 pub(super) const TABLE: Table = &[
     ("json_populate_record", |cx, args| populate(cx, args, "json_populate_record")),
+    ("jsonb_populate_record_valid", can_populate),
     ("jsonb_populate_record", |cx, args| populate(cx, args, "jsonb_populate_record")),
 ];
 

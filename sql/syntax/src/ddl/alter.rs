@@ -1,8 +1,8 @@
 //! ALTER of relations, types, domains, schemas, databases and tablespaces.
 
 use super::{
-    AlterAction, ColumnHint, DdlStatement, ObjectKind, Triggers, ValuePlace, attribute, function, kind,
-    options, partition, policy, sequence_options, table,
+    AlterAction, ColumnHint, DdlStatement, NotNullClause, ObjectKind, Triggers, ValuePlace, attribute,
+    function, kind, options, partition, policy, sequence_options, table,
 };
 use crate::access::role_name;
 use crate::cursor::Cursor;
@@ -543,7 +543,10 @@ fn domain_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
             Ok(AlterAction::NotNull { column: None, on: true })
         }
         (Some("add"), Some("constraint")) if c.word_at(3) == Some("not") => {
-            Err(SqlError::not_built("a named NOT NULL constraint of a domain"))
+            c.at += 2;
+            let name = Some(c.ident()?);
+            c.expect(&["not", "null"])?;
+            Ok(AlterAction::AddNotNull(NotNullClause { name, ..NotNullClause::of("value") }))
         }
         (Some("add"), _) => add(c),
         (Some("drop"), Some("constraint")) => drop(c),

@@ -347,13 +347,20 @@ fn domain(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     let name = c.object_name()?;
     c.take(&["as"]);
     let base = c.part(|p| p.parse_data_type())?;
-    let mut domain =
-        CreateDomain { name, base, collation: None, default: None, not_null: false, checks: vec![] };
+    let mut domain = CreateDomain {
+        name,
+        base,
+        collation: None,
+        default: None,
+        not_null: false,
+        not_null_name: None,
+        checks: vec![],
+    };
     while !c.at_end() {
         let constraint = if c.take(&["constraint"]) { Some(c.ident()?) } else { None };
         match c.part(|p| p.parse_optional_column_option())? {
             Some(ColumnOption::Default(value)) => domain.default = Some(value),
-            Some(ColumnOption::NotNull) => domain.not_null = true,
+            Some(ColumnOption::NotNull) => (domain.not_null, domain.not_null_name) = (true, constraint),
             Some(ColumnOption::Null) => domain.not_null = false,
             Some(ColumnOption::Check(check)) if check.enforced.is_none() => {
                 domain.checks.push((constraint, *check.expr))

@@ -124,7 +124,7 @@ impl Compiler<'_> {
             self.c.at = from;
             let at = self.c.offset();
             let called = |slot: &Slot| self.program.variables[*slot].name.as_str();
-            if let (Some(Token::Word(given)), Some(Token::Assignment)) =
+            if let (Some(Token::Word(given)), Some(Token::Assignment | Token::RArrow)) =
                 (self.c.peek(), token(&self.c, from + 1))
             {
                 let unknown = || format!("cursor \"{name}\" has no argument named \"{}\"", given.value);

@@ -133,17 +133,24 @@ fn of_domains(cx: &CatalogCx<'_>, rows: &mut Vec<Row>) {
     for descriptor in cx.catalog.objects() {
         let Descriptor::Type(ty) = &**descriptor else { continue };
         let TypeDefinition::Domain(domain) = &ty.definition else { continue };
-        for check in &domain.checks {
+        let checks = domain.checks.iter().map(|check| {
             let condition = expression::domain_check(&cx.names(), domain, &check.expr, Style::Plain);
+            (check.oid, name(&check.name), 'c', !check.not_valid, name(condition))
+        });
+        let not_null =
+            domain.not_null_constraint(&ty.name).filter(|_| cx.session.behavior().has_not_null_constraints);
+        let not_null = not_null
+            .map(|called| (crate::oid::derived::not_null(ty.oid, 1), name(called), 'n', true, Datum::Null));
+        for (own, called, kind, is_valid, condition) in not_null.into_iter().chain(checks) {
             let none = || oid(Oid::NONE);
             let known = [
-                ("oid", oid(check.oid)),
-                ("conname", name(&check.name)),
+                ("oid", oid(own)),
+                ("conname", called),
                 ("connamespace", oid(ty.schema)),
-                ("contype", letter('c')),
+                ("contype", letter(kind)),
                 ("condeferrable", flag(false)),
                 ("condeferred", flag(false)),
-                ("convalidated", flag(!check.not_valid)),
+                ("convalidated", flag(is_valid)),
                 ("conrelid", none()),
                 ("contypid", oid(ty.oid)),
                 ("conindid", none()),
@@ -155,7 +162,7 @@ fn of_domains(cx: &CatalogCx<'_>, rows: &mut Vec<Row>) {
                 ("conislocal", flag(true)),
                 ("coninhcount", Datum::Int4(0)),
                 ("connoinherit", flag(false)),
-                ("conbin", name(condition)),
+                ("conbin", condition),
             ];
             rows.push(named(view, &known));
         }

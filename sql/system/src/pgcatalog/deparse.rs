@@ -24,6 +24,7 @@ pub enum Constraint<'a> {
     Domain(&'a Domain, &'a CheckConstraint),
     Trigger(Deferral),
     NotNull(&'a Column),
+    DomainNotNull,
 }
 
 /// Finds a constraint by scanning all tables.
@@ -49,6 +50,11 @@ pub fn find<'a>(names: &Names<'a>, oid: Oid) -> Option<Constraint<'a>> {
             )
         }
         Descriptor::Type(ty) => match &ty.definition {
+            TypeDefinition::Domain(domain)
+                if domain.not_null && crate::oid::derived::not_null(ty.oid, 1) == oid =>
+            {
+                Some(Constraint::DomainNotNull)
+            }
             TypeDefinition::Domain(domain) => {
                 domain.checks.iter().find(|c| c.oid == oid).map(|c| Constraint::Domain(domain, c))
             }
@@ -104,6 +110,7 @@ pub fn constraint(names: &Names<'_>, found: &Constraint<'_>, style: Style) -> St
                 validity(false, !column.not_null)
             )
         }
+        Constraint::DomainNotNull => "NOT NULL".to_owned(),
         Constraint::Trigger(when) => format!("TRIGGER{}", deferral(*when)),
         Constraint::ForeignKey(table, key) => foreign_key(names, table, key),
         Constraint::Derived(table, key) => foreign_key(names, table, key),

@@ -66,6 +66,18 @@ pub struct Domain {
     /// Their expressions call the value `value`.
     #[serde(default)]
     pub checks: Vec<CheckConstraint>,
+    /// The name that was given to its NOT NULL constraint.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_null_name: Option<String>,
+}
+
+impl Domain {
+    /// The name of its NOT NULL constraint, if it has one.
+    pub fn not_null_constraint(&self, domain: &str) -> Option<String> {
+        let is_free = |name: &String| self.checks.iter().all(|check| check.name != *name);
+        let derived = || crate::catalog::made_up_names(domain, &[], "not_null").find(is_free);
+        self.not_null_name.clone().or_else(derived).filter(|_| self.not_null)
+    }
 }
 
 impl TypeDescriptor {

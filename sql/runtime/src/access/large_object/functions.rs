@@ -3,9 +3,10 @@
 use super::{bytes, missing, store};
 use crate::access::context::ExecContext;
 use crate::functions::args;
+use crate::pgcatalog::privilege;
 use crate::registry::Registry;
 use crate::types::Datum;
-use crate::words::Privileges;
+use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 use store::LargeObject;
 use txn::{LockMode, ReadView};
@@ -68,6 +69,7 @@ pub async fn call(function: Oid, args: Vec<Datum>, cx: &mut ExecContext<'_>) -> 
         ("lo_tell", _) => narrow(tell(int(0)?, cx)?, "lo_tell", int(0)?)?,
         ("lo_tell64", _) => Datum::Int8(tell(int(0)?, cx)?),
         ("lo_truncate" | "lo_truncate64", _) => truncate(int(0)?, args::integer(&args[1])?, cx).await?,
+        ("has_largeobject_privilege", _) => has_privilege(&args, cx).await?,
         ("lo_unlink", _) => unlink(oid(0)?, cx).await?,
         ("lo_get", 1) => get(oid(0)?, 0, None, cx).await?,
         ("lo_get", _) => {
@@ -87,6 +89,25 @@ pub async fn call(function: Oid, args: Vec<Datum>, cx: &mut ExecContext<'_>) -> 
         }
         _ => return Err(SqlError::internal(format!("function {function} is none of large objects"))),
     })
+}
+
+/// The arguments are an optional role, an object and privileges. The result is null if the object does not exist.
+async fn has_privilege(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
+    let (catalog, (role, rest)) = (cx.txn.catalog().shared().clone(), args.split_at(args.len() - 2));
+    let role = match role {
+        [Datum::Text(name)] if name == "public" => Oid::NONE,
+        [Datum::Text(name)] => catalog.role(name).map(|role| role.oid).ok_or_else(|| {
+            SqlError::new(SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))
+        })?,
+        [Datum::Oid(role)] => *role,
+        _ => cx.info.role,
+    };
+    let wanted = privilege::parse(ObjectKind::LargeObject, args::text(&rest[1])?)?;
+    let view = cx.txn.view(cx.node);
+    let Some(found) = store::find(&view, cx.info.database, args::oid(&rest[0])?).await? else {
+        return Ok(Datum::Null);
+    };
+    Ok(Datum::Bool(!checks_privileges(cx) || privilege::allowed(&catalog, role, &found.as_object(), &wanted)))
 }
 
 /// Makes an object; without a number it gets one.
