@@ -28,6 +28,7 @@ use cluster::net::{self, Identity, JoinOptions, Net};
 use cluster::snapshot::Inbox;
 use cluster::{Env, NodeId, NodeOptions, ReserveOptions, SystemEnv};
 use sql::catalog::store::has_catalog;
+use sql::resources::NodeMemory;
 use std::net::{SocketAddr, TcpListener};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -215,7 +216,7 @@ pub(crate) fn open_storage(dir: &Path, engine: &HybridOptions) -> Result<(Arc<An
 /// to the disk or is rejected with 53200.
 pub(crate) struct Budget {
     /// Running queries, the column cache, the row cache, and open transactions.
-    pub(crate) shared: usize,
+    pub(crate) shared: Arc<NodeMemory>,
     pub(crate) all: usize,
     pub(crate) txn: Limits,
     engine: HybridOptions,
@@ -233,6 +234,6 @@ impl Budget {
             btree_gc_ttl: config.btree_gc_ttl,
             ..Limits::default()
         };
-        Budget { shared: part(65), all, txn, engine: HybridOptions::within(part(35)) }
+        Budget { shared: NodeMemory::new(part(65)), all, txn, engine: HybridOptions::within(part(35)) }
     }
 }

@@ -16,7 +16,7 @@ use txn::TxnDb;
 /// Opens the SQL layer over a store, and lets the jobs continue that were in progress when the node stopped.
 pub fn start(db: Arc<TxnDb>, options: SqlOptions) -> BoxFuture<'static, Result<Arc<SqlNode>>> {
     Box::pin(async move {
-        let engine = Engine::new(options.memory_bytes, batch::with_planner)?;
+        let engine = Engine::new(&options.memory, batch::with_planner)?;
         let node = SqlNode::load(db, options, engine).await?;
         migration::run(&node).await;
         upgrades::run(&node).await;

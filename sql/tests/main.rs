@@ -9,6 +9,7 @@ mod full_disk;
 mod latencies;
 mod layers;
 mod lost_notifications;
+mod node_memory;
 mod out_of_line;
 mod reference;
 mod session_migration;

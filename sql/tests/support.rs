@@ -3,6 +3,7 @@
 use sql::access::RowSink;
 use sql::info::SessionInfo;
 use sql::node::{SqlNode, SqlOptions};
+use sql::resources::NodeMemory;
 use sql::session::{Formats, Portal, Session, SessionStart, Step, run};
 use sql::shared::session_registry::{self, ConnectionSlots, Rank};
 use sql::shared::{Cluster, Peer, Sessions, SingleNode};
@@ -39,7 +40,7 @@ pub(crate) fn store_with(disk: SimVfs, engine: Arc<AnyEngine>) -> cluster::Leade
 
 pub(crate) fn options(cluster: Arc<dyn Cluster>) -> SqlOptions {
     SqlOptions {
-        memory_bytes: 1 << 30,
+        memory: NodeMemory::new(1 << 30),
         limit_bytes: 2 << 30,
         release_memory: || (),
         requirements: Arc::new(()),

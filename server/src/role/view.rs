@@ -48,7 +48,7 @@ pub(super) fn sql_options(role: &super::Role, source: Source) -> SqlOptions {
         dialed: AtomicUsize::new(0),
     });
     SqlOptions {
-        memory_bytes: node.budget.shared,
+        memory: node.budget.shared.clone(),
         limit_bytes: node.budget.all,
         release_memory: crate::allocator::release_free_pages,
         requirements: view.clone(),

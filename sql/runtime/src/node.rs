@@ -33,7 +33,7 @@ use crate::catalog::{
 };
 use crate::pgcatalog::CatalogCache;
 use crate::plan::Bodies;
-use crate::resources::Engine;
+use crate::resources::{Engine, NodeMemory};
 use crate::shared::backups::MaybeBackups;
 use crate::shared::counter::{self, Counter};
 use crate::shared::peers::{MetaLeader, SessionJobs};
@@ -58,8 +58,8 @@ const PLANS_SHARE: usize = 32;
 /// Bounds of the SQL layer of one node.
 #[derive(Clone, Debug)]
 pub struct SqlOptions {
-    /// Bytes for running queries, the columns that they keep, the row cache and open transactions together.
-    pub memory_bytes: usize,
+    /// All SQL layers of a node share this.
+    pub memory: Arc<NodeMemory>,
     /// Bytes that the process should not go beyond.
     pub limit_bytes: usize,
     /// Makes the allocator return its free pages to the system.

@@ -28,6 +28,7 @@ pub use blocking_task::BlockingTask;
 pub use engine::Engine;
 pub use engine::STACK;
 pub use held::{HeldBytes, HeldRows};
+pub use memory::NodeMemory;
 pub use page_file::{Extent, PageFile};
 pub use row_store::{RowStore, StoreReader};
 pub use sql_types::memory::bytes_of;

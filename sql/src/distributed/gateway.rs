@@ -42,7 +42,7 @@ pub fn start_gateway(
 /// some of them already.
 async fn start(leader: LeaderClient, options: SqlOptions, sessions: Arc<Sessions>) -> Result<Arc<SqlNode>> {
     let settings = leader.ask(ToLeader::Join(proto::Join { epoch: leader.db.epoch() })).await?;
-    let engine = Engine::new(options.memory_bytes, batch::with_planner)?;
+    let engine = Engine::new(&options.memory, batch::with_planner)?;
     let options = SqlOptions { backups: Some(Arc::new(RemoteBackups::new(leader.clone()))), ..options };
     let node = SqlNode::of_gateway(&leader.db, options, engine, Arc::new(leader.clone())).await?;
     settings::follow(&node, settings);

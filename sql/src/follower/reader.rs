@@ -164,7 +164,7 @@ impl QueryServer {
             Started::Node(node) => Ok(node.clone()),
             Started::Stopped => Err(broken("the follower stops")),
             Started::NotYet => {
-                let engine = Engine::new(self.options.memory_bytes, batch::with_planner)?;
+                let engine = Engine::new(&self.options.memory, batch::with_planner)?;
                 let node = SqlNode::of_replica(self.shared.replica.db(), self.options.clone(), engine);
                 *started = Started::Node(node.clone());
                 Ok(node)

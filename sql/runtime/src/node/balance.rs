@@ -3,6 +3,7 @@
 //! and memory that the allocator retains. The balance is updated a few times per second, to stay off the hot paths.
 
 use super::SqlNode;
+use crate::resources::memory::OutsideUsage;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,11 +26,8 @@ pub(super) fn start(node: &Arc<SqlNode>) {
                 (node.options.release_memory)();
                 beyond = excess();
             }
-            let taken = (WEIGHT * beyond).min(node.options.memory_bytes / 2);
-            // An estimate must not leave the queries nothing.
-            let sessions =
-                (node.session_memory.bytes() + node.plans.bytes()).min(node.options.memory_bytes / 2);
-            node.engine.others_hold(node.db.held_bytes() + sessions.max(taken));
+            let sessions = node.session_memory.bytes() + node.plans.bytes();
+            node.engine.others_hold(OutsideUsage { store: node.db.held_bytes(), sessions }, WEIGHT * beyond);
         }
     });
 }

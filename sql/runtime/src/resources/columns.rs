@@ -24,13 +24,14 @@ use txn::Stamp;
 /// Beyond so many slots, a table forgets when its empty ones were wanted.
 const MAX_SLOTS: usize = 4096;
 
+/// This counts the scans of all stores, so that the ages of their columns are comparable.
+static CLOCK: AtomicU64 = AtomicU64::new(0);
+
 /// The cached columns of all tables.
 #[derive(Default)]
 pub struct ColumnStore {
     /// By the first key of the table.
     tables: Mutex<FxHashMap<Vec<u8>, Arc<Table>>>,
-    /// Counts scans.
-    clock: AtomicU64,
 }
 
 /// What a table's cached columns are made of.
@@ -98,7 +99,7 @@ impl ColumnStore {
         slots: impl Iterator<Item = Slot>,
         cut: impl FnOnce() -> Result<Vec<Span>, E>,
     ) -> Result<(Arc<Table>, usize), E> {
-        let now = self.clock.fetch_add(1, Ordering::Relaxed) + 1;
+        let now = CLOCK.fetch_add(1, Ordering::Relaxed) + 1;
         let known = self.tables.lock().get(prefix).filter(|table| table.contents == contents).cloned();
         if let Some(table) = known {
             table.touch(slots, now);
@@ -111,12 +112,12 @@ impl ColumnStore {
         Ok((table, old.map_or(0, |old| old.end())))
     }
 
-    /// Evicts the column that was least recently used; returns its bytes. `None`: there is none.
-    pub(super) fn evict_oldest(&self) -> Option<usize> {
-        self.give_up_unused_since(u64::MAX)
+    /// Returns the last scan of the least recently used column.
+    pub(super) fn oldest_use(&self) -> Option<u64> {
+        self.tables.lock().values().filter_map(|table| Some(table.oldest()?.0)).min()
     }
 
-    /// As `evict_oldest`, but only one that no scan has wanted since `scan`.
+    /// Evicts the least recently used column, unless a scan has wanted it since `scan`. Returns its bytes.
     pub(super) fn give_up_unused_since(&self, scan: u64) -> Option<usize> {
         let tables = self.tables.lock();
         let oldest = tables.values().filter_map(|table| table.oldest().map(|found| (found, table)));

@@ -2,9 +2,8 @@
 //! queries.
 
 use super::error::from_df;
-use super::memory::QueryMemory;
+use super::memory::{NodeMemory, OutsideUsage, QueryMemory};
 use super::push_down::PushDown;
-use super::slots::Slots;
 use super::temp_files::TempFiles;
 use super::threads::{Priority, ThreadSet, stopped};
 use crate::info::SessionInfo;
@@ -32,15 +31,9 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio::task::JoinHandle;
 
-/// The minimum memory that queries together get: below it no sort can even spill.
-const MIN_MEMORY: usize = 64 << 20;
 /// Rows of a batch under `LowMemory`. An aggregate that has spilled reads several batches at once, however long their values.
 const SMALL_BATCH_ROWS: usize = 256;
 
-/// Memory that a query over large tables should find; so many of them run at once.
-const MEMORY_OF_ONE: usize = 64 << 20;
-/// How long the head of their queue waits for a slot.
-const SLOT_TIMEOUT: Duration = Duration::from_secs(300);
 /// A query whose rows nobody has fetched for so long gives its slot away: its session may be waiting for a lock.
 const UNREAD: Duration = Duration::from_secs(1);
 
@@ -60,7 +53,7 @@ const ARRAY_PART: usize = 64;
 /// Batches that wait for the session to send them.
 const BATCHES_AHEAD: usize = 2;
 
-/// Runs the queries of the batch executor. One per node.
+/// Runs the queries of the batch executor for one `SqlNode`.
 pub struct Engine {
     /// For short queries: their rows come in the order in which the query is written, as far as it implies one.
     short: SessionState,
@@ -69,7 +62,7 @@ pub struct Engine {
     alone: SessionState,
     /// For queries over large tables.
     parallel: SessionState,
-    slots: Arc<Slots>,
+    memory: Arc<NodeMemory>,
     pub(super) temp_files: Arc<TempFiles>,
     calls: Semaphore,
     /// The maximum length of a join's array.
@@ -112,14 +105,12 @@ impl fmt::Debug for Engine {
 }
 
 impl Engine {
-    /// `memory` bytes for queries, cached columns and what the store holds (`others_hold`). Half of it is for the operators of
-    /// all running queries together; what does not fit spills to the system's temporary directory, or fails with 53200.
-    pub fn new(memory: usize, planner: MakePlanner) -> Result<Engine> {
+    /// What does not fit in `memory` spills to the system's temporary directory, or fails with 53200.
+    pub fn new(memory: &Arc<NodeMemory>, planner: MakePlanner) -> Result<Engine> {
         // It fails if an earlier engine of the process has set it.
         let _ = set_join_set_tracer(&InheritAccount);
-        let memory = memory.max(MIN_MEMORY);
         let runtime = RuntimeEnvBuilder::new()
-            .with_memory_pool(QueryMemory::new(memory, memory / 2))
+            .with_memory_pool(QueryMemory::new(memory))
             .with_disk_manager_builder(DiskManagerBuilder::default().with_max_temp_directory_size(u64::MAX))
             .build_arc()
             .map_err(from_df)?;
@@ -131,16 +122,15 @@ impl Engine {
         *alone.config_mut() =
             single.config().clone().with_batch_size(SMALL_BATCH_ROWS).with_extension(Arc::new(LowMemory));
         let parallel = state(&runtime, cores, Some(single.clone()), planner);
-        let slots = (memory / 2 / MEMORY_OF_ONE).max(cores);
         Ok(Engine {
             short,
             single,
             alone,
             parallel,
-            slots: Arc::new(Slots::new(slots, SLOT_TIMEOUT)),
+            memory: memory.clone(),
             temp_files: TempFiles::new(runtime.disk_manager.clone()),
             calls: Semaphore::new(MAX_CALLS),
-            array_places: memory / ARRAY_PART / size_of::<u32>(),
+            array_places: memory.size() / ARRAY_PART / size_of::<u32>(),
             normal: ThreadSet::new(Priority::Normal, cores, MAX_CALLS)?,
             low: ThreadSet::new(Priority::Low, cores, MAX_CALLS)?,
         })
@@ -161,11 +151,10 @@ impl Engine {
         &self.single.runtime_env().memory_pool
     }
 
-    /// So many bytes are not there for queries now: rows in the store's cache, writes of open transactions, and
-    /// what the process uses beyond its limit.
-    pub(crate) fn others_hold(&self, bytes: usize) {
+    /// See `QueryMemory::others_hold`.
+    pub(crate) fn others_hold(&self, own: OutsideUsage, penalty: usize) {
         if let Some(memory) = self.memory_pool().downcast_ref::<QueryMemory>() {
-            memory.others_hold(bytes);
+            memory.others_hold(own, penalty);
         }
     }
 
@@ -192,18 +181,18 @@ impl Engine {
         info: &SessionInfo,
     ) -> Result<Batches> {
         let (sender, rows) = mpsc::channel(BATCHES_AHEAD);
-        let slots = self.slots.clone();
+        let memory = self.memory.clone();
         let wanted = match threads {
             Threads::Short | Threads::One => {
                 usize::from(context.session_config().get_extension::<NeedsSlot>().is_some())
             }
             Threads::All => 1,
-            Threads::Alone => slots.total,
+            Threads::Alone => memory.slots.total,
         };
         let session = (wanted > 0).then(|| info.sessions.find(info.pid)).flatten();
         let run = async move {
             let shown = session.as_ref().map(|session| session.show_wait(WaitEvent::QueryMemory));
-            let mut held = slots.acquire(wanted, priority).await;
+            let mut held = memory.slots.acquire(wanted, priority).await;
             if threads == Threads::Alone {
                 await_free_memory(context.memory_pool()).await;
             }

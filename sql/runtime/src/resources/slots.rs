@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
+#[derive(Debug)]
 pub(super) struct Slots {
     free: Semaphore,
     pub(super) total: usize,
