@@ -40,6 +40,26 @@ async fn batches_are_bounded_by_bytes_and_rows_share_long_values() {
     let join = "select count(*) from generate_series(1, 2) a, generate_series(1, 4000) b
         where a < b and starts_with(repeat(md5((a * b)::text), 3125), md5(b::text))";
     assert_eq!(value(&client, join).await, "3999");
+    assert_within_limit(&server);
+}
+
+#[tokio::test]
+async fn a_large_array_is_reserved_before_it_is_copied() {
+    let (server, client, _dir) = start().await;
+    // The items share one text until the array is encoded.
+    let query = |items: usize| {
+        format!(
+            "set phantom.executor = batch; select sum(octet_length(a[n]) * cardinality(a)) from (
+            select n, array(select repeat('x', 1000000) from generate_series(1, n)) as a
+            from unnest(array[1, {items}, 1]) n offset 0) s"
+        )
+    };
+    assert_eq!(value(&client, &query(3)).await, "5000000");
+    assert_eq!(code(&client.batch_execute(&query(400)).await.unwrap_err()), "53200");
+    assert_within_limit(&server);
+}
+
+fn assert_within_limit(server: &Server) {
     let status = std::fs::read_to_string(format!("/proc/{}/status", server.pid())).unwrap();
     let peak_kib: u64 =
         status.split_whitespace().skip_while(|word| *word != "VmHWM:").nth(1).unwrap().parse().unwrap();

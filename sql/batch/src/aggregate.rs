@@ -208,8 +208,10 @@ impl Groups {
         for (group, bytes) in groups {
             self.call.env.cancel.check()?;
             self.bytes -= bytes;
-            let _memory = memory::reserve(bytes)?;
-            builder.push(&group.finish(&self.call)?)?;
+            let reservation = memory::reserve(bytes)?;
+            let value = group.finish(&self.call)?;
+            drop(reservation);
+            builder.push(&value)?;
         }
         Ok(builder.finish())
     }

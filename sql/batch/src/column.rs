@@ -27,12 +27,14 @@ use datafusion::arrow::array::{
     BooleanBuilder, FixedSizeBinaryArray, FixedSizeBinaryBuilder, PrimitiveArray, PrimitiveBuilder,
     StringViewArray, StringViewBuilder, UInt32Array,
 };
+use datafusion::arrow::buffer::Buffer;
 use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::{
     DataType, Float32Type, Float64Type, Int16Type, Int32Type, Int64Type, UInt32Type,
 };
 use datafusion::scalar::ScalarValue;
 use parking_lot::Mutex;
+use sql_types::memory;
 use std::sync::Arc;
 
 /// Bytes that long values are gathered in. By themselves builders take more with each batch, up to 2 MiB for a column of a few
@@ -41,6 +43,9 @@ const LONG_BYTES: u32 = 64 << 10;
 
 /// Consecutive rows share a value of at least this many bytes. A shorter one is cheaper to copy.
 const SHARED_BYTES: usize = 256;
+
+/// An encoded value of this many bytes becomes a buffer of its column without a copy.
+const MOVED_BYTES: usize = 1 << 20;
 
 /// Bytes of a uuid.
 const UUID: i32 = 16;
@@ -150,7 +155,7 @@ impl ColumnBuilder {
         }
     }
 
-    /// Appends a value. Fails when it is not of the column's type.
+    /// Appends a value. Fails when it is not of the column's type, or with 53200 when the node has no memory for a copy.
     pub(super) fn push(&mut self, value: &Datum) -> Result<()> {
         match (self, value) {
             (ColumnBuilder::Bool(b), Datum::Null) => b.append_null(),
@@ -170,9 +175,15 @@ impl ColumnBuilder {
             (ColumnBuilder::Oid(b), Datum::Null) => b.append_null(),
             (ColumnBuilder::Oid(b), Datum::Oid(v)) => b.append_value(v.0),
             (ColumnBuilder::Text(b), Datum::Null) => b.append_null(),
-            (ColumnBuilder::Text(b), Datum::Text(v)) => b.append_value(v.as_str()),
+            (ColumnBuilder::Text(b), Datum::Text(v)) => {
+                let _memory = memory::reserve(v.len())?;
+                b.append_value(v.as_str());
+            }
             (ColumnBuilder::Bytes(b), Datum::Null) => b.append_null(),
-            (ColumnBuilder::Bytes(b), Datum::Bytes(v)) => b.append_value(v),
+            (ColumnBuilder::Bytes(b), Datum::Bytes(v)) => {
+                let _memory = memory::reserve(v.len())?;
+                b.append_value(v);
+            }
             (ColumnBuilder::Uuid(b), Datum::Null) => b.append_null(),
             (ColumnBuilder::Uuid(b), Datum::Uuid(v)) => {
                 b.append_value(v).map_err(|e| SqlError::internal(e.to_string()))?
@@ -180,8 +191,11 @@ impl ColumnBuilder {
             (ColumnBuilder::Opaque(b, _), Datum::Null) => b.append_null(),
             (ColumnBuilder::Opaque(b, buffer), value) => {
                 buffer.clear();
-                opaque::encode(value, buffer);
-                b.append_value(&buffer[..]);
+                opaque::try_encode(value, buffer)?;
+                match buffer.len() < MOVED_BYTES {
+                    true => b.append_value(&buffer[..]),
+                    false => append_moved(b, std::mem::take(buffer))?,
+                }
             }
             (_, value) => {
                 return Err(SqlError::internal(format!("value {value:?} in a column of another type")));
@@ -205,6 +219,14 @@ impl ColumnBuilder {
             ColumnBuilder::Uuid(b) => Arc::new(b.finish()),
         }
     }
+}
+
+#[cold]
+fn append_moved(builder: &mut BinaryViewBuilder, value: Vec<u8>) -> Result<()> {
+    let length = u32::try_from(value.len()).ok().filter(|length| *length < u32::MAX);
+    let length = length.ok_or_else(|| memory::out_of_memory("A value cannot be larger than 4 GB."))?;
+    let block = builder.append_block(Buffer::from_vec(value));
+    builder.try_append_view(block, 0, length).map_err(|error| from_df(error.into()))
 }
 
 /// Builds a column of computed values. It counts their bytes, and stores a long value once for all rows that repeat it.
@@ -248,6 +270,7 @@ impl ValueBuilder {
             (Datum::Null, _) => 0,
             (Datum::Text(text), _) => text.len(),
             (Datum::Bytes(bytes), _) => bytes.len(),
+            (_, ColumnBuilder::Opaque(_, moved)) if moved.is_empty() => opaque::max_encoded_len(value),
             (_, ColumnBuilder::Opaque(_, encoded)) => encoded.len(),
             _ => 0,
         };
@@ -285,15 +308,25 @@ fn is_clone(a: &Datum, b: &Datum) -> bool {
 pub(super) struct LastValue(Mutex<Option<((usize, usize), Datum)>>);
 
 impl LastValue {
+    /// `size` estimates the memory that `decode` takes.
     #[inline]
-    fn get(&self, bytes: &[u8], decode: impl FnOnce(&[u8]) -> Result<Datum>) -> Result<Datum> {
+    fn get(
+        &self,
+        bytes: &[u8],
+        size: fn(&[u8]) -> usize,
+        decode: impl FnOnce(&[u8]) -> Result<Datum>,
+    ) -> Result<Datum> {
         if bytes.len() < SHARED_BYTES {
             return decode(bytes);
         }
         let place = (bytes.as_ptr().addr(), bytes.len());
         match &mut *self.0.lock() {
             Some((known, value)) if *known == place => Ok(value.clone()),
-            last => Ok(last.insert((place, decode(bytes)?)).1.clone()),
+            last => {
+                *last = None;
+                let _memory = memory::reserve(size(bytes))?;
+                Ok(last.insert((place, decode(bytes)?)).1.clone())
+            }
         }
     }
 }
@@ -372,15 +405,19 @@ impl<'a> ColumnReader<'a> {
             ColumnReader::Oid(a) if a.is_valid(row) => Datum::Oid(Oid(a.value(row))),
             ColumnReader::Text(a, last) if a.is_valid(row) => {
                 let text = a.value(row);
-                last.get(text.as_bytes(), |_| Ok(Datum::text(text)))?
+                last.get(text.as_bytes(), <[u8]>::len, |_| Ok(Datum::text(text)))?
             }
             ColumnReader::Bytes(a, last) if a.is_valid(row) => {
-                last.get(a.value(row), |value| Ok(Datum::Bytes(bytes::Bytes::copy_from_slice(value))))?
+                last.get(a.value(row), <[u8]>::len, |value| {
+                    Ok(Datum::Bytes(bytes::Bytes::copy_from_slice(value)))
+                })?
             }
             ColumnReader::Uuid(a) if a.is_valid(row) => Datum::Uuid(
                 a.value(row).try_into().map_err(|_| SqlError::internal("uuid of another length"))?,
             ),
-            ColumnReader::Opaque(a, last) if a.is_valid(row) => last.get(a.value(row), opaque::decode)?,
+            ColumnReader::Opaque(a, last) if a.is_valid(row) => {
+                last.get(a.value(row), opaque::decoded_size, opaque::decode)?
+            }
             _ => Datum::Null,
         })
     }
@@ -394,5 +431,11 @@ fn primitive<T: ArrowPrimitiveType>(array: &dyn Array) -> Option<&PrimitiveArray
 pub(super) fn scalar(value: &Datum, ty: Oid) -> Result<ScalarValue> {
     let mut builder = ColumnBuilder::new(ty, 1);
     builder.push(value)?;
-    ScalarValue::try_from_array(&builder.finish(), 0).map_err(from_df)
+    scalar_of(&builder.finish())
+}
+
+/// Copies the value of a column of one row.
+pub(super) fn scalar_of(array: &ArrayRef) -> Result<ScalarValue> {
+    let _memory = memory::reserve(array.get_buffer_memory_size())?;
+    ScalarValue::try_from_array(array, 0).map_err(from_df)
 }

@@ -1,7 +1,7 @@
 //! A compiled expression as a function of DataFusion: the whole tree runs a row at a time over the
 //! columns that it reads, so that every path gives the same values and errors.
 
-use super::column::{ColumnReader, ValueBuilder, arrow_type};
+use super::column::{ColumnReader, ValueBuilder, arrow_type, scalar_of};
 use super::env::QueryEnv;
 use super::slice::check_column;
 use crate::expr::{Compiled, compile};
@@ -18,7 +18,6 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
-use datafusion::scalar::ScalarValue;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
@@ -202,7 +201,7 @@ impl ScalarUDFImpl for RowExpression {
         let arrays = args.args.iter().map(|a| a.to_array(rows)).collect::<DfResult<Vec<_>>>()?;
         let array = self.rows(&arrays, rows).map_err(to_df)?;
         Ok(match once {
-            true => ColumnarValue::Scalar(ScalarValue::try_from_array(&array, 0)?),
+            true => ColumnarValue::Scalar(scalar_of(&array).map_err(to_df)?),
             false => ColumnarValue::Array(array),
         })
     }

@@ -133,7 +133,7 @@ impl Runner {
             self.rows.clear();
         }
         let mut key = vec![];
-        outer.iter().for_each(|v| opaque::encode(v, &mut key));
+        outer.iter().try_for_each(|v| opaque::try_encode(v, &mut key))?;
         if let SubPlanKind::Quantified { .. } = &self.sub.kind {
             let rows = match self.rows.get(&key) {
                 Some(rows) => rows.clone(),
@@ -193,6 +193,7 @@ impl Runner {
             let batch = batch.map_err(from_df)?;
             let readers = self.readers(&batch)?;
             for at in 0..batch.num_rows() {
+                self.sub.env.cancel.check()?;
                 rows.push(readers.iter().map(|r| r.get(at)).collect::<Result<_>>()?);
                 if rows.len() == max_rows {
                     return Ok(rows);

@@ -122,7 +122,7 @@ impl Drop for Reservation {
     }
 }
 
-/// Returns `None` if that many more bytes would take the process beyond its limit.
+/// Returns `None` if that many more bytes would take the process beyond its limit, or if they are many and the statement is cancelled.
 #[inline]
 pub fn reserve(bytes: usize) -> Option<Reservation> {
     if bytes < LARGE { Some(Reservation(0)) } else { reserve_large(bytes) }
@@ -131,7 +131,7 @@ pub fn reserve(bytes: usize) -> Option<Reservation> {
 #[cold]
 fn reserve_large(bytes: usize) -> Option<Reservation> {
     let Some(limit) = LIMIT.get() else { return Some(Reservation(0)) };
-    if bytes > limit.max_resident {
+    if bytes > limit.max_resident || crate::is_cancelled() {
         return None;
     }
     let (others, reservation) = (RESERVED.fetch_add(bytes, Relaxed), Reservation(bytes));

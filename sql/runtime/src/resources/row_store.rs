@@ -54,7 +54,7 @@ impl RowStore {
         self.rows
     }
 
-    /// Fails with 53400 or 53100 if earlier rows cannot be written to the file. The store still has those then.
+    /// Fails with 53400, 53100 or 53200 if earlier rows cannot be written to the file. The store still has those then.
     pub fn push(
         &mut self,
         engine: &Engine,
@@ -90,8 +90,8 @@ impl RowStore {
             values.extend_from_slice(row);
             bytes += row.iter().map(bytes_of).sum::<usize>();
             if bytes >= PAGE_BYTES || end == self.rows {
-                let mut page = Vec::with_capacity(bytes);
-                opaque::encode(&Datum::array(Oid::RECORD, std::mem::take(&mut values)), &mut page);
+                let mut page = vec![];
+                opaque::try_encode(&Datum::array(Oid::RECORD, std::mem::take(&mut values)), &mut page)?;
                 written.push((first..end, file.append(&page)?));
                 (first, bytes) = (end, 0);
             }

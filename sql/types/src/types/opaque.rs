@@ -28,7 +28,7 @@ use super::numeric::units::Units;
 use super::{
     ArrayDim, ArrayValue, Bound, Datum, EnumLabel, Interval, Numeric, NumericSign, RangeValue, Record, TimeTz,
 };
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result, SqlError, memory};
 use std::sync::Arc;
 
 const SIGNS: [NumericSign; 5] = [
@@ -102,6 +102,41 @@ pub fn encode(value: &Datum, out: &mut Vec<u8>) {
     }
 }
 
+/// Appends a value as `encode` does, or fails with 53200 if the node lacks the memory.
+#[inline]
+pub fn try_encode(value: &Datum, out: &mut Vec<u8>) -> Result<()> {
+    let bytes = max_encoded_len(value);
+    let _memory = memory::reserve(bytes)?;
+    out.reserve(bytes);
+    encode(value, out);
+    Ok(())
+}
+
+/// Returns a close upper bound of what `encode` appends.
+pub fn max_encoded_len(value: &Datum) -> usize {
+    match value {
+        Datum::Null | Datum::Bool(_) | Datum::Int2(_) => 3,
+        Datum::Int4(_) | Datum::Float4(_) | Datum::Oid(_) | Datum::Date(_) => 5,
+        Datum::Int8(_) | Datum::Float8(_) | Datum::Time(_) | Datum::Timestamp(_) => 9,
+        Datum::TimeTz(_) | Datum::Interval(_) | Datum::Uuid(_) => 17,
+        Datum::Numeric(v) => 12 + 2 * v.digits.len(),
+        Datum::Text(v) => 5 + v.len(),
+        Datum::Bytes(v) => 5 + v.len(),
+        Datum::Enum(v) => 13 + v.text.len(),
+        Datum::Array(v) => 10 + 8 * v.dims.len() + v.items.iter().map(max_encoded_len).sum::<usize>(),
+        Datum::Record(fields) => {
+            let names = fields.names.iter().flat_map(|names| names.iter()).map(|name| 5 + name.len());
+            6 + fields.iter().map(|(_, field)| 4 + max_encoded_len(field)).chain(names).sum::<usize>()
+        }
+        Datum::Range(range) => match &**range {
+            RangeValue::Empty => 1,
+            RangeValue::Span { lower, upper } => {
+                5 + lower.value.iter().chain(&upper.value).map(max_encoded_len).sum::<usize>()
+            }
+        },
+    }
+}
+
 fn fixed(out: &mut Vec<u8>, tag: u8, bytes: &[u8]) {
     out.push(tag);
     out.extend_from_slice(bytes);
@@ -135,6 +170,16 @@ fn encode_array(v: &ArrayValue, out: &mut Vec<u8>) {
 /// Reads one value back.
 pub fn decode(bytes: &[u8]) -> Result<Datum> {
     ByteReader { rest: bytes }.value()
+}
+
+/// Estimates the memory that `decode` takes. The items of an array can take many times their encoded length.
+pub fn decoded_size(bytes: &[u8]) -> usize {
+    let items = match bytes {
+        [17, _, _, _, _, dimensions, rest @ ..] => rest.get(8 * usize::from(*dimensions)..),
+        _ => None,
+    };
+    let count = items.and_then(<[u8]>::first_chunk).map_or(0, |count| u32::from_le_bytes(*count));
+    bytes.len() + count as usize * size_of::<Datum>()
 }
 
 struct ByteReader<'b> {
@@ -297,6 +342,9 @@ mod tests {
         for value in values {
             let mut bytes = vec![];
             encode(&value, &mut bytes);
+            assert!((bytes.len()..bytes.len() + 8).contains(&max_encoded_len(&value)), "{value:?}");
+            let items = if let Datum::Array(array) = &value { array.items.len() } else { 0 };
+            assert_eq!(decoded_size(&bytes), bytes.len() + items * size_of::<Datum>());
             assert_eq!(format!("{:?}", decode(&bytes).unwrap()), format!("{value:?}"));
             assert!(bytes.len() == 1 || decode(&bytes[..bytes.len() - 1]).is_err());
         }

@@ -176,7 +176,7 @@ impl Search<'_, '_> {
         let mut key = vec![];
         for place in reads {
             let value = row.get(*place).ok_or_else(|| SqlError::internal("a row without its columns"))?;
-            opaque::encode(value, &mut key);
+            opaque::try_encode(value, &mut key)?;
         }
         let key = (address(inner), key);
         if let Some(rows) = self.memory.rows.get(&key) {
