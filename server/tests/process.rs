@@ -9,6 +9,7 @@ mod busy;
 mod cancel;
 mod clients;
 mod cluster;
+mod extensions;
 mod files;
 mod installed;
 mod log;
