@@ -505,6 +505,11 @@ apps: build
 	@scripts/setup.sh clients
 	$(WITH_VERSION) -- tests/clients/apps/run.sh $(APPS)
 
+# pgTAP, pg_partman and pgmq. T selects tests.
+extensions: build
+	tests/clients/extensions/fetch.sh $(CACHE)/extensions
+	$(WITH) --start-args=--extension-dir=$(CACHE)/extensions/extension -- python3 -B tests/clients/extensions/run.py $(CACHE)/extensions $(T)
+
 sdk-scenarios: build
 	@scripts/setup.sh sdk
 	sdk/test/run.sh $(PHANTOMDB) $(SDK_ARGS)

@@ -5,7 +5,7 @@ set -u
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${PHANTOMDB_CLIENTS_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/clients}/apps
 mkdir -p "$cache"
-all="django-pghistory django-tenants eventsourcing optuna postgresql-audit roundup trac emmett node-pg-migrate postgraphile"
+all="django-pghistory django-tenants eventsourcing optuna postgresql-audit rails roundup trac emmett node-pg-migrate postgraphile"
 [ $# -gt 0 ] && all="$*"
 : "${PGHOST:?}" "${PGPORT:?}" "${PGUSER:?}"
 export PYTHONDONTWRITEBYTECODE=1
@@ -41,6 +41,8 @@ one() {
         python_ready && isolated "$name" "$cache/venv/bin/python" "$here/python/${name}_app.py"
     elif [ -f "$here/node/$name.mjs" ]; then
         node_ready && isolated "$name" node "$cache/node/$name.mjs"
+    elif [ -f "$here/$name/run.sh" ]; then
+        isolated "$name" "$here/$name/run.sh"
     else
         echo "unknown application $1"
         return 1
