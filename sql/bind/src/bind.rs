@@ -65,6 +65,7 @@ mod subquery;
 mod suggest;
 mod support;
 mod table_function;
+mod tid_range;
 mod traversal;
 mod typename;
 mod updatable;

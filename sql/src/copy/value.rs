@@ -9,6 +9,7 @@ pub(super) fn read(io: &Io<'_>, ty: TypeRef, text: &str) -> Result<Datum> {
     let short = match ty.oid {
         Oid::TEXT => return Ok(Datum::text(text)),
         Oid::VARCHAR if ty.typmod < 0 => return Ok(Datum::text(text)),
+        Oid::TID => return crate::types::tid::input_for_copy(text),
         Oid::INT4 => digits(text, 9).map(|v| Datum::Int4(v as i32)),
         Oid::INT8 => digits(text, 18).map(Datum::Int8),
         Oid::INT2 => digits(text, 4).map(|v| Datum::Int2(v as i16)),

@@ -42,6 +42,7 @@ pub mod scalar;
 pub mod sql_json;
 pub mod text;
 pub mod textsearch;
+pub mod tid;
 pub mod transaction;
 pub mod typmod;
 pub mod vector;
@@ -111,14 +112,20 @@ pub fn output(ty: Oid, value: &Datum, fmt: &OutputFormat, out: &mut Vec<u8>) {
     Io::new(fmt).output(ty, value, out);
 }
 
-/// Reads a built-in type's binary format.
+/// Reads a built-in type's binary format as rows store it. Input from clients goes through `Io::recv`.
 pub fn recv(ty: TypeRef, bytes: &[u8]) -> Result<Datum> {
-    Io::new(&OutputFormat::default()).recv(ty, bytes)
+    let fmt = OutputFormat::default();
+    let io = Io::new(&fmt);
+    if ty.oid == tid::ARRAY { tid::load_array(&io, bytes) } else { io.recv(ty, bytes) }
 }
 
-/// Appends a value's binary format; nothing for null.
+/// Appends a value's binary format as rows store it; nothing for null. Output to clients goes through `Io::send`.
 pub fn send(ty: Oid, value: &Datum, out: &mut Vec<u8>) {
-    Io::new(&OutputFormat::default()).send(ty, value, out);
+    let fmt = OutputFormat::default();
+    match value {
+        Datum::Array(tids) if ty == tid::ARRAY => tid::store_array(&Io::new(&fmt), tids, out),
+        _ => Io::new(&fmt).send(ty, value, out),
+    }
 }
 
 /// The size of a type as RowDescription shows it: -1 for variable sizes, -2 for C strings.

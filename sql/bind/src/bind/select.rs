@@ -112,6 +112,7 @@ impl Binder<'_> {
         self.select_items(&select.projection)?;
         if let Some(filter) = &select.selection {
             let filter = self.condition(Clause::Where, "WHERE", filter)?;
+            let filter = self.with_tid_range_check(filter)?;
             self.level().query.filter = Some(filter);
         }
         self.group_by(&select.group_by)?;

@@ -136,6 +136,8 @@ impl<'c> Look<'c> {
     fn expr(&mut self, expr: &Expr) {
         expr.walk(&mut |node| {
             self.passes &= is_follower_safe(&node.kind);
+            // Only the node that has shown a tid knows its handle.
+            self.passes &= !matches!(node.ty.oid, Oid::TID | crate::types::tid::ARRAY);
             // Rows and arrays that are read from a text or from JSON may have domains at any depth.
             let is_user_defined = node.ty.oid >= Oid::FIRST_USER || node.ty.oid == Oid::RECORD;
             self.may_check_domains |= match node.kind {

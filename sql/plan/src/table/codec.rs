@@ -350,14 +350,11 @@ impl TableCodec {
 
     /// The key of the row that a `ctid` names; `None`: it is no such key. Of a row id it has only the counter.
     pub fn key_of_tid(&self, tid: &Datum) -> Option<Vec<u8>> {
-        let Datum::Bytes(padded) = tid else { return None };
+        let Datum::Bytes(value) = tid else { return None };
         if self.has_row_id() {
-            let counter = i64::from_be_bytes([&[0, 0], &padded[..]].concat().try_into().ok()?);
-            return self.row_key(&[], counter).ok();
+            return self.row_key(&[], types::tid::row_id(value)?.try_into().ok()?).ok();
         }
-        let mut reader = KeyReader::new(padded);
-        self.key.iter().try_for_each(|part| reader.skip(part.kind, ColumnOrder::KEY)).ok()?;
-        Some(self.key_from_suffix(&padded[..padded.len() - reader.rest().len()]))
+        Some(self.key_from_suffix(types::tid::key(self.table.database, self.table.oid, value)?))
     }
 
     /// A row key as far as its first column.

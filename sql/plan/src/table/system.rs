@@ -2,15 +2,15 @@
 //!
 //! | column | shows |
 //! |---|---|
-//! | `ctid` | the primary key or the hidden row id, cut into a block and a place of 16 bits; it stays when other columns change |
+//! | `ctid` | the primary key or the hidden row id (`types::tid`); it stays when other columns change |
 //! | `xmin` | the transaction that wrote the row's version |
 //! | `xmax`, `cmin`, `cmax` | 0: nobody has deleted a version that is seen, and commands have no numbers |
 //! | `tableoid` | the table |
 
 use super::TableCodec;
+use crate::catalog::ROW_COUNTER_BITS;
 use crate::ir::{CTID, TABLE_OID, XMIN};
-use crate::types::Datum;
-use crate::types::transaction::{tid, tid_of_key};
+use crate::types::{Datum, tid};
 use crate::{Oid, Result};
 
 /// The value of a system column, by its number, of the row under `key`. `writer`: see `XMIN`.
@@ -18,8 +18,10 @@ pub fn system_value(codec: &TableCodec, number: i16, key: &[u8], writer: u32) ->
     Ok(match number {
         TABLE_OID => Datum::Oid(codec.table.oid),
         XMIN => Datum::Oid(Oid(writer)),
-        CTID if !codec.has_row_id() => tid_of_key(codec.key_suffix(key)),
-        CTID => tid(codec.row_id(key)? as u64),
+        CTID if !codec.has_row_id() => {
+            tid::of_key(codec.table.database, codec.table.oid, codec.key_suffix(key))
+        }
+        CTID => tid::of_row_id(codec.row_id(key)? as u64 % (1 << ROW_COUNTER_BITS)),
         _ => Datum::Oid(Oid::NONE),
     })
 }

@@ -149,7 +149,7 @@ fn column(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     const MAX_SHORT_LENGTH: usize = 126;
     let ty = cx.arg_type(0);
     let mut out = vec![];
-    crate::types::send(ty, &args[0], &mut out);
+    crate::types::Io::new(&Default::default()).send(ty, &args[0], &mut out);
     let length = type_length(ty);
     let bytes = match usize::try_from(length) {
         Ok(fixed) => fixed,

@@ -32,7 +32,7 @@ const FAMILIES: &[&TypeFamily] = &[
     &money::LSN_FAMILY,
     &geometric::FAMILY,
     &transaction::XID8_FAMILY,
-    &transaction::TID_FAMILY,
+    &super::tid::FAMILY,
     &transaction::SNAPSHOT_FAMILY,
     &text::CITEXT_FAMILY,
     &hstore::FAMILY,

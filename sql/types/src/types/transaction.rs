@@ -1,12 +1,10 @@
-//! xid8, the numbers of transactions, as an `Int8`; tid, the place of a row, as six bytes or a longer key; pg_snapshot, which transactions a
+//! xid8, the numbers of transactions, as an `Int8`; pg_snapshot, which transactions a
 //! snapshot sees, as its text `oldest:next:running,…`.
 
 use super::Datum;
 use super::family::TypeFamily;
-use super::io::{fixed, invalid_syntax, is_space};
+use super::io::{fixed, invalid_syntax};
 use crate::{Oid, Result, SqlError, SqlState};
-use bytes::Bytes;
-use num_bigint::BigUint;
 
 pub(super) const XID8_FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::XID8],
@@ -23,32 +21,6 @@ pub(super) const XID8_FAMILY: TypeFamily = TypeFamily {
         }
     },
 };
-
-pub(super) const TID_FAMILY: TypeFamily = TypeFamily {
-    types: &[Oid::TID],
-    input: |_, _, text| tid_in(text),
-    output: |_, _, value, out| {
-        let Datum::Bytes(bytes) = value else { return };
-        let mark = if bytes.len() > TID_BYTES { &[LONG_TID][..] } else { &[] };
-        let number = BigUint::from_bytes_be(&[mark, bytes].concat());
-        out.extend_from_slice(format!("({},{})", &number >> 16u8, &number % (1u32 << 16)).as_bytes());
-    },
-    recv: |_, _, bytes| match bytes.len() > TID_BYTES {
-        true => Ok(tid_of_key(bytes)),
-        false => Ok(tid_of_key(&fixed::<TID_BYTES>(bytes)?)),
-    },
-    send: |_, _, value, out| {
-        if let Datum::Bytes(bytes) = value {
-            out.extend_from_slice(bytes);
-        }
-    },
-};
-
-const TID_BYTES: usize = 6;
-/// The byte before a longer key in the number that its text shows: it keeps leading zeros.
-const LONG_TID: u8 = 1;
-/// Digits of a block number at most. Reading them takes quadratic time.
-const MAX_TID_DIGITS: usize = 100_000;
 
 pub(super) const SNAPSHOT_FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::PG_SNAPSHOT, Oid::TXID_SNAPSHOT],
@@ -70,35 +42,6 @@ pub(super) const SNAPSHOT_FAMILY: TypeFamily = TypeFamily {
         }
     },
 };
-
-/// A row's place as a value: 48 bits.
-pub fn tid(at: u64) -> Datum {
-    Datum::Bytes(Bytes::copy_from_slice(&at.to_be_bytes()[2..]))
-}
-
-/// The place of the row under an encoded primary key. No such key begins another, so padding keeps them apart.
-pub fn tid_of_key(key: &[u8]) -> Datum {
-    let mut bytes = key.to_vec();
-    bytes.resize(key.len().max(TID_BYTES), 0);
-    Datum::Bytes(bytes.into())
-}
-
-fn tid_in(text: &str) -> Result<Datum> {
-    let inner = text.trim_matches(is_space).strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
-    let parts =
-        inner.and_then(|inner| inner.split_once(',')).filter(|(block, _)| block.len() <= MAX_TID_DIGITS);
-    let read = parts.and_then(|(block, place)| {
-        let (block, place) = (block.trim(), place.trim().parse::<u16>().ok()?);
-        if let Ok(block) = block.parse::<u32>() {
-            return Some(tid(u64::from(block) << 16 | u64::from(place)));
-        }
-        match &((block.parse::<BigUint>().ok()? << 16u8) + place).to_bytes_be()[..] {
-            [LONG_TID, key @ ..] if key.len() > TID_BYTES => Some(tid_of_key(key)),
-            _ => None,
-        }
-    });
-    read.ok_or_else(|| invalid_syntax("tid", text))
-}
 
 /// A snapshot taken apart.
 #[derive(Clone, Debug, PartialEq, Eq)]
