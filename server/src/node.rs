@@ -41,7 +41,7 @@ use txn::Limits;
 
 /// More than this in one write buffer makes nothing faster.
 const MAX_OF_ONE_TRANSACTION: usize = 64 << 20;
-const LOG: &str = "log";
+pub(crate) const LOG: &str = "log";
 /// The disk reserve has room for a checkpoint, which flushes the memtables. It takes at most this fraction of a small disk.
 const RESERVE_BYTES: RangeInclusive<usize> = 64 << 20..=256 << 20;
 const MAX_RESERVE_PART: u64 = 10;

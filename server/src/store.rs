@@ -64,6 +64,20 @@ struct StoreState {
 }
 
 impl Store {
+    /// Returns the names and the metadata of the Raft log's files.
+    pub(crate) fn log_files(&self) -> std::io::Result<Vec<(String, std::fs::Metadata)>> {
+        let mut files = vec![];
+        for entry in std::fs::read_dir(self.dir.join(crate::node::LOG))? {
+            let entry = entry?;
+            match entry.metadata() {
+                // Compaction has just deleted the segment.
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+                metadata => files.push((entry.file_name().to_string_lossy().into_owned(), metadata?)),
+            }
+        }
+        Ok(files)
+    }
+
     /// Rejects what a newer version wrote, and what is no data directory.
     pub(crate) fn open(dir: &Path) -> Result<Store, String> {
         if read(&dir.join(RESTORING))?.is_some() {

@@ -69,6 +69,12 @@ impl Role {
     }
 }
 
+/// Derives a positive number from a secret that all nodes share, and that a single node has too. The hash does not reveal it.
+fn system_identifier(secret: &[u8; 32]) -> i64 {
+    let hash = ring::digest::digest(&ring::digest::SHA256, &[&b"system_identifier"[..], secret].concat());
+    hash.as_ref().iter().take(7).fold(1, |number, byte| (number << 8) | i64::from(*byte))
+}
+
 impl Services {
     pub(super) fn new(
         role: &Role,
@@ -77,6 +83,7 @@ impl Services {
         mock_secret: [u8; 32],
         meta_leader: MetaLeader,
     ) -> Arc<Services> {
+        sql.system_identifier.get_or_init(|| system_identifier(&mock_secret));
         Arc::new(Services {
             node: role.node.cluster.id(),
             sql,

@@ -141,6 +141,10 @@ impl Cluster for View {
         position.unwrap_or_else(|| self.ranges().iter().map(|range| range.applied_index).sum())
     }
 
+    fn log_files(&self) -> std::io::Result<Vec<(String, std::fs::Metadata)>> {
+        self.store.log_files()
+    }
+
     fn node_id(&self) -> Option<u64> {
         Some(self.cluster.id().0)
     }

@@ -28,6 +28,9 @@ use storage::Ts;
 /// Most common values and histogram steps of a column: PostgreSQL's `default_statistics_target`.
 pub const TARGET: usize = 100;
 
+/// PostgreSQL's `block_size`. Clients expect the size of a relation to be a multiple of it.
+pub const BLOCK_SIZE: u64 = 8192;
+
 /// Of one table. Rates of a million-row table cost some ten kilobytes.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct TableStatistics {
@@ -59,6 +62,9 @@ pub struct Storage {
     pub id: u64,
     /// Of rows and indexes, as the engine estimated them.
     pub bytes: u64,
+    /// The same without indexes. Older builds did not record it.
+    #[serde(default)]
+    pub row_bytes: Option<u64>,
 }
 
 /// Of an expression of an index.

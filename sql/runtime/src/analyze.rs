@@ -85,6 +85,7 @@ impl Pass<'_> {
         let with_children = self.with_children(table, &sample).await?;
         let codec = TableCodec::of(catalog, table.oid)?;
         let bytes = key_ranges::bytes_of(&self.view, storage_of(table)).await?;
+        let row_bytes = Some(key_ranges::bytes_of(&self.view, codec.span()).await?);
         let catalog = catalog.clone();
         let (sample, mut statistics) = blocking_task(move || {
             let (mut statistics, rows) = (statistics_of(&codec, &mut sample, with_children), sample.rows);
@@ -93,7 +94,7 @@ impl Pass<'_> {
             Ok((sample, statistics))
         })
         .await?;
-        statistics.storage = Some(Storage { id: table.storage_id, bytes });
+        statistics.storage = Some(Storage { id: table.storage_id, bytes, row_bytes });
         statistics.read_at = Some(self.view.ts());
         self.done.push((table.oid, statistics.rows as i64));
         self.node.put_statistics((table.oid, table.database), statistics).await?;

@@ -79,6 +79,8 @@ pub struct SqlNode {
     pub catalog: Arc<CatalogStore>,
     oids: Counter,
     row_ids: Counter,
+    /// The server sets it before it accepts clients. It is the same on all nodes.
+    pub system_identifier: std::sync::OnceLock<i64>,
     pub sequences: Sequences,
     pub prepared: Arc<PreparedTransactions>,
     pub options: SqlOptions,
@@ -176,6 +178,7 @@ impl SqlNode {
             catalog: Arc::new(CatalogStore::new(HashMap::new(), Ts::ZERO, options.requirements.clone())),
             oids: Counter::new("oid", u64::from(Oid::FIRST_USER.0)),
             row_ids: Counter::new("row", 1),
+            system_identifier: Default::default(),
             sequences: Sequences::default(),
             prepared: Arc::default(),
             columnar: ColumnarWork::default(),
@@ -223,6 +226,7 @@ impl SqlNode {
             catalog: self.catalog.clone(),
             system: self.system.clone(),
             cluster: self.options.cluster.clone(),
+            system_identifier: self.system_identifier.get().copied(),
             backups: self.options.backups.clone(),
             peers: self.peers.clone(),
         }

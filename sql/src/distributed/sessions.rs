@@ -81,6 +81,7 @@ fn put_activity((pid, activity): (i32, Activity)) -> proto::Session {
         wait_event: activity.wait.map(|wait| wait as u32),
         lock_wait_start: activity.lock_wait_start,
         query_id: activity.query_id,
+        xid: activity.xid,
     }
 }
 
@@ -115,6 +116,7 @@ pub(super) fn activity(sent: proto::Session) -> Result<(i32, Activity)> {
         wait: sent.wait_event.and_then(|at| WaitEvent::ALL.get(at as usize).copied()),
         lock_wait_start: sent.lock_wait_start,
         query_id: sent.query_id,
+        xid: sent.xid,
     };
     Ok((sent.pid, activity))
 }

@@ -145,6 +145,7 @@ impl Session {
             saga: None,
         };
         info.locks.table().into_iter().for_each(|table| start.entry.handle.show_lock_waits(table.waits()));
+        start.entry.handle.show_xid(&info.locks.identity.backend_xid);
         info.introduce(&mut start.entry.handle.activity.lock());
         let database = start.node.stats.database(start.database, &start.node.catalog);
         database.add(DatabaseCount::Sessions, u64::from(start.entry.has_client()));

@@ -72,6 +72,7 @@ pub struct NodeView {
     pub cluster: Arc<dyn Cluster>,
     pub backups: backups::MaybeBackups,
     pub peers: Peers,
+    pub system_identifier: Option<i64>,
 }
 
 impl NodeView {

@@ -82,6 +82,9 @@ use crate::info::SessionInfo;
 use crate::shared::SequenceState;
 use crate::statistics::StatisticsStore;
 
+/// There are no multixacts, so the oldest one is always the first.
+const FIRST_MULTIXACT: Oid = Oid(1);
+
 /// Sequence positions by OID.
 pub type SequenceStates = rustc_hash::FxHashMap<Oid, SequenceState>;
 
@@ -102,6 +105,15 @@ impl<'a> CatalogCx<'a> {
     /// Names as this session sees them.
     pub fn names(&self) -> Names<'a> {
         Names { catalog: self.catalog, session: self.session }
+    }
+
+    /// Returns `relfrozenxid` and `datfrozenxid`. Visibility does not depend on transaction ids, so nothing has to be frozen, and
+    /// a wraparound alert must stay silent. The value advances in steps, because cached rows hold it.
+    fn frozen_xid(&self) -> Oid {
+        const STEP: u64 = 1 << 20;
+        const FIRST_NORMAL: u32 = 3;
+        let next = self.session.node.as_ref().map_or(0, |node| node.xids.next());
+        Oid(((next.saturating_sub(STEP) / STEP * STEP) as u32).max(FIRST_NORMAL))
     }
 
     fn wants(&self, name: &str) -> bool {

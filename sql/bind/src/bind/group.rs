@@ -8,7 +8,8 @@ use super::aggregate::{aggregate_level, find_aggregate};
 use super::coerce::place;
 use super::scope::{Clause, Level};
 use super::walk::{children, find, has_subquery, same};
-use crate::catalog::Descriptor;
+use crate::catalog::builtin::rows_of;
+use crate::catalog::{Descriptor, virtual_table_by_oid};
 use crate::ir::{ColumnRef, Distinct, Expr, ExprKind, FromKind, Offset, Query, rewrite};
 use crate::syntax::rewrite::{DISTINCT_SETS, mark_of};
 use crate::types::Datum;
@@ -400,8 +401,23 @@ fn ungrouped(expr: &Expr, query: &Query, rely: &mut dyn FnMut(Oid)) -> Option<(C
 
 /// A column is functionally dependent if the grouping keys include its table's whole primary key. Returns that key's index.
 fn grouped_key(column: ColumnRef, query: &Query) -> Option<Oid> {
+    let is_grouped = |is_key: &dyn Fn(i16) -> bool| {
+        (0_u32..).zip(&query.group_by).any(|(at, g)| {
+            let in_all_sets = query.grouping_sets.iter().flatten().all(|set| set.contains(&at));
+            in_all_sets
+                && matches!(&g.kind, ExprKind::Column(c)
+                if c.levels_up == 0 && c.range == column.range && is_key(c.column))
+        })
+    };
+    let entry = query.ranges.get(column.range.0 as usize)?;
     // Under row security a subquery stands for the table.
-    let (table, secured) = match &query.ranges.get(column.range.0 as usize)?.kind {
+    let (table, secured) = match &entry.kind {
+        FromKind::Virtual(catalog) => {
+            let (index, names) = primary_key_of(*catalog)?;
+            let is_named =
+                |number: i16, name: &str| entry.columns.iter().any(|c| c.number == number && c.name == name);
+            return names.iter().all(|name| is_grouped(&|number| is_named(number, name))).then_some(index);
+        }
         FromKind::Subquery { query, .. } => (query.secured_table()?, Some(query)),
         other => (other.table()?, None),
     };
@@ -413,14 +429,22 @@ fn grouped_key(column: ColumnRef, query: &Query) -> Option<Oid> {
             _ => None,
         }
     };
-    let grouped = |number: i16| {
-        (0_u32..).zip(&query.group_by).any(|(at, g)| {
-            let in_all_sets = query.grouping_sets.iter().flatten().all(|set| set.contains(&at));
-            in_all_sets
-                && matches!(&g.kind, ExprKind::Column(c)
-                if c.levels_up == 0 && c.range == column.range && table_column(c.column) == Some(number))
-        })
-    };
+    let grouped = |number: i16| is_grouped(&|own| table_column(own) == Some(number));
     (!table.key_columns.is_empty() && table.key_columns.iter().all(|n| grouped(*n)))
         .then_some(table.primary_key)
+}
+
+/// Returns the index and the columns of a system catalog's primary key. Their numbers depend on the version, so it names them.
+fn primary_key_of(catalog: Oid) -> Option<(Oid, Vec<&'static str>)> {
+    const INDRELID: usize = 1;
+    const INDISPRIMARY: usize = 6;
+    const INDKEY: usize = 15;
+    let (table, indexes) = (virtual_table_by_oid(catalog)?, rows_of("pg_index", INDRELID, catalog));
+    let row = indexes.iter().find(|row| matches!(row[INDISPRIMARY], Datum::Bool(true)))?;
+    let (Datum::Oid(index), Datum::Array(numbers)) = (&row[0], &row[INDKEY]) else { return None };
+    let name = |number: &Datum| {
+        let Datum::Int2(number) = number else { return None };
+        Some(table.columns.get(usize::try_from(number - 1).ok()?)?.name)
+    };
+    Some((*index, numbers.items.iter().map(name).collect::<Option<_>>()?))
 }

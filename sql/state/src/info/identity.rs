@@ -26,6 +26,8 @@ pub struct TxnIdentity {
     statement_ts: AtomicU64,
     /// The transaction's current role.
     role: AtomicU32,
+    /// Other sessions read the transaction's id here. It is 0 until one is assigned.
+    pub backend_xid: Arc<AtomicU64>,
 }
 
 #[derive(Default)]
@@ -87,6 +89,7 @@ impl TxnIdentity {
             _ => {
                 let shown = node.xids.assign_shown()?;
                 let xid = shown.xid;
+                self.backend_xid.store(xid, Ordering::Relaxed);
                 // Rows that have spilled keep the provisional id, and nobody sees them unless they commit.
                 state
                     .xid
@@ -110,6 +113,7 @@ impl TxnIdentity {
             return Ok(assigned.xid);
         }
         let assigned = xids.assign()?;
+        self.backend_xid.store(assigned.xid, Ordering::Relaxed);
         Ok(state.xid.insert(assigned).xid)
     }
 
@@ -217,6 +221,7 @@ impl TxnIdentity {
     /// The transaction has ended.
     pub fn end(&self) {
         self.number.fetch_add(1, Ordering::Relaxed);
+        self.backend_xid.store(0, Ordering::Release);
         // Dropping the state acquires other locks.
         let ended = std::mem::take(&mut *self.state.lock());
         drop(ended);

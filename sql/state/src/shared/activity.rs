@@ -63,6 +63,8 @@ pub struct Activity {
     pub lock_wait_start: Option<i64>,
     /// 0: none.
     pub query_id: i64,
+    /// A transaction has an id once it has written.
+    pub xid: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -30,6 +30,11 @@ pub trait Cluster: Send + Sync {
         0
     }
 
+    /// Returns the names and the metadata of the files of this node's Raft log.
+    fn log_files(&self) -> std::io::Result<Vec<(String, std::fs::Metadata)>> {
+        Ok(Vec::new())
+    }
+
     /// This node's. `None`: the store has no nodes.
     fn node_id(&self) -> Option<u64> {
         None

@@ -64,7 +64,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             hidden(wait.map_or(Datum::Null, |(kind, _)| name(kind))),
             hidden(wait.map_or(Datum::Null, |(_, event)| name(event))),
             hidden(name(a.state.name())),
-            Datum::Null,
+            a.xid.map_or(Datum::Null, |xid| Datum::Oid(Oid(xid as u32))),
             Datum::Null,
             hidden(if a.query_id == 0 { Datum::Null } else { Datum::Int8(a.query_id) }),
             if seen { name(&a.query) } else { name(REDACTED) },

@@ -143,6 +143,7 @@ struct CacheKey {
     local_version: u32,
     path: Vec<Oid>,
     statistics: u64,
+    frozen_xid: Oid,
     postgres_version: PostgresVersion,
 }
 
@@ -153,6 +154,7 @@ impl CacheKey {
             version: cx.catalog.version,
             local_version: cx.catalog.local_version,
             path: cx.names().path(),
+            frozen_xid: cx.frozen_xid(),
             postgres_version: cx.session.postgres_version(),
             statistics: cx.statistics.map_or(0, |statistics| statistics.version()),
         }

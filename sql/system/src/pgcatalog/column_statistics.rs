@@ -5,15 +5,18 @@ use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::name;
 use crate::catalog::{Column, Descriptor, TableDescriptor};
 use crate::privilege::disclosure::Source;
-use crate::statistics::ColumnStatistics;
+use crate::statistics::{BLOCK_SIZE, ColumnStatistics};
 use crate::types::{Datum, input};
 use crate::{Oid, Result};
 
-/// Rows of a table for `pg_class`; -1: never analyzed.
-pub(super) fn tuples(cx: &CatalogCx<'_>, table: Oid) -> f32 {
-    cx.statistics
-        .and_then(|s| s.of(cx.catalog.table(table)?))
-        .map_or(-1.0, |statistics| statistics.rows as f32)
+/// Returns `relpages` and `reltuples`, if the table's current storage has been analyzed.
+pub(super) fn pages_and_tuples(cx: &CatalogCx<'_>, table: Oid) -> Option<(i32, f32)> {
+    let table = cx.catalog.table(table)?;
+    let statistics = cx.statistics?.of(table).filter(|statistics| statistics.is_of(table))?;
+    let bytes = statistics.storage.map_or(0, |storage| storage.row_bytes.unwrap_or(storage.bytes));
+    let pages = bytes.div_ceil(BLOCK_SIZE).max(u64::from(statistics.rows > 0.0));
+    let pages = if table.partitioned.is_some() { -1 } else { i32::try_from(pages).unwrap_or(i32::MAX) };
+    Some((pages, statistics.rows as f32))
 }
 
 /// Common values and histogram bounds are table data: they are visible only to roles that may read the column in every row.

@@ -1,6 +1,6 @@
 //! `pg_locks`: tables, advisory keys, and waits on transactions; `pg_prepared_xacts`.
 //!
-//! Of a transaction's locks on itself (`virtualxid`, `transactionid`) the session's own are shown: nobody else looks at them.
+//! A transaction that has an id holds a `transactionid` lock on it. Only the session's own `virtualxid` lock is shown.
 
 use super::CatalogCx;
 use crate::catalog::builtin::Row;
@@ -11,30 +11,44 @@ use crate::{Oid, Result};
 use std::collections::BTreeMap;
 use txn::{LockEntry, LockObject, LockedThing, TableMode};
 
+const TRANSACTIONID: usize = 6;
 const VIRTUALTRANSACTION: usize = 10;
 const WAITSTART: usize = 15;
 
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let entries = cx.session.locks.all();
-    let sessions = if entries.iter().all(|entry| entry.granted) {
-        vec![]
-    } else {
-        cx.session.sessions.all_activity()?
+    let is_of_other =
+        |entry: &LockEntry| entry.session.is_some_and(|pid| i32::try_from(pid) != Ok(cx.session.pid));
+    let sessions = if entries.iter().any(is_of_other) { cx.session.sessions.all_activity()? } else { vec![] };
+    let sessions = BTreeMap::from_iter(sessions.into_iter().map(|(pid, activity)| (pid as u64, activity)));
+    let writer = |entry: &LockEntry| {
+        let pid = entry.session?;
+        Some((entry.owner, (pid as i32, Oid(sessions.get(&pid)?.xid? as u32))))
     };
-    let starts =
-        sessions.into_iter().filter_map(|(pid, a)| Some((u64::try_from(pid).ok()?, a.lock_wait_start?)));
-    let starts: BTreeMap<u64, i64> = starts.collect();
+    let writers: BTreeMap<u64, (i32, Oid)> = entries.iter().filter_map(writer).collect();
     let with_start = |entry: &LockEntry| {
         let mut row = row(entry);
         if entry.session.is_some_and(|pid| i32::try_from(pid) == Ok(cx.session.pid)) {
             row[VIRTUALTRANSACTION] = own_name(cx);
         }
-        if let Some(start) = entry.session.filter(|_| !entry.granted).and_then(|pid| starts.get(&pid)) {
-            row[WAITSTART] = Datum::Timestamp(*start);
+        if let Some(start) =
+            entry.session.filter(|_| !entry.granted).and_then(|pid| sessions.get(&pid)?.lock_wait_start)
+        {
+            row[WAITSTART] = Datum::Timestamp(start);
+        }
+        if let LockedThing::Owner(owner) = entry.what
+            && let Some((_, xid)) = writers.get(&owner)
+        {
+            row[TRANSACTIONID] = Datum::Oid(*xid);
         }
         row
     };
     let mut rows: Vec<Row> = entries.iter().map(with_start).collect();
+    let by_pid = BTreeMap::from_iter(writers.iter().map(|(owner, (pid, xid))| (*pid, (*owner, *xid))));
+    for (pid, (owner, xid)) in by_pid.into_iter().filter(|(pid, _)| *pid != cx.session.pid) {
+        let tag = LockTag { kind: "transactionid", transaction: Datum::Oid(xid), ..LockTag::default() };
+        rows.push(tag.row(Datum::text(format!("{pid}/{owner}")), Some(pid), TableMode::Exclusive, true));
+    }
     rows.extend(own(cx)?);
     Ok(rows)
 }

@@ -109,8 +109,11 @@ impl Class<'_> {
     }
 }
 
-/// The positions of `reltuples` and `relacl`.
-const TUPLES: usize = 10;
+const RELPAGES: usize = 9;
+const RELTUPLES: usize = 10;
+const RELKIND: usize = 16;
+const RELFROZENXID: usize = 28;
+const RELMINMXID: usize = 29;
 
 /// `pg_init_privs`.
 pub(super) fn first_privileges(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
@@ -137,9 +140,15 @@ pub(super) fn first_privileges(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 /// All relations, or the one of that OID.
 pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     let names = cx.names();
+    let frozen_xid = cx.frozen_xid();
     let one = |relation| {
         let mut row = one(&names, relation)?;
-        row[TUPLES] = Datum::Float4(column_statistics::tuples(cx, relation));
+        if let Some((pages, tuples)) = column_statistics::pages_and_tuples(cx, relation) {
+            (row[RELPAGES], row[RELTUPLES]) = (Datum::Int4(pages), Datum::Float4(tuples));
+        }
+        if matches!(&row[RELKIND], Datum::Text(kind) if matches!(kind.as_str(), "r" | "m")) {
+            (row[RELFROZENXID], row[RELMINMXID]) = (oid(frozen_xid), oid(super::FIRST_MULTIXACT));
+        }
         Some(row)
     };
     if only != Oid::NONE {

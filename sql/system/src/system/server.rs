@@ -14,6 +14,7 @@ pub(super) const TABLE: Table = &[
     ("getdatabaseencoding", |_, _| Ok(Datum::text("UTF8"))),
     ("oidvectortypes", oidvector_types),
     ("pg_client_encoding", |cx, _| Ok(Datum::text(cx.fmt.client_encoding.name()))),
+    ("pg_control_system", control_system),
     ("pg_current_wal_flush_lsn", log_position),
     ("pg_current_wal_insert_lsn", log_position),
     ("pg_current_wal_lsn", log_position),
@@ -59,6 +60,17 @@ pub(super) const BY_OID: &[(u32, SystemFn)] = &[
 
 fn log_position(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
     Ok(cx.session.node.as_ref().map_or(Datum::Null, |node| lsn(node.cluster.log_position())))
+}
+
+/// There is no control file, so only `system_identifier` has a value.
+fn control_system(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
+    let identifier = cx.session.node.as_ref().and_then(|node| node.system_identifier);
+    Ok(Datum::record(vec![
+        (Oid::INT4, Datum::Null),
+        (Oid::INT4, Datum::Null),
+        (Oid::INT8, identifier.map_or(Datum::Null, Datum::Int8)),
+        (Oid::TIMESTAMPTZ, Datum::Null),
+    ]))
 }
 
 fn encoding_to_char(_: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {

@@ -11,7 +11,7 @@ use crate::privilege::Object;
 use crate::syntax::keywords::{self, KeywordClass};
 use crate::types::Datum;
 use crate::words::Privileges;
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result, SqlError, SqlState};
 
 pub(crate) const SETS: SetTable = &[
     ("aclexplode", acl::explode),
@@ -33,6 +33,7 @@ pub(crate) const SETS: SetTable = &[
     ("pg_timezone_abbrevs", |cx, _| of_view(cx, "pg_timezone_abbrevs", 3)),
     ("pg_timezone_names", |cx, _| of_view(cx, "pg_timezone_names", 4)),
     ("show_all_settings", |cx, _| of_view(cx, "pg_settings", 17)),
+    ("pg_ls_waldir", log_files),
     ("pg_get_sequence_data", sequence_data),
     ("pg_get_keywords", |_, _| Ok(Box::new(keywords::all().into_iter().map(keyword).map(Ok)))),
     ("pg_listening_channels", |cx, _| {
@@ -69,6 +70,23 @@ fn without_installed(cx: &SystemContext<'_>, view: &str) -> Result<Rows> {
         let mut fields = crate::functions::args::record(&row?)?.fields.clone();
         fields.remove(2);
         Ok(Datum::record(fields))
+    })))
+}
+
+/// `pg_ls_waldir` lists the Raft log, which is the only write-ahead log.
+fn log_files(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Rows> {
+    const UNIX_SECONDS_AT_2000: i64 = 946_684_800;
+    let files = cx.session.node.as_ref().map_or(Ok(vec![]), |node| node.cluster.log_files());
+    let files =
+        files.map_err(|e| SqlError::new(SqlState::IO_ERROR, format!("could not list the log: {e}")))?;
+    Ok(Box::new(files.into_iter().map(|(name, file)| {
+        let modified = file.modified().ok().and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok());
+        let micros = modified.map(|time| (time.as_secs() as i64 - UNIX_SECONDS_AT_2000) * 1_000_000);
+        Ok(Datum::record(vec![
+            (Oid::TEXT, Datum::text(name)),
+            (Oid::INT8, Datum::Int8(file.len() as i64)),
+            (Oid::TIMESTAMPTZ, micros.map_or(Datum::Null, Datum::Timestamp)),
+        ]))
     })))
 }
 

@@ -8,11 +8,12 @@ use crate::catalog::{TableDescriptor, no_tablespace, storage_of};
 use crate::functions::args::{self, text};
 use crate::privilege::Object;
 use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
+use crate::statistics::BLOCK_SIZE;
 use crate::types::{Datum, type_length};
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use storage::engine::Span;
-use storage::key::prefix_span;
+use storage::key::{prefix_span, table_prefix};
 
 pub(super) const TABLE: Table = &[
     ("pg_column_size", column),
@@ -20,7 +21,7 @@ pub(super) const TABLE: Table = &[
     ("pg_database_size_oid", database),
     ("pg_indexes_size", |cx, args| of_relation(cx, args, Part::Indexes)),
     ("pg_relation_size", |cx, args| of_relation(cx, args, Part::Rows)),
-    ("pg_table_size", |cx, args| of_relation(cx, args, Part::Rows)),
+    ("pg_table_size", |cx, args| of_relation(cx, args, Part::Table)),
     ("pg_tablespace_size_name", tablespace),
     ("pg_tablespace_size_oid", tablespace),
     ("pg_total_relation_size", |cx, args| of_relation(cx, args, Part::All)),
@@ -31,6 +32,8 @@ pub(super) const BY_OID: &[(u32, SystemFn)] = &[(2325, |cx, args| of_relation(cx
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Part {
     Rows,
+    /// This is everything but the indexes.
+    Table,
     Indexes,
     All,
 }
@@ -44,14 +47,26 @@ fn bytes(cx: &SystemContext<'_>, span: &Span) -> Result<u64> {
 }
 
 fn of_table(cx: &SystemContext<'_>, table: &TableDescriptor, part: Part) -> Result<u64> {
-    let all = bytes(cx, &storage_of(table))?;
-    let indexes =
-        cx.catalog.indexes_of(table.oid).map(|index| of_index(cx, table, index)).sum::<Result<u64>>()?;
+    if part == Part::Rows {
+        return bytes(cx, &prefix_span(&table_prefix(table.storage_id, 0))).map(whole_blocks);
+    }
+    let sizes = cx
+        .catalog
+        .indexes_of(table.oid)
+        .map(|index| of_index(cx, table, index))
+        .collect::<Result<Vec<_>>>()?;
+    let own = whole_blocks(bytes(cx, &storage_of(table))?.saturating_sub(sizes.iter().sum()));
+    let indexes: u64 = sizes.into_iter().map(whole_blocks).sum();
     Ok(match part {
-        Part::Rows => all.saturating_sub(indexes),
+        Part::Rows | Part::Table => own,
         Part::Indexes => indexes,
-        Part::All => all,
+        Part::All => own + indexes,
     })
+}
+
+/// An exporter divides a size by the block size, and would skip a table of less than one block.
+fn whole_blocks(bytes: u64) -> u64 {
+    bytes.next_multiple_of(BLOCK_SIZE)
 }
 
 fn of_index(cx: &SystemContext<'_>, table: &TableDescriptor, index: &IndexDescriptor) -> Result<u64> {
@@ -74,7 +89,7 @@ fn of_relation(cx: &SystemContext<'_>, args: &[Datum], part: Part) -> Result<Dat
     if let Some(index) = cx.catalog.index(relation)
         && let Some(table) = cx.catalog.table(index.table)
     {
-        return result(of_index(cx, table, index)?);
+        return result(whole_blocks(of_index(cx, table, index)?));
     }
     let known = cx.names().relation(relation).is_some();
     Ok(if known { Datum::Int8(0) } else { Datum::Null })

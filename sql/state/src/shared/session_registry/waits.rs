@@ -4,7 +4,7 @@ use super::SessionHandle;
 use crate::shared::WaitEvent;
 use crate::shared::activity::{Activity, BackendState};
 use crate::types::now;
-use std::sync::atomic::{AtomicI64, AtomicU8, Ordering::Relaxed};
+use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, Ordering::Acquire, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use txn::{LockWait, LockWaits};
 
@@ -14,6 +14,7 @@ pub(super) struct Progress {
     wait: AtomicU8,
     query_id: AtomicI64,
     locks: OnceLock<Arc<LockWaits>>,
+    xid: OnceLock<Arc<AtomicU64>>,
 }
 
 /// Shows a wait until it is dropped.
@@ -45,6 +46,11 @@ impl SessionHandle {
         self.progress.locks.get_or_init(|| waits.clone());
     }
 
+    /// Only the first call counts.
+    pub fn show_xid(&self, xid: &Arc<AtomicU64>) {
+        self.progress.xid.get_or_init(|| xid.clone());
+    }
+
     pub fn lock_wait(&self) -> Option<LockWait> {
         self.progress.locks.get()?.current()
     }
@@ -60,6 +66,7 @@ impl SessionHandle {
             (None, None) => (activity.state != BackendState::Active).then_some(WaitEvent::ClientRead),
         };
         let lock_wait_start = lock_wait.map(|wait| now() - wait.since.elapsed().as_micros() as i64);
-        Activity { wait, lock_wait_start, query_id: self.query_id(), ..activity }
+        let xid = self.progress.xid.get().map(|xid| xid.load(Acquire)).filter(|xid| *xid != 0);
+        Activity { xid, wait, lock_wait_start, query_id: self.query_id(), ..activity }
     }
 }
