@@ -16,6 +16,7 @@
 //! - `rewrite` makes new storage and new indexes of existing rows, `fill` writes them in bulk, `row_value`: new
 //!   values for them; `stored`:
 //!   expressions stored as text, which `volatility` looks at; `respell`, `renamed_type` and `enum_literal` keep their meaning.
+//! - `catalog_write`: UPDATE and DELETE on system catalogs.
 //! - `large_object`: what these statements do to large objects.
 //! - `template`: copies of databases; `restore`: databases and tables from backups; `duplicate`: what the two share.
 //! - `migrate`: partitioned tables of older builds get the current storage layout.
@@ -27,6 +28,7 @@ mod alter;
 mod binding;
 mod builtin;
 mod cast;
+mod catalog_write;
 mod change;
 mod check;
 mod cluster;
@@ -97,6 +99,7 @@ mod unique_key;
 mod view;
 mod volatility;
 
+pub use catalog_write::write_catalog;
 pub use database::is_builtin_template;
 pub use index::described as described_index;
 pub use index::reindex::rebuild_index;

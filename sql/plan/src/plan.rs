@@ -10,6 +10,7 @@
 //! - `partition_tree_select`, `partition_tree_read`: the same two for a table with those below it, child table by child table.
 //!   `partitionwise`: joins and groups that stay within partitions.
 //! - `stable_calls`: calls of functions that run once, before their query.
+//! - `catalog_write`: the writes to system catalogs that run as DDL.
 //! - `advice`: indexes that would make a workload cheaper.
 //! - `size`: how many rows a table gives; `cost`: the cost model, and which access path an execution takes.
 //! - `key_subquery`, `order`, `predicate`, `explain`: what both executors go by.
@@ -26,6 +27,7 @@ pub mod advice;
 mod body;
 mod call;
 mod catalog_read;
+mod catalog_write;
 mod choose;
 mod constant;
 pub mod cost;
@@ -70,6 +72,7 @@ pub use access::{Access, Edge, Inclusive, KeyItems, KeyList, RangeBound, TableRe
 pub use body::Bodies;
 pub use call::{CallPlan, ProcedurePlan};
 pub use catalog_read::{CatalogKey, CatalogRead};
+pub use catalog_write::{CatalogChange, CatalogWrite};
 pub use choose::begins_in_batch;
 pub use constant::{check_constants, has_failing_constant};
 pub use cost::{AccessPath, ReaderKind};
@@ -185,6 +188,8 @@ pub struct DdlPlan {
     pub statement: Statement,
     /// Only the query of CREATE TABLE AS can use them.
     pub params: crate::bind::ParamTypes,
+    /// This runs in place of an UPDATE or DELETE.
+    pub catalog_write: Option<CatalogWrite>,
 }
 
 impl std::ops::Deref for DdlPlan {

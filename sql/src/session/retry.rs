@@ -243,7 +243,7 @@ impl Session {
             if let PlanKind::Ddl(_) = plan.kind
                 && !ends
             {
-                let done = self.run_ddl(plan, sink).await?;
+                let done = self.run_ddl(plan, &params, sink).await?;
                 self.finish_steps().await?;
                 return Ok(Step::from(done));
             }
@@ -282,6 +282,7 @@ impl Session {
     fn run_ddl<'a>(
         &'a mut self,
         plan: &'a Arc<Plan>,
+        params: &'a [Datum],
         sink: &'a mut dyn RowSink,
     ) -> BoxFuture<'a, Result<Progress>> {
         Box::pin(async move {
@@ -294,7 +295,7 @@ impl Session {
                 let handle = self.txn.handle.as_mut().expect("the query has begun");
                 handle.steps = if may_take_steps { Steps::Several } else { Steps::One };
                 let start = handle.savepoint(&self.node);
-                let outcome = self.execute(&mut dispatch::start(plan, Vec::new()), None, sink).await;
+                let outcome = self.execute(&mut dispatch::start(plan, params.to_vec()), None, sink).await;
                 let has_waited = self.wants_restart();
                 let restart = !self.txn.modes.isolation.keeps_snapshot();
                 let handle = self.txn.handle.as_mut().expect("the query has begun");

@@ -177,8 +177,11 @@ impl Binder<'_> {
         self.bodies.left = inner.bodies.left.saturating_sub(1);
         let fails_when_run = function.has_own_session()
             || (function.language == FunctionLanguage::PlPgSql && !self.is_in_stored_expression());
+        let is_query = matches!(**tree, sqlparser::ast::Statement::Query(_));
         match bound {
             Ok(Bound::Query(query)) => Ok(Some(query)),
+            // The planner supports some writes to catalogs that the binder refuses.
+            Err(error) if !is_query && error.code() == crate::SqlState::FEATURE_NOT_SUPPORTED => Ok(None),
             Err(error) if !fails_when_run => Err(place(error.unplaced(), at)),
             _ => Ok(None),
         }

@@ -112,7 +112,11 @@ fn connection_limit(options: &[(String, String)]) -> Result<Option<u32>> {
 }
 
 /// `current` is the session's database.
-fn set_options(database: &mut DatabaseDescriptor, options: &[(String, String)], current: Oid) -> Result<()> {
+pub(super) fn set_options(
+    database: &mut DatabaseDescriptor,
+    options: &[(String, String)],
+    current: Oid,
+) -> Result<()> {
     for (option, _) in options {
         match option.as_str() {
             CONNECTION_LIMIT => database.connection_limit = connection_limit(options)?,

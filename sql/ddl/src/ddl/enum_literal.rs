@@ -56,7 +56,7 @@ pub(super) async fn exclude(cx: &mut ExecContext<'_>, ty: Oid, label: &str) -> R
 }
 
 /// The parts of a definition that may have literals.
-fn texts(object: &Descriptor) -> BTreeSet<String> {
+pub(super) fn texts(object: &Descriptor) -> BTreeSet<String> {
     let mut all = BTreeSet::from_iter(object.stored_queries().iter().map(|query| query.text.clone()));
     object.for_each_expression(&mut |_, text| all.extend([text.to_owned()]));
     all.retain(|text| text.contains(['\'', '$']));

@@ -208,7 +208,7 @@ fn no_domain(name: &str) -> SqlError {
 }
 
 /// ADD VALUE and RENAME VALUE; `false`: the label is there already, and that is all right.
-async fn alter_labels(
+pub(super) async fn alter_labels(
     ty: &mut TypeDescriptor,
     action: &AlterAction,
     cx: &mut ExecContext<'_>,

@@ -4,7 +4,7 @@ use super::call::{lone_call, plan_procedure};
 use super::choose::{Reader, executor, plan_query};
 use super::modify::{Around, plan_modify};
 use super::modifying_cte::plan_parts;
-use super::{CostClass, FollowerSafe, Locks, Plan, PlanKind, RewrittenPlan, locks_of};
+use super::{CatalogWrite, CostClass, FollowerSafe, Locks, Plan, PlanKind, RewrittenPlan, locks_of};
 use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::CatalogSnapshot;
 use crate::info::SessionInfo;
@@ -53,6 +53,15 @@ pub(crate) fn prepare_with(
     let (mut locks, mut cost_class, mut follower_safe) = (Locks::default(), CostClass::default(), None);
     let (mut shows_snapshot, mut only_reads) = (false, false);
     let (kind, columns) = match &statement.body {
+        Body::Bindable(_) if let Some(write) = CatalogWrite::of(cx, statement, &types) => {
+            types = ParamTypes::declared(&write.param_types(cx)?);
+            let plan = super::DdlPlan {
+                statement: statement.clone(),
+                params: types.clone(),
+                catalog_write: Some(write),
+            };
+            (PlanKind::Ddl(Box::new(plan)), None)
+        }
         Body::Bindable(tree) if matches!(**tree, Tree::Call(_)) => {
             let Tree::Call(call) = &**tree else { return Err(SqlError::internal("not a CALL")) };
             plan_procedure(cx, &statement.text, call, &mut types)?
@@ -90,6 +99,7 @@ pub(crate) fn prepare_with(
                 PlanKind::Ddl(Box::new(super::DdlPlan {
                     statement: statement.clone(),
                     params: types.clone(),
+                    catalog_write: None,
                 })),
                 None,
             )
