@@ -1,4 +1,4 @@
-//! Compiles the bodies of user-defined functions and finds those that run no statement. Only these may appear in stored
+//! Compiles the bodies of user-defined functions and finds those that need no table. Only these may appear in stored
 //! expressions, which are evaluated without a session.
 
 use super::{BindContext, bind_expr_text, bind_stored_expr, bind_with_calls, is_polymorphic};
@@ -121,7 +121,11 @@ pub fn prevents_inlining(error: &SqlError) -> bool {
 /// Whether only a session can evaluate one of a table's checks.
 pub fn has_calling_check(catalog: &CatalogSnapshot, table: &TableDescriptor) -> bool {
     let mut with_calls = table.checks.iter().filter(|check| check.expr.contains(FUNCTION_OID_PREFIX));
-    with_calls.any(|check| bind_stored_expr(catalog, &check.expr, Some(table), None).is_err())
+    with_calls.any(|check| {
+        bind_stored_expr(catalog, &check.expr, Some(table), None)
+            .ok()
+            .is_none_or(|it| needs_session(catalog, &it))
+    })
 }
 
 /// Whether an expression, including the functions it calls, needs more than expression evaluation.
@@ -138,13 +142,29 @@ pub fn needs_session(catalog: &CatalogSnapshot, value: &Expr) -> bool {
 
 /// Whether the words of a body show that it runs no statement, nor does any function of a name that it calls.
 pub(super) fn only_computes(catalog: &CatalogSnapshot, function: &FunctionDescriptor) -> bool {
+    has_only(Queries::Expressions, catalog, function)
+}
+
+/// Whether a stored expression may call a function. An immutable one may have queries that read no table.
+pub(super) fn runs_without_session(catalog: &CatalogSnapshot, function: &FunctionDescriptor) -> bool {
+    only_computes(catalog, function)
+        || (function.volatility == 'i' && has_only(Queries::Tableless, catalog, function))
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Queries {
+    Expressions,
+    Tableless,
+}
+
+fn has_only(queries: Queries, catalog: &CatalogSnapshot, function: &FunctionDescriptor) -> bool {
     let (mut seen, mut next) = (vec![function], 0);
     while let Some(function) = seen.get(next) {
-        let Some(called) = names_called(function) else { return false };
+        let Some(called) = names_called(function, queries) else { return false };
         for name in called {
             if Registry::get()
                 .procs_named_in(PostgresVersion::LATEST, &name)
-                .any(|row| leaves_trace(row) || row.returns_set)
+                .any(|row| leaves_trace(row) || (row.returns_set && queries == Queries::Expressions))
             {
                 return false;
             }
@@ -161,13 +181,14 @@ pub(super) fn only_computes(catalog: &CatalogSnapshot, function: &FunctionDescri
     true
 }
 
-/// The names before parentheses in a body that has nothing but expressions.
-fn names_called(function: &FunctionDescriptor) -> Option<Vec<String>> {
+/// The names before parentheses in a body that has nothing but such queries.
+fn names_called(function: &FunctionDescriptor, queries: Queries) -> Option<Vec<String>> {
     let program = program_of(function, Reading::ToRun)
         .ok()
-        .filter(|_| !function.returns_set && !function.has_own_session())?;
+        .filter(|_| !function.returns_set && function.aggregate.is_none() && !function.has_own_session())?;
     let is_value = |op: &Op| match op {
         Op::Command(Command::Run { source: QuerySource::Query(_), into: Some(_) }) => true,
+        Op::Command(Command::Rows(QuerySource::Query(_))) => queries == Queries::Tableless,
         Op::Command(command) => matches!(command, Command::Perform(_) | Command::ReturnRow(_)),
         _ => true,
     };
@@ -177,26 +198,71 @@ fn names_called(function: &FunctionDescriptor) -> Option<Vec<String>> {
     let mut called = vec![];
     for fragment in &program.fragments {
         let tokens = tokens(&fragment.text).ok()?;
-        let (mut depth, mut before) = (0_i32, "");
-        for (at, token) in tokens.iter().enumerate() {
-            let word = match &token.token {
-                Token::Word(word) => word.value.as_str(),
-                _ => "",
-            };
-            let has_from = word == "from" && depth == 0 && before != "distinct";
-            if has_from || (at == 0 && word != "select") || (at > 0 && OF_QUERIES.contains(&word)) {
-                return None;
-            }
-            match token.token {
-                Token::LParen => {
-                    depth += 1;
-                    called.push(before.to_owned());
-                }
-                Token::RParen => depth -= 1,
-                _ => {}
-            }
-            before = word;
+        let words = Vec::from_iter(tokens.iter().map(|token| match &token.token {
+            Token::Word(word) => word.value.as_str(),
+            Token::LParen => "(",
+            Token::RParen => ")",
+            Token::Comma => ",",
+            Token::Period => ".",
+            _ => "",
+        }));
+        let fits = if queries == Queries::Tableless { is_tableless(&words) } else { is_expression(&words) };
+        if !fits {
+            return None;
         }
+        called.extend(words.windows(2).filter(|pair| pair[1] == "(").map(|pair| pair[0].to_owned()));
     }
     Some(called)
+}
+
+fn is_expression(words: &[&str]) -> bool {
+    let mut depth = 0;
+    words.first().is_none_or(|first| *first == "select")
+        && words.windows(2).all(|pair| {
+            depth += i32::from(pair[1] == "(") - i32::from(pair[1] == ")");
+            let has_from = pair[1] == "from" && depth == 0 && pair[0] != "distinct";
+            !has_from && !OF_QUERIES.contains(&pair[1])
+        })
+}
+
+/// Whether a query has only functions, subqueries and WITH queries in FROM, and no clause that `expr::tableless` lacks. That
+/// module checks the bound query again, because the types of a body's variables are known only when it runs.
+fn is_tableless(words: &[&str]) -> bool {
+    #[derive(Clone, Copy, PartialEq, Eq)]
+    enum Place {
+        Expression,
+        Query,
+        With,
+        From,
+        BeforeItem,
+    }
+    let (mut place, mut outer, mut ctes, mut before) = (Place::Expression, vec![], vec![], "");
+    for (at, word) in words.iter().copied().enumerate() {
+        place = match (place, &words[at..]) {
+            (_, ["table" | "into" | "update" | "grouping" | "rollup", ..] | ["delete", "from", ..]) => {
+                return false;
+            }
+            (_, [")", "over" | "within", ..] | ["by", "cube", ..] | ["with", "ties", ..]) => return false,
+            (_, ["(", ..]) => {
+                outer.push(if place == Place::BeforeItem { Place::From } else { place });
+                if place == Place::BeforeItem { place } else { Place::Expression }
+            }
+            (_, [")", ..]) => outer.pop().unwrap_or(place),
+            (_, ["with", ..]) if at == 0 || before == "(" => Place::With,
+            (_, ["select", ..] | ["values", "(", ..]) | (Place::From, [_, "by", ..]) => Place::Query,
+            (Place::With, _) => {
+                ctes.push(word);
+                place
+            }
+            (Place::Query, ["from", ..]) if before != "distinct" => Place::BeforeItem,
+            (Place::From, ["," | "join", ..]) => Place::BeforeItem,
+            (Place::BeforeItem, ["lateral" | ".", ..] | [_, ".", ..]) => place,
+            (Place::BeforeItem, [_, "(", ..] | ["rows", "from", ..]) => Place::From,
+            (Place::BeforeItem, _) if before != "." && ctes.contains(&word) => Place::From,
+            (Place::BeforeItem, _) => return false,
+            _ => place,
+        };
+        before = word;
+    }
+    matches!(words, ["select" | "with" | "values" | "(", ..])
 }

@@ -1,6 +1,6 @@
 //! Calls of user-defined functions: their arguments, defaults included, and the expression that represents the call.
 
-use super::body::{needs_session, only_computes};
+use super::body::{needs_session, runs_without_session};
 use super::coerce::{is_polymorphic, place};
 use super::resolve::Candidate;
 use super::scope::Clause;
@@ -194,7 +194,7 @@ impl<'a> Binder<'a> {
             let is_stored = self.clause == Clause::Default;
             match self.inlined(function, &args, at)? {
                 Some(value) if !is_stored || !needs_session(self.catalog, &value) => return Ok(value),
-                _ if is_stored && !only_computes(self.catalog, function) => {
+                _ if is_stored && !runs_without_session(self.catalog, function) => {
                     let what = format!("calling {}() in a stored expression", function.name);
                     return Err(place(SqlError::not_built(what), at));
                 }

@@ -9,7 +9,7 @@ use super::partition_tree::{self, Inheritable, not_only, rejected};
 use super::stored::{StoredText, for_children, spelling, stored_text};
 use super::{change, drop as dropping, rewrite, row_value};
 use crate::access::ExecContext;
-use crate::bind::body::prevents_inlining;
+use crate::bind::body::{needs_session, prevents_inlining};
 use crate::bind::{PredicateKind, bind_predicate, bind_with_calls};
 use crate::catalog::{CheckConstraint, Descriptor, TableDescriptor};
 use crate::expr::compile;
@@ -200,6 +200,9 @@ pub(super) async fn check_rows(
 ) -> Result<()> {
     let boolean = TypeRef::of(Oid::BOOL);
     let predicate = match bind_text(cx, &check.expr, Some(table), boolean) {
+        Ok(expr) if needs_session(cx.txn.catalog().snapshot(), &expr) => {
+            row_value::stored(cx, &check.expr, table, boolean)
+        }
         Ok(mut expr) => {
             expand_own_row(&mut expr, table, cx.txn.catalog().snapshot())?;
             let width = table.columns.len();

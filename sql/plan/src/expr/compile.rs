@@ -6,6 +6,7 @@ use super::eval::{Callee, Compiled, Node};
 use super::json::JsonCall;
 use super::sorted_list::SortedList;
 use super::special::map_array;
+use super::tableless::{Scope, TablelessSubquery};
 use crate::bind::{call_collation, call_types};
 use crate::ir::{
     ARRAY_STORE, ArrayElementCast, CastKind, ColumnRef, Expr, ExprKind, FromIndex, HSTORE_STORE, JSONB_STORE,
@@ -22,7 +23,12 @@ pub type Slots<'a> = &'a dyn Fn(ColumnRef) -> Option<usize>;
 /// Compiles an expression. Fails with 0A000 on a function that has no kernel yet, and on nodes that
 /// planning has to replace first (subqueries, aggregates, window calls, set-returning functions).
 pub fn compile(expr: &Expr, slots: Slots<'_>) -> Result<Compiled> {
-    Compiler { slots }.expr(expr).map(Compiled)
+    Compiler { slots, scope: None }.expr(expr).map(Compiled)
+}
+
+/// Compiles an expression of a tableless query, with its subqueries.
+pub(super) fn compile_in(expr: &Expr, scope: &Scope) -> Result<Compiled> {
+    Compiler { slots: &|column| scope.slot(column), scope: Some(scope) }.expr(expr).map(Compiled)
 }
 
 /// `format(text, VARIADIC "any")`: to it no array is one without elements; the others return NULL.
@@ -30,6 +36,7 @@ const FORMAT: Oid = Oid(3539);
 
 struct Compiler<'a> {
     slots: Slots<'a>,
+    scope: Option<&'a Scope>,
 }
 
 impl Compiler<'_> {
@@ -105,7 +112,10 @@ impl Compiler<'_> {
             ExprKind::Session(value) => Node::Session(*value),
             ExprKind::Collate { arg } => self.expr(arg)?,
             ExprKind::SetCall { .. } => return Err(not_here("a set-returning function", expr)),
-            ExprKind::Subquery(_) => return Err(not_here("a subquery", expr)),
+            ExprKind::Subquery(subquery) => {
+                let scope = self.scope.ok_or_else(|| not_here("a subquery", expr))?;
+                Node::Subquery(TablelessSubquery::new(subquery, expr.ty.oid, scope)?.into())
+            }
             ExprKind::Aggregate(_) | ExprKind::Grouping(_) => return Err(not_here("an aggregate", expr)),
             ExprKind::Window(_) => return Err(not_here("a window function", expr)),
             ExprKind::NamedArg { .. } => return Err(not_here("a named argument", expr)),

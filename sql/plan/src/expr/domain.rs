@@ -47,7 +47,8 @@ impl DomainCheck {
     pub fn holds(&self, eval: &EvalContext<'_>, value: &Datum) -> Result<bool> {
         let _inside = Inside::enter()?;
         self.1.require(eval)?;
-        let verdict = self.0.eval(eval, std::slice::from_ref(value))?;
+        let check = || self.0.eval(eval, std::slice::from_ref(value));
+        let verdict = eval.call.around.map_or_else(check, |calls| calls.without_session(check))?;
         Ok(!matches!(verdict, Datum::Bool(false)))
     }
 }

@@ -186,6 +186,7 @@ pub(super) enum Node {
         field: usize,
     },
     Session(SessionValue),
+    Subquery(Arc<super::tableless::TablelessSubquery>),
 }
 
 /// Arguments of a call, on the stack for the usual arities.
@@ -326,6 +327,7 @@ impl Evaluation<'_, '_> {
             Node::Case { operand: subject, arms, otherwise } => {
                 self.case(subject.as_deref(), arms, otherwise.as_deref(), operand)
             }
+            Node::Subquery(subquery) => subquery.eval(self.cx, self.row),
             Node::CaseOperand => Ok(operand.clone()),
             Node::Coalesce(items) => self.coalesce(items, operand),
             Node::NullIf { callee, left, right } => {

@@ -48,17 +48,23 @@ enum SetFunctionKind {
 
 /// Compiles a call. Fails with 0A000 on a set-returning function that is not built.
 pub fn set_function(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
+    set_function_with(expr, &|arg| compile(arg, slots))
+}
+
+type ArgCompiler<'a> = &'a dyn Fn(&Expr) -> Result<Compiled>;
+
+pub(super) fn set_function_with(expr: &Expr, compile_arg: ArgCompiler<'_>) -> Result<SetFunction> {
     let (function, args) = match &expr.kind {
         ExprKind::SetCall { function, args } => (*function, args),
         ExprKind::Call { function, args, .. } if set_returning(*function).is_some() => (*function, args),
-        _ => return scalar(expr, slots),
+        _ => return scalar(expr, compile_arg),
     };
     let (table, args) =
         JsonCall::of(expr)?.map_or((None, &args[..]), |(call, operands)| (Some(call), operands));
     let compiled = |kind| {
         Ok(SetFunction {
             kind,
-            args: args.iter().map(|a| compile(a, slots)).collect::<Result<_>>()?,
+            args: args.iter().map(compile_arg).collect::<Result<_>>()?,
             types: if function >= Oid::FIRST_USER {
                 call_types(args)
             } else {
@@ -83,14 +89,14 @@ pub fn set_function(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
             ExprKind::SetCall { .. } => {
                 Err(SqlError::not_built(format!("function {}", row.map_or("", |row| row.name))))
             }
-            _ => scalar(expr, slots),
+            _ => scalar(expr, compile_arg),
         };
     };
     compiled(SetFunctionKind::Set { run, strict: row.strict, returns_set: row.returns_set })
 }
 
-fn scalar(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
-    let args = vec![compile(expr, slots)?];
+fn scalar(expr: &Expr, compile_arg: ArgCompiler<'_>) -> Result<SetFunction> {
+    let args = vec![compile_arg(expr)?];
     Ok(SetFunction {
         kind: SetFunctionKind::Scalar,
         args,
@@ -105,12 +111,24 @@ fn scalar(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
 
 /// Compiles a function in FROM, whose values may be rows of columns.
 pub fn table_function(function: &TableFunction, slots: Slots<'_>) -> Result<SetFunction> {
+    table_function_with(function, &|arg| compile(arg, slots))
+}
+
+pub(super) fn table_function_with(
+    function: &TableFunction,
+    compile_arg: ArgCompiler<'_>,
+) -> Result<SetFunction> {
     let columns = if function.spread { function.columns.clone() } else { Vec::new() };
     let user = match function.call.kind {
         ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. } => Some(function),
         _ => None,
     };
-    Ok(SetFunction { columns, user, domain: function.domain, ..set_function(&function.call, slots)? })
+    Ok(SetFunction {
+        columns,
+        user,
+        domain: function.domain,
+        ..set_function_with(&function.call, compile_arg)?
+    })
 }
 
 impl SetFunction {

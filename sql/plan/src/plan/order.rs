@@ -7,38 +7,8 @@ use crate::table::push_item;
 use crate::types::scalar::is_oid_like;
 use crate::types::{Datum, TypeRef, format_type};
 use crate::{Oid, Result, SqlError, SqlState};
-use std::cmp::Ordering;
 
-/// A sort key inside a call.
-#[derive(Clone, Copy, Debug)]
-pub struct CallOrder {
-    pub ty: Oid,
-    pub descending: bool,
-    pub nulls_first: bool,
-}
-
-/// The order of two rows by their sort keys.
-pub fn compare_keys(order: &[CallOrder], a: &[Datum], b: &[Datum]) -> Ordering {
-    order
-        .iter()
-        .zip(a.iter().zip(b))
-        .map(|(by, (a, b))| compare_key(*by, a, b))
-        .find(|o| o.is_ne())
-        .unwrap_or(Ordering::Equal)
-}
-
-fn compare_key(by: CallOrder, a: &Datum, b: &Datum) -> Ordering {
-    let nulls = |first: bool| if first { Ordering::Less } else { Ordering::Greater };
-    match (a.is_null(), b.is_null()) {
-        (true, true) => Ordering::Equal,
-        (true, false) => nulls(by.nulls_first),
-        (false, true) => nulls(!by.nulls_first),
-        (false, false) => {
-            let order = crate::types::compare(by.ty, a, b);
-            if by.descending { order.reverse() } else { order }
-        }
-    }
-}
+pub use crate::expr::{CallOrder, compare_keys};
 
 /// How values of a type are compared inside a running query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

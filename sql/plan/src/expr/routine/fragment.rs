@@ -1,9 +1,10 @@
 //! A SQL fragment for the types that its variables have: its parameters, and whether it is computed without a statement.
 
 use super::frame::Frame;
-use super::{Env, shape_of};
+use super::{Env, Rows, shape_of};
 use crate::bind::{self, BindContext, NamedParam, ParamTypes};
-use crate::expr::{Compiled, compile};
+use crate::expr::tableless::{Scope, TablelessQuery};
+use crate::expr::{Compiled, EvalContext, compile};
 use crate::ir::{Bound, Distinct, Expr, ExprKind, Query, Target, rewrite};
 use crate::privilege::need;
 use crate::registry::Registry;
@@ -14,7 +15,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use std::any::Any;
 use std::borrow::Cow;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 #[derive(Debug)]
 pub struct BoundSql {
@@ -29,6 +30,8 @@ pub struct BoundSql {
     pub(super) domain: Option<Oid>,
     /// Its plan, as long as the layer that makes plans keeps it.
     pub plan: Mutex<Option<Weak<dyn Any + Send + Sync>>>,
+    /// The first call without a session compiles this.
+    tableless: OnceLock<(TablelessQuery, Arc<RowShape>)>,
 }
 
 #[derive(Debug)]
@@ -149,6 +152,7 @@ impl Frame {
             eval_mode: EvalMode::Statement,
             domain: None,
             plan: Mutex::default(),
+            tableless: OnceLock::new(),
         }
     }
 
@@ -167,10 +171,11 @@ impl Frame {
 }
 
 impl BoundSql {
-    fn eval_mode(&mut self, env: &Env<'_>, sql: &Sql) -> Result<EvalMode> {
+    /// Binds the fragment, if it is a query.
+    fn query(&self, env: &Env<'_>, sql: &Sql) -> Result<Option<Query>> {
         let (catalog, session, mut params) = (env.call.catalog, env.call.session, self.params.clone());
         let statement = syntax::parse(&sql.text)?.pop().filter(|it| matches!(it.body, Body::Bindable(_)));
-        let Some(statement) = statement else { return Ok(EvalMode::Statement) };
+        let Some(statement) = statement else { return Ok(None) };
         let cx =
             &mut BindContext { catalog, search_path: &session.search_path, session, params: &mut params };
         let bound = bind::bind(cx, &statement)?;
@@ -178,13 +183,41 @@ impl BoundSql {
         if session.role != Oid::NONE {
             need::check(catalog, session.role, &bound)?;
         }
-        let Bound::Query(query) = bound else { return Ok(EvalMode::Statement) };
-        self.domain = self.params.domain_of_first_output(&query, catalog);
-        let mut leaves_trace = false;
-        query.for_each_query(0, &mut |query, _| {
-            query.for_each_expr(&mut |expr| leaves_trace |= rewrite::any(expr, &is_call_with_trace));
-        });
-        if leaves_trace {
+        Ok(if let Bound::Query(query) = bound { Some(query) } else { None })
+    }
+
+    /// Returns the first `max` rows of a query without tables, or `None` for a statement with side effects.
+    pub(super) fn tableless_rows(
+        &self,
+        env: &Env<'_>,
+        sql: &Sql,
+        params: &[Datum],
+        max: usize,
+    ) -> Result<Option<Rows>> {
+        let (query, shape) = match self.tableless.get() {
+            Some(known) => known,
+            None => {
+                let Some(query) = self.query(env, sql)?.filter(|query| !leaves_trace(query)) else {
+                    return Ok(None);
+                };
+                let outputs = query.targets.iter().filter(|target| !target.junk);
+                let shape =
+                    shape_of(outputs.map(|target| (target.name.as_str(), bind::output_type(&target.expr))));
+                // An exception handler must not turn an unsupported query into a stored value.
+                let compiled = TablelessQuery::new(&query, &Scope::default()).inspect_err(|_| {
+                    env.calls.give_up();
+                })?;
+                self.tableless.get_or_init(|| (compiled, shape))
+            }
+        };
+        let rows = query.rows(&EvalContext { call: env.call, params }, &[], max)?;
+        Ok(Some(Rows { shape: shape.clone(), rows }))
+    }
+
+    fn eval_mode(&mut self, env: &Env<'_>, sql: &Sql) -> Result<EvalMode> {
+        let Some(query) = self.query(env, sql)? else { return Ok(EvalMode::Statement) };
+        self.domain = self.params.domain_of_first_output(&query, env.call.catalog);
+        if leaves_trace(&query) {
             return Ok(EvalMode::Statement);
         }
         let otherwise = if env.routine.signature.is_volatile { EvalMode::Statement } else { EvalMode::Reads };
@@ -213,6 +246,14 @@ impl BoundSql {
         rewrite::expr(&mut value, 0, &mut to_slot).ok()?;
         Some(EvalMode::Computed { value: compile(&value, &|_| None).ok()?, ty, calls, shape })
     }
+}
+
+fn leaves_trace(query: &Query) -> bool {
+    let mut found = false;
+    query.for_each_query(0, &mut |query, _| {
+        query.for_each_expr(&mut |expr| found |= rewrite::any(expr, &is_call_with_trace));
+    });
+    found
 }
 
 /// Whether a built-in function needs its statement. For user-defined functions this is decided at run time.

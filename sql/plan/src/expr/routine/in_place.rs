@@ -2,6 +2,7 @@
 //!
 //! A body goes as far as it computes and, if neither it nor a caller is volatile, reads single tables at the query's snapshot.
 //! At anything else the outermost call is aborted, its notices are discarded, and the session restarts it.
+//! A stored expression has no session to do so, and evaluates the queries that read no table itself (`tableless`).
 
 use super::fragment::EvalMode;
 use super::machine::ITERATIONS_AT_ONCE;
@@ -38,6 +39,7 @@ pub struct Calls<'a> {
     stack: usize,
     iterations: AtomicU32,
     is_given_up: AtomicBool,
+    has_session: AtomicBool,
     notices: Mutex<Vec<Notice>>,
 }
 
@@ -49,6 +51,7 @@ impl<'a> Calls<'a> {
             stack: stack_address(),
             iterations: AtomicU32::new(0),
             is_given_up: AtomicBool::new(false),
+            has_session: AtomicBool::new(cancel.is_some()),
             notices: Mutex::default(),
         }
     }
@@ -74,12 +77,20 @@ impl<'a> Calls<'a> {
     }
 
     /// The error is seen only where no session can make the call.
-    fn give_up(&self) -> SqlError {
+    pub(super) fn give_up(&self) -> SqlError {
         self.is_given_up.store(true, Relaxed);
         SqlError::not_built("a function that runs statements, or for long, in this place")
     }
 
-    fn spend(&self, iterations: u32) -> Result<()> {
+    /// Evaluates a stored expression inside a body.
+    pub(in crate::expr) fn without_session<T>(&self, work: impl FnOnce() -> T) -> T {
+        let had_session = self.has_session.swap(false, Relaxed);
+        let result = work();
+        self.has_session.store(had_session, Relaxed);
+        result
+    }
+
+    pub(in crate::expr) fn spend(&self, iterations: u32) -> Result<()> {
         let spent = self.iterations.load(Relaxed).saturating_add(iterations);
         self.iterations.store(spent, Relaxed);
         if spent > MAX_ITERATIONS {
@@ -196,12 +207,17 @@ fn serve(machine: &mut Machine, env: &Env<'_>, stop: Stop) -> Result<Option<Datu
 fn read(machine: &Machine, env: &Env<'_>, fragment: FragmentId, max: usize) -> Result<Rows> {
     let (bound, program) = (machine.frame.bound(env, fragment)?, &env.routine.program);
     let sql = &program.fragments[fragment];
+    let has_session = env.calls.has_session.load(Relaxed);
     let rows = match (&bound.eval_mode, env.call.users, env.routine.signature.function) {
         _ if env.calls.is_given_up() => Ok(None),
         (EvalMode::Rejected(error), ..) => Err(error.clone()),
         (EvalMode::Computed { shape, .. }, ..) => {
             let row = |(value, _)| Rows { shape: shape.clone(), rows: vec![vec![value]] };
             machine.computed(env, fragment).map(|value| value.map(row))
+        }
+        _ if !has_session => {
+            let max = if max == MAX_ROWS { usize::MAX } else { max };
+            bound.tableless_rows(env, sql, &machine.frame.arguments(&bound), max)
         }
         (EvalMode::Reads, Some(users), Some(function)) => {
             env.calls.spend(ITERATIONS_OF_MUCH)?;
@@ -210,7 +226,7 @@ fn read(machine: &Machine, env: &Env<'_>, fragment: FragmentId, max: usize) -> R
         _ => Ok(None),
     };
     match rows {
-        Ok(Some(rows)) if rows.rows.len() < MAX_ROWS => Ok(rows),
+        Ok(Some(rows)) if rows.rows.len() < MAX_ROWS || !has_session => Ok(rows),
         Ok(_) => Err(env.calls.give_up()),
         Err(error) if program.is_sql => Err(error),
         Err(error) => Err(within_fragment(error, sql)),

@@ -1,0 +1,89 @@
+//! Aggregates and sets of distinct rows. Groups keep the order of their first rows, as in the row executor.
+
+use super::scope::{Exprs, passes, unsupported};
+use super::{Row, Scope};
+use crate::expr::{CallOrder, Compiled, EvalContext, compare_keys};
+use crate::ir::Aggregate;
+use crate::types::{self, Datum};
+use crate::{Oid, Result, functions};
+use rustc_hash::FxHashMap;
+
+/// Numbers distinct rows from 0. Nulls are equal.
+#[derive(Default)]
+pub(super) struct RowSet {
+    by_hash: FxHashMap<u64, Vec<(Row, usize)>>,
+    count: usize,
+}
+
+impl RowSet {
+    pub(super) fn number(&mut self, columns: &[Oid], row: &[Datum]) -> usize {
+        let values = || columns.iter().copied().zip(row);
+        let hash = values().fold(0_u64, |hash, (ty, value)| hash.rotate_left(5) ^ types::hash(ty, value));
+        let bucket = self.by_hash.entry(hash).or_default();
+        let is_equal = |known: &Row| values().zip(known).all(|((ty, a), b)| types::equal(ty, a, b));
+        if let Some((_, number)) = bucket.iter().find(|(known, _)| is_equal(known)) {
+            return *number;
+        }
+        bucket.push((row.to_vec(), self.count));
+        self.count += 1;
+        self.count - 1
+    }
+
+    /// Returns whether the row is new.
+    pub(super) fn insert(&mut self, columns: &[Oid], row: &[Datum]) -> bool {
+        let next = self.count;
+        self.number(columns, row) == next
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct AggregateCall {
+    function: Oid,
+    returns: Oid,
+    args: Exprs,
+    distinct: bool,
+    filter: Option<Compiled>,
+    keys: Exprs,
+    order: Vec<CallOrder>,
+}
+
+impl AggregateCall {
+    pub(super) fn new(call: &Aggregate, returns: Oid, scope: &Scope) -> Result<AggregateCall> {
+        if !call.direct.is_empty() {
+            return Err(unsupported("WITHIN GROUP"));
+        }
+        if functions::aggregate(call.function).is_none() {
+            return Err(unsupported("this aggregate"));
+        }
+        let (args, filter) = (scope.exprs(&call.args)?, scope.optional(call.filter.as_ref())?);
+        let (keys, order) = scope.sort_keys(&call.order_by)?;
+        Ok(AggregateCall {
+            function: call.function,
+            returns,
+            args,
+            distinct: call.distinct,
+            filter,
+            keys,
+            order,
+        })
+    }
+
+    pub(super) fn eval(&self, cx: &EvalContext<'_>, group: &[Row]) -> Result<Datum> {
+        let (mut inputs, mut seen) = (vec![], RowSet::default());
+        for row in group {
+            sql_types::memory::check()?;
+            if passes(self.filter.as_ref(), cx, row)? {
+                let args = self.args.eval(cx, row)?;
+                if !self.distinct || seen.insert(&self.args.types, &args) {
+                    inputs.push((self.keys.eval(cx, row)?, args));
+                }
+            }
+        }
+        inputs.sort_by(|(a, _), (b, _)| compare_keys(&self.order, a, b));
+        let mut state =
+            functions::aggregate(self.function).ok_or_else(|| unsupported("this aggregate"))?.start();
+        let kernel = cx.call.kernel(&self.args.types, self.returns);
+        inputs.iter().try_for_each(|(_, args)| state.accumulate(&kernel, args))?;
+        state.finish(&kernel)
+    }
+}
