@@ -6,6 +6,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 cache=${PHANTOMDB_CLIENTS_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/clients}/apps
 mkdir -p "$cache"
 all="django-pghistory django-tenants eventsourcing optuna postgresql-audit rails roundup trac emmett node-pg-migrate postgraphile"
+all="$all duckdb postgres-exporter postgres-fdw pytest-postgresql"
 [ $# -gt 0 ] && all="$*"
 : "${PGHOST:?}" "${PGPORT:?}" "${PGUSER:?}"
 export PYTHONDONTWRITEBYTECODE=1
