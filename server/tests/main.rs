@@ -3,6 +3,7 @@
 mod as_of;
 mod automatic_analyze;
 mod btree;
+mod catalogs;
 mod columnar;
 mod copy;
 mod costs;
