@@ -91,3 +91,21 @@ async fn definitions_that_would_damage_data_are_refused() {
     );
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_query_uses_an_index_on_a_function_with_a_query() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    // Up to 8,192 rows, a query with a call runs in the batch executor, which scans.
+    let schema = "create function total(int[]) returns bigint language sql immutable as 'select sum(x) from unnest($1) x';
+        create table bill as select n, array[n, 1] as items from generate_series(1, 9192) n;
+        create index by_total on bill (total(items))";
+    client.batch_execute(schema).await.unwrap();
+    client.batch_execute("analyze bill").await.unwrap();
+    let query = "select n from bill where total(items) = 8";
+    let plan = query_rows(&client, &format!("explain {query}")).await.unwrap().concat();
+    assert!(plan.contains("by_total"), "{plan}");
+    assert_eq!(one(&client, query).await, "7");
+    server.shutdown().await.unwrap();
+}

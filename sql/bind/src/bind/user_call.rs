@@ -5,7 +5,9 @@ use super::coerce::{is_polymorphic, place};
 use super::resolve::Candidate;
 use super::scope::Clause;
 use super::stored::Naming;
+use super::walk::has_subquery;
 use super::{Binder, ParamTypes, neutrally};
+use crate::catalog::stored_text::stored_functions;
 use crate::catalog::{CatalogSnapshot, FunctionArg, FunctionDescriptor};
 use crate::ir::{Expr, ExprKind, Offset, rewrite};
 use crate::privilege::object::require_schema;
@@ -193,6 +195,8 @@ impl<'a> Binder<'a> {
             // A stored expression is evaluated where no statement can run.
             let is_stored = self.clause == Clause::Default;
             match self.inlined(function, &args, at)? {
+                // An index has the call, which a subquery would not match.
+                Some(value) if !is_stored && has_subquery(&value) && self.is_indexed(function.oid) => {}
                 Some(value) if !is_stored || !needs_session(self.catalog, &value) => return Ok(value),
                 _ if is_stored && !runs_without_session(self.catalog, function) => {
                     let what = format!("calling {}() in a stored expression", function.name);
@@ -215,6 +219,15 @@ impl<'a> Binder<'a> {
             false => ExprKind::Call { function, operator: Oid::NONE, args },
         };
         Ok(Expr::new(kind, ty).with_at(at))
+    }
+
+    /// Whether an index of a table in scope calls a function.
+    fn is_indexed(&self, function: Oid) -> bool {
+        let tables = self.levels.iter().flat_map(|level| &level.items).filter_map(|item| item.table.as_ref());
+        tables
+            .flat_map(|table| self.catalog.indexes_of(table.oid()))
+            .filter_map(|index| self.catalog.get(index.oid))
+            .any(|index| index.any_expression(|text| stored_functions(text).any(|own| own == function)))
     }
 
     /// Instantiates a polymorphic function with the argument types of this call. `None` for any other function.
