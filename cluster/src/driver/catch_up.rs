@@ -30,6 +30,15 @@ impl CatchUp {
     pub(super) fn was_in_sync_within(&self, node: NodeId, time: Duration) -> bool {
         self.in_sync_at.get(&node).is_some_and(|at| self.tracked_at < *at + time)
     }
+
+    fn record(&mut self, live: &[NodeId], in_sync: &[NodeId], now: Duration) {
+        self.in_sync_at.retain(|node, _| live.contains(node));
+        // A leader that is quiesced or stalled checks nobody, and commits nothing. Whoever was in sync before has stayed so.
+        let resumed_at = now.saturating_sub(2 * HEARTBEAT_INTERVAL).max(self.tracked_at);
+        self.in_sync_at.values_mut().filter(|at| **at == self.tracked_at).for_each(|at| *at = resumed_at);
+        self.tracked_at = now;
+        self.in_sync_at.extend(in_sync.iter().map(|node| (*node, now)));
+    }
 }
 
 impl<W> Driver<W> {
@@ -45,9 +54,7 @@ impl<W> Driver<W> {
         self.catch_up.history.push_back(self.applied_global());
         let holds_oldest = |node: &NodeId| self.holds(*node, &self.catch_up.history[0]);
         let (in_sync, now) = (Vec::from_iter(live.iter().copied().filter(holds_oldest)), self.env.mono());
-        self.catch_up.in_sync_at.retain(|node, _| live.contains(node));
-        self.catch_up.tracked_at = now;
-        self.catch_up.in_sync_at.extend(in_sync.iter().map(|node| (*node, now)));
+        self.catch_up.record(live, &in_sync, now);
         self.shared.liveness.set_in_sync(in_sync);
     }
 
@@ -57,5 +64,23 @@ impl<W> Driver<W> {
             let tracked = self.groups.get(range).filter(|group| self.tracks_followers(group));
             tracked.is_none_or(|group| group.matched_by(node) >= Some(*index))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_idle_time_leaves_no_follower_behind() {
+        let (mut catch_up, nodes) = (CatchUp::default(), [NodeId(2), NodeId(3)]);
+        let mut check = |in_sync: &[NodeId], now: Duration| {
+            catch_up.record(&nodes, in_sync, now);
+            nodes.map(|node| catch_up.has_caught_up(node))
+        };
+        assert_eq!(check(&nodes, Duration::ZERO), [true, true]);
+        assert_eq!(check(&nodes[..1], HEARTBEAT_INTERVAL), [true, true]);
+        assert_eq!(check(&[], 10 * CAUGHT_UP_FOR), [true, false]);
+        assert_eq!(check(&[], 11 * CAUGHT_UP_FOR), [false, false]);
     }
 }

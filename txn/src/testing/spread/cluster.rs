@@ -170,14 +170,7 @@ impl Cluster {
     /// Of the range that holds a key.
     pub(super) fn move_leader(&mut self, key: &Key, to: NodeId) {
         let (leader, range) = (self.meta_leader(), self.range_of(key));
-        let mut moved = self.on(leader, self.db(leader).move_leader(range, to));
-        // The leader of the range that has moved last may not have heard from the node yet, which then counts as behind.
-        if moved.is_err() && self.world.leader().is_some_and(|process| !process.driver.shared().can_lead(to))
-        {
-            self.await_gateways();
-            moved = self.on(leader, self.db(leader).move_leader(range, to));
-        }
-        moved.expect("a move without faults");
+        self.on(leader, self.db(leader).move_leader(range, to)).expect("a move without faults");
     }
 
     /// A READ COMMITTED transaction in its first statement.

@@ -11,7 +11,7 @@ use cluster::proto::txn::request::Kind;
 use simulator::channels::Message;
 use simulator::world::MS;
 
-use super::cluster::{Cluster, request, split};
+use super::cluster::{Cluster, TIMEOUT, holds, request, split};
 use super::leases::lease_table;
 use super::{ADVISORY, TABLE, WAIT, key, passes, passes_on, seeds, table};
 use crate::reserved::span_of;
@@ -213,6 +213,13 @@ fn a_whole_transaction_asks_the_meta_leader_only_for_timestamps_however_many_nod
                 cluster.move_leader(&key(range, 0), *node);
             }
             let (node, db) = (gateways[0], cluster.db(gateways[0]));
+            // A coordinator that has yet to apply a split repeats its `Latch`.
+            let ranges = cluster.db(leader).ranges().all();
+            holds(
+                cluster.world.wait(TIMEOUT, |_| {
+                    (db.ranges().all() != ranges).then(|| "a split is unknown".to_owned())
+                }),
+            );
             let messages = without_renewals(cluster.record(|cluster| {
                 cluster.on(node, db.refresh_for(&[table()])).unwrap();
                 let mut txn = cluster.update(node, &[key(0, 0), key(1, 0)], "new");
