@@ -24,6 +24,8 @@ use crate::{Error, Key, Result, TxnDb};
 
 /// Work that waits for an unavailable range looks at it this often.
 pub(crate) const OUTAGE_POLL: Duration = Duration::from_millis(20);
+/// Background work sleeps through an outage, but tries this often whether something else has changed, such as free disk space.
+const IDLE_POLL: Duration = Duration::from_secs(1);
 
 pub(crate) type RangeSet = BTreeSet<RangeId>;
 
@@ -102,6 +104,15 @@ impl TxnDb {
             if let Either::Left((range, _)) = select(pin!(unserved), pin!(listed.changed())).await {
                 return range;
             }
+        }
+    }
+
+    /// At the meta leader: the pause between two attempts of background work that needs any of these ranges.
+    pub(crate) async fn pause_for(&self, ranges: &RangeSet) {
+        self.backend.pause(OUTAGE_POLL).await;
+        if let Some(leader) = self.backend.leader() {
+            let idle = async { self.backend.pause(IDLE_POLL).await };
+            select(pin!(leader.await_any_served(ranges)), pin!(idle)).await;
         }
     }
 

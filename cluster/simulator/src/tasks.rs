@@ -83,6 +83,8 @@ impl Wake for TaskWaker {
 #[derive(Default)]
 pub struct Tasks {
     pub runtime: Arc<Runtime>,
+    /// How many sleeps they have begun.
+    pub sleeps: usize,
     running: BTreeMap<u64, (BoxFuture<'static, ()>, Waker)>,
     woken: Woken,
     last: u64,
@@ -189,6 +191,7 @@ impl World {
     fn set_alarms(&mut self, pid: Pid) {
         let Some(process) = self.process(pid) else { return };
         let sleeps = std::mem::take(&mut *process.tasks.runtime.sleeps.lock());
+        process.tasks.sleeps += sleeps.len();
         for (time, alarm) in sleeps {
             let micros = time.as_micros() as u64 * 1000 / self.host(pid.node).rate + 2;
             self.after(micros, Due::Alarm(alarm));

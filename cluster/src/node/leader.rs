@@ -171,6 +171,17 @@ impl Leader {
         }
     }
 
+    /// Waits while all of these ranges are unserved. The end of the lease ends the wait.
+    pub async fn await_any_served(&self, ranges: &BTreeSet<RangeId>) {
+        loop {
+            let ended = self.shared.progress.outage_ended.notified();
+            if ranges.is_empty() || !ranges.is_subset(&self.unserved_ranges()) {
+                return;
+            }
+            ended.await;
+        }
+    }
+
     /// Whether something waits until all global ranges are reclaimed: a change of the replicas, a snapshot, a hand-over, a low disk, or
     /// a replica that a gateway does not reach. Nothing can be delegated meanwhile.
     pub fn needs_all_ranges(&self) -> bool {

@@ -39,6 +39,8 @@ pub(crate) struct Progress {
     unserved: RwLock<BTreeSet<RangeId>>,
     /// It is notified when a range joins `unserved`.
     pub(crate) outage_begun: Notify,
+    /// It is notified when a range leaves `unserved`.
+    pub(crate) outage_ended: Notify,
     /// The ranges at whose gates readers wait.
     pub(super) awaited: Mutex<BTreeSet<RangeId>>,
 }
@@ -88,7 +90,9 @@ impl Progress {
     }
 
     pub(crate) fn end_outage(&self, range: RangeId) {
-        self.unserved.write().remove(&range);
+        if self.unserved.write().remove(&range) {
+            self.outage_ended.notify_waiters();
+        }
     }
 
     pub(crate) fn set_gate(&self, range: RangeId, gate: Option<Gate>) {

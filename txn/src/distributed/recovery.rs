@@ -9,13 +9,14 @@
 //! A commit with a part in an unavailable range may have been acknowledged. It stays undecided, and those who need its keys fail.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
 
 use cluster::SpanSet;
 use cluster::keys::META;
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{EndEpoch, Intents, RangeIntents, ReadIntents, Recovered, RestoredCommit};
-use futures::future::join_all;
+use futures::future::{join_all, select};
 use storage::Ts;
 use storage::engine::{RangeId, WriteBatch};
 
@@ -70,8 +71,16 @@ impl Recovery {
     pub(super) async fn run_until(&mut self, db: &Arc<TxnDb>, wanted: Progress) -> Progress {
         let mut has_warned = false;
         while !db.backend.is_over() {
+            let generation = db.peers.routing.generation();
             match self.advance(db).await {
                 Ok(progress) if progress >= wanted => return progress,
+                Ok(Progress::Stuck) => {
+                    // A range that is recalled meanwhile gets latches in step 2, which only the next round releases.
+                    let unread = self.orphans.unread(db).iter().map(|range| range.range).collect();
+                    select(pin!(db.pause_for(&unread)), pin!(db.peers.routing.changed_since(generation)))
+                        .await;
+                    continue;
+                }
                 Err(error) if !std::mem::replace(&mut has_warned, true) => {
                     tracing::warn!(%error, epoch = self.epoch, "the recovery of a gateway's commits is delayed");
                 }

@@ -18,7 +18,7 @@ use super::spill::Pipeline;
 use super::spill_area::SpillAreaCursor;
 use super::{Large, record, spill_area};
 use crate::injected::Bug;
-use crate::outage::{OUTAGE_POLL, RangeSet};
+use crate::outage::RangeSet;
 use crate::participant::RANGE;
 use crate::{Error, Result, TxnDb, key};
 
@@ -65,7 +65,7 @@ async fn resolve(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<()> {
         *large.skipped.write() = Some(skipped.clone());
         let awaited = SpanSet::from_iter(skipped);
         while awaited.difference(&db.unavailable_spans()).is_empty() && !db.backend.is_over() {
-            db.backend.pause(OUTAGE_POLL).await;
+            db.pause_for(&db.unavailable_ranges()).await;
         }
         if db.backend.is_over() {
             return Err(Error::LeadershipLost);

@@ -460,3 +460,34 @@ fn a_commit_that_loses_its_coordinator_and_a_range_stays_undecided_and_holds_the
         assert_healed(cluster, &rows.all(), "new");
     });
 }
+
+#[test]
+fn the_recovery_of_an_epoch_sleeps_until_its_range_returns() {
+    passes_on(NODES, seeds(12), |cluster| {
+        let (Rows { lost, victim, .. }, leader) = (rows(cluster), cluster.meta_leader());
+        let sleeps = |cluster: &mut Cluster| {
+            let count =
+                |cluster: &Cluster| cluster.world.leader().expect("a node has the lease").tasks.sleeps;
+            let before = count(cluster);
+            cluster.run_for(3 * SECOND);
+            count(cluster) - before
+        };
+        cluster.move_leader(&lost, victim);
+        let healthy = sleeps(cluster);
+        holds(cluster.world.end(victim, Ending::Kill, OUTAGE));
+        cluster.run_for(12 * SECOND);
+        let waiting = sleeps(cluster);
+        assert!(waiting <= healthy, "{waiting} timers during an outage, and {healthy} before it");
+
+        cluster.world.heal();
+        let node = cluster.service(leader).node.leader().expect("it has the lease");
+        holds(
+            cluster
+                .world
+                .wait(TIMEOUT, |_| node.unserved_ranges().first().map(|it| format!("{it:?} is lost"))),
+        );
+        cluster.run_for(100 * MS);
+        assert_eq!(cluster.db(leader).unavailable_ranges(), [].into());
+        cluster.write(leader, from_ref(&lost), "new");
+    });
+}
