@@ -204,7 +204,7 @@ impl TxnDb {
         let (hash, generation) = (key::hash(key), self.peers.generation());
         if self.participant.close_ts_for_key(hash, key, ts).is_some()
             || !self.is_closed(key, ts)
-            || self.peers.generation() != generation
+            || self.is_rerouted_since(generation)
             || !self.is_heard(key)
         {
             return Lookup::Wait;
@@ -255,7 +255,7 @@ impl TxnDb {
                     Box::pin(self.close_remote(&span_of(&Key::copy_from_slice(key)), others, &mut since))
                         .await?
                 }
-                _ if self.peers.generation() == generation => return Ok(()),
+                _ if !self.is_rerouted_since(generation) => return Ok(()),
                 _ => {}
             }
         }
@@ -271,7 +271,7 @@ impl TxnDb {
             commits.retain(|commit| own.is_none_or(|own| !Arc::ptr_eq(commit, own)));
             if commits.is_empty() {
                 match self.is_span_closed(span, others) {
-                    true if self.peers.generation() == generation => return Ok(()),
+                    true if !self.is_rerouted_since(generation) => return Ok(()),
                     true => {}
                     false => Box::pin(self.close_remote(span, others, &mut since)).await?,
                 }

@@ -105,6 +105,10 @@ pub(crate) enum Bug {
     LocksStayBehind,
     /// Nor do the latches of the commits that are writing there.
     LatchesStayBehind,
+    /// A reader does not look for latches again when a range has arrived.
+    ArrivingLatchesMissed,
+    /// A gateway coordinates a commit whose ranges have all gone to the meta leader.
+    RecalledCommitsNotForwarded,
     /// A coordinator queues at all participants at once.
     LatchesAwaitedAtOnce,
     /// A participant shows its part as soon as it is applied.
@@ -130,6 +134,9 @@ pub(crate) enum Bug {
 pub(crate) struct InjectedBug {
     #[cfg(test)]
     bug: parking_lot::Mutex<Option<Bug>>,
+    /// The next thread that comes to a `preemption_point` calls this.
+    #[cfg(test)]
+    preemption: parking_lot::Mutex<Option<Box<dyn FnOnce() + Send>>>,
 }
 
 impl InjectedBug {
@@ -147,5 +154,32 @@ impl InjectedBug {
     #[cfg(test)]
     pub(crate) fn inject(&self, bug: Option<Bug>) {
         *self.bug.lock() = bug;
+    }
+
+    /// A test can stop a thread here with `preempt`.
+    #[inline(always)]
+    pub(crate) fn preemption_point(&self) {
+        #[cfg(test)]
+        {
+            let stop = self.preemption.lock().take();
+            if let Some(stop) = stop {
+                stop();
+            }
+        }
+    }
+
+    /// Runs `work` on another thread up to its first `preemption_point`, then `meanwhile`, and then the rest of `work`.
+    #[cfg(test)]
+    pub(crate) fn preempt<T: Send>(&self, work: impl FnOnce() -> T + Send, meanwhile: impl FnOnce()) -> T {
+        use std::sync::mpsc::sync_channel;
+        let ((stop, stopped), (resume, resumed)) = (sync_channel(1), sync_channel::<()>(1));
+        *self.preemption.lock() = Some(Box::new(move || _ = (stop.send(()), resumed.recv())));
+        std::thread::scope(|scope| {
+            let thread = scope.spawn(|| (work(), self.preemption.lock().take()).0);
+            stopped.recv().expect("the work comes to a preemption point");
+            meanwhile();
+            drop(resume);
+            thread.join().expect("the work does not panic")
+        })
     }
 }

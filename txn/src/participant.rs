@@ -129,7 +129,9 @@ impl Participant {
             return None;
         }
         let large = || self.large.blocker(key, ts).map(|large| large.slot.clone());
-        self.inflight.blocker(hash, key, ts).or_else(large)
+        let commit = self.inflight.blocker(hash, key, ts).or_else(large);
+        self.injected.preemption_point();
+        commit
     }
 
     /// Closes `ts` for the span of a scan; returns the commits that it has to wait for.
@@ -140,6 +142,7 @@ impl Participant {
         }
         let mut commits = self.inflight.blockers_in(span, coverage, ts);
         commits.extend(self.large.blockers_in(span, ts).into_iter().map(|large| large.slot.clone()));
+        self.injected.preemption_point();
         commits
     }
 

@@ -209,7 +209,10 @@ impl Coordinator {
             share.positions.extend(positions);
         }
         // The last range has just been recalled. The commit has to be forwarded, since only the meta leader knows the reserved reads.
-        if db.peers.is_gateway() && shares.keys().all(|epoch| *epoch == 0) {
+        if db.peers.is_gateway()
+            && shares.keys().all(|epoch| *epoch == 0)
+            && !db.participant.injected.has(Bug::RecalledCommitsNotForwarded)
+        {
             return Ok(None);
         }
         shares.values_mut().for_each(|share| share.positions.sort_unstable());

@@ -133,6 +133,12 @@ impl TxnDb {
         Ok(())
     }
 
+    /// Whether a reader has to look for latches again, because the routing table has changed.
+    #[inline]
+    pub(crate) fn is_rerouted_since(&self, generation: u64) -> bool {
+        self.peers.generation() != generation && !self.participant.injected.has(Bug::ArrivingLatchesMissed)
+    }
+
     /// Whether this node's replica needs no word from another node to show a key at `ts`.
     pub(crate) fn is_closed(&self, key: &[u8], ts: Ts) -> bool {
         let is_closed = |range: Arc<Descriptor>| self.has_closed(key::index_prefix(key), &range, ts);
@@ -373,7 +379,7 @@ fn blockers(db: &TxnDb, index: &Span, ts: Ts) -> (Vec<Arc<CommitSlot>>, RangeSet
 }
 
 /// Closes the whole index of a span, in all ranges that are led here and have no stuck commit. `None`: that takes a wait.
-pub(super) fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIndex> {
+pub(crate) fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIndex> {
     let (prefix, index) = index_of(span);
     let (coverage, generation) = (key::coverage(&index), db.peers.generation());
     let (commits, stuck) = blockers(db, &index, ts);
@@ -385,7 +391,7 @@ pub(super) fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIn
         stuck.contains(&range.range) || unmoved.iter().any(|span| range.spans.meets(span))
     };
     let closed = led_here(db, &index).into_iter().filter(|range| !is_stuck(range));
-    if db.peers.generation() != generation {
+    if db.is_rerouted_since(generation) {
         return None;
     }
     let ranges = closed.filter_map(|range| db.applied_in(&range, &index)).collect();

@@ -317,7 +317,7 @@ async fn recall(db: &Arc<TxnDb>, range: RangeId) -> Result<()> {
 
 async fn open_later(db: Arc<TxnDb>, known: Arc<Descriptor>) {
     while !db.backend.is_over() && open(&db, &known).await.is_err() {
-        db.backend.pause(OUTAGE_POLL).await;
+        db.pause_for(&[known.range].into()).await;
     }
     db.peers.unavailable.send_modify(|ranges| _ = ranges.remove(&known.range));
 }

@@ -1,12 +1,13 @@
 //! Transactions on three nodes of the `simulator`: the shipped code from `TxnDb` down to the log, under one seed.
 //!
 //! Each process plays its `role` as the server does, so it is the meta leader or a gateway. A test holds the `cluster` from
-//! outside. It runs single statements there (`commits`, `races`, `locks`, `leases`, `direct`, `moves`, `cost`), or the random `workload` under faults
-//! (`storms`), whose `history` is checked. With five nodes the ranges are `placed`, follow their `policies` and meet `disasters`
+//! outside. It runs single statements there (`commits`, `races`, `recalls`, `marks`, `locks`, `leases`, `direct`, `moves`, `cost`),
+//! or the random `workload` under faults (`storms`), whose `history` is checked.
+//! With five nodes the ranges are `placed`, follow their `policies` and meet `disasters`
 //! and crashes during `replica_moves`. With more nodes they `scale`. Each of the `injected_bugs` must fail one of these.
 //!
-//! Tasks interleave only where they wait, so races between threads are left to `txn/schedules`. Calls that block their thread
-//! for a round trip, such as `LockSession::try_lock`, cannot be simulated.
+//! Tasks interleave only where they wait, so races between threads are left to `recalls` and `txn/schedules`. Calls that block
+//! their thread for a round trip, such as `LockSession::try_lock`, cannot be simulated.
 //!
 //! `make sim` runs many seeds. `PHANTOM_SEED=n` runs one, and with `PHANTOM_TRACE=1` prints every fault and message.
 
@@ -20,11 +21,13 @@ mod history;
 mod injected_bugs;
 mod leases;
 mod locks;
+mod marks;
 mod moves;
 mod outages;
 mod placed;
 mod policies;
 mod races;
+mod recalls;
 mod replica_moves;
 mod role;
 mod scale;

@@ -4,7 +4,7 @@ use super::cluster::Cluster;
 use super::commits::{Fault, fault_at_each_message};
 use super::leases::{Change, read_after};
 use super::workload::Mix;
-use super::{direct, locks, moves, races, run, storms};
+use super::{direct, locks, marks, moves, races, recalls, run, storms};
 use crate::Isolation;
 use crate::injected::Bug;
 
@@ -119,4 +119,31 @@ fn unlocks_not_awaited() {
 #[test]
 fn late_requests_join() {
     caught(Bug::LateRequestsJoin, &["below an earlier one"], races::late_timestamp);
+}
+
+#[test]
+fn arriving_latches_missed() {
+    for reader in recalls::READERS {
+        caught(Bug::ArrivingLatchesMissed, &["an undecided part is read"], |cluster| {
+            recalls::preempted_reader(cluster, reader);
+        });
+    }
+}
+
+#[test]
+fn recalled_commits_not_forwarded() {
+    caught(Bug::RecalledCommitsNotForwarded, &["a reserved read"], recalls::preempted_coordinator);
+}
+
+#[test]
+fn marks_commit_after_their_resolution() {
+    for (bug, fault) in [
+        (Bug::OtherLocksBelieved, marks::Fault::Delay),
+        (Bug::LeasesNotRecalled, marks::Fault::DelayWithLease),
+        (Bug::UnstampedCommitsPassed, marks::Fault::Delay),
+    ] {
+        caught(bug, &["has resolved to false"], |cluster| {
+            marks::resolve_at_each_message(cluster, &[2], marks::Form::Local(2), fault);
+        });
+    }
 }

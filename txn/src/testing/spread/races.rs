@@ -41,7 +41,7 @@ impl Cluster {
     }
 
     /// Runs until so many further envelopes have arrived, or the work has ended.
-    fn run_to_arrival<T>(&mut self, count: u64, work: &Receiver<T>) -> Option<T> {
+    pub(super) fn run_to_arrival<T>(&mut self, count: u64, work: &Receiver<T>) -> Option<T> {
         let (last, until) = (self.world.channels.delivered + count, self.world.now + TIMEOUT);
         while self.world.channels.delivered < last {
             assert!(holds(self.world.step(until)), "work hangs without a fault");
@@ -52,7 +52,7 @@ impl Cluster {
         None
     }
 
-    fn outcome<T>(&mut self, work: &Receiver<T>) -> T {
+    pub(super) fn outcome<T>(&mut self, work: &Receiver<T>) -> T {
         for _ in 0..5 * SECOND / (10 * MS) {
             match work.try_recv() {
                 Ok(outcome) => return outcome,
