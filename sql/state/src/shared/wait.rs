@@ -39,6 +39,20 @@ impl WaitEvent {
         }
     }
 
+    pub fn description(self) -> &'static str {
+        match self {
+            WaitEvent::Admission => "Waiting for admission of a transaction",
+            WaitEvent::Commit => "Waiting for a commit to be synced and replicated",
+            WaitEvent::ClientRead => "Waiting for input from the client",
+            WaitEvent::ClientWrite => "Waiting for the client to take output",
+            WaitEvent::Sleep => "Waiting in pg_sleep",
+            WaitEvent::TableLock => "Waiting for a table lock",
+            WaitEvent::AdvisoryLock => "Waiting for an advisory lock",
+            WaitEvent::RowLock => "Waiting for a row lock",
+            WaitEvent::QueryMemory => "Waiting in the queue of large queries",
+        }
+    }
+
     /// `wait_event_type` and `wait_event`.
     pub fn names(self) -> (&'static str, &'static str) {
         match self {

@@ -12,6 +12,14 @@ use crate::shared::admission::PoolStats;
 use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result};
 
+pub(super) fn wait_events() -> Vec<Row> {
+    let row = |event: WaitEvent| {
+        let (kind, called) = event.names();
+        vec![name(kind), name(called), name(event.description())]
+    };
+    WaitEvent::ALL.map(row).into()
+}
+
 /// All sessions that have published their identity, by process id.
 fn sessions(cx: &CatalogCx<'_>) -> Result<Vec<(i32, Activity)>> {
     let mut sessions = cx.session.sessions.all_activity()?;

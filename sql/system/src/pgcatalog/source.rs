@@ -195,6 +195,7 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_user_mapping", VirtualSource::Empty),
     ("pg_user_mappings", VirtualSource::Empty),
     ("pg_views", VirtualSource::Computed(views::views)),
+    ("pg_wait_events", VirtualSource::Computed(|_| Ok(activity::wait_events()))),
 ];
 
 const INFORMATION_SCHEMA: &[(&str, VirtualSource)] = &[
