@@ -37,11 +37,15 @@ impl NotUpdatable {
             Command::Delete => ("cannot delete from view", "deleting from the view", "DELETE"),
             Command::Merge => ("cannot merge into view", "merging into the view", "MERGE"),
         };
+        let hint = match command {
+            Command::Merge => format!("To enable {doing}, provide an INSTEAD OF trigger for each action."),
+            _ => format!(
+                "To enable {doing}, provide an INSTEAD OF {event} trigger or an unconditional ON {event} DO INSTEAD rule."
+            ),
+        };
         SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, format!("{message} \"{view}\""))
             .with_detail(self.sentence())
-            .with_hint(format!(
-                "To enable {doing}, provide an INSTEAD OF {event} trigger or an unconditional ON {event} DO INSTEAD rule."
-            ))
+            .with_hint(hint)
     }
 }
 

@@ -34,17 +34,18 @@ impl Binder<'_> {
         }
         self.note_use(change);
         let modify = &mut change.modify;
-        let events = [TriggerEvent::Insert, TriggerEvent::Update, TriggerEvent::Delete];
-        if command_of(modify).0 == Command::Merge
-            && events.into_iter().any(|event| view.has_instead_of(event))
-        {
-            return Err(SqlError::not_built("MERGE into a view with INSTEAD OF triggers"));
-        }
-        if view.has_instead_of(command_of(modify).1) {
+        let events = events_of(modify);
+        if events.iter().all(|event| view.has_instead_of(*event)) {
             self.stop_at(modify, view, &descriptor)?;
             return Ok(false);
         }
         let layer = self.layer(view, &descriptor, command_of(modify).0)?;
+        if events.iter().any(|event| view.has_instead_of(*event)) {
+            let message = format!("cannot merge into view \"{}\"", view.name);
+            let detail =
+                "MERGE is not supported for views with INSTEAD OF triggers for some actions but not all.";
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
+        }
         each_action(&mut modify.kind, |kind| self.fill_view_defaults(kind, view))?;
         self.descend(modify, view, &layer, change.inference.as_mut())?;
         let is_checked = change.cascades || view.check_option().is_some();
@@ -243,6 +244,18 @@ pub(super) fn command_of(modify: &Modify) -> (Command, TriggerEvent) {
         ModifyKind::Delete => (Command::Delete, TriggerEvent::Delete),
         ModifyKind::Merge(_) => (Command::Merge, TriggerEvent::Update),
     }
+}
+
+/// The kinds of change that a statement can make.
+fn events_of(modify: &Modify) -> Vec<TriggerEvent> {
+    let ModifyKind::Merge(clauses) = &modify.kind else { return vec![command_of(modify).1] };
+    let events = clauses.iter().filter_map(|clause| match clause.action {
+        MergeAction::Nothing => None,
+        MergeAction::Insert { .. } => Some(TriggerEvent::Insert),
+        MergeAction::Update { .. } => Some(TriggerEvent::Update),
+        MergeAction::Delete => Some(TriggerEvent::Delete),
+    });
+    events.collect()
 }
 
 pub(super) fn is_default(value: &Expr) -> bool {

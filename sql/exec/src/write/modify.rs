@@ -272,8 +272,8 @@ impl ModifyExecutor<'_, '_> {
             }
             ModifyAction::Update { rows, columns, values } => self.update(rows, columns, values).await,
             ModifyAction::Delete { rows } => self.delete(rows).await,
-            ModifyAction::Merge { rows, steps, source } => {
-                Box::pin(self.merge(rows, steps, source.as_ref())).await
+            ModifyAction::Merge { rows, steps, source, view_presence } => {
+                Box::pin(self.merge(rows, steps, source.as_ref(), *view_presence)).await
             }
             ModifyAction::Referential => Err(SqlError::internal("an action without its statement")),
         };

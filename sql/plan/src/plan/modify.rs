@@ -234,6 +234,8 @@ pub enum ModifyAction {
         steps: Vec<MergeStep>,
         /// With WHEN NOT MATCHED BY SOURCE, the query also finds rows of the target alone.
         source: Option<MergeSource>,
+        /// A view's row has no key. This is the position, among the values that come with it, of one that is null without a row.
+        view_presence: Option<usize>,
     },
     /// Rows that the action of a foreign key changes: no statement names them.
     Referential,

@@ -193,7 +193,8 @@ impl ModifyExecutor<'_, '_> {
         self.cx.txn.restart = Restart::Impossible;
         self.note_action(|_| RowAction::Insert);
         if !self.modify.triggers.is_empty() && self.modify.is_instead() {
-            return Box::pin(self.instead(TriggerEvent::Insert, None, Some(values), &[])).await;
+            let source = std::mem::take(&mut self.merge_source);
+            return Box::pin(self.instead(TriggerEvent::Insert, None, Some(values), &source)).await;
         }
         if self.codec().table.partitioned.is_some() {
             values = self.enter_partition(values).await?;

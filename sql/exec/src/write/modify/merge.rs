@@ -15,12 +15,23 @@ impl ModifyExecutor<'_, '_> {
         rows: &TargetRows,
         steps: &[MergeStep],
         source: Option<&MergeSource>,
+        view_presence: Option<usize>,
     ) -> Result<()> {
         let mut targets = Targets::open(self, rows).await?;
         while let Some(batch) = targets.next(self, rows, LockMode::NoKeyUpdate).await? {
             let mut batch = batch.into_iter();
             while let Some(found) = self.next_found(&mut batch).await? {
                 let unmatched = match found {
+                    Found::Keyless(row)
+                        if view_presence.is_some_and(|at| !row[self.codec().width() + at].is_null()) =>
+                    {
+                        if let Some(action) =
+                            self.change_for(steps, self.match_kind(source, &row), &row).await?
+                        {
+                            self.change_matched(rows, action, &Key::default(), row).await?;
+                        }
+                        None
+                    }
                     Found::Keyless(row) => Some(row),
                     Found::Unlocked(key, row) | Found::Locked(key, row) => {
                         self.merge_matched(rows, steps, source, key, row).await?
@@ -41,6 +52,14 @@ impl ModifyExecutor<'_, '_> {
         Ok(())
     }
 
+    /// Whether the source has a match for a row of the target.
+    fn match_kind(&self, source: Option<&MergeSource>, row: &[Datum]) -> MatchKind {
+        let elsewhere = &row[self.codec().width()..];
+        let is_matched =
+            source.is_none_or(|source| source.presence.iter().any(|at| !elsewhere[*at].is_null()));
+        if is_matched { MatchKind::Matched } else { MatchKind::NotMatchedBySource }
+    }
+
     /// Locks the row only if a step changes it, and chooses the step again for a newer version. Gives the source row back
     /// if a concurrent change has taken its match away.
     async fn merge_matched(
@@ -52,10 +71,8 @@ impl ModifyExecutor<'_, '_> {
         mut row: Vec<Datum>,
     ) -> Result<Option<Vec<Datum>>> {
         self.enter_holder(&key).await?;
-        let elsewhere = &row[self.codec().width()..];
-        let is_matched =
-            source.is_none_or(|source| source.presence.iter().any(|at| !elsewhere[*at].is_null()));
-        let mut kind = if is_matched { MatchKind::Matched } else { MatchKind::NotMatchedBySource };
+        let mut kind = self.match_kind(source, &row);
+        let is_matched = kind == MatchKind::Matched;
         let mut unmatched = None;
         let Some(mut action) = self.change_for(steps, kind, &row).await? else { return Ok(None) };
         let deletes = |action: &MergeStepAction| matches!(action, MergeStepAction::Delete);

@@ -351,6 +351,6 @@ pub(super) fn is_plain(modify: &Modify) -> bool {
 }
 
 /// The rows of a view have no keys, and only its query finds them.
-fn is_of_view(modify: &Modify) -> bool {
+pub(super) fn is_of_view(modify: &Modify) -> bool {
     matches!(*modify.table, Descriptor::View(_))
 }

@@ -1,6 +1,6 @@
 //! MERGE: its clauses over the target's row and what the source brings.
 
-use super::by_query::{Elsewhere, over_row};
+use super::by_query::{Elsewhere, TARGET, is_of_view, over_row};
 use super::steps::never_waits;
 use super::{
     ColumnSource, ModifyAction, RowCompiler, RowExprs, TargetRows, is_overridden, position, reject_value,
@@ -56,7 +56,12 @@ impl RowCompiler<'_> {
             }
             _ => None,
         };
-        Ok(ModifyAction::Merge { rows: TargetRows::Query(self.target_query(elsewhere)?), steps, source })
+        let view_presence = match is_of_view(self.modify) {
+            true => self.presence(&FromItem::Range(TARGET), &mut elsewhere)?.pop(),
+            false => None,
+        };
+        let rows = TargetRows::Query(self.target_query(elsewhere)?);
+        Ok(ModifyAction::Merge { rows, steps, source, view_presence })
     }
 
     /// Adds a value for each range of the source that is null only where the range has no row. Returns their positions.
