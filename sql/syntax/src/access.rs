@@ -298,7 +298,11 @@ fn rest_of_grant(
     future: bool,
 ) -> Result<Grant> {
     c.expect(&["on"])?;
-    let targets = if future { Targets::Future(kinds(c)?) } else { targets(c)? };
+    let targets = match future {
+        true if c.take(&["large", "objects"]) => Targets::Future(ObjectKind::LargeObject),
+        true => Targets::Future(kinds(c)?),
+        false => targets(c)?,
+    };
     c.expect(&[if revoke { "from" } else { "to" }])?;
     let grantees = role_names(c)?;
     let option = option || (!revoke && c.take(&["with", "grant", "option"]));

@@ -125,9 +125,8 @@ pub(super) fn explained(error: SqlError, text: &str, range: Range<usize>) -> Sql
     let at =
         tokens.partition_point(|it| offset_of(it.span).is_some_and(|start| range.start + start < offset));
     let word = |at: usize| word_at(&tokens, at);
-    let what = match (word(0), word(at.saturating_sub(1)), word(at), word(at + 1)) {
-        ("alter", "on", "large", "objects") => "a default privilege on large objects",
-        (_, _, "indent", _) | (_, _, "no", "indent") if (0..at).any(|at| word(at) == "xmlserialize") => {
+    let what = match (word(at), word(at + 1)) {
+        ("indent", _) | ("no", "indent") if (0..at).any(|at| word(at) == "xmlserialize") => {
             "INDENT in XMLSERIALIZE"
         }
         _ => return error,

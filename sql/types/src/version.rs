@@ -29,6 +29,8 @@ pub struct Behavior {
     pub has_temporal_keys: bool,
     /// ALL PRIVILEGES on a table includes MAINTAIN.
     pub has_maintain_privilege: bool,
+    /// `pg_default_acl` has the lists for large objects, at which `pg_dump` 15 would fail.
+    pub shows_large_object_defaults: bool,
     /// `pg_auth_members` shows INHERIT and SET.
     pub has_membership_options: bool,
     /// The `attgenerated` of a virtual column. `pg_dump` 15 would take `v` for a default.
@@ -53,7 +55,7 @@ pub struct Behavior {
     pub children_override_generation: bool,
     /// `extract` takes weeks from an interval, and negative quarters from a negative one.
     pub has_weeks_of_intervals: bool,
-    /// Date and time functions fail where a result would wrap around, and interval input allows no stray unit or `ago`.
+    /// Date and time functions fail where a result would wrap around, and input allows no stray unit, `ago` or `epoch`.
     pub checks_datetimes_strictly: bool,
 }
 
@@ -69,6 +71,7 @@ const V15: Behavior = Behavior {
     has_not_null_constraints: false,
     has_temporal_keys: false,
     has_maintain_privilege: false,
+    shows_large_object_defaults: false,
     has_membership_options: false,
     virtual_column_code: 's',
     qualifies_all_columns: true,
@@ -107,6 +110,7 @@ const V18: Behavior = Behavior {
     has_not_null_constraints: true,
     has_temporal_keys: true,
     has_maintain_privilege: true,
+    shows_large_object_defaults: true,
     has_membership_options: true,
     virtual_column_code: 'v',
     qualifies_all_columns: false,

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::Oid;
 use crate::syntax::newer::is_used;
-use crate::words::Privileges;
+use crate::words::{ObjectKind, Privileges};
 use sql_types::version::PostgresVersion;
 use std::sync::LazyLock;
 
@@ -56,6 +56,12 @@ impl Descriptor {
         }
     }
 
+    /// Whether it is a database with default privileges for large objects.
+    pub fn has_large_object_defaults(&self) -> bool {
+        let Descriptor::Database(database) = self else { return false };
+        database.default_acls.iter().any(|it| it.kind == ObjectKind::LargeObject)
+    }
+
     /// Whether it is a table with a NOT NULL constraint that is NOT VALID or NO INHERIT.
     pub fn has_not_null_options(&self) -> bool {
         let Descriptor::Table(table) = self else { return false };
@@ -99,6 +105,7 @@ impl Descriptor {
         has_field
             || self.has_membership_options()
             || self.grants_maintain()
+            || self.has_large_object_defaults()
             || self.has_not_null_options()
             || self.any_expression(|text| is_newer(text, &Bindings::of(text).objects))
             || self.stored_queries().iter().any(|query| is_newer(&query.text, &query.types))

@@ -314,8 +314,9 @@ pub(super) async fn defaults(
         // pg_dump fails on a row of pg_default_acl whose kind it does not know.
         return Err(SqlError::not_built("ALTER DEFAULT PRIVILEGES on sagas"));
     }
-    if kind == ObjectKind::Schema && !schemas.is_empty() {
-        let message = "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS";
+    if matches!(kind, ObjectKind::Schema | ObjectKind::LargeObject) && !schemas.is_empty() {
+        let message =
+            format!("cannot use IN SCHEMA clause when using GRANT/REVOKE ON {}S", kind.word().to_uppercase());
         return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, message));
     }
 

@@ -187,6 +187,9 @@ impl SessionObjects {
                 Datum::Bool(prepared.from_sql),
                 Datum::Int8(uses as i64),
                 Datum::Int8(0),
+                prepared.columns.as_ref().map_or(Datum::Null, |columns| {
+                    Datum::array(Oid::REGTYPE, columns.iter().map(|it| Datum::Oid(it.ty.oid)).collect())
+                }),
             ]
         };
         let statements = self.statements.lock();

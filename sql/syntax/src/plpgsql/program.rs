@@ -311,6 +311,7 @@ pub struct Raise {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Diagnostic {
     RowCount,
+    RoutineOid,
     State,
     Message,
     Detail,

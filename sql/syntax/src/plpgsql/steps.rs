@@ -18,7 +18,8 @@ use sqlparser::tokenizer::Token;
 /// Maximum nesting depth of statements, which bounds stack use during parsing.
 const MAX_NESTING: usize = 500;
 
-const DIAGNOSTICS: [(&str, Diagnostic); 10] = [
+const DIAGNOSTICS: [(&str, Diagnostic); 11] = [
+    ("pg_routine_oid", Diagnostic::RoutineOid),
     ("row_count", Diagnostic::RowCount),
     ("returned_sqlstate", Diagnostic::State),
     ("message_text", Diagnostic::Message),
@@ -229,7 +230,7 @@ impl Compiler<'_> {
                 None => return Err(near(&self.c, "unrecognized GET DIAGNOSTICS item")),
             };
             // The context of the running statement may be requested in both forms.
-            if name != "pg_context" && stacked == (name == "row_count") {
+            if name != "pg_context" && stacked == matches!(name, "row_count" | "pg_routine_oid") {
                 let (name, form) = (name.to_uppercase(), if stacked { "STACKED" } else { "CURRENT" });
                 return Err(wrong(
                     format!("diagnostics item {name} is not allowed in GET {form} DIAGNOSTICS"),

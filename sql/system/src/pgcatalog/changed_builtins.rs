@@ -1,6 +1,6 @@
 //! The rows of built-in objects with the privileges that the database has given them, and `pg_language`.
 
-use super::comment::{PG_PROC, PG_TYPE};
+use super::comment::{PG_LANGUAGE, PG_PROC, PG_TYPE};
 use super::extension::PG_EXTENSION;
 use super::relation::PG_CLASS;
 use super::{CatalogCx, privilege};
@@ -8,8 +8,6 @@ use crate::catalog::builtin::{self, Row};
 use crate::catalog::{BuiltinClass, PLPGSQL_LANGUAGE};
 use crate::types::Datum;
 use crate::{Oid, Result};
-
-const PG_LANGUAGE: Oid = Oid(2612);
 
 pub(crate) fn catalog_of(class: BuiltinClass) -> Oid {
     match class {

@@ -22,6 +22,7 @@ pub(crate) const PG_TABLESPACE: Oid = Oid(1213);
 pub(crate) const PG_TYPE: Oid = Oid(1247);
 pub(crate) const PG_PROC: Oid = Oid(1255);
 pub(crate) const PG_CONSTRAINT: Oid = Oid(2606);
+pub(crate) const PG_LANGUAGE: Oid = Oid(2612);
 pub(crate) const PG_NAMESPACE: Oid = Oid(2615);
 pub(crate) const PG_TRIGGER: Oid = Oid(2620);
 

@@ -67,6 +67,7 @@ pub(super) fn default_acls(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             ObjectKind::Function => 'f',
             ObjectKind::Type => 'T',
             ObjectKind::Schema => 'n',
+            ObjectKind::LargeObject => 'L',
             _ => 'r',
         };
         vec![
@@ -81,7 +82,10 @@ pub(super) fn default_acls(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     for descriptor in cx.catalog.objects() {
         match &**descriptor {
             Descriptor::Database(d) if d.oid == cx.session.database => {
-                rows.extend(d.default_acls.iter().map(|list| row(Oid::NONE, list)));
+                let shows_all = cx.session.behavior().shows_large_object_defaults;
+                let shown =
+                    d.default_acls.iter().filter(|it| shows_all || it.kind != ObjectKind::LargeObject);
+                rows.extend(shown.map(|list| row(Oid::NONE, list)));
             }
             Descriptor::Schema(s) => rows.extend(s.default_acls.iter().map(|list| row(s.oid, list))),
             _ => {}

@@ -74,6 +74,9 @@ pub(super) fn warn_of_incomplete_dump(table: &VirtualTable, cx: &CatalogCx<'_>) 
         "pg_default_acl" if !behavior.has_maintain_privilege => {
             ("the privilege MAINTAIN", |_, it| it.grants_maintain())
         }
+        "pg_init_privs" if !behavior.shows_large_object_defaults => {
+            ("default privileges on large objects", |_, it| it.has_large_object_defaults())
+        }
         _ => return,
     };
     let is_dump = cx.session.settings.get("application_name").is_some_and(|name| name.starts_with("pg_dump"));

@@ -1,11 +1,13 @@
-//! `has_…_privilege` and `pg_has_role`. Every form of one function has the same kernel: the role is
+//! `has_…_privilege`, `pg_get_acl` and `pg_has_role`. Every form of one function has the same kernel: the role is
 //! there or not, role and object are a name or an OID.
 
 use super::definitions::find_relation;
-use super::{SystemContext, Table, text, wrong};
+use super::{SystemContext, Table, int4, oid, text, wrong};
 use crate::bind::system_column_name;
 use crate::catalog::{BuiltinClass, BuiltinDescriptor, Column, Descriptor, virtual_table_by_oid};
-use crate::pgcatalog::privilege::{Wanted, allowed, parse};
+use crate::pgcatalog::comment::{PG_DATABASE, PG_LANGUAGE, PG_NAMESPACE, PG_PROC, PG_TABLESPACE, PG_TYPE};
+use crate::pgcatalog::privilege::{self, Wanted, allowed, parse};
+use crate::pgcatalog::relation::PG_CLASS;
 use crate::privilege::member::{has_privileges_of, is_admin, is_member, is_superuser};
 use crate::privilege::{Object, builtin_acl};
 use crate::registry::Registry;
@@ -85,6 +87,7 @@ pub(super) const TABLE: Table = &[
     ("has_tablespace_privilege_name", tablespace),
     ("has_tablespace_privilege_name_id", tablespace),
     ("has_tablespace_privilege_name_name", tablespace),
+    ("pg_get_acl", get_acl),
     ("pg_has_role_id", has_role),
     ("pg_has_role_id_id", has_role),
     ("pg_has_role_id_name", has_role),
@@ -335,6 +338,36 @@ fn parameter(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         }
     }
     Ok(Datum::Bool(is_superuser(cx.catalog, role)))
+}
+
+/// The privilege list of an object or a column; null if it has none or does not exist.
+fn get_acl(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (class, object, column) = (oid(args, 0)?, oid(args, 1)?, int4(args, 2)?);
+    let descriptor = cx.catalog.get(object);
+    let list = |object: Object<'_>| object.acl.map(<[_]>::to_vec);
+    let own = |kind| descriptor.and_then(|it| Object::of(it)).filter(|it| it.kind == kind).and_then(list);
+    let builtin =
+        |class| cx.catalog.builtin(class, object).as_ref().and_then(Object::of_builtin).and_then(list);
+    let items = match class {
+        PG_CLASS if column != 0 => descriptor
+            .and_then(|it| it.grantable_columns().find(|it| i32::from(it.number) == column && !it.dropped))
+            .and_then(|it| it.acl.clone()),
+        PG_CLASS => object_of(cx, object).filter(|it| it.kind != ObjectKind::Type).and_then(list),
+        PG_DATABASE => own(ObjectKind::Database),
+        PG_LANGUAGE => builtin(BuiltinClass::Language),
+        PG_NAMESPACE => own(ObjectKind::Schema),
+        PG_PROC => own(ObjectKind::Function).or_else(|| builtin(BuiltinClass::Function)),
+        PG_TABLESPACE => own(ObjectKind::Tablespace),
+        PG_TYPE => match cx.catalog.type_descriptor(object) {
+            Some(found) => Object::of(found).filter(|it| it.kind == ObjectKind::Type).and_then(list),
+            None => builtin(BuiltinClass::Type),
+        },
+        _ if virtual_table_by_oid(class).is_some_and(|it| it.name.starts_with("pg_largeobject")) => {
+            return Err(SqlError::not_built("pg_get_acl of a large object"));
+        }
+        _ => None,
+    };
+    Ok(privilege::acl(&cx.names(), items.as_ref()))
 }
 
 fn has_role(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {

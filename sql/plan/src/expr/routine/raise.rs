@@ -132,6 +132,9 @@ impl Machine {
         let text = |text: Option<&str>| (Datum::text(text.unwrap_or_default()), TypeRef::of(Oid::TEXT));
         let value = match item {
             Diagnostic::RowCount => (Datum::Int8(self.row_count as i64), TypeRef::of(Oid::INT8)),
+            Diagnostic::RoutineOid => {
+                (Datum::Oid(env.routine.signature.function.unwrap_or(Oid::NONE)), TypeRef::of(Oid::OID))
+            }
             Diagnostic::State => text(Some(fields()?.code.code())),
             Diagnostic::Message => text(Some(&fields()?.message)),
             Diagnostic::Detail => text(fields()?.detail.as_deref()),

@@ -4,6 +4,7 @@ use super::{bytes, missing, store};
 use crate::access::context::ExecContext;
 use crate::functions::args;
 use crate::pgcatalog::privilege;
+use crate::privilege::default;
 use crate::registry::Registry;
 use crate::types::Datum;
 use crate::words::{ObjectKind, Privileges};
@@ -124,7 +125,8 @@ async fn create(object: Oid, cx: &mut ExecContext<'_>) -> Result<Oid> {
             Some(_) => return Err(duplicate(number)),
         }
     }
-    let new = LargeObject { owner: cx.info.role, acl: None };
+    let acl = default::for_kind(cx.txn.catalog().snapshot(), ObjectKind::LargeObject, cx.info.role, None);
+    let new = LargeObject { owner: cx.info.role, acl };
     store::put(cx, number, &new, "lo_create()")?;
     cx.txn.large_objects.note_made(number);
     Ok(number)

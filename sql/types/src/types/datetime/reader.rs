@@ -142,12 +142,16 @@ struct DateTimeParser<'a> {
 }
 
 impl DateTimeParser<'_> {
+    fn is_strict(&self) -> bool {
+        self.io.fmt.postgres_version.behavior().checks_datetimes_strictly
+    }
+
     /// Takes a field and returns the parts that it gives.
     fn take(&mut self, fields: &[Field], at: usize) -> Result<Parts, Fault> {
         match &fields[at] {
             Field::Time(text) => {
-                if self.wanted == Wanted::Date && self.label.take().is_some_and(|label| label != Label::Time)
-                {
+                let takes_label = self.wanted == Wanted::Date || self.is_strict();
+                if takes_label && self.label.take().is_some_and(|label| label != Label::Time) {
                     return Err(Fault::Format);
                 }
                 self.clock(text)
@@ -247,6 +251,7 @@ impl DateTimeParser<'_> {
                 let parts = self.packed(text, self.given | DATE)?;
                 return if parts == TIME { Ok(parts) } else { Err(Fault::Format) };
             }
+            Label::Unit(unit) if unit != Unit::Julian && self.is_strict() => return Err(Fault::Format),
             Label::Unit(unit) => unit,
         };
         let c = &mut self.civil;
@@ -433,6 +438,7 @@ impl DateTimeParser<'_> {
                 self.east += 3600;
                 SUMMER | SHIFT
             }
+            Word::Label(_) if self.label.is_some() && self.is_strict() => return Err(Fault::Format),
             Word::Label(Label::Time) => {
                 let follows =
                     matches!(fields.get(at + 1), Some(Field::Number(_) | Field::Time(_) | Field::Date(_)));
@@ -502,7 +508,7 @@ impl DateTimeParser<'_> {
                     SpecialTime::Infinity => Meant::Infinity,
                     _ => Meant::NegInfinity,
                 };
-                return Ok(SPECIAL);
+                return Ok(if self.is_strict() { DATE | TIME | ZONE } else { SPECIAL });
             }
         };
         let (year, month, day) = calendar::civil_of_days(local.div_euclid(MICROS_PER_DAY) + days);
@@ -513,7 +519,12 @@ impl DateTimeParser<'_> {
 
     /// Checks and completes the parts.
     fn finish(mut self) -> Result<Reading, Fault> {
-        self.check_date()?;
+        if self.label.is_some() && self.is_strict() {
+            return Err(Fault::Format);
+        }
+        if self.meant == Meant::Fields || !self.is_strict() {
+            self.check_date()?;
+        }
         let c = &mut self.civil;
         match self.half {
             Some(_) if c.hour > 12 => return Err(Fault::Range),
