@@ -476,6 +476,7 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.types).insert((t.schema, name), oid);
                 Arc::make_mut(&mut self.arrays).insert(t.array_oid, oid);
             }
+            Descriptor::Foreign(_) => {}
             Descriptor::EventTrigger(_) => drop(Arc::make_mut(&mut self.event_triggers).insert(name, oid)),
             Descriptor::TextSearchConfiguration(it) => {
                 Arc::make_mut(&mut self.text_search)
@@ -553,6 +554,7 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.types).remove(&(t.schema, name));
                 Arc::make_mut(&mut self.arrays).remove(&t.array_oid);
             }
+            Descriptor::Foreign(_) => {}
             Descriptor::EventTrigger(_) => drop(Arc::make_mut(&mut self.event_triggers).remove(&name)),
             Descriptor::TextSearchConfiguration(_) | Descriptor::TextSearchDictionary(_) => {
                 Arc::make_mut(&mut self.text_search).retain(|_, known| *known != oid);

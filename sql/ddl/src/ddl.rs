@@ -16,6 +16,7 @@
 //! - `rewrite` makes new storage and new indexes of existing rows, `fill` writes them in bulk, `row_value`: new
 //!   values for them; `stored`:
 //!   expressions stored as text, which `volatility` looks at; `respell`, `renamed_type` and `enum_literal` keep their meaning.
+//! - `foreign_data`: foreign-data wrappers, servers and foreign tables.
 //! - `catalog_write`: UPDATE and DELETE on system catalogs.
 //! - `large_object`: what these statements do to large objects.
 //! - `template`: copies of databases; `restore`: databases and tables from backups; `duplicate`: what the two share.
@@ -47,6 +48,7 @@ pub mod event_trigger;
 mod exclusion;
 mod extension;
 mod fill;
+mod foreign_data;
 mod foreign_key;
 mod function;
 mod grant;

@@ -179,7 +179,11 @@ fn table_of<'d>(
             Err(wrong(format!("cannot copy from partitioned table \"{name}\""))
                 .with_hint("Try the COPY (SELECT ...) TO variant."))
         }
-        Descriptor::Table(table) => Ok(Cow::Borrowed(table)),
+        Descriptor::Table(table) if table.foreign.is_some() && !from => {
+            Err(wrong(format!("cannot copy from foreign table \"{name}\""))
+                .with_hint("Try the COPY (SELECT ...) TO variant."))
+        }
+        Descriptor::Table(table) => cx.catalog.require_local_rows(table).map(|()| Cow::Borrowed(table)),
         Descriptor::View(view) if from && view.has_instead_of(TriggerEvent::Insert) => {
             Ok(Cow::Owned(view.as_table()))
         }

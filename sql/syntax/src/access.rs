@@ -343,8 +343,13 @@ fn targets(c: &mut Cursor<'_>) -> Result<Targets> {
             let names = c.list(Cursor::number)?.into_iter().map(|number| vec![number]).collect();
             return Ok(Targets::Named { kind: ObjectKind::LargeObject, names });
         }
-        (Some("foreign"), Some("data" | "server")) => {
-            return Err(SqlError::not_built("GRANT on this kind of object"));
+        (Some("foreign"), Some("data")) => {
+            c.expect(&["foreign", "data", "wrapper"])?;
+            return Ok(Targets::Named { kind: ObjectKind::ForeignDataWrapper, names: names(c)? });
+        }
+        (Some("foreign"), Some("server")) => {
+            c.at += 2;
+            return Ok(Targets::Named { kind: ObjectKind::ForeignServer, names: names(c)? });
         }
         (Some("parameter"), behind) if !is_table(c, behind) => {
             return Err(SqlError::not_built("GRANT on a parameter"));

@@ -7,7 +7,7 @@
 //! - `function`: functions, DO; `trigger`, `event_trigger`; `options`: function attributes.
 //! - `parameters`: aggregates, collations, range types. `cast`, `operator`, `operator_family`, `text_search`.
 //! - `policy`: policies of tables, `rule`: rules, `statistics`: extended statistics. `saga`: sagas.
-//! - `schema`: a schema with its first objects. `tablespace`: tablespaces.
+//! - `schema`: a schema with its first objects. `tablespace`: tablespaces. `foreign`: foreign-data wrappers and servers.
 //! - `absent`: kinds of objects that users cannot create.
 //! - here: DROP, COMMENT, REINDEX, REFRESH, and what all parsers share.
 
@@ -16,6 +16,7 @@ mod alter;
 mod cast;
 mod create;
 mod event_trigger;
+mod foreign;
 mod function;
 mod operator;
 mod operator_family;
@@ -45,6 +46,7 @@ pub use absent::{AbsentKind, DropAbsent};
 pub use cast::{CastBy, CreateCast};
 pub(super) use create::select_into;
 pub use event_trigger::CreateEventTrigger;
+pub use foreign::{CreateForeign, OptionChange, ServerClause};
 pub use function::{
     Argument, ArgumentMode, CreateFunction, FunctionBody, Returned, RoutineAction, RoutineKind, RoutineName,
 };
@@ -73,6 +75,7 @@ pub enum DdlStatement {
     },
     Restore(super::backup::Restore),
     CreateTablespace(CreateTablespace),
+    CreateForeign(CreateForeign),
     CreateView(CreateView),
     CreateTable(CreateTable),
     CreateTableAs(CreateTableAs),
@@ -250,6 +253,9 @@ pub enum ObjectKind {
     TextSearchDictionary,
     Saga,
     Tablespace,
+    ForeignDataWrapper,
+    ForeignServer,
+    ForeignTable,
 }
 
 impl ObjectKind {
@@ -275,6 +281,9 @@ impl ObjectKind {
             ObjectKind::TextSearchDictionary => "TEXT SEARCH DICTIONARY",
             ObjectKind::Saga => "SAGA",
             ObjectKind::Tablespace => "TABLESPACE",
+            ObjectKind::ForeignDataWrapper => "FOREIGN DATA WRAPPER",
+            ObjectKind::ForeignServer => "SERVER",
+            ObjectKind::ForeignTable => "FOREIGN TABLE",
         }
     }
 
@@ -299,6 +308,9 @@ impl ObjectKind {
             ObjectKind::TextSearchDictionary => "text search dictionary",
             ObjectKind::Saga => "saga",
             ObjectKind::Tablespace => "tablespace",
+            ObjectKind::ForeignDataWrapper => "foreign-data wrapper",
+            ObjectKind::ForeignServer => "server",
+            ObjectKind::ForeignTable => "foreign table",
         }
     }
 }
@@ -540,6 +552,7 @@ pub enum AlterAction {
         change: MappingChange,
     },
     DictionaryOptions(DictionaryOptions),
+    ForeignOptions(Vec<OptionChange>),
     RenameValue {
         label: String,
         to: String,
@@ -602,7 +615,10 @@ pub(super) fn statement(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
 
 /// The kind of object that is named next.
 fn kind(c: &mut Cursor<'_>) -> Option<ObjectKind> {
-    const WORDS: [(&[&str], ObjectKind); 19] = [
+    const WORDS: [(&[&str], ObjectKind); 22] = [
+        (&["foreign", "data", "wrapper"], ObjectKind::ForeignDataWrapper),
+        (&["foreign", "table"], ObjectKind::ForeignTable),
+        (&["server"], ObjectKind::ForeignServer),
         (&["text", "search", "configuration"], ObjectKind::TextSearchConfiguration),
         (&["text", "search", "dictionary"], ObjectKind::TextSearchDictionary),
         (&["event", "trigger"], ObjectKind::EventTrigger),

@@ -6,7 +6,7 @@
 //!
 //! - `source`: where each relation of `catalog::builtin` gets its rows; `cache`: cached rows, with indexes.
 //! - a file for each group of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
-//!   `aggregate`, `cast`, `collation`, `operator`, `operator_family`, `rewrite`, `changed_builtins`,
+//!   `aggregate`, `cast`, `collation`, `operator`, `operator_family`, `rewrite`, `changed_builtins`, `foreign_data`,
 //!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `event_trigger`, `policy`, `extension`, `partition`, `database`, `sequence`, `text_search` with `token_type`, `comment`; the
 //!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `cluster`.
 //! - `versions`: the columns that came after PostgreSQL 15.
@@ -33,6 +33,7 @@ pub mod depend;
 pub(crate) mod event_trigger;
 pub mod expression;
 pub mod extension;
+pub(crate) mod foreign_data;
 pub mod group_statistics;
 pub mod index;
 pub(crate) mod information_schema;

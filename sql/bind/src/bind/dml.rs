@@ -81,7 +81,7 @@ impl Binder<'_> {
                 SqlState::WRONG_OBJECT_TYPE,
                 format!("cannot change materialized view \"{}\"", table.name),
             )),
-            Descriptor::Table(_) => Ok(descriptor),
+            Descriptor::Table(table) => self.catalog.require_local_rows(table).map(|()| descriptor.clone()),
 
             Descriptor::View(view) => Ok(Arc::new(Descriptor::Table(view.as_table()))),
             Descriptor::Composite(ty) => {

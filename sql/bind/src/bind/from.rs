@@ -177,9 +177,9 @@ impl Binder<'_> {
         }
     }
 
-    /// Fails with 55000 for an unpopulated materialized view. A new view may still refer to it.
+    /// Fails with 55000 for an unpopulated materialized view or a foreign table. A new view may still refer to it.
     fn reject_unpopulated(&self, table: &TableDescriptor) -> Result<()> {
-        let is_empty = table.materialized.as_ref().is_some_and(|m| !m.populated);
+        let is_empty = table.foreign.is_some() || table.materialized.as_ref().is_some_and(|m| !m.populated);
         if !is_empty
             || self.as_written
             || self.is_unread
@@ -187,6 +187,7 @@ impl Binder<'_> {
         {
             return Ok(());
         }
+        self.catalog.require_local_rows(table)?;
         let message = format!("materialized view \"{}\" has not been populated", table.name);
         Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
             .with_hint("Use the REFRESH MATERIALIZED VIEW command."))

@@ -83,9 +83,9 @@ impl Layer {
             FromKind::Subquery { query, .. } => query.view.clone(),
             other => other.table().cloned(),
         };
-        let is_materialized =
-            |base: &Arc<Descriptor>| matches!(&**base, Descriptor::Table(t) if t.materialized.is_some());
-        let Some(base) = base.filter(|base| !is_materialized(base)) else {
+        let is_read_only =
+            |base: &Arc<Descriptor>| matches!(&**base, Descriptor::Table(t) if !t.is_base_table());
+        let Some(base) = base.filter(|base| !is_read_only(base)) else {
             return Ok(Err(NotUpdatable(NOT_ONE_RELATION)));
         };
         let mut read = BTreeSet::new();

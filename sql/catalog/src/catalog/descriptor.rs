@@ -13,6 +13,7 @@ mod column;
 mod constraint;
 mod event_trigger;
 mod extension;
+mod foreign;
 mod function;
 mod index;
 mod operator;
@@ -40,6 +41,7 @@ pub use column::*;
 pub use constraint::*;
 pub use event_trigger::*;
 pub use extension::*;
+pub use foreign::*;
 pub use function::*;
 pub use index::*;
 pub use operator::*;
@@ -84,6 +86,7 @@ pub enum Descriptor {
     TextSearchDictionary(TextSearchDictionary),
     TextSearchConfiguration(TextSearchConfiguration),
     EventTrigger(EventTriggerDescriptor),
+    Foreign(ForeignDescriptor),
     Operator(OperatorDescriptor),
     OperatorFamily(OperatorFamilyDescriptor),
     Rule(RuleDescriptor),
@@ -123,6 +126,7 @@ impl Descriptor {
             Descriptor::OperatorFamily(d) => d.oid,
             Descriptor::TextSearchConfiguration(d) => d.oid,
             Descriptor::EventTrigger(d) => d.oid,
+            Descriptor::Foreign(d) => d.oid,
             Descriptor::Operator(d) => d.oid,
             Descriptor::Rule(d) => d.oid,
             Descriptor::ShadowTable(d) => d.oid,
@@ -149,6 +153,7 @@ impl Descriptor {
             Descriptor::OperatorFamily(d) => d.database,
             Descriptor::TextSearchConfiguration(d) => d.database,
             Descriptor::EventTrigger(d) => d.database,
+            Descriptor::Foreign(d) => d.database,
             Descriptor::Operator(d) => d.database,
             Descriptor::Rule(d) => d.database,
             Descriptor::ShadowTable(d) => d.table.database,
@@ -175,6 +180,7 @@ impl Descriptor {
             Descriptor::OperatorFamily(d) => d.database = database,
             Descriptor::TextSearchConfiguration(d) => d.database = database,
             Descriptor::EventTrigger(d) => d.database = database,
+            Descriptor::Foreign(d) => d.database = database,
             Descriptor::Operator(d) => d.database = database,
             Descriptor::Rule(d) => d.database = database,
             Descriptor::ShadowTable(d) => d.table.database = database,
@@ -203,7 +209,7 @@ impl Descriptor {
             Descriptor::TextSearchDictionary(d) => Some(d.schema),
             Descriptor::OperatorFamily(d) => Some(d.schema),
             Descriptor::TextSearchConfiguration(d) => Some(d.schema),
-            Descriptor::EventTrigger(_) | Descriptor::Rule(_) => None,
+            Descriptor::Foreign(_) | Descriptor::EventTrigger(_) | Descriptor::Rule(_) => None,
             Descriptor::Operator(d) => Some(d.schema),
         }
     }
@@ -231,6 +237,7 @@ impl Descriptor {
             | Descriptor::Extension(_)
             | Descriptor::Builtin(_)
             | Descriptor::EventTrigger(_)
+            | Descriptor::Foreign(_)
             | Descriptor::Rule(_) => None,
         }
     }
@@ -254,6 +261,7 @@ impl Descriptor {
             Descriptor::OperatorFamily(d) => Some(&mut d.owner),
             Descriptor::TextSearchConfiguration(d) => Some(&mut d.owner),
             Descriptor::EventTrigger(d) => Some(&mut d.owner),
+            Descriptor::Foreign(d) => Some(&mut d.owner),
             Descriptor::Operator(d) => Some(&mut d.owner),
             Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::Rule(_) | Descriptor::ShadowTable(_) => {
                 None
@@ -274,6 +282,7 @@ impl Descriptor {
             Descriptor::Composite(d) => Some(&mut d.acl),
             Descriptor::Function(d) => Some(&mut d.acl),
             Descriptor::Saga(d) => Some(&mut d.acl),
+            Descriptor::Foreign(d) => Some(&mut d.acl),
             Descriptor::Builtin(d) => Some(&mut d.acl),
             Descriptor::Index(_)
             | Descriptor::Role(_)
@@ -338,6 +347,7 @@ impl Descriptor {
             Descriptor::OperatorFamily(d) => &d.name,
             Descriptor::TextSearchConfiguration(d) => &d.name,
             Descriptor::EventTrigger(d) => &d.name,
+            Descriptor::Foreign(d) => &d.name,
             Descriptor::Operator(d) => &d.name,
             Descriptor::Rule(d) => &d.name,
             Descriptor::ShadowTable(d) => &d.table.name,

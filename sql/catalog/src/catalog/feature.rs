@@ -143,6 +143,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { name: "rules", is_in: |object, _| matches!(object, Descriptor::Rule(_)) },
     Feature { name: "operators", is_in: |object, _| matches!(object, Descriptor::Operator(_)) },
     Feature { name: "operator-families", is_in: |object, _| matches!(object, Descriptor::OperatorFamily(_)) },
+    Feature { name: "foreign-data", is_in: |object, _| matches!(object, Descriptor::Foreign(_)) },
     Feature { name: "event-triggers", is_in: |object, _| matches!(object, Descriptor::EventTrigger(_)) },
     Feature {
         name: "text-search-objects",
@@ -435,6 +436,8 @@ mod tests {
             fields::<FamilyMember>(),
             fields::<RuleDescriptor>(),
             fields::<EventTriggerDescriptor>(),
+            fields::<ForeignDescriptor>(),
+            fields::<ForeignTable>(),
             fields::<TextSearchConfiguration>(),
             fields::<TextSearchDictionary>(),
             fields::<BuiltinDescriptor>(),

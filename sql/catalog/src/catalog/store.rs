@@ -372,6 +372,7 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
         Descriptor::Builtin(d) => ("builtin", d.object),
         Descriptor::TextSearchConfiguration(d) => ("text search configuration", d.schema),
         Descriptor::TextSearchDictionary(d) => ("text search dictionary", d.schema),
+        Descriptor::Foreign(d) => (if d.wrapper.is_some() { "server" } else { "wrapper" }, Oid::NONE),
         Descriptor::EventTrigger(_) => ("event trigger", Oid::NONE),
         Descriptor::Rule(d) => ("rule", d.relation),
         Descriptor::OperatorFamily(d) => {

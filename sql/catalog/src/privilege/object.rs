@@ -3,8 +3,8 @@
 use super::member::{self, MembershipKind, READ_ALL_DATA, WRITE_ALL_DATA, roles_of};
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::catalog::{
-    AclItem, BuiltinClass, BuiltinDescriptor, CatalogSnapshot, Column, Descriptor, FunctionDescriptor,
-    RoleDescriptor, SagaDescriptor, SequenceDescriptor, TableDescriptor,
+    AclItem, BuiltinClass, BuiltinDescriptor, CatalogSnapshot, Column, Descriptor, ForeignDescriptor,
+    FunctionDescriptor, RoleDescriptor, SagaDescriptor, SequenceDescriptor, TableDescriptor,
 };
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -43,6 +43,7 @@ impl<'a> Object<'a> {
             Descriptor::Type(d) => (ObjectKind::Type, d.owner, &d.acl),
             Descriptor::Composite(d) => (ObjectKind::Type, d.owner, &d.acl),
             Descriptor::Function(d) => return Some(Object::function(d)),
+            Descriptor::Foreign(d) => return Some(Object::foreign(d)),
             Descriptor::Saga(d) => return Some(Object::saga(d)),
             Descriptor::Builtin(d) => return Object::of_builtin(d),
             Descriptor::Index(_)
@@ -79,6 +80,10 @@ impl<'a> Object<'a> {
             Some(own) => Object::new(ObjectKind::Tablespace, own.owner, own.acl.as_deref()),
             None => Object::builtin(ObjectKind::Tablespace),
         }
+    }
+
+    pub fn foreign(object: &'a ForeignDescriptor) -> Object<'a> {
+        Object::new(object.kind(), object.owner, object.acl.as_deref())
     }
 
     pub fn saga(saga: &'a SagaDescriptor) -> Object<'a> {
@@ -201,6 +206,7 @@ pub fn denied(kind: ObjectKind, name: &str) -> SqlError {
 pub(crate) fn denied_relation(relation: &Descriptor) -> SqlError {
     let word = match relation {
         Descriptor::Table(table) if table.materialized.is_some() => "materialized view",
+        Descriptor::Table(table) if table.foreign.is_some() => "foreign table",
         other => Object::of(other).map_or("relation", |object| object.kind.word()),
     };
     let message = format!("permission denied for {word} {}", relation.name());

@@ -6,6 +6,7 @@ use crate::catalog::builtin::{self, Row};
 use crate::catalog::virtual_table;
 use crate::syntax::ddl::DropAbsent;
 use crate::types::Datum;
+use crate::words::ObjectKind;
 use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
@@ -27,8 +28,9 @@ fn why_missing(drop: &DropAbsent, name: &ObjectName, cx: &ExecContext<'_>) -> Re
     let (schema, last) = names::qualified(parts(name)?, cx)?;
     schema.map(|schema| names::schema_named(&schema, cx)).transpose()?;
     let (word, shown) = (drop.kind.word, display(name));
-    if word == "foreign table" && names::find(name, cx)?.is_some() {
-        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{last}\" is not a foreign table")));
+    if word == "server" && cx.txn.catalog().snapshot().foreign_named(ObjectKind::ForeignServer, &last).is_ok()
+    {
+        return Ok(undefined(format!("user mapping does not exist for server \"{shown}\"")));
     }
     if drop.kind.catalog.is_some_and(|catalog| has(catalog, &last, cx)) {
         return Err(SqlError::not_built(format!("dropping a built-in {word}")));

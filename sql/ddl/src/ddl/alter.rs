@@ -119,6 +119,7 @@ fn reject_kind(kind: ObjectKind, found: &Descriptor) -> Result<()> {
         ObjectKind::View => matches!(found, Descriptor::View(_)),
         ObjectKind::Index => matches!(found, Descriptor::Index(_)),
         ObjectKind::Sequence => matches!(found, Descriptor::Sequence(_)),
+        ObjectKind::ForeignTable => found.foreign_parent().is_some(),
         ObjectKind::MaterializedView => {
             matches!(found, Descriptor::Table(table) if table.materialized.is_some())
         }
@@ -210,6 +211,12 @@ async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_
         AlterAction::ResetOptions(names) => {
             reset_options(&mut table.options, names);
             return change::annotate(cx, Descriptor::Table(table)).await;
+        }
+        AlterAction::ForeignOptions(changes) if table.foreign.is_some() => {
+            table
+                .foreign
+                .iter_mut()
+                .try_for_each(|it| super::foreign_data::change_options(&mut it.options, changes))?;
         }
         AlterAction::OfType(of) => return typed::alter(cx, table, of.as_ref()).await,
         AlterAction::Inherit(parent) => return inherit::add(cx, table, parent).await,

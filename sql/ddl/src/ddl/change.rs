@@ -27,6 +27,7 @@ pub(super) async fn create(cx: &mut ExecContext<'_>, mut descriptor: Descriptor)
 
 /// As `create`, with the privileges that it has.
 pub(super) async fn add(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Result<()> {
+    super::foreign_data::check(&descriptor, cx.txn.catalog().snapshot())?;
     let name = Key::from(name_key(&descriptor)?);
     let key = Key::from(descriptor_key(descriptor.database(), descriptor.oid()));
     lock(cx, &name, LockMode::Update).await?;
@@ -114,6 +115,7 @@ pub(super) async fn annotate(cx: &mut ExecContext<'_>, descriptor: Descriptor) -
 
 /// `mode` is for tables and views.
 async fn write_under(cx: &mut ExecContext<'_>, descriptor: Descriptor, mode: TableMode) -> Result<()> {
+    super::foreign_data::check(&descriptor, cx.txn.catalog().snapshot())?;
     match &descriptor {
         Descriptor::Table(table) => {
             lock_table(cx, table, mode).await?;
@@ -370,6 +372,7 @@ pub(super) fn taken(descriptor: &Descriptor) -> SqlError {
         Descriptor::TextSearchConfiguration(_) => (SqlState::DUPLICATE_OBJECT, "text search configuration"),
         Descriptor::TextSearchDictionary(_) => (SqlState::DUPLICATE_OBJECT, "text search dictionary"),
         Descriptor::Rule(_) => (SqlState::DUPLICATE_OBJECT, "rule"),
+        Descriptor::Foreign(it) => (SqlState::DUPLICATE_OBJECT, it.word()),
         Descriptor::EventTrigger(_) => (SqlState::DUPLICATE_OBJECT, "event trigger"),
         Descriptor::OperatorFamily(it) => {
             let (kind, method) = (it.kind().word(), it.method.name());

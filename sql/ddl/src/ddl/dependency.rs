@@ -265,6 +265,10 @@ fn dependents(
             Some(Descriptor::TextSearchDictionary(_)) => {
                 of_text_search(catalog, |used| used == oid, &mut add)
             }
+            Some(Descriptor::Foreign(_)) => {
+                let users = catalog.objects().filter(|it| it.foreign_parent() == Some(oid));
+                users.for_each(|it| add(Object::Whole(it.oid()), DependencyKind::Use));
+            }
             Some(Descriptor::Collation(_)) => of_collation(catalog, oid, &mut add),
             Some(Descriptor::Function(_)) => {
                 of_trigger_functions(catalog, |function| function == oid, &mut add);

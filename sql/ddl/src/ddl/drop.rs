@@ -116,6 +116,9 @@ fn missing(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> SqlErro
         | ObjectKind::Index
         | ObjectKind::Extension
         | ObjectKind::EventTrigger
+        | ObjectKind::ForeignDataWrapper
+        | ObjectKind::ForeignServer
+        | ObjectKind::ForeignTable
         | ObjectKind::TextSearchConfiguration
         | ObjectKind::TextSearchDictionary
         | ObjectKind::Saga => SqlState::UNDEFINED_OBJECT,
@@ -134,6 +137,12 @@ pub(super) fn lookup(
     match kind {
         ObjectKind::Schema => Ok(catalog.schema(&last()?).and_then(|oid| catalog.get(oid)).cloned()),
         ObjectKind::Extension => Ok(catalog.extension(&last()?).and_then(|it| catalog.get(it.oid)).cloned()),
+        ObjectKind::ForeignDataWrapper | ObjectKind::ForeignServer => {
+            Ok(super::foreign_data::named(kind, name, catalog)
+                .ok()
+                .and_then(|it| catalog.get(it.oid))
+                .cloned())
+        }
         ObjectKind::EventTrigger => {
             Ok(super::event_trigger::named(name, cx).and_then(|it| catalog.get(it.oid)).cloned())
         }
@@ -168,6 +177,9 @@ pub(super) fn of_kind(kind: ObjectKind, found: Arc<Descriptor>) -> Result<Arc<De
 fn kind_of(descriptor: &Descriptor) -> ObjectKind {
     match descriptor {
         Descriptor::Table(table) if table.materialized.is_some() => ObjectKind::MaterializedView,
+        Descriptor::Table(table) if table.foreign.is_some() => ObjectKind::ForeignTable,
+        Descriptor::Foreign(it) if it.wrapper.is_some() => ObjectKind::ForeignServer,
+        Descriptor::Foreign(_) => ObjectKind::ForeignDataWrapper,
         // No name finds a rule without its relation.
         Descriptor::Table(_) | Descriptor::ShadowTable(_) | Descriptor::Rule(_) => ObjectKind::Table,
         Descriptor::Index(_) => ObjectKind::Index,
@@ -259,6 +271,7 @@ pub(super) fn owner_of(object: &Descriptor, catalog: &CatalogSnapshot) -> Oid {
         Descriptor::TextSearchDictionary(d) => d.owner,
         Descriptor::TextSearchConfiguration(d) => d.owner,
         Descriptor::EventTrigger(d) => d.owner,
+        Descriptor::Foreign(d) => d.owner,
         Descriptor::Operator(d) => d.owner,
         Descriptor::OperatorFamily(d) => d.owner,
         Descriptor::Index(d) => catalog.table(d.table).map_or(Oid::NONE, |t| t.owner),

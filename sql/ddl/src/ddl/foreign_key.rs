@@ -170,7 +170,7 @@ fn on_partitioned(table: &TableDescriptor, parent: &TableDescriptor, only: bool)
 
 /// Rejects a referenced table whose rows are removed without foreign key checks: those of a materialized view, or of a session.
 fn reject_fleeting(table: &TableDescriptor, parent: &TableDescriptor) -> Result<()> {
-    if parent.materialized.is_some() {
+    if !parent.is_base_table() {
         let message = format!("referenced relation \"{}\" is not a table", parent.name);
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
     }

@@ -148,6 +148,9 @@ pub(super) async fn reassign(names: &[RoleName], to: &RoleName, cx: &mut ExecCon
         if is_owned {
             replace_owner(&mut object, new);
         }
+        if let Descriptor::Foreign(foreign) = &object {
+            super::foreign_data::check_owner(foreign, new, cx)?;
+        }
         if let Descriptor::EventTrigger(trigger) = &object {
             super::event_trigger::require_superuser(trigger, cx)?;
         }
@@ -297,7 +300,7 @@ fn ties(object: &Descriptor, role: Oid, catalog: &CatalogSnapshot, session: &Ses
         _ => names.relation_shown(object.oid()),
     };
     let name = name.unwrap_or_else(|| object.name().to_owned());
-    let shown = format!("{} {name}", found.kind.word());
+    let shown = format!("{} {name}", object.as_foreign().map_or(found.kind.word(), |it| it.word()));
     let is_named = |items: &[AclItem]| items.iter().any(|i| i.grantee == role || i.grantor == role);
     if found.owner == role {
         lines.push(format!("owner of {shown}"));

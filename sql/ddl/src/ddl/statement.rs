@@ -6,9 +6,9 @@ use super::role::{self, drop_roles};
 use super::types::{self, create_domain, create_enum};
 use super::{
     absent, aggregate, alter, cast, cluster, collation, comment, composite, create_as, database,
-    event_trigger, extension, function, grant, index, language, large_object, operator, policy, range,
-    restore, routine, rule, saga, schema, sequence, setting, statistics, table, tablespace, text_search,
-    trigger, truncate, view,
+    event_trigger, extension, foreign_data, function, grant, index, language, large_object, operator, policy,
+    range, restore, routine, rule, saga, schema, sequence, setting, statistics, table, tablespace,
+    text_search, trigger, truncate, view,
 };
 use crate::access::{ExecContext, Steps};
 use crate::plan::DdlPlan;
@@ -105,7 +105,10 @@ async fn read_by_us(definition: &DdlStatement, cx: &mut ExecContext<'_>) -> Resu
         DdlStatement::Restore(what) => Box::pin(restore::run(what, cx)).await?,
         DdlStatement::CreateView(create) => view::create(create, cx).await.map(|()| "CREATE VIEW")?,
         DdlStatement::CreateTable(create) => {
-            Box::pin(table::create(create, cx)).await.map(|()| "CREATE TABLE")?
+            Box::pin(table::create(create, cx)).await.map(|()| create.tag())?
+        }
+        DdlStatement::CreateForeign(create) => {
+            Box::pin(foreign_data::create(create, cx)).await.map(|()| create.tag())?
         }
         DdlStatement::CreateTableAs(create) => {
             return create_as::create(create, Default::default(), &[], cx).await;
@@ -256,6 +259,9 @@ async fn alter_object(
         ObjectKind::Tablespace => tablespace::alter(name, first?, cx).await,
         ObjectKind::Saga => saga::alter(name, if_exists, first?, cx).await,
         ObjectKind::Collation => collation::alter(name, first?, cx).await,
+        ObjectKind::ForeignDataWrapper | ObjectKind::ForeignServer => {
+            Box::pin(foreign_data::alter(kind, name, first?, cx)).await
+        }
         ObjectKind::EventTrigger => event_trigger::alter(name, first?, cx).await,
         ObjectKind::TextSearchConfiguration | ObjectKind::TextSearchDictionary => {
             text_search::alter(kind, name, first?, cx).await

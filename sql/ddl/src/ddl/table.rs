@@ -31,7 +31,12 @@ pub(super) async fn create(create: &CreateTable, cx: &mut ExecContext<'_>) -> Re
     let Definition { mut table, constraints, sequences, .. } = definition;
     (0..table.columns.len()).try_for_each(|at| settle_generated(&mut table, at, cx))?;
     set_layout(&mut table);
-    assign::new_table(cx, &mut table, create.tablespace.as_deref()).await?;
+    match &create.server {
+        Some(server) => {
+            table.foreign = Some(Box::pin(super::foreign_data::new_table(create, server, cx)).await?)
+        }
+        None => assign::new_table(cx, &mut table, create.tablespace.as_deref()).await?,
+    }
     let (oid, parent) = (table.oid, table.partition.as_ref().map(|partition| partition.of));
     change::create(cx, Descriptor::Table(table)).await?;
     for sequence in sequences {

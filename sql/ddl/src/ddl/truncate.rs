@@ -68,6 +68,7 @@ impl Emptied {
 
 /// The privilege on a table is that on all below it.
 fn reject_table(cx: &ExecContext<'_>, table: &TableDescriptor, only: bool) -> Result<()> {
+    cx.txn.catalog().snapshot().require_local_rows(table)?;
     if table.materialized.is_some() {
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not a table", table.name)));
     }

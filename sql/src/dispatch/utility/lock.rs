@@ -71,7 +71,7 @@ fn beneath(
         for relation in view.query.relations.iter().filter_map(|relation| catalog.get(relation.oid)) {
             match &**relation {
                 Descriptor::View(inner) => open.extend(seen.insert(inner.oid).then_some(inner)),
-                Descriptor::Table(table) if table.materialized.is_none() => {
+                Descriptor::Table(table) if table.is_base_table() => {
                     all.extend(catalog.partition_tree(table.oid).into_iter().cloned());
                 }
                 _ => continue,

@@ -15,19 +15,16 @@ pub struct AbsentKind {
     pub catalog: Option<&'static str>,
 }
 
-const KINDS: [AbsentKind; 12] = [
+const KINDS: [AbsentKind; 9] = [
     kind(&["access", "method"], "access method", Some("pg_am")),
     kind(&["conversion"], "conversion", Some("pg_conversion")),
-    kind(&["foreign", "data", "wrapper"], "foreign-data wrapper", None),
-    kind(&["foreign", "table"], "foreign table", None),
     kind(&["language"], "language", Some("pg_language")),
     kind(&["publication"], "publication", None),
-    kind(&["server"], "server", None),
     kind(&["subscription"], "subscription", None),
     kind(&["text", "search", "parser"], "text search parser", Some("pg_ts_parser")),
     kind(&["text", "search", "template"], "text search template", Some("pg_ts_template")),
     kind(&["transform"], "transform for language", None),
-    // What is missing is its server.
+    // It is named by its server.
     kind(&["user", "mapping"], "server", None),
 ];
 

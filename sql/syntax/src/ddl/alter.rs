@@ -96,6 +96,12 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
             ObjectKind::Extension if c.take(&["drop"]) => {
                 vec![AlterAction::DropMember(Box::new(super::named_object(c, "ALTER EXTENSION DROP")?))]
             }
+            ObjectKind::ForeignDataWrapper | ObjectKind::ForeignServer => vec![super::foreign::action(c)?],
+            ObjectKind::ForeignTable => {
+                c.list(
+                    |c| if c.word() == Some("options") { super::foreign::action(c) } else { table_action(c) },
+                )?
+            }
             ObjectKind::EventTrigger => vec![super::event_trigger::action(c)?],
             ObjectKind::TextSearchConfiguration => vec![super::text_search::configuration_action(c)?],
             ObjectKind::TextSearchDictionary => vec![super::text_search::dictionary_action(c)?],

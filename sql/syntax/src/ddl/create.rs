@@ -33,7 +33,9 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         }
         Some("table" | "sequence") => or_replace,
         Some("function" | "procedure" | "trigger" | "rule" | "saga" | "aggregate") => temporary,
-        Some("extension" | "cast" | "collation" | "operator" | "event" | "text") => or_replace || temporary,
+        Some("extension" | "cast" | "collation" | "operator" | "event" | "text" | "foreign" | "server") => {
+            or_replace || temporary
+        }
         _ => false,
     };
     if misplaced {
@@ -54,6 +56,12 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         Some(DdlStatement::CreateTableAs(CreateTableAs { temporary, unlogged, ..table_as(c)? }))
     } else if c.take(&["table"]) {
         Some(table::table(c, temporary, unlogged)?)
+    } else if c.take(&["foreign", "table"]) {
+        Some(table::foreign_table(c)?)
+    } else if c.take(&["foreign", "data", "wrapper"]) {
+        Some(super::foreign::wrapper(c)?)
+    } else if c.take(&["server"]) {
+        Some(super::foreign::server(c)?)
     } else if c.take(&["sequence"]) {
         let if_not_exists = c.take(&["if", "not", "exists"]);
         let name = c.object_name()?;

@@ -1,7 +1,7 @@
 //! CREATE TABLE with columns of its own, of a type or of a partitioned table.
 
 use super::partition::{ForValues, PartitionBy, for_values, partition_by};
-use super::{DdlStatement, create, options, tablespace};
+use super::{DdlStatement, ServerClause, create, foreign, options, tablespace};
 use crate::cursor::Cursor;
 use crate::shape::check_shape;
 use crate::words::{OnCommit, TableMethod};
@@ -22,6 +22,14 @@ pub struct CreateTable {
     pub options: Vec<(String, String)>,
     pub on_commit: Option<OnCommit>,
     pub tablespace: Option<String>,
+    /// Only a foreign table has one.
+    pub server: Option<ServerClause>,
+}
+
+impl CreateTable {
+    pub fn tag(&self) -> &'static str {
+        if self.server.is_some() { "CREATE FOREIGN TABLE" } else { "CREATE TABLE" }
+    }
 }
 
 /// Where a new table's columns come from, beside those that it lists.
@@ -100,6 +108,15 @@ pub(super) fn table(c: &mut Cursor<'_>, temporary: bool, unlogged: bool) -> Resu
     Ok(DdlStatement::CreateTable(CreateTable { temporary, unlogged, ..clauses(c)? }))
 }
 
+/// Reads all that follows CREATE FOREIGN TABLE.
+pub(super) fn foreign_table(c: &mut Cursor<'_>) -> Result<DdlStatement> {
+    let table = clauses(c)?;
+    check_shape(c.text, &c.tokens[..c.at], c.end)?;
+    c.expect(&["server"])?;
+    let server = Some(ServerClause { name: c.name()?, options: foreign::options(c)? });
+    Ok(DdlStatement::CreateTable(CreateTable { server, ..table }))
+}
+
 fn clauses(c: &mut Cursor<'_>) -> Result<CreateTable> {
     let if_not_exists = c.take(&["if", "not", "exists"]);
     let name = c.object_name()?;
@@ -133,6 +150,7 @@ fn clauses(c: &mut Cursor<'_>) -> Result<CreateTable> {
         options,
         on_commit,
         tablespace,
+        server: None,
     })
 }
 

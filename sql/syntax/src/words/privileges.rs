@@ -124,6 +124,8 @@ pub enum ObjectKind {
     Tablespace,
     LargeObject,
     Saga,
+    ForeignDataWrapper,
+    ForeignServer,
 }
 
 impl ObjectKind {
@@ -144,7 +146,10 @@ impl ObjectKind {
             ObjectKind::Schema => "UC",
             ObjectKind::Database => "CTc",
             ObjectKind::Function | ObjectKind::Saga => "X",
-            ObjectKind::Language | ObjectKind::Type => "U",
+            ObjectKind::Language
+            | ObjectKind::Type
+            | ObjectKind::ForeignDataWrapper
+            | ObjectKind::ForeignServer => "U",
             ObjectKind::Tablespace => "C",
             ObjectKind::LargeObject => "rw",
         })
@@ -175,6 +180,8 @@ impl ObjectKind {
             ObjectKind::Tablespace => "tablespace",
             ObjectKind::LargeObject => "large object",
             ObjectKind::Saga => "saga",
+            ObjectKind::ForeignDataWrapper => "foreign-data wrapper",
+            ObjectKind::ForeignServer => "foreign server",
         }
     }
 }

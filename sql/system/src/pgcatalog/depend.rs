@@ -241,6 +241,11 @@ fn made_of(cx: &CatalogCx<'_>, descriptor: &Descriptor) -> Vec<Row> {
             rows.push(row(of, (class, on, 0), kind));
         }
     };
+    if let Some(parent) = descriptor.foreign_parent().and_then(|it| cx.catalog.foreign(it))
+        && let Some((class, _)) = address(descriptor)
+    {
+        needs((class, own, 0), super::foreign_data::catalog_of(parent), parent.oid, 'n');
+    }
     if let Some(columns) = cx.catalog.row_columns(derived::row_type(own)) {
         needs((PG_TYPE, derived::row_array(own), 0), PG_TYPE, derived::row_type(own), 'i');
         for Column { number, ty, .. } in columns.iter().filter(|column| !column.dropped) {
@@ -431,6 +436,7 @@ pub(super) fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
         Descriptor::Collation(_) => PG_COLLATION,
         Descriptor::TextSearchConfiguration(_) => PG_TS_CONFIG,
         Descriptor::TextSearchDictionary(_) => PG_TS_DICT,
+        Descriptor::Foreign(it) => super::foreign_data::catalog_of(it),
         Descriptor::EventTrigger(_) => PG_EVENT_TRIGGER,
         Descriptor::Operator(_) => PG_OPERATOR,
         Descriptor::OperatorFamily(it) => super::operator_family::catalog_of(it),

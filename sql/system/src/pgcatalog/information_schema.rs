@@ -45,7 +45,13 @@ pub(super) fn owns(cx: &CatalogCx<'_>, owner: Oid) -> bool {
 }
 
 /// Whether it owns it, or has any of the privileges on it.
-fn sees(cx: &CatalogCx<'_>, kind: ObjectKind, owner: Oid, acl: Option<&Vec<AclItem>>, wanted: &str) -> bool {
+pub(super) fn sees(
+    cx: &CatalogCx<'_>,
+    kind: ObjectKind,
+    owner: Oid,
+    acl: Option<&Vec<AclItem>>,
+    wanted: &str,
+) -> bool {
     let wanted = parse(kind, wanted).unwrap_or_default();
     let object = Object::new(kind, owner, acl.map(Vec::as_slice));
     owns(cx, owner) || allowed(cx.catalog, cx.session.role, &object, &wanted)
@@ -73,6 +79,10 @@ fn sees_relation(
 /// Whether a column's own list gives any of the privileges.
 fn sees_column(cx: &CatalogCx<'_>, owner: Oid, column: &Column, wanted: &str) -> bool {
     column.acl.is_some() && sees(cx, ObjectKind::Column, owner, column.acl.as_ref(), wanted)
+}
+
+pub(super) fn sees_table(cx: &CatalogCx<'_>, table: &TableDescriptor) -> bool {
+    sees_relation(cx, table.owner, table.acl.as_ref(), &table.columns, TO_SEE)
 }
 
 /// Whether it sees the constraints and triggers of a table.
@@ -126,9 +136,13 @@ pub(super) fn tables(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         rows.push(row(name(t.schema_name()), t.name, kind, t.kind == 'r'));
     }
     for t in all_tables(cx) {
-        if sees_relation(cx, t.owner, t.acl.as_ref(), &t.columns, TO_SEE) {
-            let kind = if cx.catalog.is_temporary(t.schema) { "LOCAL TEMPORARY" } else { "BASE TABLE" };
-            rows.push(row(optional(names.schema(t.schema)), &t.name, kind, true));
+        if sees_table(cx, t) {
+            let kind = match t.foreign {
+                _ if cx.catalog.is_temporary(t.schema) => "LOCAL TEMPORARY",
+                Some(_) => "FOREIGN",
+                None => "BASE TABLE",
+            };
+            rows.push(row(optional(names.schema(t.schema)), &t.name, kind, t.foreign.is_none()));
         }
     }
     for v in own_views(cx) {

@@ -228,7 +228,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             row_type: derived::row_type(t.oid),
             owner: t.owner,
             method: match t.method() {
-                _ if t.partitioned.is_some() => Oid::NONE,
+                _ if t.partitioned.is_some() || t.foreign.is_some() => Oid::NONE,
                 crate::words::TableMethod::Heap => HEAP,
                 // Names in `pg_am` are unique, so tables and indexes share the row.
                 crate::words::TableMethod::Btree => BTREE,
@@ -242,6 +242,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             kind: match (&t.materialized, &t.partitioned) {
                 (Some(_), _) => 'm',
                 (_, Some(_)) => 'p',
+                _ if t.foreign.is_some() => 'f',
                 _ => 'r',
             },
             has_partitions: catalog.children(t.oid).next().is_some(),
@@ -314,7 +315,9 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
 /// `relfilenode`: another one whenever a relation is rewritten; none where nothing is stored.
 pub(crate) fn file_of(catalog: &CatalogSnapshot, relation: &Descriptor) -> Oid {
     match relation {
-        Descriptor::Table(table) if table.partitioned.is_none() => table.storage_oid(),
+        Descriptor::Table(table) if table.partitioned.is_none() && table.foreign.is_none() => {
+            table.storage_oid()
+        }
         Descriptor::Index(index) if catalog.table(index.table).is_some_and(|it| it.partitioned.is_none()) => {
             // An index that was built concurrently uses an OID as its number.
             match index.number {

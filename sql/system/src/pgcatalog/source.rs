@@ -3,9 +3,9 @@
 use super::information_schema::{self, privileges, routines, types as standard, usage};
 use super::{
     CatalogCx, activity, aggregate, attribute, backups, cast, changed_builtins, cluster, collation,
-    column_statistics, comment, constraint, database, depend, event_trigger, extension, group_statistics,
-    index, jobs, locks, operator, partition, policy, range_spans, relation, rewrite, role, routine, saga,
-    sequence, settings, statistics, text_search, trigger, types, views,
+    column_statistics, comment, constraint, database, depend, event_trigger, extension, foreign_data,
+    group_statistics, index, jobs, locks, operator, partition, policy, range_spans, relation, rewrite, role,
+    routine, saga, sequence, settings, statistics, text_search, trigger, types, views,
 };
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{CatalogSnapshot, VirtualTable};
@@ -65,9 +65,9 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_event_trigger", VirtualSource::Computed(event_trigger::rows)),
     ("pg_extension", VirtualSource::Shared(extension::rows)),
     ("pg_file_settings", VirtualSource::Shared(settings::stored)),
-    ("pg_foreign_data_wrapper", VirtualSource::Empty),
-    ("pg_foreign_server", VirtualSource::Empty),
-    ("pg_foreign_table", VirtualSource::Empty),
+    ("pg_foreign_data_wrapper", VirtualSource::Shared(foreign_data::wrappers)),
+    ("pg_foreign_server", VirtualSource::Shared(foreign_data::servers)),
+    ("pg_foreign_table", VirtualSource::Shared(foreign_data::tables)),
     ("pg_group", VirtualSource::Computed(role::groups)),
     ("pg_hba_file_rules", VirtualSource::Shared(settings::access_rules)),
     ("pg_ident_file_mappings", VirtualSource::Empty),
@@ -199,10 +199,10 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
 ];
 
 const INFORMATION_SCHEMA: &[(&str, VirtualSource)] = &[
-    ("_pg_foreign_data_wrappers", VirtualSource::Empty),
-    ("_pg_foreign_servers", VirtualSource::Empty),
-    ("_pg_foreign_table_columns", VirtualSource::Empty),
-    ("_pg_foreign_tables", VirtualSource::Empty),
+    ("_pg_foreign_data_wrappers", VirtualSource::Shared(foreign_data::wrappers)),
+    ("_pg_foreign_servers", VirtualSource::Shared(foreign_data::servers)),
+    ("_pg_foreign_table_columns", VirtualSource::Shared(foreign_data::columns)),
+    ("_pg_foreign_tables", VirtualSource::Shared(foreign_data::tables)),
     ("_pg_user_mappings", VirtualSource::Empty),
     ("applicable_roles", VirtualSource::Computed(information_schema::applicable_roles)),
     ("attributes", VirtualSource::Shared(standard::attributes)),
@@ -223,12 +223,12 @@ const INFORMATION_SCHEMA: &[(&str, VirtualSource)] = &[
     ("domains", VirtualSource::Shared(standard::domains)),
     ("element_types", VirtualSource::Shared(routines::element_types)),
     ("enabled_roles", VirtualSource::Computed(information_schema::enabled_roles)),
-    ("foreign_data_wrapper_options", VirtualSource::Empty),
-    ("foreign_data_wrappers", VirtualSource::Empty),
-    ("foreign_server_options", VirtualSource::Empty),
-    ("foreign_servers", VirtualSource::Empty),
-    ("foreign_table_options", VirtualSource::Empty),
-    ("foreign_tables", VirtualSource::Empty),
+    ("foreign_data_wrapper_options", VirtualSource::Shared(foreign_data::wrappers)),
+    ("foreign_data_wrappers", VirtualSource::Shared(foreign_data::wrappers)),
+    ("foreign_server_options", VirtualSource::Shared(foreign_data::servers)),
+    ("foreign_servers", VirtualSource::Shared(foreign_data::servers)),
+    ("foreign_table_options", VirtualSource::Shared(foreign_data::tables)),
+    ("foreign_tables", VirtualSource::Shared(foreign_data::tables)),
     ("information_schema_catalog_name", VirtualSource::Computed(information_schema::catalog_name)),
     ("key_column_usage", VirtualSource::Computed(information_schema::key_column_usage)),
     ("parameters", VirtualSource::Shared(routines::parameters)),

@@ -40,7 +40,7 @@ pub(super) fn inserts(events: i32) -> bool {
 /// `wanted`: the columns of which one has to take values; `None`: any. A view in a cycle of views does not bind.
 fn of_columns(names: &Names<'_>, relation: Oid, wanted: Option<&[i16]>, triggers: Triggers) -> i32 {
     let view = match names.catalog.get(relation).map(|d| &**d) {
-        Some(Descriptor::Table(table)) if table.materialized.is_none() => return ALL,
+        Some(Descriptor::Table(table)) if table.is_base_table() => return ALL,
         Some(Descriptor::View(view)) => view,
         None if virtual_table_by_oid(relation).is_some_and(|table| table.kind == 'r') => return ALL,
         _ => return 0,

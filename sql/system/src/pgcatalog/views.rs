@@ -21,7 +21,7 @@ pub(super) fn tables(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         let (index, rules) = (flag(t.has_index), flag(false));
         vec![schema, name(t.name), owner, space, index, rules, flag(false), flag(false)]
     });
-    let own = all_tables(cx).into_iter().filter(|t| t.materialized.is_none()).map(|t| {
+    let own = all_tables(cx).into_iter().filter(|t| t.is_base_table()).map(|t| {
         let triggers = relation::has_triggers(cx.catalog, t);
         vec![
             optional(names.schema(t.schema)),

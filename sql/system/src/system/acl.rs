@@ -63,8 +63,10 @@ fn default(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         "t" => ObjectKind::Tablespace,
         "T" => ObjectKind::Type,
         "L" => ObjectKind::LargeObject,
-        // Foreign wrappers and servers, parameters: known to PostgreSQL, not here.
-        "F" | "S" | "p" => return Ok(acl(&cx.names(), Some(&vec![]))),
+        "F" => ObjectKind::ForeignDataWrapper,
+        "S" => ObjectKind::ForeignServer,
+        // Nothing can be granted on a parameter.
+        "p" => return Ok(acl(&cx.names(), Some(&vec![]))),
         other => {
             let message = format!("unrecognized object type abbreviation: {other}");
             return Err(SqlError::new(SqlState::INTERNAL_ERROR, message));

@@ -12,6 +12,7 @@ use crate::pgcatalog::comment::{PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESP
 use crate::pgcatalog::depend::{PG_ATTRDEF, PG_STATISTIC_EXT};
 use crate::pgcatalog::event_trigger::PG_EVENT_TRIGGER;
 use crate::pgcatalog::extension::PG_EXTENSION;
+use crate::pgcatalog::foreign_data::{PG_FOREIGN_DATA_WRAPPER, PG_FOREIGN_SERVER};
 use crate::pgcatalog::operator::PG_OPERATOR;
 use crate::pgcatalog::operator_family::{PG_OPCLASS, PG_OPFAMILY};
 use crate::pgcatalog::relation::PG_CLASS;
@@ -124,6 +125,10 @@ fn whole(names: &Names<'_>, class: Oid, object: Oid, column: i32) -> Option<Iden
             let identity =
                 format!("{} USING {}", qualified(names.schema(it.schema)?, &it.name), it.method.name());
             new(it.kind().word(), names.schema(it.schema), Some(&it.name), &identity)
+        }
+        PG_FOREIGN_DATA_WRAPPER | PG_FOREIGN_SERVER => {
+            let it = names.catalog.foreign(object)?;
+            new(it.word(), None, Some(&it.name), &quote_identifier(&it.name))
         }
         PG_EVENT_TRIGGER => {
             let name = names.catalog.get(object)?.name();

@@ -14,6 +14,7 @@ use crate::pgcatalog::comment::{
 use crate::pgcatalog::depend::{PG_ATTRDEF, PG_POLICY, PG_REWRITE, PG_STATISTIC_EXT};
 use crate::pgcatalog::event_trigger::PG_EVENT_TRIGGER;
 use crate::pgcatalog::extension::PG_EXTENSION;
+use crate::pgcatalog::foreign_data::{PG_FOREIGN_DATA_WRAPPER, PG_FOREIGN_SERVER};
 use crate::pgcatalog::index::of_access_method;
 use crate::pgcatalog::key_triggers;
 use crate::pgcatalog::operator_family::{PG_OPCLASS, PG_OPFAMILY};
@@ -157,6 +158,9 @@ pub(super) fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) ->
         PG_OPCLASS | PG_OPFAMILY if object >= Oid::FIRST_USER => {
             Some(names.family_described(catalog.operator_family(object)?))
         }
+        PG_FOREIGN_DATA_WRAPPER | PG_FOREIGN_SERVER => {
+            catalog.foreign(object).and_then(|it| named(it.word(), &it.name))
+        }
         PG_EVENT_TRIGGER => named("event trigger", catalog.get(object)?.name()),
         PG_STATISTIC_EXT => match statistics_name(catalog, object)? {
             (schema, name) if names.path().contains(&schema) => named("statistics object", name),
@@ -219,6 +223,7 @@ fn cast(names: &Names<'_>, row: &Row) -> Option<String> {
 fn relation(names: &Names<'_>, relation: Oid) -> Option<String> {
     let kind = match names.catalog.get(relation).map(|d| &**d) {
         Some(Descriptor::Table(table)) if table.materialized.is_some() => "materialized view",
+        Some(Descriptor::Table(table)) if table.foreign.is_some() => "foreign table",
         Some(Descriptor::Index(_)) => "index",
         Some(Descriptor::Sequence(_)) => "sequence",
         Some(Descriptor::View(_)) => "view",

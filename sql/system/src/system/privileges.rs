@@ -40,6 +40,12 @@ pub(super) const TABLE: Table = &[
     ("has_database_privilege_name", database),
     ("has_database_privilege_name_id", database),
     ("has_database_privilege_name_name", database),
+    ("has_foreign_data_wrapper_privilege_id", wrapper),
+    ("has_foreign_data_wrapper_privilege_id_id", wrapper),
+    ("has_foreign_data_wrapper_privilege_id_name", wrapper),
+    ("has_foreign_data_wrapper_privilege_name", wrapper),
+    ("has_foreign_data_wrapper_privilege_name_id", wrapper),
+    ("has_foreign_data_wrapper_privilege_name_name", wrapper),
     ("has_function_privilege_id", function),
     ("has_function_privilege_id_id", function),
     ("has_function_privilege_id_name", function),
@@ -63,6 +69,12 @@ pub(super) const TABLE: Table = &[
     ("has_sequence_privilege_name", sequence),
     ("has_sequence_privilege_name_id", sequence),
     ("has_sequence_privilege_name_name", sequence),
+    ("has_server_privilege_id", server),
+    ("has_server_privilege_id_id", server),
+    ("has_server_privilege_id_name", server),
+    ("has_server_privilege_name", server),
+    ("has_server_privilege_name_id", server),
+    ("has_server_privilege_name_name", server),
     ("has_table_privilege_id", table),
     ("has_table_privilege_id_id", table),
     ("has_table_privilege_id_name", table),
@@ -326,6 +338,24 @@ fn tablespace(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let wanted = wanted(ObjectKind::Tablespace, rest.get(1))?;
     let object = found.map(|found| Object::tablespace(cx.catalog, found));
     Ok(object.map_or(Datum::Null, |object| Datum::Bool(allowed(cx.catalog, role, &object, &wanted))))
+}
+
+fn wrapper(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    foreign(cx, args, ObjectKind::ForeignDataWrapper)
+}
+
+fn server(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    foreign(cx, args, ObjectKind::ForeignServer)
+}
+
+fn foreign(cx: &SystemContext<'_>, args: &[Datum], kind: ObjectKind) -> Result<Datum> {
+    let (role, rest) = split(cx, args, 2)?;
+    let found = match &rest[0] {
+        Datum::Oid(oid) => cx.catalog.foreign(*oid).filter(|it| it.kind() == kind),
+        _ => Some(cx.catalog.foreign_named(kind, text(rest, 0)?)?),
+    };
+    let wanted = wanted(kind, rest.get(1))?;
+    Ok(found.map_or(Datum::Null, |it| Datum::Bool(allowed(cx.catalog, role, &Object::foreign(it), &wanted))))
 }
 
 /// Nothing can be granted on a parameter, so only superusers have privileges on one.

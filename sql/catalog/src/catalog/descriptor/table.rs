@@ -1,8 +1,8 @@
-//! Tables, materialized views among them.
+//! Tables, materialized views and foreign tables among them.
 
 use super::{
-    AclItem, CheckConstraint, Column, ForeignKey, MaterializedView, Partition, PartitionKey, RowSecurity,
-    Trigger, ViewDescriptor,
+    AclItem, CheckConstraint, Column, ForeignKey, ForeignTable, MaterializedView, Partition, PartitionKey,
+    RowSecurity, Trigger, ViewDescriptor,
 };
 use crate::Oid;
 use crate::words::{OnCommit, ReplicaIdentity, TableMethod};
@@ -41,6 +41,8 @@ pub struct TableDescriptor {
     /// The query of a materialized view; an ordinary table has none.
     #[serde(default)]
     pub materialized: Option<MaterializedView>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub foreign: Option<Box<ForeignTable>>,
     #[serde(default)]
     pub triggers: Vec<Trigger>,
     /// What a temporary table does when its transaction commits.
@@ -104,6 +106,11 @@ impl TableDescriptor {
 
     pub fn column_named(&self, name: &str) -> Option<&Column> {
         self.live_columns().find(|c| c.name == name)
+    }
+
+    /// Whether it is neither a materialized view nor a foreign table.
+    pub fn is_base_table(&self) -> bool {
+        self.materialized.is_none() && self.foreign.is_none()
     }
 
     /// A materialized view as a view over the same query; `None` for an ordinary table.

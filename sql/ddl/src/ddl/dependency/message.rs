@@ -45,6 +45,7 @@ pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
             Some(Descriptor::Rule(rule)) => {
                 format!("rule {} on {} {}", rule.name, kind(rule.relation), relation(rule.relation))
             }
+            Some(Descriptor::Foreign(it)) => format!("{} {}", it.word(), it.name),
             Some(Descriptor::EventTrigger(trigger)) => format!("event trigger {}", trigger.name),
             Some(Descriptor::TextSearchConfiguration(_)) => {
                 format!(
@@ -127,6 +128,7 @@ pub(in crate::ddl) fn required_by(part: Oid, whole: Oid, cx: &ExecContext<'_>) -
 pub(in crate::ddl) fn kind_word(descriptor: &Descriptor) -> &'static str {
     match descriptor {
         Descriptor::Table(table) if table.materialized.is_some() => "materialized view",
+        Descriptor::Table(table) if table.foreign.is_some() => "foreign table",
         Descriptor::Table(_) | Descriptor::ShadowTable(_) => "table",
         Descriptor::Sequence(_) => "sequence",
         Descriptor::View(_) => "view",
@@ -137,6 +139,7 @@ pub(in crate::ddl) fn kind_word(descriptor: &Descriptor) -> &'static str {
         Descriptor::Saga(_) => "saga",
         Descriptor::TextSearchConfiguration(_) => "text search configuration",
         Descriptor::TextSearchDictionary(_) => "text search dictionary",
+        Descriptor::Foreign(it) => it.kind().word(),
         Descriptor::EventTrigger(_) => "event trigger",
         Descriptor::Operator(_) => "operator",
         Descriptor::OperatorFamily(it) => it.kind().word(),

@@ -20,7 +20,9 @@ pub(in crate::ddl) fn note_created(object: Oid, cx: &ExecContext<'_>) {
 fn can_join(object: Oid, catalog: &CatalogSnapshot) -> bool {
     match catalog.get(object).map(|found| &**found) {
         Some(Descriptor::Index(_)) => false,
-        Some(Descriptor::Schema(_) | Descriptor::EventTrigger(_)) => !catalog.is_temporary(object),
+        Some(Descriptor::Schema(_) | Descriptor::EventTrigger(_) | Descriptor::Foreign(_)) => {
+            !catalog.is_temporary(object)
+        }
         Some(other) => other.schema().is_some_and(|schema| !catalog.is_temporary(schema)),
         None => catalog.casts().iter().any(|cast| cast.oid == object),
     }

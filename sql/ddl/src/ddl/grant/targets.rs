@@ -78,6 +78,9 @@ fn named(kind: ObjectKind, name: &[String], cx: &ExecContext<'_>) -> Result<Desc
         ObjectKind::Table | ObjectKind::Sequence => return relation(kind, name, cx),
         ObjectKind::Language => return language::trusted(last, cx).map(Descriptor::Builtin),
         ObjectKind::Tablespace => return tablespace::changeable(last, cx).map(Descriptor::Tablespace),
+        ObjectKind::ForeignDataWrapper | ObjectKind::ForeignServer => {
+            catalog.foreign_named(kind, &name.join("."))?.oid
+        }
         ObjectKind::Schema => catalog.schema(last).ok_or_else(|| names::no_schema(last))?,
         ObjectKind::Database => catalog.database(last).ok_or_else(|| names::no_database(last))?.oid,
         ObjectKind::Saga => saga::find(name.to_vec(), cx)?.ok_or_else(|| no_saga(&name.join(".")))?.oid(),

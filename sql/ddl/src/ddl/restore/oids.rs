@@ -95,6 +95,7 @@ impl Visitor<'_> {
                 self.all([&mut it.oid, &mut it.relation]);
                 it.queries.iter_mut().for_each(|query| self.query(query));
             }
+            Descriptor::Foreign(it) => self.all(it.wrapper.iter_mut().chain([&mut it.oid])),
             Descriptor::EventTrigger(it) => self.all([&mut it.oid, &mut it.function]),
             Descriptor::TextSearchConfiguration(it) => {
                 self.all([&mut it.oid, &mut it.schema]);
@@ -144,6 +145,7 @@ impl Visitor<'_> {
         self.all([&mut table.oid, &mut table.schema, &mut table.primary_key, &mut table.of_type]);
         self.all(table.partition.as_mut().map(|partition| &mut partition.of));
         self.all(&mut table.inherits);
+        self.all(table.foreign.as_mut().map(|foreign| &mut foreign.server));
         if let Some(key) = &mut table.partitioned {
             self.key_columns(&mut key.columns);
         }

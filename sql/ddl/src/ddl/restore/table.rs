@@ -87,7 +87,7 @@ pub(super) fn find<'c>(
     let found = schemas.filter(|oid| !then.is_temporary(*oid)).find_map(|oid| then.relation(oid, name));
     let wrong = |what: &str| SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{name}\" {what}"));
     match found.map(|found| &**found) {
-        Some(Descriptor::Table(table)) if table.materialized.is_none() => Ok(table),
+        Some(Descriptor::Table(table)) if table.is_base_table() => Ok(table),
         Some(_) => {
             Err(wrong("is not a table").with_hint("RESTORE DATABASE brings back objects of every kind."))
         }
