@@ -2,6 +2,7 @@
 //!
 //! PostgreSQL checks nothing on such a write. Here, one that would leave wrong or unreadable data fails.
 
+use super::dependency::{self, Object};
 use super::renamed_type::literal_types;
 use super::{change, composite, database, enum_literal, rewrite, types};
 use crate::access::{ExecContext, TableReader, run_inner};
@@ -55,6 +56,7 @@ async fn apply(object: Oid, change: CatalogChange, value: &Datum, cx: &mut ExecC
             set_option(object, name, n.to_string(), cx).await
         }
         (CatalogChange::RenameLabel, Datum::Text(to)) => rename_label(object, to, cx).await,
+        (CatalogChange::ReorderLabel, Datum::Float4(order)) => reorder_label(object, *order, cx).await,
         (CatalogChange::DropLabel, _) => drop_label(object, cx).await,
         _ => Err(SqlError::new(
             SqlState::NOT_NULL_VIOLATION,
@@ -107,6 +109,30 @@ async fn rename_label(oid: Oid, to: &str, cx: &mut ExecContext<'_>) -> Result<()
     }
     types::alter_labels(&mut ty, &AlterAction::RenameValue { label, to: to.to_owned() }, cx).await?;
     change::replace(cx, Descriptor::Type(ty)).await
+}
+
+/// Stored keys hold the order of their labels, so nothing may use the enum yet.
+async fn reorder_label(oid: Oid, order: f32, cx: &mut ExecContext<'_>) -> Result<()> {
+    let (mut ty, at, label) = find_label(oid, cx.txn.catalog().snapshot())?;
+    enum_literal::exclude(cx, ty.oid, &label).await?;
+    if dependency::all_of(cx.txn.catalog().snapshot(), &[Object::Whole(ty.oid)]).len() > 1 {
+        return Err(SqlError::not_built("reordering the labels of an enum that is in use"));
+    }
+    if !order.is_finite() {
+        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "enumsortorder must be finite"));
+    }
+    if let TypeDefinition::Enum { labels, values } = &mut ty.definition {
+        let (label, mut value) = (labels.remove(at), values.remove(at));
+        let to = values.partition_point(|it| it.order < order);
+        if values.get(to).is_some_and(|next| next.order <= order) {
+            let message = "duplicate key value violates unique constraint \"pg_enum_typid_sortorder_index\"";
+            return Err(SqlError::new(SqlState::UNIQUE_VIOLATION, message));
+        }
+        value.order = order;
+        labels.insert(to, label);
+        values.insert(to, value);
+    }
+    change::write(cx, Descriptor::Type(ty)).await
 }
 
 async fn drop_label(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {

@@ -165,6 +165,10 @@ fn check_default(new: &OperatorFamilyDescriptor, input: Oid, cx: &ExecContext<'_
         let message = format!("could not make operator class \"{}\" be default for type {ty}", new.name);
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
     }
+    // As in PostgreSQL, a domain uses the default class of its base type and never its own.
+    if catalog.domain(input).is_some() {
+        return Ok(());
+    }
     if new.method == AccessMethod::Btree || new.method == AccessMethod::Hash && is_hashable(input) {
         return Err(SqlError::not_built(format!(
             "a default {} operator class for type {ty}",

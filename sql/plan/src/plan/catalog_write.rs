@@ -27,16 +27,18 @@ pub enum CatalogChange {
     /// This holds the option of ALTER DATABASE.
     DatabaseOption(&'static str),
     RenameLabel,
+    ReorderLabel,
     DropLabel,
 }
 
 /// Each updatable column has its catalog, its name, its type and its meaning here.
-const COLUMNS: [(&str, &str, &str, CatalogChange); 5] = [
+const COLUMNS: [(&str, &str, &str, CatalogChange); 6] = [
     ("pg_constraint", "convalidated", "bool", CatalogChange::ConstraintValidated),
     ("pg_database", "datallowconn", "bool", CatalogChange::DatabaseOption("allow_connections")),
     ("pg_database", "datconnlimit", "int4", CatalogChange::DatabaseOption("connection_limit")),
     ("pg_database", "datistemplate", "bool", CatalogChange::DatabaseOption("is_template")),
     ("pg_enum", "enumlabel", "name", CatalogChange::RenameLabel),
+    ("pg_enum", "enumsortorder", "float4", CatalogChange::ReorderLabel),
 ];
 
 impl CatalogWrite {
