@@ -206,6 +206,29 @@ def chart_one_node(binary: str) -> None:
         check(node.process.wait(TIMEOUT) == 1 and "refusing" in node.log.read_text(), "a lost volume gives an empty database")
 
 
+def image_defaults(_binary: str) -> None:
+    """What the entry point passes to a program that stands in for the server."""
+    with tempfile.TemporaryDirectory() as directory:
+        server = Path(directory, "phantomdb")
+        server.write_text('#!/bin/sh\necho "$PHANTOMDB_DATA_DIR" "$PHANTOMDB_SQL_ADDR"\n')
+        server.chmod(0o755)
+        Path(directory, "own.toml").write_text("data-dir = '/own'\ninsecure = true  # a comment\n")
+        Path(directory, "used/phantom-data").mkdir(parents=True)
+        Path(directory, "used/phantom-data/STORE").touch()
+        for workdir, args, expected in (
+            (".", "start --memory 1GiB", "/data 0.0.0.0:5432"),
+            (".", "start --insecure", "/data"),
+            (".", "start --insecure false", "/data 0.0.0.0:5432"),
+            (".", "start --insecure --insecure-anywhere", "/data 0.0.0.0:5432"),
+            (".", "start --config own.toml", ""),
+            (".", "node status", ""),
+            ("used", "start --memory 1GiB", "0.0.0.0:5432"),
+        ):
+            command = ["env", f"--chdir={directory}/{workdir}", str(compose.DOCKER / "entrypoint.sh"), *args.split()]
+            found = run(command, {"PATH": f"{directory}:/usr/bin:/bin"})
+            check(found == expected, f"{args} in {workdir} gets the defaults {found!r}")
+
+
 def compose_one_node(binary: str) -> None:
     with deployed(binary, compose.containers("compose.yaml", {"PHANTOMDB_PASSWORD": PASSWORD})) as nodes:
         cluster = Cluster(nodes, ENCRYPTED, PASSWORD)
@@ -243,6 +266,7 @@ TESTS = [
     chart_lost_majority,
     chart_custom,
     chart_one_node,
+    image_defaults,
     compose_one_node,
     compose_cluster,
     monitoring_files,
