@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Writes docs/internals/regression.md from a comparison of PostgreSQL 15's regression scripts, statement by statement.
+"""Writes docs/internals/regression.md from a comparison of PostgreSQL's regression scripts, statement by statement.
 
-    regression.py RESULTS.json [RESULTS_18.json] > docs/internals/regression.md
+    regression.py ALL_15.json [CORE_18.json [ALL_18.json]] > docs/internals/regression.md
 
 The JSON has counts (`n`, `same`, `skipped`) under `total`, by file under `files` and by kind of statement under `kinds`. Each of
 its `diffs` has `file`, `kind`, and the results `ref` (PostgreSQL's) and `test` (ours) as [SQLSTATE, output, messages].
@@ -138,15 +138,18 @@ def page(total: Counts, files: dict[str, Counts], kinds: dict[str, Counts], diff
     return "\n".join(lines)
 
 
-def section_18(total: Counts, files: dict[str, Counts], kinds: dict[str, Counts], differences: list[Difference]) -> str:
+def section_18(
+    scope: str, total: Counts, files: dict[str, Counts], kinds: dict[str, Counts], differences: list[Difference]
+) -> str:
     causes = causes_by_file(differences)
     plain = [counts for kind, counts in kinds.items() if kind not in SHOWN]
     lines = [
         "",
-        "## PostgreSQL 18",
+        f"## PostgreSQL 18: {scope} scripts",
         f"{len(files)} of its scripts ran in the same way [under version 18](../using/versions.md).",
         f"Of {sum(map(compared, plain)):,} statements without `EXPLAIN` and `\\d`, {share(*plain)} are equal.",
         f"With them, as in the table, {share(total)} of {compared(total):,} are.",
+        f"Not counted: {total.get('skipped', 0)} statements that need C functions, locales or the objects of other scripts.",
         "",
         "| Script | Statements | Equal | Following | Other differences |",
         "|---|---:|---:|---:|---|",
@@ -156,14 +159,14 @@ def section_18(total: Counts, files: dict[str, Counts], kinds: dict[str, Counts]
 
 
 def main() -> None:
-    if len(sys.argv) not in (2, 3):
+    if len(sys.argv) not in (2, 3, 4):
         sys.exit(__doc__)
     try:
         results = json.loads(Path(sys.argv[1]).read_text(encoding="utf-8"))
         print(page(results["total"], results["files"], results["kinds"], results["diffs"]))
-        for path in sys.argv[2:]:
+        for scope, path in zip(("core", "all"), sys.argv[2:], strict=False):
             newer = json.loads(Path(path).read_text(encoding="utf-8"))
-            print(section_18(newer["total"], newer["files"], newer["kinds"], newer["diffs"]))
+            print(section_18(scope, newer["total"], newer["files"], newer["kinds"], newer["diffs"]))
     except (OSError, ValueError, KeyError) as error:
         sys.exit(f"{' or '.join(sys.argv[1:])} holds no results of the comparison: {error!r}")
 
