@@ -11,14 +11,7 @@ import sys
 from pathlib import Path
 
 # The number of assertions in each of pgTAP's files that do not pass, and what they need.
-KNOWN_FAILURES = {
-    "aretap": (40, "foreign tables; a default btree operator class"),
-    "enumtap": (12, "UPDATE of pg_enum.enumsortorder"),
-    "extension": (72, "the extension isn"),
-    "hastap": (42, "foreign tables"),
-    "ownership": (27, "foreign tables"),
-    "privs": (48, "foreign-data wrappers and servers"),
-}
+KNOWN_FAILURES = {"extension": (72, "the extension isn")}
 PARTMAN_TESTS = ["test-id-10", "test-time-monthly"]
 DATABASE = "extensions"
 
