@@ -91,6 +91,9 @@ async fn the_catalogs_of_15_keep_dumps_whole(clients: [&Client; 2]) {
         both(clients, "select contype from pg_constraint where conrelid = 'k'::regclass").await,
         ["x", "u"]
     );
+    run(clients[0], "create table alone (b int not null no inherit); set application_name = pg_dump").await;
+    assert_eq!(outcome(clients[0], "select inhrelid from pg_inherits").await, "0A000");
+    run(clients[0], "drop table alone; select inhrelid from pg_inherits; reset application_name").await;
 }
 
 async fn a_grant_without_set_gives_no_objects_away(client: &Client) {

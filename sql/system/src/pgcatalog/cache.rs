@@ -179,7 +179,7 @@ impl CatalogCache {
         cx: &CatalogCx<'_>,
         keys: &[KeyValues],
     ) -> Result<Arc<CatalogRows>> {
-        versions::warn_of_incomplete_dump(table, cx);
+        versions::report_incomplete_dump(table, cx)?;
         let complete = |rows: Vec<Row>| CatalogRows::new(versions::complete(table, rows), &table.row_columns);
         let builtin = source::builtin_rows(table, cx.catalog);
         let of_schema = source::is_builtin(table) || SCHEMA_CATALOGS.contains(&table.name);

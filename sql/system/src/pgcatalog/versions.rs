@@ -6,7 +6,7 @@ use crate::Oid;
 use crate::catalog::builtin::Row;
 use crate::catalog::{Descriptor, TableDescriptor, VirtualColumn, VirtualTable};
 use crate::types::Datum;
-use crate::{SqlError, SqlState};
+use crate::{Result, SqlError, SqlState};
 use sql_types::error::Notice;
 
 enum Derivation {
@@ -58,8 +58,8 @@ pub(super) fn complete(table: &VirtualTable, mut rows: Vec<Row>) -> Vec<Row> {
     rows
 }
 
-/// Warns `pg_dump` and `pg_dumpall` of what they cannot see under the session's version.
-pub(super) fn warn_of_incomplete_dump(table: &VirtualTable, cx: &CatalogCx<'_>) {
+/// Tells a dump of what it cannot see under the session's version. `pg_dump` hides warnings, so it gets an error.
+pub(super) fn report_incomplete_dump(table: &VirtualTable, cx: &CatalogCx<'_>) -> Result<()> {
     let behavior = cx.session.behavior();
     let (what, is_in): (&str, fn(&CatalogCx<'_>, &Descriptor) -> bool) = match table.name {
         "pg_auth_members" if !behavior.has_membership_options => {
@@ -77,14 +77,25 @@ pub(super) fn warn_of_incomplete_dump(table: &VirtualTable, cx: &CatalogCx<'_>) 
         "pg_init_privs" if !behavior.shows_large_object_defaults => {
             ("default privileges on large objects", |_, it| it.has_large_object_defaults())
         }
-        _ => return,
+        _ => return Ok(()),
     };
-    let is_dump = cx.session.settings.get("application_name").is_some_and(|name| name.starts_with("pg_dump"));
-    if is_dump && cx.catalog.objects().any(|object| is_in(cx, object)) {
-        let error = SqlError::new(SqlState::WARNING, format!("a dump for PostgreSQL 15 omits {what}"))
-            .with_hint("Use the programs of PostgreSQL 18 with PGOPTIONS='-c phantom.postgres_version=18'.");
-        cx.session.effects.add_notice_once(Notice { severity: "WARNING", error });
+    let is_program =
+        |program: &str| cx.session.settings.get("application_name").is_some_and(|name| name == program);
+    if !(is_program("pg_dump") || is_program("pg_dumpall"))
+        || !cx.catalog.objects().any(|object| is_in(cx, object))
+    {
+        return Ok(());
     }
+    let report = |code| {
+        SqlError::new(code, format!("a dump for PostgreSQL 15 omits {what}"))
+            .with_hint("Use the programs of PostgreSQL 18 with PGOPTIONS='-c phantom.postgres_version=18'.")
+    };
+    if is_program("pg_dump") {
+        return Err(report(SqlState::FEATURE_NOT_SUPPORTED)
+            .with_detail("To dump the rest, set PGAPPNAME to another name than pg_dump."));
+    }
+    cx.session.effects.add_notice_once(Notice { severity: "WARNING", error: report(SqlState::WARNING) });
+    Ok(())
 }
 
 fn overrides_generation(cx: &CatalogCx<'_>, object: &Descriptor) -> bool {
@@ -96,6 +107,8 @@ fn overrides_generation(cx: &CatalogCx<'_>, object: &Descriptor) -> bool {
     };
     child.parents().filter_map(|parent| cx.catalog.table(parent)).any(|parent| {
         let mut generated = parent.live_columns().filter(|it| it.generated.is_some());
-        generated.any(|it| generation(parent, &it.name) != generation(child, &it.name))
+        generated.any(|it| {
+            generation(child, &it.name).is_some_and(|own| Some(own) != generation(parent, &it.name))
+        })
     })
 }
