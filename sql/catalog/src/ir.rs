@@ -234,14 +234,25 @@ pub enum ArrayElementCast {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SessionValue {
     CurrentDate,
-    CurrentTime { typmod: i32 },
-    CurrentTimestamp { typmod: i32 },
-    LocalTime { typmod: i32 },
-    LocalTimestamp { typmod: i32 },
+    CurrentTime {
+        typmod: i32,
+    },
+    CurrentTimestamp {
+        typmod: i32,
+    },
+    LocalTime {
+        typmod: i32,
+    },
+    LocalTimestamp {
+        typmod: i32,
+    },
     CurrentUser,
     SessionUser,
     CurrentCatalog,
     CurrentSchema,
+    /// These two are other spellings of `CurrentUser`, which a definition keeps.
+    CurrentRole,
+    User,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -15,7 +15,9 @@ impl Lowerer {
             ExprKind::Call { function, .. } => *function < Oid::FIRST_USER,
             ExprKind::Cast { .. } | ExprKind::Array { .. } => true,
             // An index may have been computed for another role, and has to be recognized by its expression.
-            ExprKind::Session(value) => !matches!(value, SessionValue::CurrentUser),
+            ExprKind::Session(value) => {
+                !matches!(value, SessionValue::CurrentUser | SessionValue::CurrentRole | SessionValue::User)
+            }
             _ => false,
         };
         let mut constant = foldable;

@@ -213,7 +213,9 @@ pub(super) fn session_value(value: SessionValue, cx: &CallContext<'_>) -> Datum 
             let micros = round_micros(local.rem_euclid(DAY), typmod);
             Datum::TimeTz(types::TimeTz { micros, zone: -offset })
         }
-        SessionValue::CurrentUser => Datum::text(&cx.session.role_name),
+        SessionValue::CurrentUser | SessionValue::CurrentRole | SessionValue::User => {
+            Datum::text(&cx.session.role_name)
+        }
         SessionValue::SessionUser => Datum::text(&cx.session.session_role_name),
         SessionValue::CurrentCatalog => Datum::text(&cx.session.database_name),
         SessionValue::CurrentSchema => {

@@ -746,6 +746,8 @@ fn session_value(value: SessionValue) -> String {
         SessionValue::LocalTime { typmod } => with("LOCALTIME", typmod),
         SessionValue::LocalTimestamp { typmod } => with("LOCALTIMESTAMP", typmod),
         SessionValue::CurrentUser => "CURRENT_USER".to_owned(),
+        SessionValue::CurrentRole => "CURRENT_ROLE".to_owned(),
+        SessionValue::User => "USER".to_owned(),
         SessionValue::SessionUser => "SESSION_USER".to_owned(),
         SessionValue::CurrentCatalog => "CURRENT_CATALOG".to_owned(),
         SessionValue::CurrentSchema => "CURRENT_SCHEMA".to_owned(),
