@@ -11,12 +11,12 @@ use super::{BindContext, Binder, ParamTypes};
 use crate::catalog::{CheckOption, Column, Descriptor, TableDescriptor, ViewDescriptor};
 use crate::ir::{
     CheckedRow, ConflictAction, Expr, ExprKind, FromIndex, FromKind, GivenSlot, InsertSource, MergeAction,
-    Modify, ModifyKind, OnConflict, RowCheck, Target, TargetUse, rewrite,
+    Modify, ModifyKind, OnConflict, RowCheck, TABLE_OID, Target, TargetUse, rewrite,
 };
 use crate::privilege::need::target_use;
-use crate::types::Datum;
+use crate::types::{Datum, TypeRef};
 use crate::words::{Privileges, TriggerEvent};
-use crate::{Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -81,7 +81,17 @@ impl Binder<'_> {
             ModifyKind::Insert { .. } => FromKind::Given(GivenSlot::Target),
             _ => self.view("", view, descriptor)?.0,
         };
-        Ok(())
+        let (ModifyKind::Merge(_), Some(filter)) = (&modify.kind, &mut modify.query.filter) else {
+            return Ok(());
+        };
+        // `restrict_target` recognizes a row of the target by `tableoid`, which a view lacks.
+        rewrite::replace(filter, &mut |e| match &e.kind {
+            ExprKind::IsNull { arg, negated } if target_column(arg, 0) == Some(TABLE_OID) => {
+                let row = Expr::column(TARGET, 0, TypeRef::of(Oid::RECORD));
+                Ok(Some(Expr::new(row.null_row_test(*negated), e.ty)))
+            }
+            _ => Ok(None),
+        })
     }
 
     fn layer(

@@ -265,6 +265,8 @@ pub(super) fn constraint(c: &mut Cursor<'_>) -> Result<(TableConstraint, bool)> 
             check.no_inherit |= c.take(&["no", "inherit"]);
             if check.enforced.is_none() && c.take(&["not", "enforced"]) {
                 check.enforced = Some(false);
+            } else if check.enforced.is_none() && c.take(&["enforced"]) {
+                check.enforced = Some(true);
             }
         }
         TableConstraint::ForeignKey(key) if key.characteristics.is_none() => {
