@@ -19,6 +19,7 @@ enum LineEnd {
 
 pub(super) struct Lines {
     csv: Option<Quoting>,
+    has_end_marker: bool,
     line_end: LineEnd,
     buffer: Vec<u8>,
     /// Start of the current line, and the next byte to look at.
@@ -50,9 +51,10 @@ enum Step {
 }
 
 impl Lines {
-    pub(super) fn new(csv: Option<Quoting>) -> Lines {
+    pub(super) fn new(csv: Option<Quoting>, has_end_marker: bool) -> Lines {
         Lines {
             csv,
+            has_end_marker,
             line_end: LineEnd::Unknown,
             buffer: vec![],
             start: 0,
@@ -234,7 +236,7 @@ impl Lines {
         let not_a_marker = |error: SqlError, csv: bool| if csv { Ok(Step::Data(1)) } else { Err(error) };
         let csv = self.csv.is_some();
         let Some(next) = self.buffer.get(self.at + 1) else { return Ok(Step::Data(1)) };
-        if *next != b'.' {
+        if *next != b'.' || !self.has_end_marker {
             // The second byte belongs to the sequence, a line end included.
             return Ok(Step::Data(if csv { 1 } else { 2 }));
         }
@@ -291,7 +293,7 @@ mod tests {
 
     /// Every line with its number, or the error, for input in the given chunks.
     fn cut(csv: Option<Quoting>, chunks: &[&[u8]]) -> Vec<String> {
-        let mut lines = Lines::new(csv);
+        let mut lines = Lines::new(csv, true);
         let mut out = vec![];
         let mut take = |lines: &mut Lines| loop {
             match lines.next_line() {
@@ -315,6 +317,16 @@ mod tests {
         lines.complete();
         take(&mut lines);
         out
+    }
+
+    #[test]
+    fn csv_without_an_end_marker_keeps_every_line() {
+        let mut lines = Lines::new(CSV, false);
+        lines.feed(b"a\n\\.\nb\n");
+        for expected in ["a", "\\.", "b"] {
+            let line = lines.next_line().unwrap().unwrap();
+            assert_eq!(lines.bytes(line), expected.as_bytes());
+        }
     }
 
     /// The same lines come out wherever the input is cut.

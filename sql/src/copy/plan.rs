@@ -50,6 +50,8 @@ pub struct CopyPlan {
     pub(super) filter: Option<Compiled>,
     /// DEFAULT and ON_ERROR.
     pub(super) leniency: Option<Leniency>,
+    /// A line `\.` ends the input.
+    pub(super) has_end_marker: bool,
 }
 
 /// One column of the copied rows.
@@ -113,7 +115,20 @@ pub fn plan_copy(cx: &PlanContext, copy: &Copy, statement: &Statement) -> Result
     let direction = if copy.from { CopyDirection::In } else { CopyDirection::Out };
     let table = table.unwrap_or_default();
     let leniency = Leniency::of(cx, &copy.options, &plan, &columns)?;
-    Ok(Arc::new(CopyPlan { leniency, format, encoding, direction, table, columns, plan, query, filter }))
+    let has_end_marker =
+        cx.info.behavior().csv_has_end_marker || matches!(&format, Format::Text(text) if text.csv.is_none());
+    Ok(Arc::new(CopyPlan {
+        leniency,
+        has_end_marker,
+        format,
+        encoding,
+        direction,
+        table,
+        columns,
+        plan,
+        query,
+        filter,
+    }))
 }
 
 struct Planned {

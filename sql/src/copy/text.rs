@@ -41,7 +41,7 @@ impl TextReader {
     pub(super) fn new(plan: &CopyPlan, format: &TextFormat) -> TextReader {
         TextReader {
             converter: Converter::of(plan.encoding),
-            lines: Lines::new(format.csv),
+            lines: Lines::new(format.csv, plan.has_end_marker),
             header: format.header,
         }
     }

@@ -41,6 +41,8 @@ pub struct Behavior {
     pub reads_zones_by_template: bool,
     /// COPY TO takes a materialized view.
     pub copies_materialized_views: bool,
+    /// A line `\.` ends the CSV input of COPY, as it ends text.
+    pub csv_has_end_marker: bool,
     /// The cast of a JSON null to a number or a boolean is null.
     pub casts_json_null: bool,
     /// A virtual column has no index, foreign key, user-defined type or user-defined function.
@@ -77,6 +79,7 @@ const V15: Behavior = Behavior {
     qualifies_all_columns: true,
     reads_zones_by_template: false,
     copies_materialized_views: false,
+    csv_has_end_marker: true,
     casts_json_null: false,
     restricts_virtual_columns: false,
     has_restrict_violation: false,
@@ -116,6 +119,7 @@ const V18: Behavior = Behavior {
     qualifies_all_columns: false,
     reads_zones_by_template: true,
     copies_materialized_views: true,
+    csv_has_end_marker: false,
     casts_json_null: true,
     restricts_virtual_columns: true,
     has_restrict_violation: true,
