@@ -185,7 +185,10 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
                 }
             }
             ("set", _, _)
-                if is_query && tokens.get(i + 1).is_some_and(|next| next.token != Token::Period) =>
+                if is_query
+                    && tokens
+                        .get(i + 1)
+                        .is_some_and(|next| !matches!(next.token, Token::Period | Token::Comma)) =>
             {
                 element::rewrite(text, &mut tokens, i + 1)
             }
