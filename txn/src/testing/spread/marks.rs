@@ -121,13 +121,21 @@ pub(super) fn resolve_at_each_message(cluster: &mut Cluster, ranges: &[u32], for
             Fault::Kill => holds(cluster.world.end(a, Ending::Kill, SECOND)),
             _ => cluster.world.cut(200 * MS, |from, to| (from, to) == (a, awaited)),
         }
-        let (is_last, is_committed) = (outcome.is_some(), cluster.on(b, resolve(db, form, n)).unwrap());
+        let answer = if matches!(fault, Fault::DelayWithLease) {
+            // Once its lease is recalled, the coordinator waits for its replica of the fence, and the resolution for its latches.
+            let answer = cluster.spawn(b, resolve(db, form, n));
+            cluster.run_for(SECOND);
+            cluster.world.net.skewed.clear();
+            cluster.outcome(&answer)
+        } else {
+            cluster.on(b, resolve(db, form, n))
+        };
+        let (is_last, is_committed) = (outcome.is_some(), answer.unwrap());
         let outcome = outcome.or_else(|| (!matches!(fault, Fault::Kill)).then(|| cluster.outcome(&commit)));
         assert!(
             outcome.as_ref().is_none_or(|outcome| outcome.is_ok() == is_committed),
             "{form:?} mark {n} has resolved to {is_committed}, and its commit says {outcome:?}"
         );
-        cluster.world.net.skewed.clear();
         cluster.await_cleanup();
         cluster.assert_resolved(is_committed, &rows, form, n);
         answers.push(is_committed);
