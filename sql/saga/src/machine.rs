@@ -224,7 +224,7 @@ impl Shape {
     }
 
     fn next_back(&self, log: &Log, now: Timestamp) -> Next {
-        for stage in self.stages().into_iter().rev() {
+        for stage in self.stages().rev() {
             let mut open = open(log, stage, Direction::Back);
             open.retain(|(task, _)| {
                 let forward = log.entry(Task { direction: Direction::Forward, ..*task });
@@ -276,15 +276,10 @@ impl Shape {
         }
     }
 
-    fn stages(&self) -> Vec<Range<usize>> {
-        let mut stages: Vec<Range<usize>> = vec![];
-        for (at, step) in self.0.iter().enumerate() {
-            match stages.last_mut().filter(|last| self.0[last.start].stage == step.stage) {
-                Some(last) => last.end = at + 1,
-                None => stages.push(at..at + 1),
-            }
-        }
-        stages
+    fn stages(&self) -> impl DoubleEndedIterator<Item = Range<usize>> {
+        let steps = &self.0;
+        let starts = (0..steps.len()).filter(|&at| at == 0 || steps[at - 1].stage != steps[at].stage);
+        starts.map(|at| at..at + steps[at..].iter().take_while(|step| step.stage == steps[at].stage).count())
     }
 }
 
