@@ -208,7 +208,8 @@ fmt-check:
 test: setup
 	@scripts/setup.sh rsync clippy nextest lint postgres clients deploy sdk console
 	@scripts/test.sh $(JOBS) "test-build lint-scripts lint-sdk lint-console test-build-cache" \
-	  $(if $(filter ci,$(TEST_BUILD)),lint-build,lint-rust) test-unit "$(NODE_PARTS)" "$(CLUSTER_PARTS)" test-console
+	  $(if $(filter ci,$(TEST_BUILD)),lint-build,lint-rust) test-real-time \
+	  idle:test-simulated "$(NODE_PARTS)" "$(CLUSTER_PARTS)" test-console
 
 test-full:
 	@$(MAKE) --no-print-directory test TEST_BUILD=release PROTOCOL=both DOCS_ARGS=--all-drivers
@@ -217,7 +218,7 @@ BUILD_TESTS = $(TEST_ENV) $(call cargo,$(TEST_BUILD),build) --workspace --bins -
 test-build: setup
 	$(BUILD_TESTS)
 
-test-unit $(NODE_PARTS) $(CLUSTER_PARTS) test-console: test-build
+test-unit test-real-time test-simulated $(NODE_PARTS) $(CLUSTER_PARTS) test-console: test-build
 $(NODE_PARTS) $(CLUSTER_PARTS) test-console: BIN = $(call target_dir,$(TEST_BUILD))/release
 ifeq ($(TEST_BUILD),quick)
 export $(LARGE_STACK)
@@ -226,9 +227,21 @@ endif
 test-build-cache:
 	scripts/test-build-cache.sh
 
+NEXTEST = PATH="$(CACHE)/nextest/bin:$$PATH" $(TEST_ENV) $(call cargo,$(TEST_BUILD),nextest run) --workspace --tests
 test-unit:
 	@scripts/setup.sh nextest
-	PATH="$(CACHE)/nextest/bin:$$PATH" $(TEST_ENV) $(call cargo,$(TEST_BUILD),nextest run) --workspace --tests $(T)
+	$(NEXTEST) $(T)
+
+# `make test` runs test-unit in two parts. Tests with a simulated clock give the same result however little CPU time they get.
+SIMULATED := package(sql-saga) | binary_id(cluster::sim) | binary_id(cluster::cluster_sim) \
+  | package(txn) & test(/^testing::(spread|crashes|restart_simulation)::/)
+test-real-time:
+	@scripts/setup.sh nextest
+	$(NEXTEST) -E 'not ($(SIMULATED))'
+
+test-simulated:
+	@scripts/setup.sh nextest
+	$(NEXTEST) --profile idle -E '$(SIMULATED)'
 
 test-sql:
 	$(SQLLOGIC) --jobs $(JOBS) sqllogic/suites

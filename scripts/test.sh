@@ -3,6 +3,7 @@
 #
 # A group is a list of make targets. Groups run in order, and up to JOBS parts of a group run concurrently. Only a failure
 # of test-build stops the run early. Each part writes to its own log; the logs of failed parts are printed at the end.
+# A group of the form `idle:PART` runs beside all later groups, on the CPU time that they leave.
 set -eu
 logs=target/test-logs
 
@@ -28,14 +29,19 @@ shift
 rm -rf "$logs"
 mkdir -p "$logs"
 echo "make test: each part writes to $logs/PART.log; the first run also compiles the dependencies"
-began=$(date +%s) failed=
+began=$(date +%s) started= failed=
 for group; do
     echo "run   $group"
-    echo "$group" | xargs -n 1 -P "$jobs" "$0" --part
-    for part in $group; do
-        [ -e "$logs/$part.passed" ] || failed="$failed $part"
-    done
-    case "$failed " in *" test-build "*) break ;; esac
+    started="$started ${group#idle:}"
+    case $group in
+        idle:*) nice -n 19 "$0" --part "${group#idle:}" & ;;
+        *) echo "$group" | xargs -n 1 -P "$jobs" "$0" --part ;;
+    esac
+    case " $group " in *" test-build "*) [ -e "$logs/test-build.passed" ] || break ;; esac
+done
+wait
+for part in $started; do
+    [ -e "$logs/$part.passed" ] || failed="$failed $part"
 done
 
 for part in $failed; do
