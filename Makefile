@@ -98,7 +98,7 @@ OLDER      ?=
 
 # Parts of `make test` that run concurrently, longest first. Parts with several nodes form their own group: a node that
 # is starved of CPU loses its lease. For that reason test-console, with its browser, runs alone.
-NODE_PARTS    := test-sql test-smoke test-diff test-clients test-dumps test-commands
+NODE_PARTS    := test-sql test-smoke test-diff test-clients test-replication test-dumps test-commands
 CLUSTER_PARTS := test-distributed test-follower test-sdk test-failover test-mixed test-placed test-deploy test-docs
 
 # No target is a file.
@@ -291,6 +291,10 @@ test-commands:
 	@scripts/setup.sh clients
 	client/tests/run.sh $(PHANTOMDB)
 
+test-replication:
+	@scripts/setup.sh clients postgres
+	tests/replication/run.sh $(PHANTOMDB) $(addprefix -k ,$(T))
+
 test-sdk:
 	@scripts/setup.sh sdk
 	sdk/test/run.sh $(PHANTOMDB)
@@ -403,6 +407,10 @@ dump-diff: build
 POSTGRES_18 ?= /usr/lib/postgresql/18/bin
 version-diff: build
 	$(WITH) -- python3 -B tests/versions/compare.py $(POSTGRES_18)
+
+replication: build
+	@scripts/setup.sh clients postgres replication
+	LONG=1 POSTGRES_18=$(POSTGRES_18) tests/replication/run.sh $(PHANTOMDB) $(addprefix -k ,$(T))
 
 nested-diff: build
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested $(NESTED_ARGS)

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
-# Each argument adds the tools of one job: rsync, clippy, nextest, lint, postgres, clients, sdk, console, deploy, kubernetes, package, test-package, backups, guard, sysbench, pgbouncer, mongodb, pgo.
+# Each argument adds the tools of one job: rsync, clippy, nextest, lint, postgres, clients, sdk, console, deploy, kubernetes, package, test-package, backups, guard, sysbench, pgbouncer, mongodb, pgo, replication.
 set -eu
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
@@ -41,6 +41,12 @@ if wants sysbench; then
 fi
 if wants pgbouncer; then
     [ -x /usr/sbin/pgbouncer ] || missing="$missing pgbouncer"
+fi
+if wants replication; then
+    command -v javac >/dev/null 2>&1 || missing="$missing default-jdk-headless"
+    command -v mvn >/dev/null 2>&1 || missing="$missing maven"
+    command -v pgcopydb >/dev/null 2>&1 || missing="$missing pgcopydb"
+    [ -e /usr/lib/postgresql/15/lib/wal2json.so ] || missing="$missing postgresql-15-wal2json"
 fi
 if wants guard; then
     command -v vgdb >/dev/null 2>&1 || missing="$missing valgrind"

@@ -35,7 +35,8 @@ def eventually(what: str, check: Callable[[], T | None]) -> T:
 
 def reserve_port(cleanup: contextlib.ExitStack) -> int:
     """As in tests/launcher/src/ports.rs, the UDP port of the same number keeps other tests away."""
-    for port in random.sample(range(10_000, 32_000), 100):
+    first, last = map(int, os.environ.get("PORTS", "10000-31999").split("-"))
+    for port in random.choices(range(first, last + 1), k=100):
         with contextlib.suppress(OSError):
             cleanup.enter_context(socket.socket(type=socket.SOCK_DGRAM)).bind(("127.0.0.1", port))
             socket.create_server(("127.0.0.1", port)).close()
