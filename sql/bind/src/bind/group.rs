@@ -222,13 +222,18 @@ impl Binder<'_> {
         if level.has_aggregates_in_subqueries || has_hidden_keys {
             return split::split(query);
         }
-        let computed =
-            query.group_by.iter().filter(|key| !matches!(key.kind, ExprKind::Column(_) | ExprKind::Const(_)));
-        let keys: Vec<Expr> = computed.cloned().collect();
-        query.for_each_output(&mut |output| {
-            rewrite::replace(output, &mut |e| Ok(keys.iter().find(|key| same(key, e)).cloned()))
-        })
+        copy_keys_to_outputs(query)
     }
+}
+
+/// Replaces what equals a key with an exact copy of it: equal subqueries differ in their ids.
+fn copy_keys_to_outputs(query: &mut Query) -> Result<()> {
+    let computed =
+        query.group_by.iter().filter(|key| !matches!(key.kind, ExprKind::Column(_) | ExprKind::Const(_)));
+    let keys: Vec<Expr> = computed.cloned().collect();
+    query.for_each_output(&mut |output| {
+        rewrite::replace(output, &mut |e| Ok(keys.iter().find(|key| same(key, e)).cloned()))
+    })
 }
 
 impl Level {

@@ -3,7 +3,7 @@
 //! `SELECT (SELECT … max(t.a)) FROM t GROUP BY b HAVING h` becomes
 //! `SELECT (SELECT … g.m) FROM (SELECT max(t.a) AS m, … FROM t GROUP BY b) g WHERE h`.
 
-use super::{is_constant, variant};
+use super::{copy_keys_to_outputs, is_constant, variant};
 use crate::Result;
 use crate::bind::aggregate::aggregate_level;
 use crate::bind::collation::output_type;
@@ -135,6 +135,7 @@ pub(in crate::bind) fn split(query: &mut Query) -> Result<()> {
         values.extract_columns(output)
     })?;
     let mut inner = take_grouping(query, keys, values.0);
+    copy_keys_to_outputs(&mut inner)?;
     separate_constant_keys(&mut inner);
     over_subquery(query, inner, "*GROUP*")?;
     query.filter = query.having.take();
