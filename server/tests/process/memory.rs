@@ -180,6 +180,8 @@ async fn a_statement_that_outgrows_the_node_fails_and_others_go_on() {
     other.batch_execute("begin; create table kept as select 1 as n").await.unwrap();
     for statement in [
         "select repeat('x', 500000000)",
+        "select format('%500000000s', 'x')",
+        "select regexp_replace(repeat('a', 500), 'a', repeat('x', 1000000), 'g')",
         "do 'declare a text[]; begin
             for n in 1..400 loop a[n] := repeat(md5(n::text), 31250); end loop; perform pg_sleep(50);
          end'",

@@ -36,7 +36,7 @@ fn input(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 fn output(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    Ok(cx.io().to_text(cx.arg_type(0), &args[0]).map_or(Datum::Null, Datum::text))
+    Ok(cx.io().try_to_text(cx.arg_type(0), &args[0])?.map_or(Datum::Null, Datum::text))
 }
 
 /// Computes a type's modifier from the numbers in its parentheses.

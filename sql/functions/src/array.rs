@@ -234,7 +234,7 @@ fn to_text(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let io: Io<'_> = cx.io();
     let shown =
         |item: &Datum| io.to_text(io.base_of(array.element), item).or_else(|| null.map(str::to_owned));
-    let parts: Vec<_> = array.items.iter().filter_map(shown).collect();
+    let parts = memory::collect(array.items.iter().filter_map(shown).map(Ok))?;
     crate::text::joined(&parts, delimiter)
 }
 

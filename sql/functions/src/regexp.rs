@@ -7,7 +7,7 @@ use super::{KernelContext, Table};
 use sql_types::regex::{Alphabet, Flags, Regex, Span};
 use sql_types::registry::ProcRow;
 use sql_types::types::Datum;
-use sql_types::{Oid, Result, SqlError, SqlState};
+use sql_types::{Oid, Result, SqlError, SqlState, memory};
 use std::sync::Arc;
 
 /// Whether a function matches a regular expression or an ILIKE pattern, and so reads `KernelContext::collation`.
@@ -172,7 +172,7 @@ pub(super) fn split(cx: &KernelContext<'_>, args: &[Datum], function: &str) -> R
         }
         other => other.err().map(Err),
     });
-    let mut parts = sql_types::memory::collect(parts)?;
+    let mut parts = memory::collect(parts)?;
     parts.push(Datum::text(&value[from..]));
     Ok(parts)
 }
@@ -281,43 +281,40 @@ impl<'a> Replacer<'a> {
         {
             count += 1;
             if self.only.is_none_or(|only| only == count) {
-                out.push_str(&value[written..whole.0]);
-                put_replacement(out, self.replacement, value, &self.groups);
+                memory::append(out, &value[written..whole.0])?;
+                put_replacement(out, self.replacement, value, &self.groups)?;
                 written = whole.1;
             }
             next = behind(value, whole);
         }
-        out.push_str(&value[written..]);
-        Ok(())
+        memory::append(out, &value[written..])
     }
 
     fn replaced(mut self, value: &str, start: usize) -> Result<Datum> {
         let mut out = String::new();
         self.write(value, start, &mut out)?;
-        Ok(Datum::text(out))
+        memory::copy_text(&out)
     }
 }
 
 /// `\1` to `\9` are groups, `\&` the whole match, `\\` a backslash.
-fn put_replacement(out: &mut String, replacement: &str, value: &str, groups: &Groups) {
-    let mut chars = replacement.chars().peekable();
-    while let Some(c) = chars.next() {
-        let next = chars.peek().copied();
-        let group = match (c, next) {
-            ('\\', Some('&')) => Some(0),
-            ('\\', Some(digit @ '1'..='9')) => Some(digit as usize - '0' as usize),
-            _ => None,
+fn put_replacement(out: &mut String, replacement: &str, value: &str, groups: &Groups) -> Result<()> {
+    let group = |number: u8| {
+        groups.get(usize::from(number)).copied().flatten().map_or("", |(from, to)| &value[from..to])
+    };
+    let mut rest = replacement;
+    while let Some((literal, escaped)) = rest.split_once('\\') {
+        let (text, consumed) = match escaped.bytes().next() {
+            Some(b'&') => (group(0), 1),
+            Some(digit @ b'1'..=b'9') => (group(digit - b'0'), 1),
+            Some(b'\\') => ("\\", 1),
+            _ => ("\\", 0),
         };
-        if let Some(group) = group {
-            chars.next();
-            out.push_str(groups.get(group).copied().flatten().map_or("", |(from, to)| &value[from..to]));
-        } else {
-            out.push(c);
-            if (c, next) == ('\\', Some('\\')) {
-                chars.next();
-            }
-        }
+        memory::append(out, literal)?;
+        memory::append(out, text)?;
+        rest = &escaped[consumed..];
     }
+    memory::append(out, rest)
 }
 
 /// A SIMILAR TO pattern as a regular expression. Without an escape nothing escapes.

@@ -39,7 +39,7 @@ pub(super) fn concat_any(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum
     let part = |at: usize| match (cx.arg_type(at), &args[at]) {
         (Oid::BOOL, Datum::Bool(value)) => Ok(value.to_string()),
         (Oid::INET, address) => super::network::with_length(address),
-        (ty, value) => Ok(io.to_text(ty, value).unwrap_or_default()),
+        (ty, value) => Ok(io.try_to_text(ty, value)?.unwrap_or_default()),
     };
     Ok(Datum::text(part(0)? + &part(1)?))
 }
@@ -245,7 +245,8 @@ fn concat(cx: &KernelContext<'_>, args: &[Datum], from: usize, separator: &str) 
     let io = cx.io();
     let mut parts = Vec::new();
     for (at, value) in args.iter().enumerate().skip(from) {
-        parts.extend(io.to_text(cx.arg_type(at), value));
+        sql_types::memory::check()?;
+        parts.extend(io.try_to_text(cx.arg_type(at), value)?);
     }
     joined(&parts, separator)
 }

@@ -12,4 +12,4 @@ mod allocator;
 mod limit;
 
 pub use account::{Account, Charged, current, is_cancelled};
-pub use limit::{Limit, Reservation, enforce, reserve, trim_thread};
+pub use limit::{LARGE, Limit, Reservation, enforce, reserve, trim_thread};

@@ -10,7 +10,7 @@ use std::thread;
 use std::time::Duration;
 
 /// A statement or a reservation of fewer bytes is never refused.
-pub(crate) const LARGE: usize = 16 << 20;
+pub const LARGE: usize = 16 << 20;
 const WATCHDOG_INTERVAL: Duration = Duration::from_millis(100);
 /// A cancelled statement may be slow to end, so only one in this many of its bytes counts as freed.
 const FREED_PART: usize = 4;

@@ -46,6 +46,34 @@ pub fn reserve_text(bytes: usize) -> Result<Reservation> {
     reserve(bytes.saturating_mul(2))
 }
 
+/// Reserves memory for the text of a value. The items of an array may share their memory, and their texts do not.
+pub fn reserve_output(value: &Datum) -> Result<Reservation> {
+    reserve_text(bytes_of(value))
+}
+
+/// Reserves the memory that a buffer takes when it is filled to `length`: it moves once that exceeds its capacity.
+#[inline]
+pub fn reserve_growth(length: usize, capacity: usize) -> Result<Reservation> {
+    if length >= sql_heap::LARGE {
+        check()?;
+    }
+    reserve(if length > capacity { length } else { 0 })
+}
+
+/// Appends to a text of unknown length, or fails with 53200.
+#[inline]
+pub fn append(out: &mut String, text: &str) -> Result<()> {
+    let _memory = reserve_growth(out.len() + text.len(), out.capacity())?;
+    out.push_str(text);
+    Ok(())
+}
+
+/// Copies a text into a value, or fails with 53200.
+pub fn copy_text(text: &str) -> Result<Datum> {
+    let _memory = reserve(text.len())?;
+    Ok(Datum::text(text))
+}
+
 /// Collects items of unknown number, or fails with 53200. A vector that doubles could exceed the limit before any check sees it.
 pub fn collect<T>(items: impl Iterator<Item = Result<T>>) -> Result<Vec<T>> {
     let (mut all, mut reservation) = (Vec::new(), None);

@@ -2,7 +2,7 @@
 
 use super::AggregateState;
 use crate::{KernelContext, args, json, xml};
-use sql_types::memory::bytes_of;
+use sql_types::memory::{self, bytes_of};
 use sql_types::types::sql_json::{Keys, Nulls};
 use sql_types::types::{ArrayDim, ArrayValue, Datum, range};
 use sql_types::{Result, SqlError, SqlState};
@@ -42,14 +42,18 @@ impl AggregateState for StringAgg {
                 self.all = Some(raw(value)?.to_vec());
             }
             Some(all) => {
-                all.extend_from_slice(raw(delimiter)?);
-                all.extend_from_slice(raw(value)?);
+                let (delimiter, value) = (raw(delimiter)?, raw(value)?);
+                let _memory =
+                    memory::reserve_growth(all.len() + delimiter.len() + value.len(), all.capacity())?;
+                all.extend_from_slice(delimiter);
+                all.extend_from_slice(value);
             }
         }
         Ok(())
     }
 
     fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
+        let _memory = memory::reserve(self.bytes())?;
         Ok(match &self.all {
             None => Datum::Null,
             Some(all) if self.binary => Datum::Bytes(bytes::Bytes::copy_from_slice(all)),

@@ -157,6 +157,7 @@ fn grow(dim: &mut ArrayDim, items: &mut Vec<Datum>, lower: i64, upper: i64) -> R
     }
     let grown = ArrayDim { len: len as i32, lower: (i64::from(dim.lower) - before) as i32 };
     check_bounds(&[grown])?;
+    let _memory = sql_types::memory::reserve((before + after) as usize * size_of::<Datum>())?;
     items.splice(0..0, std::iter::repeat_n(Datum::Null, before as usize));
     items.resize(len as usize, Datum::Null);
     *dim = grown;

@@ -7,7 +7,7 @@ use crate::{KernelContext, Table, hstore};
 use sql_types::types::format::{DateStyle, OutputFormat};
 use sql_types::types::json::{self, Json};
 use sql_types::types::{ArrayValue, Datum, Io, Numeric, jsonb, range};
-use sql_types::{Oid, Result, SqlError, SqlState};
+use sql_types::{Oid, Result, SqlError, SqlState, memory};
 
 /// A SQL value as JSON, as `to_jsonb` makes it.
 pub(super) fn to_tree(cx: &KernelContext<'_>, ty: Oid, value: &Datum) -> Result<Json> {
@@ -54,6 +54,7 @@ fn nested(
         if depth + 1 < array.dims.len() {
             out.push(nested(cx, array, depth + 1, items)?);
         } else if let Some(item) = items.next() {
+            memory::check()?;
             out.push(to_tree(cx, cx.io().base_of(array.element), item)?);
         }
     }
@@ -135,6 +136,7 @@ fn write_nested(
         if depth + 1 < array.dims.len() {
             write_nested(cx, array, depth + 1, items, Layout::Plain, out)?;
         } else if let Some(item) = items.next() {
+            let _memory = memory::reserve_growth(out.len() + memory::bytes_of(item), out.capacity())?;
             write(cx, cx.io().base_of(array.element), item, Layout::Plain, out)?;
         }
     }
@@ -158,6 +160,7 @@ impl JsonAgg {
 impl AggregateState for JsonAgg {
     fn accumulate(&mut self, cx: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
         let (ty, row) = (cx.arg_type(0), &args[0]);
+        let _memory = memory::reserve_growth(self.out.len() + memory::bytes_of(row), self.out.capacity())?;
         if self.is_binary {
             jsonb::push_element(&mut self.out, self.count, &to_tree(cx, ty, row)?)?;
         } else {
@@ -175,6 +178,8 @@ impl AggregateState for JsonAgg {
     }
 
     fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
+        let copies = if self.is_binary { 1 } else { 2 };
+        let _memory = memory::reserve(copies * self.out.len())?;
         Ok(match self.count {
             0 => Datum::Null,
             _ if self.is_binary => Datum::Bytes(self.out.clone().into()),
@@ -215,7 +220,7 @@ fn build_object(
     let mut out = open.as_bytes().to_vec();
     let mut members = Vec::new();
     for (at, pair) in values.chunks(2).enumerate() {
-        sql_types::memory::check()?;
+        memory::check()?;
         let [key, value] = pair else {
             return Err(invalid("argument list must have even number of elements"));
         };

@@ -4,7 +4,7 @@ use crate::args::invalid;
 use crate::{KernelContext, Table};
 use sql_types::quote::{quote_identifier, quote_literal};
 use sql_types::types::Datum;
-use sql_types::{Result, SqlError, SqlState};
+use sql_types::{Result, SqlError, SqlState, memory};
 
 /// `format(template, …)`: `%[n$][-][width]type` with types s, I, L.
 fn format(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
@@ -17,7 +17,7 @@ fn format(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
         || invalid("unterminated format() type specifier").with_hint("For a single \"%\" use \"%%\".");
     let value = |at: usize| -> Result<Option<String>> {
         let value = args.get(at).ok_or_else(|| invalid("too few arguments for format()"))?;
-        Ok(io.to_text(cx.arg_type(at), value))
+        io.try_to_text(cx.arg_type(at), value)
     };
     while let Some(c) = chars.next() {
         if c != '%' {
@@ -107,16 +107,18 @@ fn format(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
             (Some(text), 'I') => quote_identifier(&text),
             (Some(text), _) => quote_literal(&text),
         };
-        let padding = " ".repeat(width.unwrap_or(0).saturating_sub(shown.chars().count()));
+        let padding = width.map_or(0, |width| width.saturating_sub(shown.chars().count()));
+        let _memory = memory::reserve_growth(out.len() + shown.len() + padding, out.capacity())?;
+        out.reserve(shown.len() + padding);
         if minus {
             out.push_str(&shown);
-            out.push_str(&padding);
+            out.extend(std::iter::repeat_n(' ', padding));
         } else {
-            out.push_str(&padding);
+            out.extend(std::iter::repeat_n(' ', padding));
             out.push_str(&shown);
         }
     }
-    Ok(Datum::text(out))
+    memory::copy_text(&out)
 }
 
 pub(super) const TABLE: Table = &[("text_format", format), ("text_format_nv", format)];

@@ -8,12 +8,12 @@ use sql_types::types::io::is_space;
 use sql_types::{Oid, Result};
 
 pub(crate) fn quote_literal_any(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let shown = cx.io().to_text(cx.arg_type(0), &args[0]);
+    let shown = cx.io().try_to_text(cx.arg_type(0), &args[0])?;
     Ok(shown.map_or(Datum::Null, |shown| Datum::text(quote_literal(&shown))))
 }
 
 pub(crate) fn quote_nullable_any(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let shown = cx.io().to_text(cx.arg_type(0), &args[0]);
+    let shown = cx.io().try_to_text(cx.arg_type(0), &args[0])?;
     Ok(Datum::text(shown.map_or_else(|| "NULL".to_owned(), |shown| quote_literal(&shown))))
 }
 

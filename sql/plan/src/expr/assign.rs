@@ -58,6 +58,6 @@ fn through_text(io: Io<'_>, from: Oid, to: Oid, value: &Datum) -> Result<Datum> 
     // The fields of a record that gets a row type must not lose digits or time zones on the way.
     let exact = OutputFormat { time_zone: io.fmt.time_zone.clone(), ..OutputFormat::default() };
     let fmt = if io.lookup.row_shape(to).is_some() { &exact } else { io.fmt };
-    let text = Io { fmt, ..io }.to_text(from, value).unwrap_or_default();
+    let text = Io { fmt, ..io }.try_to_text(from, value)?.unwrap_or_default();
     io.input(TypeRef::of(to), &text)
 }

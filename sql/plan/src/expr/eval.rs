@@ -404,6 +404,7 @@ impl Evaluation<'_, '_> {
         if value.is_null() {
             return Ok(Datum::Null);
         }
+        let _memory = sql_types::memory::reserve_output(&value)?;
         let mut text = Vec::with_capacity(32);
         self.cx.call.with_current(|call| {
             let io = call.io();

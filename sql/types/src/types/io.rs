@@ -276,7 +276,16 @@ impl<'a> Io<'a> {
         }
         let mut out = Vec::new();
         self.output(ty, value, &mut out);
-        Some(String::from_utf8_lossy(&out).into_owned())
+        Some(
+            String::from_utf8(out)
+                .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()),
+        )
+    }
+
+    /// Like `to_text`, but fails with 53200 if the text would not fit.
+    pub fn try_to_text(&self, ty: Oid, value: &Datum) -> Result<Option<String>> {
+        let _memory = crate::memory::reserve_output(value)?;
+        Ok(self.to_text(ty, value))
     }
 
     /// Reads a type's binary format.

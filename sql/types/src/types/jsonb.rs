@@ -119,7 +119,10 @@ fn write(value: &Json, depth: usize, out: &mut Vec<u8>) -> Result<()> {
         Json::Null => Value::Null.write(out),
         Json::Bool(value) => Value::Bool(*value).write(out),
         Json::Number(number) => Value::Number(Number(number.to_string().as_bytes())).write(out),
-        Json::String(text) => Value::String(text.as_bytes()).write(out),
+        Json::String(text) => {
+            let _memory = crate::memory::reserve_growth(out.len() + text.len(), out.capacity())?;
+            Value::String(text.as_bytes()).write(out);
+        }
         Json::Array(items) => {
             out.push(ARRAY);
             out.extend_from_slice(&(items.len() as u32).to_be_bytes());

@@ -172,6 +172,24 @@ SELECT cardinality(string_to_array(repeat('a', $N * 2000), NULL)) = $N * 2000;
 -- value-json: answered alone
 SELECT jsonb_array_length(('[' || repeat('[[]],', $N * 300) || '1]')::jsonb) = $N * 300 + 1;
 
+-- output-format: answered alone
+SELECT octet_length(format('%*s', $N * 90000, 'a')) = $N * 90000;
+
+-- output-regexp: answered alone
+SELECT octet_length(regexp_replace(repeat('a', $N), 'a', repeat('x', 50000), 'g')) = $N * 50000;
+
+-- output-array: answered alone
+SELECT octet_length(array_fill(repeat('x', 40000), ARRAY[$N])::text) = $N * 40001 + 1;
+
+-- output-array-json: answered alone
+SELECT jsonb_array_length(to_jsonb(array_fill(repeat('x', 40000), ARRAY[$N]))) = $N;
+
+-- output-delimiter: answered alone
+SELECT octet_length(string_agg('', repeat('x', 90000))) = ($N - 1) * 90000 FROM narrow;
+
+-- output-path: answered alone
+SELECT jsonb_array_length(jsonb_path_query_array(to_jsonb(repeat('x', 50000)), ('$[' || repeat('0,', $N) || '0]')::jsonpath)) = $N + 1;
+
 -- plan-long-list: answered alone
 DO $$ BEGIN EXECUTE 'SELECT 1 IN (' || repeat('0,', $N * 50) || '1)'; END $$; SELECT true;
 

@@ -100,6 +100,7 @@ impl Run<'_> {
     fn for_each(&self, visit: &mut dyn FnMut(Item<'_>)) -> Found<()> {
         let scope = Scope { current: plain(self.root), length: None, lenient: self.path.lax };
         self.walk(&self.path.root, scope, &mut |item| {
+            sql_types::memory::check().map_err(Failure::Hard)?;
             visit(item);
             Ok(Flow::More)
         })?;
