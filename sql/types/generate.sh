@@ -74,6 +74,23 @@ extension() { # name first-oid [names]
     done | sed -f "$WORK/numbers" | grep -vE -- "${3:-^$}" >"$OUT/../extension/$1.tsv"
     sql -c "drop table member, part" -c "drop extension \"$1\""
 }
+# The values of `isn` are bytes here. The ranges of numbers with the same hyphens are found by printing numbers: an interval
+# is split in ten if its ends differ, or if it could hide a range.
+isn() {
+    extension isn 11000 isn_weak
+    sed -i -E 's/\t(bt)?int8(..|cmp)\t/\tbytea\2\t/; s/\thashint8\t/\tisn_hash\t/' "$OUT/../extension/isn.tsv"
+    sql -c "create extension isn" \
+        -c "create function shown(n int8) returns text return (lpad(n::text, 12, '0') || '?')::ean13::text" \
+        -c "create function hyphens(n int8) returns text return translate(shown(n), '123456789', '000000000')" \
+        -c "with recursive span (first, size) as (
+                select 0::int8, 1e12::int8
+                union all select first + size / 10 * step, size / 10 from (select * from span
+                    where size > case when first / 10000000 = 97899 then 100 when first / 1000000000 in (978, 979) then 1e4 else 1e8 end
+                        or hyphens(first) <> hyphens(first + size - 1)) s, generate_series(0, 9) step)
+            select shown(first) from span where first = 0 or hyphens(first) <> hyphens(greatest(first - 1, 0))
+            group by first order by first" | xargs -n 7 >"$OUT/../extension/isn-ranges.txt"
+}
+if [ "$*" = isn ]; then isn; exit; fi
 # Called with these arguments, the script writes the rows of that extension alone. Those of `vector` come from a server that
 # has it: vector 16030 "sparsevec|\b1603[45]\b".
 if [ $# -gt 0 ]; then extension "$@"; exit; fi
@@ -130,3 +147,4 @@ extension btree_gin 15870 '^$'
 extension intarray 15960 '^$'
 extension pgcrypto 16291 'pg_digest|pg_hmac|pg_crypt|pg_gen_salt|pg_random|pgp_pub'
 extension btree_gist 15650 '_dist|<->'
+isn

@@ -11,7 +11,7 @@
 //!   `collation` (order and case by collation) over `locale`.
 //! - `datetime`, `array`, `range`, `json`, `xml`, `bit` (and bytes), `network`, `geometric`, `enums`,
 //!   `random`, `lsn`, `uuid`, `crypto`.
-//! - Of extensions: `citext`, `cube`, `document`, `fuzzy`, `hstore`, `intarray`, `ltree`, `tablefunc`, `trigram`, `unaccent`, `vector`.
+//! - Of extensions: `citext`, `cube`, `document`, `fuzzy`, `hstore`, `intarray`, `isn`, `ltree`, `tablefunc`, `trigram`, `unaccent`, `vector`.
 //! - Of every type: `any`, `compare`, `distance`, `cast`, `hash`.
 //! - `set`: functions that return rows. `aggregate`: states of the aggregates.
 
@@ -40,6 +40,7 @@ mod hash;
 mod hstore;
 mod intarray;
 pub mod integer;
+mod isn;
 pub mod json;
 mod locale;
 pub mod lookup;

@@ -3,7 +3,7 @@
 use super::set::{self, SetFn, SetTable};
 use super::{
     ScalarFn, Table, any, array, bit, cast, citext, collation, compare, crypto, cube, datetime, distance,
-    document, enums, float, format, fuzzy, geometric, hash, hstore, intarray, integer, json, lsn, ltree,
+    document, enums, float, format, fuzzy, geometric, hash, hstore, intarray, integer, isn, json, lsn, ltree,
     money, network, numeric, pattern, range, regexp, size, tablefunc, text, textsearch, trigonometry,
     trigram, unaccent, uuid, vector, xml,
 };
@@ -35,7 +35,7 @@ const FUNCTION_GROUPS: &[&[Table]] = &[
     &[array::order::TABLE, crate::crc::TABLE, crate::random::TABLE],
     crypto::TABLES,
     // Of extensions.
-    &[citext::TABLE, cube::TABLE, document::TABLE, hstore::TABLE, ltree::TABLE],
+    &[citext::TABLE, cube::TABLE, document::TABLE, hstore::TABLE, isn::TABLE, ltree::TABLE],
     &[fuzzy::TABLE, intarray::TABLE, trigram::TABLE, unaccent::TABLE, vector::TABLE],
 ];
 

@@ -277,15 +277,22 @@ mod tests {
 
     #[test]
     fn holds_every_row_of_postgres_15() {
-        const OWN: Oid = Oid(15_000);
+        let is_theirs = |oid: Oid| oid < Oid(15_000) && extension::bringing(oid).is_none();
         let registry = Registry::get();
-        assert_eq!(registry.types().iter().filter(|row| row.oid < OWN).count(), 611);
+        assert_eq!(registry.types().iter().filter(|row| is_theirs(row.oid)).count(), 611);
         assert_eq!(
-            registry.procs().iter().filter(|row| row.oid < OWN && row.since == PostgresVersion::V15).count(),
+            registry
+                .procs()
+                .iter()
+                .filter(|row| is_theirs(row.oid) && row.since == PostgresVersion::V15)
+                .count(),
             3244
         );
-        assert_eq!(registry.operators().iter().filter(|row| row.oid < OWN).count(), 799);
-        assert_eq!(registry.casts().iter().filter(|row| row.source < OWN && row.target < OWN).count(), 229);
+        assert_eq!(registry.operators().iter().filter(|row| is_theirs(row.oid)).count(), 799);
+        assert_eq!(
+            registry.casts().iter().filter(|row| is_theirs(row.source) && is_theirs(row.target)).count(),
+            229
+        );
     }
 
     #[test]

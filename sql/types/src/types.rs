@@ -25,6 +25,7 @@ pub mod geometric;
 pub mod hstore;
 pub mod int_query;
 pub mod io;
+pub mod isn;
 pub mod json;
 pub mod jsonb;
 pub mod jsonpath;

@@ -10,8 +10,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-# The number of assertions in each of pgTAP's files that do not pass, and what they need.
-KNOWN_FAILURES = {"extension": (72, "the extension isn")}
 PARTMAN_TESTS = ["test-id-10", "test-time-monthly"]
 DATABASE = "extensions"
 
@@ -32,18 +30,17 @@ def count_passed(tap: str) -> int:
 
 
 def pgtap(source: Path, names: list[str]) -> bool:
-    passed, total, is_as_known = 0, 0, True
+    passed, total, all_pass = 0, 0, True
     for name in names:
         output = psql(rf"\i test/sql/{name}.sql", directory=source)
         own, expected = count_passed(output), count_passed((source / f"test/expected/{name}.out").read_text())
-        failures, reason = KNOWN_FAILURES.get(name, (0, ""))
-        print(f"{'ok' if own + failures == expected else 'FAIL':6}{name}: {own} of {expected}  {reason}", flush=True)
-        if own + failures != expected:
-            is_as_known = False
+        print(f"{'ok' if own == expected else 'FAIL':6}{name}: {own} of {expected}", flush=True)
+        if own != expected:
+            all_pass = False
             print(*[line for line in output.splitlines() if not line.startswith("ok ")][:40], sep="\n")
         passed, total = passed + own, total + expected
     print(f"pgTAP: {passed} of {total} assertions pass")
-    return is_as_known
+    return all_pass
 
 
 def pg_partman(source: Path) -> None:
@@ -75,12 +72,12 @@ def main(directory: Path, names: list[str]) -> int:
     names = names or [*files, "pg_partman", "pgmq"]
     create_database(DATABASE)
     psql("CREATE EXTENSION pgtap;")
-    is_as_known = pgtap(directory / "pgtap", [name for name in names if name not in ("pg_partman", "pgmq")])
+    all_pass = pgtap(directory / "pgtap", [name for name in names if name not in ("pg_partman", "pgmq")])
     if "pg_partman" in names:
         pg_partman(directory / "pg-partman")
     if "pgmq" in names:
         pgmq()
-    return 0 if is_as_known else 1
+    return 0 if all_pass else 1
 
 
 if __name__ == "__main__":

@@ -111,6 +111,7 @@ pub const FEATURES: &[Feature] = &[
     extension!("fuzzystrmatch", "extension-fuzzystrmatch"),
     extension!("hstore", "extension-hstore"),
     extension!("intarray", "extension-intarray"),
+    extension!("isn", "extension-isn"),
     extension!("ltree", "extension-ltree"),
     extension!("pg_stat_statements", "extension-pg_stat_statements"),
     extension!("pg_trgm", "extension-pg_trgm"),

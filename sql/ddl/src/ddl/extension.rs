@@ -329,7 +329,12 @@ mod tests {
         let mut taken: Vec<Range<Oid>> = vec![];
         for known in ALL {
             let Some(objects) = known.objects() else { continue };
-            assert!(objects.start > Oid(15_199) && objects.end < Oid::FIRST_USER, "{}", known.name);
+            let free = [Oid(11_000)..Oid(12_000), Oid(15_200)..Oid::FIRST_USER];
+            assert!(
+                free.iter().any(|it| it.contains(&objects.start) && it.contains(&objects.end)),
+                "{}",
+                known.name
+            );
             let apart = |other: &Range<Oid>| other.end <= objects.start || objects.end <= other.start;
             assert!(taken.iter().all(apart), "{}", known.name);
             taken.push(objects);

@@ -51,7 +51,8 @@ impl CostClass {
 fn is_long(expr: &Expr) -> bool {
     let ExprKind::Call { function, .. } = &expr.kind else { return false };
     let source = Registry::get().proc(*function).map_or("", |row| row.src);
-    // Extensions have ciphers and distances of texts. Comparisons of citext stay cheap: they find rows by key.
-    let is_brought = extension::bringing(*function).is_some_and(|known| known.name != "citext");
+    // Extensions have ciphers and distances of texts. Comparisons of citext and isn stay cheap: they find rows by key.
+    let is_brought =
+        extension::bringing(*function).is_some_and(|known| !matches!(known.name, "citext" | "isn"));
     is_brought || function.runs_statements() || LONG.iter().any(|long| source.starts_with(long))
 }

@@ -137,6 +137,14 @@ pub const ALL: &[Known] = &[
         missing: &[],
     },
     Known {
+        name: "isn",
+        version: "1.2",
+        comment: "data types for international product numbering standards",
+        script: "",
+        rows: include_str!("extension/isn.tsv"),
+        missing: &["isn_weak"],
+    },
+    Known {
         name: "ltree",
         version: "1.2",
         comment: "data type for hierarchical tree-like structures",

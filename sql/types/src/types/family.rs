@@ -6,8 +6,8 @@
 
 use super::io::Io;
 use super::{
-    Datum, bit, cube, geometric, hstore, int_query, jsonpath, ltree, money, network, range, text, textsearch,
-    transaction, vector,
+    Datum, bit, cube, geometric, hstore, int_query, isn, jsonpath, ltree, money, network, range, text,
+    textsearch, transaction, vector,
 };
 use crate::registry::RangeRow;
 use crate::{Oid, Result};
@@ -40,6 +40,7 @@ const FAMILIES: &[&TypeFamily] = &[
     &vector::FAMILY,
     &int_query::FAMILY,
     &cube::FAMILY,
+    &isn::FAMILY,
 ];
 
 /// The family of a type; `None` for the types that `io` reads itself and for those that are not implemented.
@@ -73,7 +74,7 @@ pub fn is_textual(ty: Oid) -> bool {
 pub fn is_binary(ty: Oid) -> bool {
     let of_extension = [Oid::HSTORE, Oid::VECTOR, Oid::HALFVEC];
     let plain = [Oid::INET, Oid::CIDR, Oid::MACADDR, Oid::MACADDR8, Oid::PG_LSN, Oid::TID];
-    plain.contains(&ty) || of_extension.contains(&ty) || is_shape(ty)
+    plain.contains(&ty) || of_extension.contains(&ty) || is_shape(ty) || isn::FAMILY.types.contains(&ty)
 }
 
 /// Whether a type is a geometric one or a cube: it has no order.
