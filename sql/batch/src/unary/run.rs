@@ -209,6 +209,10 @@ impl Running {
         let mut selected = vec![];
         for row in 0..batch.num_rows() {
             let values = readers.iter().map(|r| r.get(row)).collect::<Result<Vec<_>>>()?;
+            if let [_, Datum::Float4(_), Datum::Null] = &values[..] {
+                let message = "TABLESAMPLE REPEATABLE parameter cannot be null";
+                return Err(SqlError::new(SqlState::INVALID_TABLESAMPLE_REPEAT, message));
+            }
             let [Datum::Bytes(key), Datum::Float4(percent), Datum::Float8(seed)] = &values[..] else {
                 let message = "TABLESAMPLE parameter cannot be null";
                 return Err(SqlError::new(SqlState::INVALID_TABLESAMPLE_ARGUMENT, message));

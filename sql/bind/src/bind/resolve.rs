@@ -386,7 +386,11 @@ impl<'a> Binder<'a> {
                 });
             }
         }
-        Some(bindings)
+        // No cast widens a range, so its subtype must be the common type.
+        bindings
+            .compatible_range
+            .is_none_or(|row| bindings.compatible == Some(row.element))
+            .then_some(bindings)
     }
 
     /// The concrete type of a declared one.
