@@ -29,6 +29,8 @@ copy (select $(header pg_proc | sed 's/^oid/ours/; s/prosupport/0/; s/prosqlbody
     from added join pg_proc on oid = theirs order by 1) to stdout \g v18/pg_proc.tsv
 copy (select $(header pg_aggregate | sed -E 's/agg[a-z]*fn(oid)?/&::oid/g')
     from added join pg_aggregate on aggfnoid = theirs order by 1) to stdout \g v18/pg_aggregate.tsv
+copy (select 9199 + row_number() over (order by oid), castsource, casttarget, castfunc, castcontext, castmethod
+    from pg_cast where castfunc in (select theirs from added) order by 1) to stdout \g v18/pg_cast.tsv
 copy (select ours, classoid, objsubid, description
     from added join pg_description on objoid = theirs order by 1) to stdout \g v18/pg_description.tsv
 copy (select $(header pg_settings) from pg_settings

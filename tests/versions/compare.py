@@ -20,7 +20,7 @@ ROLES = """create role ann; create role staff;
     grant staff to ann with inherit false, set false; grant pg_maintain to staff with admin true;"""
 DATABASE = "template template0 locale 'C' locale_provider builtin builtin_locale 'C.UTF-8'"
 RELATIONS = "customers orders rooms rooms_1 orders_pkey stays events events_1 parent child names totals numbers pair"
-LISTS = "d dt di dv dm ds df+ dT+ dD+ dn+ dp ddp du drg drds dO+ dX dP dy dRp dRs+ des dew det deu do+ dl dd dL db dc"
+LISTS = "d dt di dv dm ds df+ dT+ dD+ dn+ dp ddp du drg drds dO+ dX dP dy dRp dRs+ des dew det deu do+ dl dd dL db dc dC"
 DESCRIBE = [
     *(f"d+ {relation}" for relation in RELATIONS.split()),
     *LISTS.split(),

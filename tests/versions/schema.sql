@@ -60,6 +60,7 @@ create statistics on a, b from parent;
 create view names as select id, name from customers where n > 0 order by name;
 create view anything as select any_value(x) from (select n as x from customers);
 create view documents as select json_object('n': n), json_value(to_jsonb(n), '$' returning int) from customers;
+create view clocks as select now() at local as here, (now() + '1 day') at time zone 'UTC' as there, timezone(now());
 create materialized view totals as select c.name, count(*) from customers c join orders o on o.buyer = c.id group by 1;
 create function lookup(x int) returns int begin atomic select a from parent where b = x; end;
 create function pass() returns trigger language plpgsql as 'declare ids orders.id%type[]; begin return new; end';

@@ -2,7 +2,7 @@
 //!
 //! | written | read as |
 //! |---|---|
-//! | `a at local` | `a at time zone pg_catalog.current_setting('TimeZone')` |
+//! | `a at local` | `a at time zone pg_catalog.current_setting('TimeZone', false)` |
 //! | `returning with (old as o, new as n) a` | `returning ⟨old⟩ as o, ⟨new⟩ as n, a` |
 
 use super::conflict::closing;
@@ -62,6 +62,8 @@ pub(super) fn rewrite_at_local(tokens: &mut Vec<TokenWithSpan>, at: usize) {
         keyword("current_setting", Keyword::NoKeyword, span),
         token(Token::LParen),
         token(Token::SingleQuotedString("TimeZone".to_owned())),
+        token(Token::Comma),
+        keyword("false", Keyword::FALSE, span),
         token(Token::RParen),
     ];
     tokens.splice(at + 1..at + 2, zone);

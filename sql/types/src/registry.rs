@@ -44,6 +44,7 @@ pub struct Registry {
     extension_operators: FxHashMap<&'static str, Vec<&'static OperatorRow>>,
     casts: FxHashMap<(Oid, Oid), &'static CastRow>,
     cast_rows: &'static [CastRow],
+    newer_casts: Vec<CastRow>,
     aggregates: FxHashMap<Oid, &'static AggregateRow>,
     ranges: Vec<RangeRow>,
     collations: &'static [CollationRow],
@@ -62,7 +63,10 @@ impl Registry {
         let types = leak(rows::types(), |row| row.oid);
         let procs = leak(rows::procs(), |row| row.oid);
         let operators = leak(rows::operators(), |row| row.oid);
-        let cast_rows: &'static [CastRow] = Vec::leak(rows::casts());
+        let (newer_casts, cast_rows): (Vec<_>, Vec<_>) = rows::casts().into_iter().partition(|cast| {
+            find(procs, cast.function, |row| row.oid).is_some_and(|row| row.since > PostgresVersion::V15)
+        });
+        let cast_rows: &'static [CastRow] = Vec::leak(cast_rows);
         let aggregates: &'static [AggregateRow] = Vec::leak(rows::aggregates());
         let own_procs =
             procs.iter().filter(|row| row.namespace != Oid::NONE && row.since == PostgresVersion::V15);
@@ -89,6 +93,7 @@ impl Registry {
             extension_operators: by_name(extension_operators, |row| row.name),
             casts: cast_rows.iter().map(|row| ((row.source, row.target), row)).collect(),
             cast_rows,
+            newer_casts,
             aggregates: aggregates.iter().map(|row| (row.function, row)).collect(),
             ranges: rows::ranges(),
             collations: leak(rows::collations(), |row| row.oid),
@@ -181,7 +186,12 @@ impl Registry {
         self.casts.get(&(source, target)).copied()
     }
 
-    /// Every cast, by OID of its row.
+    /// A cast that came after PostgreSQL 15. `cast` omits these, so that a user's own cast comes first.
+    pub fn newer_cast(&self, source: Oid, target: Oid) -> Option<&CastRow> {
+        self.newer_casts.iter().find(|row| (row.source, row.target) == (source, target))
+    }
+
+    /// Every other cast, by OID of its row.
     pub fn casts(&self) -> &'static [CastRow] {
         self.cast_rows
     }

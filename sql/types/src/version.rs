@@ -37,6 +37,8 @@ pub struct Behavior {
     pub virtual_column_code: char,
     /// A deparsed query over a single relation qualifies its columns.
     pub qualifies_all_columns: bool,
+    /// A deparsed AT LOCAL keeps its form. If not, it reads the setting `TimeZone`.
+    pub prints_at_local: bool,
     /// `to_timestamp` takes the fields TZ and OF.
     pub reads_zones_by_template: bool,
     /// COPY TO takes a materialized view.
@@ -77,6 +79,7 @@ const V15: Behavior = Behavior {
     has_membership_options: false,
     virtual_column_code: 's',
     qualifies_all_columns: true,
+    prints_at_local: false,
     reads_zones_by_template: false,
     copies_materialized_views: false,
     csv_has_end_marker: true,
@@ -117,6 +120,7 @@ const V18: Behavior = Behavior {
     has_membership_options: true,
     virtual_column_code: 'v',
     qualifies_all_columns: false,
+    prints_at_local: true,
     reads_zones_by_template: true,
     copies_materialized_views: true,
     csv_has_end_marker: false,

@@ -56,20 +56,6 @@ fn is_catalog_row(ty: Oid) -> bool {
     Registry::get().type_by_oid(ty).is_some_and(|row| row.category == 'C')
 }
 
-/// The function of a cast that PostgreSQL 18 added. These are not in `pg_cast`, so that a user's own cast comes first.
-fn newer_cast(from: Oid, to: Oid) -> Option<Oid> {
-    const CASTS: [(Oid, Oid, Oid); 3] = [
-        (Oid::INT2, Oid(6367), Oid(6370)),
-        (Oid::INT4, Oid(6368), Oid(6371)),
-        (Oid::INT8, Oid(6369), Oid(6372)),
-    ];
-    CASTS.into_iter().find_map(|(integer, to_bytea, from_bytea)| match (from, to) {
-        (_, Oid::BYTEA) if from == integer => Some(to_bytea),
-        (Oid::BYTEA, _) if to == integer => Some(from_bytea),
-        _ => None,
-    })
-}
-
 impl Binder<'_> {
     /// The coercion path between two types in that context, if there is one.
     pub(super) fn pathway(&self, from: Oid, to: Oid, context: CastContext) -> Option<CastKind> {
@@ -97,9 +83,9 @@ impl Binder<'_> {
             });
         }
         if context == CastContext::Explicit
-            && let Some(function) = newer_cast(from, to)
+            && let Some(row) = Registry::get().newer_cast(from, to)
         {
-            return Some(CastKind::Function(function));
+            return Some(CastKind::Function(row.function));
         }
         if context == CastContext::Explicit && RangeRow::of_user(from).is_some_and(|row| row.multirange == to)
         {

@@ -4,6 +4,7 @@ use super::CatalogCx;
 use crate::catalog::builtin::value::{letter, oid};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{UserCast, UserCastMethod};
+use crate::types::Datum;
 use crate::{Oid, Result};
 
 pub(crate) const PG_CAST: Oid = Oid(2605);
@@ -25,6 +26,9 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             letter(method),
         ]
     };
-    let shipped = builtin::rows("pg_cast").iter().cloned().chain(builtin::brought("pg_cast", cx.catalog));
+    let is_replaced = |row: &Row| matches!(&row[..], [_, Datum::Oid(from), Datum::Oid(to), ..] if cx.catalog.cast(*from, *to).is_some());
+    let shipped = builtin::rows_in(cx.session.postgres_version(), "pg_cast").iter();
+    let shipped =
+        shipped.filter(|row| !is_replaced(row)).cloned().chain(builtin::brought("pg_cast", cx.catalog));
     Ok(shipped.chain(cx.catalog.casts().iter().map(row)).collect())
 }

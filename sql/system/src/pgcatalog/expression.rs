@@ -772,7 +772,9 @@ fn is_operator(expr: &Expr) -> bool {
 /// Parents that enclose their operands by themselves.
 fn encloses(parent: &Expr) -> bool {
     match &parent.kind {
-        ExprKind::Call { operator, .. } => *operator == Oid::NONE && !json::is_predicate(parent),
+        ExprKind::Call { operator, .. } => {
+            *operator == Oid::NONE && !json::is_predicate(parent) && call::zone_operands(parent).is_none()
+        }
         ExprKind::Array { .. }
         | ExprKind::Row(_)
         | ExprKind::Coalesce(_)

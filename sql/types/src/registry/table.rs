@@ -38,6 +38,7 @@ fn v18(name: &str) -> &'static str {
     match name {
         "pg_aggregate" => include_str!("v18/pg_aggregate.tsv"),
         "pg_attribute" => include_str!("v18/pg_attribute.tsv"),
+        "pg_cast" => include_str!("v18/pg_cast.tsv"),
         "pg_class" => include_str!("v18/pg_class.tsv"),
         "pg_description" => include_str!("v18/pg_description.tsv"),
         "pg_init_privs" => include_str!("v18/pg_init_privs.tsv"),

@@ -8,7 +8,23 @@ use crate::quote::quote_identifier;
 use crate::registry::{OperatorKind, Registry};
 use crate::types::{Datum, record};
 
+const CURRENT_SETTING: Oid = Oid(3294);
 const SYSTEM_USER: Oid = Oid(6311);
+
+/// Returns the value and the zone of AT TIME ZONE. Unlike a written call of `timezone`, it starts where its value does.
+pub(super) fn zone_operands(expr: &Expr) -> Option<(&Expr, &Expr)> {
+    let ExprKind::Call { function, args, .. } = &expr.kind else { return None };
+    let [zone, value] = &args[..] else { return None };
+    (expr.at == value.at && Registry::get().proc(*function)?.name == "timezone").then_some((value, zone))
+}
+
+/// Whether a zone is the call that the parser puts for LOCAL. Its needless second argument sets it apart from the usual one.
+fn is_local(zone: &Expr) -> bool {
+    let ExprKind::Call { function: CURRENT_SETTING, args, .. } = &zone.kind else { return false };
+    let [name, missing_ok] = &args[..] else { return false };
+    matches!(&name.kind, ExprKind::Const(Datum::Text(name)) if *name == "TimeZone")
+        && matches!(missing_ok.kind, ExprKind::Const(Datum::Bool(false)))
+}
 
 impl<'a> Printer<'a> {
     pub(super) fn call(&mut self, expr: &'a Expr, function: Oid, operator: Oid, args: &'a [Expr]) {
@@ -26,6 +42,9 @@ impl<'a> Printer<'a> {
         if self.xml(function, args) || self.json(expr) {
             return;
         }
+        if let Some((value, zone)) = zone_operands(expr) {
+            return self.at_time_zone(expr, value, zone);
+        }
         if function == SYSTEM_USER {
             return self.text("SYSTEM_USER");
         }
@@ -38,6 +57,18 @@ impl<'a> Printer<'a> {
         let args = if without_collation(function) == function { args } else { &args[..1] };
         self.text(&format!("{}(", self.function_name(function)));
         self.arguments(function, args);
+        self.text(")");
+    }
+
+    fn at_time_zone(&mut self, expr: &'a Expr, value: &'a Expr, zone: &'a Expr) {
+        self.text("(");
+        self.operand(value, false, expr, true);
+        if is_local(zone) && self.names.session.behavior().prints_at_local {
+            self.text(" AT LOCAL");
+        } else {
+            self.text(" AT TIME ZONE ");
+            self.operand(zone, false, expr, false);
+        }
         self.text(")");
     }
 
