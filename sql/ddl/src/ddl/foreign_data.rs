@@ -8,7 +8,7 @@ use crate::privilege::Object;
 use crate::privilege::member::is_superuser;
 use crate::syntax::ddl::{AlterAction, CreateForeign, CreateTable, ObjectKind, OptionChange, ServerClause};
 use crate::words::ObjectKind::{ForeignDataWrapper, ForeignServer};
-use crate::words::{self, Privileges};
+use crate::words::{self, Privileges, ReplicaIdentity};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
@@ -152,6 +152,7 @@ pub(super) fn check(object: &Descriptor, catalog: &CatalogSnapshot) -> Result<()
             _ if index.primary => (SqlState::FEATURE_NOT_SUPPORTED, "primary key constraints"),
             _ => (SqlState::FEATURE_NOT_SUPPORTED, "unique and exclusion constraints"),
         },
+        Descriptor::Rule(rule) if is_foreign(rule.relation) => (SqlState::WRONG_OBJECT_TYPE, "rules"),
         Descriptor::Table(table) if table.parents().any(|it| table.foreign.is_some() || is_foreign(it)) => {
             return Err(SqlError::not_built("inheritance or partitioning with a foreign table"));
         }
@@ -161,6 +162,12 @@ pub(super) fn check(object: &Descriptor, catalog: &CatalogSnapshot) -> Result<()
                 (SqlState::FEATURE_NOT_SUPPORTED, "foreign key constraints")
             } else if security.enabled || security.forced || !security.policies.is_empty() {
                 (SqlState::WRONG_OBJECT_TYPE, "policies")
+            } else if table.triggers.iter().any(|it| it.constraint.is_some()) {
+                (SqlState::WRONG_OBJECT_TYPE, "constraint triggers")
+            } else if table.triggers.iter().any(|it| it.old_table.is_some() || it.new_table.is_some()) {
+                (SqlState::WRONG_OBJECT_TYPE, "transition tables")
+            } else if table.replica_identity == ReplicaIdentity::Full {
+                (SqlState::WRONG_OBJECT_TYPE, "replica identities")
             } else if table.persistence == Persistence::Unlogged
                 || table.tablespace.is_some()
                 || !table.options.is_empty()

@@ -77,7 +77,8 @@ fn tables(cx: &CatalogCx<'_>, which: RelationFilter) -> Vec<(Oid, Datum, Datum, 
     let names = cx.names();
     let builtin = virtual_tables().iter().filter(|t| t.kind == 'r' && which != RelationFilter::User);
     let builtin = builtin.map(|t| (t.oid, name(t.schema_name()), name(t.name), t.has_index));
-    let own = constraint::tables(cx).into_iter().filter(|_| which != RelationFilter::System).map(|t| {
+    let own = constraint::tables(cx).into_iter().filter(|t| t.foreign.is_none());
+    let own = own.filter(|_| which != RelationFilter::System).map(|t| {
         let has_index = cx.catalog.indexes_of(t.oid).next().is_some();
         (t.oid, optional(names.schema(t.schema)), name(&t.name), has_index)
     });
