@@ -500,6 +500,7 @@ sim: setup
 	PHANTOM_SEEDS=$(CLUSTERS) $(call RUN_CARGO,test) --test cluster_sim -- --nocapture
 	PHANTOM_SEEDS=$(RESTARTS) $(call cargo,release,test) -p txn -p features --lib -- --nocapture testing::restart_simulation testing::crashes
 	PHANTOM_SEEDS=$(STORMS) $(call cargo,release,test) -p txn -p features --lib -- --nocapture testing::spread
+	PHANTOM_SEEDS=$(STORMS) $(call cargo,release,test) -p txn -p features --lib -- --nocapture --ignored testing::spread::change_log
 
 sim-scale: setup
 	$(call cargo,release,test) -p txn -p features --lib -- --nocapture --ignored testing::spread::scale

@@ -19,7 +19,7 @@ use storage::Ts;
 use storage::engine::Span;
 use storage::key::{prefix_end, table_prefix};
 use storage::mvcc::{self, TxnTag, Version};
-use txn::{Key, TxnDb, TxnOptions, Uncancellable};
+use txn::{Key, SpanSet, TxnDb, TxnOptions, Uncancellable};
 
 use crate::manifest::{Hex, number};
 use crate::owner::{Origin, Writer};
@@ -210,10 +210,11 @@ pub(crate) fn import_origin(db: &Arc<TxnDb>, origin: &Origin, ts: Ts) -> Result<
     Ok(db.import(&mut |file| file.add(&key, &value))?)
 }
 
-/// All keys that a backup of the cluster holds.
+/// All keys that a backup of the cluster holds. The change log is not among them, since no slot outlasts a restore.
 pub(crate) fn everything_else() -> Vec<Span> {
     let (all, own) = (txn::lasting(), table_prefix(SID, 0));
     let hi = prefix_end(&own);
     // Without the index number, a zero: a bound that ends in one represents the end of a key.
-    vec![Span { lo: all.lo, hi: own[..own.len() - 1].to_vec() }, Span { lo: hi, hi: all.hi }]
+    let others = [Span { lo: all.lo, hi: own[..own.len() - 1].to_vec() }, Span { lo: hi, hi: all.hi }];
+    SpanSet::from_iter(others).difference(&SpanSet::from_iter(txn::change_log_spans())).to_vec()
 }

@@ -132,15 +132,15 @@ impl Descriptor {
         self.placed.is_some()
     }
 
-    /// Its keys, without those of mark slots.
-    pub fn spans_without_marks(&self) -> SpanSet {
-        self.spans.difference(&keys::mark_slots().into())
+    /// Its keys, without those of mark slots and log shards.
+    pub fn spans_without_slots(&self) -> SpanSet {
+        self.spans.difference(&keys::slots().into())
     }
 
-    /// The range that this one is to be merged into, if it holds nothing but the start of that range's mark slot.
-    pub fn mark_slot_for(&self) -> Option<RangeId> {
-        let owner = keys::mark_slot_owner(&self.spans.first()?.lo).filter(|owner| *owner != self.range)?;
-        let slot = keys::mark_slot(owner);
+    /// The range that this one is to be merged into, if it holds nothing but the start of that range's mark slot or log shard.
+    pub fn slot_for(&self) -> Option<RangeId> {
+        let (owner, slot) =
+            keys::slot_of(&self.spans.first()?.lo).filter(|(owner, _)| *owner != self.range)?;
         (self.contains(&slot.lo) && self.spans.difference(&slot.into()).is_empty()).then_some(owner)
     }
 

@@ -33,8 +33,11 @@ pub const FIRST_DATA: RangeId = RangeId(2);
 pub(crate) const MAX_SYSTEM_SID: u64 = 16;
 /// Storage ids from here on belong to tables.
 const FIRST_USER_SID: u64 = 64;
-/// The storage id of the commit marks that lie with the rows of their commits. No table has it.
-const MARK_SLOTS_SID: u64 = FIRST_USER_SID;
+/// The storage id of the keys that lie with the rows of their commits: commit marks in index 0, the change log in index 1. No table
+/// has it.
+pub const SLOTS_SID: u8 = FIRST_USER_SID as u8;
+/// The storage id of the change log's global shard, in index 1 as well.
+pub const GLOBAL_LOG_SID: u8 = SLOTS_SID - 1;
 
 const STORE_LOCAL: u8 = 0x01;
 const RANGE_LOCAL: u8 = 0x02;
@@ -96,19 +99,44 @@ pub fn data_outside_tables() -> Span {
 
 /// The keys of all mark slots. They take the placement policy of the range that holds them.
 pub fn mark_slots() -> Span {
-    prefix_span(&table_prefix(MARK_SLOTS_SID, 0))
+    prefix_span(&table_prefix(SLOTS_SID.into(), 0))
 }
 
 /// The keys that are set aside for the commit marks of one range. They lie in another range until they are moved there.
 pub fn mark_slot(range: RangeId) -> Span {
-    let start = |range: u64| [&table_prefix(MARK_SLOTS_SID, 0)[..], &range.to_be_bytes()].concat();
+    let start = |range: u64| [&table_prefix(SLOTS_SID.into(), 0)[..], &range.to_be_bytes()].concat();
     Span { lo: start(range.0), hi: start(range.0 + 1) }
 }
 
 /// The range in whose mark slot a key lies.
 pub fn mark_slot_owner(key: &[u8]) -> Option<RangeId> {
-    let rest = key.strip_prefix(&table_prefix(MARK_SLOTS_SID, 0)[..])?;
+    let rest = key.strip_prefix(&table_prefix(SLOTS_SID.into(), 0)[..])?;
     Some(RangeId(u64::from_be_bytes(*rest.first_chunk()?)))
+}
+
+/// The keys of the change log: those of its global shard, and those of the ranges' shards.
+pub fn change_log() -> [Span; 2] {
+    [GLOBAL_LOG_SID, SLOTS_SID].map(|sid| prefix_span(&table_prefix(sid.into(), 1)))
+}
+
+/// The shard of the change log that is set aside for a range, like its mark slot; or the global shard.
+pub fn log_shard(range: Option<RangeId>) -> Span {
+    let (sid, number) = range.map_or((GLOBAL_LOG_SID, 0), |range| (SLOTS_SID, range.0));
+    let start = |number: u64| [&[TABLES, sid, 1][..], &number.to_be_bytes()].concat();
+    Span { lo: start(number), hi: start(number + 1) }
+}
+
+/// All keys that are set aside for ranges: mark slots and log shards.
+pub(crate) fn slots() -> Span {
+    let [_, shards] = change_log();
+    Span { lo: mark_slots().lo, ..shards }
+}
+
+/// The mark slot or log shard in which a key lies, and the range that it is meant for.
+pub(crate) fn slot_of(key: &[u8]) -> Option<(RangeId, Span)> {
+    let [TABLES, SLOTS_SID, index @ (0 | 1), rest @ ..] = key else { return None };
+    let owner = RangeId(u64::from_be_bytes(*rest.first_chunk()?));
+    Some((owner, if *index == 0 { mark_slot(owner) } else { log_shard(Some(owner)) }))
 }
 
 /// The last storage id of each engine. Ids rise, so a range with one of these is where new tables begin.

@@ -61,13 +61,18 @@ impl Tso {
     /// A timestamp above every one issued before. Waits (on the calling thread) only when the limit is reached, which takes a
     /// log that has not responded for about two seconds.
     pub fn next(&self) -> Result<Ts> {
-        if let Some(ts) = self.try_next()? {
+        self.next_reserving(0)
+    }
+
+    /// As `next`. So many timestamps right below the result are issued to nobody else.
+    pub fn next_reserving(&self, reserved: u64) -> Result<Ts> {
+        if let Some(ts) = self.try_reserving(reserved)? {
             return Ok(ts);
         }
         let deadline = self.env.mono() + TSO_TIMEOUT;
         let mut waiting = self.waiting.lock();
         loop {
-            if let Some(ts) = self.try_next()? {
+            if let Some(ts) = self.try_reserving(reserved)? {
                 return Ok(ts);
             }
             if self.env.mono() >= deadline {
@@ -79,6 +84,10 @@ impl Tso {
 
     /// As `next`, but `None` at the limit.
     pub fn try_next(&self) -> Result<Option<Ts>> {
+        self.try_reserving(0)
+    }
+
+    fn try_reserving(&self, reserved: u64) -> Result<Option<Ts>> {
         let wall = Ts::from_millis(self.env.wall_millis()).0;
         loop {
             let last = self.last.load(SeqCst);
@@ -86,7 +95,7 @@ impl Tso {
             if limit == 0 {
                 return Err(Error::NotReady);
             }
-            let ts = following(last, limit, wall);
+            let ts = following(last.saturating_add(reserved), limit, wall);
             if limit.saturating_sub(wall) <= reserve() || limit.saturating_sub(ts) <= span(TSO_ROOM) / 2 {
                 self.request_once();
             }

@@ -6,7 +6,7 @@
 //! - From these the `balancer` makes a picture of the cluster. The `planner` decides, and the balancer splits ranges and moves
 //!   their leaders.
 //! - It also runs the `placement` of replicas, once a cluster has more nodes than a range needs, or a table asks for it.
-//! - A gateway's `client` asks the meta leader's `service` for what only that knows or does, such as the `log_position`.
+//! - A gateway's `client` asks the meta leader's `service` for what only that knows or does.
 //!
 //! Sessions follow the leaders by themselves (`crate::proxy`).
 
@@ -14,7 +14,6 @@ mod balancer;
 mod client;
 mod cpu;
 mod directory;
-mod log_position;
 mod placement;
 mod planner;
 mod service;

@@ -48,6 +48,10 @@ pub(crate) type Job = BoxFuture<'static, ()>;
 pub(crate) trait Backend: Send + Sync + 'static {
     /// A timestamp above every one issued before.
     fn next_ts(&self) -> Result<Ts>;
+    /// As `next_ts`. So many timestamps right below the result go to nobody else. An oracle that threads share needs one atomic step.
+    fn next_ts_reserving(&self, reserved: u64) -> Result<Ts> {
+        (0..reserved).try_fold(self.next_ts()?, |_, _| self.next_ts())
+    }
     /// The time that timestamps follow; zero if they follow none.
     fn clock(&self) -> Ts {
         Ts::ZERO

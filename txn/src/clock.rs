@@ -45,7 +45,7 @@ impl TxnDb {
     /// A timestamp above every one issued before, on any node.
     pub(crate) async fn issue_ts(&self) -> Result<Ts> {
         match self.peers.is_gateway() {
-            true => Box::pin(self.fetch_timestamp(&[])).await,
+            true => Box::pin(self.fetch_timestamp(&[], 0)).await,
             false => self.backend.next_ts(),
         }
     }

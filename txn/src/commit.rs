@@ -77,6 +77,9 @@ enum Attempt {
 }
 
 pub(crate) async fn commit(txn: &mut Transaction) -> Result<Commit> {
+    if txn.changes.is_some() {
+        txn.end_changes().await?;
+    }
     let bytes = txn.buffered_bytes();
     if bytes == 0 && txn.large.get().is_none() || !txn.has_writes() {
         return Ok(Commit { ts: None });
@@ -144,14 +147,14 @@ async fn commit_locally(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Atte
     }
     let ts = match db.peers.is_gateway() {
         true => Box::pin(fetch_stamp(db, &slot, &work)).await?,
-        false => stamp(db, &slot, &work.keys)?,
+        false => stamp(db, &slot, &work)?,
     };
     if work.isolation == Isolation::Serializable {
         db.reserved.admit(|| work.keys.iter().map(span_of).collect())?;
     }
     let is_own = |key: &Key| -> Result<bool> { Ok(work.keys.binary_search(key).is_ok()) };
     validate_reads(db, &slot, &work.required, &work.spans, ts, &is_own).await?;
-    let ts = if injected.has(Bug::TimestampMoves) { stamp(db, &slot, &work.keys)? } else { ts };
+    let ts = if injected.has(Bug::TimestampMoves) { stamp(db, &slot, &work)? } else { ts };
     if work.writes.iter().all(Write::is_nothing) {
         return Ok(Attempt::Committed(ts));
     }
@@ -296,14 +299,15 @@ pub(crate) fn check_required(key: &Key, newest: &Newest, require: Require) -> Re
 }
 
 /// Step 3.
-fn stamp(db: &TxnDb, slot: &CommitSlot, keys: &[Key]) -> Result<Ts> {
-    let hashes: Vec<KeyHash> = keys.iter().map(|key| KeyHash::of(key)).collect();
+fn stamp(db: &TxnDb, slot: &CommitSlot, work: &Work) -> Result<Ts> {
+    let reserved = work.reserved_lsns()?;
+    let hashes: Vec<KeyHash> = work.keys.iter().map(|key| KeyHash::of(key)).collect();
     let (marks, injected) = (&db.participant.highwater, &db.participant.injected);
     let served = || match injected.has(Bug::HighWaterIgnored) {
         true => Ts::ZERO,
         false => hashes.iter().map(|hash| marks.of(hash.key, hash.index)).max().unwrap_or(Ts::ZERO),
     };
-    slot.stamp_above(served, || db.backend.next_ts())
+    slot.stamp_above(served, || db.backend.next_ts_reserving(reserved))
 }
 
 /// Step 3 at a gateway.
@@ -402,7 +406,8 @@ pub(crate) struct Stamped {
 
 impl Stamped {
     /// Step 5.
-    pub(crate) async fn write(self, spread: Spread) -> Result<()> {
+    pub(crate) async fn write(mut self, spread: Spread) -> Result<()> {
+        let spread = self.work.stamp_head(self.ts, spread).inspect_err(|_| self.release())?;
         self.db.samples.note(self.ts, &self.work.keys);
         let route = match spread {
             Spread::One(route) => route,

@@ -12,6 +12,7 @@ use storage::engine::{Collected, Direction, Engine as _, Iter as _, ReadMode, Sn
 use storage::mvcc;
 
 use crate::backend::Backend;
+use crate::change_log::ShardRequests;
 use crate::cursor::Cursor;
 use crate::distributed::{Peers, Role, RoutedBackend, get};
 use crate::gc::{BtreeGc, History};
@@ -59,6 +60,7 @@ pub struct TxnDb {
     pub(crate) reserved: ReservedReads,
     pub(crate) samples: Samples,
     pub(crate) placer: Placer,
+    pub(crate) shard_requests: ShardRequests,
 }
 
 impl TxnDb {
@@ -120,6 +122,7 @@ impl TxnDb {
             reserved: ReservedReads::default(),
             samples: Samples::default(),
             placer: Placer::default(),
+            shard_requests: ShardRequests::default(),
         })
     }
 

@@ -178,6 +178,11 @@ impl Peers {
         }
     }
 
+    /// Sends a request that is not answered, if this node is a gateway.
+    pub(crate) fn notify_meta_leader(&self, request: cluster::proto::txn::request::Kind) {
+        self.meta_leader().inspect(|peer| peer.notify(request));
+    }
+
     fn member(&self) -> Result<&dyn Member> {
         match &self.role {
             Role::MetaLeader(node) => Ok(&**node),

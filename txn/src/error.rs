@@ -43,6 +43,9 @@ pub enum Error {
     /// The same, of tables in the B+tree alone.
     #[error("snapshot too old for a table in the B+tree")]
     TooOldForBtree,
+    /// The change log no longer reaches back to a reader's position.
+    #[error("the requested changes have been removed from the change log")]
+    ChangesTrimmed,
     /// A transaction that began as read only was asked to commit writes.
     #[error("write in a read-only transaction")]
     ReadOnly,

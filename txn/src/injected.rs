@@ -13,6 +13,8 @@ pub(crate) enum Bug {
     ReadsPassCommits,
     /// Nor does a scan.
     ScansPassCommits,
+    /// A reader of the change log does not wait for the latches of pending heads.
+    PendingHeadsPassed,
     /// A snapshot steps below a commit in progress instead of waiting for it.
     SnapshotStepsBack,
     /// The row cache keeps a row that a commit has replaced.

@@ -23,7 +23,7 @@
 //! its session and survive a restart (`prepared`); what it has read stays `reserved`. A node that does not lead reads as a
 //! `replica`. AS OF reads need timestamps that follow the wall clock (`clock`). Backups take versions out and put them in as
 //! they are stored (`export`), and follow the commits by a `feed`. The layer above decides where ranges `split`, and `samples` of commits
-//! show it the load. A new index is backfilled without transactions (`ingest`).
+//! show it the load. A new index is backfilled without transactions (`ingest`). Logical replication reads the `change_log`.
 //!
 //! Rules that hold everywhere: locks are hints, validation is authoritative; timestamps come from the oracle and nowhere else;
 //! a reader raises the high-water mark, then looks at the commits in progress, then reads; a writer publishes its keys, then
@@ -33,6 +33,7 @@ mod backend;
 mod block;
 mod buffer;
 mod bulk;
+mod change_log;
 mod clock;
 mod columnar;
 mod commit;
@@ -79,7 +80,8 @@ mod view;
 
 pub use block::KvBlock;
 pub use bulk::{Load, Run, RunWrite};
-pub use cluster::keys::data_outside_tables;
+pub use change_log::{ChangeEvent, ChangeReader, LoggedCommit, Lsn};
+pub use cluster::keys::{change_log as change_log_spans, data_outside_tables};
 pub use cluster::{Route, SpanSet, SplitAt, placement};
 pub use commit::Commit;
 pub use db::{Gauges, Lookup, TxnDb};

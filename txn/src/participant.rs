@@ -26,6 +26,7 @@ use storage::Ts;
 use storage::engine::{Op, RangeId, Space, Span, WriteBatch};
 use storage::mvcc;
 
+use crate::change_log::is_log_key;
 use crate::feed::Taps;
 use crate::gc::CoveredKeys;
 use crate::injected::{Bug, InjectedBug};
@@ -63,6 +64,8 @@ pub struct Participant {
     pub(crate) large: LargeTxns,
     pub(crate) covered: CoveredKeys,
     pub(crate) taps: Taps,
+    /// Wakes the readers of the change log.
+    pub(crate) log_appended: tokio::sync::watch::Sender<()>,
     pub(crate) memory: Arc<Memory>,
     /// One large transaction commits at a time.
     pub(crate) large_commit: tokio::sync::Mutex<()>,
@@ -88,6 +91,7 @@ impl Participant {
             large: LargeTxns::default(),
             covered: CoveredKeys::default(),
             taps: Taps::default(),
+            log_appended: tokio::sync::watch::Sender::new(()),
             memory: Memory::new(limits),
             large_commit: tokio::sync::Mutex::default(),
             metrics: Metrics::default(),
@@ -152,7 +156,7 @@ impl Participant {
         self.taps.applied(batch);
         let small = batch.len() <= CACHED_BATCH;
         let mut ended: Vec<Arc<CommitSlot>> = Vec::new();
-        let mut newest = Ts::ZERO;
+        let (mut newest, mut may_have_logged) = (Ts::ZERO, false);
         let mut erased: Vec<Span> = Vec::new();
         let (mut noted, mut broken) = (Noted::default(), Noted::default());
         // The engine's change lies before every look at `tombstones`.
@@ -162,6 +166,7 @@ impl Participant {
                 Op::Put { space: Space::Data, key, value } if key.first() > Some(&LOCAL_BYTE) => {
                     let Ok((key, ts)) = mvcc::split(key) else { continue };
                     noted.add(&self.changes, key, ts);
+                    may_have_logged |= is_log_key(key);
                     self.tombstones.note(key::index_prefix(key), key);
                     if storage::key::is_unlogged(key) {
                         self.ends.note(key);
@@ -183,6 +188,7 @@ impl Participant {
                 }
                 Op::Put { space: Space::Data, key, value } => {
                     if let Some((slot, ts)) = self.record_applied(key, value) {
+                        may_have_logged = true;
                         ended.push(slot);
                         newest = newest.max(ts);
                     }
@@ -208,6 +214,9 @@ impl Participant {
         self.applied.fetch_max(newest.0, SeqCst);
         for slot in ended {
             slot.end();
+        }
+        if may_have_logged {
+            self.log_appended.send_replace(());
         }
     }
 

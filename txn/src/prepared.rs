@@ -65,6 +65,7 @@ impl Transaction {
     /// Whether everything that the transaction depends on is still so: fails as its commit would. What it
     /// has locked stays so, and all ranges stay with the meta leader, which alone will know of that.
     pub async fn verify(&mut self) -> Result<()> {
+        self.end_changes().await?;
         self.gathered = Some(self.db.gather().await?);
         let required = self.take_required();
         let find =

@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use storage::Ts;
 use storage::engine::RangeId;
 
+use crate::change_log::is_log_key;
 use crate::{Key, TxnDb};
 
 /// One commit in so many is sampled.
@@ -35,9 +36,11 @@ impl Samples {
             return;
         }
         let spaced = keys.iter().step_by(keys.len().div_ceil(MAX_KEYS).max(1));
-        let logged = spaced.filter(|key| !storage::key::is_unlogged(key));
-        let sample = logged.map(|key| key[..key.len().min(MAX_KEY_BYTES)].to_vec()).collect();
-        self.push(ts, sample);
+        let logged = spaced.filter(|key| !storage::key::is_unlogged(key) && !is_log_key(key));
+        let sample: CommitSample = logged.map(|key| key[..key.len().min(MAX_KEY_BYTES)].to_vec()).collect();
+        if !sample.is_empty() {
+            self.push(ts, sample);
+        }
     }
 
     fn push(&self, ts: Ts, sample: CommitSample) {

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use cluster::{Descriptor, Ranges, Route, SpanSet, SplitAt};
+use storage::engine::{RangeId, Span};
 
 use crate::backend::QUEUE_PAUSE;
+use crate::change_log::divides_shard;
 use crate::db::off_thread;
 use crate::{Error, Result, TxnDb};
 
@@ -17,6 +19,15 @@ impl TxnDb {
     /// Gives some keys of a range to a new one. `false`: nothing has happened, because the range has split since `parent`
     /// was read, or is not served yet. The caller may look it up again at once.
     pub async fn split_range(self: &Arc<Self>, parent: &Descriptor, at: SplitAt) -> Result<bool> {
+        let divides_log = match &at {
+            SplitAt::Key(key) => divides_shard(key),
+            SplitAt::Spans(spans) => {
+                spans.iter().any(|span| divides_shard(&span.lo) || divides_shard(&span.hi))
+            }
+        };
+        if divides_log {
+            return Err(Error::Cluster("a split must not divide a shard of the change log".into()));
+        }
         let (db, range, parent) = (self.clone(), parent.range, parent.clone());
         let split = async move { db.has_happened(db.backend.split_range(&parent, at).await).await };
         match self.ranges().is_placed(range) {
@@ -41,6 +52,28 @@ impl TxnDb {
         let db = self.clone();
         let moved = async move { db.has_happened(db.backend.move_spans(source, target, spans).await).await };
         self.with_ranges_here([source.range, target.range].into(), moved).await
+    }
+
+    /// Takes a step to give a range the keys that are set aside for it. `false`: it has them, or cannot get them.
+    pub async fn move_slot(self: &Arc<Self>, range: RangeId, slot: Span) -> Result<bool> {
+        if let Some((source, target)) = self.ranges().find(&slot.lo).zip(self.ranges().get(range))
+            && source.range != range
+            && (target.is_placed() || source.cede(&slot.clone().into(), &target).is_some())
+        {
+            return self.move_spans(source.route(), target.route(), slot.into()).await.map(|_| true);
+        }
+        Ok(false)
+    }
+
+    /// A span with an upper bound, cut where its range changes.
+    pub fn parts_of(&self, mut rest: Span) -> Vec<Span> {
+        let mut parts = vec![];
+        while rest.lo < rest.hi {
+            let part = self.ranges().first_part(&rest).map_or_else(|| rest.clone(), |(_, part)| part);
+            rest.lo.clone_from(&part.hi);
+            parts.push(part);
+        }
+        parts
     }
 
     async fn has_happened(&self, change: cluster::Result<()>) -> Result<bool> {

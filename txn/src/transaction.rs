@@ -26,6 +26,7 @@ use storage::Ts;
 use storage::mvcc::TxnTag;
 
 use crate::buffer::{Buffer, Position, Write};
+use crate::change_log::{ChangeList, ListSavepoint};
 use crate::commit::{self, Commit};
 use crate::db::off_thread;
 use crate::distributed::{self, Exported, Gathered};
@@ -71,6 +72,7 @@ struct Savepoint {
     id: SavepointId,
     at: Position,
     locks: usize,
+    changes: Option<Box<ListSavepoint>>,
 }
 
 /// What a statement sees: a snapshot, and what the transaction had written by then.
@@ -85,6 +87,8 @@ pub struct Transaction {
     pub(crate) id: TxnId,
     pub(crate) options: TxnOptions,
     pub(crate) buffer: Arc<RwLock<Buffer>>,
+    /// What it has logged, until the list ends.
+    pub(crate) changes: Option<Box<ChangeList>>,
     pub(crate) locks: Vec<HeldLock>,
     /// Some lock may have the version of its row (`locked_version`).
     has_kept_versions: bool,
@@ -136,6 +140,7 @@ impl Transaction {
             id,
             options,
             buffer: Arc::default(),
+            changes: None,
             locks: Vec::new(),
             has_kept_versions: false,
             prefetch: None,
@@ -372,7 +377,8 @@ impl Transaction {
         let id = SavepointId(self.next_savepoint);
         self.next_savepoint += 1;
         let at = self.buffer.write().savepoint();
-        self.savepoints.push(Savepoint { id, at, locks: self.locks.len() });
+        let changes = self.changes.as_ref().map(|list| list.savepoint());
+        self.savepoints.push(Savepoint { id, at, locks: self.locks.len(), changes });
         id
     }
 
@@ -380,6 +386,10 @@ impl Transaction {
     pub fn rollback_to(&mut self, id: SavepointId) -> Result<()> {
         let at = self.find_savepoint(id)?;
         self.savepoints.truncate(at + 1);
+        match (&mut self.changes, &mut self.savepoints[at].changes) {
+            (Some(list), Some(savepoint)) => list.rollback_to(savepoint),
+            (list, _) => *list = None,
+        }
         let Savepoint { at, locks, .. } = self.savepoints[at];
         {
             let mut buffer = self.buffer.write();
@@ -536,6 +546,11 @@ impl Transaction {
             large: self.large.clone(),
         });
         ReadView::new(self.db.clone(), ts, overlay)
+    }
+
+    /// Where the list of changes ended at each savepoint, the newest first.
+    pub(crate) fn list_savepoints(&mut self) -> impl Iterator<Item = &mut ListSavepoint> {
+        self.savepoints.iter_mut().rev().map_while(|savepoint| savepoint.changes.as_deref_mut())
     }
 
     fn find_savepoint(&self, id: SavepointId) -> Result<usize> {

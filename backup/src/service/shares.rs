@@ -161,7 +161,11 @@ pub(super) async fn close_timestamp(db: &TxnDb, ts: Ts) -> Result<Option<ClosedT
 
 /// Shares that cover all keys, in their order. Each goes to that one of its replicas which has the least to write.
 fn divide(db: &TxnDb, spans: &[Span], channels: &Channels) -> Vec<Assigned> {
-    let (sizes, wanted) = (db.placed_ranges(), cluster::SpanSet::from_iter(spans.iter().cloned()));
+    // The gap that the change log leaves in a range's span must not make that count twice.
+    let mut wanted = spans.to_vec();
+    wanted
+        .extend(txn::change_log_spans().into_iter().filter(|log| spans.iter().any(|span| span.hi == log.lo)));
+    let (sizes, wanted) = (db.placed_ranges(), cluster::SpanSet::from_iter(wanted));
     let mut pieces = vec![];
     for range in db.ranges().all().into_values().filter(|range| range.is_placed()) {
         let bytes =

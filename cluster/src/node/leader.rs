@@ -38,8 +38,18 @@ impl Leader {
 
     /// A timestamp above every one that any node has issued before.
     pub fn next_ts(&self) -> Result<Ts> {
-        let next = self.tso.next();
+        self.next_ts_reserving(0)
+    }
+
+    /// As `next_ts`. So many timestamps right below the result are issued to nobody else.
+    pub fn next_ts_reserving(&self, reserved: u64) -> Result<Ts> {
+        let next = self.tso.next_reserving(reserved);
         if self.lease.is_over() { Err(ProposeError::LeadershipLost.into()) } else { next }
+    }
+
+    /// The newest timestamp that has been issued. `None`: the lease has ended.
+    pub fn last_ts(&self) -> Option<Ts> {
+        Some(self.tso.current()).filter(|_| !self.lease.is_over())
     }
 
     /// The time that timestamps follow.

@@ -1,7 +1,6 @@
 //! Carries out the `planner`'s decisions, at the meta leader and for one lease. It alone moves leaders, starts splits by size
 //! or load, and keeps table groups together.
 
-use super::log_position::LogPosition;
 use super::placement::PolicyCache;
 use super::planner::{Action, Candidates, Decision, NodeLoad, Picture, Planner};
 use super::{CpuMeter, Directory};
@@ -15,6 +14,7 @@ use cluster::rpc::{Channel, Service};
 use cluster::{Leader, NodeId};
 use futures::StreamExt;
 use parking_lot::Mutex;
+use sql::catalog::{SPAN_MOVES, SPAN_SETS};
 use sql::node::SqlNode;
 use sql::settings::{SpreadMode, SpreadSettings};
 use sql::shared::{NodeRole, NodeRow, Sessions};
@@ -63,7 +63,6 @@ pub(crate) struct Balancer {
     directory: Arc<Directory>,
     cpu: Arc<CpuMeter>,
     began: Instant,
-    log_position: Mutex<LogPosition>,
     followers: Mutex<BTreeMap<NodeId, (Arc<Channel>, Report)>>,
     /// Held until the moves of a plan are done, so that they cannot undo an operator's.
     planner: tokio::sync::Mutex<Planner>,
@@ -93,7 +92,6 @@ impl Balancer {
             directory: role.directory.clone(),
             cpu: role.cpu.clone(),
             began: Instant::now(),
-            log_position: Mutex::default(),
             followers: Mutex::default(),
             planner: Default::default(),
             sql: Mutex::default(),
@@ -168,9 +166,7 @@ impl Balancer {
 
     /// `pg_current_wal_lsn()`.
     pub(crate) fn log_position(&self) -> u64 {
-        let ranges = self.leader.ranges().all().into_keys();
-        let applied = ranges.filter_map(|range| Some((range, self.leader.known_state(range)?.applied)));
-        self.log_position.lock().advance(self.leader.lease().term(), applied)
+        self.db.last_lsn().0
     }
 
     /// Of the ranges that are delegated or placed.
@@ -421,12 +417,24 @@ impl Balancer {
         tracing::info!(action = action.name(), reason, "the balancer has decided");
     }
 
+    async fn move_log_shards(&self) -> Result<(), String> {
+        if self.db.lacks_log_shards() {
+            self.require(SPAN_SETS.name).await?;
+            self.require(SPAN_MOVES.name).await?;
+            self.db.move_log_shards().await.map_err(|error| error.to_string())?;
+        }
+        Ok(())
+    }
+
     async fn align(self: Arc<Self>, sql: Arc<SqlNode>) {
         let mut aligned = Ts::ZERO;
         loop {
             sleep(ALIGN_INTERVAL).await;
             if let Err(error) = commit_mark::assign_slots(&sql).await {
                 tracing::debug!(%error, "a range has not got its slot for commit marks yet");
+            }
+            if let Err(error) = self.move_log_shards().await {
+                tracing::debug!(%error, "a range has not got its shard of the change log yet");
             }
             let catalog = Ts(sql.catalog.last_published());
             if aligned == catalog {

@@ -48,7 +48,7 @@ pub fn txn_error(error: txn::Error) -> SqlError {
             SqlError::new(SqlState::STATEMENT_COMPLETION_UNKNOWN, "the outcome of the commit is unknown")
                 .with_detail("The node stopped or lost leadership while the commit was in flight.")
         }
-        Error::CannotMove { .. } => {
+        Error::CannotMove { .. } | Error::ChangesTrimmed => {
             SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, error.to_string())
         }
         Error::SnapshotTooOld => SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "snapshot too old"),

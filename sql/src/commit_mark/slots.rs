@@ -81,13 +81,7 @@ fn are_known(node: &SqlNode) -> Result<bool> {
 
 /// The keys of all slots, cut where their range changes.
 pub(super) fn parts(db: &TxnDb) -> Vec<Span> {
-    let (mut parts, mut rest) = (vec![], mark_slots());
-    while rest.lo < rest.hi {
-        let part = db.ranges().first_part(&rest).map_or_else(|| rest.clone(), |(_, part)| part);
-        rest.lo.clone_from(&part.hi);
-        parts.push(part);
-    }
-    parts
+    db.parts_of(mark_slots())
 }
 
 /// Whether a sampled key is that of a global mark which has asked to be local.
@@ -132,13 +126,7 @@ pub async fn assign_slots(node: &SqlNode) -> Result<()> {
     node.options.requirements.require(&SPAN_SETS)?;
     node.options.requirements.require(&SPAN_MOVES)?;
     for range in lacking {
-        let slot = mark_slot(range);
-        if let Some((source, target)) = db.ranges().find(&slot.lo).zip(db.ranges().get(range))
-            && source.range != range
-            && (target.is_placed() || source.cede(&slot.clone().into(), &target).is_some())
-        {
-            db.move_spans(source.route(), target.route(), slot.into()).await.map_err(txn_error)?;
-        }
+        db.move_slot(range, mark_slot(range)).await.map_err(txn_error)?;
     }
     Ok(())
 }

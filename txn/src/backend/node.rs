@@ -18,7 +18,11 @@ use crate::{Error, Limits, Participant, Result, TxnDb};
 
 impl Backend for Leader {
     fn next_ts(&self) -> Result<Ts> {
-        Leader::next_ts(self).map_err(|error| match error {
+        Backend::next_ts_reserving(self, 0)
+    }
+
+    fn next_ts_reserving(&self, reserved: u64) -> Result<Ts> {
+        Leader::next_ts_reserving(self, reserved).map_err(|error| match error {
             cluster::Error::Propose(ProposeError::LeadershipLost) => Error::LeadershipLost,
             other => Error::Cluster(Box::new(other)),
         })

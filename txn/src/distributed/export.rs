@@ -16,6 +16,7 @@ use storage::mvcc::TxnTag;
 use super::commit::{apply_temporary, take_temporary};
 use super::wire;
 use crate::buffer::Position;
+use crate::change_log::PendingHead;
 use crate::commit::{Commit, Work};
 use crate::large::{self, spill};
 use crate::lock::{Modes, TxnId};
@@ -59,11 +60,16 @@ impl Transaction {
     }
 
     pub(super) async fn export_state(&mut self) -> Result<proto::Transaction> {
+        self.end_changes().await?;
         if self.options.access == Access::ReadOnly && self.buffered_bytes() > 0 {
             return Err(Error::ReadOnly);
         }
         if self.large.get().is_some() || self.buffered_bytes() > MAX_EXPORT_BYTES {
+            let head = PendingHead::take(self);
             spill::spill(self).await?;
+            if let Some(head) = head {
+                head.put_back(self);
+            }
             large::commit::validate_temporary(self).await?;
         }
         let (tag, mut work) = (self.tag(), Work::of(self));

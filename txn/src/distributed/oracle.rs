@@ -19,6 +19,8 @@ use crate::injected::Bug;
 use crate::{Error, Result, TxnDb, key};
 
 const MAX_BATCH: usize = 1024;
+/// Each commit of a batch gets as many LSNs as the largest. One that needs more than this asks alone.
+const MAX_BATCHED_LSNS: u64 = 256;
 /// Requests to a meta leader that has never answered faster are not batched: the wait would cost more than it saves.
 const MAX_ROUND_TRIP: Duration = Duration::from_millis(2);
 
@@ -32,8 +34,8 @@ struct State {
     queue: Vec<Queued>,
 }
 
-/// The spans that a commit wants closed, and where its timestamp goes.
-type Queued = (Vec<Span>, oneshot::Sender<Ts>);
+/// The spans that a commit wants closed, its reserved LSNs, and where its timestamp goes.
+type Queued = (Vec<Span>, u64, oneshot::Sender<Ts>);
 
 /// The turn of the lone request. Its end, or its cancellation, starts the batches.
 struct Turn<'d>(&'d Arc<TxnDb>);
@@ -58,17 +60,18 @@ impl OracleClient {
 impl TxnDb {
     /// A timestamp for a commit that holds its latches. The answer usually closes what it has read of the catalog.
     pub(crate) async fn commit_timestamp(self: &Arc<Self>, work: &Work) -> Result<Ts> {
+        let reserved = work.reserved_lsns()?;
         if !self.peers.is_gateway() {
-            return self.backend.next_ts();
+            return self.backend.next_ts_reserving(reserved);
         }
         let spans = self.unleased_at_meta_leader(work.required.iter().map(|(key, _)| key));
         let (queued, _turn) = {
             let mut state = self.peers.oracle.0.lock();
-            if !state.is_near {
+            if !state.is_near || reserved > MAX_BATCHED_LSNS {
                 (None, None)
             } else if std::mem::replace(&mut state.is_in_flight, true) {
                 let (sender, queued) = oneshot::channel();
-                state.queue.push((spans.clone(), sender));
+                state.queue.push((spans.clone(), reserved, sender));
                 (Some(queued), None)
             } else {
                 (None, Some(Turn(self)))
@@ -80,29 +83,33 @@ impl TxnDb {
         {
             return Ok(ts);
         }
-        let ts = self.fetch_timestamp(&spans).await?;
+        let ts = self.fetch_timestamp(&spans, reserved).await?;
         if self.participant.injected.has(Bug::LateRequestsJoin) {
             std::mem::take(&mut self.peers.oracle.0.lock().queue)
                 .into_iter()
-                .for_each(|(_, late)| _ = late.send(ts));
+                .for_each(|(.., late)| _ = late.send(ts));
         }
         Ok(ts)
     }
 
     /// At a gateway: a new timestamp. The spans are closed below it if that needs no wait.
-    pub(crate) async fn fetch_timestamp(&self, spans: &[Span]) -> Result<Ts> {
-        fetch(self, spans, 1).await?.pop().ok_or_else(wire::malformed)
+    pub(crate) async fn fetch_timestamp(&self, spans: &[Span], reserved: u64) -> Result<Ts> {
+        fetch(self, spans, 1, reserved).await?.pop().ok_or_else(wire::malformed)
     }
 }
 
 async fn send_batches(db: Arc<TxnDb>, first: Vec<Queued>) {
     let mut next = Some(first);
     while let Some(batch) = next {
-        let (spans, senders): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
+        let reserved = batch.iter().map(|(_, reserved, _)| *reserved).max().unwrap_or(0);
+        let (spans, senders): (Vec<_>, Vec<_>) =
+            batch.into_iter().map(|(spans, _, sender)| (spans, sender)).unzip();
         let mut spans = Vec::from_iter(spans.into_iter().flatten());
         spans.sort_unstable_by(|a, b| a.lo.cmp(&b.lo));
         spans.dedup_by(|a, b| key::index_prefix(&a.lo) == key::index_prefix(&b.lo));
-        for (ts, sender) in fetch(&db, &spans, senders.len()).await.into_iter().flatten().zip(senders) {
+        for (ts, sender) in
+            fetch(&db, &spans, senders.len(), reserved).await.into_iter().flatten().zip(senders)
+        {
             // The commit may have been cancelled.
             let _ = sender.send(ts);
         }
@@ -110,9 +117,14 @@ async fn send_batches(db: Arc<TxnDb>, first: Vec<Queued>) {
     }
 }
 
-async fn fetch(db: &TxnDb, spans: &[Span], count: usize) -> Result<Vec<Ts>> {
+async fn fetch(db: &TxnDb, spans: &[Span], count: usize, reserved_lsns: u64) -> Result<Vec<Ts>> {
     let (meta_leader, member) = (db.peers.meta_leader().ok_or(Error::NotLeader)?, db.peers.member()?);
-    let request = Timestamp { is_for_commit: true, close: wire::put_spans(spans), more: count as u32 - 1 };
+    let request = Timestamp {
+        is_for_commit: true,
+        close: wire::put_spans(spans),
+        more: count as u32 - 1,
+        reserved_lsns,
+    };
     let sent = member.mono();
     let closed: Closed = meta_leader.call(Kind::Timestamp(request)).await?;
     db.peers.oracle.0.lock().is_near |= member.mono() <= sent + MAX_ROUND_TRIP;
@@ -129,8 +141,9 @@ pub(super) async fn serve(db: &TxnDb, request: Timestamp) -> Result<Closed> {
         return Err(wire::malformed());
     }
     db.keep_time().await;
-    let earlier = (0..request.more).map(|_| Ok(db.backend.next_ts()?.0)).collect::<Result<_>>()?;
-    let (ts, spans) = (db.backend.next_ts()?, request.close.into_iter().map(wire::span));
+    let next = || db.backend.next_ts_reserving(request.reserved_lsns);
+    let earlier = (0..request.more).map(|_| Ok(next()?.0)).collect::<Result<_>>()?;
+    let (ts, spans) = (next()?, request.close.into_iter().map(wire::span));
     let indexes = spans.filter_map(|span| reads::try_close_here(db, &span, ts.prev())).collect();
     Ok(Closed { ts: ts.0, earlier, indexes, has_feed: db.participant.taps.is_open() })
 }

@@ -197,6 +197,10 @@ impl Backend for RoutedBackend {
         self.local.next_ts()
     }
 
+    fn next_ts_reserving(&self, reserved: u64) -> Result<Ts> {
+        self.local.next_ts_reserving(reserved)
+    }
+
     fn clock(&self) -> Ts {
         self.local.clock()
     }

@@ -102,7 +102,7 @@ impl TxnDb {
         let (close, asked_at) =
             (spans.iter().map(wire::put_span).collect(), self.peers.read_leases.recalls());
         self.participant.metrics.remote_requests.add(1);
-        let request = Kind::Timestamp(Timestamp { is_for_commit: false, close, more: 0 });
+        let request = Kind::Timestamp(Timestamp { is_for_commit: false, close, ..Timestamp::default() });
         let closed: Closed = self.peers.meta_leader().ok_or(Error::NotLeader)?.call(request).await?;
         let ts = Ts(closed.ts);
         self.admit(&closed.indexes, ts).await?;

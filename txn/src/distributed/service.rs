@@ -8,7 +8,7 @@ use cluster::proto::txn::{Request, Response};
 use cluster::rpc::{Channel, Handler};
 use futures::future::BoxFuture;
 use prost::Message;
-use storage::engine::WriteBatch;
+use storage::engine::{RangeId, WriteBatch};
 
 use super::epoch::Epoch;
 use super::wire::{decode, malformed};
@@ -112,6 +112,7 @@ async fn at_meta_leader(db: &Arc<TxnDb>, from: &Arc<Epoch>, kind: Kind) -> Resul
         Kind::BulkLock(lock) => Box::pin(from.stand_ins.bulk_lock(db, lock)).await.map(encode),
         Kind::EndBulkLock(end) => at_once(|| from.stand_ins.end_bulk_lock(end)),
         Kind::ConfirmLock(request) => locks::confirm(db, request).map(encode),
+        Kind::RequestLogShard(range) => at_once(|| db.request_shard(RangeId(range))),
         Kind::Relay(batch) => {
             db.participant.taps.applied(&WriteBatch::from_bytes(batch.into())?);
             Ok(Bytes::new())

@@ -189,6 +189,7 @@ impl Error {
             }
             Error::Cluster(source) => proto::Error { message: source.to_string(), ..plain(ErrorCode::Other) },
             Error::NoSuchSavepoint
+            | Error::ChangesTrimmed
             | Error::DamagedSerializedState
             | Error::CannotMove { .. }
             | Error::Storage(_) => proto::Error { message: self.to_string(), ..plain(ErrorCode::Other) },

@@ -22,6 +22,7 @@ use storage::engine::{Direction, Span, WriteBatch};
 use super::record::Record;
 use super::{Large, record, resolve, spill, spill_area};
 use crate::buffer::{Expect, Write};
+use crate::change_log::PendingHead;
 use crate::commit::{check_required, check_write, validate_reads};
 use crate::db::off_thread;
 use crate::distributed::read_lease;
@@ -37,9 +38,12 @@ use crate::transaction::Require;
 use crate::{Isolation, Key, Result, Transaction, TxnDb, key_changes};
 
 pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
+    let head = PendingHead::take(txn);
     spill::spill(txn).await?;
     let db = txn.db.clone();
     let large = spill::spill_area_of(txn).await?;
+    // Readers of the change log have to wait from the timestamp on, as those of the rows do.
+    large.include(head.iter().map(|head| &head.key));
     let _one_at_a_time = db.participant.large_commit.lock().await;
     // An unavailable range may hold undecided parts that are not latched yet.
     check_available(&db, &large)?;
@@ -52,7 +56,7 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     check_available(&db, &large)?;
     read_lease::recall_all(&db).await;
     db.keep_time().await;
-    let ts = stamp(&db, &large)?;
+    let ts = stamp(&db, &large, head.as_ref().map_or(Ok(0), PendingHead::reserved_lsns)?)?;
     let required = txn.take_required();
     let spans = std::mem::take(&mut txn.required_spans);
     let is_own =
@@ -62,6 +66,10 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     }
     validate_reads(&db, &large.slot, &required, &spans, ts, &is_own).await?;
     validate_spilled_reads(&db, &large, ts).await?;
+    if let Some(head) = head {
+        head.stamp(txn, ts)?;
+        spill::spill(txn).await?;
+    }
     let mut batch = WriteBatch::new();
     record::put(&mut batch, RANGE, large.id, &Record { ts, tag: large.tag, extent: large.extent() });
     // From here the transaction is not aborted by dropping it: the record decides.
@@ -222,8 +230,8 @@ pub(crate) fn net_write<'w>(
     Some((Cow::Owned(write), require))
 }
 
-fn stamp(db: &TxnDb, large: &Large) -> Result<Ts> {
-    large.slot.stamp_above(|| db.participant.highwater.highest(), || db.backend.next_ts())
+fn stamp(db: &TxnDb, large: &Large, reserved: u64) -> Result<Ts> {
+    large.slot.stamp_above(|| db.participant.highwater.highest(), || db.backend.next_ts_reserving(reserved))
 }
 
 /// Whether a fence covers one of these keys exactly: the returned commit has to end first.

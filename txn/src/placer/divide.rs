@@ -28,7 +28,7 @@ impl Round<'_> {
     }
 
     fn part_to_split(&self, range: &Descriptor, tables: &SpanSet) -> Option<SpanSet> {
-        let whole = if range.is_placed() { range.spans_without_marks() } else { range.spans.clone() };
+        let whole = if range.is_placed() { range.spans_without_slots() } else { range.spans.clone() };
         let is_part = |part: &SpanSet| !part.is_empty() && *part != whole;
         if !range.is_placed() {
             return Some(tables.clone()).filter(is_part);

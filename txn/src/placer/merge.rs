@@ -51,7 +51,7 @@ impl TxnDb {
     /// At the meta leader: whether two ranges are placed, and by the same policy. An empty range without a table may also join
     /// one with the default policy. A table that is empty may get a row at any time. A mark slot joins its range under any policy.
     pub fn may_merge(&self, source: RangeId, target: RangeId) -> bool {
-        let is_slot = self.ranges().get(source).is_some_and(|it| it.mark_slot_for() == Some(target));
+        let is_slot = self.ranges().get(source).is_some_and(|it| it.slot_for() == Some(target));
         let ranges = self.placer.ranges.lock();
         let both = ranges.get(&source).zip(ranges.get(&target)).filter(|_| source != target);
         both.is_some_and(|(source, target)| {
@@ -97,7 +97,7 @@ impl Round<'_> {
             if marks != wanted {
                 self.change(&range, Change::Mark(wanted)).await?;
             }
-            if let Some(owner) = range.mark_slot_for() {
+            if let Some(owner) = range.slot_for() {
                 self.db.request_merge(range.range, owner);
             }
             if let Some(target) = self.successor(&range, &sizes) {

@@ -20,7 +20,7 @@ impl Round<'_> {
         let meets = |spans: &SpanSet| range.spans.iter().any(|span| spans.meets(span));
         match self.placements.policies.iter().find(|(spans, _)| meets(spans)) {
             _ if is_shared(range) => Some(Arc::default()),
-            Some((spans, policy)) if range.spans_without_marks().difference(spans).is_empty() => {
+            Some((spans, policy)) if range.spans_without_slots().difference(spans).is_empty() => {
                 Some(policy.clone())
             }
             // It is about to be divided. Until then the policy of one part must not apply to the others.

@@ -2,7 +2,7 @@
 //!
 //! Each process plays its `role` as the server does, so it is the meta leader or a gateway. A test holds the `cluster` from
 //! outside. It runs single statements there (`commits`, `races`, `recalls`, `marks`, `locks`, `leases`, `direct`, `moves`, `cost`),
-//! or the random `workload` under faults (`storms`), whose `history` is checked.
+//! or the random `workload` under faults (`storms`), whose `history` and `change_log` are checked.
 //! With five nodes the ranges are `placed`, follow their `policies` and meet `disasters`
 //! and crashes during `replica_moves`. With more nodes they `scale`. Each of the `injected_bugs` must fail one of these.
 //!
@@ -11,6 +11,7 @@
 //!
 //! `make sim` runs many seeds. `PHANTOM_SEED=n` runs one, and with `PHANTOM_TRACE=1` prints every fault and message.
 
+mod change_log;
 mod cluster;
 mod commits;
 mod cost;

@@ -49,6 +49,9 @@ pub const SPAN_MOVES: Feature = Feature { name: "span-moves", is_in: |_, _| fals
 /// Older builds would neither find nor update a document whose `_id` is an integer or a UUID.
 pub const TYPED_DOCUMENT_IDS: Feature = Feature { name: "typed-document-ids", is_in: |_, _| false };
 
+/// Older builds would commit without logging their changes, and reserve no LSNs for those of other nodes.
+pub const CHANGE_LOG: Feature = Feature { name: "change-log", is_in: |_, _| false };
+
 /// Older builds would take a row with an out-of-line value for corrupt.
 pub const OUT_OF_LINE_VALUES: Feature = Feature { name: "out-of-line-values", is_in: |_, _| false };
 
@@ -288,6 +291,7 @@ pub const FEATURES: &[Feature] = &[
     SYSTEM_SETTINGS,
     SPAN_SETS,
     SPAN_MOVES,
+    CHANGE_LOG,
     OUT_OF_LINE_VALUES,
     Feature {
         // Sessions would begin with other settings.

@@ -14,6 +14,7 @@
 //! | job | `table prefix (sid 16, index 0) · id u32` | see `jobs::record` |
 //! | large object | `table prefix (sid 17) · …` | see `large_object::store` |
 //! | commit mark | `table prefix (sid 18 or 64) · …` | see `commit_mark` |
+//! | change log | `table prefix (sid 15, 63 or 64) · …` | see `txn::change_log` |
 //! | abandoned storage | `table prefix (sid 4, index 0) · first key bytes` | end of the span |
 //! | unfinished storage, which a running `RESTORE` fills | the same with index 1 | the same |
 //!

@@ -31,7 +31,7 @@ impl SqlNode {
         let key = member.key_of(value).ok_or_else(|| SqlError::internal("a split value of another type"))?;
         loop {
             let range = self.db.ranges().find(&key).ok_or_else(|| SqlError::internal("a key in no range"))?;
-            let Some(given) = group.split(&range.spans_without_marks(), value) else {
+            let Some(given) = group.split(&range.spans_without_slots(), value) else {
                 return Ok(range.range);
             };
             self.options.requirements.require(&SPAN_SETS)?;

@@ -62,6 +62,8 @@ struct PendingEffects {
     adopted: u64,
     /// What a procedure has committed.
     committed: EffectsMark,
+    /// See `SessionInfo::hold_lsn`. It comes with the start of its statement.
+    held_lsn: Option<(i64, u64)>,
 }
 
 /// A position in the pending effects to roll back to.
@@ -149,6 +151,7 @@ impl Effects {
     /// A procedure ends its transaction. Returns the effects to apply at commit.
     pub fn end_transaction(&self, ending: Ending) -> Vec<Effect> {
         let mut pending = self.pending.lock();
+        pending.held_lsn = None;
         match ending {
             Ending::Commit => {
                 pending.now.settings.retain(|change| !change.local);
@@ -179,6 +182,17 @@ impl Clone for CurrentCache {
 }
 
 impl SessionInfo {
+    /// Keeps `pg_current_wal_lsn()` at this value for the rest of the statement. LSNs grow with time, so a follower that has caught
+    /// up would otherwise seem far behind.
+    pub fn hold_lsn(&self, lsn: u64) {
+        self.effects.pending.lock().held_lsn = Some((self.statement_start, lsn));
+    }
+
+    pub fn held_lsn(&self) -> Option<u64> {
+        let (start, lsn) = self.effects.pending.lock().held_lsn?;
+        (start == self.statement_start).then_some(lsn)
+    }
+
     /// Whether this is what `current` would return.
     pub fn is_current(&self) -> bool {
         if !self.effects.has_settings.load(Ordering::Acquire) {

@@ -86,6 +86,7 @@ pub(super) fn ranges(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>
 /// four positions show that value.
 pub(super) fn replication(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let current = cx.session.node.as_ref().map_or(0, |node| node.cluster.log_position());
+    cx.session.hold_lsn(current);
     let row = |node: &NodeRow| {
         let mut known = vec![("application_name", name(format!("node {}", node.id)))];
         if reads_all(cx) {

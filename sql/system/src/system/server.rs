@@ -59,7 +59,8 @@ pub(super) const BY_OID: &[(u32, SystemFn)] = &[
 ];
 
 fn log_position(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
-    Ok(cx.session.node.as_ref().map_or(Datum::Null, |node| lsn(node.cluster.log_position())))
+    let current = || cx.session.node.as_ref().map(|node| node.cluster.log_position());
+    Ok(cx.session.held_lsn().or_else(current).map_or(Datum::Null, lsn))
 }
 
 /// There is no control file, so only `system_identifier` has a value.

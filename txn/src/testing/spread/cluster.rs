@@ -26,6 +26,8 @@ pub(super) const TIMEOUT: u64 = 20 * SECOND;
 pub(super) struct Cluster {
     pub(super) world: World,
     pub(super) services: Arc<Services>,
+    /// The workload writes and follows the change log.
+    pub(super) logs_changes: bool,
     last_tag: u64,
 }
 
@@ -59,7 +61,7 @@ impl Cluster {
         let shared = services.clone();
         world.program = Some(Box::new(move |node| role::run(node, shared.clone()).boxed()));
         (world.load.is_quiet, world.task_delays) = (true, 5);
-        Cluster { world, services, last_tag: 0 }
+        Cluster { world, services, logs_changes: false, last_tag: 0 }
     }
 
     /// Gives each node one range of the table. Returns the meta leader and the two gateways, which lead them in this order.

@@ -48,7 +48,7 @@ impl Row {
 
 pub(super) type Rows = BTreeMap<Key, Row>;
 /// Of each key, the oldest first.
-type Versions = BTreeMap<Key, Vec<(Ts, Row)>>;
+pub(super) type Versions = BTreeMap<Key, Vec<(Ts, Row)>>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {

@@ -11,7 +11,7 @@ use simulator::world::{MS, SECOND};
 
 use super::cluster::{Cluster, TIMEOUT, holds};
 use super::workload::{Mix, Workload};
-use super::{LEASE_DELAY, history, passes, placed, role, seeds};
+use super::{LEASE_DELAY, change_log, history, passes, placed, role, seeds};
 use crate::Isolation;
 use crate::testing::report::Report;
 
@@ -81,7 +81,9 @@ pub(super) fn start(
     };
     let seed = cluster.world.random(0..u64::MAX);
     cluster.run_for(LEASE_DELAY);
-    let workload = Arc::new(Workload::new(cluster.services.clone(), seed, mix, isolation, has_faults));
+    let mut workload = Workload::new(cluster.services.clone(), seed, mix, isolation, has_faults);
+    workload.logs_changes = cluster.logs_changes;
+    let workload = Arc::new(workload);
     for node in nodes {
         cluster.spawn(node, workload.clone().run(node));
     }
@@ -103,8 +105,14 @@ pub(super) fn finish(cluster: &mut Cluster, workload: &Workload) -> Report {
     }
     cluster.await_cleanup();
     for node in cluster.world.nodes() {
-        let versions = cluster.on(node, history::versions(&cluster.db(node)));
-        workload.state.lock().history.check(&versions.expect("a read without faults"));
+        let versions = cluster.on(node, history::versions(&cluster.db(node))).expect("a read without faults");
+        workload.state.lock().history.check(&versions);
+        let received = workload.state.lock().consumers.remove(&node);
+        if let Some(received) = received {
+            cluster
+                .on(node, change_log::check(&cluster.db(node), received, &versions))
+                .expect("a read without faults");
+        }
     }
     let mut report = std::mem::take(&mut workload.state.lock().report);
     for metrics in

@@ -14,6 +14,7 @@ use rand::seq::SliceRandom;
 use rand::{Rng, SeedableRng};
 use simulator::world::MS;
 
+use super::change_log::{self, Consumers};
 use super::cluster::split;
 use super::history::{History, Outcome, Row, Rows, Writer};
 use super::role::{Service, Services};
@@ -40,11 +41,12 @@ pub(super) enum Mix {
 }
 
 pub(super) struct Workload {
-    services: Arc<Services>,
+    pub(super) services: Arc<Services>,
     mix: Mix,
     isolation: Isolation,
     /// Without them only conflicts may fail a statement. With them clients also cancel statements, and cause deadlocks.
     has_faults: bool,
+    pub(super) logs_changes: bool,
     pub(super) state: Mutex<WorkloadState>,
 }
 
@@ -53,6 +55,7 @@ pub(super) struct WorkloadState {
     last_txn: u64,
     pub(super) history: History,
     pub(super) report: Report,
+    pub(super) consumers: Consumers,
     /// Transactions and moves that are under way.
     pub(super) running: BTreeSet<u64>,
     pub(super) is_stopped: bool,
@@ -84,10 +87,18 @@ impl Workload {
         isolation: Isolation,
         has_faults: bool,
     ) -> Workload {
-        let (rng, (history, report, running)) = (StdRng::seed_from_u64(seed), Default::default());
-        let state =
-            WorkloadState { rng, last_txn: 0, history, report, running, is_stopped: false, ranges: 0 };
-        Workload { services, mix, isolation, has_faults, state: Mutex::new(state) }
+        let (rng, (history, report, consumers, running)) = (StdRng::seed_from_u64(seed), Default::default());
+        let state = WorkloadState {
+            rng,
+            last_txn: 0,
+            history,
+            report,
+            consumers,
+            running,
+            is_stopped: false,
+            ranges: 0,
+        };
+        Workload { services, mix, isolation, has_faults, logs_changes: false, state: Mutex::new(state) }
     }
 
     /// All that one process does.
@@ -95,6 +106,10 @@ impl Workload {
         let runtime = simulator::tasks::Runtime::current().expect("a task runs in a process");
         for _ in 0..SESSIONS_PER_NODE {
             runtime.spawn(Box::pin(self.clone().client(node)));
+        }
+        if self.logs_changes {
+            runtime.spawn(Box::pin(change_log::follow(self.clone(), node)));
+            runtime.spawn(Box::pin(change_log::move_shards(self.clone(), node)));
         }
         join_all([self.operator(node), self.operator(node)]).await;
     }
@@ -364,6 +379,9 @@ impl Client<'_> {
             let change = if at == 0 { -amount * payees } else { amount };
             *row = Row { writer: self.id, count: row.count + 1, balance: row.balance + change };
             txn.put(key.clone(), row.encode());
+            if workload.logs_changes {
+                change_log::log(&mut txn, key, *row);
+            }
         }
         if workload.random(0..300) == 0 {
             spill::spill(&mut txn).await?;

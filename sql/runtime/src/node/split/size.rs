@@ -19,7 +19,8 @@ impl SqlNode {
             if placed.get(&range.range).and_then(|status| status.bytes).is_some_and(|bytes| bytes <= max) {
                 continue;
             }
-            let bytes = self.bytes(&range.spans).await?;
+            let held = self.without_change_log(&range.spans).await?;
+            let bytes = self.bytes(&held).await?;
             if bytes <= max {
                 continue;
             }
@@ -27,11 +28,17 @@ impl SqlNode {
             for group in groups.get_or_insert_with(|| self.table_groups()).clone() {
                 here.push(self.with_values(group, &range.spans).await?);
             }
-            if let Some(at) = self.split_point(&here, &range.spans, bytes).await? {
+            if let Some(at) = self.split_point(&here, &held, bytes).await? {
                 self.db.split_range(&range, at).await.map_err(txn_error)?;
             }
         }
         Ok(())
+    }
+
+    /// The change log does not count, since its shards cannot split. An empty log leaves the spans whole.
+    async fn without_change_log(&self, held: &SpanSet) -> Result<SpanSet> {
+        let log = held.intersection(&SpanSet::from_iter(txn::change_log_spans()));
+        Ok(if log.is_empty() || self.bytes(&log).await? == 0 { held.clone() } else { held.difference(&log) })
     }
 
     async fn split_point(

@@ -1,0 +1,127 @@
+//! Removes the start of the log, and measures the rest.
+//!
+//! Heads go by one range deletion for each shard. Chunks go list by list, since an open transaction may yet commit between them.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use storage::engine::{Direction, ReadMode, Space, Span, WriteBatch};
+use storage::{Ts, mvcc};
+
+use super::format::{Shard, number_at, split_chunk_key, trimmed_key};
+use super::{Lsn, shards};
+use crate::cursor::Cursor;
+use crate::db::off_thread;
+use crate::{ReadView, Result, TxnDb, TxnOptions};
+
+/// A list's chunks from this number on go by a range deletion. Many of those would slow down every read of the engine.
+const FEW_CHUNKS: u64 = 16;
+/// Deletions in one batch.
+const MAX_DELETIONS: usize = 4096;
+
+/// What one step removes of a shard.
+#[derive(Default)]
+struct Removal {
+    spans: Vec<Span>,
+    /// Keys of the engine, ascending.
+    versions: Vec<Vec<u8>>,
+    /// The chunks that are left to look at.
+    rest: Option<Span>,
+}
+
+impl TxnDb {
+    /// Removes the transactions of all databases that end at or below an LSN. A reader that needs them fails with
+    /// `Error::ChangesTrimmed`. For one caller, at the meta leader. If it removes anything, it starts a compaction.
+    pub async fn trim_changes(self: &Arc<Self>, upto: Lsn) -> Result<()> {
+        let view = self.log_view().await?;
+        let (upto, mut spans) = (upto.ts().min(view.ts()), vec![]);
+        for shard in shards::available(&view).await? {
+            let mut rest = Some(shard.chunks_before(upto));
+            while let Some(chunks) = rest {
+                let db = self.clone();
+                let removal = off_thread(move || Removal::find(&db, shard, &chunks, upto)).await?;
+                if !removal.spans.is_empty() || !removal.versions.is_empty() {
+                    self.store_trimmed_lsn(upto.into()).await?;
+                }
+                self.backend.replicate_by_key(&removal.versions, deletion).await?;
+                spans.extend(removal.spans);
+                rest = removal.rest;
+            }
+        }
+        self.erase(spans).await
+    }
+
+    /// About how many bytes one replica of the log takes above an LSN, in all databases. Unavailable ranges do not count.
+    pub async fn retained_change_bytes(self: &Arc<Self>, after: Lsn) -> Result<u64> {
+        let (shards, db) = (shards::available(&self.log_view().await?).await?, self.clone());
+        off_thread(move || shards.into_iter().map(|shard| retained(&db, shard, after.ts())).sum()).await
+    }
+
+    pub(super) async fn log_view(self: &Arc<Self>) -> Result<ReadView> {
+        Ok(self.view(self.current_lsn().await?.ts()).pinned())
+    }
+
+    pub(super) async fn trimmed_lsn(self: &Arc<Self>) -> Result<Lsn> {
+        let stored = self.read_newest(&trimmed_key()).await?.row;
+        stored.map_or(Ok(0), |row| number_at(&row, 0)).map(Lsn)
+    }
+
+    async fn store_trimmed_lsn(self: &Arc<Self>, lsn: Lsn) -> Result<()> {
+        if self.trimmed_lsn().await? < lsn {
+            let mut txn = self.begin(TxnOptions::default());
+            txn.put(trimmed_key(), Bytes::copy_from_slice(&lsn.0.to_be_bytes()));
+            txn.commit().await?;
+        }
+        Ok(())
+    }
+}
+
+impl Removal {
+    fn find(db: &TxnDb, shard: Shard, chunks: &Span, upto: Ts) -> Result<Removal> {
+        let (mut removal, mut cursor) = (Removal::default(), open(db, chunks, upto)?);
+        while let Some((key, ts, _)) = cursor.current()? {
+            let ((list, number), mut key) = (split_chunk_key(key)?, key.to_vec());
+            if removal.versions.len() >= MAX_DELETIONS {
+                return Ok(Removal { rest: Some(Span { lo: key, hi: chunks.hi.clone() }), ..removal });
+            }
+            if number < FEW_CHUNKS {
+                mvcc::push_suffix(&mut key, ts);
+                removal.versions.push(key);
+                cursor.advance()?;
+            } else {
+                let whole = shard.chunks(list, 0);
+                cursor.skip_to(&whole.hi)?;
+                removal.spans.push(whole);
+            }
+        }
+        let heads = shard.heads_upto(upto);
+        removal.spans.extend(open(db, &heads, upto)?.key().is_some().then_some(heads));
+        Ok(removal)
+    }
+}
+
+fn deletion(versions: &[&Vec<u8>]) -> WriteBatch {
+    let mut batch = WriteBatch::new();
+    for version in versions {
+        batch.delete(Space::Data, version);
+    }
+    batch
+}
+
+/// Chunks count from the first list that has committed above the timestamp.
+fn retained(db: &TxnDb, shard: Shard, after: Ts) -> Result<u64> {
+    let (heads, chunks) = (db.approx_bytes(&shard.heads_after(after))?, shard.chunks_before(Ts::MAX));
+    let mut cursor = open(db, &chunks, Ts::MAX)?;
+    while let Some((key, ts, _)) = cursor.current()? {
+        let list = shard.chunks(split_chunk_key(key)?.0, 0);
+        if ts > after {
+            return Ok(heads + db.approx_bytes(&Span { lo: list.lo, ..chunks })?);
+        }
+        cursor.skip_to(&list.hi)?;
+    }
+    Ok(heads)
+}
+
+fn open(db: &TxnDb, span: &Span, ts: Ts) -> Result<Cursor> {
+    Ok(Cursor::open(&db.backend.snapshot(), span, Direction::Forward, ts, None, ReadMode::Block)?)
+}
