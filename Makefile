@@ -375,8 +375,11 @@ bench-documents: build
 bench-import: build
 	$(BIN)/with-server -- sh -c '$(WITH) -- python3 -B bench/import_speed.py --binary $(PHANTOMDB) --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(IMPORT_ARGS)'
 
+bench-shop: build
+	$(BIN)/with-server -- sh -c '$(WITH) -- bench/with-drivers.sh bench/shop/compare.py --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(SHOP_ARGS)'
+
 bench-collections: build
-	$(BIN)/with-server -- sh -c '$(WITH) -- bench/collections/run.sh --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(COLLECTION_ARGS)'
+	$(BIN)/with-server -- sh -c '$(WITH) -- bench/with-drivers.sh bench/collections/measure.py --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(COLLECTION_ARGS)'
 
 document-diff: build
 	$(DOCUMENT_DIFF) $(DOCUMENT_DIFF_ARGS)

@@ -83,7 +83,7 @@ part_json() { bench documents --rows 300000; }
 part_documents() {
     # shellcheck disable=SC2016  # with-server sets the variables
     "$programs/with-server" -- sh -c '"$@" --postgres "host=$PGHOST port=$PGPORT user=$PGUSER"' sh \
-        "$programs/with-server" --binary "$phantomdb" -- "$here/collections/run.sh" ${MONGODB:+--mongodb "$MONGODB"}
+        "$programs/with-server" --binary "$phantomdb" -- "$here/with-drivers.sh" "$here/collections/measure.py" ${MONGODB:+--mongodb "$MONGODB"}
 }
 part_connections() { bench pooling --seconds 10; }
 part_libraries() { "$here/../sdk/test/run.sh" "$phantomdb" --overhead; }
