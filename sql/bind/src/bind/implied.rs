@@ -1,7 +1,7 @@
 //! Whether a query's filters imply the predicate of a partial index, so that the index has every row that the query wants.
 
 use super::walk::same_over;
-use crate::ir::{ArrayElementCast, CastKind, Expr, ExprKind, FromIndex};
+use crate::ir::{ArrayElementCast, BoolTest, CastKind, Expr, ExprKind, FromIndex};
 use crate::registry::Registry;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, types};
@@ -13,7 +13,8 @@ pub fn is_implied(predicate: &Expr, filters: &[&Expr], range: FromIndex) -> bool
 }
 
 fn implies(filter: &Expr, part: &Expr, range: FromIndex) -> bool {
-    if same_over(filter, part, range) {
+    let ((given, is), (wanted, must_be)) = (truth_test(filter), truth_test(part));
+    if is == must_be && same_over(given, wanted, range) {
         return true;
     }
     if let ExprKind::Or(arms) = &filter.kind {
@@ -30,6 +31,20 @@ fn implies(filter: &Expr, part: &Expr, range: FromIndex) -> bool {
             }
             _ => comparison(filter).is_some_and(|given| given.implies(part, range)),
         },
+    }
+}
+
+/// Returns an operand, and the value that it has exactly where the predicate is true. `NOT a`, `a IS FALSE` and `a = false` all
+/// give `a` and `false`.
+pub fn truth_test(predicate: &Expr) -> (&Expr, bool) {
+    match (&predicate.kind, comparison(predicate)) {
+        (ExprKind::Not(arg) | ExprKind::BoolTest { arg, test: BoolTest::False }, _) => (&**arg, false),
+        (ExprKind::BoolTest { arg, test: BoolTest::True }, _) => (&**arg, true),
+        (_, Some(Comparison { operand, op: op @ ("=" | "<>"), value })) => match value.kind {
+            ExprKind::Const(Datum::Bool(value)) => (operand, value == (op == "=")),
+            _ => (predicate, true),
+        },
+        _ => (predicate, true),
     }
 }
 
@@ -110,12 +125,24 @@ impl Comparison<'_> {
     fn implies(&self, part: &Expr, range: FromIndex) -> bool {
         let list = constants_of(part);
         let holds = |operand, op, value| {
-            same_over(self.operand, operand, range) && self.guarantees(&Comparison { operand, op, value })
+            let wanted = Comparison { operand, op, value };
+            same_over(self.operand, operand, range)
+                && (self.guarantees(&wanted) || (compares_enums(part) && self.guarantees_by_label(&wanted)))
         };
         match &list {
             Some((operand, false, values)) => values.iter().any(|value| holds(operand, "=", value)),
             Some((operand, true, values)) => values.iter().all(|value| holds(operand, "<>", value)),
             None => comparison(part).is_some_and(|wanted| holds(wanted.operand, wanted.op, wanted.value)),
+        }
+    }
+
+    /// As `guarantees`, for the values of one enum. Only the catalog knows their order.
+    fn guarantees_by_label(&self, other: &Comparison<'_>) -> bool {
+        let (Some(mine), Some(others)) = (label(self.value), label(other.value)) else { return false };
+        match (self.op, other.op) {
+            ("=", "=") | ("<>", "<>") => mine == others,
+            ("=", "<>") => mine != others,
+            _ => false,
         }
     }
 
@@ -140,6 +167,25 @@ impl Comparison<'_> {
             (">=", ">") => order.is_gt(),
             _ => false,
         }
+    }
+}
+
+fn compares_enums(predicate: &Expr) -> bool {
+    let (ExprKind::Call { operator, .. } | ExprKind::ArrayOp { operator, .. }) = predicate.kind else {
+        return false;
+    };
+    Registry::get().operator(operator).is_some_and(|row| row.left == Oid::ANYENUM)
+}
+
+/// The label of an enum's value, or of a literal, which is read only when its statement runs.
+fn label(value: &Expr) -> Option<&str> {
+    match &value.kind {
+        ExprKind::Const(Datum::Enum(label)) => Some(label.text.as_str()),
+        ExprKind::Cast { kind: CastKind::InOut, arg, .. } => match (&arg.kind, arg.ty.oid) {
+            (ExprKind::Const(Datum::Text(text)), Oid::UNKNOWN) => Some(text.as_str()),
+            _ => None,
+        },
+        _ => None,
     }
 }
 

@@ -470,10 +470,15 @@ impl Chooser<'_> {
     }
 }
 
-/// Prefers more equalities, then a range with two ends, then one with one. Many rows tend to be null.
+/// Prefers more equalities, then a range with two ends, then one with one. Many rows tend to be null, true or false.
 fn score(range: &RangeBound) -> u32 {
     let ends = u32::from(range.lower.is_some()) + u32::from(range.upper.is_some());
-    range.equal.iter().map(|bound| if bound.is_null() { 1 } else { ONE_VALUE }).sum::<u32>() + ends
+    range
+        .equal
+        .iter()
+        .map(|bound| if bound.is_null() || bound.ty == Oid::BOOL { 1 } else { ONE_VALUE })
+        .sum::<u32>()
+        + ends
 }
 
 /// The slot of a column of `range` in the table's row.

@@ -2,12 +2,12 @@
 
 use super::range::{Comparison, bound};
 use super::{Choice, Chooser, Part, comparable, depends_on_rows};
-use crate::Result;
 use crate::bind::conjuncts_of;
 use crate::ir::{Expr, ExprKind};
 use crate::plan::access::{Access, KeyItems, KeyList, RangeBound};
 use crate::plan::operand::Bound;
 use crate::registry::Registry;
+use crate::{Oid, Result};
 
 impl Chooser<'_> {
     /// The best list for the first columns of a key, those of equal values before it included. `index`: whose columns
@@ -49,10 +49,13 @@ impl Chooser<'_> {
         };
         let (RangeBound { equal, .. }, mut consumed) = self.range(parts, comparisons)?;
         let Some(part) = parts.get(equal.len()) else { return Ok(None) };
-        let is_equality = Registry::get().operator(*operator).is_some_and(|o| o.name == "=");
-        let element = Registry::get().type_by_oid(array.ty.oid).map(|t| t.elem);
+        let element = match Registry::get().operator(*operator).filter(|row| row.name == "=") {
+            Some(row) if row.left == Oid::ANYENUM => Some(left.ty.oid),
+            Some(_) => Registry::get().type_by_oid(array.ty.oid).map(|t| t.elem),
+            None => None,
+        };
         let fits = element.is_some_and(|element| comparable(part.ty, element));
-        if !is_equality || !fits || !self.is(left, part) || depends_on_rows(array) {
+        if !fits || !self.is(left, part) || depends_on_rows(array) {
             return Ok(None);
         }
         consumed.truncate(equal.len());

@@ -1,10 +1,10 @@
 //! Comparisons of a filter with the first columns of a key.
 
 use super::{Chooser, Part, comparable, depends_on_rows};
-use crate::bind::conjuncts_of;
+use crate::bind::{conjuncts_of, truth_test};
 use crate::expr::compile;
 use crate::functions::document;
-use crate::ir::{BoolTest, CastKind, Expr, ExprKind, Rewrite, RowCompareOp};
+use crate::ir::{CastKind, Expr, ExprKind, Rewrite, RowCompareOp};
 use crate::plan::access::{Edge, Inclusive, RangeBound};
 use crate::plan::operand::{Bound, Derivation, End};
 use crate::plan::prefix::PatternSyntax;
@@ -150,7 +150,17 @@ impl Chooser<'_> {
     }
 
     pub(super) fn comparison<'e>(&self, conjunct: usize, expr: &'e Expr) -> Option<Comparison<'e>> {
-        self.comparison_of(conjunct, sides(expr)?)
+        self.comparison_of(conjunct, sides(expr).or_else(|| self.boolean_column(expr))?)
+    }
+
+    /// `column` and `NOT column` as equalities.
+    fn boolean_column<'e>(&self, expr: &'e Expr) -> Option<(&'e Expr, Op, &'e Expr)> {
+        const fn constant(value: bool) -> Expr {
+            Expr { kind: ExprKind::Const(Datum::Bool(value)), ty: TypeRef::of(Oid::BOOL), at: None }
+        }
+        static VALUES: [Expr; 2] = [constant(false), constant(true)];
+        let (operand, value) = truth_test(expr);
+        self.column(operand).map(|_| (operand, Op::Eq, &VALUES[usize::from(value)]))
     }
 
     fn comparison_of<'e>(
@@ -267,12 +277,8 @@ impl Chooser<'_> {
 
 /// `operand op value`, with a value that needs no row. Also `NOT (operand op value)`, since keys have a total order.
 fn sides(expr: &Expr) -> Option<(&Expr, Op, &Expr)> {
-    let (expr, holds) = match &expr.kind {
-        ExprKind::Not(arg) | ExprKind::BoolTest { arg, test: BoolTest::False } => (&**arg, false),
-        ExprKind::BoolTest { arg, test: BoolTest::True } => (&**arg, true),
-        _ => (expr, true),
-    };
-    sides_if(expr, holds)
+    let (operand, holds) = truth_test(expr);
+    sides_if(expr, true).or_else(|| sides_if(operand, holds))
 }
 
 /// Returns the arms of `NOT (a OR b)`, each of which is false where that is true.
