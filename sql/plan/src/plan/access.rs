@@ -87,6 +87,10 @@ pub struct KeyList {
     /// These are all columns of the primary key: an item names one row.
     pub whole: bool,
     pub items: KeyItems,
+    /// What narrows each item by the columns behind it.
+    pub after: Option<Box<RangeBound>>,
+    /// The index has all wanted columns, so no row is fetched.
+    pub is_covering: bool,
 }
 
 #[derive(Debug)]
@@ -166,6 +170,14 @@ impl Access {
         }
     }
 
+    /// Whether its rows are made of index entries.
+    pub fn is_covering(&self) -> bool {
+        matches!(
+            self,
+            Access::Index { is_covering: true, .. } | Access::List(KeyList { is_covering: true, .. })
+        )
+    }
+
     /// As EXPLAIN shows it: a table lies in the order of its primary key, and only a read of all of it is sequential.
     pub fn through(&self) -> Through {
         match self.index() {
@@ -238,8 +250,14 @@ impl TableRead {
     pub(super) fn find_by_tids(&mut self, tids: Compiled) {
         self.filter_by_whole_predicate();
         let columns = self.codec.key_columns().len();
-        self.access =
-            Access::List(KeyList { index: None, columns, whole: true, items: KeyItems::Tids(tids) });
+        self.access = Access::List(KeyList {
+            index: None,
+            columns,
+            whole: true,
+            items: KeyItems::Tids(tids),
+            after: None,
+            is_covering: false,
+        });
     }
 
     /// Whether it finds one row at most.

@@ -92,14 +92,19 @@ impl Contents<'_> {
             // So does this, with the values of the first column. Each takes a seek to find and one to read.
             Access::Skip { index, .. } => self.first_values(*index) * 2.0 * SEEK + named.rows * FETCH,
             _ if reader == ReaderKind::FirstRows => named.rows * FETCH,
-            Access::Index { is_covering: true, .. } => named.rows * ENTRY,
+            _ if access.is_covering() => named.rows * ENTRY,
             Access::Rows(_) => self.cost_of_scan(named.rows, reader),
             Access::Sample(_) => named.rows * ENTRY,
             Access::Union(arms) => named.rows * FETCH + arms.len() as f64 * SEEK,
             Access::List(list) if list.index.is_none() && !list.whole => named.rows,
             _ => named.rows * FETCH,
         };
-        (cost, named)
+        // The rows of such a list do not stand for its seeks: most items may have none.
+        let seeks = match access {
+            Access::List(list) if list.after.is_some() => self.items(list) * SEEK,
+            _ => 0.0,
+        };
+        (cost + seeks, named)
     }
 
     /// Of one read in a nested loop. A small table is not scanned for less than a lookup: it may have grown.

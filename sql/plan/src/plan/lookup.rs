@@ -66,6 +66,8 @@ impl Contents<'_> {
             let searches = list.map_or(1, |(_, values)| values.len());
             let search = match &reached.read.access {
                 Access::Key(_) | Access::List(KeyList { whole: true, .. }) => FETCH,
+                // `cost` counts its seeks.
+                Access::List(KeyList { after: Some(_), .. }) => 0.0,
                 _ => SEEK,
             };
             let cost = self.cost(&reached.read.access, ReaderKind::Row).0 + searches as f64 * search;

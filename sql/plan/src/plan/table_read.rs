@@ -375,7 +375,7 @@ impl Chooser<'_> {
             let parts = self.index_parts(i);
             let (range, consumed) = self.range(&parts, &comparisons)?;
             let score = score(&range) + u32::from(index.unique && range.equal.len() == parts.len());
-            let is_covering = self.wanted.is_some_and(|wanted| self.codec.is_covered(i, wanted));
+            let is_covering = self.is_covering(i);
             all.push(Choice { score, access: Access::Index { index: i, range, is_covering }, consumed });
             all.extend(self.list(Some(i), &parts, &comparisons)?);
         }
@@ -411,6 +411,10 @@ impl Chooser<'_> {
         choice.score > 0
             || matches!(choice.access, Access::Skip { .. })
             || choice.access.index().is_none_or(|index| self.codec.indexes[index].predicate.is_some())
+    }
+
+    fn is_covering(&self, index: usize) -> bool {
+        self.wanted.is_some_and(|wanted| self.codec.is_covered(index, wanted))
     }
 
     /// Whether an index has every row that the filter lets pass.

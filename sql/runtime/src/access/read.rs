@@ -26,7 +26,7 @@ use read_ahead::ReadAhead;
 use span::listed;
 use std::ops::Range;
 use storage::engine::{Direction, Span};
-use storage::key::{KeyWriter, prefix_end};
+use storage::key::KeyWriter;
 use storage::row::has_pointers;
 use txn::{Key, KvBlock, Lookup, ReadView, Scan};
 
@@ -135,7 +135,7 @@ impl Cursor {
             direction,
             later: vec![].into_iter(),
             counted: None,
-            is_covering: false,
+            is_covering: access.is_covering(),
             seen: None,
             inlined: vec![],
             pending: None,
@@ -177,8 +177,7 @@ impl Cursor {
                 if list.whole {
                     cursor.start_keys(keys.into_iter().map(Key::from).collect());
                 } else {
-                    let span = |key: Vec<u8>| Span { hi: prefix_end(&key), lo: key };
-                    cursor.start_spans(list.index, keys.into_iter().map(span).collect());
+                    cursor.start_spans(list.index, span::spans_below(keys, list.after.as_deref(), eval)?);
                 }
             }
             Access::Rows(range) => {
@@ -190,8 +189,7 @@ impl Cursor {
                     None => cursor.start_spans(None, span.into_iter().collect()),
                 }
             }
-            Access::Index { index, range, is_covering } => {
-                cursor.is_covering = *is_covering;
+            Access::Index { index, range, .. } => {
                 let span = span_of(codec.indexes[*index].search_key(), range, eval)?;
                 cursor.start_spans(Some(*index), span.into_iter().collect());
             }

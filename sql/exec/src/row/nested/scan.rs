@@ -315,7 +315,7 @@ impl Search<'_, '_> {
                 }
                 let each = match read.access {
                     Access::Rows(_) => 1.0,
-                    Access::Index { is_covering: true, .. } => ENTRY,
+                    _ if read.access.is_covering() => ENTRY,
                     _ => FETCH,
                 };
                 self.spend(cursor.block().len() as f64 * each)?;

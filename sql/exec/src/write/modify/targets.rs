@@ -211,8 +211,7 @@ impl ModifyExecutor<'_, '_> {
     /// The next rows that meet the predicate; none at the end.
     async fn found_by_cursor(&mut self, read: &TableRead, cursor: &mut Cursor) -> Result<Batch> {
         let (mut batch, max_rows) = (vec![], self.batch_rows());
-        let (is_covering, mut fetched_bytes) =
-            (matches!(read.access, Access::Index { is_covering: true, .. }), 0);
+        let (is_covering, mut fetched_bytes) = (read.access.is_covering(), 0);
         loop {
             while let Some(((key, row), view)) = cursor.next_with_view() {
                 let passing = if has_pointers(row) {

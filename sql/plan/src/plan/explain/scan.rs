@@ -30,13 +30,10 @@ pub struct Shown<'a> {
 pub fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo) -> Node {
     let table = &shown.read.codec.table;
     let (kind, index) = match shown.read.access.through() {
-        Through::Index(index) => {
-            let is_covering = matches!(shown.read.access, Access::Index { is_covering: true, .. });
-            (
-                if is_covering { "Index Only Scan" } else { "Index Scan" },
-                Some(shown.read.codec.indexes[index].name.clone()),
-            )
-        }
+        Through::Index(index) => (
+            if shown.read.access.is_covering() { "Index Only Scan" } else { "Index Scan" },
+            Some(shown.read.codec.indexes[index].name.clone()),
+        ),
         Through::Table if matches!(shown.read.access, Access::Sample(_)) => ("Sample Scan", None),
         Through::Table => ("Seq Scan", None),
         Through::PrimaryKey if shown.read.access.tids().is_some() => ("Tid Scan", None),

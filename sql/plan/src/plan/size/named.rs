@@ -31,7 +31,7 @@ struct Naming<'n> {
     of: &'n Contents<'n>,
     /// Position among the table's indexes; `None`: the primary key.
     index: Option<usize>,
-    /// Leading columns of the key that have no values.
+    /// Leading columns of the key that have no values, or those of a list.
     skipped: usize,
     is_known: bool,
 }
@@ -41,6 +41,15 @@ impl Contents<'_> {
     pub(in crate::plan) fn first_values(&self, index: Option<usize>) -> f64 {
         let known = Naming { of: self, index, skipped: 0, is_known: true }.column(0);
         known.map_or(self.rows, |(_, column)| column.distinct_of(self.rows))
+    }
+
+    /// The number of items in a list.
+    pub(in crate::plan) fn items(&self, list: &KeyList) -> f64 {
+        match &list.items {
+            KeyItems::Array { array, .. } => length(self.value(&array.value).as_ref()),
+            KeyItems::Each(items) => items.len() as f64,
+            KeyItems::Tids(_) => 1.0,
+        }
     }
 
     pub fn named(&self, access: &Access) -> Named {
@@ -87,6 +96,13 @@ impl Contents<'_> {
     }
 }
 
+fn length(array: Option<&Datum>) -> f64 {
+    match array {
+        Some(Datum::Array(array)) => array.items.len() as f64,
+        _ => UNKNOWN_LIST,
+    }
+}
+
 impl<'n> Naming<'n> {
     /// The column at a place of the key, with its statistics.
     fn column(&mut self, place: usize) -> Option<(i16, &'n ColumnStatistics)> {
@@ -121,11 +137,7 @@ impl<'n> Naming<'n> {
     /// `list`: the values of the column behind them.
     fn equal(&mut self, bounds: &[Bound], list: Option<&Bound>) -> f64 {
         let (of, list) = (self.of, list.map(|list| self.of.value(&list.value)));
-        let items = match &list {
-            Some(Some(Datum::Array(list))) => list.items.len() as f64,
-            Some(None) => UNKNOWN_LIST,
-            _ => 1.0,
-        };
+        let items = list.as_ref().map_or(1.0, |list| length(list.as_ref()));
         if self.is_unique(bounds.len() + usize::from(list.is_some())) && !bounds.iter().any(Bound::is_null) {
             return items / of.rows;
         }
@@ -239,11 +251,13 @@ impl<'n> Naming<'n> {
     }
 
     fn list(&mut self, list: &KeyList) -> f64 {
-        match &list.items {
+        let listed = match &list.items {
             KeyItems::Array { before, array } => self.equal(before, Some(array)),
             KeyItems::Each(items) => items.iter().map(|bounds| self.equal(bounds, None)).sum(),
             KeyItems::Tids(_) => 1.0 / self.of.rows,
-        }
+        };
+        self.skipped = list.columns;
+        listed * list.after.as_ref().map_or(1.0, |after| self.range(after))
     }
 
     /// The share of the table's rows that the index has.

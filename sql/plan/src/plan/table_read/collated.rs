@@ -4,7 +4,6 @@ use super::{Choice, Chooser, Part, PartSource};
 use crate::Oid;
 use crate::bind::{is_text, same_over};
 use crate::ir::{CastKind, Expr, ExprKind};
-use crate::plan::access::Access;
 
 impl Chooser<'_> {
     /// Whether an expression of the query is the collation key that a column holds.
@@ -34,9 +33,7 @@ impl Chooser<'_> {
     pub(super) fn second_entries_for(&self, all: &[Choice], best: usize) -> Option<usize> {
         let oid = |choice: &Choice| choice.access.index().map(|at| self.codec.indexes[at].oid);
         let best = Some(&all[best]).filter(|best| oid(best).is_some())?;
-        let merits = |Choice { access, .. }: &Choice| {
-            (self.is_ordered(access), matches!(access, Access::Index { is_covering: true, .. }))
-        };
+        let merits = |Choice { access, .. }: &Choice| (self.is_ordered(access), access.is_covering());
         all.iter().position(|other| {
             oid(other) == oid(best) && other.score == best.score && merits(other) > merits(best)
         })

@@ -146,8 +146,14 @@ impl<'a> Chooser<'a> {
                 return Ok(Some(match keys.len() {
                     1 => (u32::MAX, Access::Key(keys.remove(0))),
                     _ => {
-                        let list =
-                            KeyList { index: None, columns: 1, whole: true, items: KeyItems::Each(keys) };
+                        let list = KeyList {
+                            index: None,
+                            columns: 1,
+                            whole: true,
+                            items: KeyItems::Each(keys),
+                            after: None,
+                            is_covering: false,
+                        };
                         (u32::MAX, Access::List(list))
                     }
                 }));

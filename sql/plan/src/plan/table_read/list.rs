@@ -1,7 +1,7 @@
 //! Conjuncts that name several keys at once: `column = ANY (array)`, and predicates under OR that all name one.
 
 use super::range::{Comparison, bound};
-use super::{Choice, Chooser, Part, comparable, depends_on_rows};
+use super::{Choice, Chooser, Part, comparable, depends_on_rows, score};
 use crate::bind::conjuncts_of;
 use crate::ir::{Expr, ExprKind};
 use crate::plan::access::{Access, KeyItems, KeyList, RangeBound};
@@ -25,11 +25,16 @@ impl Chooser<'_> {
                 ExprKind::Or(arms) => self.arms(conjunct, arms, parts, comparisons)?,
                 _ => None,
             };
-            let Some((items, columns, consumed)) = found else { continue };
+            let Some((items, columns, mut consumed)) = found else { continue };
             let whole = index.is_none() && columns == parts.len();
-            let access = Access::List(KeyList { index, columns, whole, items });
+            let (after, mut used) = self.range(&parts[columns..], comparisons)?;
             // One value would be better, a range worse.
-            let choice = Choice { score: 4 * columns as u32 - 1, access, consumed };
+            let score = 4 * columns as u32 - 1 + score(&after);
+            let after = (!used.is_empty()).then(|| Box::new(after));
+            consumed.append(&mut used);
+            let is_covering = index.is_some_and(|index| self.is_covering(index));
+            let access = Access::List(KeyList { index, columns, whole, items, after, is_covering });
+            let choice = Choice { score, access, consumed };
             if best.as_ref().is_none_or(|best| choice.score > best.score) {
                 best = Some(choice);
             }

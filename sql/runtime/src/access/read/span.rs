@@ -86,6 +86,17 @@ pub(in crate::access) fn span_of(
     Ok(Some(span))
 }
 
+/// The spans of the keys that begin with one of `prefixes`, and go on within a range.
+pub(super) fn spans_below(
+    prefixes: Vec<Vec<u8>>,
+    range: Option<&RangeBound>,
+    eval: &EvalContext<'_>,
+) -> Result<Vec<Span>> {
+    let all = RangeBound::default();
+    let span = |prefix| span_of(KeyWriter::after(prefix), range.unwrap_or(&all), eval).transpose();
+    prefixes.into_iter().filter_map(span).collect()
+}
+
 /// Every possible key in the `span` of a narrow range of the primary key, if the row cache has a sample of them. Such rows are
 /// hot, and a scan would step over their old versions.
 pub(super) fn cached_keys(
