@@ -113,11 +113,12 @@ async fn the_ends_of_an_index_give_min_and_max() {
         "min(a), max(a) from m",
         "max(id) + 1 from m where id < 700",
         "max(a) from m where b = 3",
+        "max(id) from m where a % 2 = 1",
     ] {
         let plan = plan(&client, &format!("select {query}")).await;
         assert!(!plan.contains("Aggregate"), "{query}: {plan}");
     }
-    for query in ["max(b + a) from m", "max(id), count(*) from m", "max(id) from m where a % 2 = 1"] {
+    for query in ["max(b + a) from m", "max(id), count(*) from m", "max(id) from m where b = 3"] {
         let plan = plan(&client, &format!("select {query}")).await;
         assert!(plan.contains("Aggregate"), "{query}: {plan}");
     }

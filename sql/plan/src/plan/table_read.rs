@@ -111,7 +111,11 @@ pub fn choose(
         Box::new(Request { range, filter: filter.clone(), order_by: order_by.to_vec(), needs_values })
     };
     read.request = filter.filter(may_narrow).map(request);
-    read.forgoes_index |= needs_values && !order_by.is_empty();
+    let may_use_index = limited
+        && !read.is_single()
+        && !codec.indexes.is_empty()
+        && filter.is_some_and(has_optional_predicate);
+    read.forgoes_index |= (needs_values || may_use_index) && !order_by.is_empty();
     Ok(read)
 }
 

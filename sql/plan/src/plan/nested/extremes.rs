@@ -1,4 +1,4 @@
-//! `min` and `max` of columns that a key or an index has in order: its first or last row has the result.
+//! `min` and `max` of values that a key or an index has in order: its first or last row has the result.
 
 use super::{all_of, has_subplan};
 use crate::bind::conjuncts_of;
@@ -7,6 +7,7 @@ use crate::ir::{
     Aggregate, CastKind, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, SortKey, Subquery,
     SubqueryId, SubqueryKind, Target, rewrite,
 };
+use crate::plan::select::wanted_columns;
 use crate::plan::table_read::{choose, slot_of};
 use crate::registry::Registry;
 use crate::table::TableCodec;
@@ -62,7 +63,7 @@ fn table_of(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Arc<Table
     }
 }
 
-/// The query for the row at one end of an index, if the predicates name all rows before it.
+/// The query for the first row that passes from one end of an index, if the predicates have no narrower access path.
 fn end_of(query: &Query, codec: &Arc<TableCodec>, call: &Aggregate) -> Result<Option<Query>> {
     let descending = match Registry::get().proc(call.function).map(|row| row.name) {
         Some("min" | "collated_min") => false,
@@ -71,12 +72,14 @@ fn end_of(query: &Query, codec: &Arc<TableCodec>, call: &Aggregate) -> Result<Op
     };
     let ([value], None) = (&call.args[..], &call.filter) else { return Ok(None) };
     let column = value.as_collation_key().map_or(value, |(text, _)| text);
-    let Some(slot) = column_of(column, codec.width()) else { return Ok(None) };
+    let stored = column_of(column, codec.width()).and_then(|slot| codec.table.columns.get(slot));
+    let read_by = std::iter::once(value).chain(&query.filter);
+    let Some(wanted) = wanted_columns(read_by, FromIndex(0), codec.width()) else { return Ok(None) };
     let mut predicates: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
+    let is_tree = matches!(query.ranges[0].kind, FromKind::PartitionTree(_));
     // A table that inherits may have given up its parent's NOT NULL.
-    let has_children =
-        matches!(query.ranges[0].kind, FromKind::PartitionTree(_)) && codec.table.partitioned.is_none();
-    if has_children || codec.table.columns.get(slot).is_none_or(|column| !column.not_null) {
+    let has_children = is_tree && codec.table.partitioned.is_none();
+    if has_children || stored.is_none_or(|column| !column.not_null) {
         let arg = Box::new(value.clone());
         predicates.push(Expr::new(ExprKind::IsNull { arg, negated: true }, TypeRef::of(Oid::BOOL)));
     }
@@ -84,8 +87,9 @@ fn end_of(query: &Query, codec: &Arc<TableCodec>, call: &Aggregate) -> Result<Op
     // Nulls are left out: it does not matter where the index has them.
     for nulls_first in [descending, !descending] {
         let order_by = vec![SortKey { expr: value.clone(), descending, nulls_first }];
-        let read = choose(codec, FromIndex(0), filter.as_ref(), &order_by, true, vec![slot])?;
-        if read.ordered && read.filter.is_none() {
+        let read = choose(codec, FromIndex(0), filter.as_ref(), &order_by, true, wanted.clone())?;
+        let is_narrowest = read.filter.is_none() || !(is_tree || read.forgoes_index || read.is_single());
+        if read.ordered && is_narrowest {
             return Ok(Some(Query {
                 ranges: query.ranges.clone(),
                 from: query.from.clone(),
