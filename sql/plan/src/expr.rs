@@ -9,11 +9,12 @@
 //! `json`: the forms of SQL/JSON. `assign`: modifiers and domains of types that are known only at run time.
 //! `sorted_list`: long IN lists. `domain`: the checks of domains. `routine`: the bodies of user-defined functions.
 //! `tableless`: the queries of bodies that run without a session. `sort_key`: the order of rows.
-//! `stored_calls`: privileges on what checks of domains and partition keys call.
+//! `stored_calls`: privileges on what checks of domains and partition keys call. `comparison`: operators that need no call.
 
 mod assign;
 mod builtin;
 mod call;
+mod comparison;
 mod compile;
 mod domain;
 mod eval;

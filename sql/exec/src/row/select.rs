@@ -173,7 +173,7 @@ pub(crate) fn passes(read: &TableRead, eval: &EvalContext<'_>, values: &[Datum])
     read.filter.as_ref().map_or(Ok(true), |filter| filter.passes(eval, values))
 }
 
-/// Decodes a row whose wanted columns are in line, and returns whether it passes the filter.
+/// Returns whether a row passes the filter, and decodes it if so. Its wanted columns must be in line.
 #[inline]
 pub(crate) fn decode_and_test(
     read: &TableRead,
@@ -181,6 +181,15 @@ pub(crate) fn decode_and_test(
     eval: &EvalContext<'_>,
     values: &mut [Datum],
 ) -> Result<bool> {
+    let tested = read.filter_columns();
+    // A row that passes is opened twice, which pays only if most columns can wait.
+    if read.filter.is_some() && 2 * tested.len() < read.wanted.len() {
+        read.codec.decode(key, row, tested, values)?;
+        if !passes(read, eval, values)? {
+            return Ok(false);
+        }
+        return read.codec.decode(key, row, &read.wanted, values).map(|()| true);
+    }
     read.codec.decode(key, row, &read.wanted, values)?;
     passes(read, eval, values)
 }
@@ -340,6 +349,8 @@ pub(super) async fn scan(
                 return Ok(Progress::Done(format!("SELECT {sent}")));
             }
             let passes = match is_out_of_line(row, &read.wanted) {
+                // Nothing reads the values of this row.
+                _ if *skip > 0 && read.filter.is_none() && select.lock.is_none() => true,
                 true => {
                     cx.cancel.check()?;
                     Box::pin(decode_if_passes(read, view, (key, row), eval, values)).await?

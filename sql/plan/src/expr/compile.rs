@@ -2,6 +2,7 @@
 
 use super::assign::UserArrayCast;
 use super::builtin::{self, Builtin};
+use super::comparison::Comparison;
 use super::eval::{Callee, Compiled, Node};
 use super::json::JsonCall;
 use super::sorted_list::SortedList;
@@ -151,7 +152,10 @@ impl Compiler<'_> {
         if callee.strict && args.len() == 2 {
             let right = Box::new(args.remove(1));
             let left = Box::new(args.remove(0));
-            return Ok(Node::Call2 { callee, left, right });
+            return Ok(match Comparison::of(whole) {
+                Some(comparison) => Node::Compare { comparison, left, right },
+                None => Node::Call2 { callee, left, right },
+            });
         }
         Ok(Node::Call { callee, args })
     }

@@ -3,13 +3,14 @@
 use super::assign::UserArrayCast;
 use super::builtin::Builtin;
 use super::call::CallContext;
+use super::comparison::Comparison;
 use super::json::JsonCall;
 use super::sorted_list::SortedList;
 use super::{DomainRules, routine, special};
 use crate::functions::KernelContext;
 use crate::ir::{BoolTest, RowCompareOp, SessionValue};
 use crate::types::datum::FieldNames;
-use crate::types::{self, Coercion, Datum, Record, TypeRef};
+use crate::types::{self, Coercion, Datum, Record, TypeLookup, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use smallvec::SmallVec;
 use std::sync::Arc;
@@ -80,9 +81,14 @@ pub(super) enum Node {
         args: Vec<Node>,
         site: Box<routine::Site>,
     },
-    /// Binary call on values that are not null: the common shape of comparisons and arithmetic.
+    /// Binary call on values that are not null: the common shape of operators.
     Call2 {
         callee: Callee,
+        left: Box<Node>,
+        right: Box<Node>,
+    },
+    Compare {
+        comparison: Comparison,
         left: Box<Node>,
         right: Box<Node>,
     },
@@ -195,7 +201,7 @@ pub(super) type Args = SmallVec<[Datum; 4]>;
 impl Compiled {
     /// The value over a row of slots.
     pub fn eval(&self, cx: &EvalContext<'_>, row: &[Datum]) -> Result<Datum> {
-        Evaluation { cx, row }.node(&self.0, &Datum::Null)
+        Evaluation { cx, row }.value(&self.0, &Datum::Null)
     }
 
     /// Whether a filter lets the row pass: true, not null. Its conjuncts are evaluated up to the first that is not true.
@@ -206,7 +212,7 @@ impl Compiled {
         };
         let evaluation = Evaluation { cx, row };
         for conjunct in conjuncts {
-            if !matches!(evaluation.node(conjunct, &Datum::Null)?, Datum::Bool(true)) {
+            if evaluation.truth(conjunct, &Datum::Null)? != Some(true) {
                 return Ok(false);
             }
         }
@@ -262,6 +268,37 @@ struct Evaluation<'e, 'a> {
 }
 
 impl Evaluation<'_, '_> {
+    /// The value of a node that computes nothing.
+    #[inline]
+    fn in_place<'v>(&'v self, node: &'v Node) -> Option<&'v Datum> {
+        match node {
+            Node::Const(value) => Some(value),
+            Node::Slot(slot) => self.row.get(*slot),
+            Node::Param(at) => self.cx.params.get(*at),
+            _ => None,
+        }
+    }
+
+    /// As `node`, whose large stack frame costs more than a copy.
+    #[inline]
+    fn value(&self, node: &Node, operand: &Datum) -> Result<Datum> {
+        match self.in_place(node) {
+            Some(value) => Ok(value.clone()),
+            None => self.node(node, operand),
+        }
+    }
+
+    /// The value of a condition; `None` for null.
+    fn truth(&self, node: &Node, operand: &Datum) -> Result<Option<bool>> {
+        let Node::Compare { comparison, left, right } = node else {
+            return Ok(if let Datum::Bool(value) = self.node(node, operand)? { Some(value) } else { None });
+        };
+        Ok(match (self.in_place(left), self.in_place(right)) {
+            (Some(left), Some(right)) => comparison.test(left, right),
+            _ => comparison.test(&self.value(left, operand)?, &self.value(right, operand)?),
+        })
+    }
+
     /// A flat match over the node kinds, longer than other functions because every kind appears once.
     fn node(&self, node: &Node, operand: &Datum) -> Result<Datum> {
         match node {
@@ -274,8 +311,11 @@ impl Evaluation<'_, '_> {
                 };
                 self.cx.params.get(*i).cloned().ok_or_else(missing)
             }
+            Node::Compare { .. } => {
+                self.truth(node, operand).map(|truth| truth.map_or(Datum::Null, Datum::Bool))
+            }
             Node::Call2 { callee, left, right } => {
-                let args = [self.node(left, operand)?, self.node(right, operand)?];
+                let args = [self.value(left, operand)?, self.value(right, operand)?];
                 if args[0].is_null() || args[1].is_null() {
                     return Ok(Datum::Null);
                 }
@@ -371,7 +411,11 @@ impl Evaluation<'_, '_> {
     }
 
     fn all(&self, nodes: &[Node], operand: &Datum) -> Result<Args> {
-        nodes.iter().map(|node| self.node(node, operand)).collect()
+        let mut values = Args::with_capacity(nodes.len());
+        for node in nodes {
+            values.push(self.value(node, operand)?);
+        }
+        Ok(values)
     }
 
     fn call(&self, callee: &Callee, args: &[Datum]) -> Result<Datum> {
@@ -405,6 +449,12 @@ impl Evaluation<'_, '_> {
             return Ok(Datum::Null);
         }
         let _memory = sql_types::memory::reserve_output(&value)?;
+        // The literal of an enum is read for each row.
+        if let (Oid::UNKNOWN, Datum::Text(text)) = (from, &value)
+            && let Some(label) = self.cx.call.enum_labels(to.oid).and_then(|labels| labels.named(text))
+        {
+            return Ok(label);
+        }
         let mut text = Vec::with_capacity(32);
         self.cx.call.with_current(|call| {
             let io = call.io();
@@ -419,10 +469,10 @@ impl Evaluation<'_, '_> {
     fn junction(&self, items: &[Node], operand: &Datum, stop: bool) -> Result<Datum> {
         let mut unknown = false;
         for item in items {
-            match self.node(item, operand)? {
-                Datum::Bool(v) if v == stop => return Ok(Datum::Bool(stop)),
-                Datum::Bool(_) => {}
-                _ => unknown = true,
+            match self.truth(item, operand)? {
+                Some(v) if v == stop => return Ok(Datum::Bool(stop)),
+                Some(_) => {}
+                None => unknown = true,
             }
         }
         Ok(if unknown { Datum::Null } else { Datum::Bool(!stop) })
@@ -448,7 +498,7 @@ impl Evaluation<'_, '_> {
             None => operand.clone(),
         };
         for (condition, value) in arms {
-            if matches!(self.node(condition, &subject)?, Datum::Bool(true)) {
+            if self.truth(condition, &subject)? == Some(true) {
                 return self.node(value, operand);
             }
         }

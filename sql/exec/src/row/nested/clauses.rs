@@ -33,6 +33,17 @@ impl Run<'_> {
     fn wants_rows(&self) -> bool {
         self.left > 0 || self.last.is_some()
     }
+
+    /// How many more of its sorted rows it may read.
+    fn max_read(&self) -> usize {
+        let NestedQuery { steps, pinned, distinct_on, ties, .. } = self.query;
+        let drops_rows =
+            pinned.is_some() || !distinct_on.is_empty() || steps.iter().any(|step| step.lock.is_some());
+        if drops_rows || !ties.is_empty() {
+            return usize::MAX;
+        }
+        usize::try_from(self.left.saturating_add(self.skip)).unwrap_or(usize::MAX)
+    }
 }
 
 impl Search<'_, '_> {
@@ -70,7 +81,8 @@ impl Search<'_, '_> {
             let (query, mut given, since) = (run.query, vec![], self.measurements.now());
             while run.wants_rows() && given.is_empty() && run.join.is_some() {
                 let part = self.next_part(run).await?;
-                let mut ready = self.arrange(query, part, &run.first).await?.into_iter();
+                let max_read = run.max_read().max(self.measurements.max_sample());
+                let mut ready = self.arrange(query, part, &run.first, max_read).await?.into_iter();
                 let before = self.allocated();
                 while run.wants_rows()
                     && let Some(mut row) = ready.next()
@@ -149,8 +161,14 @@ impl Search<'_, '_> {
         Ok(std::mem::take(&mut run.pending))
     }
 
-    /// A part after the clauses that compare rows.
-    async fn arrange(&mut self, query: &NestedQuery, mut rows: Vec<Row>, first: &Row) -> Found<Vec<Row>> {
+    /// A part after the clauses that compare rows. Only its first `max_read` rows are in order.
+    async fn arrange(
+        &mut self,
+        query: &NestedQuery,
+        mut rows: Vec<Row>,
+        first: &Row,
+        max_read: usize,
+    ) -> Found<Vec<Row>> {
         if !query.defers_inner {
             self.eval_subplans(&query.inner, &mut rows).await?;
         }
@@ -192,7 +210,7 @@ impl Search<'_, '_> {
         }
         ended(self, Stage::Distinct, &rows);
         if !query.order.is_empty() {
-            rows = self.sorted(&query.order, rows)?;
+            rows = self.sorted(&query.order, rows, max_read)?;
         }
         ended(self, Stage::Sort, &rows);
         if !query.distinct_on.is_empty() {
@@ -229,7 +247,7 @@ impl Search<'_, '_> {
         Ok(selected)
     }
 
-    fn sorted(&self, keys: &[(Compiled, CallOrder)], rows: Vec<Row>) -> Found<Vec<Row>> {
+    fn sorted(&self, keys: &[(Compiled, CallOrder)], mut rows: Vec<Row>, max_read: usize) -> Found<Vec<Row>> {
         let before = self.allocated();
         let mut values = Vec::with_capacity(rows.len() * keys.len());
         for row in &rows {
@@ -238,10 +256,16 @@ impl Search<'_, '_> {
                 values.push(key.eval(&self.over(row), &[])?);
             }
         }
-        let of_row = |(at, row): (usize, Row)| (&values[at * keys.len()..][..keys.len()], row);
-        let (mut keyed, order) = (Vec::from_iter(rows.into_iter().enumerate().map(of_row)), orders(keys));
-        keyed.sort_by(|(a, _), (b, _)| compare_keys(&order, a, b));
-        Ok(keyed.into_iter().map(|(_, row)| row).collect())
+        let (mut places, order) = (Vec::from_iter(0..rows.len()), orders(keys));
+        let of_row = |at: usize| &values[at * keys.len()..][..keys.len()];
+        // Equal rows keep their order, so that the pages of a result do not overlap.
+        let compare = |a: &usize, b: &usize| compare_keys(&order, of_row(*a), of_row(*b)).then(a.cmp(b));
+        if max_read < places.len() / 2 {
+            places.select_nth_unstable_by(max_read, compare).0.sort_by(compare);
+        } else {
+            places.sort_by(compare);
+        }
+        Ok(places.into_iter().map(|at| std::mem::take(&mut rows[at])).collect())
     }
 
     pub(super) fn keys(&self, keys: &[(Compiled, CallOrder)], row: &Row) -> Result<Vec<Datum>> {

@@ -14,6 +14,8 @@ pub(super) struct Groups<'p> {
     /// Places in `groups`.
     known: FxHashMap<Vec<u8>, usize>,
     groups: Vec<Group>,
+    /// The key of the last row, whose memory is reused.
+    key: Vec<u8>,
 }
 
 struct Group {
@@ -32,7 +34,7 @@ struct GroupState {
 
 impl<'p> Groups<'p> {
     pub(super) fn new(plan: &'p GroupPlan) -> Groups<'p> {
-        Groups { plan, known: FxHashMap::default(), groups: vec![] }
+        Groups { plan, known: FxHashMap::default(), groups: vec![], key: vec![] }
     }
 
     pub(super) fn add(&mut self, row: &[Datum], call: CallContext<'_>) -> Result<()> {
@@ -49,16 +51,18 @@ impl<'p> Groups<'p> {
     /// The place of a row's group, which may be new.
     fn group_of(&mut self, row: &[Datum], eval: &EvalContext<'_>) -> Result<usize> {
         let GroupPlan { keys, calls, .. } = self.plan;
-        let values = keys.iter().map(|(key, ty)| Ok((*ty, key.eval(eval, &[])?)));
-        let values = values.collect::<Result<Vec<_>>>()?;
-        let values: Vec<_> = values.iter().map(|(ty, value)| (*ty, value)).collect();
-        let mut key = vec![];
-        row_key(&values, &mut key)?;
-        let at = *self.known.entry(key).or_insert(self.groups.len());
-        if at == self.groups.len() {
-            self.groups.push(Group::new(calls, row.to_vec())?);
+        self.key.clear();
+        for (key, ty) in keys {
+            row_key(&[(*ty, &key.eval(eval, &[])?)], &mut self.key)?;
         }
-        Ok(at)
+        if let Some(at) = self.known.get(&self.key) {
+            return Ok(*at);
+        }
+        let mut first = Vec::with_capacity(row.len() + calls.len());
+        first.extend_from_slice(row);
+        self.known.insert(self.key.clone(), self.groups.len());
+        self.groups.push(Group::new(calls, first)?);
+        Ok(self.groups.len() - 1)
     }
 
     /// A row a group: its first one, with the aggregates behind it. `none` represents the first one of no rows.

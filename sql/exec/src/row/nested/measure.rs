@@ -79,6 +79,11 @@ impl Measurements {
         self.with(part, stage, |measured, _, _| change(measured));
     }
 
+    /// The number of rows that it keeps of each step.
+    pub(super) fn max_sample(&self) -> usize {
+        self.0.as_ref().map_or(0, |steps| steps.lock().max_sample)
+    }
+
     /// Takes no more of `rows` than it keeps.
     #[inline]
     pub(super) fn sample<T>(&self, part: &T, stage: Stage, rows: impl Iterator<Item = Row>) {
