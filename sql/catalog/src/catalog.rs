@@ -10,6 +10,7 @@
 //! - `expressions`: where expressions are stored; `bindings` and `stored_text`: how they refer to objects.
 //! - `references`: foreign keys and indexes across partitions. `naming`: generated names.
 //! - `builtin`: the relations and rows that every database has; `changed_builtins`: what it has changed about them.
+//! - `publications`: the tables that they have, and replica identities.
 //! - `feature`: feature gates of the data directory.
 //! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones,
 //!   which are read with current privileges (`as_of`).
@@ -32,6 +33,7 @@ mod operator_families;
 mod overlay;
 mod partition_tree;
 pub mod placement;
+mod publications;
 mod references;
 mod rows;
 pub mod sagas;
@@ -63,6 +65,7 @@ pub use newer::{NEWER_ROLES, is_newer_role};
 pub use not_null::NotNull;
 pub use overlay::{Change, TxnCatalog};
 pub use partition_tree::ColumnMap;
+pub use publications::PublishedAs;
 pub use references::KeyOfTable;
 pub use rows::domain_row;
 pub use sequences::retyped as retyped_sequence;
@@ -108,6 +111,7 @@ pub struct CatalogSnapshot {
     operators: Arc<BTreeSet<(String, Oid)>>,
     operator_families: Arc<BTreeSet<Oid>>,
     sagas: Arc<BTreeMap<(Oid, String), Oid>>,
+    publications: Arc<BTreeMap<String, Oid>>,
     roles: Arc<BTreeMap<String, Oid>>,
     databases: Arc<BTreeMap<String, Oid>>,
     tablespaces: Arc<BTreeMap<String, Oid>>,
@@ -471,6 +475,7 @@ impl CatalogSnapshot {
             Descriptor::Database(_) => drop(Arc::make_mut(&mut self.databases).insert(name, oid)),
             Descriptor::Role(_) => drop(Arc::make_mut(&mut self.roles).insert(name, oid)),
             Descriptor::Tablespace(_) => drop(Arc::make_mut(&mut self.tablespaces).insert(name, oid)),
+            Descriptor::Publication(_) => drop(Arc::make_mut(&mut self.publications).insert(name, oid)),
             Descriptor::Schema(_) => drop(Arc::make_mut(&mut self.schemas).insert(name, oid)),
             Descriptor::Type(t) => {
                 Arc::make_mut(&mut self.types).insert((t.schema, name), oid);
@@ -549,6 +554,7 @@ impl CatalogSnapshot {
             Descriptor::Database(_) => drop(Arc::make_mut(&mut self.databases).remove(&name)),
             Descriptor::Role(_) => drop(Arc::make_mut(&mut self.roles).remove(&name)),
             Descriptor::Tablespace(_) => drop(Arc::make_mut(&mut self.tablespaces).remove(&name)),
+            Descriptor::Publication(_) => drop(Arc::make_mut(&mut self.publications).remove(&name)),
             Descriptor::Schema(_) => drop(Arc::make_mut(&mut self.schemas).remove(&name)),
             Descriptor::Type(t) => {
                 Arc::make_mut(&mut self.types).remove(&(t.schema, name));

@@ -69,6 +69,7 @@ mod owner;
 mod partition;
 mod partition_tree;
 mod policy;
+mod publication;
 mod range;
 mod rename;
 mod renamed_type;

@@ -16,7 +16,7 @@ use sql_bind::bind;
 use sql_catalog::{cancel, catalog, ir, privilege, statistics, txn_error};
 use sql_functions as functions;
 use sql_plan::{expr, plan, table};
-use sql_runtime::{access, node, resources};
+use sql_runtime::{access, capture, resources};
 use sql_state::{info, shared};
 use sql_syntax::{self as syntax, words};
 use sql_system::pgcatalog;

@@ -18,7 +18,10 @@
 //! that break a constraint; `stats`: what is counted of its reads and writes; `partitions`: which partition takes a row;
 //! `columnar`: what it wants of its columnar copy; `path_column`: parts of jsonb values as columns.
 //! `stale_index`: indexes that an older build has filled by other rules.
+//!
+//! `capture` has what logical replication asks of writers.
 
+mod capture;
 mod codec;
 mod collated;
 mod columnar;
@@ -39,6 +42,7 @@ mod system;
 mod value;
 mod violation;
 
+pub use capture::TableCapture;
 pub use codec::TableCodec;
 pub use codec::{RowEncoder, layout_columns};
 pub use collated::{InexactKey, is_collated};

@@ -57,5 +57,5 @@ pub use search::AscendingSearch;
 pub use sink::{AllRows, Discard, StoreSink, send_stored};
 pub use sink::{Progress, RowSink};
 pub use transaction::Steps;
-pub use transaction::{MayEnd, Savepoint, TxnHandle};
+pub use transaction::{MayEnd, Origin, Savepoint, TxnHandle};
 pub use variables::{Caller, Record, Returned, Variables};

@@ -2,6 +2,7 @@
 //!
 //! | Module | Contents |
 //! |---|---|
+//! | `capture` | the entries of the change log: writing and decoding them |
 //! | `analyze` | ANALYZE |
 //! | `access` | the transaction of a statement, and reading and locking rows |
 //! | `remote` | work for the sessions of other nodes |
@@ -10,6 +11,7 @@
 
 pub mod access;
 pub mod analyze;
+pub mod capture;
 pub mod node;
 pub mod remote;
 pub mod resources;

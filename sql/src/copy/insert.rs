@@ -168,8 +168,8 @@ impl BulkInsert {
         let rows = self.rows.get_or_insert_with(|| BulkRows::new(&cx.node.db));
         rows.switch_to(&cx.node.db, modify);
         match read {
-            Read::Encoded(row) => rows.gather_encoded(cx.node, eval, &self.values, row, row_id, line)?,
-            _ => rows.gather(cx.node, eval, &self.values, row, row_id, line)?,
+            Read::Encoded(row) => rows.gather_encoded(cx, eval, &self.values, row, row_id, line)?,
+            _ => rows.gather(cx, eval, &self.values, row, row_id, line)?,
         }
         cx.txn.counters.add(&modify.codec, cx.info, RowChange::Insert);
         self.written.add(line, bytes);
@@ -201,7 +201,7 @@ impl BulkInsert {
         let rows = self.rows.get_or_insert_with(|| BulkRows::new(&cx.node.db));
         rows.switch_to(&cx.node.db, modify);
         cx.txn.counters.add(&modify.codec, cx.info, RowChange::Insert);
-        rows.gather(cx.node, &eval, values, &mut row, row_id, line)
+        rows.gather(cx, &eval, values, &mut row, row_id, line)
     }
 
     /// Writes what has been gathered, if it is enough.

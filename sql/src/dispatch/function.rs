@@ -55,6 +55,9 @@ pub(crate) async fn call_function(
         let [Datum::Text(query)] = &args[..] else { return Err(SqlError::internal("no query to run")) };
         return Box::pin(inner::queried(query, cx)).await.map(all);
     }
+    if function.emits_message() {
+        return Box::pin(crate::capture::emit_message(&args, cx)).await.map(one);
+    }
     if function.folds_query() {
         return Box::pin(fold_query(&args, cx)).await.map(one);
     }

@@ -7,6 +7,7 @@
 //! - `function`: functions, DO; `trigger`, `event_trigger`; `options`: function attributes.
 //! - `parameters`: aggregates, collations, range types. `cast`, `operator`, `operator_family`, `text_search`.
 //! - `policy`: policies of tables, `rule`: rules, `statistics`: extended statistics. `saga`: sagas.
+//! - `publication`: publications.
 //! - `schema`: a schema with its first objects. `tablespace`: tablespaces. `foreign`: foreign-data wrappers and servers.
 //! - `absent`: kinds of objects that users cannot create.
 //! - here: DROP, COMMENT, REINDEX, REFRESH, and what all parsers share.
@@ -24,6 +25,7 @@ mod options;
 mod parameters;
 mod partition;
 mod policy;
+mod publication;
 mod rule;
 pub(super) mod saga;
 mod schema;
@@ -57,6 +59,7 @@ pub use options::{RoutineOptions, SettingClause};
 pub use parameters::{CreateAggregate, Parameters};
 pub use partition::{BoundValues, Detaching, ForValues, KeyElement, PartitionBy, Placed};
 pub use policy::{CreatePolicy, PolicyTerms};
+pub use publication::{CreatePublication, PublicationChange, PublicationObjects, PublicationTable};
 pub use rule::{CreateRule, RuleName, RuleStatement};
 pub use saga::{CreateSaga, Retry, SagaStep, Work};
 pub use statistics::{CreateStatistics, StatisticsChange};
@@ -134,6 +137,7 @@ pub enum DdlStatement {
         on: CommentOn,
         text: Option<String>,
     },
+    CreatePublication(CreatePublication),
     CreateCast(CreateCast),
     DropCast {
         source: DataType,
@@ -252,6 +256,7 @@ pub enum ObjectKind {
     TextSearchConfiguration,
     TextSearchDictionary,
     Saga,
+    Publication,
     Tablespace,
     ForeignDataWrapper,
     ForeignServer,
@@ -280,6 +285,7 @@ impl ObjectKind {
             ObjectKind::TextSearchConfiguration => "TEXT SEARCH CONFIGURATION",
             ObjectKind::TextSearchDictionary => "TEXT SEARCH DICTIONARY",
             ObjectKind::Saga => "SAGA",
+            ObjectKind::Publication => "PUBLICATION",
             ObjectKind::Tablespace => "TABLESPACE",
             ObjectKind::ForeignDataWrapper => "FOREIGN DATA WRAPPER",
             ObjectKind::ForeignServer => "SERVER",
@@ -307,6 +313,7 @@ impl ObjectKind {
             ObjectKind::TextSearchConfiguration => "text search configuration",
             ObjectKind::TextSearchDictionary => "text search dictionary",
             ObjectKind::Saga => "saga",
+            ObjectKind::Publication => "publication",
             ObjectKind::Tablespace => "tablespace",
             ObjectKind::ForeignDataWrapper => "foreign-data wrapper",
             ObjectKind::ForeignServer => "server",
@@ -551,6 +558,7 @@ pub enum AlterAction {
         token_types: Vec<String>,
         change: MappingChange,
     },
+    Publish(PublicationChange, PublicationObjects),
     DictionaryOptions(DictionaryOptions),
     ForeignOptions(Vec<OptionChange>),
     RenameValue {
@@ -615,7 +623,7 @@ pub(super) fn statement(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
 
 /// The kind of object that is named next.
 fn kind(c: &mut Cursor<'_>) -> Option<ObjectKind> {
-    const WORDS: [(&[&str], ObjectKind); 22] = [
+    const WORDS: [(&[&str], ObjectKind); 23] = [
         (&["foreign", "data", "wrapper"], ObjectKind::ForeignDataWrapper),
         (&["foreign", "table"], ObjectKind::ForeignTable),
         (&["server"], ObjectKind::ForeignServer),
@@ -633,6 +641,7 @@ fn kind(c: &mut Cursor<'_>) -> Option<ObjectKind> {
         (&["type"], ObjectKind::Type),
         (&["domain"], ObjectKind::Domain),
         (&["database"], ObjectKind::Database),
+        (&["publication"], ObjectKind::Publication),
         (&["tablespace"], ObjectKind::Tablespace),
         (&["extension"], ObjectKind::Extension),
         (&["role"], ObjectKind::Role),

@@ -38,7 +38,7 @@ impl TableMethod {
     }
 }
 
-/// How a replica identifies a changed row: stored and shown. An index says itself that it is meant.
+/// How a replica identifies a changed row. An index says itself that it is meant.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReplicaIdentity {
     #[default]

@@ -7,7 +7,7 @@
 //! - `source`: where each relation of `catalog::builtin` gets its rows; `cache`: cached rows, with indexes.
 //! - a file for each group of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
 //!   `aggregate`, `cast`, `collation`, `operator`, `operator_family`, `rewrite`, `changed_builtins`, `foreign_data`,
-//!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `event_trigger`, `policy`, `extension`, `partition`, `database`, `sequence`, `text_search` with `token_type`, `comment`; the
+//!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `event_trigger`, `policy`, `publication`, `extension`, `partition`, `database`, `sequence`, `text_search` with `token_type`, `comment`; the
 //!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `cluster`.
 //! - `versions`: the columns that came after PostgreSQL 15.
 //! - `address`: the objects that a descriptor holds.
@@ -45,6 +45,7 @@ pub(crate) mod operator_family;
 pub mod partition;
 pub mod policy;
 pub mod privilege;
+pub(crate) mod publication;
 pub mod query;
 pub mod range_spans;
 pub mod relation;

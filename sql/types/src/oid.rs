@@ -58,6 +58,11 @@ impl Oid {
         matches!(self, Oid::TABLE_TO_XML | Oid::QUERY_TO_XML | Oid::TS_REWRITE_BY_QUERY)
     }
 
+    /// Whether a function of that OID is `pg_logical_emit_message`.
+    pub fn emits_message(self) -> bool {
+        matches!(self.0, 3577 | 3578)
+    }
+
     /// Whether a function of that OID works on large objects.
     pub fn is_of_large_objects(self) -> bool {
         matches!(self.0, 715 | 764 | 765 | 767 | 952..=958 | 964 | 1004 | 3170..=3172 | 3457..=3460 | 6348..=6350)
@@ -72,6 +77,7 @@ impl Oid {
             || Oid::TS_STAT.contains(&self.0)
             || self == Oid::PG_SEQUENCE_LAST_VALUE
             || self == Oid::PG_GET_SEQUENCE_DATA
+            || self.emits_message()
             || self.is_of_large_objects()
             || self.folds_query()
             || self.controls_jobs()

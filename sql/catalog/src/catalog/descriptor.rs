@@ -20,6 +20,7 @@ mod operator;
 mod operator_family;
 mod partition;
 mod policy;
+mod publication;
 mod rule;
 mod saga;
 mod schema;
@@ -48,6 +49,7 @@ pub use operator::*;
 pub use operator_family::*;
 pub use partition::*;
 pub use policy::*;
+pub use publication::*;
 pub use rule::*;
 pub use saga::*;
 pub use schema::*;
@@ -80,6 +82,7 @@ pub enum Descriptor {
     Composite(CompositeDescriptor),
     Function(FunctionDescriptor),
     Collation(CollationDescriptor),
+    Publication(PublicationDescriptor),
     Saga(SagaDescriptor),
     Extension(ExtensionDescriptor),
     Builtin(BuiltinDescriptor),
@@ -119,6 +122,7 @@ impl Descriptor {
             Descriptor::Composite(d) => d.oid,
             Descriptor::Function(d) => d.oid,
             Descriptor::Collation(d) => d.oid,
+            Descriptor::Publication(d) => d.oid,
             Descriptor::Saga(d) => d.oid,
             Descriptor::Extension(d) => d.oid,
             Descriptor::Builtin(d) => d.oid,
@@ -146,6 +150,7 @@ impl Descriptor {
             Descriptor::Composite(d) => d.database,
             Descriptor::Function(d) => d.database,
             Descriptor::Collation(d) => d.database,
+            Descriptor::Publication(d) => d.database,
             Descriptor::Saga(d) => d.database,
             Descriptor::Extension(d) => d.database,
             Descriptor::Builtin(d) => d.database,
@@ -173,6 +178,7 @@ impl Descriptor {
             Descriptor::Composite(d) => d.database = database,
             Descriptor::Function(d) => d.database = database,
             Descriptor::Collation(d) => d.database = database,
+            Descriptor::Publication(d) => d.database = database,
             Descriptor::Saga(d) => d.database = database,
             Descriptor::Extension(d) => d.database = database,
             Descriptor::Builtin(d) => d.database = database,
@@ -194,6 +200,7 @@ impl Descriptor {
             Descriptor::Database(_)
             | Descriptor::Role(_)
             | Descriptor::Tablespace(_)
+            | Descriptor::Publication(_)
             | Descriptor::Schema(_) => None,
             // It goes with its table. An extension is in no schema, though its functions are.
             Descriptor::ShadowTable(_) | Descriptor::Extension(_) | Descriptor::Builtin(_) => None,
@@ -232,6 +239,7 @@ impl Descriptor {
             Descriptor::Database(_)
             | Descriptor::Role(_)
             | Descriptor::Tablespace(_)
+            | Descriptor::Publication(_)
             | Descriptor::Schema(_)
             | Descriptor::ShadowTable(_)
             | Descriptor::Extension(_)
@@ -254,6 +262,7 @@ impl Descriptor {
             Descriptor::Composite(d) => Some(&mut d.owner),
             Descriptor::Function(d) => Some(&mut d.owner),
             Descriptor::Collation(d) => Some(&mut d.owner),
+            Descriptor::Publication(d) => Some(&mut d.owner),
             Descriptor::Saga(d) => Some(&mut d.owner),
             Descriptor::Extension(d) => Some(&mut d.owner),
             Descriptor::Builtin(d) => Some(&mut d.owner),
@@ -287,6 +296,7 @@ impl Descriptor {
             Descriptor::Index(_)
             | Descriptor::Role(_)
             | Descriptor::ShadowTable(_)
+            | Descriptor::Publication(_)
             | Descriptor::Collation(_)
             | Descriptor::TextSearchDictionary(_)
             | Descriptor::OperatorFamily(_)
@@ -340,6 +350,7 @@ impl Descriptor {
             Descriptor::Composite(d) => &d.name,
             Descriptor::Function(d) => &d.name,
             Descriptor::Collation(d) => &d.name,
+            Descriptor::Publication(d) => &d.name,
             Descriptor::Saga(d) => &d.name,
             Descriptor::Extension(d) => &d.name,
             Descriptor::Builtin(d) => &d.name,

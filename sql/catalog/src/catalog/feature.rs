@@ -302,6 +302,13 @@ pub const FEATURES: &[Feature] = &[
             _ => false,
         },
     },
+    Feature {
+        name: "publications",
+        is_in: |object, _| match object {
+            Descriptor::Database(database) => !database.capture.is_off(),
+            other => matches!(other, Descriptor::Publication(_)),
+        },
+    },
 ];
 
 /// Whether a column of one of the table's keys or indexes holds container values.
@@ -457,6 +464,8 @@ mod tests {
             fields::<IndexColumn>(),
             fields::<PartitionKey>(),
             fields::<Partition>(),
+            fields::<PublicationDescriptor>(),
+            fields::<PublicationMember>(),
             fields::<RowSecurity>(),
             fields::<Policy>(),
             fields::<SequencePosition>(),

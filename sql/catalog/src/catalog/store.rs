@@ -15,6 +15,7 @@
 //! | large object | `table prefix (sid 17) · …` | see `large_object::store` |
 //! | commit mark | `table prefix (sid 18 or 64) · …` | see `commit_mark` |
 //! | change log | `table prefix (sid 15, 63 or 64) · …` | see `txn::change_log` |
+//! | archived descriptor | `table prefix (sid 19, index 0) · …` | see `archive` |
 //! | abandoned storage | `table prefix (sid 4, index 0) · first key bytes` | end of the span |
 //! | unfinished storage, which a running `RESTORE` fills | the same with index 1 | the same |
 //!
@@ -23,6 +24,7 @@
 //!
 //! Each index has a fixed list of columns, so no key is a prefix of another (`storage::key`). A list is one `bytes` column.
 
+pub mod archive;
 mod offline;
 mod remote;
 mod signature;
@@ -219,6 +221,7 @@ impl CatalogStore {
             let _in_order = store.committing.lock().await;
             let next = store.with(&changes);
             store.require(&changes, &next)?;
+            next.values().try_for_each(|catalog| store.archive(&mut txn, &changes, catalog))?;
             if let Some(gateways) = store.subscribers.get() {
                 gateways.begin_commit().await;
             }
@@ -368,6 +371,7 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
         Descriptor::Type(d) => ("type", d.schema),
         Descriptor::Function(d) => return signature::key(d),
         Descriptor::Collation(d) => ("collation", d.schema),
+        Descriptor::Publication(_) => ("publication", Oid::NONE),
         Descriptor::Saga(d) => ("saga", d.schema),
         Descriptor::Extension(_) => ("extension", Oid::NONE),
         Descriptor::Builtin(d) => ("builtin", d.object),

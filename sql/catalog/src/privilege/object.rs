@@ -49,6 +49,7 @@ impl<'a> Object<'a> {
             Descriptor::Index(_)
             | Descriptor::Role(_)
             | Descriptor::ShadowTable(_)
+            | Descriptor::Publication(_)
             | Descriptor::Collation(_)
             | Descriptor::TextSearchDictionary(_)
             | Descriptor::OperatorFamily(_)

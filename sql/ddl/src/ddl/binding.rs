@@ -107,6 +107,7 @@ pub(super) enum ExprSite {
     Generated,
     Key,
     Bound,
+    RowFilter,
 }
 
 impl ExprSite {
@@ -117,6 +118,7 @@ impl ExprSite {
             ExprSite::Check => ("check constraint", "check constraints"),
             ExprSite::Generated => ("column generation expression", "column generation expressions"),
             ExprSite::Key => ("partition key expression", "partition key expressions"),
+            ExprSite::RowFilter => ("publication WHERE expression", "WHERE"),
             ExprSite::Bound => ("partition bound", "partition bound"),
         }
     }

@@ -366,6 +366,7 @@ pub(super) fn taken(descriptor: &Descriptor) -> SqlError {
         Descriptor::Tablespace(_) => (SqlState::DUPLICATE_OBJECT, "tablespace"),
         Descriptor::Schema(_) => (SqlState::DUPLICATE_SCHEMA, "schema"),
         Descriptor::Type(_) => (SqlState::DUPLICATE_OBJECT, "type"),
+        Descriptor::Publication(_) => (SqlState::DUPLICATE_OBJECT, "publication"),
         Descriptor::Saga(_) => (SqlState::DUPLICATE_OBJECT, "saga"),
         Descriptor::Collation(_) => (SqlState::DUPLICATE_OBJECT, "collation"),
         Descriptor::Function(_) => (SqlState::DUPLICATE_FUNCTION, "function"),

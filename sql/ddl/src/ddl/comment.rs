@@ -121,6 +121,7 @@ pub(super) fn object(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) 
         | ObjectKind::EventTrigger
         | ObjectKind::ForeignDataWrapper
         | ObjectKind::ForeignServer
+        | ObjectKind::Publication
         | ObjectKind::TextSearchConfiguration
         | ObjectKind::TextSearchDictionary => drop::lookup(kind, name, cx)?,
         ObjectKind::Role
@@ -157,6 +158,7 @@ fn place(descriptor: &mut Descriptor) -> &mut Option<String> {
         Descriptor::Database(d) => &mut d.comment,
         Descriptor::Role(d) => &mut d.comment,
         Descriptor::Tablespace(d) => &mut d.comment,
+        Descriptor::Publication(d) => &mut d.comment,
         Descriptor::Schema(d) => &mut d.comment,
         Descriptor::Table(d) => &mut d.comment,
         Descriptor::Index(d) => &mut d.comment,

@@ -164,6 +164,9 @@ pub(super) fn rename_in_texts(cx: &ExecContext<'_>, table: &mut TableDescriptor,
     for condition in table.triggers.iter_mut().filter_map(|trigger| trigger.condition.as_mut()) {
         *condition = StoredText::of_trigger(condition).renamed(catalog, &before, column, new);
     }
+    for text in table.publications.iter_mut().filter_map(|member| member.filter.as_mut()) {
+        *text = renamed(text);
+    }
     for text in table.statistics.iter_mut().flat_map(|statistics| &mut statistics.expressions) {
         *text = renamed(text);
     }

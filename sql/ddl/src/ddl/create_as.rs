@@ -62,10 +62,12 @@ pub(super) async fn create(
     set_layout(&mut table);
     assign::new_table(cx, &mut table, create.tablespace.as_deref()).await?;
     let oid = table.oid;
-    change::create(cx, Descriptor::Table(table)).await?;
+    change::create(cx, Descriptor::Table(table.clone())).await?;
     if !create.with_data {
         return Ok(without_rows.to_owned());
     }
+    // A new replication slot finds the earlier writers by this lock.
+    change::lock_table(cx, &table, TableMode::RowExclusive).await?;
     let rows = match create.materialized {
         true => cx.for_owner(cx.info.role, async |cx| fill(cx, oid, query).await).await?,
         false => fill(cx, oid, query).await?,

@@ -45,13 +45,15 @@ pub(super) enum Object {
     Trigger(Oid, Oid),
     Policy(Oid, Oid),
     Statistics(Oid, Oid),
+    /// The membership of a table or a schema in a publication.
+    Published(Oid, Oid),
     Cast(Oid),
 }
 
 impl Object {
     /// Itself, or what it is a part of.
     pub(super) fn home(self) -> Oid {
-        use Object::{Cast, Column, Constraint, Default, Policy, Statistics, Trigger, Whole};
+        use Object::{Cast, Column, Constraint, Default, Policy, Published, Statistics, Trigger, Whole};
         let (Whole(oid)
         | Cast(oid)
         | Column(oid, _)
@@ -59,6 +61,7 @@ impl Object {
         | Constraint(oid, _)
         | Trigger(oid, _)
         | Statistics(oid, _)
+        | Published(oid, _)
         | Policy(oid, _)) = self;
         oid
     }
@@ -176,6 +179,7 @@ fn order(object: Object) -> (std::cmp::Reverse<Oid>, i16) {
         | Object::Constraint(_, oid)
         | Object::Trigger(_, oid)
         | Object::Policy(_, oid)
+        | Object::Published(_, oid)
         | Object::Statistics(_, oid)
         | Object::Cast(oid) => (oid, 0),
         Object::Column(table, number) | Object::Default(table, number) => (table, number),
@@ -195,6 +199,7 @@ fn dependents(
     of_external_extensions(catalog, object, &mut add);
     if let Object::Whole(oid) = object {
         operator_family::dependents(catalog, oid, &mut add);
+        of_publication(catalog, oid, &mut add);
         catalog.rules_of(oid).for_each(|rule| add(Object::Whole(rule.oid), DependencyKind::Part));
         if named.contains(&oid) {
             bound::of_object(catalog, oid, &mut add);
@@ -344,6 +349,7 @@ fn dependents(
         | Object::Constraint(..)
         | Object::Trigger(..)
         | Object::Policy(..)
+        | Object::Published(..)
         | Object::Statistics(..) => {}
         Object::Cast(cast) => of_cast(catalog, cast, &mut add),
     }
@@ -364,6 +370,18 @@ fn dependents(
         }
     }
     found
+}
+
+/// A membership goes with its publication, and with its table or schema.
+fn of_publication(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
+    let members = match catalog.get(oid).map(|found| &**found) {
+        Some(Descriptor::Publication(_)) => catalog.publication_members(oid),
+        Some(holder) => holder.publications().iter().map(|member| (holder, member)).collect(),
+        None => vec![],
+    };
+    for (holder, member) in members {
+        add(Object::Published(holder.oid(), member.oid), DependencyKind::Part);
+    }
 }
 
 /// An external extension takes its members along, and cannot exist without any of them or an extension that it requires.

@@ -121,6 +121,7 @@ fn missing(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> SqlErro
         | ObjectKind::ForeignTable
         | ObjectKind::TextSearchConfiguration
         | ObjectKind::TextSearchDictionary
+        | ObjectKind::Publication
         | ObjectKind::Saga => SqlState::UNDEFINED_OBJECT,
         _ => SqlState::UNDEFINED_TABLE,
     };
@@ -150,6 +151,9 @@ pub(super) fn lookup(
             super::text_search::find(kind, name, cx)
         }
         ObjectKind::Saga => saga::find(parts(name)?, cx),
+        ObjectKind::Publication => {
+            Ok(catalog.publication(&display(name)).and_then(|it| catalog.get(it.oid)).cloned())
+        }
         ObjectKind::Collation => collation::find(name, cx),
         ObjectKind::Role => Err(SqlError::internal("roles are dropped elsewhere")),
         ObjectKind::Database => Ok(catalog.database(&last()?).and_then(|d| catalog.get(d.oid)).cloned()),
@@ -190,6 +194,7 @@ fn kind_of(descriptor: &Descriptor) -> ObjectKind {
         Descriptor::Role(_) => ObjectKind::Role,
         Descriptor::Tablespace(_) => ObjectKind::Tablespace,
         Descriptor::Database(_) => ObjectKind::Database,
+        Descriptor::Publication(_) => ObjectKind::Publication,
         Descriptor::Function(_) => ObjectKind::Function,
         Descriptor::Saga(_) => ObjectKind::Saga,
         Descriptor::TextSearchConfiguration(_) => ObjectKind::TextSearchConfiguration,
@@ -265,6 +270,7 @@ pub(super) fn owner_of(object: &Descriptor, catalog: &CatalogSnapshot) -> Oid {
         Descriptor::Tablespace(d) => d.owner,
         Descriptor::Function(d) => d.owner,
         Descriptor::Collation(d) => d.owner,
+        Descriptor::Publication(d) => d.owner,
         Descriptor::Saga(d) => d.owner,
         Descriptor::Extension(d) => d.owner,
         Descriptor::Builtin(d) => d.owner,
@@ -315,7 +321,10 @@ pub(super) async fn remove(all: Vec<Dependent>, cx: &mut ExecContext<'_>) -> Res
         }
     }
     for dependent in all {
-        let owner = holder(cx.txn.catalog().snapshot(), &dependent.object);
+        let owner = match dependent.object {
+            Object::Published(holder, _) => Some(holder),
+            other => holder(cx.txn.catalog().snapshot(), &other),
+        };
         if owner.is_some_and(|owner| tables.contains(&owner)) {
             continue;
         }
@@ -334,7 +343,8 @@ fn holder(catalog: &CatalogSnapshot, object: &Object) -> Option<Oid> {
         | Object::Trigger(table, _)
         | Object::Statistics(table, _)
         | Object::Policy(table, _) => Some(table),
-        Object::Cast(_) => None,
+        // Removing a membership takes no exclusive lock.
+        Object::Cast(_) | Object::Published(..) => None,
     }
 }
 
@@ -388,6 +398,7 @@ async fn one(object: Object, cx: &mut ExecContext<'_>) -> Result<()> {
         Object::Default(table, number) => {
             change_table(table, cx, |table| table.columns[number as usize - 1].default = None).await
         }
+        Object::Published(holder, oid) => super::publication::remove_member(holder, oid, cx).await,
         Object::Cast(oid) => super::cast::remove(oid, cx).await,
         Object::Trigger(table, oid) => {
             change_table(table, cx, |table| table.triggers.retain(|trigger| trigger.oid != oid)).await

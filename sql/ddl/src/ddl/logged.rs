@@ -1,9 +1,9 @@
 //! SET LOGGED and SET UNLOGGED. Both kinds are stored alike: only the catalog distinguishes them.
 
 use super::{change, partition_tree};
-use crate::Result;
 use crate::access::ExecContext;
 use crate::catalog::{Descriptor, Persistence, SequenceDescriptor, TableDescriptor};
+use crate::{Result, SqlError, SqlState};
 
 /// A table takes its sequences along.
 pub(super) async fn table(cx: &mut ExecContext<'_>, mut table: TableDescriptor, logged: bool) -> Result<()> {
@@ -44,6 +44,12 @@ fn persistence(cx: &ExecContext<'_>, table: &TableDescriptor, logged: bool) -> R
         return Err(partition_tree::rejected(format!(
             "cannot change logged status of table \"{name}\" because it is temporary"
         )));
+    }
+    if !logged && !table.publications.is_empty() {
+        let message =
+            format!("cannot change table \"{name}\" to unlogged because it is part of a publication");
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+            .with_detail("Unlogged relations cannot be replicated."));
     }
     let (wanted, to, from) = match logged {
         true => (Persistence::Permanent, "logged", "unlogged"),

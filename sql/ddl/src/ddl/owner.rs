@@ -89,6 +89,7 @@ fn is_owned_by(object: &Descriptor, roles: &[Oid]) -> bool {
 fn owner_without_acl(object: &Descriptor) -> Option<Oid> {
     match object {
         Descriptor::Collation(it) => Some(it.owner),
+        Descriptor::Publication(it) => Some(it.owner),
         Descriptor::Operator(it) => Some(it.owner),
         Descriptor::TextSearchConfiguration(it) => Some(it.owner),
         Descriptor::TextSearchDictionary(it) => Some(it.owner),
@@ -147,6 +148,9 @@ pub(super) async fn reassign(names: &[RoleName], to: &RoleName, cx: &mut ExecCon
         let mut object = Descriptor::clone(&object);
         if is_owned {
             replace_owner(&mut object, new);
+        }
+        if let Descriptor::Publication(publication) = &object {
+            super::publication::check_owner(publication, cx)?;
         }
         if let Descriptor::Foreign(foreign) = &object {
             super::foreign_data::check_owner(foreign, new, cx)?;

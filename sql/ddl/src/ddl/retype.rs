@@ -397,6 +397,7 @@ pub(super) fn reject_readers(cx: &ExecContext<'_>, relation: Oid, number: i16, n
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     for reader in dependency::readers_of_column(names.catalog, relation, number) {
         let (user, rule) = match reader {
+            dependency::Object::Published(..) => ("by a publication WHERE clause", ""),
             dependency::Object::Policy(..) => ("in a policy definition", ""),
             dependency::Object::Whole(oid) if names.catalog.function(oid).is_some() => {
                 ("by a function or procedure", "")

@@ -148,6 +148,9 @@ async fn read_by_us(definition: &DdlStatement, cx: &mut ExecContext<'_>) -> Resu
         DdlStatement::Comment { on, text } => {
             comment::set(on, text.as_ref(), cx).await.map(|()| "COMMENT")?
         }
+        DdlStatement::CreatePublication(create) => {
+            Box::pin(super::publication::create(create, cx)).await.map(|()| "CREATE PUBLICATION")?
+        }
         DdlStatement::CreateCast(create) => cast::create(create, cx).await.map(|()| "CREATE CAST")?,
         DdlStatement::DropCast { source, target, if_exists, cascade } => {
             cast::drop(source, target, *if_exists, *cascade, cx).await.map(|()| "DROP CAST")?
@@ -257,6 +260,7 @@ async fn alter_object(
         ObjectKind::Schema => schema::alter(name, first?, cx).await,
         ObjectKind::Database => database::alter(name, first?, cx).await,
         ObjectKind::Tablespace => tablespace::alter(name, first?, cx).await,
+        ObjectKind::Publication => Box::pin(super::publication::alter(name, first?, cx)).await,
         ObjectKind::Saga => saga::alter(name, if_exists, first?, cx).await,
         ObjectKind::Collation => collation::alter(name, first?, cx).await,
         ObjectKind::ForeignDataWrapper | ObjectKind::ForeignServer => {

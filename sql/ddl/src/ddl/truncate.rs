@@ -30,7 +30,8 @@ pub(super) async fn tables(truncate: &Truncate, cx: &mut ExecContext<'_>) -> Res
             }
         }
     }
-    add_referencing(&mut all, matches!(truncate.cascade, Some(CascadeOption::Cascade)), cx)?;
+    let cascade = matches!(truncate.cascade, Some(CascadeOption::Cascade));
+    add_referencing(&mut all, cascade, cx)?;
     for table in &all.in_order {
         let table = index::current(cx, *table)?;
         change::reject_waiting(cx, &table, "TRUNCATE")?;
@@ -39,10 +40,12 @@ pub(super) async fn tables(truncate: &Truncate, cx: &mut ExecContext<'_>) -> Res
     for table in &all.in_order {
         trigger::truncated(*table, TriggerTiming::Before, cx).await?;
     }
+    let restart_identity = matches!(truncate.identity, Some(TruncateIdentityOption::Restart));
+    crate::capture::log_truncate(cx, &all.in_order, cascade, restart_identity)?;
     for table in &all.in_order {
         empty(cx, *table).await?;
     }
-    if matches!(truncate.identity, Some(TruncateIdentityOption::Restart)) {
+    if restart_identity {
         restart_sequences(cx, &all.known).await?;
     }
     for table in &all.in_order {

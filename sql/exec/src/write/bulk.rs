@@ -7,12 +7,13 @@
 use super::{Hold, References, exclusion};
 use crate::access::out_of_line::move_out;
 use crate::access::{AscendingSearch, ExecContext, Timing};
+use crate::capture::{is_captured, log_row};
 use crate::catalog::CatalogSnapshot;
 use crate::expr::EvalContext;
-use crate::node::SqlNode;
 use crate::plan::{ForeignKeyPlan, ModifyPlan};
 use crate::table::{IndexCodec, RowEncoder, TableCodec, duplicate_key};
 use crate::types::Datum;
+use crate::words::TriggerEvent;
 use crate::{Oid, Result, SqlError, txn_error};
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
@@ -29,6 +30,8 @@ pub struct BulkRows {
     /// Rows that exclusion constraints look at when they are written: their table's place, key and row number.
     watched: Vec<(usize, Key, u64)>,
     row: Vec<u8>,
+    /// Logged changes have gone into the write buffer since its size was checked.
+    has_logged: bool,
 }
 
 /// A table that gets rows.
@@ -50,7 +53,7 @@ pub struct Taken {
 impl BulkRows {
     pub fn new(db: &TxnDb) -> BulkRows {
         let (tables, places, watched) = Default::default();
-        BulkRows { load: Load::new(db, 0), tables, places, last: 0, watched, row: vec![] }
+        BulkRows { load: Load::new(db, 0), tables, places, last: 0, watched, row: vec![], has_logged: false }
     }
 
     /// Whether each key that is found taken is a violation. Under a deferred constraint it may yet be freed, and an orphan
@@ -80,7 +83,7 @@ impl BulkRows {
     /// As `gather_encoded`, for a row whose stored columns are set.
     pub fn gather(
         &mut self,
-        node: &SqlNode,
+        cx: &mut ExecContext<'_>,
         eval: &EvalContext<'_>,
         values: &[Datum],
         row: &mut RowEncoder<'_>,
@@ -90,7 +93,7 @@ impl BulkRows {
         let mut encoded = std::mem::take(&mut self.row);
         encoded.clear();
         row.finish(&mut encoded)?;
-        self.gather_encoded(node, eval, values, &encoded, row_id, mark)?;
+        self.gather_encoded(cx, eval, values, &encoded, row_id, mark)?;
         self.row = encoded;
         Ok(())
     }
@@ -99,7 +102,7 @@ impl BulkRows {
     /// lowest one is named in errors.
     pub fn gather_encoded(
         &mut self,
-        node: &SqlNode,
+        cx: &mut ExecContext<'_>,
         eval: &EvalContext<'_>,
         values: &[Datum],
         row: &[u8],
@@ -110,7 +113,7 @@ impl BulkRows {
         *key = codec.row_key_in(std::mem::take(key), values, row_id)?;
         let key = &*key;
         let unique = (!codec.has_row_id()).then_some(codec.table.primary_key.0);
-        let shortened = move_out(node, codec, (key, row), |key, value| {
+        let shortened = move_out(cx.node, codec, (key, row), |key, value| {
             let write = RunWrite { key: &key, row: &value, unique: None, mark };
             self.load.push(*number + 1 + codec.indexes.len(), write);
         })?;
@@ -125,6 +128,10 @@ impl BulkRows {
         if codec.indexes.iter().any(|index| index.exclusion.is_some()) {
             self.watched.push((self.last, Key::copy_from_slice(key), mark));
         }
+        if is_captured(codec, cx.txn) {
+            log_row(cx, codec, TriggerEvent::Insert, [Some((&key[..], row)), None])?;
+            self.has_logged = true;
+        }
         references.note(foreign_keys, values, mark, eval.call.catalog)
     }
 
@@ -134,6 +141,9 @@ impl BulkRows {
         catalog: &CatalogSnapshot,
         cx: &mut ExecContext<'_>,
     ) -> Result<Option<Taken>> {
+        if std::mem::take(&mut self.has_logged) {
+            cx.txn.open(cx.node).spill_if_needed().await.map_err(txn_error)?;
+        }
         if self.load.is_full() {
             cx.cancel.check()?;
             if let Some(taken) = self.look_for_taken(catalog, cx, u64::MAX, false).await? {

@@ -25,6 +25,7 @@ pub async fn pin_table(
     table: &TableDescriptor,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
+    crate::capture::follow_level(catalog, table, cx);
     let is_gateway = cx.node.peers.meta_leader().is_some();
     let newest = match cx.txn.pinned(table.oid) {
         // What a gateway has pinned may be later than the table's last change.

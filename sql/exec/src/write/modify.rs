@@ -12,9 +12,10 @@
 //! - `merge`: MERGE, which does all three. `child_tables`: partitions and inheritance children, and rows that move between partitions.
 //! - `instead`: changes of a view that its triggers make. `row_check`: what policies and views require of rows.
 //! - `deferrable`: constraints that are checked when all rows have changed, or later.
-//! - `copied`: rows of a COPY into a table with triggers.
+//! - `copied`: rows of a COPY into a table with triggers. `change_log`: what replication slots get.
 //! - `expressions`: SET, RETURNING and the like; `steps`: those with subqueries or side effects.
 
+mod change_log;
 mod child_tables;
 mod conflict;
 mod copied;

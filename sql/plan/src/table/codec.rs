@@ -1,5 +1,6 @@
 //! A table's rows: values to key and row bytes, and back.
 
+use super::capture::TableCapture;
 use super::columnar::ColumnarFormat;
 use super::current::UserTypes;
 use super::index::IndexCodec;
@@ -123,6 +124,7 @@ pub struct TableCodec {
     pub indexes: Vec<IndexCodec>,
     /// Of a collection: the position of its documents, whose `_id` is the primary key.
     pub collection: Option<usize>,
+    pub capture: TableCapture,
     pub(super) path_columns: Vec<PathColumn>,
     pub(super) stats: OnceLock<TableCounters>,
     columnar_format: OnceLock<ColumnarFormat>,
@@ -187,6 +189,7 @@ impl TableCodec {
             types,
             key,
             indexes,
+            capture: TableCapture::of(table, catalog),
             collection: path_index::collection_column(table, catalog),
             path_columns,
             stats: OnceLock::new(),

@@ -81,6 +81,20 @@ pub struct TxnHandle {
     pub outline: Option<Arc<str>>,
     /// Of a follower read: what the leader has closed.
     pub closed_snapshot: Option<Box<Snapshot>>,
+    /// An apply worker sets this before the first write.
+    pub origin: Option<Box<Origin>>,
+    /// A slot or a publication is newer than one of its plans, so it logs the changes of all tables.
+    pub(crate) captures_all: bool,
+    /// How many of its catalog changes it has logged. `None`: it has logged nothing at all.
+    pub(crate) logged_ddl: Option<usize>,
+}
+
+/// The source of a transaction that repeats the changes of another server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Origin {
+    pub name: String,
+    /// The position of the commit at the source.
+    pub lsn: u64,
 }
 
 /// A place to roll back to.
@@ -97,6 +111,7 @@ pub struct Savepoint {
     audit: usize,
     counters: Vec<Lasting>,
     changing: usize,
+    logged_ddl: Option<usize>,
 }
 
 /// What a statement sees, while statements of functions and triggers run inside it.
@@ -135,6 +150,9 @@ impl TxnHandle {
             instrument: None,
             outline: None,
             closed_snapshot: None,
+            origin: None,
+            captures_all: false,
+            logged_ddl: None,
         }
     }
 
@@ -432,6 +450,7 @@ impl TxnHandle {
             audit: self.audit.mark(),
             counters: self.counters.mark(),
             changing: self.changing.len(),
+            logged_ddl: self.logged_ddl,
         }
     }
 
@@ -456,6 +475,7 @@ impl TxnHandle {
         self.audit.rollback_to(savepoint.audit);
         self.counters.rollback_to(&savepoint.counters);
         self.changing.truncate(savepoint.changing);
+        self.logged_ddl = savepoint.logged_ddl;
         match &mut self.open {
             Some(txn) => txn.rollback_to(savepoint.id).map_err(crate::txn_error),
             None => Err(SqlError::internal("savepoint of a transaction that ended")),

@@ -79,6 +79,7 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
                 only |= !c.cascade();
                 Ok(action)
             })?,
+            ObjectKind::Publication => vec![super::publication::action(c)?],
             ObjectKind::Domain => vec![domain_action(c)?],
             ObjectKind::Database => vec![database_options(c)?],
             ObjectKind::Tablespace if c.take(&["set"]) => vec![AlterAction::SetOptions(options(c)?)],

@@ -82,6 +82,8 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         Some(super::event_trigger::create(c)?)
     } else if c.take(&["rule"]) {
         Some(super::rule::create(c, or_replace)?)
+    } else if c.take(&["publication"]) {
+        Some(super::publication::create(c)?)
     } else if c.take(&["saga"]) {
         Some(saga::create(c, or_replace)?)
     } else if c.take(&["statistics"]) {

@@ -21,6 +21,7 @@ pub enum PartKind {
     Trigger,
     Policy,
     Statistics,
+    PublicationMember,
     Cast,
 }
 
@@ -78,6 +79,9 @@ pub fn parts<'c>(catalog: &'c CatalogSnapshot, descriptor: &'c Descriptor) -> Ve
     let of_domain = catalog.domain(own).into_iter().flat_map(|domain| &domain.checks);
     of_domain.for_each(|it| add(PartKind::Constraint, PG_CONSTRAINT, it.oid, &it.name));
     descriptor.triggers().iter().for_each(|it| add(PartKind::Trigger, PG_TRIGGER, it.oid, &it.name));
+    for member in descriptor.publications() {
+        add(PartKind::PublicationMember, super::publication::catalog_of(descriptor), member.oid, "");
+    }
     if let Descriptor::Table(table) = descriptor {
         table.checks.iter().for_each(|it| add(PartKind::Constraint, PG_CONSTRAINT, it.oid, &it.name));
         table.foreign_keys.iter().for_each(|it| add(PartKind::Constraint, PG_CONSTRAINT, it.oid, &it.name));

@@ -109,6 +109,7 @@ fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String
         }
         Descriptor::Sequence(s) => add(PG_CLASS, s.oid, 0, &s.comment),
         Descriptor::Builtin(b) => add(PG_EXTENSION, b.object, 0, &b.comment),
+        Descriptor::Publication(p) => add(super::publication::PG_PUBLICATION, p.oid, 0, &p.comment),
         Descriptor::Schema(s) => add(PG_NAMESPACE, s.oid, 0, &s.comment),
         Descriptor::Extension(e) => add(PG_EXTENSION, e.oid, 0, &e.comment),
         Descriptor::Collation(c) => add(PG_COLLATION, c.oid, 0, &c.comment),

@@ -12,6 +12,7 @@ use super::extension::PG_EXTENSION;
 use super::key_triggers;
 use super::operator::PG_OPERATOR;
 use super::operator_family::{PG_OPCLASS, PG_OPFAMILY};
+use super::publication::{self, PG_PUBLICATION};
 use super::relation::PG_CLASS;
 use super::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use super::views::{bound_view, own_views};
@@ -64,6 +65,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     for descriptor in cx.catalog.objects() {
         rows.extend(made_of(cx, descriptor));
         of_expressions(cx, descriptor, &mut rows);
+        of_publications(descriptor, &mut rows);
         match &**descriptor {
             Descriptor::Extension(e) => {
                 rows.push(row((PG_EXTENSION, e.oid, 0), (PG_NAMESPACE, e.schema, 0), 'n'));
@@ -188,6 +190,18 @@ fn of_trigger(relation: Oid, trigger: &Trigger, rows: &mut Vec<Row>) {
     let other = trigger.constraint.as_ref().and_then(|constraint| constraint.referenced);
     rows.extend([relation].into_iter().chain(other).map(|it| row(own, (PG_CLASS, it, 0), 'a')));
     rows.extend((trigger.function >= Oid::FIRST_USER).then(|| row(own, (PG_PROC, trigger.function, 0), 'n')));
+}
+
+/// A membership belongs to its publication and to its table or schema, and needs the columns that it lists.
+fn of_publications(holder: &Descriptor, rows: &mut Vec<Row>) {
+    let Some((class, object)) = address(holder) else { return };
+    for member in holder.publications() {
+        let own = (publication::catalog_of(holder), member.oid, 0);
+        rows.extend(
+            [(PG_PUBLICATION, member.publication, 0), (class, object, 0)].map(|on| row(own, on, 'a')),
+        );
+        rows.extend(member.columns.iter().flatten().map(|number| row(own, (class, object, *number), 'n')));
+    }
 }
 
 /// A stored expression needs the functions that it calls and the objects that it is bound to.
@@ -440,6 +454,7 @@ pub(super) fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
         Descriptor::EventTrigger(_) => PG_EVENT_TRIGGER,
         Descriptor::Operator(_) => PG_OPERATOR,
         Descriptor::OperatorFamily(it) => super::operator_family::catalog_of(it),
+        Descriptor::Publication(_) => PG_PUBLICATION,
         Descriptor::Rule(_) => PG_REWRITE,
         Descriptor::Schema(_) => PG_NAMESPACE,
         Descriptor::Extension(_) => PG_EXTENSION,

@@ -24,6 +24,7 @@ fn derivation(table: &VirtualTable, column: &VirtualColumn) -> Derivation {
         ("colllocale", _) => table.column("colliculocale").map_or(null, Derivation::Renamed),
         ("datlocale", _) => table.column("daticulocale").map_or(null, Derivation::Renamed),
         ("rule_number", _) => Derivation::RowNumber,
+        ("pubgencols", _) => Derivation::Constant(Datum::text("n")),
         ("conenforced", _) => Derivation::Constant(Datum::Bool(true)),
         (name, Oid::INT2) => table.column(name).map_or(null, Derivation::Narrowed),
         // The others are flags and counters of things that this server does not have.

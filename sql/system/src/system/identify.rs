@@ -15,6 +15,9 @@ use crate::pgcatalog::extension::PG_EXTENSION;
 use crate::pgcatalog::foreign_data::{PG_FOREIGN_DATA_WRAPPER, PG_FOREIGN_SERVER};
 use crate::pgcatalog::operator::PG_OPERATOR;
 use crate::pgcatalog::operator_family::{PG_OPCLASS, PG_OPFAMILY};
+use crate::pgcatalog::publication::{
+    PG_PUBLICATION, PG_PUBLICATION_NAMESPACE, PG_PUBLICATION_REL, membership,
+};
 use crate::pgcatalog::relation::PG_CLASS;
 use crate::pgcatalog::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use crate::pgcatalog::types;
@@ -148,7 +151,15 @@ fn whole(names: &Names<'_>, class: Oid, object: Oid, column: i32) -> Option<Iden
             let [source, target] = [cast.source, cast.target].map(|ty| qualified_type(names, ty));
             new(word, None, None, &format!("({source} AS {target})"))
         }
-        PG_NAMESPACE | PG_AUTHID | PG_DATABASE | PG_EXTENSION => {
+        PG_PUBLICATION_REL | PG_PUBLICATION_NAMESPACE => {
+            let (holder, publication) = membership(names.catalog, class, object)?;
+            let (kind, holder) = match class {
+                PG_PUBLICATION_REL => ("publication relation", names.relation_qualified(holder)?),
+                _ => ("publication namespace", names.schema(holder)?.to_owned()),
+            };
+            new(kind, None, None, &format!("{holder} in publication {publication}"))
+        }
+        PG_PUBLICATION | PG_NAMESPACE | PG_AUTHID | PG_DATABASE | PG_EXTENSION => {
             new(word, None, Some(shown), &quote_identifier(shown))
         }
         _ if word == "language" => new(word, None, Some(shown), shown),

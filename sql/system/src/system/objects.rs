@@ -18,6 +18,9 @@ use crate::pgcatalog::foreign_data::{PG_FOREIGN_DATA_WRAPPER, PG_FOREIGN_SERVER}
 use crate::pgcatalog::index::of_access_method;
 use crate::pgcatalog::key_triggers;
 use crate::pgcatalog::operator_family::{PG_OPCLASS, PG_OPFAMILY};
+use crate::pgcatalog::publication::{
+    PG_PUBLICATION, PG_PUBLICATION_NAMESPACE, PG_PUBLICATION_REL, membership,
+};
 use crate::pgcatalog::relation::PG_CLASS;
 use crate::pgcatalog::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use crate::pgcatalog::updatable::{self, Triggers};
@@ -175,6 +178,17 @@ pub(super) fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) ->
             named(kind.word(), &names.text_search_shown(kind, object)?)
         }
         crate::pgcatalog::comment::PG_TABLESPACE => named("tablespace", catalog.tablespace_name(object)?),
+        PG_PUBLICATION => named("publication", catalog.get(object)?.name()),
+        PG_PUBLICATION_REL | PG_PUBLICATION_NAMESPACE => {
+            let (holder, publication) = membership(catalog, class, object)?;
+            let holder = describe(
+                names,
+                if class == PG_PUBLICATION_REL { PG_CLASS } else { PG_NAMESPACE },
+                holder,
+                0,
+            )?;
+            Some(format!("publication of {holder} in publication {publication}"))
+        }
         PG_AUTHID => named("role", names.role(object)?),
         PG_DATABASE | PG_EXTENSION => {
             let what = if class == PG_DATABASE { "database" } else { "extension" };

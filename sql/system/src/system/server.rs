@@ -42,7 +42,15 @@ pub(super) const TABLE: Table = &[
     ("pg_last_xact_replay_timestamp", null),
     // Notifications go directly to listeners; there is no shared queue.
     ("pg_notification_queue_usage", |_, _| Ok(Datum::Float8(0.0))),
-    ("pg_relation_is_publishable", |cx, args| Ok(Datum::Bool(cx.catalog.table(oid(args, 0)?).is_some()))),
+    ("pg_relation_is_publishable", |cx, args| {
+        let relation = oid(args, 0)?;
+        let is_publishable = cx.catalog.table(relation).is_some_and(|table| cx.catalog.is_publishable(table));
+        Ok(cx.names().relation(relation).map_or(Datum::Null, |_| Datum::Bool(is_publishable)))
+    }),
+    ("pg_get_replica_identity_index", |cx, args| {
+        let index = cx.catalog.table(oid(args, 0)?).and_then(|table| cx.catalog.identity_index(table));
+        Ok(index.map_or(Datum::Null, |index| Datum::Oid(index.oid)))
+    }),
     ("pg_trigger_depth", |cx, _| Ok(Datum::Int4(cx.session.trigger_depth.now()))),
     ("pg_tablespace_location", |cx, args| {
         Ok(Datum::text(cx.catalog.tablespace(oid(args, 0)?).map_or("", |found| &found.location[..])))

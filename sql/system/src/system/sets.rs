@@ -6,7 +6,7 @@ use crate::catalog::builtin::Row;
 use crate::catalog::{TextSearchKind, virtual_table};
 use crate::functions::set::Rows;
 use crate::pgcatalog::partition;
-use crate::pgcatalog::{source, token_type};
+use crate::pgcatalog::{publication, source, token_type};
 use crate::privilege::Object;
 use crate::syntax::keywords::{self, KeywordClass};
 use crate::types::Datum;
@@ -21,6 +21,9 @@ pub(crate) const SETS: SetTable = &[
     }),
     ("pg_partition_tree", |cx, args| {
         Ok(Box::new(partition::tree(&cx.names(), oid(args, 0)?).into_iter().map(Ok)))
+    }),
+    ("pg_get_publication_tables", |cx, args| {
+        Ok(Box::new(publication::tables_of(cx.catalog, super::text(args, 0)?)?.into_iter().map(Ok)))
     }),
     ("ts_token_type_byid", token_types),
     ("ts_token_type_byname", token_types),

@@ -38,6 +38,8 @@ pub struct DatabaseDescriptor {
     /// `None`: `pg_default`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tablespace: Option<Oid>,
+    #[serde(default, skip_serializing_if = "super::Capture::is_off")]
+    pub capture: super::Capture,
 }
 
 impl DatabaseDescriptor {
@@ -79,4 +81,6 @@ pub struct SchemaDescriptor {
     pub default_acls: Vec<DefaultAcl>,
     #[serde(default)]
     pub comment: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub publications: Vec<super::PublicationMember>,
 }

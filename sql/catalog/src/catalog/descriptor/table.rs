@@ -72,6 +72,8 @@ pub struct TableDescriptor {
     /// Those that GRANT has named, for their privilege lists.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub system_columns: Vec<Column>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub publications: Vec<super::PublicationMember>,
 }
 
 impl TableDescriptor {

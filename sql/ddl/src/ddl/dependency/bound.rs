@@ -6,6 +6,7 @@ use crate::bind::{TextKind, bind_view_neutrally, keys_relied_on, stored_mentions
 use crate::catalog::{
     Bindings, CatalogSnapshot, ExpressionOwner, IndexDescriptor, PolicyPredicate, StoredRowType,
 };
+use crate::ddl::stored::StoredText;
 use crate::oid::derived;
 
 /// The object to drop when one of its expressions loses a dependency.
@@ -58,7 +59,7 @@ pub(super) fn of_primary_key(
     }
 }
 
-/// The views and policies that read a column, and whatever selects it as a field of a row. The oldest comes first.
+/// The views, policies and publications that read a column, and whatever selects it as a field of a row. The oldest comes first.
 pub(in crate::ddl) fn readers_of_column(
     catalog: &CatalogSnapshot,
     relation: Oid,
@@ -84,6 +85,16 @@ pub(in crate::ddl) fn readers_of_column(
         let policies = table.row_security.policies.iter();
         let readers = policies.filter(|policy| policy.using().into_iter().chain(policy.check()).any(reads));
         found.extend(readers.map(|policy| Object::Policy(table.oid, policy.oid)));
+    }
+    if let Some(table) = catalog.table(relation) {
+        let readers = table.publications.iter().filter(|member| {
+            member.columns.as_ref().is_some_and(|listed| listed.contains(&number))
+                || member
+                    .filter
+                    .as_ref()
+                    .is_some_and(|text| StoredText::new(text).reads(catalog, table, number))
+        });
+        found.extend(readers.map(|member| Object::Published(relation, member.oid)));
     }
     found.sort_by_key(|reader| std::cmp::Reverse(super::order(*reader)));
     found

@@ -38,6 +38,7 @@ pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
                 let types = types.collect::<Vec<_>>().join(",");
                 format!("function {}({types})", function_shown(names, function))
             }
+            Some(Descriptor::Publication(it)) => format!("publication {}", it.name),
             Some(Descriptor::Extension(extension)) => format!("extension {}", extension.name),
             Some(Descriptor::Operator(_)) => {
                 format!("operator {}", names.reg_output(Oid::REGOPERATOR, oid).unwrap_or_default())
@@ -84,6 +85,16 @@ pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
             let policy = policies.into_iter().flatten().find(|policy| policy.oid == oid);
             let name = policy.map_or_else(String::new, |policy| quote_identifier(&policy.name));
             format!("policy {name} on table {}", relation(table))
+        }
+        Object::Published(holder, oid) => {
+            let member =
+                names.catalog.get(holder).and_then(|it| it.publications().iter().find(|it| it.oid == oid));
+            let publication = Object::Whole(member.map_or(Oid::NONE, |member| member.publication));
+            format!(
+                "publication of {} in {}",
+                describe(names, Object::Whole(holder)),
+                describe(names, publication)
+            )
         }
         Object::Statistics(table, oid) => {
             let all = names.catalog.table(table).into_iter().flat_map(|table| &table.statistics);
@@ -134,6 +145,7 @@ pub(in crate::ddl) fn kind_word(descriptor: &Descriptor) -> &'static str {
         Descriptor::View(_) => "view",
         Descriptor::Index(_) => "index",
         Descriptor::Type(_) | Descriptor::Composite(_) => "type",
+        Descriptor::Publication(_) => "publication",
         Descriptor::Schema(_) => "schema",
         Descriptor::Function(_) => "function",
         Descriptor::Saga(_) => "saga",

@@ -18,6 +18,7 @@ pub(super) fn all(catalog: &CatalogSnapshot) -> FxHashSet<Oid> {
         match &**object {
             Descriptor::Table(table) => {
                 named.extend(table.columns.iter().map(|column| column.ty.oid));
+                named.extend(table.publications.first().map(|_| table.oid));
                 named.extend(table.row_security.policies.first().map(|_| table.oid));
                 let policies = table.row_security.policies.iter();
                 named.extend(

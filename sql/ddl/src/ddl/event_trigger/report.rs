@@ -93,6 +93,7 @@ impl<'s> Report<'s> {
             PartKind::Trigger => Object::Trigger(holder, own),
             PartKind::Policy => Object::Policy(holder, own),
             PartKind::Statistics => Object::Statistics(holder, own),
+            PartKind::PublicationMember => Object::Published(holder, own),
             PartKind::Cast => Object::Cast(own),
         }
     }

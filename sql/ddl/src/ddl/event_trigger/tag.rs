@@ -117,6 +117,7 @@ fn of_definition(definition: &DdlStatement, text: &str) -> Option<String> {
         S::RenameTrigger { .. } => "ALTER TRIGGER",
         S::DropTrigger { .. } => "DROP TRIGGER",
         S::Rule(statement) => statement.tag(),
+        S::CreatePublication(_) => "CREATE PUBLICATION",
         S::CreatePolicy(_) => "CREATE POLICY",
         S::AlterPolicy { .. } => "ALTER POLICY",
         S::DropPolicy { .. } => "DROP POLICY",

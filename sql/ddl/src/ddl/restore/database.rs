@@ -92,7 +92,12 @@ async fn add_database(
         return Err(SqlError::internal("a catalog without its database"));
     };
     let oid = cx.node.next_oid().await?;
-    let mut new = Descriptor::Database(DatabaseDescriptor { oid, name: name.to_owned(), ..old.clone() });
+    let mut new = Descriptor::Database(DatabaseDescriptor {
+        oid,
+        name: name.to_owned(),
+        capture: crate::catalog::Capture::Off,
+        ..old.clone()
+    });
     oids.apply(&mut new);
     roles.apply(&mut new)?;
     tablespaces::follow(&mut new, then, cx).await?;

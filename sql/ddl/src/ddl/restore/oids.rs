@@ -80,7 +80,10 @@ impl Visitor<'_> {
             Descriptor::Index(index) => self.index(index),
             Descriptor::Type(ty) => self.user_type(ty),
             Descriptor::Function(function) => self.function(function),
-            Descriptor::Schema(it) => self.all([&mut it.oid]),
+            Descriptor::Schema(it) => {
+                self.all([&mut it.oid]);
+                self.all(it.publications.iter_mut().map(|member| &mut member.publication));
+            }
             Descriptor::Builtin(it) => self.all([&mut it.oid]),
             Descriptor::Operator(it) => {
                 self.all([&mut it.oid, &mut it.schema, &mut it.left, &mut it.right, &mut it.result]);
@@ -102,6 +105,7 @@ impl Visitor<'_> {
                 self.all(it.mappings.iter_mut().flat_map(|(_, dictionaries)| dictionaries));
             }
             Descriptor::TextSearchDictionary(it) => self.all([&mut it.oid, &mut it.schema]),
+            Descriptor::Publication(it) => self.all([&mut it.oid]),
             Descriptor::Saga(it) => self.all([&mut it.oid, &mut it.schema]),
             Descriptor::Collation(it) => self.all([&mut it.oid, &mut it.schema]),
             Descriptor::Extension(it) => {
@@ -145,6 +149,7 @@ impl Visitor<'_> {
         self.all([&mut table.oid, &mut table.schema, &mut table.primary_key, &mut table.of_type]);
         self.all(table.partition.as_mut().map(|partition| &mut partition.of));
         self.all(&mut table.inherits);
+        self.all(table.publications.iter_mut().map(|member| &mut member.publication));
         self.all(table.foreign.as_mut().map(|foreign| &mut foreign.server));
         if let Some(key) = &mut table.partitioned {
             self.key_columns(&mut key.columns);

@@ -54,7 +54,12 @@ pub(super) async fn restore(
     crate::ddl::column::identity::follow_parents(cx, oids.of(old.oid)).await?;
     let here = cx.txn.catalog().shared().clone();
     for table in &tables {
-        texts::require_meaning((then, table), (&here, &index::current(cx, oids.of(table.oid))?), cx.info)?;
+        let restored = index::current(cx, oids.of(table.oid))?;
+        if here.captures(&restored) {
+            return Err(SqlError::not_built("RESTORE TABLE of a table that a replication slot would follow")
+                .with_hint("Restore it in another database, and copy its rows."));
+        }
+        texts::require_meaning((then, table), (&here, &restored), cx.info)?;
     }
     let may_differ = |old: &TableDescriptor| has_user_types(old) || then.indexes_of(old.oid).any(is_computed);
     Translation { source, here: &here, oids: &oids }.fill(&tables, may_differ, cx).await?;
@@ -138,6 +143,7 @@ fn parts(then: &CatalogSnapshot, table: Oid, own: &BTreeSet<Oid>) -> Vec<Descrip
         make_standalone(part, table);
         let Descriptor::Table(table) = part else { continue };
         table.foreign_keys.retain(|key| own.contains(&key.referenced_table));
+        table.publications.clear();
         // Of a dropped column only the format counts in which old rows have it.
         for column in table.columns.iter_mut().filter(|column| column.dropped) {
             let base = then.base_type(column.ty).oid;

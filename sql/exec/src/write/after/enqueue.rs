@@ -22,6 +22,7 @@ type OldAndNew<'r> = [Option<&'r [Datum]>; 2];
 impl ModifyExecutor<'_, '_> {
     /// Fires the BEFORE statement triggers, unless another part of the statement has.
     pub(in crate::write) async fn begin_commands(&mut self) -> Result<()> {
+        self.require_identity(&self.statement.codec)?;
         if self.statement.triggers.is_empty() {
             return Ok(());
         }

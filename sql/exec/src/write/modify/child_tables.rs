@@ -45,6 +45,7 @@ impl<'e> ModifyExecutor<'e, '_> {
     pub(in crate::write) async fn enter_table(&mut self, table: Oid) -> Result<()> {
         if self.child_table.is_none() || self.modify.codec.table.oid != table {
             let child_table = self.router.child_table(self.statement, table, self.cx).await?;
+            self.require_identity(&child_table.plan.codec)?;
             self.enter(child_table);
         }
         Ok(())
@@ -81,7 +82,8 @@ impl<'e> ModifyExecutor<'e, '_> {
     pub(super) async fn hold_searched(&mut self) -> Result<()> {
         self.to_search = self.searched()?;
         for at in 0..self.to_search.len() {
-            self.router.child_table(self.statement, self.to_search[at], self.cx).await?;
+            let child_table = self.router.child_table(self.statement, self.to_search[at], self.cx).await?;
+            self.require_identity(&child_table.plan.codec)?;
         }
         Ok(())
     }
@@ -144,6 +146,7 @@ impl<'e> ModifyExecutor<'e, '_> {
         }
         self.lock_key_of(key).await?;
         self.erase(key, old).await?;
+        self.log_change(Some((key, old)), None)?;
         self.cx.txn.counters.add(&source.plan.codec, self.cx.info, RowChange::Delete);
         let keys = self.keys_to_partition()?;
         self.queue_row_events(TriggerEvent::Delete, [Some(old), None], &keys).await?;
@@ -177,6 +180,7 @@ impl<'e> ModifyExecutor<'e, '_> {
         let key = Key::from(self.codec().row_key(&values, row_id)?);
         self.cx.txn.open(self.cx.node).moved(from.clone(), key.clone());
         self.write_new(&key, &values).await?;
+        self.log_change(None, Some((&key, &values[..])))?;
         self.check_row(CheckedRow::Written, &values).await?;
         self.queue_row_events(TriggerEvent::Insert, [None, Some(&values)], &[]).await?;
         self.changed(RowChange::Insert, &values, elsewhere).await?;

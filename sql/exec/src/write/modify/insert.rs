@@ -198,6 +198,9 @@ impl ModifyExecutor<'_, '_> {
         }
         if self.codec().table.partitioned.is_some() {
             values = self.enter_partition(values).await?;
+            if on_conflict.is_some() {
+                self.require_identity(self.codec())?;
+            }
         }
         if let Some(values) = self.admit_new(CheckedRow::Inserted, values).await? {
             self.store_new(values, on_conflict).await?;
@@ -240,7 +243,7 @@ impl ModifyExecutor<'_, '_> {
             let mut row = self.modify.codec.encoder()?;
             row.set_all(&values);
             bulk.switch_to(&self.cx.node.db, self.modify);
-            return bulk.gather(self.cx.node, &self.eval, &values, &mut row, row_id, self.affected);
+            return bulk.gather(self.cx, &self.eval, &values, &mut row, row_id, self.affected);
         }
         let key = Key::from(self.codec().row_key(&values, row_id)?);
         if let Some(on_conflict) = on_conflict
@@ -249,6 +252,7 @@ impl ModifyExecutor<'_, '_> {
             return Box::pin(self.on_conflict(&values, existing, on_conflict)).await;
         }
         self.write_new(&key, &values).await?;
+        self.log_change(None, Some((&key, &values[..])))?;
         self.check_row(CheckedRow::Written, &values).await?;
         self.queue_row(TriggerEvent::Insert, [None, Some(&values)]).await?;
         let elsewhere = if self.merge_source.is_empty() {

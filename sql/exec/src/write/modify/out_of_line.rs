@@ -20,7 +20,9 @@ impl ModifyExecutor<'_, '_> {
     ) -> Result<Vec<Datum>> {
         self.may_meet_pointers = true;
         let (codec, unread) = (&*self.modify.codec, &self.modify.unread);
-        let is_skipped = |at: &usize| unread.contains(at) && is_out_of_line(row, &[*at]);
+        // The change log takes whole rows.
+        let may_skip = !crate::capture::is_captured(codec, self.cx.txn);
+        let is_skipped = |at: &usize| may_skip && unread.contains(at) && is_out_of_line(row, &[*at]);
         let (skipped, read): (Vec<usize>, Vec<usize>) =
             codec.live_columns().iter().copied().partition(is_skipped);
         let mut values = vec![Datum::Null; codec.width()];

@@ -74,6 +74,7 @@ impl ModifyExecutor<'_, '_> {
             self.check_untouched(key, "deleted").await?;
         }
         self.erase(key, &row).await?;
+        self.log_change(Some((key, &row[..])), None)?;
         self.queue_row(TriggerEvent::Delete, [Some(&row), None]).await?;
         self.changed(RowChange::Delete, &row, &elsewhere).await
     }
@@ -144,6 +145,7 @@ impl ModifyExecutor<'_, '_> {
             self.cx.txn.open(self.cx.node).moved(key.clone(), new_key.clone());
             self.write_new(&new_key, &values).await?;
         }
+        self.log_change(Some((key, old)), Some((&new_key, &values[..])))?;
         self.check_row(CheckedRow::Written, &values).await?;
         self.queue_row(TriggerEvent::Update, [Some(old), Some(&values)]).await?;
         self.changed(RowChange::Update, &values, elsewhere).await

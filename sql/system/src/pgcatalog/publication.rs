@@ -1,0 +1,95 @@
+//! `pg_publication`, `pg_publication_rel`, `pg_publication_namespace` and `pg_publication_tables`.
+
+use super::CatalogCx;
+use super::expression::{self, StoredExprKind, Style};
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::{flag, int2vector, name, oid, optional};
+use crate::catalog::{CatalogSnapshot, Descriptor, PublicationDescriptor, PublicationMember};
+use crate::types::Datum;
+use crate::words::TriggerEvent::{Delete, Insert, Truncate, Update};
+use crate::{Oid, Result};
+
+pub(crate) const PG_PUBLICATION: Oid = Oid(6104);
+pub(crate) const PG_PUBLICATION_REL: Oid = Oid(6106);
+pub(crate) const PG_PUBLICATION_NAMESPACE: Oid = Oid(6237);
+
+/// The system catalog that lists the memberships of a table or a schema.
+pub(super) fn catalog_of(holder: &Descriptor) -> Oid {
+    if matches!(holder, Descriptor::Schema(_)) { PG_PUBLICATION_NAMESPACE } else { PG_PUBLICATION_REL }
+}
+
+/// The memberships that one of those two catalogs lists.
+fn members(catalog: &CatalogSnapshot, class: Oid) -> impl Iterator<Item = (&Descriptor, &PublicationMember)> {
+    let all = catalog.publications().flat_map(move |it| catalog.publication_members(it.oid));
+    all.filter(move |(holder, _)| catalog_of(holder) == class)
+}
+
+/// The table or schema of a membership, and the name of its publication.
+pub(crate) fn membership(catalog: &CatalogSnapshot, class: Oid, object: Oid) -> Option<(Oid, &str)> {
+    let (holder, member) = members(catalog, class).find(|(_, member)| member.oid == object)?;
+    Some((holder.oid(), catalog.get(member.publication)?.name()))
+}
+
+pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let row = |it: &PublicationDescriptor| {
+        let mut row = vec![oid(it.oid), name(&it.name), oid(it.owner), flag(it.all_tables)];
+        row.extend([Insert, Update, Delete, Truncate].map(|action| flag(it.actions.contains(&action))));
+        row.push(flag(it.via_root));
+        row
+    };
+    Ok(cx.catalog.publications().map(row).collect())
+}
+
+pub(super) fn relations(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let rows = members(cx.catalog, PG_PUBLICATION_REL).map(|(table, it)| {
+        let (filter, columns) = (row_filter(it.filter.as_deref()), column_list(it.columns.as_deref()));
+        vec![oid(it.oid), oid(it.publication), oid(table.oid()), filter, columns]
+    });
+    Ok(rows.collect())
+}
+
+pub(super) fn schemas(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let all = members(cx.catalog, PG_PUBLICATION_NAMESPACE);
+    Ok(all.map(|(schema, it)| vec![oid(it.oid), oid(it.publication), oid(schema.oid())]).collect())
+}
+
+pub(super) fn tables(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let names = cx.names();
+    let rows = cx.catalog.publications().flat_map(|it| cx.catalog.published_tables(it)).map(|it| {
+        let listed = it
+            .target
+            .live_columns()
+            .filter(|column| it.columns.is_none_or(|all| all.contains(&column.number)));
+        let columns: Vec<Datum> = listed.map(|column| name(&column.name)).collect();
+        let shown =
+            |text| expression::shown(&names, it.target, StoredExprKind::Predicate, text, Style::Plain);
+        vec![
+            name(&it.publication.name),
+            optional(names.schema(it.target.schema)),
+            name(&it.target.name),
+            if columns.is_empty() { Datum::Null } else { Datum::array(Oid::NAME, columns) },
+            optional(it.filter.map(shown)),
+        ]
+    });
+    Ok(rows.collect())
+}
+
+/// The rows of `pg_get_publication_tables`.
+pub(crate) fn tables_of(catalog: &CatalogSnapshot, publication: &str) -> Result<Vec<Datum>> {
+    let rows = catalog.published_tables(catalog.require_publication(publication)?).into_iter().map(|it| {
+        Datum::record(vec![
+            (Oid::OID, oid(it.target.oid)),
+            (Oid::INT2VECTOR, column_list(it.columns)),
+            (Oid::PG_NODE_TREE, row_filter(it.filter)),
+        ])
+    });
+    Ok(rows.collect())
+}
+
+fn row_filter(text: Option<&str>) -> Datum {
+    text.map_or(Datum::Null, |text| expression::node_tree(StoredExprKind::Predicate, text))
+}
+
+fn column_list(columns: Option<&[i16]>) -> Datum {
+    columns.map_or(Datum::Null, |columns| int2vector(columns.iter().copied()))
+}
