@@ -2,13 +2,17 @@
 //!
 //! `conninfo` parses `--url`, and `parameters` adds the service file, the `PG…` variables and the defaults. The hosts are tried in
 //! turn, each with its password from the `passfile`. An `endpoint` opens the socket, `tls` implements `sslmode`, and `login` authenticates.
+//! `publisher` offers such connections to subscriptions.
 
 mod conninfo;
 mod endpoint;
 mod login;
 mod parameters;
 mod passfile;
+mod publisher;
 mod tls;
+
+pub(crate) use publisher::Publishers;
 
 use crate::cli::{SqlServer, WithServer};
 use crate::start::{StartError, failed};
@@ -51,17 +55,25 @@ pub(crate) fn run(
     crate::machine::exit(exit as i32)
 }
 
+fn invalid(why: String) -> Error {
+    Error::connection(format!("invalid connection parameters: {why}"))
+}
+
 async fn open(server: &SqlServer, application: &str, login: &Login) -> transfer::Result<(Session, Endpoint)> {
-    let invalid = |why: String| Error::connection(format!("invalid connection parameters: {why}"));
     let mut parameters =
         Parameters::resolve(server, application, &|name| std::env::var(name).ok()).map_err(invalid)?;
     parameters.apply(login).map_err(invalid)?;
-    let connector = Connector::new(&parameters).map_err(invalid)?;
+    try_hosts(&parameters).await
+}
+
+async fn try_hosts(parameters: &Parameters) -> transfer::Result<(Session, Endpoint)> {
+    let connector = Connector::new(parameters).map_err(invalid)?;
     let mut failures = vec![];
     for host in parameters.hosts().map_err(invalid)? {
         let config = parameters.config(&host).map_err(invalid)?;
         let timeout = config.get_connect_timeout().copied().unwrap_or(Duration::MAX);
-        let mut endpoint = Endpoint { host, config, connector: connector.clone(), peer: None };
+        let replication = parameters.get("replication").map(str::to_owned);
+        let mut endpoint = Endpoint { host, config, replication, connector: connector.clone(), peer: None };
         match tokio::time::timeout(timeout, log_in(&mut endpoint)).await {
             Ok(Ok(session)) => return Ok((session, endpoint)),
             Ok(Err(error)) => {

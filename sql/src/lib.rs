@@ -10,6 +10,7 @@
 //! | `start` | opens a node |
 //! | `distributed` | opens a gateway, and shares state between the nodes that run sessions |
 //! | `saga_runner` | runs sagas in the background |
+//! | `subscriber` | copies and applies what subscriptions receive |
 //! | `session` | one connection |
 //! | `copy` | COPY |
 //! | `follower` | queries that run on another node |
@@ -36,6 +37,7 @@ pub mod saga;
 pub mod saga_runner;
 pub mod session;
 mod start;
+pub mod subscriber;
 
 pub use distributed::{serve_gateway, start_gateway};
 pub use sql_batch as batch;

@@ -105,6 +105,8 @@ pub struct Wire {
     pub parameters: HashMap<String, String>,
     /// The last ReadyForQuery had this status: `I`, `T` or `E`.
     pub status: u8,
+    /// A longer message fails before memory is reserved for it.
+    pub max_message_bytes: usize,
 }
 
 impl Wire {
@@ -115,6 +117,7 @@ impl Wire {
             output: BytesMut::new(),
             parameters: HashMap::new(),
             status: b'I',
+            max_message_bytes: i32::MAX as usize,
         }
     }
 
@@ -142,7 +145,7 @@ impl Wire {
         self.queue(b'Q', &[sql, b"\0"].concat())
     }
 
-    fn queue(&mut self, tag: u8, body: &[u8]) -> Result<()> {
+    pub fn queue(&mut self, tag: u8, body: &[u8]) -> Result<()> {
         let length = i32::try_from(body.len() + 4).map_err(|_| Error::input("the message is too long"))?;
         self.output.put_u8(tag);
         self.output.put_i32(length);
@@ -174,6 +177,18 @@ impl Wire {
     }
 
     fn buffered(&mut self) -> Result<Option<Message>> {
+        if let [tag, a, b, c, d, ..] = &mut self.input[..] {
+            let (length, max) = (u32::from_be_bytes([*a, *b, *c, *d]) as usize, self.max_message_bytes);
+            if length > max {
+                return Err(Error::connection(format!(
+                    "a message of {length} bytes exceeds the limit of {max}"
+                )));
+            }
+            // The parser lacks CopyBothResponse, which has the fields of CopyOutResponse.
+            if *tag == b'W' {
+                *tag = b'H';
+            }
+        }
         let message = Message::parse(&mut self.input).map_err(Error::connection)?;
         match &message {
             Some(Message::ReadyForQuery(body)) => self.status = body.status(),

@@ -130,6 +130,14 @@ fn clear(dir: &Path) -> storage::Result<()> {
         .try_for_each(|path| RealVfs.remove(path))
 }
 
+fn disable_subscriptions(db: &Arc<TxnDb>) -> backup::Result<()> {
+    let disabled = tokio::runtime::Handle::current().block_on(sql::subscriber::disable_all(db));
+    for name in disabled.map_err(|error| backup::Error::Wrong(error.to_string()))? {
+        print(&format!("Warning: subscription \"{}\" is disabled\n", name.escape_debug()));
+    }
+    Ok(())
+}
+
 /// Uses a private node that opens no ports. The data is durable on return.
 fn load(
     work: &Work,
@@ -145,7 +153,10 @@ fn load(
     let leader = node.leader().ok_or_else(|| of_node(cluster::Error::NotAlone))?;
     let loaded = {
         let db = TxnDb::new(leader, Limits::default())?;
-        snapshot.load(work, &db).and_then(|entries| restore.record_origin(&db).map(|()| entries))
+        snapshot
+            .load(work, &db)
+            .and_then(|entries| restore.record_origin(&db).map(|()| entries))
+            .and_then(|entries| disable_subscriptions(&db).map(|()| entries))
     };
     let closed = node.shutdown().map_err(of_node);
     loaded.and_then(|entries| Ok(closed.map(|()| entries)?))

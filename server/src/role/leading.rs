@@ -59,6 +59,7 @@ pub(super) async fn start(role: &Arc<Role>, leader: Leader) -> Result<Arc<Servic
         return Err(error);
     }
     backups.service.start();
+    sql::subscriber::start(&services.sql, &services.sessions);
     super::low_disk::start(role, &db);
     sql::saga_runner::start(&services.sql, &services.sessions, role.saga_client.clone());
     if leader.has_network() {

@@ -84,6 +84,7 @@ impl Services {
         meta_leader: MetaLeader,
     ) -> Arc<Services> {
         sql.system_identifier.get_or_init(|| system_identifier(&mock_secret));
+        sql.publishers.get_or_init(|| Box::new(crate::sql_client::Publishers::new(sql.options.limit_bytes)));
         Arc::new(Services {
             node: role.node.cluster.id(),
             sql,

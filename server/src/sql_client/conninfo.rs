@@ -14,6 +14,16 @@ pub(super) fn parse(text: &str) -> Result<Keywords, String> {
     }
 }
 
+pub(super) fn write<'p>(pairs: impl Iterator<Item = (&'p str, &'p str)>) -> String {
+    let is_plain =
+        |value: &str| !value.is_empty() && !value.contains(|c: char| c.is_whitespace() || "'\\".contains(c));
+    let written = pairs.map(|(keyword, value)| match is_plain(value) {
+        true => format!("{keyword}={value}"),
+        false => format!("{keyword}='{}'", value.replace('\\', r"\\").replace('\'', r"\'")),
+    });
+    Vec::from_iter(written).join(" ")
+}
+
 /// Parses `[user[:password]@][host[:port],…][/dbname][?keyword=value&…]`.
 fn parse_url(text: &str) -> Result<Keywords, String> {
     // A password may contain a slash or a question mark, and the value of a parameter an at sign.
@@ -75,7 +85,7 @@ fn parse_pairs(mut text: &str) -> Result<Keywords, String> {
     let mut keywords = Keywords::new();
     while !text.trim().is_empty() {
         let pair = text.split_once('=').filter(|(keyword, _)| is_keyword(keyword.trim()));
-        let (keyword, rest) = pair.ok_or("--url takes postgresql://… or keyword=value pairs")?;
+        let (keyword, rest) = pair.ok_or("expected postgresql://… or keyword=value pairs")?;
         let (value, rest) = take_value(rest.trim_start())?;
         keywords.insert(keyword.trim().to_owned(), value);
         text = rest;

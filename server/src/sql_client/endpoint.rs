@@ -17,6 +17,8 @@ use transfer::Stream;
 pub(super) struct Endpoint {
     pub(super) host: Host,
     pub(super) config: Config,
+    /// The driver's configuration lacks this startup parameter.
+    pub(super) replication: Option<String>,
     pub(super) connector: Connector,
     /// The session has reached this of the host's addresses, and its cancel requests must too.
     pub(super) peer: Option<SocketAddr>,

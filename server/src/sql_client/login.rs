@@ -11,6 +11,9 @@ use tokio_postgres::config::{ChannelBinding, TargetSessionAttrs};
 use tokio_postgres::fallible_iterator::FallibleIterator;
 use transfer::{Error, Result, Wire};
 
+/// A longer one means that the other end speaks another protocol.
+const MAX_STARTUP_MESSAGE_BYTES: usize = 1 << 20;
+
 pub(super) struct Session {
     pub(super) wire: Wire,
     pub(super) cancel_request: BytesMut,
@@ -23,7 +26,7 @@ impl Session {
         for peer in endpoint.peers().await? {
             endpoint.peer = peer;
             match endpoint.open().await {
-                Ok(channel) => match Session::start(channel, &endpoint.config).await {
+                Ok(channel) => match Session::start(channel, endpoint).await {
                     Ok(session) => return Ok(session),
                     Err(error) => failure = Some(error),
                 },
@@ -35,8 +38,10 @@ impl Session {
         Err(failure.unwrap_or_else(|| Error::connection("the host has no address")))
     }
 
-    async fn start(channel: Channel, config: &Config) -> Result<Session> {
+    async fn start(channel: Channel, endpoint: &Endpoint) -> Result<Session> {
+        let config = &endpoint.config;
         let (mut wire, mut cancel_request) = (Wire::new(channel.stream), BytesMut::new());
+        let max_message_bytes = std::mem::replace(&mut wire.max_message_bytes, MAX_STARTUP_MESSAGE_BYTES);
         let [zone, date_style] = ["PGTZ", "PGDATESTYLE"]
             .map(|name| std::env::var(name).ok().filter(|value| !value.is_empty() && value != "default"));
         let parameters = [
@@ -44,6 +49,7 @@ impl Session {
             ("user", config.get_user()),
             ("database", config.get_dbname()),
             ("options", config.get_options()),
+            ("replication", endpoint.replication.as_deref()),
             ("timezone", zone.as_deref()),
             ("datestyle", date_style.as_deref()),
             ("application_name", config.get_application_name()),
@@ -69,6 +75,7 @@ impl Session {
                 return Err(Error::connection("the session does not meet target_session_attrs"));
             }
         }
+        wire.max_message_bytes = max_message_bytes;
         Ok(Session { wire, cancel_request })
     }
 }

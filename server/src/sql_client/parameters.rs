@@ -117,7 +117,7 @@ impl Parameters {
         Ok(())
     }
 
-    fn set_default(&mut self, keyword: &str, value: &str) {
+    pub(super) fn set_default(&mut self, keyword: &str, value: &str) {
         self.keywords.entry(keyword.to_owned()).or_insert_with(|| value.to_owned());
     }
 
@@ -181,10 +181,7 @@ impl Parameters {
     pub(super) fn config(&self, host: &Host) -> Result<Config, String> {
         let pairs = self.keywords.iter().filter_map(|(keyword, value)| for_driver(keyword, value));
         let pairs = pairs.chain(host.address.as_deref().map(|address| ("hostaddr", address)));
-        let quote = |value: &str| value.replace('\\', r"\\").replace('\'', r"\'");
-        let text = Vec::from_iter(pairs.map(|(keyword, value)| format!("{keyword}='{}'", quote(value))));
-        let mut config = text
-            .join(" ")
+        let mut config = conninfo::write(pairs)
             .parse::<Config>()
             .map_err(|error| error.source().map_or_else(|| error.to_string(), ToString::to_string))?;
         config.host(host.name.as_str()).port(host.port);
@@ -203,6 +200,7 @@ impl Parameters {
 fn for_driver<'p>(keyword: &'p str, value: &'p str) -> Option<(&'p str, &'p str)> {
     match (keyword, value) {
         ("host" | "hostaddr" | "port" | "passfile" | "sslmode" | "sslrootcert" | "sslcert" | "sslkey", _)
+        | ("replication", _)
         | ("gssencmode", "disable" | "prefer")
         | ("client_encoding", "auto" | "UTF8" | "utf8" | "UTF-8" | "utf-8")
         | ("ssl_min_protocol_version", "TLSv1" | "TLSv1.1" | "TLSv1.2")

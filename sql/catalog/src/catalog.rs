@@ -118,6 +118,7 @@ pub struct CatalogSnapshot {
     extensions: Arc<BTreeMap<String, Oid>>,
     text_search: Arc<BTreeMap<(TextSearchKind, Oid, String), Oid>>,
     event_triggers: Arc<BTreeMap<String, Oid>>,
+    subscriptions: Arc<BTreeMap<String, Oid>>,
     /// By relation and name.
     rules: Arc<BTreeMap<(Oid, String), Oid>>,
     /// Built-in object -> the record of its changes.
@@ -483,6 +484,7 @@ impl CatalogSnapshot {
             }
             Descriptor::Foreign(_) => {}
             Descriptor::EventTrigger(_) => drop(Arc::make_mut(&mut self.event_triggers).insert(name, oid)),
+            Descriptor::Subscription(_) => drop(Arc::make_mut(&mut self.subscriptions).insert(name, oid)),
             Descriptor::TextSearchConfiguration(it) => {
                 Arc::make_mut(&mut self.text_search)
                     .insert((TextSearchKind::Configuration, it.schema, name), oid);
@@ -562,6 +564,7 @@ impl CatalogSnapshot {
             }
             Descriptor::Foreign(_) => {}
             Descriptor::EventTrigger(_) => drop(Arc::make_mut(&mut self.event_triggers).remove(&name)),
+            Descriptor::Subscription(_) => drop(Arc::make_mut(&mut self.subscriptions).remove(&name)),
             Descriptor::TextSearchConfiguration(_) | Descriptor::TextSearchDictionary(_) => {
                 Arc::make_mut(&mut self.text_search).retain(|_, known| *known != oid);
             }

@@ -17,6 +17,7 @@
 //!   values for them; `stored`:
 //!   expressions stored as text, which `volatility` looks at; `respell`, `renamed_type` and `enum_literal` keep their meaning.
 //! - `foreign_data`: foreign-data wrappers, servers and foreign tables.
+//! - `subscription`: subscriptions, with their slots on the publisher.
 //! - `catalog_write`: UPDATE and DELETE on system catalogs.
 //! - `large_object`: what these statements do to large objects.
 //! - `template`: copies of databases; `restore`: databases and tables from backups; `duplicate`: what the two share.
@@ -89,6 +90,7 @@ mod statement;
 mod statistics;
 mod storage_parameter;
 mod stored;
+mod subscription;
 mod table;
 mod tablespace;
 mod template;
@@ -111,4 +113,6 @@ pub use migrate::migrate;
 pub use restore::database_scope;
 pub use schema::create_own as create_own_schema;
 pub use statement::run_plan;
+pub use subscription::reject_in as reject_subscriptions;
 pub use temporary::{at_commit, discard as discard_temporary};
+pub use truncate::ignoring_references as truncate_ignoring_references;

@@ -11,6 +11,7 @@
 //! - `sequence`: the sequence functions inside expressions. `large_object`: bytes without a table.
 //! - `inner`: statements inside statements, run by the `runner`; `variables`: what goes into a function's body and comes
 //!   out; `security_context`: work with an owner's privileges.
+//! - `subscription`: the progress of subscriptions, and the commands that they send to a publisher.
 //! - `freshness`: snapshots that see the commits of other nodes. `sequence_batches`: many `nextval` on a gateway.
 
 mod candidates;
@@ -39,6 +40,7 @@ mod security_context;
 pub mod sequence;
 mod sequence_batches;
 mod sink;
+pub mod subscription;
 mod transaction;
 pub mod variables;
 

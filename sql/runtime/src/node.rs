@@ -4,7 +4,7 @@
 //! - `collector`: garbage collection. `balance`: memory between store and queries. `split`: where ranges split.
 //! - `sagas`: signals and counts of sagas. `plans`: the statements that sessions share. `session_memory`: what sessions hold.
 //! - `followers`: streams to the nodes that run queries for this one. `columnar`: copies that want work.
-//! - `placement`: the policies of key spans.
+//! - `placement`: the policies of key spans. `publisher`: connections to the servers that subscriptions follow.
 
 mod balance;
 mod bootstrap;
@@ -13,6 +13,7 @@ mod columnar;
 mod followers;
 mod placement;
 mod plans;
+mod publisher;
 mod sagas;
 mod session_memory;
 mod split;
@@ -24,6 +25,7 @@ pub use followers::Followers;
 pub use followers::{ClosedSnapshot, FollowerConnection};
 pub use placement::contents_of;
 pub use plans::{Analysis, AnalysisKey, SharedPlans};
+pub use publisher::{ConnectionMode, PublisherConnection, PublisherConnector, TextRows};
 pub use sagas::{SagaMetrics, Sagas};
 pub use session_memory::{SessionMemory, SessionReservation};
 pub use split::{LoadSplit, NoSplit};
@@ -97,6 +99,8 @@ pub struct SqlNode {
     pub session_memory: SessionMemory,
     pub pending_rows: PendingRows,
     pub followers: Followers,
+    /// The server sets it before it accepts clients.
+    pub publishers: std::sync::OnceLock<Box<dyn PublisherConnector>>,
     pub exported: ExportedSnapshots,
     pub xids: Arc<Xids>,
     pub peers: Peers,
@@ -190,6 +194,7 @@ impl SqlNode {
             session_memory: SessionMemory::default(),
             pending_rows: PendingRows::default(),
             followers: Followers::default(),
+            publishers: Default::default(),
             exported: ExportedSnapshots::default(),
             xids: Xids::with(db, 0..0),
             peers: Peers::default(),

@@ -27,9 +27,22 @@ impl Session {
             match &**definition {
                 DdlStatement::Drop { kind: ObjectKind::Database, names, force, .. } => {
                     for name in names.iter().filter_map(|name| name.0.last()?.as_ident()) {
+                        if let Some(database) = self.node.catalog.database_named(&name.value)
+                            && self.owns_other(&name.value)?
+                        {
+                            crate::ddl::reject_subscriptions(database, &name.value, &self.node)?;
+                        }
                         self.empty_database(&name.value, "database", *force).await?;
                     }
                     Ok(())
+                }
+                DdlStatement::Drop { kind: ObjectKind::Subscription, names, .. } => {
+                    let (info, name) =
+                        (self.info()?, names.first().and_then(|name| name.0.last()?.as_ident()));
+                    match name.and_then(|name| info.catalog.subscription_named(&name.value)) {
+                        Some(it) if it.slot.is_some() => self.txn.prevent_block("DROP SUBSCRIPTION"),
+                        _ => Ok(()),
+                    }
                 }
                 DdlStatement::CreateDatabase { options, .. } => {
                     let template = options.iter().find(|(name, _)| name == "template");

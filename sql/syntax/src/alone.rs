@@ -30,9 +30,13 @@ pub fn runs_alone(statement: &Statement) -> Option<&'static str> {
                 Some("RESTORE DATABASE")
             }
             DdlStatement::Drop { kind: ObjectKind::Database, .. } => Some("DROP DATABASE"),
+            DdlStatement::CreateSubscription(create) if create.creates_slot() => {
+                Some("CREATE SUBSCRIPTION ... WITH (create_slot = true)")
+            }
             DdlStatement::CreateTablespace(_) => Some("CREATE TABLESPACE"),
             DdlStatement::Drop { kind: ObjectKind::Tablespace, .. } => Some("DROP TABLESPACE"),
             DdlStatement::Alter { actions, .. } => match actions[..] {
+                [AlterAction::Subscription(ref change)] => change.refreshing_command(),
                 [AlterAction::Detach { how: Detaching::Concurrently, .. }] => {
                     Some("ALTER TABLE ... DETACH CONCURRENTLY")
                 }

@@ -9,6 +9,7 @@
 //! - `policy`: policies of tables, `rule`: rules, `statistics`: extended statistics. `saga`: sagas.
 //! - `publication`: publications.
 //! - `schema`: a schema with its first objects. `tablespace`: tablespaces. `foreign`: foreign-data wrappers and servers.
+//! - `subscription`: subscriptions.
 //! - `absent`: kinds of objects that users cannot create.
 //! - here: DROP, COMMENT, REINDEX, REFRESH, and what all parsers share.
 
@@ -30,6 +31,7 @@ mod rule;
 pub(super) mod saga;
 mod schema;
 mod statistics;
+mod subscription;
 mod table;
 mod tablespace;
 mod text_search;
@@ -63,6 +65,7 @@ pub use publication::{CreatePublication, PublicationChange, PublicationObjects, 
 pub use rule::{CreateRule, RuleName, RuleStatement};
 pub use saga::{CreateSaga, Retry, SagaStep, Work};
 pub use statistics::{CreateStatistics, StatisticsChange};
+pub use subscription::{CreateSubscription, PublicationsChange, SubscriptionChange};
 pub use table::{CreateTable, LikePart, NotNullClause, TableElement, TableOrigin};
 pub use tablespace::CreateTablespace;
 pub use text_search::{CreateTextSearch, DictionaryOptions, MappingChange};
@@ -146,6 +149,7 @@ pub enum DdlStatement {
         cascade: bool,
     },
     CreateEventTrigger(CreateEventTrigger),
+    CreateSubscription(CreateSubscription),
     CreateTextSearch(CreateTextSearch),
     DropAbsent(DropAbsent),
     Operator(Box<OperatorStatement>),
@@ -253,6 +257,7 @@ pub enum ObjectKind {
     Collation,
     Operator,
     EventTrigger,
+    Subscription,
     TextSearchConfiguration,
     TextSearchDictionary,
     Saga,
@@ -282,6 +287,7 @@ impl ObjectKind {
             ObjectKind::Collation => "COLLATION",
             ObjectKind::Operator => "OPERATOR",
             ObjectKind::EventTrigger => "EVENT TRIGGER",
+            ObjectKind::Subscription => "SUBSCRIPTION",
             ObjectKind::TextSearchConfiguration => "TEXT SEARCH CONFIGURATION",
             ObjectKind::TextSearchDictionary => "TEXT SEARCH DICTIONARY",
             ObjectKind::Saga => "SAGA",
@@ -310,6 +316,7 @@ impl ObjectKind {
             ObjectKind::Collation => "collation",
             ObjectKind::Operator => "operator",
             ObjectKind::EventTrigger => "event trigger",
+            ObjectKind::Subscription => "subscription",
             ObjectKind::TextSearchConfiguration => "text search configuration",
             ObjectKind::TextSearchDictionary => "text search dictionary",
             ObjectKind::Saga => "saga",
@@ -560,6 +567,7 @@ pub enum AlterAction {
     },
     Publish(PublicationChange, PublicationObjects),
     DictionaryOptions(DictionaryOptions),
+    Subscription(SubscriptionChange),
     ForeignOptions(Vec<OptionChange>),
     RenameValue {
         label: String,
@@ -623,13 +631,14 @@ pub(super) fn statement(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
 
 /// The kind of object that is named next.
 fn kind(c: &mut Cursor<'_>) -> Option<ObjectKind> {
-    const WORDS: [(&[&str], ObjectKind); 23] = [
+    const WORDS: &[(&[&str], ObjectKind)] = &[
         (&["foreign", "data", "wrapper"], ObjectKind::ForeignDataWrapper),
         (&["foreign", "table"], ObjectKind::ForeignTable),
         (&["server"], ObjectKind::ForeignServer),
         (&["text", "search", "configuration"], ObjectKind::TextSearchConfiguration),
         (&["text", "search", "dictionary"], ObjectKind::TextSearchDictionary),
         (&["event", "trigger"], ObjectKind::EventTrigger),
+        (&["subscription"], ObjectKind::Subscription),
         (&["saga"], ObjectKind::Saga),
         (&["collation"], ObjectKind::Collation),
         (&["table"], ObjectKind::Table),
@@ -686,7 +695,10 @@ fn drop(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         let names = vec![ObjectName::from(vec![c.ident()?])];
         return Ok(Some(DdlStatement::Drop { kind, concurrently, if_exists, names, cascade: false, force }));
     }
-    let names = c.list(Cursor::object_name)?;
+    let names = match kind {
+        ObjectKind::Subscription => vec![ObjectName::from(vec![c.ident()?])],
+        _ => c.list(Cursor::object_name)?,
+    };
     if kind == ObjectKind::Database {
         let with = c.take(&["with"]);
         if with || c.peek() == Some(&Token::LParen) {

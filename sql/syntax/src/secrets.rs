@@ -44,8 +44,16 @@ fn names_secret(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     let is_harmless = |at: usize| HARMLESS.iter().any(|harmless| text[at..].starts_with(harmless));
     SECRET_MARKERS.iter().any(|marker| text.match_indices(marker).any(|(at, _)| !is_harmless(at)))
+        || has_connection_string(&text)
         || has_secret_in_url(&text)
         || words(&text).any(|word| word == "saga")
+}
+
+/// Whether a text may define a subscription's connection, in which the word PASSWORD may be misspelt.
+pub fn has_connection_string(text: &str) -> bool {
+    let mut words = words(text);
+    let expected: [&[&str]; 3] = [&["create", "alter"], &["subscription"], &["connection"]];
+    expected.iter().all(|wanted| words.any(|word| is_one_of(word, wanted)))
 }
 
 /// A login, a fragment or an unknown option.
@@ -165,6 +173,7 @@ mod tests {
                 "BACKUP CLUSTER TO 's3://b?region=r&credentials=machine' WITH (passphrase_file = '/p')",
                 "BACKUP CLUSTER TO 's3://b?region=r&credentials=machine' WITH (passphrase_file = '/p')",
             ),
+            ("ALTER SUBSCRIPTION s CONNECTION 'pasword=x'", "ALTER SUBSCRIPTION s CONNECTION '***'"),
             ("password x", "***"),
             ("ALTER /* c */ ROLE a PASWORD 'x'", "ALTER ***"),
             ("SELECT dblink('postgres://u:x@h/d')", "SELECT dblink('***')"),

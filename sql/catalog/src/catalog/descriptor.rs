@@ -26,6 +26,7 @@ mod saga;
 mod schema;
 mod sequence;
 mod shadow_table;
+mod subscription;
 mod table;
 mod tablespace;
 mod text_search;
@@ -55,6 +56,7 @@ pub use saga::*;
 pub use schema::*;
 pub use sequence::*;
 pub use shadow_table::*;
+pub use subscription::*;
 pub use table::*;
 pub use tablespace::*;
 pub use text_search::*;
@@ -89,6 +91,7 @@ pub enum Descriptor {
     TextSearchDictionary(TextSearchDictionary),
     TextSearchConfiguration(TextSearchConfiguration),
     EventTrigger(EventTriggerDescriptor),
+    Subscription(SubscriptionDescriptor),
     Foreign(ForeignDescriptor),
     Operator(OperatorDescriptor),
     OperatorFamily(OperatorFamilyDescriptor),
@@ -130,6 +133,7 @@ impl Descriptor {
             Descriptor::OperatorFamily(d) => d.oid,
             Descriptor::TextSearchConfiguration(d) => d.oid,
             Descriptor::EventTrigger(d) => d.oid,
+            Descriptor::Subscription(d) => d.oid,
             Descriptor::Foreign(d) => d.oid,
             Descriptor::Operator(d) => d.oid,
             Descriptor::Rule(d) => d.oid,
@@ -158,6 +162,7 @@ impl Descriptor {
             Descriptor::OperatorFamily(d) => d.database,
             Descriptor::TextSearchConfiguration(d) => d.database,
             Descriptor::EventTrigger(d) => d.database,
+            Descriptor::Subscription(d) => d.database,
             Descriptor::Foreign(d) => d.database,
             Descriptor::Operator(d) => d.database,
             Descriptor::Rule(d) => d.database,
@@ -186,6 +191,7 @@ impl Descriptor {
             Descriptor::OperatorFamily(d) => d.database = database,
             Descriptor::TextSearchConfiguration(d) => d.database = database,
             Descriptor::EventTrigger(d) => d.database = database,
+            Descriptor::Subscription(d) => d.database = database,
             Descriptor::Foreign(d) => d.database = database,
             Descriptor::Operator(d) => d.database = database,
             Descriptor::Rule(d) => d.database = database,
@@ -218,6 +224,7 @@ impl Descriptor {
             Descriptor::TextSearchConfiguration(d) => Some(d.schema),
             Descriptor::Foreign(_) | Descriptor::EventTrigger(_) | Descriptor::Rule(_) => None,
             Descriptor::Operator(d) => Some(d.schema),
+            Descriptor::Subscription(_) => None,
         }
     }
 
@@ -245,6 +252,7 @@ impl Descriptor {
             | Descriptor::Extension(_)
             | Descriptor::Builtin(_)
             | Descriptor::EventTrigger(_)
+            | Descriptor::Subscription(_)
             | Descriptor::Foreign(_)
             | Descriptor::Rule(_) => None,
         }
@@ -270,6 +278,7 @@ impl Descriptor {
             Descriptor::OperatorFamily(d) => Some(&mut d.owner),
             Descriptor::TextSearchConfiguration(d) => Some(&mut d.owner),
             Descriptor::EventTrigger(d) => Some(&mut d.owner),
+            Descriptor::Subscription(d) => Some(&mut d.owner),
             Descriptor::Foreign(d) => Some(&mut d.owner),
             Descriptor::Operator(d) => Some(&mut d.owner),
             Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::Rule(_) | Descriptor::ShadowTable(_) => {
@@ -302,6 +311,7 @@ impl Descriptor {
             | Descriptor::OperatorFamily(_)
             | Descriptor::TextSearchConfiguration(_)
             | Descriptor::EventTrigger(_)
+            | Descriptor::Subscription(_)
             | Descriptor::Operator(_)
             | Descriptor::Rule(_)
             | Descriptor::Extension(_) => None,
@@ -358,6 +368,7 @@ impl Descriptor {
             Descriptor::OperatorFamily(d) => &d.name,
             Descriptor::TextSearchConfiguration(d) => &d.name,
             Descriptor::EventTrigger(d) => &d.name,
+            Descriptor::Subscription(d) => &d.name,
             Descriptor::Foreign(d) => &d.name,
             Descriptor::Operator(d) => &d.name,
             Descriptor::Rule(d) => &d.name,

@@ -74,6 +74,10 @@ pub const PARTITION_TREES: Feature = Feature {
     },
 };
 
+/// Older builds cannot read such a record.
+pub const SUBSCRIPTIONS: Feature =
+    Feature { name: "subscriptions", is_in: |object, _| matches!(object, Descriptor::Subscription(_)) };
+
 /// Older builds cannot read such a record, nor start a saga in the tables that go with it.
 pub const SAGA_OBJECTS: Feature = Feature {
     name: "saga-objects",
@@ -149,6 +153,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { name: "operator-families", is_in: |object, _| matches!(object, Descriptor::OperatorFamily(_)) },
     Feature { name: "foreign-data", is_in: |object, _| matches!(object, Descriptor::Foreign(_)) },
     Feature { name: "event-triggers", is_in: |object, _| matches!(object, Descriptor::EventTrigger(_)) },
+    SUBSCRIPTIONS,
     Feature {
         name: "text-search-objects",
         is_in: |object, _| {
@@ -448,6 +453,8 @@ mod tests {
             fields::<FamilyMember>(),
             fields::<RuleDescriptor>(),
             fields::<EventTriggerDescriptor>(),
+            fields::<SubscriptionDescriptor>(),
+            fields::<SubscriptionOptions>(),
             fields::<ForeignDescriptor>(),
             fields::<ForeignTable>(),
             fields::<TextSearchConfiguration>(),

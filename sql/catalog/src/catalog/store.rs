@@ -16,6 +16,7 @@
 //! | commit mark | `table prefix (sid 18 or 64) · …` | see `commit_mark` |
 //! | change log | `table prefix (sid 15, 63 or 64) · …` | see `txn::change_log` |
 //! | archived descriptor | `table prefix (sid 19, index 0) · …` | see `archive` |
+//! | progress of a subscription | `table prefix (sid 23) · …` | see `subscription::progress` |
 //! | abandoned storage | `table prefix (sid 4, index 0) · first key bytes` | end of the span |
 //! | unfinished storage, which a running `RESTORE` fills | the same with index 1 | the same |
 //!
@@ -379,6 +380,7 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
         Descriptor::TextSearchDictionary(d) => ("text search dictionary", d.schema),
         Descriptor::Foreign(d) => (if d.wrapper.is_some() { "server" } else { "wrapper" }, Oid::NONE),
         Descriptor::EventTrigger(_) => ("event trigger", Oid::NONE),
+        Descriptor::Subscription(_) => ("subscription", Oid::NONE),
         Descriptor::Rule(d) => ("rule", d.relation),
         Descriptor::OperatorFamily(d) => {
             let name = format!("{} {}", d.method.name(), d.name);

@@ -55,6 +55,7 @@ impl<'a> Object<'a> {
             | Descriptor::OperatorFamily(_)
             | Descriptor::TextSearchConfiguration(_)
             | Descriptor::EventTrigger(_)
+            | Descriptor::Subscription(_)
             | Descriptor::Operator(_)
             | Descriptor::Rule(_)
             | Descriptor::Extension(_) => return None,

@@ -375,6 +375,7 @@ pub(super) fn taken(descriptor: &Descriptor) -> SqlError {
         Descriptor::Rule(_) => (SqlState::DUPLICATE_OBJECT, "rule"),
         Descriptor::Foreign(it) => (SqlState::DUPLICATE_OBJECT, it.word()),
         Descriptor::EventTrigger(_) => (SqlState::DUPLICATE_OBJECT, "event trigger"),
+        Descriptor::Subscription(_) => (SqlState::DUPLICATE_OBJECT, "subscription"),
         Descriptor::OperatorFamily(it) => {
             let (kind, method) = (it.kind().word(), it.method.name());
             let message = format!("{kind} \"{name}\" for access method \"{method}\" already exists");

@@ -119,6 +119,7 @@ pub(super) fn object(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) 
         ObjectKind::Saga => super::saga::find(parts(name)?, cx)?,
         ObjectKind::Collation
         | ObjectKind::EventTrigger
+        | ObjectKind::Subscription
         | ObjectKind::ForeignDataWrapper
         | ObjectKind::ForeignServer
         | ObjectKind::Publication
@@ -175,6 +176,7 @@ fn place(descriptor: &mut Descriptor) -> &mut Option<String> {
         Descriptor::OperatorFamily(d) => &mut d.comment,
         Descriptor::TextSearchConfiguration(d) => &mut d.comment,
         Descriptor::EventTrigger(d) => &mut d.comment,
+        Descriptor::Subscription(d) => &mut d.comment,
         Descriptor::Foreign(d) => &mut d.comment,
         Descriptor::Operator(d) => &mut d.comment,
         Descriptor::Rule(d) => &mut d.comment,

@@ -189,6 +189,7 @@ pub(super) async fn drop(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     if database.marked_template || oid < Oid::FIRST_USER && database.name.starts_with("template") {
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "cannot drop a template database"));
     }
+    super::subscription::reject_in(oid, &database.name, cx.node)?;
     if let Some(inside) = cx.node.catalog.snapshot(oid) {
         for object in inside.objects().filter(|object| object.database() == oid) {
             if let Descriptor::Table(table) = &**object {

@@ -116,6 +116,7 @@ fn missing(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> SqlErro
         | ObjectKind::Index
         | ObjectKind::Extension
         | ObjectKind::EventTrigger
+        | ObjectKind::Subscription
         | ObjectKind::ForeignDataWrapper
         | ObjectKind::ForeignServer
         | ObjectKind::ForeignTable
@@ -143,6 +144,9 @@ pub(super) fn lookup(
                 .ok()
                 .and_then(|it| catalog.get(it.oid))
                 .cloned())
+        }
+        ObjectKind::Subscription => {
+            Ok(catalog.subscription_named(&display(name)).and_then(|it| catalog.get(it.oid)).cloned())
         }
         ObjectKind::EventTrigger => {
             Ok(super::event_trigger::named(name, cx).and_then(|it| catalog.get(it.oid)).cloned())
@@ -200,6 +204,7 @@ fn kind_of(descriptor: &Descriptor) -> ObjectKind {
         Descriptor::TextSearchConfiguration(_) => ObjectKind::TextSearchConfiguration,
         Descriptor::TextSearchDictionary(_) => ObjectKind::TextSearchDictionary,
         Descriptor::EventTrigger(_) => ObjectKind::EventTrigger,
+        Descriptor::Subscription(_) => ObjectKind::Subscription,
         Descriptor::Operator(_) | Descriptor::OperatorFamily(_) => ObjectKind::Operator,
         Descriptor::Collation(_) => ObjectKind::Collation,
         Descriptor::Extension(_) | Descriptor::Builtin(_) => ObjectKind::Extension,
@@ -277,6 +282,7 @@ pub(super) fn owner_of(object: &Descriptor, catalog: &CatalogSnapshot) -> Oid {
         Descriptor::TextSearchDictionary(d) => d.owner,
         Descriptor::TextSearchConfiguration(d) => d.owner,
         Descriptor::EventTrigger(d) => d.owner,
+        Descriptor::Subscription(d) => d.owner,
         Descriptor::Foreign(d) => d.owner,
         Descriptor::Operator(d) => d.owner,
         Descriptor::OperatorFamily(d) => d.owner,
@@ -384,6 +390,7 @@ async fn one(object: Object, cx: &mut ExecContext<'_>) -> Result<()> {
                     change::remove(cx, &found).await?;
                     super::operator::unlink(oid, cx).await
                 }
+                Descriptor::Subscription(it) => Box::pin(super::subscription::remove(it, cx)).await,
                 Descriptor::Saga(dropped) => {
                     change::remove(cx, &found).await?;
                     Box::pin(saga::retire(dropped, cx)).await

@@ -27,6 +27,8 @@ pub(super) fn lasting(catalog: &CatalogSnapshot) -> Vec<&Descriptor> {
     let all = catalog.objects().map(|object| &**object);
     let mut objects: Vec<_> =
         all.filter(|object| object.database() == catalog.database && !is_passing(object)).collect();
+    // A copy of a subscription would take the changes of the original's slot.
+    objects.retain(|object| !matches!(object, Descriptor::Subscription(_)));
     objects.sort_unstable_by_key(|object| object.oid());
     objects
 }

@@ -96,6 +96,7 @@ fn owner_without_acl(object: &Descriptor) -> Option<Oid> {
         Descriptor::OperatorFamily(it) => Some(it.owner),
         Descriptor::Extension(it) if it.external.is_some() => Some(it.owner),
         Descriptor::EventTrigger(it) => Some(it.owner),
+        Descriptor::Subscription(it) => Some(it.owner),
         _ => None,
     }
 }
@@ -155,6 +156,9 @@ pub(super) async fn reassign(names: &[RoleName], to: &RoleName, cx: &mut ExecCon
         if let Descriptor::Foreign(foreign) = &object {
             super::foreign_data::check_owner(foreign, new, cx)?;
         }
+        if let Descriptor::Subscription(subscription) = &object {
+            super::subscription::check_owner(subscription, cx)?;
+        }
         if let Descriptor::EventTrigger(trigger) = &object {
             super::event_trigger::require_superuser(trigger, cx)?;
         }
@@ -171,8 +175,10 @@ pub(super) async fn drop_owned(names: &[RoleName], cascade: bool, cx: &mut ExecC
     let owners = owners(names, cx, "drop")?;
     let all = all(cx.txn.catalog().snapshot());
     let is_owned = |object: &&Arc<Descriptor>| {
-        !matches!(***object, Descriptor::Database(_) | Descriptor::Tablespace(_))
-            && is_owned_by(object, &owners)
+        !matches!(
+            ***object,
+            Descriptor::Database(_) | Descriptor::Tablespace(_) | Descriptor::Subscription(_)
+        ) && is_owned_by(object, &owners)
     };
     let owned: Vec<_> =
         all.iter().filter(is_owned).map(|object| dependency::Object::Whole(object.oid())).collect();

@@ -162,6 +162,9 @@ async fn read_by_us(definition: &DdlStatement, cx: &mut ExecContext<'_>) -> Resu
         DdlStatement::CreateEventTrigger(create) => {
             event_trigger::create(create, cx).await.map(|()| "CREATE EVENT TRIGGER")?
         }
+        DdlStatement::CreateSubscription(create) => {
+            Box::pin(super::subscription::create(create, cx)).await.map(|()| "CREATE SUBSCRIPTION")?
+        }
         DdlStatement::CreateTextSearch(create) => text_search::create(create, cx).await?,
         DdlStatement::DropAbsent(drop) => return absent::drop(drop, cx),
         DdlStatement::CreateExtension(create) => {
@@ -267,6 +270,7 @@ async fn alter_object(
             Box::pin(foreign_data::alter(kind, name, first?, cx)).await
         }
         ObjectKind::EventTrigger => event_trigger::alter(name, first?, cx).await,
+        ObjectKind::Subscription => Box::pin(super::subscription::alter(name, first?, cx)).await,
         ObjectKind::TextSearchConfiguration | ObjectKind::TextSearchDictionary => {
             text_search::alter(kind, name, first?, cx).await
         }

@@ -32,6 +32,26 @@ pub(super) async fn tables(truncate: &Truncate, cx: &mut ExecContext<'_>) -> Res
     }
     let cascade = matches!(truncate.cascade, Some(CascadeOption::Cascade));
     add_referencing(&mut all, cascade, cx)?;
+    empty_all(&all, truncate.identity.as_ref(), cascade, cx).await.map(|()| "TRUNCATE TABLE")
+}
+
+/// Truncates a table with its partitions although foreign keys refer to it, for a subscription that copies it again.
+pub async fn ignoring_references(table: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
+    let (mut all, table) = (Emptied::default(), index::current(cx, table)?);
+    reject_table(cx, &table, false)?;
+    all.add(table.oid);
+    if table.partitioned.is_some() {
+        cx.txn.catalog().snapshot().partition_tree(table.oid).iter().for_each(|part| all.add(part.oid));
+    }
+    empty_all(&all, None, false, cx).await
+}
+
+async fn empty_all(
+    all: &Emptied,
+    identity: Option<&TruncateIdentityOption>,
+    cascade: bool,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
     for table in &all.in_order {
         let table = index::current(cx, *table)?;
         change::reject_waiting(cx, &table, "TRUNCATE")?;
@@ -40,7 +60,7 @@ pub(super) async fn tables(truncate: &Truncate, cx: &mut ExecContext<'_>) -> Res
     for table in &all.in_order {
         trigger::truncated(*table, TriggerTiming::Before, cx).await?;
     }
-    let restart_identity = matches!(truncate.identity, Some(TruncateIdentityOption::Restart));
+    let restart_identity = matches!(identity, Some(TruncateIdentityOption::Restart));
     crate::capture::log_truncate(cx, &all.in_order, cascade, restart_identity)?;
     for table in &all.in_order {
         empty(cx, *table).await?;
@@ -51,7 +71,7 @@ pub(super) async fn tables(truncate: &Truncate, cx: &mut ExecContext<'_>) -> Res
     for table in &all.in_order {
         trigger::truncated(*table, TriggerTiming::After, cx).await?;
     }
-    Ok("TRUNCATE TABLE")
+    Ok(())
 }
 
 /// The tables of one TRUNCATE, each once.

@@ -59,6 +59,9 @@ impl CatalogSource<'_> {
         }
         let table = virtual_table_by_oid(relation)
             .ok_or_else(|| SqlError::internal(format!("no catalog table with OID {relation}")))?;
+        if let Some(rows) = super::subscription::rows(self, table).await? {
+            return Ok(Arc::new(CatalogRows::new(rows, &table.row_columns)));
+        }
         let of_large_objects = large_object::rows(self, relation, keys).await?;
         let mut states = SequenceStates::default();
         if table.shows_sequences() {

@@ -15,11 +15,10 @@ pub struct AbsentKind {
     pub catalog: Option<&'static str>,
 }
 
-const KINDS: [AbsentKind; 8] = [
+const KINDS: &[AbsentKind] = &[
     kind(&["access", "method"], "access method", Some("pg_am")),
     kind(&["conversion"], "conversion", Some("pg_conversion")),
     kind(&["language"], "language", Some("pg_language")),
-    kind(&["subscription"], "subscription", None),
     kind(&["text", "search", "parser"], "text search parser", Some("pg_ts_parser")),
     kind(&["text", "search", "template"], "text search template", Some("pg_ts_template")),
     kind(&["transform"], "transform for language", None),

@@ -104,6 +104,7 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
                 )?
             }
             ObjectKind::EventTrigger => vec![super::event_trigger::action(c)?],
+            ObjectKind::Subscription => vec![AlterAction::Subscription(super::subscription::change(c)?)],
             ObjectKind::TextSearchConfiguration => vec![super::text_search::configuration_action(c)?],
             ObjectKind::TextSearchDictionary => vec![super::text_search::dictionary_action(c)?],
             ObjectKind::Collation => {

@@ -80,6 +80,8 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         Some(extension(c)?)
     } else if c.take(&["event", "trigger"]) {
         Some(super::event_trigger::create(c)?)
+    } else if !or_replace && c.take(&["subscription"]) {
+        Some(super::subscription::create(c)?)
     } else if c.take(&["rule"]) {
         Some(super::rule::create(c, or_replace)?)
     } else if c.take(&["publication"]) {

@@ -15,7 +15,7 @@ pub struct CreateAggregate {
     pub parameters: Parameters,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Parameters(Vec<Parameter>);
 
 #[derive(Clone, Debug)]

@@ -9,6 +9,7 @@ use crate::privilege::disclosure::{REDACTED, Source};
 use crate::shared::WaitEvent;
 use crate::shared::activity::{Activity, Peer};
 use crate::shared::admission::PoolStats;
+use crate::syntax::secrets::{has_connection_string, shown_text};
 use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result};
 
@@ -37,6 +38,10 @@ pub(super) fn prepared_statements(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 pub(super) fn cursors(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let own = cx.session.sessions.activity_of(cx.session.pid);
     Ok(cx.session.objects.cursor_rows(own.map(|own| (own.query, cx.session.statement_start))))
+}
+
+fn query(text: &str) -> Datum {
+    if has_connection_string(text) { name(shown_text(text)) } else { name(text) }
 }
 
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
@@ -75,7 +80,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             a.xid.map_or(Datum::Null, |xid| Datum::Oid(Oid(xid as u32))),
             Datum::Null,
             hidden(if a.query_id == 0 { Datum::Null } else { Datum::Int8(a.query_id) }),
-            if seen { name(&a.query) } else { name(REDACTED) },
+            if seen { query(&a.query) } else { name(REDACTED) },
             hidden(name("client backend")),
         ]
     };

@@ -118,6 +118,7 @@ fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String
         Descriptor::Operator(o) => add(PG_OPERATOR, o.oid, 0, &o.comment),
         Descriptor::Foreign(it) => add(super::foreign_data::catalog_of(it), it.oid, 0, &it.comment),
         Descriptor::EventTrigger(t) => add(PG_EVENT_TRIGGER, t.oid, 0, &t.comment),
+        Descriptor::Subscription(t) => add(crate::catalog::PG_SUBSCRIPTION, t.oid, 0, &t.comment),
         Descriptor::TextSearchConfiguration(it) => add(PG_TS_CONFIG, it.oid, 0, &it.comment),
         Descriptor::TextSearchDictionary(it) => add(PG_TS_DICT, it.oid, 0, &it.comment),
         Descriptor::Function(f) => add(PG_PROC, f.oid, 0, &f.comment),

@@ -452,6 +452,7 @@ pub(super) fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
         Descriptor::TextSearchDictionary(_) => PG_TS_DICT,
         Descriptor::Foreign(it) => super::foreign_data::catalog_of(it),
         Descriptor::EventTrigger(_) => PG_EVENT_TRIGGER,
+        Descriptor::Subscription(_) => crate::catalog::PG_SUBSCRIPTION,
         Descriptor::Operator(_) => PG_OPERATOR,
         Descriptor::OperatorFamily(it) => super::operator_family::catalog_of(it),
         Descriptor::Publication(_) => PG_PUBLICATION,

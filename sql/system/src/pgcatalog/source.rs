@@ -177,8 +177,11 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_stats", VirtualSource::Computed(column_statistics::view)),
     ("pg_stats_ext", VirtualSource::Shared(group_statistics::view)),
     ("pg_stats_ext_exprs", VirtualSource::Empty),
+    // The rows of these, `pg_stat_subscription…` and `pg_replication_origin…` are read from the store (`subscription::rows`).
     ("pg_subscription", VirtualSource::Empty),
+    ("pg_subscription_progress", VirtualSource::Empty),
     ("pg_subscription_rel", VirtualSource::Empty),
+    ("pg_subscription_tables", VirtualSource::Empty),
     ("pg_tables", VirtualSource::Computed(views::tables)),
     ("pg_tablespace", VirtualSource::Computed(database::tablespaces)),
     ("pg_timezone_abbrevs", VirtualSource::Computed(settings::time_zone_abbreviations)),

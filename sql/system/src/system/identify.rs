@@ -133,6 +133,10 @@ fn whole(names: &Names<'_>, class: Oid, object: Oid, column: i32) -> Option<Iden
             let it = names.catalog.foreign(object)?;
             new(it.word(), None, Some(&it.name), &quote_identifier(&it.name))
         }
+        crate::catalog::PG_SUBSCRIPTION => {
+            let name = names.catalog.subscription(object)?.name.as_str();
+            new("subscription", None, Some(name), &quote_identifier(name))
+        }
         PG_EVENT_TRIGGER => {
             let name = names.catalog.get(object)?.name();
             new("event trigger", None, Some(name), &quote_identifier(name))

@@ -165,6 +165,7 @@ pub(super) fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) ->
             catalog.foreign(object).and_then(|it| named(it.word(), &it.name))
         }
         PG_EVENT_TRIGGER => named("event trigger", catalog.get(object)?.name()),
+        crate::catalog::PG_SUBSCRIPTION => named("subscription", &catalog.subscription(object)?.name),
         PG_STATISTIC_EXT => match statistics_name(catalog, object)? {
             (schema, name) if names.path().contains(&schema) => named("statistics object", name),
             (schema, name) => named("statistics object", &format!("{}.{name}", names.schema(schema)?)),

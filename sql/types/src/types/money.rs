@@ -48,7 +48,7 @@ pub fn lsn_number(value: &Datum) -> u64 {
     }
 }
 
-fn lsn_in(text: &str) -> Result<u64> {
+pub fn lsn_in(text: &str) -> Result<u64> {
     let part = |word: &str| {
         let digits = (1..=8).contains(&word.len()) && word.bytes().all(|b| b.is_ascii_hexdigit());
         u64::from_str_radix(word, 16).ok().filter(|_| digits)

@@ -18,6 +18,8 @@ pub fn is_secret(table: &VirtualTable) -> bool {
                 | "pg_statistic_ext_data"
                 | "pg_user_mapping"
                 | "pg_subscription"
+                | "pg_subscription_progress"
+                | "pg_subscription_tables"
                 | "pg_hba_file_rules"
                 | "pg_ident_file_mappings"
                 | "pg_file_settings"

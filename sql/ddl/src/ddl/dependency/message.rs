@@ -48,6 +48,7 @@ pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
             }
             Some(Descriptor::Foreign(it)) => format!("{} {}", it.word(), it.name),
             Some(Descriptor::EventTrigger(trigger)) => format!("event trigger {}", trigger.name),
+            Some(Descriptor::Subscription(it)) => format!("subscription {}", it.name),
             Some(Descriptor::TextSearchConfiguration(_)) => {
                 format!(
                     "text search configuration {}",
@@ -153,6 +154,7 @@ pub(in crate::ddl) fn kind_word(descriptor: &Descriptor) -> &'static str {
         Descriptor::TextSearchDictionary(_) => "text search dictionary",
         Descriptor::Foreign(it) => it.kind().word(),
         Descriptor::EventTrigger(_) => "event trigger",
+        Descriptor::Subscription(_) => "subscription",
         Descriptor::Operator(_) => "operator",
         Descriptor::OperatorFamily(it) => it.kind().word(),
         Descriptor::Rule(_) => "rule",

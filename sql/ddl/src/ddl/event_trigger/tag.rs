@@ -84,6 +84,7 @@ fn of_definition(definition: &DdlStatement, text: &str) -> Option<String> {
         S::CreateSequence { .. } => "CREATE SEQUENCE",
         S::CreateEnum { .. } | S::CreateComposite { .. } | S::CreateRange { .. } => "CREATE TYPE",
         S::CreateDomain(_) => "CREATE DOMAIN",
+        S::CreateSubscription(_) => "CREATE SUBSCRIPTION",
         S::CreateAggregate(_) => "CREATE AGGREGATE",
         S::CreateCollation { .. } => "CREATE COLLATION",
         S::Comment {

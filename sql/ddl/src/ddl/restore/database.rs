@@ -65,6 +65,10 @@ pub(super) async fn restore(source: &RestoreSource, name: &str, cx: &mut ExecCon
     add_large_objects(source, database, &mut roles, cx).await?;
     source.unfinished.iter().for_each(|(_, notice)| cx.notice(notice.clone()));
     roles.report(cx);
+    for subscription in then.subscriptions() {
+        let message = format!("subscription \"{}\" is left out", subscription.name);
+        cx.warning(SqlError::new(SqlState::WARNING, message));
+    }
     if sagas.is_some() {
         cx.warning(about_sagas(name, keeps_sagas));
     }

@@ -100,6 +100,7 @@ impl Visitor<'_> {
             }
             Descriptor::Foreign(it) => self.all(it.wrapper.iter_mut().chain([&mut it.oid])),
             Descriptor::EventTrigger(it) => self.all([&mut it.oid, &mut it.function]),
+            Descriptor::Subscription(it) => self.all([&mut it.oid]),
             Descriptor::TextSearchConfiguration(it) => {
                 self.all([&mut it.oid, &mut it.schema]);
                 self.all(it.mappings.iter_mut().flat_map(|(_, dictionaries)| dictionaries));

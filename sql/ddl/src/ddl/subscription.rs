@@ -1,0 +1,188 @@
+//! CREATE, ALTER and DROP SUBSCRIPTION. `options` reads their parameters, and `tables` follows the publisher's list.
+//!
+//! A slot is created or dropped last, because a rollback cannot undo that.
+
+mod options;
+mod tables;
+
+use super::names::{display, fold};
+use super::{change, role};
+use crate::access::ExecContext;
+use crate::access::subscription::progress::{self, Progress};
+use crate::access::subscription::{Publisher, workers};
+use crate::catalog::{Descriptor, SubscriptionDescriptor};
+use crate::node::{ConnectionMode, SqlNode};
+use crate::privilege::member::is_superuser;
+use crate::shared::Signal;
+use crate::syntax::ddl::{
+    AlterAction, CreateSubscription, Parameters, PublicationsChange, SubscriptionChange,
+};
+use crate::{Oid, Result, SqlError, SqlState};
+use sqlparser::ast::ObjectName;
+use txn::LockMode;
+
+fn wrong_state(message: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+}
+
+fn require_superuser(action: &str, cx: &ExecContext<'_>) -> Result<()> {
+    if cx.info.superuser {
+        return Ok(());
+    }
+    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("must be superuser to {action}")))
+}
+
+pub(super) async fn create(create: &CreateSubscription, cx: &mut ExecContext<'_>) -> Result<()> {
+    let start = options::Start::read(&create.options)?;
+    require_superuser("create subscriptions", cx)?;
+    let mut new = SubscriptionDescriptor {
+        oid: cx.node.next_oid().await?,
+        database: cx.info.database,
+        name: create.name.clone(),
+        owner: cx.info.role,
+        revision: 0,
+        enabled: start.enabled,
+        connection: cx.node.publisher_connector()?.parse(&create.connection)?,
+        publications: vec![],
+        slot: Some(create.name.clone()),
+        options: Default::default(),
+        comment: None,
+    };
+    options::set(&mut new, &create.options)?;
+    options::change_publications(&mut new, PublicationsChange::Set, &create.publications)?;
+    cx.node.options.requirements.require(&crate::catalog::feature::SUBSCRIPTIONS)?;
+    change::create(cx, Descriptor::Subscription(new.clone())).await?;
+    progress::put(cx, new.oid, &Progress::default())?;
+    if !start.connects {
+        let message = "tables were not subscribed, you will have to run ALTER SUBSCRIPTION ... REFRESH PUBLICATION to subscribe the tables";
+        cx.warning(SqlError::new(SqlState::WARNING, message));
+        return Ok(());
+    }
+    let mut publisher = tables::refresh(&new, &create.options, cx).await?;
+    if let Some(slot) = new.slot.filter(|_| create.creates_slot()) {
+        publisher.create_slot(&slot).await?;
+        let message = format!("created replication slot \"{slot}\" on publisher");
+        cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+    }
+    Ok(())
+}
+
+pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut ExecContext<'_>) -> Result<()> {
+    let name = display(name);
+    let mut it = cx.txn.catalog().snapshot().subscription_named(&name).cloned().ok_or_else(|| {
+        SqlError::new(SqlState::UNDEFINED_OBJECT, format!("subscription \"{name}\" does not exist"))
+    })?;
+    change::require_owner(cx, "subscription", &name, it.owner)?;
+    // A member of the owner's role could otherwise make the server connect anywhere, and write any table.
+    require_superuser("alter subscriptions", cx)?;
+    let mut progress = progress::lock(cx, it.oid, LockMode::Update).await?;
+    match action {
+        AlterAction::Rename(to) => it.name = fold(to),
+        AlterAction::OwnerTo(owner) => {
+            it.owner = role::resolve(owner, cx)?;
+            check_owner(&it, cx)?;
+        }
+        AlterAction::Subscription(change) => apply(change, &mut it, &mut progress, cx).await?,
+        _ => {
+            return Err(SqlError::new(
+                SqlState::SYNTAX_ERROR,
+                "a subscription has neither a schema nor parts",
+            ));
+        }
+    }
+    progress.failure.take_if(|_| it.enabled);
+    it.revision += 1;
+    progress::put(cx, it.oid, &progress)?;
+    change::replace(cx, Descriptor::Subscription(it)).await
+}
+
+async fn apply(
+    change: &SubscriptionChange,
+    it: &mut SubscriptionDescriptor,
+    progress: &mut Progress,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    match change {
+        SubscriptionChange::Enable if it.slot.is_none() => {
+            return Err(wrong_state("cannot enable subscription that does not have a slot name"));
+        }
+        SubscriptionChange::Enable => it.enabled = true,
+        SubscriptionChange::Disable => it.enabled = false,
+        SubscriptionChange::Connection(text) => it.connection = cx.node.publisher_connector()?.parse(text)?,
+        SubscriptionChange::Set(given) => {
+            options::require_known(given, options::LASTING)?;
+            options::set(it, given)?;
+        }
+        SubscriptionChange::Skip(given) => progress.skip = options::skip(given, progress.applied)?,
+        SubscriptionChange::Refresh(given) => {
+            options::require_known(given, &["copy_data"])?;
+            refresh(change, it, given, cx).await?;
+        }
+        SubscriptionChange::Publications(how, names, given) => {
+            options::require_known(given, &["copy_data", "refresh"])?;
+            given.flag("refresh").and(given.flag("copy_data"))?;
+            options::change_publications(it, *how, names)?;
+            refresh(change, it, given, cx).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn refresh(
+    change: &SubscriptionChange,
+    it: &SubscriptionDescriptor,
+    given: &Parameters,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    match change.refreshing_command() {
+        None => Ok(()),
+        Some(_) if it.enabled => tables::refresh(it, given, cx).await.map(drop),
+        Some(command) => Err(wrong_state(format!("{command} is not allowed for disabled subscriptions"))),
+    }
+}
+
+pub(super) fn check_owner(it: &SubscriptionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
+    if is_superuser(cx.txn.catalog().snapshot(), it.owner) {
+        return Ok(());
+    }
+    let message = format!("permission denied to change owner of subscription \"{}\"", it.name);
+    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
+        .with_hint("The owner of a subscription must be a superuser."))
+}
+
+pub(super) async fn remove(it: &SubscriptionDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
+    if it.slot.is_some() && cx.depth > 0 {
+        let message = "DROP SUBSCRIPTION cannot be executed from a function";
+        return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+    }
+    progress::lock(cx, it.oid, LockMode::Update).await?;
+    progress::remove(cx, it.oid).await?;
+    change::remove(cx, &Descriptor::Subscription(it.clone())).await?;
+    let Some(slot) = &it.slot else { return Ok(()) };
+    let hint = "Use ALTER SUBSCRIPTION ... DISABLE to disable the subscription, and then use \
+        ALTER SUBSCRIPTION ... SET (slot_name = NONE) to disassociate it from the slot.";
+    drop_slot(it, slot, cx).await.map_err(|error| error.with_hint(hint))
+}
+
+async fn drop_slot(it: &SubscriptionDescriptor, slot: &str, cx: &mut ExecContext<'_>) -> Result<()> {
+    let mut publisher = Publisher::connect(cx.node, it, ConnectionMode::Replication).await?;
+    // The next worker waits for our lock before it connects.
+    for (pid, _) in workers::running(&cx.info.sessions, it.oid)? {
+        cx.info.sessions.signal(pid, Signal::Terminate)?;
+    }
+    publisher.drop_slot(slot).await?;
+    let message = format!("dropped replication slot \"{slot}\" on publisher");
+    cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+    Ok(())
+}
+
+/// Fails with 55006 if a database has subscriptions, whose slots DROP DATABASE would leave behind.
+pub fn reject_in(database: Oid, name: &str, node: &SqlNode) -> Result<()> {
+    let detail = match node.catalog.snapshot(database).map_or(0, |catalog| catalog.subscriptions().count()) {
+        0 => return Ok(()),
+        1 => "There is 1 subscription.".to_owned(),
+        count => format!("There are {count} subscriptions."),
+    };
+    let message = format!("database \"{name}\" is being used by logical replication subscription");
+    Err(SqlError::new(SqlState::OBJECT_IN_USE, message).with_detail(detail))
+}
