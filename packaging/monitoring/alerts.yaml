@@ -82,6 +82,22 @@ groups:
         annotations:
           summary: "Node {{ $labels.node }} of {{ or $labels.phantomdb_cluster $labels.job }} has not caught up in all its ranges."
           action: "Check its disk and its network. Do not restart other nodes until it has caught up."
+      - alert: PhantomDBSlotLags
+        expr: "phantomdb_slot_retained_bytes / ignoring (slot) group_left phantomdb_slot_limit_bytes > 0.5"
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The replication slot {{ $labels.slot }} retains {{ $value | humanizePercentage }} of its limit."
+          action: "Restart its consumer, raise max_slot_wal_keep_size, or drop the slot."
+      - alert: PhantomDBSlotLost
+        expr: "phantomdb_slot_lost == 1"
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The replication slot {{ $labels.slot }} is lost, so its consumer gets no more changes."
+          action: "Drop the slot, create a new one, and copy the tables again."
       - alert: PhantomDBDiskAlmostFull
         expr: "phantomdb_disk_free_bytes / phantomdb_disk_total_bytes < 0.1"
         for: 5m

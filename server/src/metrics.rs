@@ -6,6 +6,7 @@
 mod backups;
 mod page;
 mod pools;
+mod slots;
 mod spread;
 
 use crate::pgwire::Shared;
@@ -29,6 +30,7 @@ pub(crate) fn page(shared: &Shared) -> String {
         connections(&mut page, &shared.role, &leading);
         garbage(&mut page, &leading);
         sagas(&mut page, &leading);
+        slots::write(&mut page, &leading.sql);
         schedules(&mut page, &leading);
         followers(&mut page, node);
     }

@@ -5,7 +5,7 @@
 //! startup packet, `login` has `admit` find the rule and `auth` ask for the password (`scram`, `mock`, `md5`),
 //! `connection` runs the session loop with the messages of the
 //! protocols (`simple`, `extended`, `call` for single functions; `run` gets the rows of a portal for
-//! `sql::session::retry`, `copy` has the rows of COPY), and waits for the next one in `idle`.
+//! `sql::session::retry`, `copy` has the rows of COPY, `replication` change streams), and waits for the next one in `idle`.
 //! Bytes come in through `input` (framing, limits), `charset`
 //! (the client's encoding) and `decode` (checked reading of a message), and go out through `encode` into one buffer that is sent before anything is waited for, or above
 //! 64 KiB; `row` is the sink of result rows, `socket` and `keepalive` the connection itself, `local` the Unix socket,
@@ -38,6 +38,7 @@ pub(crate) mod login;
 pub(crate) mod md5;
 mod mock;
 pub(crate) mod pipe;
+mod replication;
 mod row;
 mod run;
 mod scram;

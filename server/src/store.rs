@@ -78,6 +78,10 @@ impl Store {
         Ok(files)
     }
 
+    pub(crate) fn disk_space(&self) -> Option<storage::vfs::DiskSpace> {
+        storage::vfs::DiskSpace::at(&self.dir).ok()
+    }
+
     /// Rejects what a newer version wrote, and what is no data directory.
     pub(crate) fn open(dir: &Path) -> Result<Store, String> {
         if read(&dir.join(RESTORING))?.is_some() {

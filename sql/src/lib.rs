@@ -15,6 +15,7 @@
 //! | `copy` | COPY |
 //! | `follower` | queries that run on another node |
 //! | `dispatch` | hands a plan to its executor |
+//! | `replication` | replication slots and their change streams |
 //! | `commit_mark` | the outcome of a commit whose response was lost |
 //! | `saga` | saga definitions and logs; the state machine is the crate `sql-saga` |
 //! | `plpgsql` | PL/pgSQL bodies that run statements |
@@ -33,6 +34,7 @@ pub mod explain;
 pub mod follower;
 pub mod history;
 mod plpgsql;
+pub mod replication;
 pub mod saga;
 pub mod saga_runner;
 pub mod session;

@@ -21,6 +21,7 @@
 //! - `logged`: which statements go to the log; `watch`: long transactions and long waits for locks. `counters`: what is counted.
 //!   `capture`: executions that are recorded whole.
 //! - `utility`: statements that the session executes itself, with `databases` and `as_of` (older snapshots).
+//! - `walsender`: the commands of a replication connection.
 
 mod admission;
 mod alone;
@@ -52,6 +53,7 @@ pub mod statements;
 mod tables;
 pub mod transaction;
 mod utility;
+mod walsender;
 mod watch;
 
 pub use lifecycle::{Session, SessionStart, Step};
@@ -59,4 +61,5 @@ pub use portals::{Formats, Portal};
 pub use serialize::SerializedSession;
 pub use statements::Prepared;
 pub use transaction::SessionTxn;
+pub use walsender::Reply;
 pub use watch::Watcher;

@@ -8,7 +8,7 @@ mod upgrades;
 use crate::batch;
 use crate::node::{SqlNode, SqlOptions};
 use crate::resources::Engine;
-use crate::{Result, analyze, commit_mark, jobs};
+use crate::{Result, analyze, commit_mark, jobs, replication};
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use txn::TxnDb;
@@ -20,6 +20,7 @@ pub fn start(db: Arc<TxnDb>, options: SqlOptions) -> BoxFuture<'static, Result<A
         let node = SqlNode::load(db, options, engine).await?;
         migration::run(&node).await;
         upgrades::run(&node).await;
+        replication::retention::start(&node).await?;
         jobs::start(&node);
         batch::columnar::start(&node)?;
         analyze::automatic::start(&node);

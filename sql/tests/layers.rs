@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 const LAYERS: &str =
     "txn_error memo cancel catalog ir privilege settings statistics shared info log bind pgcatalog system
     expr table plan resources node remote access capture analyze batch row query write exec jobs ddl advice history
-    explain plpgsql saga commit_mark dispatch follower copy session subscriber saga_runner distributed start";
+    explain plpgsql saga commit_mark replication dispatch follower copy session subscriber saga_runner distributed start";
 
 fn layer(module: &Path) -> Option<usize> {
     LAYERS.split_whitespace().position(|layer| module.starts_with(layer))

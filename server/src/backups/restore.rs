@@ -15,6 +15,7 @@ use cluster::{Env, NodeOptions, SystemEnv};
 use jiff::civil::DateTime;
 use jiff::{Timestamp, tz::TimeZone};
 use sql::catalog::feature::OUT_OF_LINE_VALUES;
+use sql::shared::restore_id;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -156,6 +157,7 @@ fn load(
         snapshot
             .load(work, &db)
             .and_then(|entries| restore.record_origin(&db).map(|()| entries))
+            .and_then(|entries| Ok(restore_id::renew(&db, snapshot.ts()).map(|()| entries)?))
             .and_then(|entries| disable_subscriptions(&db).map(|()| entries))
     };
     let closed = node.shutdown().map_err(of_node);

@@ -19,8 +19,9 @@ pub(super) fn one(pair: &str) -> Result<(String, String), ConfigError> {
     if find(name).is_some_and(|id| id.definition().is_of_one_session()) {
         return wrong(format!("set: \"{name}\" cannot be set for all sessions"));
     }
-    let is_of_server =
-        find(name).map(|id| id.definition()).is_some_and(|it| it.context == Context::Sighup && it.acts());
+    let is_of_server = find(name)
+        .map(|id| id.definition())
+        .is_some_and(|it| matches!(it.context, Context::Sighup | Context::Postmaster) && it.acts());
     let source =
         if is_of_server { SettingSource::Server } else { SettingSource::Startup { superuser: true } };
     match Settings::preview(name, value, source) {

@@ -382,6 +382,7 @@ impl Connection {
             return Some(Left::Message);
         }
         let done = match frame.kind {
+            kind::QUERY if self.session.is_walsender() => return Some(Left::Message),
             kind::QUERY => return self.query_now(frame),
             kind::PARSE => self.parse_now(frame),
             kind::BIND => self.bind_now(frame),
@@ -440,7 +441,7 @@ impl Connection {
         }
     }
 
-    fn end_time(&mut self) {
+    pub(super) fn end_time(&mut self) {
         if self.deadline.take().is_some() {
             self.session.handle().cancel.set_deadline(None);
         }

@@ -57,6 +57,9 @@ impl Connection {
 
     pub(super) async fn query(&mut self, frame: &Frame) -> io::Result<()> {
         self.session.begin_command();
+        if self.session.is_walsender() && Box::pin(self.replication_query(frame)).await? {
+            return Ok(());
+        }
         let statements = match decode::text(self.input.body(frame)) {
             Ok(text) => self.session.batch(text).map_err(|error| (error, Some(text.into()))),
             Err(error) => Err(bare(error)),

@@ -158,7 +158,8 @@ fn parse(version: u32, body: &[u8]) -> Result<Startup, SqlError> {
             "database" => startup.database = value.to_owned(),
             "options" => startup.settings.splice(0..0, options(value)?).for_each(drop),
             "replication" if matches!(value, "false" | "off" | "no" | "0") => {}
-            "replication" => return Err(SqlError::not_built("the replication protocol")),
+            // `database` reaches the session among the settings.
+            "replication" if value != "database" => return Err(SqlError::not_built("physical replication")),
             _ if name.starts_with("_pq_.") => unknown.push(name.to_owned()),
             _ => startup.settings.push((name.to_owned(), value.to_owned())),
         }

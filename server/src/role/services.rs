@@ -83,7 +83,7 @@ impl Services {
         mock_secret: [u8; 32],
         meta_leader: MetaLeader,
     ) -> Arc<Services> {
-        sql.system_identifier.get_or_init(|| system_identifier(&mock_secret));
+        sql.system_identifier.get_or_init(|| system_identifier(&mock_secret) ^ sql.restore_id);
         sql.publishers.get_or_init(|| Box::new(crate::sql_client::Publishers::new(sql.options.limit_bytes)));
         Arc::new(Services {
             node: role.node.cluster.id(),

@@ -145,6 +145,10 @@ impl Cluster for View {
         self.store.log_files()
     }
 
+    fn disk_space(&self) -> Option<storage::vfs::DiskSpace> {
+        self.store.disk_space()
+    }
+
     fn node_id(&self) -> Option<u64> {
         Some(self.cluster.id().0)
     }

@@ -106,6 +106,22 @@ const ALERTS: &[Alert] = &[
         action: "Check its disk and its network. Do not restart other nodes until it has caught up.",
     },
     Alert {
+        name: "SlotLags",
+        severity: WARNING,
+        when: "phantomdb_slot_retained_bytes / ignoring (slot) group_left phantomdb_slot_limit_bytes > 0.5",
+        lasts: "5m",
+        summary: "The replication slot {{ $labels.slot }} retains {{ $value | humanizePercentage }} of its limit.",
+        action: "Restart its consumer, raise max_slot_wal_keep_size, or drop the slot.",
+    },
+    Alert {
+        name: "SlotLost",
+        severity: CRITICAL,
+        when: "phantomdb_slot_lost == 1",
+        lasts: "1m",
+        summary: "The replication slot {{ $labels.slot }} is lost, so its consumer gets no more changes.",
+        action: "Drop the slot, create a new one, and copy the tables again.",
+    },
+    Alert {
         name: "DiskAlmostFull",
         severity: CRITICAL,
         when: "phantomdb_disk_free_bytes / phantomdb_disk_total_bytes < 0.1",

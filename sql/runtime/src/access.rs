@@ -12,6 +12,7 @@
 //! - `inner`: statements inside statements, run by the `runner`; `variables`: what goes into a function's body and comes
 //!   out; `security_context`: work with an owner's privileges.
 //! - `subscription`: the progress of subscriptions, and the commands that they send to a publisher.
+//! - `slot_views`: the views of replication slots.
 //! - `freshness`: snapshots that see the commits of other nodes. `sequence_batches`: many `nextval` on a gateway.
 
 mod candidates;
@@ -40,6 +41,7 @@ mod security_context;
 pub mod sequence;
 mod sequence_batches;
 mod sink;
+mod slot_views;
 pub mod subscription;
 mod transaction;
 pub mod variables;

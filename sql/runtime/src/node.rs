@@ -4,7 +4,7 @@
 //! - `collector`: garbage collection. `balance`: memory between store and queries. `split`: where ranges split.
 //! - `sagas`: signals and counts of sagas. `plans`: the statements that sessions share. `session_memory`: what sessions hold.
 //! - `followers`: streams to the nodes that run queries for this one. `columnar`: copies that want work.
-//! - `placement`: the policies of key spans. `publisher`: connections to the servers that subscriptions follow.
+//! - `placement`: the policies of key spans. `slots`: the rows of replication slots. `publisher`: connections to the servers that subscriptions follow.
 
 mod balance;
 mod bootstrap;
@@ -16,6 +16,7 @@ mod plans;
 mod publisher;
 mod sagas;
 mod session_memory;
+pub mod slots;
 mod split;
 mod temporary;
 
@@ -42,7 +43,7 @@ use crate::shared::peers::{MetaLeader, SessionJobs};
 use crate::shared::pending_rows::PendingRows;
 use crate::shared::{
     Cluster, ExportedSnapshots, Jobs, NodeView, Peers, PreparedTransactions, SequenceState, Sequences,
-    StatsCounters, SystemSettings, Xids,
+    StatsCounters, SystemSettings, Xids, restore_id,
 };
 use crate::statistics::{StatisticsStore, TableId, TableStatistics};
 use crate::table::duplicate_key;
@@ -83,6 +84,9 @@ pub struct SqlNode {
     row_ids: Counter,
     /// The server sets it before it accepts clients. It is the same on all nodes.
     pub system_identifier: std::sync::OnceLock<i64>,
+    /// See `shared::restore_id`.
+    pub restore_id: i64,
+    pub slot_usage: parking_lot::Mutex<Vec<slots::SlotUsage>>,
     pub sequences: Sequences,
     pub prepared: Arc<PreparedTransactions>,
     pub options: SqlOptions,
@@ -133,6 +137,7 @@ impl SqlNode {
             jobs: Arc::new(Jobs::load(&db).await?),
             system: Arc::new(SystemSettings::load(&db).await?),
             xids: Xids::start(&db).await?,
+            restore_id: restore_id::read(&db.view(db.snapshot_ts())).await?,
             ..SqlNode::empty(&db, options, engine)
         });
         node.drop_leftovers().await?;
@@ -159,6 +164,7 @@ impl SqlNode {
             sequences: Sequences::of_gateway(meta_leader.clone()),
             xids: Xids::of_gateway(db, meta_leader.clone()).await?,
             peers: Peers::of_gateway(meta_leader),
+            restore_id: restore_id::read(&view).await?,
             ..SqlNode::empty(db, options, engine)
         });
         balance::start(&node);
@@ -183,6 +189,8 @@ impl SqlNode {
             oids: Counter::new("oid", u64::from(Oid::FIRST_USER.0)),
             row_ids: Counter::new("row", 1),
             system_identifier: Default::default(),
+            restore_id: 0,
+            slot_usage: Default::default(),
             sequences: Sequences::default(),
             prepared: Arc::default(),
             columnar: ColumnarWork::default(),

@@ -9,10 +9,12 @@ use crate::functions::set::Rows as Values;
 use crate::plan::{CallPlan, Plan};
 use crate::privilege::need::require_sequence;
 use crate::registry::Registry;
-use crate::resources::StoreReader;
+use crate::resources::{RowStore, StoreReader};
 use crate::types::Datum;
 use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState, advice, commit_mark, functions, jobs, plpgsql, saga};
+use crate::{
+    Oid, Result, SqlError, SqlState, advice, commit_mark, functions, jobs, plpgsql, replication, saga,
+};
 
 pub(super) async fn run(
     plan: &Plan,
@@ -76,6 +78,9 @@ pub(crate) async fn call_function(
     if function.administers_cluster() {
         return Box::pin(super::admin::call(function, &args, cx)).await.map(one);
     }
+    if function.uses_slots() {
+        return replication::functions::call(function, &args, cx).await.map(stored);
+    }
     if function.considers_indexes() {
         return advice::call(function, &args, cx).map(all);
     }
@@ -116,11 +121,7 @@ pub(crate) async fn call_function(
     cx.txn.may_end = may_end;
     match returned? {
         Returned::Value(value) => Ok(one(value)),
-        Returned::Set(values) => {
-            let mut values = StoreReader::new(values);
-            let next = move || values.next_row().map(|row| row?.first().cloned()).transpose();
-            Ok(Box::new(std::iter::from_fn(next)))
-        }
+        Returned::Set(values) => Ok(stored(values)),
         Returned::Nothing => Ok(one(Datum::Null)),
         Returned::Record(_) => Err(SqlError::internal("a record instead of a value")),
     }
@@ -155,6 +156,7 @@ async fn fold_query(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
 fn check_dry_run(function: Oid, cx: &ExecContext<'_>) -> Result<()> {
     let outlasts_rollback = (function.administers_cluster() && function != Oid::PG_CLUSTER_STATUS)
         || function.controls_jobs()
+        || function.uses_slots()
         || function.splits_range()
         || function.restores_statistics()
         || function == commit_mark::RESOLVE;
@@ -168,6 +170,11 @@ fn check_dry_run(function: Oid, cx: &ExecContext<'_>) -> Result<()> {
 
 fn one(value: Datum) -> Values {
     Box::new(std::iter::once(Ok(value)))
+}
+
+fn stored(values: RowStore) -> Values {
+    let mut values = StoreReader::new(values);
+    Box::new(std::iter::from_fn(move || values.next_row().map(|row| row?.first().cloned()).transpose()))
 }
 
 fn all(values: Vec<Datum>) -> Values {

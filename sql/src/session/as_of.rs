@@ -113,7 +113,7 @@ impl Session {
         })
     }
 
-    fn catalog_at(&self, ts: Ts) -> Result<Arc<CatalogSnapshot>> {
+    pub(super) fn catalog_at(&self, ts: Ts) -> Result<Arc<CatalogSnapshot>> {
         let then = self.node.catalog.as_of(self.info.database, ts).ok_or_else(|| {
             too_old("AS OF SYSTEM TIME lies before the oldest known catalog version").with_detail(
                 "They go back to the creation of the database, or to their last change before the server's start \
@@ -127,7 +127,7 @@ impl Session {
         Ok(then.with_privileges_of(&*run::catalog(&self.node, self.info.database)?))
     }
 
-    fn read_at(&mut self, ts: Ts, catalog: Arc<CatalogSnapshot>, modes: Modes) -> Result<()> {
+    pub(super) fn read_at(&mut self, ts: Ts, catalog: Arc<CatalogSnapshot>, modes: Modes) -> Result<()> {
         if self.txn.has_queried || self.txn.handle.as_ref().is_some_and(|handle| !handle.is_unopened()) {
             let message = "the snapshot of a transaction must be set before any query";
             return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));

@@ -196,6 +196,7 @@ impl Session {
         Box::pin(async move {
             self.rollback();
             self.measure_session();
+            self.locks().temporary_slots.lock().clear();
             let database = self.info.database;
             let Some(catalog) = self.node.catalog.snapshot(database) else { return };
             if let Some(schema) = self.info.temporary_schema(&catalog) {

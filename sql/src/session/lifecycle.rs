@@ -7,6 +7,7 @@ use super::role::Roles;
 use super::run;
 use super::statements::Statements;
 use super::transaction::SessionTxn;
+use super::walsender::Walsender;
 use crate::access::TxnHandle;
 use crate::cancel::CancelReason;
 use crate::catalog::CatalogSnapshot;
@@ -79,6 +80,8 @@ pub struct Session {
     named_under: u64,
     /// Whether it had temporary objects at that publication of the catalog.
     pub(super) temporary: (u64, bool),
+    /// Only a replication connection has this.
+    pub(super) walsender: Option<Box<Walsender>>,
     memory: SessionReservation,
     /// `None` while it rests.
     working_memory: Option<SessionReservation>,
@@ -169,6 +172,7 @@ impl Session {
             statement_start: 0,
             named_under: u64::MAX,
             temporary: (u64::MAX, false),
+            walsender: None,
         }
     }
 

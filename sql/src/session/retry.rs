@@ -24,6 +24,7 @@ use crate::{Result, SqlError, SqlState, dispatch};
 use futures::future::BoxFuture;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// Retries of a transaction after serialization failures.
 const MAX_SERIALIZATION_RETRIES: usize = 10;
@@ -155,8 +156,9 @@ pub fn rewind_if_outdated(frontend: &mut impl Frontend, start: OutputPosition) -
 /// Discards the failed attempt and begins a new transaction. Returns `false` if the client must see the error.
 fn restart(frontend: &mut impl Frontend, error: &SqlError, start: OutputPosition) -> bool {
     let session = frontend.session();
-    let has_lasting_effects =
-        session.statements.prevents_retry || session.info.objects.has_changed_statements();
+    let has_lasting_effects = session.locks().has_used_slot.load(Ordering::Relaxed)
+        || session.statements.prevents_retry
+        || session.info.objects.has_changed_statements();
     if error.code() != SqlState::SERIALIZATION_FAILURE || has_lasting_effects || !rewind(frontend, start) {
         return false;
     }
@@ -201,6 +203,7 @@ impl Session {
             return None;
         }
         self.statements.prevents_retry = false;
+        self.locks().has_used_slot.store(false, Ordering::Relaxed);
         let state = PortalState::Ready { prepared: prepared.clone(), params: params.clone() };
         let (prepared, columns, formats) =
             (portal.prepared.clone(), portal.columns.clone(), portal.formats.clone());

@@ -167,6 +167,7 @@ impl Session {
                 let catalog = self.visible_catalog()?;
                 may_authorize(&catalog, self.roles.authenticated, value).map(drop)
             }
+            "replication" if value == "database" => self.become_walsender(),
             "transaction_isolation" => Err(SqlError::new(
                 SqlState::ACTIVE_SQL_TRANSACTION,
                 "SET TRANSACTION ISOLATION LEVEL must be called before any query",

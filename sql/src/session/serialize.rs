@@ -254,6 +254,8 @@ impl Session {
             || self.portals.has_named()
             || self.handle().is_listening()
             || self.locks().holds_any()
+            || self.is_walsender()
+            || !self.locks().temporary_slots.lock().is_empty()
             || self.info.random.is_seeded()
             || !self.info.objects.hypothetical_indexes.lock().is_empty()
             || self.has_temporary_objects()

@@ -8,7 +8,7 @@
 //! - `cluster`: the other nodes; `peers`: those that run sessions. `configured`: this one's configuration.
 //! - `extension_files`: the control files and scripts of external extensions.
 //! - `backups`: the backup interface; `backup_values`: conversions for its SQL values.
-//! - `system`: the settings of ALTER SYSTEM. `secret`: the login secret.
+//! - `system`: the settings of ALTER SYSTEM. `secret`: the login secret. `restore_id`: the mark of a restore.
 
 pub mod activity;
 pub mod admission;
@@ -25,6 +25,7 @@ pub mod peers;
 pub mod pending_rows;
 mod prepared;
 mod recorder;
+pub mod restore_id;
 mod secret;
 mod sequence;
 pub mod session_registry;

@@ -69,6 +69,16 @@ impl Oid {
             || self == Oid::LARGE_OBJECT_DESCRIPTION
     }
 
+    /// Whether the function with this OID returns the changes of a replication slot.
+    pub fn reads_slot(self) -> bool {
+        matches!(self.0, 3782..=3785 | 15_116)
+    }
+
+    /// Whether the function with this OID reads, drops, creates, advances or copies a replication slot.
+    pub fn uses_slots(self) -> bool {
+        self.reads_slot() || matches!(self.0, 3780 | 3786 | 3878 | 4222..=4224)
+    }
+
     /// Whether a function of that OID runs statements, and is no expression.
     pub fn runs_statements(self) -> bool {
         self >= Oid::FIRST_USER
@@ -82,6 +92,7 @@ impl Oid {
             || self.folds_query()
             || self.controls_jobs()
             || self.administers_cluster()
+            || self.uses_slots()
             || self.considers_indexes()
             || self.splits_range()
             || self.restores_statistics()

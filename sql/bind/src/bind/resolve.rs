@@ -482,7 +482,7 @@ pub(super) fn fit_arguments(
         let variadic = if row.variadic == Oid::ANY { 0 } else { extra };
         return Some(Candidate { row, args, variadic, defaulted: 0 });
     }
-    if count < declared && declared - count <= usize::from(row.defaults) && row.variadic == Oid::NONE {
+    if count < declared && declared - count <= usize::from(row.defaults) {
         let args = row.args[..count].to_vec();
         return Some(Candidate { row, args, variadic: 0, defaulted: declared - count });
     }

@@ -56,6 +56,8 @@ const SEQUENCES: u64 = 3;
 const ABANDONED: u64 = 4;
 const PREPARED: u64 = 6;
 const SYSTEM: u64 = 8;
+/// Replication slots lie under this index number of `SYSTEM`.
+const SLOTS_INDEX: u32 = 1;
 const JOBS: u64 = 16;
 const FORMAT: u8 = 1;
 
@@ -443,6 +445,18 @@ pub fn system_key(name: &str) -> Key {
     let mut key = KeyWriter::table(SYSTEM, 0);
     key.push_bytes(name.as_bytes(), ColumnOrder::KEY);
     key.finish().into()
+}
+
+/// Key of a replication slot's row.
+pub fn slot_key(name: &str) -> Key {
+    let mut key = KeyWriter::table(SYSTEM, SLOTS_INDEX);
+    key.push_bytes(name.as_bytes(), ColumnOrder::KEY);
+    key.finish().into()
+}
+
+/// The rows of all replication slots.
+pub fn slots_span() -> Span {
+    prefix_span(&table_prefix(SYSTEM, SLOTS_INDEX))
 }
 
 /// Key of a job's row.

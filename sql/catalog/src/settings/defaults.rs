@@ -80,6 +80,12 @@ impl Defaults {
         self.stored.known.get(&id).or_else(|| self.options.known.get(&id))
     }
 
+    /// Returns the value of an integer setting, in the setting's unit.
+    pub fn integer(&self, name: &'static str) -> i64 {
+        let id = find(name).expect("the registry has the setting");
+        self.known(id).map_or(id.definition().default, String::as_str).parse().expect("values are canonical")
+    }
+
     /// For a session that has begun under `old`.
     fn keeping_first_of(&self, old: &Defaults) -> Defaults {
         let mut next = self.clone();

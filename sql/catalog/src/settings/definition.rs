@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-const DEFAULTS: [(&str, &str); 16] = [
+const DEFAULTS: [(&str, &str); 18] = [
     ("archive_command", "(disabled)"),
     ("client_encoding", "UTF8"),
     ("data_checksums", "on"),
@@ -20,6 +20,7 @@ const DEFAULTS: [(&str, &str); 16] = [
     ("log_timezone", "UTC"),
     ("max_connections", "1000"),
     ("max_prepared_transactions", "1000"),
+    ("max_replication_slots", "100"),
     ("server_encoding", "UTF8"),
     ("ssl_cert_file", ""),
     ("ssl_key_file", ""),
@@ -27,6 +28,7 @@ const DEFAULTS: [(&str, &str); 16] = [
     ("TimeZone", "UTC"),
     ("timezone_abbreviations", "Default"),
     ("unix_socket_directories", ""),
+    ("wal_level", "logical"),
 ];
 
 /// PostgreSQL's settings that change what a session does here, in the order of the alphabet. Each has a reader: `Live`, or code
@@ -68,6 +70,8 @@ const ACTING: &[&str] = &[
     "log_min_error_statement",
     "log_statement",
     "max_active_transactions",
+    "max_replication_slots",
+    "max_slot_wal_keep_size",
     "role",
     "row_security",
     "search_path",
@@ -87,6 +91,7 @@ const ACTING: &[&str] = &[
     "transaction_isolation",
     "transaction_read_only",
     "transaction_timeout",
+    "wal_sender_timeout",
     "xmlbinary",
     "xmloption",
 ];

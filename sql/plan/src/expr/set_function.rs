@@ -80,7 +80,7 @@ pub(super) fn set_function_with(expr: &Expr, compile_arg: ArgCompiler<'_>) -> Re
     if let Some(table) = table {
         return compiled(SetFunctionKind::JsonTable(Box::new(table)));
     }
-    if function >= Oid::FIRST_USER || function.considers_indexes() {
+    if function >= Oid::FIRST_USER || function.considers_indexes() || function.reads_slot() {
         return compiled(SetFunctionKind::User(function));
     }
     let row = Registry::get().proc(function);

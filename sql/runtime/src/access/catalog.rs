@@ -1,7 +1,7 @@
 //! The rows of relations that are not stored: the tables of `pg_catalog` and `information_schema`, and sequences, which
 //! SQL reads as tables of one row.
 
-use super::{large_object, sequence};
+use super::{large_object, sequence, slot_views};
 use crate::catalog::{CatalogSnapshot, virtual_table_by_oid};
 use crate::info::SessionInfo;
 use crate::node::SqlNode;
@@ -62,7 +62,10 @@ impl CatalogSource<'_> {
         if let Some(rows) = super::subscription::rows(self, table).await? {
             return Ok(Arc::new(CatalogRows::new(rows, &table.row_columns)));
         }
-        let of_large_objects = large_object::rows(self, relation, keys).await?;
+        let stored = match Box::pin(slot_views::rows(self, table)).await? {
+            None => large_object::rows(self, relation, keys).await?,
+            of_slots => of_slots,
+        };
         let mut states = SequenceStates::default();
         if table.shows_sequences() {
             for descriptor in sequence::all(self.catalog) {
@@ -77,7 +80,7 @@ impl CatalogSource<'_> {
             name: None,
         };
         let rows = self.node.catalogs.rows(table, &cx, keys)?;
-        Ok(match of_large_objects {
+        Ok(match stored {
             Some(more) if !more.is_empty() => Arc::new(rows.with(more)),
             _ => rows,
         })

@@ -7,7 +7,7 @@ use super::identity::TxnIdentity;
 use crate::shared::PreparedTransactions;
 use crate::{Result, SqlError, txn_error};
 use parking_lot::Mutex;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -36,6 +36,10 @@ pub struct SessionLocks {
     in_transaction: AtomicBool,
     /// The transaction itself, as functions see it.
     pub identity: TxnIdentity,
+    /// The locks of its temporary replication slots, by name.
+    pub temporary_slots: Mutex<BTreeMap<String, Arc<LockSession>>>,
+    /// The statement must not be retried: it would not get again the changes that it has consumed.
+    pub has_used_slot: AtomicBool,
 }
 
 impl std::fmt::Debug for SessionLocks {

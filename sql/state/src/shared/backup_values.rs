@@ -41,7 +41,12 @@ pub fn ts_of(micros: i64) -> Ts {
 
 /// As a `timestamptz`.
 pub fn time_of(ts: Ts) -> Datum {
-    Datum::Timestamp(i64::try_from(ts.millis()).unwrap_or(i64::MAX).saturating_mul(1000) - UNIX_EPOCH_MICROS)
+    Datum::Timestamp(micros_of(ts))
+}
+
+/// Returns the microseconds since 2000-01-01 UTC.
+pub fn micros_of(ts: Ts) -> i64 {
+    i64::try_from(ts.millis()).unwrap_or(i64::MAX).saturating_mul(1000) - UNIX_EPOCH_MICROS
 }
 
 /// The length of an `interval`, with months of 30 days; zero for one below zero.

@@ -35,6 +35,11 @@ pub trait Cluster: Send + Sync {
         Ok(Vec::new())
     }
 
+    /// Measures the file system of this node's data directory, if the system reports it.
+    fn disk_space(&self) -> Option<storage::vfs::DiskSpace> {
+        None
+    }
+
     /// This node's. `None`: the store has no nodes.
     fn node_id(&self) -> Option<u64> {
         None
