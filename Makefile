@@ -335,7 +335,7 @@ test-kubernetes: $(if $(BINARY),,demo-build)
 	k8s/test/e2e/run.sh $(or $(BINARY),$(call target_dir,ci)/release/phantomdb) $(if $(OLDER),--older $(OLDER)) $(T)
 
 test-docs:
-	@scripts/setup.sh clients
+	@scripts/setup.sh clients postgres
 	docs/test/run.sh $(PHANTOMDB) $(DOCS_ARGS)
 
 test-package: package

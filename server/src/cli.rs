@@ -20,7 +20,7 @@ pub enum Command {
     Demo(Box<Demo>),
     /// Run SQL in a shell, or from a script or a plain dump
     Sql(WithServer<shell::Sql>),
-    /// Load CSV, TSV, JSON, JSON Lines, Parquet or xlsx files into a table
+    /// Load CSV, TSV, JSON, JSON Lines, Parquet or xlsx files into a table, or move a PostgreSQL database here
     Import(WithServer<shell::Import>),
     /// Write a table or the result of a query as CSV, JSON Lines or Parquet
     Export(WithServer<shell::Export>),
@@ -32,6 +32,8 @@ pub enum Command {
     Job(WithServer<shell::Manage<shell::JobAction>>),
     /// List sagas, and repair stuck ones
     Saga(WithServer<shell::Manage<shell::SagaAction>>),
+    /// List, create, read or drop replication slots
+    Slot(WithServer<shell::Manage<shell::SlotAction>>),
     /// Check a server or cluster for what needs attention; exit with 1 if there is a problem
     Doctor(WithServer<shell::Doctor>),
     /// Show the nodes of a cluster, drain one, or take one out

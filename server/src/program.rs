@@ -29,6 +29,7 @@ pub fn run() -> ! {
         Command::Session(command) => sql_client::run("session", &command),
         Command::Job(command) => sql_client::run("job", &command),
         Command::Saga(command) => sql_client::run("saga", &command),
+        Command::Slot(command) => sql_client::run("slot", &command),
         Command::Doctor(command) => sql_client::run("doctor", &command),
         Command::Node(command) => block_on(admin::node(command)),
         Command::Cluster(command) => block_on(admin::cluster(command)),

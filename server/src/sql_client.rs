@@ -28,7 +28,8 @@ use transfer::{Connection, Error, Wire};
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) async fn connect(server: &SqlServer, application: &str) -> Result<Wire, StartError> {
-    open(server, application, &Login::default()).await.map(|(session, _)| session.wire).map_err(failed)
+    let parameters = resolve(server, application, &Login::default()).map_err(failed)?;
+    try_hosts(&parameters).await.map(|(session, _)| session.wire).map_err(failed)
 }
 
 /// Runs a command of the crate `shell`, and exits with its code.
@@ -41,8 +42,9 @@ pub(crate) fn run(
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
     let runtime = runtime.map_err(|error| format!("cannot start the runtime: {error}"))?;
     let exit = shell::Client::run(command, runtime.handle().clone(), &|login| {
-        let (Session { wire, cancel_request }, endpoint) =
-            runtime.block_on(open(server, &format!("phantomdb {name}"), login))?;
+        let parameters = resolve(server, &format!("phantomdb {name}"), login)?;
+        let (Session { wire, cancel_request }, endpoint) = runtime.block_on(try_hosts(&parameters))?;
+        let conninfo = parameters.into_conninfo(&endpoint.config);
         let handle = runtime.handle().clone();
         // A request that fails is repeated for as long as the statement runs.
         let cancel = move || {
@@ -50,7 +52,9 @@ pub(crate) fn run(
                 tokio::time::timeout(CANCEL_TIMEOUT, endpoint.send(&cancel_request)).await
             })
         };
-        Ok(Connection::new(wire, runtime.handle().clone(), Box::new(cancel)))
+        let mut connection = Connection::new(wire, runtime.handle().clone(), Box::new(cancel));
+        connection.conninfo = conninfo;
+        Ok(connection)
     });
     crate::machine::exit(exit as i32)
 }
@@ -59,11 +63,15 @@ fn invalid(why: String) -> Error {
     Error::connection(format!("invalid connection parameters: {why}"))
 }
 
-async fn open(server: &SqlServer, application: &str, login: &Login) -> transfer::Result<(Session, Endpoint)> {
+fn resolve(server: &SqlServer, application: &str, login: &Login) -> transfer::Result<Parameters> {
+    let other = login.other_url.clone().map(|url| SqlServer { url: Some(url), server_cert: None });
+    // The files have an entry for each server. The other variables, such as PGPASSWORD, are meant for one.
+    let applies = |name: &str| other.is_none() || ["HOME", "PGPASSFILE", "PGSERVICEFILE"].contains(&name);
+    let env = |name: &str| std::env::var(name).ok().filter(|_| applies(name));
     let mut parameters =
-        Parameters::resolve(server, application, &|name| std::env::var(name).ok()).map_err(invalid)?;
+        Parameters::resolve(other.as_ref().unwrap_or(server), application, &env).map_err(invalid)?;
     parameters.apply(login).map_err(invalid)?;
-    try_hosts(&parameters).await
+    Ok(parameters)
 }
 
 async fn try_hosts(parameters: &Parameters) -> transfer::Result<(Session, Endpoint)> {

@@ -89,7 +89,7 @@ fn client_commands(cli: &Command, page: &mut String) {
             command.get_positionals().flat_map(|operand| operand.get_value_names().unwrap_or_default());
         operands.fold(command.get_name().to_owned(), |text, operand| format!("{text} {operand}"))
     };
-    for name in ["sql", "import", "export", "top", "session", "job", "saga", "doctor"] {
+    for name in ["sql", "import", "export", "top", "session", "job", "saga", "slot", "doctor"] {
         let command = cli.find_subcommand(name).unwrap();
         let _ = writeln!(page, "\n## `phantomdb {}`\n\n| Argument | Meaning |\n|---|---|", synopsis(command));
         for action in command.get_subcommands() {

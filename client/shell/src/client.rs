@@ -17,6 +17,8 @@ const MAX_INTERRUPTS: u32 = 3;
 /// These take precedence over the connection parameters of the command line.
 #[derive(Clone, Default)]
 pub struct Login {
+    /// This names another server. Neither the command line nor the `PG…` variables apply to it.
+    pub other_url: Option<String>,
     /// This is a name, or a connection string with only `dbname`.
     pub database: Option<String>,
     pub user: Option<String>,
@@ -45,10 +47,25 @@ impl Client<'_> {
 
     /// Logs in, and asks a terminal for a missing password. From now on, Ctrl-C interrupts the connection's work.
     pub(crate) fn connect(&mut self) -> Result<Connection> {
-        let mut connection = match (self.connect)(&self.login) {
+        let mut login = self.login.clone();
+        let connection = self.log_in(&mut login, "Password: ");
+        self.login = login;
+        connection
+    }
+
+    /// Connects to the source of an import.
+    pub(crate) fn connect_to(&mut self, url: &str) -> Result<Connection> {
+        self.log_in(
+            &mut Login { other_url: Some(url.to_owned()), ..Login::default() },
+            "Password of the source: ",
+        )
+    }
+
+    fn log_in(&mut self, login: &mut Login, prompt: &str) -> Result<Connection> {
+        let mut connection = match (self.connect)(login) {
             Err(error) if error.message.contains(PASSWORD_MISSING) && io::stdin().is_terminal() => {
-                self.login.password = Some(terminal::read_password()?.ok_or(error)?);
-                (self.connect)(&self.login)?
+                login.password = Some(terminal::read_password(prompt)?.ok_or(error)?);
+                (self.connect)(login)?
             }
             result => result?,
         };

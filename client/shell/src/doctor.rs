@@ -21,7 +21,7 @@ struct Check {
     advice: &'static str,
 }
 
-const CHECKS: [Check; 13] = [
+const CHECKS: [Check; 15] = [
     Check {
         name: "privileges",
         status: WARNING,
@@ -87,6 +87,18 @@ const CHECKS: [Check; 13] = [
         status: PROBLEM,
         sql: "SELECT format('saga %s (%s) is stuck: %s', id, name, error) FROM pg_sagas WHERE state = 'stuck'",
         advice: "Use `phantomdb saga retry`, `skip` or `abort`.",
+    },
+    Check {
+        name: "slots",
+        status: PROBLEM,
+        sql: "SELECT format('slot %s has lost its changes', slot_name) FROM pg_replication_slots WHERE wal_status = 'lost'",
+        advice: "Use `phantomdb slot drop`, and start its consumer from a new snapshot.",
+    },
+    Check {
+        name: "subscriptions",
+        status: PROBLEM,
+        sql: "SELECT format('subscription %I fails: %s', subname, error_message) FROM pg_subscription_progress WHERE state = 'failed'",
+        advice: "Its publisher keeps WAL meanwhile. See pg_subscription_progress.",
     },
     Check {
         name: "transactions",

@@ -1,5 +1,6 @@
 //! `phantomdb import`.
 
+use crate::migrate::Migrate;
 use crate::print::{Style, count, report, say};
 use crate::{Client, Command, Exit};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
@@ -12,14 +13,14 @@ use transfer::import::{Observer, Phase, Preview, Progress};
 use transfer::{Error, Input, Mode, Options, Result, ResultColumn, Rows, Skipped};
 
 const SHOWN_ROWS: usize = 5;
-const PROGRESS_STEPS: u16 = 1000;
+pub(crate) const PROGRESS_STEPS: u16 = 1000;
 /// These options are detected unless they are given.
 const DETECTED: [&str; 9] =
     ["format", "encoding", "delimiter", "quote", "sheet", "skip", "header", "decimal", "date_order"];
 
 #[derive(clap::Args)]
 pub struct Import {
-    /// Files or patterns, which go into one table; - is standard input
+    /// Files or patterns, which go into one table; - is standard input. Or a database: postgres://…
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
     /// Show the table and its first rows, and change nothing
@@ -42,10 +43,15 @@ pub struct Import {
     /// Print JSON
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    migrate: Migrate,
 }
 
 impl Command for Import {
     fn run(&self, client: &mut Client<'_>) -> Result<Exit> {
+        if let Some(url) = self.database()? {
+            return self.migrate.run(client, url);
+        }
         let modes = [(self.append, Mode::Append), (self.replace, Mode::Replace), (self.upsert, Mode::Upsert)];
         let mode =
             modes.into_iter().find_map(|(is_chosen, mode)| is_chosen.then_some(mode)).unwrap_or_default();
@@ -88,7 +94,31 @@ pub(crate) fn about(path: &Path, error: impl ToString) -> Error {
     Error::input(error).in_file(&path.to_string_lossy())
 }
 
+pub(crate) fn progress_bar() -> ProgressBar {
+    let style =
+        ProgressStyle::with_template("{prefix} {wide_bar} {percent}% {msg}").expect("the template is valid");
+    ProgressBar::new(PROGRESS_STEPS.into()).with_style(style).with_finish(ProgressFinish::AndClear)
+}
+
 impl Import {
+    /// Returns the URL if the argument is one. Fails if the options are those of the other kind of import.
+    fn database(&self) -> Result<Option<&str>> {
+        let is_url = |text: &&str| text.starts_with("postgres://") || text.starts_with("postgresql://");
+        let has_file_options = [self.dry_run, self.append, self.replace, self.upsert, self.json]
+            .contains(&true)
+            || self.rejects.is_some()
+            || json!(self.options) != json!(Options::default());
+        match self.files.iter().filter_map(|path| path.to_str()).find(is_url) {
+            Some(_) if self.files.len() > 1 || has_file_options => {
+                Err(Error::input("the import of a database takes no files, and no options for files"))
+            }
+            None if self.migrate != Migrate::default() => {
+                Err(Error::input("the options for a database need its URL, postgres://…"))
+            }
+            url => Ok(url),
+        }
+    }
+
     fn open(&self) -> Result<Vec<Input>> {
         let mut inputs = vec![];
         for given in &self.files {
@@ -130,10 +160,7 @@ struct Reporter<'r> {
 
 impl Reporter<'_> {
     fn new(command: &Import) -> Reporter<'_> {
-        let style = ProgressStyle::with_template("{prefix} {wide_bar} {percent}% {msg}")
-            .expect("the template is valid");
-        let bar =
-            ProgressBar::new(PROGRESS_STEPS.into()).with_style(style).with_finish(ProgressFinish::AndClear);
+        let bar = progress_bar();
         Reporter { command, bar, skipped: None, shown_sql: None, shown_notes: vec![], rejects: None }
     }
 

@@ -1,7 +1,7 @@
 //! The commands that work through a SQL session.
 //!
-//! - `sql`: the shell. `import` and `export`: files, by the crate `transfer`.
-//! - `manage`: sessions, jobs and sagas. `top`: what runs now. `doctor`: what needs attention.
+//! - `sql`: the shell. `import` and `export`: files, by the crate `transfer`. `migrate`: the import of a database.
+//! - `manage`: sessions, jobs, sagas and slots. `top`: what runs now. `doctor`: what needs attention.
 //! - `client`: their connection, and Ctrl-C. `print`: results as tables, CSV or JSON. `terminal`: keys and modes.
 
 mod client;
@@ -9,6 +9,7 @@ mod doctor;
 mod export;
 mod import;
 mod manage;
+mod migrate;
 mod print;
 mod sql;
 mod terminal;
@@ -18,7 +19,7 @@ pub use client::{Client, Connect, Login, PASSWORD_MISSING};
 pub use doctor::Doctor;
 pub use export::Export;
 pub use import::Import;
-pub use manage::{JobAction, Manage, SagaAction, SessionAction};
+pub use manage::{JobAction, Manage, SagaAction, SessionAction, SlotAction};
 pub use sql::Sql;
 pub use top::Top;
 

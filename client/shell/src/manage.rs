@@ -1,9 +1,11 @@
-//! `phantomdb session`, `job` and `saga`. Each action is one query.
+//! `phantomdb session`, `job`, `saga` and `slot`. Each action is one query.
 
 use crate::print::{Style, say};
 use crate::{Client, Command, Exit};
 use clap::Subcommand;
 use postgres_protocol::escape::escape_literal;
+use serde_json::{Value, json};
+use std::fmt::Display;
 use transfer::{Error, Result};
 
 #[derive(clap::Args)]
@@ -22,12 +24,19 @@ impl<A: Subcommand> Manage<A> {
     }
 
     /// Calls a function that fails or returns false if it does nothing.
-    fn call(&self, client: &mut Client<'_>, call: &str, noun: &str, id: i64, outcome: &str) -> Result<Exit> {
+    fn call(
+        &self,
+        client: &mut Client<'_>,
+        call: &str,
+        noun: &str,
+        id: impl Display + Into<Value>,
+        outcome: &str,
+    ) -> Result<Exit> {
         if client.connect_to_catalog()?.query(&format!("SELECT {call}"))?.scalar() == Some("f") {
             return Err(Error::input(format!("there is no {noun} {id} that can be {outcome}")));
         }
-        let json = serde_json::json!({ noun: id, "outcome": outcome });
-        say(&if self.json { json.to_string() } else { format!("{noun} {id}: {outcome}") })?;
+        let (text, id): (String, Value) = (format!("{noun} {id}: {outcome}"), id.into());
+        say(&if self.json { json!({ noun: id, "outcome": outcome }).to_string() } else { text })?;
         Ok(Exit::Success)
     }
 }
@@ -64,7 +73,7 @@ impl Command for Manage<SessionAction> {
             SessionAction::Cancel { pid } => ("pg_cancel_backend", pid, "canceled"),
             SessionAction::Terminate { pid } => ("pg_terminate_backend", pid, "terminated"),
         };
-        self.call(client, &format!("{function}({pid})"), "session", pid.into(), outcome)
+        self.call(client, &format!("{function}({pid})"), "session", pid, outcome)
     }
 }
 
@@ -93,7 +102,7 @@ impl Command for Manage<JobAction> {
             JobAction::Resume { id } => ("pg_resume_job", id, "resumed"),
             JobAction::Cancel { id } => ("pg_cancel_job", id, "canceled"),
         };
-        self.call(client, &format!("{function}('{id}')"), "job", id.into(), outcome)
+        self.call(client, &format!("{function}('{id}')"), "job", id, outcome)
     }
 }
 
@@ -146,5 +155,52 @@ impl Command for Manage<SagaAction> {
             SagaAction::Abort(repair) => ("saga_abort", repair, "aborting"),
         };
         self.call(client, &format!("{function}({id}, {})", escape_literal(reason)), "saga", *id, outcome)
+    }
+}
+
+#[derive(Subcommand)]
+pub enum SlotAction {
+    /// List the replication slots of all databases
+    List,
+    /// Create a slot that keeps the database's changes from now on
+    Create {
+        name: String,
+        /// The output plugin: pgoutput for publications, or wal2json for all tables
+        #[arg(long, value_name = "NAME", default_value = "pgoutput")]
+        plugin: String,
+    },
+    /// Show the first changes that a slot keeps, without consuming them
+    Peek { name: String },
+    /// Discard the changes of a slot up to an LSN
+    Advance { name: String, lsn: String },
+    /// Drop a slot, and the changes that it keeps
+    Drop { name: String },
+}
+
+const SLOTS: &str = "SELECT slot_name AS name, database, plugin, active_pid AS reader, wal_status AS status,
+      confirmed_flush_lsn AS confirmed, safe_wal_size AS bytes_until_lost
+    FROM pg_replication_slots ORDER BY slot_name";
+const PEEKED_CHANGES: u32 = 100;
+
+impl Command for Manage<SlotAction> {
+    fn run(&self, client: &mut Client<'_>) -> Result<Exit> {
+        let (function, name, argument, outcome) = match &self.action {
+            SlotAction::List => return self.list(client, SLOTS),
+            SlotAction::Peek { name } => {
+                let sql = format!(
+                    "SELECT end_lsn, commit_time, operation, schema_name, table_name, old_row, new_row
+                     FROM pg_changes({}, {PEEKED_CHANGES}) LIMIT {PEEKED_CHANGES}",
+                    escape_literal(name)
+                );
+                return self.list(client, &sql);
+            }
+            SlotAction::Create { name, plugin } => {
+                ("pg_create_logical_replication_slot", name, Some(plugin), "created")
+            }
+            SlotAction::Advance { name, lsn } => ("pg_replication_slot_advance", name, Some(lsn), "advanced"),
+            SlotAction::Drop { name } => ("pg_drop_replication_slot", name, None, "dropped"),
+        };
+        let arguments = Vec::from_iter([name].into_iter().chain(argument).map(|text| escape_literal(text)));
+        self.call(client, &format!("{function}({})", arguments.join(", ")), "slot", name.as_str(), outcome)
     }
 }

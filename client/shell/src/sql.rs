@@ -11,6 +11,6 @@ mod history;
 mod meta;
 mod session;
 mod source;
-mod split;
+pub(crate) mod split;
 
 pub use session::Sql;

@@ -122,9 +122,9 @@ fn read_paste() -> io::Result<Key> {
 }
 
 /// Returns `None` if the user gives up.
-pub(crate) fn read_password() -> io::Result<Option<String>> {
+pub(crate) fn read_password(prompt: &str) -> io::Result<Option<String>> {
     let (_mode, mut password) = (RawMode::enter()?, String::new());
-    write!(io::stderr(), "Password: ")?;
+    write!(io::stderr(), "{prompt}")?;
     loop {
         match read_key()? {
             Key::Text(text) => password += &text,

@@ -218,11 +218,20 @@ impl Drop for Wire {
     }
 }
 
+/// With these `keyword=value` strings of libpq, another client logs in as a session did.
+#[derive(Default)]
+pub struct Conninfo {
+    pub with_password: String,
+    pub without_password: String,
+    pub password: Option<String>,
+}
+
 /// A session with blocking calls, for a thread outside the runtime.
 pub struct Connection {
     pub wire: Wire,
     /// Setting this cancels the running statement, and ends an import or export.
     pub interrupt: Arc<AtomicBool>,
+    pub conninfo: Conninfo,
     runtime: Handle,
     cancel: Box<dyn Fn() + Send>,
     is_canceled: bool,
@@ -231,7 +240,14 @@ pub struct Connection {
 impl Connection {
     /// `wire` is logged in and belongs to `runtime`. `cancel` sends a cancel request, and waits until it is handled.
     pub fn new(wire: Wire, runtime: Handle, cancel: Box<dyn Fn() + Send>) -> Connection {
-        Connection { wire, interrupt: Arc::default(), runtime, cancel, is_canceled: false }
+        Connection {
+            wire,
+            interrupt: Arc::default(),
+            conninfo: Conninfo::default(),
+            runtime,
+            cancel,
+            is_canceled: false,
+        }
     }
 
     pub fn check_interrupt(&self) -> Result<()> {

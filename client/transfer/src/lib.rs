@@ -18,7 +18,7 @@ mod options;
 mod read;
 mod value;
 
-pub use connection::{Connection, ResultColumn, Rows, Stream, Wire, row_values};
+pub use connection::{Connection, Conninfo, ResultColumn, Rows, Stream, Wire, row_values};
 pub use error::{Cause, Diagnostic, Error, Result};
 pub use options::{DateOrder, Decimal, Format, Mode, Options};
 pub use read::{Input, Skipped, decode_for_parent};

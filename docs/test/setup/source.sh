@@ -4,22 +4,19 @@ TARGET=${URL%/*}
 SOURCE=postgresql://postgres@127.0.0.1:5433
 
 mkdir source
-if [ -n "${POSTGRES_BIN:-}" ]; then
-    as_owner=()
-    # PostgreSQL does not run as root.
-    if [ "$(id -u)" = 0 ]; then
-        chmod o+x .
-        chown postgres source
-        as_owner=(setpriv --reuid postgres --regid postgres --clear-groups)
-    fi
-    "${as_owner[@]}" initdb -D source -U postgres --auth=trust --locale=C --encoding=UTF8 --no-sync
-    "${as_owner[@]}" postgres -D source -h 127.0.0.1 -p 5433 -k '' -F > source.log 2>&1 &
-    # A killed PostgreSQL would leave its shared memory behind.
-    source_pid=$!
-    trap 'kill -INT $source_pid; wait $source_pid' EXIT
-else
-    phantomdb start --insecure --data-dir source --sql-addr 127.0.0.1:5433 --http-addr 127.0.0.1:8081 > source.log 2>&1 &
+: "${POSTGRES_BIN:?the source needs the server programs of PostgreSQL 15}"
+as_owner=()
+# PostgreSQL does not run as root.
+if [ "$(id -u)" = 0 ]; then
+    chmod o+x .
+    chown postgres source
+    as_owner=(setpriv --reuid postgres --regid postgres --clear-groups)
 fi
+"${as_owner[@]}" initdb -D source -U postgres --auth=trust --locale=C --encoding=UTF8 --no-sync
+"${as_owner[@]}" postgres -D source -h 127.0.0.1 -p 5433 -k '' -F --wal_level=logical > source.log 2>&1 &
+# A killed PostgreSQL would leave its shared memory behind.
+source_pid=$!
+trap 'kill -INT $source_pid; wait $source_pid' EXIT
 await pg_isready -qd "$SOURCE"
 
 psql "$SOURCE/postgres" -c "CREATE ROLE app LOGIN PASSWORD 'secret'" -c 'CREATE DATABASE shop OWNER app'

@@ -8,6 +8,7 @@ use std::error::Error;
 use std::fmt;
 use std::path::PathBuf;
 use tokio_postgres::Config;
+use transfer::Conninfo;
 
 pub(super) const DEFAULT_HOST: &str = "127.0.0.1";
 const DEFAULT_PORT: u16 = 5432;
@@ -175,6 +176,21 @@ impl Parameters {
 
     fn item(&self, keyword: &str, at: usize) -> Option<&str> {
         self.get(keyword)?.split(',').nth(at).filter(|item| !item.is_empty())
+    }
+
+    /// Describes a login that has succeeded with `config`, whose password may come from a file.
+    pub(super) fn into_conninfo(mut self, config: &Config) -> Conninfo {
+        // libpq's default is a Unix socket.
+        if self.get("hostaddr").is_none() {
+            self.set_default("host", DEFAULT_HOST);
+        }
+        self.keywords
+            .retain(|keyword, _| !["application_name", "passfile", "password"].contains(&keyword.as_str()));
+        let password = config.get_password().map(|bytes| String::from_utf8_lossy(bytes).into_owned());
+        let pairs = self.keywords.iter().map(|(keyword, value)| (keyword.as_str(), value.as_str()));
+        let with_password =
+            conninfo::write(pairs.clone().chain(password.as_deref().map(|text| ("password", text))));
+        Conninfo { with_password, without_password: conninfo::write(pairs), password }
     }
 
     /// Returns the driver's configuration for one host, without `sslmode`. The driver refuses unknown keywords by name.

@@ -7,10 +7,10 @@ const LEADING_WORDS: usize = 4;
 
 /// These settings of the session change the rules.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Dialect<'d> {
+pub(crate) struct Dialect<'d> {
     /// `standard_conforming_strings` is off.
-    pub(super) escapes_all_strings: bool,
-    pub(super) encoding: &'d str,
+    pub(crate) escapes_all_strings: bool,
+    pub(crate) encoding: &'d str,
 }
 
 impl Dialect<'_> {
@@ -39,7 +39,7 @@ enum Context {
     },
 }
 
-pub(super) enum Piece<'l> {
+pub(crate) enum Piece<'l> {
     /// The splitter holds a whole statement.
     Statement,
     /// This is the rest of the line after a backslash.
@@ -47,10 +47,10 @@ pub(super) enum Piece<'l> {
 }
 
 #[derive(Default)]
-pub(super) struct Splitter {
-    pub(super) text: Vec<u8>,
+pub(crate) struct Splitter {
+    pub(crate) text: Vec<u8>,
     /// The statement is COPY FROM STDIN.
-    pub(super) has_inline_data: bool,
+    pub(crate) has_inline_data: bool,
     context: Context,
     parentheses: usize,
     /// This counts the open BEGIN ATOMIC and CASE of a routine's body.
@@ -65,7 +65,7 @@ fn is_word_byte(byte: u8) -> bool {
 
 impl Splitter {
     /// Returns psql's sign for what is open.
-    pub(super) fn prompt(&self) -> char {
+    pub(crate) fn prompt(&self) -> char {
         match self.context {
             Context::Quoted { quote, .. } => quote.into(),
             Context::Dollar(_) => '$',
@@ -76,8 +76,13 @@ impl Splitter {
         }
     }
 
+    /// Returns the statement's first word in lower case, or nothing if it has none yet.
+    pub(crate) fn first_word(&self) -> &str {
+        self.leading_words.first().map_or("", String::as_str)
+    }
+
     /// Consumes the line up to the end of its next piece, or else all of it.
-    pub(super) fn feed<'l>(&mut self, line: &mut &'l [u8], dialect: Dialect<'_>) -> Option<Piece<'l>> {
+    pub(crate) fn feed<'l>(&mut self, line: &mut &'l [u8], dialect: Dialect<'_>) -> Option<Piece<'l>> {
         while let [first, rest @ ..] = *line {
             let is_code = self.context == Context::Code;
             if is_code && *first == b'\\' {
