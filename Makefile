@@ -99,7 +99,7 @@ OLDER      ?=
 # Parts of `make test` that run concurrently, longest first. Parts with several nodes form their own group: a node that
 # is starved of CPU loses its lease. For that reason test-console, with its browser, runs alone.
 NODE_PARTS    := test-sql test-smoke test-diff test-clients test-replication test-dumps test-commands
-CLUSTER_PARTS := test-distributed test-follower test-sdk test-failover test-mixed test-placed test-deploy test-docs
+CLUSTER_PARTS := test-distributed test-follower test-sdk test-failover test-mixed test-sign-on test-placed test-deploy test-docs
 
 # No target is a file.
 .PHONY: $(shell sed -n 's/^\([a-z][a-z-]*\):.*/\1/p' Makefile)
@@ -206,7 +206,7 @@ fmt-check:
 	$(CARGO) fmt --all -- --check
 
 test: setup
-	@scripts/setup.sh rsync clippy nextest lint postgres clients deploy sdk console
+	@scripts/setup.sh rsync clippy nextest lint postgres slapd clients deploy sdk console
 	@scripts/test.sh $(JOBS) "test-build lint-scripts lint-sdk lint-console test-build-cache" \
 	  $(if $(filter ci,$(TEST_BUILD)),lint-build,lint-rust) test-real-time \
 	  idle:test-simulated "$(NODE_PARTS)" "$(CLUSTER_PARTS)" test-console
@@ -294,6 +294,10 @@ test-commands:
 test-replication:
 	@scripts/setup.sh clients postgres
 	tests/replication/run.sh $(PHANTOMDB) $(addprefix -k ,$(T))
+
+test-sign-on:
+	@scripts/setup.sh clients postgres slapd
+	tests/sign_on/run.sh $(PHANTOMDB)
 
 test-sdk:
 	@scripts/setup.sh sdk

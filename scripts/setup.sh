@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
-# Each argument adds the tools of one job: rsync, clippy, nextest, lint, postgres, clients, sdk, console, deploy, kubernetes, package, test-package, backups, guard, sysbench, pgbouncer, mongodb, pgo, replication.
+# Each argument adds the tools of one job: rsync, clippy, nextest, lint, postgres, clients, sdk, console, deploy, kubernetes, package, test-package, backups, guard, sysbench, pgbouncer, mongodb, slapd, pgo, replication.
 set -eu
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
@@ -135,13 +135,20 @@ if wants nextest && [ ! -x "$cache/nextest/bin/cargo-nextest" ]; then
     fi
 fi
 
+as_root=""
+[ "$(id -u)" -eq 0 ] || as_root="sudo"
+# Only unpacked: installing the package would start a service.
+if wants slapd && [ ! -x "$cache/slapd/usr/sbin/slapd" ]; then
+    $as_root apt-get update -qq
+    mkdir -p "$cache/slapd"
+    (cd "$cache/slapd" && apt-get download -qq libltdl7 libwrap0 slapd && for deb in *.deb; do dpkg-deb -x "$deb" .; done)
+fi
+
 [ -z "$missing" ] && exit 0
 if ! command -v apt-get >/dev/null 2>&1; then
     echo "setup: please install:$missing (no apt-get here)" >&2
     exit 1
 fi
-as_root=""
-[ "$(id -u)" -eq 0 ] || as_root="sudo"
 echo "setup: installing$missing"
 $as_root apt-get update -qq
 # shellcheck disable=SC2086  # a list of words on purpose

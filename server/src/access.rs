@@ -5,15 +5,17 @@
 //! that accepts a connection selects the candidate rules and forwards them to the leader (`wire`), which knows the role
 //! memberships and applies the first match. Each node's port is therefore guarded by that node's file, whichever node leads.
 //!
-//! `pause` throttles password guessing.
+//! `pause` throttles password guessing, and `provider` asks LDAP directories and OpenID Connect issuers.
 
 mod fields;
 mod file;
 mod parse;
 mod pause;
+mod provider;
 mod rule;
 mod wire;
 
 pub(crate) use file::{load, rows};
 pub(crate) use pause::{LoginSource, Pauses, TooManyWaiters};
+pub(crate) use provider::{Denial, Issuer, KeyCache, Provider, ProviderOptions};
 pub(crate) use rule::{ClientCert, ClientIdentity, Method, Rule, Transport, candidates};

@@ -149,6 +149,6 @@ fn call_error(base: &Url, error: reqwest::Error) -> CallError {
     }
 }
 
-fn root_cause(error: &(dyn Error + 'static)) -> String {
+pub(crate) fn root_cause(error: &(dyn Error + 'static)) -> String {
     error.source().map_or_else(|| error.to_string(), root_cause)
 }

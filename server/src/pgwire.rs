@@ -42,6 +42,7 @@ mod replication;
 mod row;
 mod run;
 mod scram;
+pub(crate) mod sign_on;
 mod simple;
 pub(crate) mod socket;
 pub(crate) mod startup;

@@ -1,6 +1,6 @@
 //! `phantomdb start`: the node, its ports, the status block, service manager notifications, and the drain at the end.
 
-use crate::access::Pauses;
+use crate::access::{KeyCache, Pauses};
 use crate::config::{Authentication, Config, Options};
 use crate::descriptors::{self, Shares};
 use crate::history::History;
@@ -89,6 +89,7 @@ impl Server {
             login_config: RwLock::new(Arc::new(reload::login_config(&config).map_err(failed)?)),
             role: Role::new(node, config.clone(), reload::shown(&config), saga_targets),
             pauses: Pauses::default(),
+            issuer_keys: KeyCache::default(),
             connection_limit: ConnectionLimit::new(config.max_connections + descriptors::LOGINS),
             relayed: AtomicUsize::new(0),
             multiplexers: Multiplexers::default(),

@@ -60,6 +60,7 @@ fn lines(text: &str, client_ca: Option<&Path>) -> Vec<Line> {
 fn shown(rule: Rule) -> RuleFields {
     let texts = |names: Vec<Name>| names.into_iter().map(|name| name.text).collect();
     let all = (rule.kind != ConnectionType::Local).then(|| "all".to_owned());
+    let client_cert = rule.client_cert.map(ClientCert::option).map(str::to_owned);
     RuleFields {
         kind: rule.kind.name(),
         databases: texts(rule.databases),
@@ -67,7 +68,7 @@ fn shown(rule: Rule) -> RuleFields {
         address: rule.network.map(|network| network.address.to_string()).or(all),
         netmask: rule.network.map(|network| network.mask.to_string()),
         method: rule.method.name(),
-        option: rule.client_cert.map(ClientCert::option),
+        options: client_cert.into_iter().chain(rule.options.redacted()).collect(),
     }
 }
 
@@ -154,7 +155,7 @@ mod tests {
             ("host all all 10.0.0.1 trust", "invalid IP mask \"trust\""),
             ("host all all 10.0.0.1 ffff:: trust", "IP address and mask do not match"),
             ("host all all all Trust", "invalid authentication method \"Trust\""),
-            ("host all all all ldap", "invalid authentication method \"ldap\": not supported"),
+            ("host all all all pam", "invalid authentication method \"pam\": not supported"),
             ("host all all all ident", "invalid authentication method \"ident\": not supported"),
             ("host all all all peer", "peer authentication is only supported on local sockets"),
             ("host all all all cert", "cert authentication is only supported on hostssl connections"),

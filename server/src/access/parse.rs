@@ -2,10 +2,11 @@
 
 use super::fields::{Field, Word};
 use super::rule::{ClientCert, ConnectionType, Meaning, Method, Name, Network, Rule};
+use super::{Provider, ProviderOptions};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::vec::IntoIter;
 
-const OTHER_METHODS: [&str; 8] = ["password", "ident", "gss", "sspi", "pam", "bsd", "ldap", "radius"];
+const OTHER_METHODS: [&str; 7] = ["password", "ident", "gss", "sspi", "pam", "bsd", "radius"];
 
 pub(super) fn rule(line: i32, fields: Vec<Field>) -> Result<Rule, String> {
     if let Some(file) = fields.iter().flatten().find(|word| !word.is_quoted && word.text.starts_with('@')) {
@@ -18,10 +19,15 @@ pub(super) fn rule(line: i32, fields: Vec<Field>) -> Result<Rule, String> {
     let network = if kind == ConnectionType::Local { None } else { network(&mut fields)? };
     let method = method(&single(next(&mut fields, "authentication method")?, "authentication type")?, kind)?;
     let mut client_cert = (method == Method::Cert).then_some(ClientCert::VerifyFull);
+    let mut options = ProviderOptions::default();
     for word in fields.flatten() {
-        client_cert = Some(option(&word.text, kind, method)?);
+        match word.text.strip_prefix("clientcert=") {
+            Some(value) => client_cert = Some(certificate_check(value, kind, method)?),
+            None => options.0.push(word.text),
+        }
     }
-    Ok(Rule { line, kind, databases, roles, network, method, client_cert })
+    Provider::parse(method, options.clone())?;
+    Ok(Rule { line, kind, databases, roles, network, method, client_cert, options })
 }
 
 fn next(fields: &mut IntoIter<Field>, what: &str) -> Result<Field, String> {
@@ -122,21 +128,16 @@ fn method(text: &str, kind: ConnectionType) -> Result<Method, String> {
     }
 }
 
-fn option(text: &str, kind: ConnectionType, method: Method) -> Result<ClientCert, String> {
-    match text.split_once('=') {
-        None => Err(format!("authentication option not in name=value format: {text}")),
-        Some(("clientcert", _)) if kind != ConnectionType::HostSsl => {
+fn certificate_check(value: &str, kind: ConnectionType, method: Method) -> Result<ClientCert, String> {
+    match value {
+        _ if kind != ConnectionType::HostSsl => {
             Err("clientcert can only be configured for \"hostssl\" rows".to_owned())
         }
-        Some(("clientcert", "verify-full")) => Ok(ClientCert::VerifyFull),
-        Some(("clientcert", "verify-ca")) if method == Method::Cert => {
+        "verify-full" => Ok(ClientCert::VerifyFull),
+        "verify-ca" if method == Method::Cert => {
             Err("clientcert can only be set to \"verify-full\" when using \"cert\" authentication".to_owned())
         }
-        Some(("clientcert", "verify-ca")) => Ok(ClientCert::VerifyCa),
-        Some(("clientcert", value)) => Err(format!("invalid value for clientcert: \"{value}\"")),
-        Some((name @ ("map" | "clientname"), _)) => {
-            Err(format!("authentication option \"{name}\" is not supported"))
-        }
-        Some((name, _)) => Err(format!("unrecognized authentication option name: \"{name}\"")),
+        "verify-ca" => Ok(ClientCert::VerifyCa),
+        _ => Err(format!("invalid value for clientcert: \"{value}\"")),
     }
 }

@@ -1,5 +1,6 @@
 //! An access rule, and how it matches clients.
 
+use super::ProviderOptions;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
@@ -14,6 +15,9 @@ pub(crate) struct Rule {
     pub(super) network: Option<Network>,
     pub(crate) method: Method,
     pub(crate) client_cert: Option<ClientCert>,
+    /// Release 0.1.0, which gets rules as JSON, knows no method that has any.
+    #[serde(skip)]
+    pub(crate) options: ProviderOptions,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,6 +63,11 @@ pub(crate) enum Method {
     Md5,
     Cert,
     Peer,
+    Ldap,
+    /// A token of an OpenID Connect issuer, by SASL.
+    OAuth,
+    /// Such a token in place of the password.
+    Jwt,
 }
 
 /// What a client's certificate has to be, whatever the method.
@@ -158,8 +167,17 @@ impl ConnectionType {
 }
 
 impl Method {
-    pub(super) const ALL: [Method; 6] =
-        [Method::Trust, Method::Reject, Method::Scram, Method::Md5, Method::Cert, Method::Peer];
+    pub(super) const ALL: [Method; 9] = [
+        Method::Trust,
+        Method::Reject,
+        Method::Scram,
+        Method::Md5,
+        Method::Cert,
+        Method::Peer,
+        Method::Ldap,
+        Method::OAuth,
+        Method::Jwt,
+    ];
 
     pub(crate) fn name(self) -> &'static str {
         match self {
@@ -169,6 +187,9 @@ impl Method {
             Method::Md5 => "md5",
             Method::Cert => "cert",
             Method::Peer => "peer",
+            Method::Ldap => "ldap",
+            Method::OAuth => "oauth",
+            Method::Jwt => "jwt",
         }
     }
 }

@@ -1,5 +1,6 @@
 //! A rule on its way to the leader, as `proxy.proto` has it.
 
+use super::ProviderOptions;
 use super::rule::{ClientCert, ConnectionType, Meaning, Method, Name, Network, Rule};
 use cluster::proto::proxy::{self as proto, rule};
 
@@ -26,6 +27,7 @@ impl Rule {
             network: self.network.map(network),
             method: encode_method(self.method).into(),
             client_cert: client_cert.into(),
+            options: self.options.0.clone(),
         }
     }
 
@@ -55,6 +57,7 @@ impl Rule {
             network,
             method: decode_method(sent.method)?,
             client_cert,
+            options: ProviderOptions(sent.options),
         })
     }
 }
@@ -67,6 +70,9 @@ fn encode_method(method: Method) -> rule::Method {
         Method::Md5 => rule::Method::Md5,
         Method::Cert => rule::Method::Cert,
         Method::Peer => rule::Method::Peer,
+        Method::Ldap => rule::Method::Ldap,
+        Method::OAuth => rule::Method::Oauth,
+        Method::Jwt => rule::Method::Jwt,
     }
 }
 

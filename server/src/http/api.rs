@@ -43,6 +43,8 @@ use tokio::sync::Semaphore;
 
 /// Body limits in bytes. The largest is for routes that authenticate their client before they read the body.
 const MAX_BODY: usize = 8 << 10;
+/// A token can stand in place of the password.
+const MAX_LOGIN_BODY: usize = 64 << 10;
 const MAX_SCRIPT_BODY: usize = 2 << 20;
 const MAX_RUN_BODY: usize = 16 << 20;
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -83,7 +85,10 @@ impl Api {
 
 pub(super) fn router(api: Arc<Api>) -> Router {
     Router::new()
-        .route("/api/v1/login", post(login::create).delete(login::delete))
+        .route(
+            "/api/v1/login",
+            post(login::create).delete(login::delete).layer(DefaultBodyLimit::max(MAX_LOGIN_BODY)),
+        )
         .route("/api/v1/sessions", post(session::create))
         .route("/api/v1/sessions/{id}", delete(session::delete))
         .route("/api/v1/sessions/{id}/run", post(session::run).layer(DefaultBodyLimit::max(MAX_RUN_BODY)))

@@ -2,8 +2,9 @@
 
 use super::auth::{self, Rejection};
 use super::listener::Shared;
+use super::sign_on::SignOn;
 use super::startup::Startup;
-use crate::access::{ClientCert, Method, Transport};
+use crate::access::{ClientCert, Method, Provider, ProviderOptions, Transport};
 use crate::config::Authentication;
 use crate::proxy::client_connection::ClientConnection;
 use crate::proxy::tunnel::Origin;
@@ -13,33 +14,42 @@ use sql::{SqlError, SqlState};
 use std::io;
 
 /// The credentials that a client must present.
-#[derive(Clone, Copy)]
 struct AuthRequirement {
     method: Method,
     client_cert: Option<ClientCert>,
+    options: ProviderOptions,
     /// Of the rule, if there is one.
     line: Option<i32>,
 }
 
-/// Returns the client's role, database and authentication method, or the reason for its rejection.
+/// A client that may start a session.
+pub(super) struct Admission {
+    pub(super) login: Login,
+    pub(super) method: Method,
+    /// The value of SYSTEM_USER.
+    pub(super) system_user: Option<String>,
+}
+
 pub(super) async fn admit(
     client_conn: &mut ClientConnection,
     shared: &Shared,
     services: &Services,
     startup: &Startup,
-) -> io::Result<Result<(Login, Method), Rejection>> {
+) -> io::Result<Result<Admission, Rejection>> {
     let found = run::login(&services.sql, &startup.database, &startup.user)
         .and_then(|login| Ok((demand(&client_conn.handshake.origin, shared, startup, &login)?, login)));
     let (demand, login) = match found {
         Ok(found) => found,
         Err(error) => return Ok(Err(error.into())),
     };
-    if let Err(rejection) = prove(client_conn, shared, services, startup, &login, demand).await? {
-        return Ok(Err(Rejection { rule: demand.line, ..rejection }));
-    }
+    let (method, rule) = (demand.method, demand.line);
+    let system_user = match prove(client_conn, shared, services, startup, &login, demand).await? {
+        Ok(name) => name.map(|name| format!("{}:{name}", method.name())),
+        Err(rejection) => return Ok(Err(Rejection { rule, ..rejection })),
+    };
     Ok(login
         .checked(&startup.database, &startup.user)
-        .map(|login| (login, demand.method))
+        .map(|login| Admission { login, method, system_user })
         .map_err(Rejection::from))
 }
 
@@ -53,50 +63,78 @@ fn demand(
         return without_rules(origin.transport(), shared).map(|method| AuthRequirement {
             method,
             client_cert: None,
+            options: ProviderOptions::default(),
             line: None,
         });
     };
     let is_member_of = |role: &str| login.groups.iter().any(|group| group == role);
     match rules.iter().find(|rule| rule.fits(origin.identity(startup), is_member_of)) {
-        Some(rule) => {
-            Ok(AuthRequirement { method: rule.method, client_cert: rule.client_cert, line: Some(rule.line) })
-        }
+        Some(rule) => Ok(AuthRequirement {
+            method: rule.method,
+            client_cert: rule.client_cert,
+            options: rule.options.clone(),
+            line: Some(rule.line),
+        }),
         None => Err(not_authorized(format!("no pg_hba.conf entry for {}", described(origin, startup)))),
     }
 }
 
-/// Passwords and data leave the machine only encrypted.
 fn without_rules(transport: Transport, shared: &Shared) -> Result<Method, SqlError> {
-    match (shared.role.config.authentication, transport) {
-        (Authentication::Trust, _) => Ok(Method::Trust),
-        (Authentication::Password, Transport::Plain(address)) if !address.is_loopback() => {
-            Err(not_authorized(format!("connections from {address} must use TLS"))
-                .with_hint("Connect with sslmode=require or stronger."))
-        }
-        (Authentication::Password, _) => Ok(Method::Scram),
+    match shared.role.config.authentication {
+        Authentication::Trust => Ok(Method::Trust),
+        Authentication::Password => require_encryption(transport).map(|()| Method::Scram),
     }
 }
 
+/// Passwords and data leave the machine only encrypted.
+fn require_encryption(transport: Transport) -> Result<(), SqlError> {
+    match transport {
+        Transport::Plain(address) if !address.to_canonical().is_loopback() => {
+            Err(not_authorized(format!("connections from {address} must use TLS"))
+                .with_hint("Connect with sslmode=require or stronger."))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns the name that the client has proved to be its own, if any.
 async fn prove(
     client_conn: &mut ClientConnection,
     shared: &Shared,
     services: &Services,
     startup: &Startup,
     login: &Login,
-    AuthRequirement { method, client_cert, .. }: AuthRequirement,
-) -> io::Result<Result<(), Rejection>> {
+    AuthRequirement { method, client_cert, options, .. }: AuthRequirement,
+) -> io::Result<Result<Option<String>, Rejection>> {
     let (origin, user) = (&client_conn.handshake.origin, &startup.user);
     if client_cert.is_some() && origin.client_name.is_none() {
         return Ok(Err(not_authorized("connection requires a valid client certificate".to_owned()).into()));
     }
     let is_another = client_cert == Some(ClientCert::VerifyFull) && origin.client_name.as_ref() != Some(user);
     let proved = match method {
-        Method::Trust | Method::Cert => Ok(()),
+        Method::Trust => Ok(None),
+        Method::Cert => Ok(Some(format!("CN={user}"))),
         Method::Reject => Err(failed(method, origin, startup).into()),
         Method::Scram | Method::Md5 => {
-            auth::password(client_conn, shared, startup, (login, method), services).await?
+            auth::password(client_conn, shared, startup, (login, method), services)
+                .await?
+                .map(|()| Some(user.clone()))
         }
-        Method::Peer if origin.system_user.as_ref() == Some(user) => Ok(()),
+        Method::Ldap | Method::OAuth | Method::Jwt => {
+            if let Err(error) = require_encryption(origin.transport()) {
+                return Ok(Err(error.into()));
+            }
+            let error = failed(method, origin, startup);
+            let Ok(Some(provider)) = Provider::parse(method, options) else {
+                return Ok(Err(Rejection::because(
+                    error,
+                    "this node does not understand the rule's options",
+                )));
+            };
+            let sign_on = SignOn { shared, provider: &provider, role: user, error };
+            Box::pin(sign_on.run(client_conn, method)).await?.map(Some)
+        }
+        Method::Peer if origin.system_user.as_ref() == Some(user) => Ok(Some(user.clone())),
         Method::Peer => {
             Err(Rejection::because(failed(method, origin, startup), "the system's user has another name"))
         }
@@ -115,6 +153,9 @@ fn failed(method: Method, origin: &Origin, startup: &Startup) -> SqlError {
         Method::Reject => format!("pg_hba.conf rejects connection for {}", described(origin, startup)),
         Method::Trust => format!("\"trust\" authentication failed for user \"{user}\""),
         Method::Cert => format!("certificate authentication failed for user \"{user}\""),
+        Method::Ldap => format!("LDAP authentication failed for user \"{user}\""),
+        Method::OAuth => format!("OAuth bearer authentication failed for user \"{user}\""),
+        Method::Jwt => format!("JWT authentication failed for user \"{user}\""),
         Method::Peer => format!("Peer authentication failed for user \"{user}\""),
     })
 }

@@ -27,14 +27,14 @@ const PLUS: &str = "SCRAM-SHA-256-PLUS";
 pub(crate) struct Rejection {
     pub(super) error: SqlError,
     /// Only logged: an unauthenticated client must not learn which roles exist.
-    pub(super) reason: Option<&'static str>,
+    pub(super) reason: Option<String>,
     /// For the log too: the line of the rule that it has failed.
     pub(super) rule: Option<i32>,
 }
 
 impl Rejection {
-    pub(super) fn because(error: SqlError, reason: &'static str) -> Rejection {
-        Rejection { error, reason: Some(reason), rule: None }
+    pub(super) fn because(error: SqlError, reason: impl Into<String>) -> Rejection {
+        Rejection { error, reason: Some(reason.into()), rule: None }
     }
 }
 
@@ -59,7 +59,7 @@ pub(super) async fn password(
         }
     };
     Ok(outcome.map_err(|error| {
-        let reason = (error.code() == SqlState::INVALID_PASSWORD).then(|| why_not(login, method));
+        let reason = (error.code() == SqlState::INVALID_PASSWORD).then(|| why_not(login, method).to_owned());
         Rejection { error, reason, rule: None }
     }))
 }
@@ -79,7 +79,7 @@ pub(super) fn wrong_password(user: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_PASSWORD, format!("password authentication failed for user \"{user}\""))
 }
 
-fn malformed(message: &str) -> SqlError {
+pub(super) fn malformed(message: &str) -> SqlError {
     SqlError::new(SqlState::PROTOCOL_VIOLATION, message)
 }
 
@@ -145,7 +145,7 @@ async fn scram(
     })
 }
 
-fn crowded() -> SqlError {
+pub(super) fn crowded() -> SqlError {
     SqlError::new(SqlState::TOO_MANY_CONNECTIONS, "too many connections are waiting after wrong passwords")
         .with_hint("The password was not checked. Try again later.")
 }
@@ -158,11 +158,11 @@ fn error(failure: Failure, user: &str) -> SqlError {
 }
 
 /// No rejection: psql hangs up to ask its user for the password.
-fn gone() -> io::Error {
+pub(super) fn gone() -> io::Error {
     io::Error::new(io::ErrorKind::UnexpectedEof, "connection lost during authentication")
 }
 
-fn sasl_initial(body: &[u8]) -> Option<(&str, &str)> {
+pub(super) fn sasl_initial(body: &[u8]) -> Option<(&str, &str)> {
     let end = body.iter().position(|b| *b == 0)?;
     let mechanism = std::str::from_utf8(&body[..end]).ok()?;
     let (length, data) = body[end + 1..].split_at_checked(4)?;
@@ -171,7 +171,10 @@ fn sasl_initial(body: &[u8]) -> Option<(&str, &str)> {
 }
 
 /// The next message, which must be a password message; `None`: the client left.
-async fn password_message(socket: &mut Socket, input: &mut Input) -> io::Result<io::Result<Option<Vec<u8>>>> {
+pub(super) async fn password_message(
+    socket: &mut Socket,
+    input: &mut Input,
+) -> io::Result<io::Result<Option<Vec<u8>>>> {
     loop {
         match input.frame() {
             Ok(Some(frame)) if frame.kind == kind::PASSWORD => {

@@ -48,7 +48,7 @@ pub(crate) fn rejected(who: &LogContext, Rejection { error, reason, rule }: &Rej
     let (trace, sqlstate, error) = (Trace::of(error), error.code().code(), &*bounded(error.message()));
     let what =
         if sqlstate == SqlState::ADMIN_SHUTDOWN.code() { "session ended" } else { "connection refused" };
-    session_line!(CONNECTION, WARN, who, sqlstate, %trace, error, reason = *reason, rule = *rule, "{what}");
+    session_line!(CONNECTION, WARN, who, sqlstate, %trace, error, reason = reason.as_deref(), rule = *rule, "{what}");
     trace
 }
 

@@ -20,6 +20,8 @@ const MAX_MESSAGE: usize = 0x3fff_ffff;
 const MAX_STARTUP: usize = 10_000;
 /// Messages without user data stay small; PostgreSQL has the same two classes.
 const MAX_SMALL_MESSAGE: usize = 10_000;
+/// As in PostgreSQL. A token that lists many groups is long.
+const MAX_PASSWORD_MESSAGE: usize = 65_535;
 /// The buffer space reserved for one read.
 const READ_BYTES: usize = 16 * 1024;
 /// A buffer that grew beyond this is released once it is empty.
@@ -96,8 +98,8 @@ impl Input {
             | kind::FLUSH
             | kind::TERMINATE
             | kind::COPY_DONE
-            | kind::COPY_FAIL
-            | kind::PASSWORD => MAX_SMALL_MESSAGE,
+            | kind::COPY_FAIL => MAX_SMALL_MESSAGE,
+            kind::PASSWORD => MAX_PASSWORD_MESSAGE,
             other => return Err(violation(format!("invalid frontend message type {other}"))),
         };
         if length < 4 || length - 4 > limit {

@@ -10,7 +10,7 @@ use super::pipe::Pipe;
 use super::socket::Socket;
 use super::startup::{self, Opened, Startup};
 use super::threads::{NetworkThreads, ThreadHandle};
-use crate::access::{self, Method, Pauses, Rule};
+use crate::access::{self, KeyCache, Method, Pauses, Rule};
 use crate::proxy::client_connection::ClientConnection;
 use crate::proxy::multiplexer::{End, Multiplexer, Multiplexers, Stream};
 use crate::proxy::session_migration::leave;
@@ -45,6 +45,7 @@ const LEASE_START_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct Shared {
     pub(crate) role: Arc<Role>,
     pub(crate) pauses: Pauses,
+    pub(crate) issuer_keys: KeyCache,
     pub(crate) connection_limit: Arc<ConnectionLimit>,
     pub(crate) login_config: RwLock<Arc<LoginConfig>>,
     /// Clients of this node whose sessions run on another one.

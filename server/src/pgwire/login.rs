@@ -1,12 +1,12 @@
 //! Creates a client's session on this node: a new one after authentication, or one that migrates from another node.
 
+use super::admit::Admission;
 use super::auth::Rejection;
 use super::connection::Connection;
 use super::keepalive::TcpKeepalive;
 use super::listener::{Shared, evicted};
 use super::startup::Startup;
 use super::{admit, auth, connection_log, encode};
-use crate::access::Method;
 use crate::config::Config;
 use crate::proxy::client_connection::{ClientConnection, FINAL_MESSAGE_TIMEOUT, terminated};
 use crate::proxy::tunnel::{ClientRequest, Origin, keepalive, parse_session_state};
@@ -77,10 +77,10 @@ async fn begin(
                 login = log_in(&mut client_conn, shared, services, startup) => login?,
             };
             let started = async {
-                let (login, method) = login?;
+                let Admission { login, method, system_user } = login?;
                 check_cluster_slots(services, &shared.role.config, &login)?;
                 let mut session = start(services, &origin, startup, &login)?;
-                if let Some(identity) = system_user(method, &startup.user) {
+                if let Some(identity) = system_user {
                     session.handle().system_user.get_or_init(|| identity);
                 }
                 if session.has_login_triggers()? {
@@ -141,21 +141,12 @@ async fn fire_triggers(mut session: Session, elsewhere: &Handle) -> Result<Sessi
     fired.map_err(|error| SqlError::internal(format!("login triggers: {error}")))?
 }
 
-/// The value of SYSTEM_USER. No method maps names, so the identity is the role's name.
-fn system_user(method: Method, role: &str) -> Option<String> {
-    match method {
-        Method::Trust | Method::Reject => None,
-        Method::Cert => Some(format!("cert:CN={role}")),
-        Method::Scram | Method::Md5 | Method::Peer => Some(format!("{}:{role}", method.name())),
-    }
-}
-
 async fn log_in(
     client_conn: &mut ClientConnection,
     shared: &Shared,
     services: &Services,
     startup: &Startup,
-) -> io::Result<Result<(Login, Method), Rejection>> {
+) -> io::Result<Result<Admission, Rejection>> {
     if let Some(unknown) = &startup.unknown_options {
         encode::negotiate_version(&mut client_conn.out, unknown);
     }

@@ -173,7 +173,7 @@ async fn bad_input_is_rejected_and_the_session_goes_on() {
     }
     assert_eq!(outcome(login.api(Method::POST, &run, &json!({ "sql": "" }))).await, "404 42704");
     assert_eq!(outcome(node.api(Method::POST, "login", &json!({ "user": "a\0b" }))).await, "400 08P01");
-    let long = json!({ "user": "a".repeat(10_000) });
+    let long = json!({ "user": "a".repeat(70_000) });
     assert_eq!(outcome(node.api(Method::POST, "login", &long)).await, "413 08P01");
     node.stop().await;
 }

@@ -4,6 +4,7 @@ use super::event::{Diagnostic, Event, Transaction};
 use super::scram::{self, Exchange, Secret};
 use super::{ApiError, dry_run};
 use crate::pgwire::pipe::Pipe;
+use crate::pgwire::sign_on::OAUTHBEARER;
 use crate::pgwire::{Listener, PREVIEW_PORTAL, md5};
 use crate::proxy::tunnel::Origin;
 use bytes::BytesMut;
@@ -17,6 +18,7 @@ use std::cmp::Ordering;
 use std::io;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio_postgres::fallible_iterator::FallibleIterator;
 
 /// How soon a running statement notices that its connection was dropped.
 const CONNECTION_CHECK_INTERVAL: &str = "250ms";
@@ -81,8 +83,15 @@ pub(super) struct Connection {
     pub(super) key: BackendKey,
 }
 
+fn cleartext(secret: &Secret) -> Result<&str, ApiError> {
+    match secret {
+        Secret::Password(password) => Ok(password),
+        _ => Err(ApiError::unauthorized("a password is required")),
+    }
+}
+
 impl Connection {
-    /// Logs in. The returned secret opens further connections without the password.
+    /// Logs in. The returned secret opens further connections. It is the password only if an identity provider needs that.
     pub(super) async fn open(
         listener: &Listener,
         origin: Origin,
@@ -120,6 +129,18 @@ impl Connection {
         let mut proven = Secret::None;
         loop {
             match self.receive().await? {
+                Message::AuthenticationCleartextPassword => {
+                    frontend::password_message(cleartext(secret)?.as_bytes(), &mut self.output)
+                        .map_err(ApiError::bad_request)?;
+                    proven = secret.clone();
+                }
+                Message::AuthenticationSasl(body) if body.mechanisms().next()? == Some(OAUTHBEARER) => {
+                    let first = format!("n,,\x01auth=Bearer {}\x01\x01", cleartext(secret)?);
+                    frontend::sasl_initial_response(OAUTHBEARER, first.as_bytes(), &mut self.output)?;
+                    proven = secret.clone();
+                }
+                // The token is rejected, and the error follows this acknowledgement.
+                Message::AuthenticationSaslContinue(_) => frontend::sasl_response(b"\x01", &mut self.output)?,
                 Message::AuthenticationSasl(_) => proven = self.scram(secret.clone()).await?,
                 Message::AuthenticationMd5Password(body) => proven = self.md5(secret, user, body.salt())?,
                 Message::BackendKeyData(body) => {

@@ -102,12 +102,12 @@ fn a_file_is_read_as_editors_save_it() {
 
 #[test]
 fn a_file_with_an_error_stops_the_start() {
-    let site = Site::with_rules(format!("{ADMIN}\nhost all all all ldap"));
+    let site = Site::with_rules(format!("{ADMIN}\nhost all all all pam"));
     let rejected = |options: &[&str], why: &str| {
         let rejection = site.rejection(options);
         assert!(rejection.contains(why), "{rejection}");
     };
-    rejected(&[], "hba, line 3: invalid authentication method \"ldap\"");
+    rejected(&[], "hba, line 3: invalid authentication method \"pam\"");
     site.write("hba", "# nothing");
     rejected(&[], "contains no entries");
     site.write("hba", format!("{ADMIN}{}", "#\n".repeat(1 << 19)));

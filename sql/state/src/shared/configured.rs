@@ -33,5 +33,5 @@ pub struct RuleFields {
     pub address: Option<String>,
     pub netmask: Option<String>,
     pub method: &'static str,
-    pub option: Option<&'static str>,
+    pub options: Vec<String>,
 }

@@ -162,7 +162,7 @@ pub(super) fn access_rules(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Ve
                 ("address", optional(rule.address)),
                 ("netmask", optional(rule.netmask)),
                 ("auth_method", name(rule.method)),
-                ("options", rule.option.map_or(Datum::Null, |option| texts([option]))),
+                ("options", if rule.options.is_empty() { Datum::Null } else { texts(rule.options) }),
             ]),
             Err(error) => known.push(("error", name(error))),
         }
