@@ -1,6 +1,6 @@
 //! `vector`: distances and arithmetic of vectors.
-//!
-//! Distances are summed in 32-bit floats, with several accumulators so that the loop vectorizes.
+
+mod sums;
 
 use super::args::{array, bytes, float4, float8, int4, integer, numeric, text};
 use super::{KernelContext, Table};
@@ -8,9 +8,7 @@ use half::f16;
 use sql_types::types::vector::{Number, made, numbers};
 use sql_types::types::{Coercion, Datum, TypeRef, apply_typmod};
 use sql_types::{Oid, Result, SqlError, SqlState};
-
-/// Number of parallel accumulators.
-const LANES: usize = 8;
+use sums::sums;
 
 pub(super) fn wrong(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::DATA_EXCEPTION, message)
@@ -31,19 +29,8 @@ fn pair<N: Number>(args: &[Datum]) -> Result<[&[u8]; 2]> {
 }
 
 /// The sum of what each pair of numbers gives.
-#[inline]
-fn sum<N: Number>([one, other]: [&[u8]; 2], of: impl Fn(f32, f32) -> f32) -> f32 {
-    let mut sums = [0.0f32; LANES];
-    let block = LANES * N::BYTES;
-    let (ones, others) = (one.chunks_exact(block), other.chunks_exact(block));
-    let rest = numbers::<N>(ones.remainder()).zip(numbers::<N>(others.remainder()));
-    let rest = rest.fold(0.0f32, |sum, (one, other)| sum + of(one, other));
-    for (one, other) in ones.zip(others) {
-        for ((sum, one), other) in sums.iter_mut().zip(numbers::<N>(one)).zip(numbers::<N>(other)) {
-            *sum += of(one, other);
-        }
-    }
-    sums.iter().sum::<f32>() + rest
+fn sum<N: Number>(vectors: [&[u8]; 2], of: impl Fn(f32, f32) -> f32) -> f32 {
+    sums::<N, 1>(vectors, |one, other| [of(one, other)])[0]
 }
 
 fn squared_distance<N: Number>(args: &[Datum]) -> Result<f64> {
@@ -60,9 +47,9 @@ fn inner_product<N: Number>(vectors: [&[u8]; 2]) -> f64 {
 
 /// 1 less the cosine of the angle between them.
 fn cosine_distance<N: Number>(args: &[Datum]) -> Result<f64> {
-    let [one, other] = pair::<N>(args)?;
-    let lengths = inner_product::<N>([one, one]) * inner_product::<N>([other, other]);
-    Ok(1.0 - (inner_product::<N>([one, other]) / lengths.sqrt()).clamp(-1.0, 1.0))
+    let terms = |one: f32, other: f32| [one * other, one * one, other * other];
+    let [product, one, other] = sums::<N, 3>(pair::<N>(args)?, terms).map(f64::from);
+    Ok(1.0 - (product / (one * other).sqrt()).clamp(-1.0, 1.0))
 }
 
 /// The angle between vectors of length 1, divided by π.
