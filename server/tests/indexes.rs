@@ -1,6 +1,7 @@
 //! Which indexes queries use, and how many rows they read through them (`docs/using/indexes.md`). `inverted` tests their upkeep.
 
 mod collated;
+mod gist;
 mod ranges;
 mod unused;
 

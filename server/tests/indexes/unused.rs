@@ -23,7 +23,8 @@ async fn only_an_index_without_entries_gives_a_notice() {
         "create table p partition of t for values with (modulus 1, remainder 0)",
         "create index on t (n); create index on t using hash (n); create index on t using gin (tags)",
         "create index on t using gist (n, during); create index on t using spgist (during)",
-        "create index by_block on t using brin (n)",
+        "create index on t using brin (n)",
+        "create index by_block on t using brin (during)",
         "create index concurrently by_number on p using gist (n)",
         "create index on p using spgist (names)",
         "create index by_docs on p using gin (docs)",
@@ -31,14 +32,10 @@ async fn only_an_index_without_entries_gives_a_notice() {
         run(&client, statement).await;
     }
     drop(client);
-    let only_ranges = "is implemented only for ranges of numbers, dates and times";
-    let expected = [
-        ("by_block", "brin", "is not implemented"),
-        ("by_number", "gist", only_ranges),
-        ("p_names_idx", "spgist", only_ranges),
-        ("by_docs", "gin", "is not implemented for its operator classes"),
-    ];
-    let notice = |(index, method, reason)| {
+    let reason = "is not implemented for its operator classes";
+    let expected =
+        [("by_block", "brin"), ("by_number", "gist"), ("p_names_idx", "spgist"), ("by_docs", "gin")];
+    let notice = |(index, method)| {
         format!(r#"NOTICE: index "{index}" will not be used by queries Access method "{method}" {reason}."#)
     };
     assert_eq!(notices.await.unwrap(), expected.map(notice));

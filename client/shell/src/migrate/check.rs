@@ -44,7 +44,7 @@ const RELATION_WARNINGS: [(&str, &str); 3] = [
     ),
     (
         "relkind = 'i' AND relam NOT IN (SELECT oid FROM pg_am WHERE amname IN ('btree', 'hash', 'gin'))",
-        "has an index method that queries do not use, except GiST and SP-GiST on ranges",
+        "has an index method that serves fewer types and operators here",
     ),
 ];
 

@@ -216,6 +216,11 @@ pub const FEATURES: &[Feature] = &[
         is_in: |object, _| matches!(object, Descriptor::Index(index) if index.inverted && index.method != AccessMethod::Gin),
     },
     Feature {
+        // The same, by builds that have none for BRIN, and for GiST only those of ranges.
+        name: "gist-and-brin-indexes",
+        is_in: |object, _| matches!(object, Descriptor::Index(index) if index.version_2_entries),
+    },
+    Feature {
         // Rows would be written without their entries in the order of the collation.
         name: "collated-indexes",
         is_in: |object, _| matches!(object, Descriptor::Index(index) if index.collation_keys),

@@ -26,13 +26,24 @@ pub fn plain_kind_of(ty: Oid, catalog: &CatalogSnapshot) -> Option<KeyKind> {
     if is_enum { Some(KeyKind::F32) } else { key_kind(ty) }
 }
 
-/// Whether the type is a range or multirange that a GiST index has terms for (`table::inverted`).
-pub fn is_indexable_range(ty: Oid) -> bool {
+pub const GIST_TRGM_OPS: Oid = Oid(15_853);
+
+pub(super) fn is_number_or_time(ty: Oid) -> bool {
     const NUMBERS: [Oid; 6] = [Oid::INT2, Oid::INT4, Oid::INT8, Oid::FLOAT4, Oid::FLOAT8, Oid::NUMERIC];
     const TIMES: [Oid; 4] = [Oid::DATE, Oid::TIME, Oid::TIMESTAMP, Oid::TIMESTAMPTZ];
-    Registry::get()
-        .range(ty)
-        .is_some_and(|row| NUMBERS.contains(&row.element) || TIMES.contains(&row.element))
+    NUMBERS.contains(&ty) || TIMES.contains(&ty)
+}
+
+/// Whether the type is a range or multirange that a GiST index has terms for (`table::inverted`).
+pub fn is_indexable_range(ty: Oid) -> bool {
+    Registry::get().range(ty).is_some_and(|row| is_number_or_time(row.element))
+}
+
+/// Whether a GiST index has terms for such a column under `IndexDescriptor::version_2_entries` alone.
+pub(super) fn has_version_2_terms(class: Oid, ty: Oid) -> bool {
+    const SHAPES: [Oid; 6] = [Oid::POINT, Oid::BOX, Oid::CIRCLE, Oid::POLYGON, Oid::CUBE, Oid::EARTH];
+    const OTHERS: [Oid; 6] = [Oid::TSVECTOR, Oid::HSTORE, Oid::INT4_ARRAY, Oid::INET, Oid::CIDR, Oid::LTREE];
+    class == GIST_TRGM_OPS || SHAPES.contains(&ty) || OTHERS.contains(&ty)
 }
 
 /// Whether the type is a container whose parts all have a key format.

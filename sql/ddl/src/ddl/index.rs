@@ -119,10 +119,7 @@ fn unused_notice(
     }
     let method = index.method.name();
     let detail = match index.method {
-        AccessMethod::Gist | AccessMethod::SpGist => {
-            format!("Access method \"{method}\" is implemented only for ranges of numbers, dates and times.")
-        }
-        AccessMethod::Gin => {
+        AccessMethod::Brin | AccessMethod::Gist | AccessMethod::SpGist | AccessMethod::Gin => {
             format!("Access method \"{method}\" is not implemented for its operator classes.")
         }
         _ => format!("Access method \"{method}\" is not implemented."),

@@ -28,8 +28,7 @@ pub(super) async fn suits(
 
 /// Whether a job could build the index.
 pub(super) fn may(cx: &ExecContext<'_>, table: &TableDescriptor, index: &IndexDescriptor) -> bool {
-    may_take_steps(cx, table)
-        && (index.method.has_entries() || index.is_over_ranges(table, cx.txn.catalog().snapshot()))
+    may_take_steps(cx, table) && index.clone().rebuilt(table, cx.txn.catalog().snapshot()).has_access_path()
 }
 
 /// Whether a change of the table may go on after its transaction.

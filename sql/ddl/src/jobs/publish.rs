@@ -105,6 +105,7 @@ impl<'a> End<'a> {
             index = IndexDescriptor {
                 number: index.number,
                 inverted: index.inverted,
+                version_2_entries: index.version_2_entries,
                 collation_keys: index.collation_keys,
                 stores_included: index.stores_included,
                 expression_version: index.expression_version,

@@ -1,4 +1,4 @@
-//! Inverted indexes: a row has an entry for each term of its values. They serve GIN, and GiST and SP-GiST over ranges.
+//! Inverted indexes: a row has an entry for each term of its values. They serve GIN, GiST and SP-GiST.
 //!
 //! An entry has no value. Its key is `index prefix · column · term · row key`: the column's place in the index in one
 //! byte, and the term as `KeyKind::Bytes`. So the rows of one term lie together, in the order of the table.
@@ -6,20 +6,24 @@
 //! A row with more terms than `MAX_TERMS`, or than fit into `MAX_BYTES` with its key, has a single entry instead, with
 //! the column 255 and the empty term. Such rows are candidates of every search.
 //!
-//! `class`: which terms a value has, and which of them an operator requests; `json`, `words`, `range`: the same for documents,
-//! texts and ranges. `json_path`: those that a jsonpath requests. `term`: their bytes. `search`: predicates over terms.
+//! `class`: which terms a value has, and which of them an operator requests; `json`, `words`, `range`, `bounding_box`,
+//! `label_path`: the same for documents, texts, ranges, shapes and `ltree`. `json_path`: those that a jsonpath requests.
+//! `term`: their bytes. `search`: predicates over terms.
 //!
 //! Entries on disk depend on all of this. Other terms, or terms for a type that has none, need a new flag in `IndexDescriptor`:
 //! an index that was built without them must not be searched for them.
 
+mod bounding_box;
 mod class;
 mod json;
 mod json_path;
+mod label_path;
 mod range;
 mod search;
 mod term;
 mod words;
 
+pub use bounding_box::BoxSearch;
 pub(crate) use class::Class;
 pub use class::{Operator, Side};
 pub use range::RangeSearch;
@@ -76,6 +80,7 @@ impl Inverted {
             let ty = catalog.base_type(ty);
             let class = match index.method {
                 AccessMethod::Gin => Class::of(column.class, ty.oid, catalog),
+                _ if index.version_2_entries => Class::of_gist_2(column.class, ty.oid, catalog),
                 _ => Class::of_gist(column.class, ty.oid, catalog),
             };
             let Some(class) = class else { continue };
@@ -177,8 +182,9 @@ pub fn is_searchable(
     table: &TableDescriptor,
     catalog: &CatalogSnapshot,
 ) -> Result<bool> {
-    if !index.clone().rebuilt(table, catalog).inverted {
-        return Ok(index.method.has_entries());
+    let index = &index.clone().rebuilt(table, catalog);
+    if !index.inverted {
+        return Ok(index.has_access_path());
     }
     Ok(!Inverted::new(index, table, catalog, None, vec![])?.columns.is_empty())
 }

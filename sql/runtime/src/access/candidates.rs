@@ -10,7 +10,7 @@
 use super::AscendingSearch;
 use super::postings::Postings;
 use super::read::{lookup, missing_row};
-use crate::table::{Inverted, RangeSearch, Search, TableCodec};
+use crate::table::{BoxSearch, Inverted, RangeSearch, Search, TableCodec};
 use crate::{Result, SqlError, txn_error};
 use smallvec::SmallVec;
 use std::collections::VecDeque;
@@ -172,13 +172,18 @@ impl Opening<'_> {
             Search::Term(column, term) => Ok(self.follow(Postings::of(self.inverted.rows_of(column, &term)))),
             Search::Prefix(column, start) => {
                 let span = prefix_span(&self.inverted.beginning_with(column, &start));
-                self.any_within(VecDeque::from([span]), None).await
+                self.any_within(VecDeque::from([span]), Wanted::All).await
             }
             Search::Ranges(column, ranges) => {
                 let key = |term: &[u8]| self.inverted.rows_of(column, term);
                 let spans =
                     ranges.spans().map(|(first, last)| Span { lo: key(&first), hi: prefix_end(&key(&last)) });
-                self.any_within(spans.collect(), Some(&ranges)).await
+                self.any_within(spans.collect(), Wanted::Ranges(&ranges)).await
+            }
+            Search::Boxes(column, boxes) => {
+                let [lo, last] = [&boxes.first, &boxes.last].map(|term| self.inverted.rows_of(column, term));
+                self.any_within([Span { lo, hi: prefix_end(&last) }].into(), Wanted::Boxes(column, &boxes))
+                    .await
             }
             Search::AtMin(mut count, parts) => {
                 let (before, mut telling) = (self.terms.len(), vec![]);
@@ -204,15 +209,11 @@ impl Opening<'_> {
         })
     }
 
-    /// Any term in some ascending spans of the index, if `ranges` accepts it. Common ones are followed, the rows of all others
+    /// Any wanted term in some ascending spans of the index. Common ones are followed, the rows of all others
     /// become one list.
-    async fn any_within(
-        &mut self,
-        spans: VecDeque<Span>,
-        ranges: Option<&RangeSearch>,
-    ) -> Result<Option<Formula>> {
+    async fn any_within(&mut self, spans: VecDeque<Span>, wanted: Wanted<'_>) -> Result<Option<Formula>> {
         let before = self.terms.len();
-        let mut within = TermSpans { spans, ranges, listed: KvBlock::default(), entries: 0 };
+        let mut within = TermSpans { spans, wanted, listed: KvBlock::default(), entries: 0 };
         while !within.spans.is_empty() {
             if !self.scan(&mut within).await? {
                 self.terms.truncate(before);
@@ -234,7 +235,8 @@ impl Opening<'_> {
         let last = if self.view.remembers_reads() { 0 } else { within.spans.len() - 1 };
         let span = Span { lo: within.spans[0].lo.clone(), hi: within.spans[last].hi.clone() };
         let mut scan = self.view.scan(span.clone(), Direction::Forward);
-        let (mut block, mut size) = (KvBlock::default(), if last == 0 { COMMON } else { FIRST_BLOCK });
+        let may_skip = last > 0 || matches!(within.wanted, Wanted::Boxes(..));
+        let (mut block, mut size) = (KvBlock::default(), if may_skip { FIRST_BLOCK } else { COMMON });
         while scan.next_block(size, MAX_BYTES, &mut block).await.map_err(txn_error)? {
             within.count(block.len()).await;
             let (term, end) = (self.inverted.split(block.key(0))?.0, block.key(block.len() - 1));
@@ -253,6 +255,7 @@ impl Opening<'_> {
                     within.listed.push(row, &[]);
                 }
             }
+            within.skip_unwanted(end, self.inverted)?;
             if within.spans.front().is_none_or(|next| *end < next.lo[..]) {
                 return Ok(true);
             }
@@ -263,11 +266,20 @@ impl Opening<'_> {
     }
 }
 
+/// Which of the terms in some spans a search is for.
+#[derive(Clone, Copy)]
+enum Wanted<'a> {
+    All,
+    Ranges(&'a RangeSearch),
+    /// With their column of the index.
+    Boxes(u8, &'a BoxSearch),
+}
+
 /// The state of `Opening::any_within`.
 struct TermSpans<'a> {
     /// Those that are left to read.
     spans: VecDeque<Span>,
-    ranges: Option<&'a RangeSearch>,
+    wanted: Wanted<'a>,
     listed: KvBlock,
     /// Read since the task has yielded.
     entries: usize,
@@ -280,7 +292,22 @@ impl TermSpans<'_> {
         if self.spans.front().is_none_or(|span| *key < span.lo[..]) {
             return Ok(false);
         }
-        self.ranges.map_or(Ok(true), |ranges| Ok(ranges.accepts(&inverted.term(key)?)))
+        Ok(match self.wanted {
+            Wanted::All => true,
+            Wanted::Ranges(ranges) => ranges.accepts(&inverted.term(key)?),
+            Wanted::Boxes(_, boxes) => boxes.accepts(&inverted.term(key)?),
+        })
+    }
+
+    /// Skips from an entry to the next term that could be wanted.
+    fn skip_unwanted(&mut self, key: &[u8], inverted: &Inverted) -> Result<()> {
+        if let Wanted::Boxes(column, boxes) = self.wanted {
+            match boxes.next_from(&inverted.term(key)?) {
+                Some(term) => self.skip_to(&inverted.rows_of(column, &term)),
+                None => self.spans.clear(),
+            }
+        }
+        Ok(())
     }
 
     fn drop_before(&mut self, key: &[u8]) {

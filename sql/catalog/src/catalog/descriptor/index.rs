@@ -3,7 +3,7 @@
 use super::TableDescriptor;
 use crate::Oid;
 use crate::catalog::CatalogSnapshot;
-use crate::catalog::keys::is_indexable_range;
+use crate::catalog::keys::{has_version_2_terms, is_indexable_range, is_number_or_time};
 use crate::types::TypeRef;
 use crate::words::Deferral;
 use serde::{Deserialize, Serialize};
@@ -59,10 +59,14 @@ pub struct IndexDescriptor {
     /// Of a partition: the index of the partitioned table that it is a part of.
     #[serde(default)]
     pub parent: Oid,
-    /// A GIN index, or a GiST or SP-GiST index over a range, has entries (`table::inverted`). An index created by an older build
+    /// A GIN, GiST or SP-GiST index has entries (`table::inverted`). An index created by an older build
     /// has none until it is rebuilt.
     #[serde(default)]
     pub inverted: bool,
+    /// A BRIN index is sorted like a B-tree, and a GiST or SP-GiST index has terms for other types than ranges. An index created by
+    /// an older build lacks these entries until it is rebuilt.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub version_2_entries: bool,
     /// The version of the rules by which its expressions were evaluated (`table::stale_index`).
     #[serde(default)]
     pub expression_version: u8,
@@ -107,22 +111,35 @@ impl IndexDescriptor {
         match self.method {
             _ if self.inverted => true,
             AccessMethod::Gin => false,
-            method => !self.holds_rows() && (method.has_entries() || !self.exclusion.is_empty()),
+            _ => !self.holds_rows() && (self.has_access_path() || !self.exclusion.is_empty()),
         }
     }
 
     /// The same index, about to be filled from its table's rows.
     pub fn rebuilt(self, table: &TableDescriptor, catalog: &CatalogSnapshot) -> IndexDescriptor {
-        let inverted = self.method == AccessMethod::Gin || self.is_over_ranges(table, catalog);
-        IndexDescriptor { inverted, expression_version: Self::EXPRESSION_VERSION, ..self }
+        let base =
+            |column: &IndexColumn| column.type_in(table).map_or(Oid::NONE, |ty| catalog.base_type(ty).oid);
+        let (inverted, version_2_entries) = match self.method {
+            AccessMethod::Gin => (true, false),
+            // That of an exclusion constraint is sorted instead.
+            AccessMethod::Gist | AccessMethod::SpGist if self.exclusion.is_empty() => {
+                let is_version_2 = self.columns.iter().any(|it| has_version_2_terms(it.class, base(it)));
+                (is_version_2 || self.columns.iter().map(base).any(is_indexable_range), is_version_2)
+            }
+            // Long values would make the entries as large as the table.
+            AccessMethod::Brin => {
+                (false, self.columns.iter().map(base).all(|ty| is_number_or_time(ty) || ty == Oid::UUID))
+            }
+            _ => (false, false),
+        };
+        IndexDescriptor { inverted, version_2_entries, expression_version: Self::EXPRESSION_VERSION, ..self }
     }
 
-    /// Whether it is a GiST or SP-GiST index with a range column. That of an exclusion constraint is sorted instead.
-    pub fn is_over_ranges(&self, table: &TableDescriptor, catalog: &CatalogSnapshot) -> bool {
-        let mut types = self.columns.iter().filter_map(|column| column.type_in(table));
-        matches!(self.method, AccessMethod::Gist | AccessMethod::SpGist)
-            && self.exclusion.is_empty()
-            && types.any(|ty| is_indexable_range(catalog.base_type(ty).oid))
+    /// Whether its access method is implemented for its columns.
+    pub fn has_access_path(&self) -> bool {
+        self.inverted
+            || self.version_2_entries
+            || matches!(self.method, AccessMethod::Btree | AccessMethod::Hash)
     }
 
     /// Whether something is sorted by its columns: entries of its own, or the rows themselves.
@@ -234,10 +251,6 @@ impl AccessMethod {
 
     pub fn oid(self) -> Oid {
         Self::ALL.iter().find(|(method, ..)| *method == self).map_or(Oid::NONE, |(.., oid)| *oid)
-    }
-
-    pub fn has_entries(self) -> bool {
-        matches!(self, AccessMethod::Btree | AccessMethod::Hash | AccessMethod::Gin)
     }
 }
 

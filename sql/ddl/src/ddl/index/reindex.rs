@@ -111,7 +111,9 @@ pub async fn rebuild_index(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
 async fn upgrade_partitioned(oid: Oid, table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
     let Some(old) = cx.txn.catalog().snapshot().index(oid).cloned() else { return Ok(()) };
     let new = for_build(cx, table, old.clone())?;
-    let entries = |index: &IndexDescriptor| (index.inverted, index.collation_keys, index.stores_included);
+    let entries = |index: &IndexDescriptor| {
+        (index.inverted, index.version_2_entries, index.collation_keys, index.stores_included)
+    };
     if entries(&new) == entries(&old) {
         return Ok(());
     }

@@ -1,9 +1,9 @@
 //! Operator classes: the terms of a value, and the terms that an operator requests.
 
 use super::term::{Hashed, Tag, Term, Terms, of_key, of_lexeme};
-use super::{Search, json, json_path, range, words};
+use super::{Search, bounding_box, json, json_path, label_path, range, words};
 use crate::catalog::CatalogSnapshot;
-use crate::catalog::keys::{element_of, has_key, is_indexable_range, plain_kind_of};
+use crate::catalog::keys::{GIST_TRGM_OPS, element_of, has_key, is_indexable_range, plain_kind_of};
 use crate::functions::args::{array, bytes, text};
 use crate::functions::trigram;
 use crate::table::push_value;
@@ -34,8 +34,12 @@ pub enum Class {
     Pairs,
     /// Of `btree_gin` and `btree_gist`: the value itself, which has this type.
     Whole(Oid),
-    /// Of a range or multirange.
+    /// Of a range, multirange or network.
     Ranges,
+    /// Of a shape or cube, which has this type.
+    BoundingBox(Oid),
+    /// Of an `ltree`.
+    LabelPath,
 }
 
 /// A test of an indexed value against an operand.
@@ -53,6 +57,8 @@ pub enum Operator {
     PathExists,
     PathMatches,
     Like,
+    /// Its bounding box overlaps that of the operand, which has this type.
+    Intersects(Oid),
     /// With the setting that says how alike.
     Alike(&'static str),
 }
@@ -90,12 +96,27 @@ impl Class {
         Class::of(class, ty, catalog).filter(|class| matches!(class, Class::Whole(_)))
     }
 
+    /// As `of_gist`, with `IndexDescriptor::version_2_entries`.
+    pub(super) fn of_gist_2(class: Oid, ty: Oid, catalog: &CatalogSnapshot) -> Option<Class> {
+        match ty {
+            _ if class == GIST_TRGM_OPS => Class::of(GIN_TRGM_OPS, ty, catalog),
+            Oid::TSVECTOR | Oid::HSTORE | Oid::INT4_ARRAY => Class::of(Oid::NONE, ty, catalog),
+            Oid::INET | Oid::CIDR => Some(Class::Ranges),
+            Oid::LTREE => Some(Class::LabelPath),
+            Oid::POINT | Oid::BOX | Oid::CIRCLE | Oid::POLYGON => Some(Class::BoundingBox(ty)),
+            Oid::CUBE | Oid::EARTH => Some(Class::BoundingBox(Oid::CUBE)),
+            _ => Class::of_gist(class, ty, catalog),
+        }
+    }
+
     /// What a function checks, by its internal name; `None`: the terms of this class cannot serve it.
     pub fn operator(self, function: &str, side: Side) -> Option<Operator> {
         use Class::{Document, Elements, Lexemes, Pairs, Paths, Trigrams};
         use Side::{Left, Right};
         Some(match (self, function, side) {
             (Class::Ranges, ..) => return range::operator(function, side),
+            (Class::BoundingBox(_), ..) => return bounding_box::operator(function, side),
+            (Class::LabelPath, ..) => return label_path::operator(function, side),
             (Document | Paths, "jsonb_contains", Left)
             | (Document | Paths, "jsonb_contained", Right)
             | (Pairs, "hstore_contains", Left)
@@ -156,6 +177,8 @@ impl Class {
             }
             Class::Whole(ty) => terms.add(of_value(value, ty)?),
             Class::Ranges => terms.add(range::term_of(value)?),
+            Class::BoundingBox(ty) => terms.add(bounding_box::term_of(ty, value)?),
+            Class::LabelPath => terms.add(label_path::term_of(text(value)?)),
         }
         Ok(())
     }
@@ -174,6 +197,8 @@ impl Class {
         let mut terms = Terms::at_most(MAX_SEARCH_TERMS);
         match (operator, self) {
             (_, Class::Ranges) => return range::search(column, operator, operand),
+            (_, Class::LabelPath) => return Ok(label_path::search(column, operator, text(operand)?)),
+            (Operator::Intersects(ty), _) => return bounding_box::search(column, ty, operand),
             (Operator::Matches, _) => {
                 let query = query::of(operand)?;
                 return Ok(query.map_or_else(Search::nothing, |query| words::matching(column, &query)));

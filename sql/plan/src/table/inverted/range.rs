@@ -1,7 +1,8 @@
-//! The term of a range or multirange, and the terms that its operators request.
+//! The term of a range, multirange or network, and the terms that its operators request.
 //!
 //! A bound has a position among the 64-bit numbers, and a greater bound never has a smaller one. A missing bound is at the first
-//! or the last position. Whether a bound is inclusive does not count, nor do the gaps of a multirange.
+//! or the last position. Whether a bound is inclusive does not count, nor do the gaps of a multirange. A network is the range of its
+//! addresses, and the position of an address is its number, or the upper 64 bits of it for IPv6.
 //!
 //! | value | bytes of its term |
 //! |---|---|
@@ -13,6 +14,7 @@
 
 use super::term::Term;
 use super::{Operator, Search, Side};
+use crate::types::network::Inet;
 use crate::types::{Bound, Datum, RangeValue};
 use crate::{Result, SqlError};
 
@@ -89,13 +91,18 @@ pub(super) fn term_of(value: &Datum) -> Result<Term> {
 
 /// What a function checks, by its internal name.
 pub(super) fn operator(function: &str, side: Side) -> Option<Operator> {
-    let verb = ["range_", "multirange_", "elem_"].iter().find_map(|left| function.strip_prefix(left))?;
+    let verb =
+        ["range_", "multirange_", "elem_", "network_"].iter().find_map(|left| function.strip_prefix(left))?;
     let verb = ["_range", "_multirange", "_elem"].iter().find_map(|it| verb.strip_suffix(it)).unwrap_or(verb);
     Some(match (verb, side) {
         // Adjacent ranges share the position of a bound.
-        ("overlaps" | "adjacent", _) => Operator::Overlaps,
-        ("contains", Side::Left) | ("contained_by", Side::Right) => Operator::Contains,
-        ("contained_by", Side::Left) | ("contains", Side::Right) => Operator::IsWithin,
+        ("overlaps" | "overlap" | "adjacent", _) => Operator::Overlaps,
+        ("contains" | "sup" | "supeq", Side::Left) | ("contained_by" | "sub" | "subeq", Side::Right) => {
+            Operator::Contains
+        }
+        ("contained_by" | "sub" | "subeq", Side::Left) | ("contains" | "sup" | "supeq", Side::Right) => {
+            Operator::IsWithin
+        }
         ("eq", _) => Operator::Equals,
         _ => return None,
     })
@@ -134,6 +141,12 @@ fn extents(value: &Datum) -> Result<Vec<Extent>> {
 }
 
 fn extent(value: &Datum) -> Result<Option<Extent>> {
+    if let Datum::Bytes(bytes) = value {
+        let network = Inet::of(bytes);
+        let (first, hosts) = (network.address & network.mask(), network.all() & !network.mask());
+        let [lower, upper] = [first, first | hosts].map(|it| (if network.v6 { it >> 64 } else { it }) as u64);
+        return Ok(Some(Extent { lower, upper }));
+    }
     let Datum::Range(range) = value else { return Ok(Some(Extent::at(position(value)?))) };
     let RangeValue::Span { lower, upper } = &**range else { return Ok(None) };
     let end = |bound: &Bound, missing| bound.value.as_ref().map_or(Ok(missing), position);

@@ -1,7 +1,7 @@
 //! Predicates over the terms of a row. One holds for every row that its operator is true of, and may hold for others.
 
-use super::RangeSearch;
 use super::term::Term;
+use super::{BoxSearch, RangeSearch};
 
 /// Parts of a conjunction that are looked up. Further ones would hardly leave fewer candidates.
 const MAX_OF_ALL: usize = 32;
@@ -16,6 +16,8 @@ pub enum Search {
     Prefix(u8, Term),
     /// It has the term of such a range.
     Ranges(u8, RangeSearch),
+    /// It has the term of such a bounding box.
+    Boxes(u8, BoxSearch),
     /// So many of these hold, one at least. None of them is `Everything`.
     AtMin(usize, Vec<Search>),
 }

@@ -5,7 +5,7 @@
 //! | trigram | its three characters |
 //! | lexeme | its text; one of more than 16 bytes: the first 16, then the hash of all |
 //! | array without elements | none |
-//! | range | see `range` |
+//! | range, network, shape, `ltree` | see `range`, `bounding_box`, `label_path` |
 //! | all others | the hash of their parts |
 //!
 //! The hash is FNV-1a of 64 bits, big-endian, over each part's tag byte, its length as a big-endian u32 and its bytes. Values

@@ -1,0 +1,162 @@
+//! The term of a point, box, circle, polygon or cube: its bounding box, as a point on a Z-order curve.
+//!
+//! The curve has two axes for each dimension, the lower and then the upper bound. A shape has two dimensions, and a cube its first
+//! three. Each bound is rounded to a 32-bit float and encoded to sort as an unsigned number. The term interleaves their bits, the
+//! highest first, in 16 or 24 bytes. A dimension that a cube lacks has infinite bounds, and so have all if a bound is not finite.
+//!
+//! Every operator implies that the bounding boxes overlap. The boxes that do form a rectangle on the curve's axes, and a search skips
+//! the parts of the curve outside it (BIGMIN: Tropf and Herzog, "Multidimensional Range Search in Dynamically Balanced Trees", 1981).
+
+use super::term::Term;
+use super::{Operator, Search, Side};
+use crate::types::Datum;
+use crate::types::cube::Cube;
+use crate::types::geometric::{Point, Shape};
+use crate::{Oid, Result, SqlError};
+
+const CUBE_DIMENSIONS: usize = 3;
+/// Twice the tolerance of geometric comparisons.
+const TOLERANCE: f64 = 2e-6;
+/// Far above the relative rounding error of a distance.
+const ROUNDING: f64 = 1e-12;
+const UNBOUNDED: Bounds = [f64::NEG_INFINITY, f64::INFINITY];
+
+type Bounds = [f64; 2];
+
+/// The terms whose coordinate on each axis lies between those of two corners.
+#[derive(Debug)]
+pub struct BoxSearch {
+    pub first: Term,
+    pub last: Term,
+    /// The bits of each axis.
+    masks: Vec<Term>,
+}
+
+impl BoxSearch {
+    pub fn accepts(&self, term: &[u8]) -> bool {
+        self.masks.iter().all(|mask| {
+            masked(&self.first, mask).le(masked(term, mask))
+                && masked(term, mask).le(masked(&self.last, mask))
+        })
+    }
+
+    /// The first term from this one on that it accepts.
+    pub fn next_from(&self, term: &[u8]) -> Option<Term> {
+        let (mut low, mut high, mut next) = (self.first.clone(), self.last.clone(), None);
+        for at in 0..8 * term.len().min(low.len()) {
+            match [term, &low[..], &high[..]].map(|bits| bits[at / 8] & bit(at) != 0) {
+                [false, false, true] => {
+                    next = Some(self.across(&low, at));
+                    high = self.across(&high, at);
+                }
+                [true, false, true] => low = self.across(&low, at),
+                [false, true, _] => return Some(low),
+                [true, _, false] => return next,
+                [false, false, false] | [true, true, true] => {}
+            }
+        }
+        Some(Term::from_slice(term))
+    }
+
+    /// Moves a corner along one axis, just far enough to flip a bit.
+    fn across(&self, corner: &Term, at: usize) -> Term {
+        let (mut moved, was_set) = (corner.clone(), corner[at / 8] & bit(at) != 0);
+        moved[at / 8] ^= bit(at);
+        for lower in (at..8 * corner.len()).step_by(self.masks.len()).skip(1) {
+            let byte = &mut moved[lower / 8];
+            *byte = if was_set { *byte | bit(lower) } else { *byte & !bit(lower) };
+        }
+        moved
+    }
+}
+
+fn bit(at: usize) -> u8 {
+    0x80 >> (at % 8)
+}
+
+fn masked(term: &[u8], mask: &[u8]) -> impl Iterator<Item = u8> {
+    term.iter().zip(mask).map(|(byte, mask)| byte & mask)
+}
+
+fn interleaved(coordinates: impl Iterator<Item = u32>) -> Term {
+    let coordinates: Vec<u32> = coordinates.collect();
+    let mut term = Term::from_elem(0, 4 * coordinates.len());
+    for (axis, coordinate) in coordinates.iter().enumerate() {
+        for place in (0..32).filter(|place: &usize| (*coordinate >> (31 - place)) & 1 == 1) {
+            let at = place * coordinates.len() + axis;
+            term[at / 8] |= bit(at);
+        }
+    }
+    term
+}
+
+fn coordinate(bound: f64) -> u32 {
+    let bound = bound as f32;
+    if bound < 0.0 { !bound.to_bits() } else { bound.to_bits() | (1 << 31) }
+}
+
+/// What a function checks, by its internal name.
+pub(super) fn operator(function: &str, side: Side) -> Option<Operator> {
+    let [left, right] = match function {
+        "point_eq" => [Oid::POINT; 2],
+        "box_overlap" | "box_contain" | "box_contained" | "box_same" => [Oid::BOX; 2],
+        "circle_overlap" | "circle_contain" | "circle_contained" => [Oid::CIRCLE; 2],
+        "poly_overlap" | "poly_same" => [Oid::POLYGON; 2],
+        "cube_overlap" | "cube_contains" | "cube_contained" | "cube_eq" => [Oid::CUBE; 2],
+        "box_contain_pt" => [Oid::BOX, Oid::POINT],
+        "circle_contain_pt" => [Oid::CIRCLE, Oid::POINT],
+        "poly_contain_pt" => [Oid::POLYGON, Oid::POINT],
+        "on_pb" => [Oid::POINT, Oid::BOX],
+        "pt_contained_circle" => [Oid::POINT, Oid::CIRCLE],
+        "pt_contained_poly" => [Oid::POINT, Oid::POLYGON],
+        _ => return None,
+    };
+    Some(Operator::Intersects(if side == Side::Left { right } else { left }))
+}
+
+pub(super) fn term_of(ty: Oid, value: &Datum) -> Result<Term> {
+    Ok(interleaved(bounds(ty, value)?.into_iter().flatten().map(coordinate)))
+}
+
+/// The terms of the values whose bounding boxes overlap the operand's.
+pub(super) fn search(column: u8, ty: Oid, operand: &Datum) -> Result<Search> {
+    let bounds = bounds(ty, operand)?;
+    let first = interleaved(bounds.iter().flat_map(|[lower, _]| [0, coordinate(lower - TOLERANCE)]));
+    let last = interleaved(bounds.iter().flat_map(|[_, upper]| [coordinate(upper + TOLERANCE), u32::MAX]));
+    let axes = 2 * bounds.len();
+    let mask = |axis| interleaved((0..axes).map(|other| if other == axis { u32::MAX } else { 0 }));
+    Ok(Search::Boxes(column, BoxSearch { first, last, masks: (0..axes).map(mask).collect() }))
+}
+
+fn bounds(ty: Oid, value: &Datum) -> Result<Vec<Bounds>> {
+    let (mut bounds, dimensions): (Vec<Bounds>, _) = if ty == Oid::CUBE {
+        (Cube::of(value)?.0.iter().map(|(a, b)| hull([*a, *b].into_iter())).collect(), CUBE_DIMENSIONS)
+    } else {
+        let points = corners(ty, value)?;
+        (vec![hull(points.iter().map(|it| it.x)), hull(points.iter().map(|it| it.y))], 2)
+    };
+    if bounds.contains(&UNBOUNDED) {
+        bounds.clear();
+    }
+    bounds.resize(dimensions, UNBOUNDED);
+    Ok(bounds)
+}
+
+fn hull(numbers: impl Iterator<Item = f64>) -> Bounds {
+    numbers.fold([f64::INFINITY, f64::NEG_INFINITY], |[lower, upper], number| {
+        if number.is_finite() { [lower.min(number), upper.max(number)] } else { UNBOUNDED }
+    })
+}
+
+fn corners(ty: Oid, value: &Datum) -> Result<Vec<Point>> {
+    Ok(match Shape::of(ty, value) {
+        Some(Shape::Point(point)) => vec![point],
+        Some(Shape::Box(upper, lower)) => vec![upper, lower],
+        Some(Shape::Polygon(points)) => points,
+        Some(Shape::Circle(Point { x, y }, radius)) => {
+            let reach = radius.abs() + ROUNDING * (x.abs() + y.abs() + radius.abs());
+            vec![Point { x: x - reach, y: y - reach }, Point { x: x + reach, y: y + reach }]
+        }
+        _ => return Err(SqlError::internal("a value without a bounding box")),
+    })
+}
