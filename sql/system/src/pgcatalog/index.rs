@@ -43,6 +43,7 @@ pub fn class_for(
     };
     match builtin::all_rows("pg_opclass").iter().find(fits).map(|row| &row[0]) {
         Some(Datum::Oid(class)) => Some(*class),
+        _ if ty == Oid::CIDR => class_for(catalog, method, Oid::INET, name),
         _ => None,
     }
 }
