@@ -6,11 +6,12 @@ use super::env::QueryEnv;
 use super::slice::check_column;
 use crate::expr::{Compiled, compile};
 use crate::ir::{ColumnRef, Expr};
+use crate::plan::order::is_enum;
 use crate::resources::bytes_of;
 use crate::resources::error::to_df;
 use crate::types::Datum;
 use crate::{Oid, Result};
-use datafusion::arrow::array::ArrayRef;
+use datafusion::arrow::array::{ArrayRef, AsArray};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::TreeNode;
@@ -21,6 +22,7 @@ use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
+use std::collections::hash_map::Entry;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -140,6 +142,24 @@ impl RowExpression {
                 check_column(at, builder.bytes())?;
                 let result = memo.result(reader, at, |value| self.compiled.eval(&eval, &[value]))?;
                 builder.push(&result)?;
+            }
+            return builder.finish();
+        }
+        if let ([reader], [ty], false) = (&readers[..], &self.source.args[..], self.source.volatile)
+            && let Some(labels) = arrays[0].as_binary_view_opt()
+            && is_enum(*ty, &self.env.catalog)
+        {
+            let mut results = FxHashMap::<Option<&[u8]>, Datum>::default();
+            for (at, label) in labels.iter().enumerate() {
+                check_column(at, builder.bytes())?;
+                let result = match results.entry(label) {
+                    Entry::Occupied(known) => known.into_mut(),
+                    Entry::Vacant(new) => {
+                        self.env.cancel.check()?;
+                        new.insert(self.compiled.eval(&eval, &[reader.get(at)?])?)
+                    }
+                };
+                builder.push(result)?;
             }
             return builder.finish();
         }

@@ -98,7 +98,7 @@ pub use nested::{
     Calls, Cost, GroupCall, GroupPlan, HashJoin, InnerQuery, JoinStep, NestedPlan, NestedQuery, NestedSource,
     NestedSubPlan, NestedTable, PinnedFilter, Question, Sizes, SubPlanKind, WindowFunction, WindowPlan,
 };
-pub use operand::{Bound, Derivation, End};
+pub use operand::{Bound, Derivation, End, ZONE_CHANGE_DAYS};
 pub use order::{CallOrder, compare_keys, hash_key, row_key};
 pub use partition_tree_read::{ChildTableRead, PartitionTreeRead, in_child_table};
 pub use partition_tree_select::PartitionTreeSelect;

@@ -237,7 +237,9 @@ impl Lowerer {
             return Ok(operand(left)?.map(|left| binary_expr(left, op, day)));
         }
         if row.left != row.right {
-            return Ok(None);
+            let Some(at) = self.as_timestamp(right, row.left) else { return Ok(None) };
+            let at = DfExpr::Literal(scalar(&at, row.left)?, None);
+            return Ok(operand(left)?.map(|left| binary_expr(left, op, at)));
         }
         if row.left == Oid::BPCHAR
             && let Some(comparison) = self.fixed_text(op, left, right, scope)?

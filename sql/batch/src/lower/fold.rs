@@ -4,8 +4,12 @@
 use super::Lowerer;
 use crate::expr::compile;
 use crate::ir::{
-    Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, SessionValue, rewrite,
+    CastKind, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, SessionValue, rewrite,
 };
+use crate::plan::ZONE_CHANGE_DAYS;
+use crate::registry::Registry;
+use crate::types::datetime::{MICROS_PER_DAY, zone};
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
 
 impl Lowerer {
@@ -29,6 +33,30 @@ impl Lowerer {
         if let Ok(value) = value {
             e.kind = ExprKind::Const(value);
         }
+    }
+
+    /// A constant date or timestamp as a timestamp of another type, if all values of that type compare with both alike.
+    pub(super) fn as_timestamp(&self, constant: &Expr, ty: Oid) -> Option<Datum> {
+        let ExprKind::Const(value) = &constant.kind else { return None };
+        let is_exact = match (value, constant.ty.oid, ty) {
+            (_, Oid::DATE, Oid::TIMESTAMP | Oid::TIMESTAMPTZ) | (_, Oid::TIMESTAMP, Oid::TIMESTAMPTZ) => true,
+            // Near a change of the zone's offset, local times are not in the order of their instants.
+            (Datum::Timestamp(at), Oid::TIMESTAMPTZ, Oid::TIMESTAMP) => {
+                let (eval, margin) = (self.env.eval(&[]), ZONE_CHANGE_DAYS * MICROS_PER_DAY);
+                let around = [at.checked_sub(margin)?, *at, at.checked_add(margin)?];
+                let [before, now, after] = around.map(|at| zone::offset_at(&eval.call.fmt.time_zone, at));
+                before == now && now == after
+            }
+            _ => false,
+        };
+        let kind =
+            CastKind::Function(Registry::get().cast(constant.ty.oid, ty).filter(|_| is_exact)?.function);
+        let mut cast = Expr::new(
+            ExprKind::Cast { kind, arg: Box::new(constant.clone()), explicit: true },
+            TypeRef::of(ty),
+        );
+        self.fold(&mut cast);
+        if let ExprKind::Const(value) = cast.kind { Some(value) } else { None }
     }
 
     /// Gives predicates the values of the functions in FROM that have been folded. In `FROM t, to_tsquery('a') q WHERE words @@ q`,

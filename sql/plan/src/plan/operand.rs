@@ -8,7 +8,7 @@ use storage::key::ColumnOrder;
 
 const MICROS_PER_DAY: i64 = 86_400_000_000;
 /// No change of a time zone's offset moves local time by this many days.
-const ZONE_CHANGE_DAYS: i64 = 2;
+pub const ZONE_CHANGE_DAYS: i64 = 2;
 
 /// A value to compare a key column with, of a type that the key column's can represent.
 #[derive(Debug)]
