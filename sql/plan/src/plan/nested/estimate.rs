@@ -79,6 +79,8 @@ pub(super) fn cheapest(
         let (step, of_batches) = steps.finish(joined, is_repeated)?;
         let outer_rows = finished.last().map_or(1.0, |last: &JoinStep| last.rows);
         batch_cost += of_batches + if joined.is_lateral(join) { outer_rows * BATCH_APPLY } else { 0.0 };
+        // `of_batches` has one pass over the item.
+        batch_cost += (outer_rows - 1.0) * steps.batch_cost_per_row(joined)?;
         finished.push(step);
     }
     let presorted = plan.presorted.min(usable);

@@ -12,7 +12,7 @@ use super::source::{NestedSource, NestedTable};
 use super::{all_of, constant, sort_keys};
 use crate::Result;
 use crate::bind::conjuncts_of;
-use crate::expr::table_function;
+use crate::expr::{EvalContext, table_function};
 use crate::ir::{
     CTID, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, ROW_KEY, SortKey, TableFunction, rewrite,
 };
@@ -27,6 +27,7 @@ use crate::plan::table_read::{Costed, choose, costed, depends_on_rows, sortable_
 use crate::registry::Registry;
 use crate::table::TableCodec;
 use crate::types::Datum;
+use crate::types::datetime::interval;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -109,7 +110,8 @@ impl Request<'_> {
             FromKind::Subquery { query, .. } => return self.subquery(query),
             FromKind::Virtual(relation) => return self.catalog(*relation).map(|path| Some((path, None))),
             FromKind::Functions { calls, ordinality } => {
-                let rows = calls.iter().map(rows_of_function).fold(1.0, f64::max);
+                let rows =
+                    calls.iter().map(|call| rows_of_function(call, self.planner.eval)).fold(1.0, f64::max);
                 let calls =
                     calls.iter().map(|call| table_function(call, &|_| None)).collect::<Result<Vec<_>>>()?;
                 let startup = calls.iter().filter(|call| call.is_user_defined()).count() as f64 * WORTH;
@@ -376,7 +378,7 @@ pub(super) fn distinct(planner: &Planner<'_>, join: &Join, e: &Expr) -> Result<f
     }
 }
 
-fn rows_of_function(function: &TableFunction) -> f64 {
+fn rows_of_function(function: &TableFunction, eval: &EvalContext<'_>) -> f64 {
     let ExprKind::SetCall { function, args } = &function.call.kind else { return 1.0 };
     let known = match (Registry::get().proc(*function).map(|row| row.name), &args[..]) {
         (Some("unnest"), [Expr { kind: ExprKind::Const(Datum::Array(array)), .. }]) => {
@@ -384,6 +386,16 @@ fn rows_of_function(function: &TableFunction) -> f64 {
         }
         (Some("generate_series"), [first, last]) => {
             count(first).zip(count(last)).map(|(first, last)| (last - first) as f64 + 1.0)
+        }
+        (Some("generate_series"), [first, last, step]) => {
+            let micros =
+                |e: &Expr| match constant(e).ok().filter(|_| !depends_on_rows(e))?.eval(eval, &[]).ok()? {
+                    Datum::Timestamp(at) => Some(at as f64),
+                    Datum::Interval(span) => Some(interval::sort_key(&span) as f64),
+                    _ => None,
+                };
+            let steps = || Some((micros(last)? - micros(first)?) / micros(step)?);
+            steps().filter(|steps| steps.is_finite()).map(|steps| steps + 1.0)
         }
         _ => None,
     };

@@ -16,6 +16,8 @@ use std::rc::Rc;
 
 /// The selectivity of a predicate of WHERE on an optional item.
 const AFTER: f64 = 0.5;
+/// What a nested loop of the batch executor spends on a pair of rows.
+const BATCH_PAIR: f64 = 0.2;
 
 /// An item with its access path in one plan.
 #[derive(Clone)]
@@ -215,6 +217,28 @@ impl<'s> Steps<'s> {
             cost: joined.cost,
         };
         Ok((step, whole.as_ref().unwrap_or(&joined.path).batch_cost))
+    }
+
+    /// What the batch executor would spend on an item for each row before it, because it cannot hash the item.
+    pub(super) fn batch_cost_per_row(&mut self, joined: &Joined) -> Result<f64> {
+        let table = &joined.path.table;
+        if let NestedSource::Functions { .. } = table.source {
+            let is_lateral =
+                self.join.items[joined.at].reads.iter().any(|place| self.join.item_of(*place).is_some());
+            return Ok(if is_lateral { table.cost.startup } else { 0.0 });
+        }
+        let Steps { planner, join, .. } = *self;
+        let joins = || {
+            join.predicates.iter().filter(|it| it.items & 1 << joined.at != 0 && it.items.count_ones() > 1)
+        };
+        let is_looked_up = table.source.model().is_some_and(|read| !read.access.is_whole());
+        if !is_looked_up
+            || joins().next().is_none()
+            || joins().any(|it| sides(&it.expr, planner.catalog).is_some())
+        {
+            return Ok(0.0);
+        }
+        Ok(self.whole(joined)?.map_or(0.0, |whole| whole.table.rows * BATCH_PAIR))
     }
 
     fn hash_join(&mut self, joined: &Joined) -> Result<Option<Box<HashJoin>>> {
