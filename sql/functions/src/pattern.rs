@@ -51,7 +51,12 @@ fn like_bytes(value: &[u8], pattern: &[u8], width: fn(&[u8]) -> usize) -> Result
         }
         match retry {
             Some((from, pattern_at)) if from < value.len() => {
-                let next = from + width(&value[from..]);
+                let mut next = from + width(&value[from..]);
+                if let Some(literal) =
+                    pattern.get(pattern_at).filter(|byte| !matches!(**byte, b'%' | b'_' | b'\\'))
+                {
+                    next += value[next..].iter().take_while(|byte| *byte != literal).count();
+                }
                 retry = Some((next, pattern_at));
                 (v, p) = (next, pattern_at);
             }

@@ -51,10 +51,15 @@ fn in_order(value: &str, ctype: Ctype) -> Vec<(Trigram, bool, bool)> {
     found
 }
 
+/// Has the order of the bytes, and compares faster.
+fn as_number(&[a, b, c]: &Trigram) -> u32 {
+    u32::from_be_bytes([0, a, b, c])
+}
+
 /// The different trigrams of a text, sorted.
 pub fn different(value: &str, ctype: Ctype) -> Vec<Trigram> {
     let mut all: Vec<Trigram> = in_order(value, ctype).into_iter().map(|(trigram, ..)| trigram).collect();
-    all.sort_unstable();
+    all.sort_unstable_by_key(as_number);
     all.dedup();
     all
 }
@@ -107,7 +112,10 @@ fn similarity(cx: &KernelContext<'_>, args: &[Datum]) -> Result<f32> {
     if one.is_empty() || other.is_empty() {
         return Ok(0.0);
     }
-    let shared = one.iter().filter(|trigram| other.binary_search(trigram).is_ok()).count();
+    let shared = one
+        .iter()
+        .filter(|trigram| other.binary_search_by_key(&as_number(trigram), as_number).is_ok())
+        .count();
     Ok(share(shared, one.len(), other.len()))
 }
 

@@ -60,7 +60,11 @@ fn template(text: &str, words: &[&'static str], dates: bool) -> Vec<Node> {
                 (localized, rest) = (true, tail);
             }
         }
-        if let Some(word) = words.iter().find(|word| rest.starts_with(**word)) {
+        // The first byte rules out most words without a call of `memcmp`.
+        let first = rest.as_bytes().first();
+        if let Some(word) =
+            words.iter().find(|word| word.as_bytes().first() == first && rest.starts_with(**word))
+        {
             rest = &rest[word.len()..];
             let ordinal = if dates { take_suffix(&mut rest) } else { None };
             nodes.push(Node::Key { word, fill, localized, ordinal });
