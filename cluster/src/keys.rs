@@ -11,6 +11,7 @@
 //! | `0x02 · 1 u64 BE · 0x13` | the format features that every member must know (`members`) |
 //! | `0x02 · 1 u64 BE · 0x14 · range u64 BE` | the directory: a copy of a placed range's descriptor |
 //! | `0x02 · 1 u64 BE · 0x18` | timestamp of the last recovery that may have lost commits, u64 BE |
+//! | `0x02 · 1 u64 BE · 0x19` | timestamp of the last recovery from one node, even to a consistent earlier state, u64 BE |
 //!
 //! Each is stored as the one version at `Ts::ZERO` (`storage::mvcc`), written in place: replicated
 //! state that is not multi-version, under a key that engines can treat like any other.
@@ -51,6 +52,7 @@ const NODE: u8 = 0x12;
 const FEATURES: u8 = 0x13;
 const DIRECTORY: u8 = 0x14;
 const DATA_LOSS: u8 = 0x18;
+const RECOVERED_ALONE: u8 = 0x19;
 /// First tag byte of range-local keys that the layer above names.
 pub const UPPER_TAGS: u8 = 0x80;
 
@@ -178,6 +180,10 @@ pub(crate) fn tso_limit() -> Vec<u8> {
 
 pub(crate) fn data_loss() -> Vec<u8> {
     range_local(META, DATA_LOSS)
+}
+
+pub(crate) fn recovered_alone() -> Vec<u8> {
+    range_local(META, RECOVERED_ALONE)
 }
 
 pub(crate) fn allocator(name: &str) -> Vec<u8> {

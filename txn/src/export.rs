@@ -55,6 +55,11 @@ impl TxnDb {
         Ok(self.backend.leader().ok_or(Error::NotLeader)?.last_data_loss()?)
     }
 
+    /// See [`cluster::Leader::last_recovery`]. Only the meta leader knows it.
+    pub fn last_recovery(&self) -> Result<Option<Ts>> {
+        Ok(self.backend.leader().ok_or(Error::NotLeader)?.last_recovery()?)
+    }
+
     /// Adds versions to a store of one range that nobody uses yet; its oracle must be above them. Blocks.
     pub fn import(self: &Arc<Self>, fill: Fill<'_>) -> Result<()> {
         let (route, _) = self.backend.first_part(&lasting())?;

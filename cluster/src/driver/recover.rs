@@ -103,6 +103,7 @@ impl<W> Driver<W> {
             }
             if range == META {
                 batch.delete_range(Space::Data, &keys::directory().lo, &keys::directory().hi);
+                keys::put(&mut batch, keys::recovered_alone(), &known_until.to_be_bytes());
             }
             if range == META && may_tear {
                 keys::put(&mut batch, keys::data_loss(), &known_until.to_be_bytes());

@@ -238,6 +238,12 @@ impl Leader {
         Ok(recorded.map(|ts| if ts > self.lease.floor() { Ts::MAX } else { ts }))
     }
 
+    /// As `last_data_loss`, but a return to a consistent earlier state counts too: others may have seen later commits.
+    pub fn last_recovery(&self) -> storage::Result<Option<Ts>> {
+        let alone = keys::get_u64(&self.engine().snapshot(), &keys::recovered_alone())?.map(Ts);
+        Ok(alone.max(self.last_data_loss()?))
+    }
+
     /// Takes `count` ids that nobody has taken before from the replicated allocator `name`, which
     /// begins at `first`. Ids taken and not used are lost. One raft round.
     pub async fn allocate_ids(&self, name: &str, first: u64, count: u64) -> Result<Range<u64>> {

@@ -111,7 +111,7 @@ async fn remaining(node: &SqlNode) -> Result<Vec<Slot>> {
 }
 
 async fn check_data_loss(node: &SqlNode, slot: &mut Slot) -> Result<()> {
-    let data_loss = node.db.last_data_loss().map_err(txn_error)?;
+    let data_loss = node.db.last_recovery().map_err(txn_error)?;
     if slot.invalidation.is_none() && data_loss.is_some_and(|ts| Lsn(slot.created) < Lsn::from(ts)) {
         invalidate(node, slot, Invalidation::DataLoss).await?;
     }
