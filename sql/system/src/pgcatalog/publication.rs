@@ -2,12 +2,15 @@
 
 use super::CatalogCx;
 use super::expression::{self, StoredExprKind, Style};
+use super::partition::ancestors;
+use crate::bind::Names;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, int2vector, name, oid, optional};
 use crate::catalog::{CatalogSnapshot, Descriptor, PublicationDescriptor, PublicationMember};
 use crate::types::Datum;
 use crate::words::TriggerEvent::{Delete, Insert, Truncate, Update};
 use crate::{Oid, Result};
+use std::collections::HashSet;
 
 pub(crate) const PG_PUBLICATION: Oid = Oid(6104);
 pub(crate) const PG_PUBLICATION_REL: Oid = Oid(6106);
@@ -80,6 +83,27 @@ pub(crate) fn tables_of(catalog: &CatalogSnapshot, publication: &str) -> Result<
         Datum::record(vec![
             (Oid::OID, oid(it.target.oid)),
             (Oid::INT2VECTOR, column_list(it.columns)),
+            (Oid::PG_NODE_TREE, row_filter(it.filter)),
+        ])
+    });
+    Ok(rows.collect())
+}
+
+/// The rows of its variadic form, which subscribers of PostgreSQL 16 and later call.
+pub(crate) fn tables_of_all(names: &Names<'_>, publications: &[&str]) -> Result<Vec<Datum>> {
+    let mut tables = vec![];
+    for publication in publications {
+        tables.extend(names.catalog.published_tables(names.catalog.require_publication(publication)?));
+    }
+    let listed: HashSet<Oid> = tables.iter().map(|it| it.target.oid).collect();
+    tables.retain(|it| !ancestors(names, it.target.oid).iter().skip(1).any(|above| listed.contains(above)));
+    let rows = tables.into_iter().map(|it| {
+        let sent = it.target.live_columns().filter(|column| column.generated.is_none());
+        let sent: Vec<i16> = sent.map(|column| column.number).collect();
+        Datum::record(vec![
+            (Oid::OID, oid(it.publication.oid)),
+            (Oid::OID, oid(it.target.oid)),
+            (Oid::INT2VECTOR, column_list(it.columns.or((!sent.is_empty()).then_some(sent.as_slice())))),
             (Oid::PG_NODE_TREE, row_filter(it.filter)),
         ])
     });

@@ -25,6 +25,17 @@ pub(crate) const SETS: SetTable = &[
     ("pg_get_publication_tables", |cx, args| {
         Ok(Box::new(publication::tables_of(cx.catalog, super::text(args, 0)?)?.into_iter().map(Ok)))
     }),
+    ("pg_get_publications_tables", |cx, args| {
+        let items: &[Datum] = if let Some(Datum::Array(array)) = args.first() { &array.items } else { &[] };
+        if items.iter().any(|item| matches!(item, Datum::Null)) {
+            return Err(SqlError::new(
+                SqlState::NULL_VALUE_NOT_ALLOWED,
+                "null array element not allowed in this context",
+            ));
+        }
+        let publications = (0..items.len()).map(|at| super::text(items, at)).collect::<Result<Vec<_>>>()?;
+        Ok(Box::new(publication::tables_of_all(&cx.names(), &publications)?.into_iter().map(Ok)))
+    }),
     ("ts_token_type_byid", token_types),
     ("ts_token_type_byname", token_types),
     // What views show.
