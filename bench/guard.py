@@ -6,7 +6,7 @@ Needs Linux, psql, pgbench and Valgrind. Usage: guard.py BINARY [WORKLOAD ...] [
 import argparse
 import json
 import re
-import time
+from collections import Counter
 from pathlib import Path
 from typing import NamedTuple
 
@@ -16,6 +16,10 @@ BASELINE = Path(__file__).with_suffix(".json")
 TOLERANCE = 1.03
 # The smallest count is the one with the least background work. The first run also warms the caches.
 RUNS = 3
+# Only what these two call is counted: all work of sessions, and appending and applying the log. Under Callgrind, timers take
+# as much again, and their share depends on the machine's load.
+SESSION = "<sql_heap::account::Charged<F> as core::future::future::Future>::poll"
+RAFT = "cluster::driver::Driver<W>::advance"
 SCHEMA = """
 CREATE TABLE account (id int PRIMARY KEY, branch int, balance int, name text, doc jsonb) WITH (autovacuum_enabled = off);
 INSERT INTO account SELECT n, n % 100, 0, 'name ' || n, jsonb_build_object('n', n) FROM generate_series(1, 2000) n;
@@ -26,6 +30,7 @@ CREATE TABLE history (id bigserial PRIMARY KEY, account int REFERENCES account) 
 CREATE FUNCTION balance_of(n int) RETURNS int LANGUAGE plpgsql
   AS 'DECLARE b int; BEGIN SELECT balance INTO b FROM account WHERE id = n; RETURN b; END';
 ANALYZE;
+CHECKPOINT;
 """
 READ = "SELECT balance FROM account WHERE id = :id;"
 UPDATE = "UPDATE account SET balance = balance + 1 WHERE id = :id;"
@@ -56,25 +61,28 @@ WORKLOADS = {
 }
 
 
-def measure(cluster: Cluster, *command: str, text: str = "") -> tuple[int, float]:
-    """The server's instructions while a command runs, and the seconds that they were counted."""
+def inclusive_counts(profile: str) -> Counter[str]:
+    """The instructions within the calls of each function. Callgrind gives a recursive call another name."""
+    names = dict(re.findall(r"^c?fn=\((\d+)\) (.+)", profile, re.MULTILINE))
+    counts: Counter[str] = Counter()
+    for number, count in re.findall(r"^cfn=\((\d+)\).*\ncalls=.*\n.* (\d+)$", profile, re.MULTILINE):
+        counts[names[number]] += int(count)
+    return counts
+
+
+def instructions(cluster: Cluster, workload: Workload) -> int:
     vgdb = ["vgdb", f"--vgdb-prefix={cluster.directory}/tmp/vgdb-pipe"]
-    cluster.run(1, *vgdb, "zero")
-    began = time.monotonic()
-    cluster.run(1, *command, text=text)
-    cluster.run(1, *vgdb, "dump")
-    seconds = time.monotonic() - began
-    (dump,) = cluster.directory.glob("callgrind.*")
-    (total,) = re.findall(r"^totals: (\d+)", dump.read_text(), re.MULTILINE)
-    dump.unlink()
-    return int(total), seconds
-
-
-def instructions(cluster: Cluster, workload: Workload, idle_rate: float) -> int:
-    script = "\\set id random(1, 2000)\n" + workload.script
     pgbench = ["pgbench", "-n", "-f-", "--random-seed=1", f"-M{workload.protocol}", f"-t{workload.operations}"]
-    total, seconds = measure(cluster, *pgbench, text=script)
-    return round((total - idle_rate * seconds) / workload.operations)
+    cluster.run(1, *vgdb, "zero")
+    cluster.run(1, *pgbench, text="\\set id random(1, 2000)\n" + workload.script)
+    cluster.run(1, *vgdb, "dump")
+    (dump,) = cluster.directory.glob("callgrind.*")
+    counts = inclusive_counts(dump.read_text())
+    dump.unlink()
+    roots = [SESSION] if workload.script.startswith("SELECT") else [SESSION, RAFT]
+    if missing := [root for root in roots if not counts[root]]:
+        raise SystemExit(f"the profile has no call of {missing[0]}: it was renamed or inlined")
+    return sum(counts[root] for root in roots) // workload.operations
 
 
 def main() -> None:
@@ -92,9 +100,8 @@ def main() -> None:
         cluster.wrapper = ["valgrind", "--tool=callgrind", "--fair-sched=yes", "--dump-line=no", output]
         cluster.add()
         cluster.sql(SCHEMA)
-        idle_rate = min(total / seconds for total, seconds in (measure(cluster, "sleep", "2") for _ in range(RUNS)))
         for name in args.workloads:
-            counts[name] = min(instructions(cluster, WORKLOADS[name], idle_rate) for _ in range(RUNS))
+            counts[name] = min(instructions(cluster, WORKLOADS[name]) for _ in range(RUNS))
             change = f"{counts[name] / baseline[name] - 1:+.1%}" if name in baseline else "new"
             print(f"{name:20}{counts[name]:12,}{change:>9}", flush=True)
     if args.record:
