@@ -2,7 +2,7 @@
 
 import functools
 
-from servers import Database, Server
+from servers import Cluster, Database, Server
 from support import Case
 
 PROGRESS = "FROM pg_subscription_progress"
@@ -17,7 +17,7 @@ class SubscriberCase(Case):
     def target(self) -> Database:
         return self.phantom
 
-    def cleaned(self, server: Server) -> Database:
+    def cleaned(self, server: Server | Cluster) -> Database:
         """Returns a new database whose subscriptions and slots end with the test."""
         self._shared_databases.append(self.database(server))
         return self._shared_databases[-1]

@@ -36,7 +36,8 @@ class Changes(SubscriberCase):
         self.both("""CREATE TABLE toast (id int PRIMARY KEY, n int, v text);
             CREATE TABLE indexed (id int NOT NULL UNIQUE, v int);
             ALTER TABLE indexed REPLICA IDENTITY USING INDEX indexed_id_key;
-            CREATE TABLE keyless (n numeric, j json, v text); ALTER TABLE keyless REPLICA IDENTITY FULL;
+            CREATE TABLE keyless (n numeric, j json, v text, p point DEFAULT '(1,2)');
+            ALTER TABLE keyless REPLICA IDENTITY FULL; CREATE INDEX ON keyless USING gist (p); CREATE INDEX ON keyless (n);
             CREATE TABLE shifted (id int PRIMARY KEY DEFERRABLE, v int); ALTER TABLE shifted REPLICA IDENTITY FULL;
             CREATE TABLE counted (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, n int GENERATED ALWAYS AS IDENTITY, v text);
             CREATE TABLE nothing (); ALTER TABLE nothing REPLICA IDENTITY FULL""")

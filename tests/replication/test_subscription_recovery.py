@@ -16,7 +16,7 @@ PASSWORD = "hunter2-of-the-publisher"
 class Recovery(SubscriberCase):
     def own_target(self, *arguments: str) -> Phantom:
         node = self.enterContext(Phantom(*arguments))
-        self.target = self.database(node)
+        self.target = self.cleaned(node)
         return node
 
     def check_under_load(self, fault, times: int) -> None:
@@ -44,7 +44,7 @@ class Recovery(SubscriberCase):
     @long
     def test_failovers(self):
         cluster = self.enterContext(Cluster(3, *Cluster.SPREAD))
-        self.target = self.database(cluster)
+        self.target = self.cleaned(cluster)
         faults = [signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM, signal.SIGKILL]
 
         def fail_over() -> None:
@@ -164,7 +164,7 @@ class Recovery(SubscriberCase):
 
     @long
     def test_a_transaction_and_a_table_larger_than_memory(self):
-        self.target = self.database(self.enterContext(Phantom(memory="256MiB")))
+        self.target = self.cleaned(self.enterContext(Phantom(memory="256MiB")))
         self.both("CREATE TABLE t (id int PRIMARY KEY, v text)")
         self.source.sql("INSERT INTO t SELECT generate_series(1, 30000), repeat('x', 10000)")
         self.subscribe()

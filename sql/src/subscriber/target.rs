@@ -2,7 +2,9 @@
 
 use super::pgoutput::Relation;
 use crate::Result;
-use crate::catalog::{CatalogSnapshot, Identity, IndexDescriptor, TableDescriptor, schema_name};
+use crate::catalog::{
+    AccessMethod, CatalogSnapshot, Identity, IndexDescriptor, TableDescriptor, schema_name,
+};
 use crate::quote::quote_identifier;
 use crate::types::TypeRef;
 
@@ -48,8 +50,7 @@ impl Target {
             identity.extend(published.is_in_identity.then_some(column.number));
             local.push(column);
         }
-        let indexes =
-            Vec::from_iter(catalog.indexes_of(table.oid).filter(|it| it.is_valid() && it.is_sorted()));
+        let indexes = Vec::from_iter(catalog.indexes_of(table.oid).filter(|it| finds_equal_values(it)));
         let key = indexes.iter().find(|index| identifies_rows(index, table, &identity));
         let columns = local.into_iter().map(|column| {
             let has_it = |index: &&IndexDescriptor| index.columns.iter().any(|it| it.column == column.number);
@@ -78,6 +79,11 @@ impl Target {
             is_unique: key.is_some(),
         })
     }
+}
+
+/// The types in other indexes, such as `point`, may have no equality operator.
+fn finds_equal_values(index: &IndexDescriptor) -> bool {
+    index.is_valid() && matches!(index.method, AccessMethod::Btree | AccessMethod::Hash)
 }
 
 /// Whether an index is unique at all times, over columns of the replica identity.

@@ -48,10 +48,9 @@ pub(super) async fn supervise(of: Arc<Subscription>) {
         }
         let (Fault::Copy(error) | Fault::Apply(error, _)) = &fault;
         let code = error.code();
-        let is_expected =
-            code == SqlState::ADMIN_SHUTDOWN || (code == SqlState::OBJECT_IN_USE && backoff < SLOT_RELEASE);
         match fault {
-            _ if is_expected => {}
+            _ if code == SqlState::ADMIN_SHUTDOWN => {}
+            Fault::Apply(_, Culprit::None) if code == SqlState::OBJECT_IN_USE && backoff < SLOT_RELEASE => {}
             Fault::Apply(_, Culprit::OneUpTo(last)) if code != SqlState::CONNECTION_FAILURE => {
                 singly_until = Some(last)
             }
