@@ -3,7 +3,7 @@
 //
 // A [Client] borrows connections from a pool, which cluster.go fills from the healthy nodes (nodes.go). transaction.go decides
 // whether a failed [Attempt] is retried, resolved or returned. The package phantomgorm applies the same rules to GORM.
-// A [Collection] has documents, and a [Field] makes their filters and updates.
+// A [Collection] has documents, and a [Field] makes their filters and updates. A [ChangeStream] reads a replication slot.
 package phantomdb
 
 import (

@@ -36,6 +36,7 @@ Requests and responses are lines of JSON with an `id`. The agent serves requests
 A filter, an operation of an update and a sort key are `[method, field, arguments…]`, or `["and" | "or" | "not", filters…]`, or
 `["trusted", value]`. A filter may also be an object of fields and values. Numbers must not be rounded on the way.
 The call `round_trip` writes and reads the documents of `document_types` through a typed model, and says which came back equal.
+The call `changes` takes `limit` events from `slot`: the collection's, or with `rows` the client's. Then it may `acknowledge`.
 
 A failure has `error` (`deadline`, `unknown`, `aborted`, `application`, `canceled`, `invalid`, `version`, a SQLSTATE or `other`),
 `message` with all its causes, and `key` for `unknown`.

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TypeVar
 
+import changes
 import documents
 import install
 import misuse
@@ -26,7 +27,7 @@ C = TypeVar("C")
 ORMS = {"django", "sqlalchemy", "sqlalchemy-async", "sequelize", "gorm", "diesel"}
 MISUSE: list[scenarios.Scenario] = [misuse.misuse, misuse.misuse_with_faults]
 OF_ORMS = MISUSE + scenarios.OF_ORMS
-OF_LIBRARIES = MISUSE + documents.SCENARIOS + scenarios.OF_LIBRARIES + scenarios.SLOW
+OF_LIBRARIES = MISUSE + documents.SCENARIOS + changes.SCENARIOS + scenarios.OF_LIBRARIES + scenarios.SLOW
 OF_ALL = [transfers.transfers, transfers.negative_control]
 SLOW = [*scenarios.SLOW, misuse.misuse_with_faults, transfers.negative_control]
 

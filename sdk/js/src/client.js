@@ -1,4 +1,5 @@
 import pg from 'pg';
+import { ChangeStream, ROWS } from './changes.js';
 import { Cluster } from './cluster.js';
 import { Collection } from './collection.js';
 import { parseUrl } from './nodes.js';
@@ -110,6 +111,16 @@ export class Client {
    */
   collection(name, options) {
     return new Collection(this, this.#cluster, name, options);
+  }
+
+  /**
+   * Reads an existing replication slot.
+   * @param {string} slot
+   * @param {import('./changes.js').ChangeOptions} [options]
+   * @returns {ChangeStream<import('./changes.js').RowFields>}
+   */
+  changes(slot, options) {
+    return new ChangeStream(this, this.#cluster, slot, ROWS, options);
   }
 
   /**

@@ -1,4 +1,5 @@
 import { writeJson } from './bulk.js';
+import { ChangeStream } from './changes.js';
 import { VersionConflict } from './errors.js';
 import { parse, stringify } from './json.js';
 import { validated } from './model.js';
@@ -18,6 +19,9 @@ import { fromKey, spell, toKey } from './values.js';
 
 const FIND_OPTIONS = ['sort', 'skip', 'include', 'exclude'];
 const MATCHES = 'doc_match(doc, $1::jsonb)';
+const CHANGE_COLUMNS = `coalesce(new_row, old_row) ->> '_id' AS _id, (new_row -> 'doc')::text AS value, new_row ->> 'version' AS version,
+  ARRAY[schema_name, table_name] = (SELECT ARRAY[nspname::text, relname::text]
+    FROM pg_class r JOIN pg_namespace n ON n.oid = relnamespace WHERE r.oid = $3::text::regclass) AS is_ours`;
 /** A server without `doc_double` would refuse that option of an update. */
 const FOR_OLDER_SERVERS = " - CASE WHEN to_regproc('doc_double') IS NULL THEN '$asDouble' ELSE '' END";
 
@@ -341,6 +345,19 @@ export class Collection {
     checkOptions('aggregate', options);
     const text = 'SELECT value::text FROM doc_aggregate($1::regclass, $2::json) AS value';
     return (await this.#read(text, [this.#table, this.#spell(pipelineJson(pipeline))])).rows.map((row) => this.#parse(row.value));
+  }
+
+  /**
+   * As the client's `changes`, but it skips and acknowledges those of other tables. A truncation has no `id`, and only an insert or
+   * update has a `document`.
+   * @param {string} slot
+   * @param {import('./changes.js').ChangeOptions} [options]
+   * @returns {ChangeStream<{ id: IdOf<T> | null, document: Document<T> | null }>}
+   */
+  changes(slot, options) {
+    const convert = async (/** @type {any} */ row) =>
+      row.is_ours ? { id: row._id && fromKey(row._id), document: row.value && (await this.#documents([row]))[0] } : undefined;
+    return new ChangeStream(this.#client, this.#cluster, slot, { columns: CHANGE_COLUMNS, values: [this.#table], convert }, options);
   }
 
   /** @param {string} json */

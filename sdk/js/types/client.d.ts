@@ -37,6 +37,13 @@ export class Client {
      */
     collection<T extends object = Record<string, any>>(name: string, options?: import("./collection.js").CollectionOptions<T>): Collection<T>;
     /**
+     * Reads an existing replication slot.
+     * @param {string} slot
+     * @param {import('./changes.js').ChangeOptions} [options]
+     * @returns {ChangeStream<import('./changes.js').RowFields>}
+     */
+    changes(slot: string, options?: import("./changes.js").ChangeOptions): ChangeStream<import("./changes.js").RowFields>;
+    /**
      * Whether the transaction behind an `OutcomeUnknown` has committed. After false it never will.
      * @param {string} key
      * @param {number} [timeout] Milliseconds.
@@ -66,3 +73,4 @@ import pg from 'pg';
 import { Sagas } from './sagas.js';
 import type { TransactionOptions } from './transaction.js';
 import { Collection } from './collection.js';
+import { ChangeStream } from './changes.js';

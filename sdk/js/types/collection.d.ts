@@ -196,6 +196,17 @@ export class Collection<T extends object> {
      * @returns {Promise<R[]>}
      */
     aggregate<R = Record<string, any>>(pipeline: readonly Stage[], options?: never): Promise<R[]>;
+    /**
+     * As the client's `changes`, but it skips and acknowledges those of other tables. A truncation has no `id`, and only an insert or
+     * update has a `document`.
+     * @param {string} slot
+     * @param {import('./changes.js').ChangeOptions} [options]
+     * @returns {ChangeStream<{ id: IdOf<T> | null, document: Document<T> | null }>}
+     */
+    changes(slot: string, options?: import("./changes.js").ChangeOptions): ChangeStream<{
+        id: IdOf<T> | null;
+        document: Document<T> | null;
+    }>;
     #private;
 }
 export type IdOf<T> = 0 extends 1 & T ? any : T extends {
@@ -249,6 +260,7 @@ import type { Update } from './operators.js';
 import type { Write } from './bulk.js';
 import type { BulkResult } from './bulk.js';
 import type { Stage } from './operators.js';
+import { ChangeStream } from './changes.js';
 import type { Client } from './client.js';
 import type { Cluster } from './cluster.js';
 import type { Model } from './model.js';

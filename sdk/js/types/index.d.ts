@@ -1,7 +1,10 @@
+export { ChangeStream } from "./changes.js";
 export { Collection } from "./collection.js";
 export { Decimal } from "./json.js";
 export { Sagas } from "./sagas.js";
 export { UUID } from "./values.js";
+export type ChangeOptions = import("./changes.js").ChangeOptions;
+export type RowEvent = import("./changes.js").Event & import("./changes.js").RowFields;
 export type ClientOptions = import("./client.js").ClientOptions;
 export type TransactionOptions = import("./transaction.js").TransactionOptions;
 export type Retry = import("./transaction.js").Retry;

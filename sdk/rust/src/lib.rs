@@ -3,10 +3,11 @@
 //!
 //! A [`Client`] borrows connections from a pool, which `cluster` fills from the healthy `nodes`. `transaction` decides whether a
 //! failed attempt is retried, resolved or returned. The feature `diesel` applies the same rules to Diesel.
-//! [`documents`] has collections.
+//! [`documents`] has collections, and [`changes`] reads replication slots.
 
 #![warn(missing_docs)]
 
+pub mod changes;
 mod client;
 mod cluster;
 #[cfg(feature = "diesel")]

@@ -64,7 +64,19 @@ async function roundTrip(client, name) {
   return ids.map(() => true);
 }
 
+async function readChanges(client, name, { slot, publications, limit, rows, acknowledge }) {
+  const [events, enough] = [[], new globalThis.AbortController()];
+  const stream = (rows ? client : client.collection(name)).changes(slot, { publications, signal: enough.signal });
+  for await (const event of stream) {
+    events.push([event.operation, rows ? [event.schema, event.table, event.old, event.new] : [event.id, event.document]]);
+    if (events.length === limit) enough.abort();
+  }
+  if (acknowledge) await stream.acknowledge();
+  return events;
+}
+
 export function callCollection(client, { collection, call, args }) {
+  if (call === 'changes') return readChanges(client, collection, args);
   if (call === 'round_trip') return roundTrip(client, collection);
   const { id, path, document, documents, filter, update, keys, sort, pipeline, writes, if_not_exists: ifNotExists, ...options } = args;
   const built = [build(filter), buildAll(update), buildAll(keys), pipeline?.map(buildStage), writes?.map(buildWrite)];

@@ -90,7 +90,29 @@ def round_trip(client: phantomdb.Client, name: str) -> list[bool]:
     return results
 
 
+def read_changes(client, name, slot, limit, publications=None, rows=False, acknowledge=False):
+    stream = (client if rows else client.collection(name)).changes(slot, publications=publications)
+
+    def show(event):
+        return [event.operation, [event.schema, event.table, event.old, event.new] if rows else [event.id, event.document]]
+
+    async def take_async():
+        events = [show(await anext(stream)) for _ in range(limit)]
+        if acknowledge:
+            await stream.acknowledge()
+        return events
+
+    if isinstance(client, phantomdb.AsyncClient):
+        return take_async()
+    events = [show(next(stream)) for _ in range(limit)]
+    if acknowledge:
+        stream.acknowledge()
+    return events
+
+
 def call(client, step):
+    if step["call"] == "changes":
+        return read_changes(client, step["collection"], **step["args"])
     if step["call"] == "round_trip":
         return round_trip(client, step["collection"])
     options = build_all(step["args"])

@@ -239,6 +239,8 @@ func callCollection(ctx context.Context, s step) (any, error) {
 		return phantomdb.Aggregate[document](ctx, c, each(args.Pipeline, buildStage)...)
 	case "bulk_write":
 		return c.BulkWrite(ctx, buildBulk(args.Writes))
+	case "changes":
+		return readChanges(ctx, c, decode[changeArgs](s.Args))
 	case "round_trip":
 		uuid := phantomdb.UUID(bytes.Repeat([]byte{0xab}, 16))
 		return []any{

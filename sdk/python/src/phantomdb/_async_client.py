@@ -2,13 +2,14 @@
 
 import contextlib
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from typing import Any, TypeVar, overload
 
 import psycopg
 from psycopg_pool import AsyncConnectionPool
 from typing_extensions import Self, Unpack
 
+from ._changes import AsyncChangeStream, RowEvent, row_batch
 from ._cluster import NODE_TIMEOUT, Cluster, parse
 from ._collection import AsyncCollection
 from ._handle import AsyncHandle, roll_back_async
@@ -106,6 +107,10 @@ class AsyncClient:
     ) -> AsyncCollection[Any]:
         """`type`, such as a dataclass or a Pydantic model, is called with a document's members as keyword arguments."""
         return AsyncCollection(Statements(name, type, parse_float), AsyncRunner(self._cluster, self.pool, self.transaction))
+
+    def changes(self, slot: str, *, publications: Sequence[str] | None = None) -> AsyncChangeStream[RowEvent]:
+        """Reads an existing slot. By default it has all publications, or all tables if its plugin is wal2json."""
+        return AsyncChangeStream(row_batch(slot, publications), AsyncRunner(self._cluster, self.pool, self.transaction))
 
     async def resolve(self, key: str, timeout: float = TIMEOUT) -> bool:
         """Whether the transaction behind an `OutcomeUnknown` has committed. After False it never will."""

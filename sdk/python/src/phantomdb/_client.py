@@ -2,13 +2,14 @@
 
 import contextlib
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, TypeVar, overload
 
 import psycopg
 from psycopg_pool import ConnectionPool
 from typing_extensions import Self, Unpack
 
+from ._changes import ChangeStream, RowEvent, row_batch
 from ._cluster import NODE_TIMEOUT, Cluster, parse
 from ._collection import Collection
 from ._handle import Handle, roll_back
@@ -94,6 +95,10 @@ class Client:
     ) -> Collection[Any]:
         """`type`, such as a dataclass or a Pydantic model, is called with a document's members as keyword arguments."""
         return Collection(Statements(name, type, parse_float), Runner(self._cluster, self.pool, self.transaction))
+
+    def changes(self, slot: str, *, publications: Sequence[str] | None = None) -> ChangeStream[RowEvent]:
+        """Reads an existing slot. By default it has all publications, or all tables if its plugin is wal2json."""
+        return ChangeStream(row_batch(slot, publications), Runner(self._cluster, self.pool, self.transaction))
 
     def resolve(self, key: str, timeout: float = TIMEOUT) -> bool:
         """Whether the transaction behind an `OutcomeUnknown` has committed. After False it never will."""

@@ -6,6 +6,7 @@ from typing import Any, Generic, TypeVar
 from typing_extensions import Unpack
 
 from ._bulk import BulkResult, Write
+from ._changes import AsyncChangeStream, ChangeStream, DocumentEvent, document_batch
 from ._ids import Id
 from ._operators import Filter, Key, Stage, Update, Where
 from ._runner import AsyncRunner, Runner
@@ -102,6 +103,10 @@ class Collection(Generic[T]):
         """Applies all in order, or none."""
         return self._runner.run(self._statements.bulk_write(writes))
 
+    def changes(self, slot: str, *, publications: Sequence[str] | None = None) -> ChangeStream[DocumentEvent[T]]:
+        """As the client's `changes`, but it skips and acknowledges those of other tables."""
+        return ChangeStream(document_batch(slot, publications, self._statements), self._runner)
+
     def distinct(self, path: str, where: Where = ALL) -> list[Any]:
         """The values of a field in ascending order. An array counts as its elements."""
         return self._runner.run(self._statements.distinct(path, where))
@@ -193,6 +198,10 @@ class AsyncCollection(Generic[T]):
     async def bulk_write(self, writes: Iterable[Write[T]]) -> BulkResult:
         """Applies all in order, or none."""
         return await self._runner.run(self._statements.bulk_write(writes))
+
+    def changes(self, slot: str, *, publications: Sequence[str] | None = None) -> AsyncChangeStream[DocumentEvent[T]]:
+        """As the client's `changes`, but it skips and acknowledges those of other tables."""
+        return AsyncChangeStream(document_batch(slot, publications, self._statements), self._runner)
 
     async def distinct(self, path: str, where: Where = ALL) -> list[Any]:
         """The values of a field in ascending order. An array counts as its elements."""

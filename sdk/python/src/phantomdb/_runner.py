@@ -21,9 +21,19 @@ def is_transient(error: psycopg.Error, connection: psycopg.BaseConnection[Any]) 
     return connection.broken or error.sqlstate in CONFLICTS or error.sqlstate in LOSSES
 
 
+def check_outside_transaction(cluster: Cluster) -> None:
+    """A rollback would not undo an acknowledgment."""
+    if enclosing_connection(cluster) is not None:
+        raise psycopg.ProgrammingError("a change stream cannot be used inside a transaction")
+
+
 class Runner:
     def __init__(self, cluster: Cluster, pool: ConnectionPool[psycopg.Connection[Any]], transaction: Callable[..., Any]) -> None:
         self._cluster, self._pool, self._transaction = cluster, pool, transaction
+
+    def run_alone(self, statement: Statement[R]) -> R:
+        check_outside_transaction(self._cluster)
+        return self.run(statement)
 
     def run(self, statement: Statement[R]) -> R:
         def execute(connection: "psycopg.Connection[Any]") -> R:
@@ -52,6 +62,10 @@ class AsyncRunner:
         transaction: Callable[..., Awaitable[Any]],
     ) -> None:
         self._cluster, self._pool, self._transaction = cluster, pool, transaction
+
+    async def run_alone(self, statement: Statement[R]) -> R:
+        check_outside_transaction(self._cluster)
+        return await self.run(statement)
 
     async def run(self, statement: Statement[R]) -> R:
         async def execute(connection: "psycopg.AsyncConnection[Any]") -> R:

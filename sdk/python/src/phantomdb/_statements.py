@@ -94,69 +94,69 @@ class Statements(Generic[T]):
     def __init__(self, name: str, factory: Callable[..., T], parse_float: ParseFloat) -> None:
         if not name or "\0" in name:
             raise ValueError("a collection's name must not be empty or contain NUL")
-        self._table = '"' + name.replace('"', '""') + '"'
+        self.table = '"' + name.replace('"', '""') + '"'
         self._factory = factory
         self._reads_floats = parse_float in (float_or_decimal, float)
         self._plain = json.JSONDecoder(parse_float=parse_float, parse_int=int_or_decimal)
         self._typed = json.JSONDecoder(parse_float=parse_float, parse_int=int_or_decimal, object_hook=revive)
-        self._get = f"SELECT doc::text, version FROM {self._table} WHERE _id = $1"
+        self._get = f"SELECT doc::text, version FROM {self.table} WHERE _id = $1"
 
     def create(self, schema: object, if_not_exists: bool) -> Statement[None]:
-        params = [self._table, None if schema is None else encode(schema), if_not_exists]
+        params = [self.table, None if schema is None else encode(schema), if_not_exists]
         return Statement("SELECT doc_create($1::text, $2::jsonb, $3::boolean)", params, nothing)
 
     def create_index(self, keys: Sequence[Key], unique: bool, name: str | None) -> Statement[None]:
-        params = [self._table, encode(keys_syntax(keys)), unique, name]
+        params = [self.table, encode(keys_syntax(keys)), unique, name]
         return Statement("SELECT doc_create_index($1::regclass, $2::json, $3::boolean, $4::text)", params, nothing)
 
     def drop(self) -> Statement[None]:
-        return Statement(f"DROP TABLE IF EXISTS {self._table}", [], nothing)
+        return Statement(f"DROP TABLE IF EXISTS {self.table}", [], nothing)
 
     def insert_one(self, document: T) -> Statement[Any]:
-        text = f"INSERT INTO {self._table} (doc) VALUES ($1::jsonb) RETURNING _id"
+        text = f"INSERT INTO {self.table} (doc) VALUES ($1::jsonb) RETURNING _id"
         return Statement(text, [encode_document(document)], lambda rows, _: from_key(rows[0][0]))
 
     def insert_many(self, documents: Iterable[T]) -> Statement[list[Any]]:
-        text = f"INSERT INTO {self._table} (doc) SELECT value FROM jsonb_array_elements($1::jsonb) RETURNING _id"
+        text = f"INSERT INTO {self.table} (doc) SELECT value FROM jsonb_array_elements($1::jsonb) RETURNING _id"
         array = f"[{','.join(map(encode_document, listed(documents)))}]"
         return Statement(text, [array], lambda rows, _: [from_key(key) for (key,) in rows])
 
     def get(self, id: Id) -> Statement[Document[T] | None]:
         key = to_key(id)
-        return Statement(self._get, [key], lambda rows, _: self._document(key, *rows[0]) if rows else None, True)
+        return Statement(self._get, [key], lambda rows, _: self.document(key, *rows[0]) if rows else None, True)
 
     def find(self, where: Where, limit: int | None, options: FindOptions) -> Statement[list[Document[T]]]:
         text, params = self._select(where, limit, options)
-        return Statement(text, params, lambda rows, _: [self._document(*row) for row in rows], True)
+        return Statement(text, params, lambda rows, _: [self.document(*row) for row in rows], True)
 
     def find_page(self, where: Where, limit: int, after: str | None, options: FindOptions) -> Statement[Page[T]]:
         if limit < 1:
             raise ValueError("a page's limit must be positive")
 
         def page(rows: Rows, _: int) -> Page[T]:
-            return Page([self._document(*row[:3]) for row in rows[:limit]], rows[limit - 1][3] if len(rows) > limit else None)
+            return Page([self.document(*row[:3]) for row in rows[:limit]], rows[limit - 1][3] if len(rows) > limit else None)
 
         return Statement(*self._select(where, limit + 1, options, is_paged=True, after=after), page, True)
 
     def count(self, where: Where) -> Statement[int]:
-        text = f"SELECT count(*) FROM {self._table} WHERE doc_match(doc, $1::jsonb)"
+        text = f"SELECT count(*) FROM {self.table} WHERE doc_match(doc, $1::jsonb)"
         return Statement(text, [encode(filter_syntax(where))], lambda rows, _: int(rows[0][0]), True)
 
     def distinct(self, path: str, where: Where) -> Statement[list[Any]]:
         text = "SELECT value::text FROM doc_distinct($1::regclass, $2::text, $3::jsonb) AS value"
-        params = [self._table, checked(path), encode(filter_syntax(where))]
+        params = [self.table, checked(path), encode(filter_syntax(where))]
         return Statement(text, params, lambda rows, _: [self._decode(value) for (value,) in rows], True)
 
     def aggregate(self, pipeline: Iterable[Stage]) -> Statement[list[dict[str, Any]]]:
         text = "SELECT value::text FROM doc_aggregate($1::regclass, $2::json) AS value"
-        params = [self._table, encode(list(map(stage_syntax, listed(pipeline))))]
+        params = [self.table, encode(list(map(stage_syntax, listed(pipeline))))]
         return Statement(text, params, lambda rows, _: [self._decode(value) for (value,) in rows], True)
 
     def update(self, where: Where, update: Update, *, many: bool) -> Statement[int]:
         syntax = self._update_syntax(update)
         arguments = "$2::jsonb" + (FOR_OLDER_SERVERS if "$asDouble" in syntax else "")
         arguments += ", $1::jsonb, statement_timestamp()" if needs_context(update) else ""
-        text = f"UPDATE {self._table} SET doc = doc_update(doc, {arguments}) WHERE {self._matching(many)}"
+        text = f"UPDATE {self.table} SET doc = doc_update(doc, {arguments}) WHERE {self._matching(many)}"
         return Statement(text, [encode(filter_syntax(where)), encode(syntax)], lambda _, count: count)
 
     def replace(self, id: Id, document: T, version: int | None) -> Statement[int | None]:
@@ -165,7 +165,7 @@ class Statements(Generic[T]):
                 raise VersionConflict
             return int(rows[0][0]) if rows else None
 
-        text = f"UPDATE {self._table} SET doc = $2::jsonb WHERE _id = $1 AND version = coalesce($3::bigint, version)"
+        text = f"UPDATE {self.table} SET doc = $2::jsonb WHERE _id = $1 AND version = coalesce($3::bigint, version)"
         return Statement(f"{text} RETURNING version", [to_key(id), encode_document(document), version], new_version)
 
     def modify(self, where: Where, update: Update, sort: Sequence[Key], *, upsert: bool) -> Statement[list[Change[T]]]:
@@ -176,23 +176,23 @@ class Statements(Generic[T]):
         text = "SELECT before::text, (after -> '_id')::text, after::text, version"
         text += f" FROM doc_modify($1::regclass, $2::jsonb, $3::jsonb{FOR_OLDER_SERVERS}, $4::json, $5::boolean)"
         keys = encode(keys_syntax(sort)) if sort else None
-        params = [self._table, encode(filter_syntax(where)), encode(self._update_syntax(update)), keys, upsert]
+        params = [self.table, encode(filter_syntax(where)), encode(self._update_syntax(update)), keys, upsert]
         return Statement(text, params, lambda rows, _: [change(*row) for row in rows])
 
     def delete(self, where: Where, *, many: bool) -> Statement[int]:
-        text = f"DELETE FROM {self._table} WHERE {self._matching(many)}"
+        text = f"DELETE FROM {self.table} WHERE {self._matching(many)}"
         return Statement(text, [encode(filter_syntax(where))], lambda _, count: count)
 
     def find_and_delete(self, where: Where, sort: Sequence[Key]) -> Statement[list[Document[T]]]:
         condition = self._matching(many=False, order=" ORDER BY doc_sort_key(doc, $2::json)" if sort else "")
-        text = f"DELETE FROM {self._table} WHERE {condition} RETURNING _id, doc::text, version"
+        text = f"DELETE FROM {self.table} WHERE {condition} RETURNING _id, doc::text, version"
         params = [encode(filter_syntax(where)), *([encode(keys_syntax(sort))] if sort else [])]
-        return Statement(text, params, lambda rows, _: [self._document(*row) for row in rows])
+        return Statement(text, params, lambda rows, _: [self.document(*row) for row in rows])
 
     def bulk_write(self, writes: Iterable[Write[T]]) -> Statement[BulkResult]:
         text = "SELECT inserted, matched, upserted, deleted FROM doc_bulk_write($1::regclass, $2::jsonb)"
         operations = encode(list(map(self._write_syntax, listed(writes))))
-        return Statement(text, [self._table, operations], lambda rows, _: BulkResult(*rows[0]))
+        return Statement(text, [self.table, operations], lambda rows, _: BulkResult(*rows[0]))
 
     def _write_syntax(self, write: Write[T]) -> dict[str, object]:
         match write:
@@ -213,7 +213,7 @@ class Statements(Generic[T]):
 
     def _matching(self, many: bool, order: str = "") -> str:
         condition = "doc_match(doc, $1::jsonb)"
-        first = f"SELECT _id FROM {self._table} WHERE {condition}{order} LIMIT 1 FOR UPDATE"
+        first = f"SELECT _id FROM {self.table} WHERE {condition}{order} LIMIT 1 FOR UPDATE"
         # The repeated filter selects an index under row security, and spares other rows with the same _id.
         return condition if many else f"_id = ({first}) AND {condition}"
 
@@ -236,7 +236,7 @@ class Statements(Generic[T]):
         text = f"SELECT _id, {doc}::text AS value, version"
         if is_paged:
             text += f", encode({key}, 'hex')" if sort else ", _id AS key"
-        text += f" FROM {self._table} WHERE doc_match(doc, {bind(encode(filter_syntax(where)), 'jsonb')})"
+        text += f" FROM {self.table} WHERE doc_match(doc, {bind(encode(filter_syntax(where)), 'jsonb')})"
         if after is not None:
             text += f" AND {key} > decode({bind(after, 'text')}, 'hex')" if sort else f" AND _id > {bind(after, 'text')}"
         if sort or is_paged:
@@ -247,7 +247,7 @@ class Statements(Generic[T]):
             text += f" OFFSET {bind(skip, 'bigint')}"
         return text, params
 
-    def _document(self, key: str, text: str, version: int) -> Document[T]:
+    def document(self, key: str, text: str, version: int) -> Document[T]:
         return Document(from_key(key), version, self._value(text))
 
     def _value(self, text: str) -> T:

@@ -85,7 +85,7 @@ pub struct ModifyOptions {
 #[derive(Debug)]
 pub struct Collection<T> {
     /// Quoted.
-    table: Arc<str>,
+    pub(crate) table: Arc<str>,
     get: Arc<str>,
     documents: PhantomData<fn(T) -> T>,
 }

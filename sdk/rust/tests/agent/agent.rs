@@ -1,5 +1,6 @@
 //! The agent (see `sdk/test/agent.py`) for the Rust client and Diesel.
 
+mod changes;
 mod documents;
 mod overhead;
 
@@ -149,6 +150,9 @@ async fn serve(request: &Value, retries: Arc<AtomicU32>) -> Result<Value, BoxErr
         op @ ("query" | "follower") => {
             let pool = if op == "query" { client.pool() } else { client.follower() };
             pool.get().await?.query_one(text(&request["sql"]), &[]).await?.get::<_, String>(0).into()
+        }
+        "collection" if request["step"]["call"] == "changes" => {
+            changes::call(&client, &request["step"]).await?
         }
         "collection" => documents::call(&client, &request["step"]).await?,
         "open_driver" => overhead::open_driver(text(&request["url"]))?,

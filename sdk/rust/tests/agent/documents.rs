@@ -126,7 +126,7 @@ fn keys(specs: &Value) -> Vec<Key> {
     list(specs).iter().map(key).collect()
 }
 
-fn show(document: Document<Value>) -> Value {
+pub fn show(document: Document<Value>) -> Value {
     json!({ "id": document.id, "version": document.version, "value": document.value })
 }
 
