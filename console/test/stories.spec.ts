@@ -157,6 +157,19 @@ test('repair a stuck saga', async ({ ui, db }) => {
   ).toBe('completed|1|1');
 });
 
+test('drop an abandoned slot', async ({ ui, db }) => {
+  await db.sql(`SELECT pg_create_logical_replication_slot('abandoned', 'wal2json')`);
+  await ui.logIn();
+  await ui.open('Work');
+  const row = ui.row('Replication slots', 'abandoned');
+  await expect(row).toContainText(/wal2json\s*idle/);
+  await ui.click('Drop', row);
+  await ui.dialog.getByLabel('to confirm').fill('abandoned');
+  await ui.confirm('pg_drop_replication_slot');
+  await expect(row).toBeHidden();
+  expect(await db.sql('SELECT count(*) FROM pg_replication_slots')).toBe('0');
+});
+
 test('lose the leader, then the majority, with the page open', async ({ ui, db, cluster, page }) => {
   await db.sql('CREATE TABLE marks (id int)');
   const leaderId = async (): Promise<number> => Number(await db.sql(`SELECT id FROM pg_nodes WHERE role = 'leader'`));

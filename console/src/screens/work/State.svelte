@@ -1,4 +1,4 @@
-<!-- The state of a job, a saga or a step. -->
+<!-- The state of a job, a saga, a step or a slot. -->
 <script lang="ts">
   import Badge from '../../ui/Badge.svelte';
 
@@ -7,7 +7,7 @@
 
 <Badge
   {text}
-  tone={/stuck|fail/.test(text)
+  tone={/stuck|fail|lost/.test(text)
     ? 'bad'
     : /completed|done|active/.test(text)
       ? 'good'
