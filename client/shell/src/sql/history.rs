@@ -36,6 +36,7 @@ impl History {
         }
         self.entries.push(entry.to_owned());
         let is_secret = entry.starts_with(' ')
+            || entry.split_once("://").is_some_and(|(_, url)| url.contains('@'))
             || ["password", "passphrase", "secret"].iter().any(|word| entry.to_lowercase().contains(word));
         let Some(path) = self.path.as_ref().filter(|_| !is_secret) else { return };
         let file = File::options().create(true).append(true).mode(0o600).open(path);
