@@ -46,9 +46,17 @@ class Import(MigrationCase):
         self.assertEqual(self.target.value(NEW_ORDER), 4)
         self.assertEqual(self.target.value("INSERT INTO customers (name) VALUES ('Cy') RETURNING id"), 3)
 
+        fallback = self.target.value("SELECT pubname FROM pg_publication")
+        self.target.sql(f"{TABLE}; ALTER PUBLICATION {fallback} ADD TABLE t")
+        self.source.sql("BEGIN READ WRITE; CREATE TABLE t (id int PRIMARY KEY, v text); COMMIT")
+        self.assertIn("does not follow table public.t", self.migrate("--fall-back", code=1))
+        with contextlib.closing(self.source.connect()) as operator:
+            operator.cursor().execute("SET default_transaction_read_only = off")
+            operator.cursor().execute(f"ALTER SUBSCRIPTION {fallback} REFRESH PUBLICATION")
+
         self.enterContext(contextlib.closing(self.target.connect()))
         self.migrate("--fall-back", "--disconnect")
-        self.assert_same(*SHOP_ROWS)
+        self.assert_same(*SHOP_ROWS, "TABLE t")
         self.assert_fails(self.target, NEW_ORDER, "25006")
         self.assertEqual((self.source.value("TABLE grand_total"), self.source.value(NEW_ORDER)), (19, 5))
         self.assert_detached()
@@ -88,7 +96,7 @@ class Import(MigrationCase):
         printed = self.migrate("--cutover", "--verify", code=1)
         self.assert_says(printed, "public.t differs: 1 row on the source, 1 in PhantomDB", "the cutover is undone")
         self.source.sql("UPDATE t SET v = 'c'; DELETE FROM unwanted")
-        self.migrate("--cutover", "--verify")
+        self.assertIn("public.unwanted is not in PhantomDB", self.migrate("--cutover", "--verify"))
         self.assert_detached()
 
     def test_changed_tables(self) -> None:
@@ -102,10 +110,14 @@ class Import(MigrationCase):
             self.source.sql(f"{change}; {rows}")
             self.assert_says(self.migrate(code=1), message, "pg_drop_replication_slot('phantomdb_import_")
             self.target.sql(change)
-            self.migrate()
+            self.assertEqual("altered on both sides" in self.migrate(), change.startswith("ALTER"))
         self.assert_same("TABLE t", "TABLE u")
         self.source.sql("DROP TABLE u")
         self.assertIn("public.u was dropped", self.migrate("--cutover", code=1))
+        self.target.sql("DROP TABLE u")
+        self.migrate()
+        self.source.sql("CREATE TABLE u (id int PRIMARY KEY)")
+        self.assertIn("public.u was created", self.migrate("--cutover", code=1))
         self.assertIn("another source", self.migrate("--detach", url=shared(Postgres).admin.url, code=1))
         self.migrate("--detach")
         self.assert_detached()

@@ -2,7 +2,7 @@
 
 use super::command::Migration;
 use super::state::{Phase, State};
-use super::{detach, handover};
+use super::{detach, handover, tables};
 use crate::print::say;
 use std::time::Instant;
 use transfer::Result;
@@ -10,6 +10,10 @@ use transfer::Result;
 impl Migration<'_, '_> {
     pub(super) fn cut_over(&mut self) -> Result<()> {
         self.follow()?;
+        let ours = tables::list(&mut self.target)?;
+        for name in tables::list(&mut self.source)?.keys().filter(|name| !ours.contains_key(*name)) {
+            say(&format!("warning: {name} is not in PhantomDB, and is left out"))?;
+        }
         self.prepare_fallback()?;
         handover::await_no_sessions(&mut self.source, self.options)?;
         let start = Instant::now();

@@ -3,9 +3,10 @@
 use super::command::Migration;
 use super::server::wait_until;
 use super::state::{Phase, State};
-use super::tables::{self, Tables};
+use super::tables::{self, Name, RELATIONS, Tables};
 use super::{detach, handover};
 use crate::print::say;
+use std::collections::BTreeSet;
 use transfer::{Error, Result};
 
 impl Migration<'_, '_> {
@@ -69,6 +70,7 @@ impl Migration<'_, '_> {
     fn await_source(&mut self) -> Result<()> {
         let tables = tables::list(&mut self.target)?;
         self.check_fallback_has(&tables)?;
+        self.await_source_tables(&tables)?;
         let (name, marker) = (self.state.fallback_name(), self.target.emit_marker()?);
         let sql = format!(
             "SELECT confirmed_flush_lsn >= {marker} FROM pg_replication_slots
@@ -78,6 +80,24 @@ impl Migration<'_, '_> {
             Some(has_arrived) => Ok(has_arrived == "t"),
             None => Err(Error::input(format!("PhantomDB has lost slot {name}, so the source lacks changes"))),
         })
+    }
+
+    /// PostgreSQL also confirms the changes that it discards: those of tables that it has not subscribed to, or not yet copied.
+    fn await_source_tables(&mut self, tables: &Tables) -> Result<()> {
+        let name = self.state.fallback_name();
+        let from = format!(
+            "{RELATIONS} JOIN pg_subscription_rel ON srrelid = c.oid
+             JOIN pg_subscription s ON s.oid = srsubid WHERE subname = '{name}'"
+        );
+        let subscribed: BTreeSet<Name> =
+            Name::query(&mut self.source, &format!("SELECT nspname, relname FROM {from}"))?;
+        if let Some(table) = tables.keys().find(|table| !subscribed.contains(*table)) {
+            let mut error = Error::input(format!("the source does not follow table {table}"));
+            error.hint = Some(format!("Run ALTER SUBSCRIPTION {name} REFRESH PUBLICATION there."));
+            return Err(error);
+        }
+        let copying = format!("{from} AND srsubstate NOT IN ('s', 'r')");
+        wait_until(|| Ok(!self.source.exists(&copying)?))
     }
 
     pub(super) fn finish_falling_back(&mut self) -> Result<()> {

@@ -1,6 +1,7 @@
 //! The tables of either side, and changes of the source's tables during an import.
 
 use super::server::Server;
+use crate::print::say;
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -84,7 +85,14 @@ pub(super) fn imported(source: &mut Server, target: &mut Server) -> Result<Table
             // The user has left this table out.
             (Some(_), None) => {}
             (Some(before), _) if *before == now => {}
-            (_, Some(here)) if here == columns => record(target, name, columns)?,
+            (before, Some(here)) if here == columns => {
+                if before.is_some() {
+                    say(&format!(
+                        "warning: {name} was altered on both sides; compare its rows with --verify"
+                    ))?;
+                }
+                record(target, name, columns)?;
+            }
             (before, _) => {
                 let mut error = changed(name, if before.is_some() { "altered" } else { "created" });
                 error.detail = Some(format!("Its columns are {now}."));
@@ -95,6 +103,11 @@ pub(super) fn imported(source: &mut Server, target: &mut Server) -> Result<Table
     let is_gone = |name: &&Name| recorded.contains_key(name.sql.as_str()) && !theirs.contains_key(*name);
     if let Some(name) = ours.keys().find(is_gone) {
         return Err(changed(name, "dropped"));
+    }
+    // A later table with the name of a dropped one must not count as left out.
+    let existing = BTreeSet::from_iter(theirs.keys().map(|name| name.sql.clone()));
+    for name in recorded.into_keys().filter(|name| !existing.contains(*name)).map(escape_literal) {
+        target.execute(&format!("DELETE FROM phantomdb_import.tables WHERE name = {name}"))?;
     }
     theirs.retain(|name, _| ours.contains_key(name));
     Ok(theirs)
