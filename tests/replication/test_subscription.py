@@ -75,11 +75,11 @@ class Changes(SubscriberCase):
     def test_filters_partitions_and_other_columns(self):
         self.both("""CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
             CREATE TABLE low PARTITION OF parts FOR VALUES FROM (0) TO (10); CREATE TABLE high PARTITION OF parts DEFAULT;
-            CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE heir (PRIMARY KEY (id)) INHERITS (parent)""")
+            CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE derived (PRIMARY KEY (id)) INHERITS (parent)""")
         self.target.sql("CREATE TABLE t (own int DEFAULT 7, v text, id bigint PRIMARY KEY)")
         self.source.sql("""CREATE TABLE t (id int PRIMARY KEY, secret text, v text);
             INSERT INTO t SELECT n, 'x', n FROM generate_series(1, 9) n; INSERT INTO parts VALUES (1), (20);
-            INSERT INTO parent VALUES (1); INSERT INTO heir VALUES (1);
+            INSERT INTO parent VALUES (1); INSERT INTO derived VALUES (1);
             CREATE PUBLICATION p FOR TABLE t (id, v) WHERE (id < 3), parts, parent WITH (publish_via_partition_root);
             CREATE PUBLICATION "Q'" FOR TABLE t (id, v) WHERE (id > 7), low""")
         self.target.sql('CREATE SUBSCRIPTION s CONNECTION %s PUBLICATION p, "Q\'"', self.source.url)

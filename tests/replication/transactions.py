@@ -29,7 +29,7 @@ CREATE TABLE parent (id int PRIMARY KEY, n int, note text);
 CREATE TABLE child (id int PRIMARY KEY REFERENCES parent ON UPDATE CASCADE ON DELETE CASCADE);
 CREATE TABLE orphan (id int PRIMARY KEY, parent int UNIQUE REFERENCES child ON UPDATE SET NULL ON DELETE SET NULL);
 CREATE TABLE base (id int PRIMARY KEY, n int, note text);
-CREATE TABLE heir (extra int DEFAULT 7, PRIMARY KEY (id)) INHERITS (base);
+CREATE TABLE derived (extra int DEFAULT 7, PRIMARY KEY (id)) INHERITS (base);
 CREATE TABLE watched (id int PRIMARY KEY, n int, note text);
 CREATE TABLE audit (what text);
 CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -55,7 +55,7 @@ CREATE PUBLICATION moving;
 """
 SELECTIONS = ["everything", "filtered", "listed", "inserts", "mixed", "moving", "filtered,inserts,mixed", "everything,mixed"]
 
-KEYED = ["plain", "indexed", "other.typed", "tree", "parent", "heir", "watched", "unlogged", "changing"]
+KEYED = ["plain", "indexed", "other.typed", "tree", "parent", "derived", "watched", "unlogged", "changing"]
 # SQL leaves the order of a statement's rows open, so messages with these prefixes enclose statements with several.
 UNORDERED, ORDERED = "unordered", "ordered"
 IN_ORDER = [
