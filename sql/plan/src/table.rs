@@ -11,6 +11,7 @@
 //! - INCLUDE columns: see `covering`.
 //! - The second entries of an index under a linguistic collation: see `collated`.
 //! - The entries of an index over paths of documents, one for each array element: see `path_index`.
+//! - A vector index has no entries: see `vector_index`.
 //!
 //! `value` maps types to physical kinds, `nested` has the keys of values with others inside, `codec` is the table, `index` its
 //! indexes, `system` the system columns; `exclusion`: those of exclusion constraints; `current`: what ALTER TYPE leaves as it
@@ -40,6 +41,7 @@ pub mod stale_index;
 mod stats;
 mod system;
 mod value;
+mod vector_index;
 mod violation;
 
 pub use capture::TableCapture;
@@ -62,6 +64,7 @@ pub use shadow_table::ShadowTable;
 pub use stats::Through;
 pub use system::system_value;
 pub use value::{push_key, storable};
+pub use vector_index::VectorIndex;
 pub use violation::{
     check_violated, contains_nulls, could_not_create, duplicate_key, unfolded_key, with_unfolded_key,
 };

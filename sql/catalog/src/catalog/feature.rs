@@ -230,6 +230,11 @@ pub const FEATURES: &[Feature] = &[
         name: "included-columns",
         is_in: |object, _| matches!(object, Descriptor::Index(index) if index.stores_included),
     },
+    Feature {
+        // Rows would change without their segments, and no replica would answer a search.
+        name: "vector-indexes",
+        is_in: |object, _| matches!(object, Descriptor::Index(index) if index.has_segments),
+    },
     PARTITION_TREES,
     SAGA_OBJECTS,
     Feature {

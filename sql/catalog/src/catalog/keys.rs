@@ -46,6 +46,25 @@ pub(super) fn has_version_2_terms(class: Oid, ty: Oid) -> bool {
     class == GIST_TRGM_OPS || SHAPES.contains(&ty) || OTHERS.contains(&ty)
 }
 
+/// The distances that the segments of a vector index can order rows by.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum VectorDistance {
+    L2,
+    InnerProduct,
+    Cosine,
+}
+
+/// Returns the distance of an operator class of `hnsw` or `ivfflat` for `vector` or `halfvec`. The only default class is
+/// `vector_l2_ops`.
+pub fn vector_distance(class: Oid) -> Option<VectorDistance> {
+    match class {
+        Oid::NONE | Oid(16_235 | 16_238 | 16_243 | 16_246) => Some(VectorDistance::L2),
+        Oid(16_236 | 16_239 | 16_244 | 16_247) => Some(VectorDistance::InnerProduct),
+        Oid(16_237 | 16_240 | 16_245 | 16_248) => Some(VectorDistance::Cosine),
+        _ => None,
+    }
+}
+
 /// Whether the type is a container whose parts all have a key format.
 pub fn has_nested_key(ty: Oid, catalog: &CatalogSnapshot) -> bool {
     if ty == Oid::JSONB || Registry::get().range(ty).is_some() {

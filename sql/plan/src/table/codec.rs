@@ -9,6 +9,7 @@ use super::path_column::PathColumn;
 use super::shadow_table::ShadowTable;
 use super::stats::TableCounters;
 use super::value::{any_from_key, from_key, from_row, key_round_trips, phys_kind, push_key, set_row};
+use super::vector_index::VectorIndex;
 use super::{nested, path_index};
 use crate::catalog::keys::key_kind_of;
 use crate::catalog::{CatalogSnapshot, Column, RowLayout, TableDescriptor, has_nested_key, storage_of};
@@ -122,6 +123,7 @@ pub struct TableCodec {
     pub(super) out_of_line: OutOfLine,
     /// Those of the table, then what its writers keep of its shadow table.
     pub indexes: Vec<IndexCodec>,
+    pub vector_indexes: Vec<Arc<VectorIndex>>,
     /// Of a collection: the position of its documents, whose `_id` is the primary key.
     pub collection: Option<usize>,
     pub capture: TableCapture,
@@ -171,6 +173,10 @@ impl TableCodec {
             // Whoever looks for an index by its OID finds the first.
             indexes.extend(std::iter::once(codec).chain(second));
         }
+        let mut vector_indexes = vec![];
+        for index in catalog.indexes_of(table.oid).filter(|index| index.has_segments) {
+            vector_indexes.extend(VectorIndex::new(index, table, catalog)?.map(Arc::new));
+        }
         // The shadow table's own codec has none.
         let shadow_table =
             catalog.shadow_table_of(table.oid).filter(|s| s.table.storage_id != table.storage_id);
@@ -189,6 +195,7 @@ impl TableCodec {
             types,
             key,
             indexes,
+            vector_indexes,
             capture: TableCapture::of(table, catalog),
             collection: path_index::collection_column(table, catalog),
             path_columns,

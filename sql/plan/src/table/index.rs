@@ -114,7 +114,7 @@ impl IndexExpr {
 
     /// As `new`, for an existing index. A function body that no longer binds fails when it is called, so that the table stays
     /// readable.
-    fn of_index(
+    pub(super) fn of_index(
         text: &str,
         want: Option<TypeRef>,
         index: &IndexDescriptor,

@@ -184,7 +184,7 @@ pub fn is_searchable(
 ) -> Result<bool> {
     let index = &index.clone().rebuilt(table, catalog);
     if !index.inverted {
-        return Ok(index.has_access_path());
+        return Ok(index.has_access_path() || index.has_segments);
     }
     Ok(!Inverted::new(index, table, catalog, None, vec![])?.columns.is_empty())
 }

@@ -121,6 +121,14 @@ pub fn numbers<N: Number>(encoded: &[u8]) -> impl ExactSizeIterator<Item = f32> 
     encoded.chunks_exact(N::BYTES).map(|bytes| N::from_stored(bytes).wide())
 }
 
+/// Appends the numbers of a stored `vector` or `halfvec`.
+pub fn append_numbers(ty: Oid, encoded: &[u8], out: &mut Vec<f32>) {
+    match ty {
+        Oid::HALFVEC => out.extend(numbers::<f16>(encoded)),
+        _ => out.extend(numbers::<f32>(encoded)),
+    }
+}
+
 /// A vector of these numbers. 22000 for none, too many, or a NaN or infinite one.
 pub fn made<N: Number>(numbers: impl ExactSizeIterator<Item = f32>) -> Result<Datum> {
     reject_count::<N>(numbers.len())?;

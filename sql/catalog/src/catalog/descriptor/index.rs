@@ -3,7 +3,7 @@
 use super::TableDescriptor;
 use crate::Oid;
 use crate::catalog::CatalogSnapshot;
-use crate::catalog::keys::{has_version_2_terms, is_indexable_range, is_number_or_time};
+use crate::catalog::keys::{has_version_2_terms, is_indexable_range, is_number_or_time, vector_distance};
 use crate::types::TypeRef;
 use crate::words::Deferral;
 use serde::{Deserialize, Serialize};
@@ -83,6 +83,10 @@ pub struct IndexDescriptor {
     /// It is a key WITHOUT OVERLAPS: an exclusion constraint whose last column must not be empty.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub without_overlaps: bool,
+    /// An `hnsw` or `ivfflat` index has segments (`table::vector_index`), and gives approximate results. An index created by an
+    /// older build has none until it is rebuilt.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_segments: bool,
 }
 
 impl IndexDescriptor {
@@ -132,10 +136,18 @@ impl IndexDescriptor {
             }
             _ => (false, false),
         };
-        IndexDescriptor { inverted, version_2_entries, expression_version: Self::EXPRESSION_VERSION, ..self }
+        let has_segments = matches!(self.method, AccessMethod::Hnsw | AccessMethod::IvfFlat)
+            && self.columns.iter().all(|column| vector_distance(column.class).is_some());
+        IndexDescriptor {
+            inverted,
+            version_2_entries,
+            has_segments,
+            expression_version: Self::EXPRESSION_VERSION,
+            ..self
+        }
     }
 
-    /// Whether its access method is implemented for its columns.
+    /// Whether its access method has entries for its columns.
     pub fn has_access_path(&self) -> bool {
         self.inverted
             || self.version_2_entries
@@ -212,8 +224,8 @@ impl IndexColumn {
     }
 }
 
-/// How an index finds rows. Those that are neither sorted nor inverted have no entries: they are stored and shown, and queries
-/// read the table.
+/// How an index finds rows. Those that are neither sorted nor inverted have no entries. Unless they have segments, queries read
+/// the table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccessMethod {
     #[default]

@@ -1,0 +1,107 @@
+//! An `hnsw` or `ivfflat` index: which rows it has, and their vectors. It has no entries, since each node derives segments from
+//! the rows that it stores.
+
+use super::index::{IndexExpr, IndexSource, source_of};
+use crate::catalog::keys::{VectorDistance, vector_distance};
+use crate::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, TableDescriptor};
+use crate::expr::EvalContext;
+use crate::ir::ExprKind;
+use crate::types::{Datum, TypeRef, vector};
+use crate::{Oid, Result};
+use sql_ann::Metric;
+
+/// pgvector's default for the option `lists`.
+const DEFAULT_LISTS: u32 = 100;
+
+#[derive(Debug)]
+pub struct VectorIndex {
+    pub oid: Oid,
+    pub name: String,
+    /// REINDEX gives it a new one.
+    pub number: u32,
+    pub metric: Metric,
+    pub dimensions: usize,
+    /// Positions of the columns that `value` reads, ascending.
+    pub columns: Vec<usize>,
+    /// The option `lists`. `None`: it is an `hnsw` index.
+    pub lists: Option<u32>,
+    pub source: IndexSource,
+    pub predicate: Option<IndexExpr>,
+    /// `vector` or `halfvec`.
+    pub ty: Oid,
+}
+
+impl VectorIndex {
+    /// `None`: its column has lost its dimensions.
+    pub(super) fn new(
+        index: &IndexDescriptor,
+        table: &TableDescriptor,
+        catalog: &CatalogSnapshot,
+    ) -> Result<Option<VectorIndex>> {
+        let [column] = &index.columns[..] else { return Ok(None) };
+        let Some(ty) = column.type_in(table).map(|ty| catalog.base_type(ty)) else { return Ok(None) };
+        let (Some(distance), Ok(dimensions)) = (vector_distance(column.class), usize::try_from(ty.typmod))
+        else {
+            return Ok(None);
+        };
+        let (source, _) = source_of(column, index, table, catalog)?;
+        let compile =
+            |text: &String| IndexExpr::of_index(text, Some(TypeRef::of(Oid::BOOL)), index, table, catalog);
+        let predicate = index.predicate.as_ref().map(compile).transpose()?;
+        let lists =
+            index.options.iter().find(|(name, _)| name == "lists").and_then(|(_, lists)| lists.parse().ok());
+        Ok(Some(VectorIndex {
+            oid: index.oid,
+            name: index.name.clone(),
+            number: index.number,
+            metric: match distance {
+                VectorDistance::L2 => Metric::L2,
+                VectorDistance::InnerProduct => Metric::InnerProduct,
+                VectorDistance::Cosine => Metric::Cosine,
+            },
+            dimensions,
+            columns: columns_read(&source, predicate.as_ref()),
+            lists: (index.method == AccessMethod::IvfFlat).then_some(lists.unwrap_or(DEFAULT_LISTS)),
+            source,
+            predicate,
+            ty: ty.oid,
+        }))
+    }
+
+    /// Returns a row's vector, or null. `None`: a partial index does not have the row.
+    pub fn value(&self, row: &[Datum], eval: &EvalContext<'_>) -> Result<Option<Datum>> {
+        if let Some(predicate) = &self.predicate
+            && !predicate.compiled.passes(eval, row)?
+        {
+            return Ok(None);
+        }
+        match &self.source {
+            IndexSource::Column(column) => Ok(Some(row[*column].clone())),
+            IndexSource::Expression(expr) => expr.compiled.eval(eval, row).map(Some),
+        }
+    }
+
+    /// Appends the numbers of a vector. Returns `false` for a null.
+    pub fn floats(&self, value: &Datum, out: &mut Vec<f32>) -> bool {
+        let Datum::Bytes(stored) = value else { return false };
+        vector::append_numbers(self.ty, stored, out);
+        true
+    }
+}
+
+fn columns_read(source: &IndexSource, predicate: Option<&IndexExpr>) -> Vec<usize> {
+    let (mut columns, computed) = match source {
+        IndexSource::Column(column) => (vec![*column], None),
+        IndexSource::Expression(expr) => (vec![], Some(&**expr)),
+    };
+    for expr in computed.into_iter().chain(predicate) {
+        expr.bound.walk(&mut |e| {
+            if let ExprKind::Column(read) = e.kind {
+                columns.extend(usize::try_from(read.column - 1).ok());
+            }
+        });
+    }
+    columns.sort_unstable();
+    columns.dedup();
+    columns
+}
