@@ -92,7 +92,7 @@ isn() {
 }
 if [ "$*" = isn ]; then isn; exit; fi
 # Called with these arguments, the script writes the rows of that extension alone. Those of `vector` come from a server that
-# has it: vector 16030 "sparsevec|\b1603[45]\b".
+# has it: vector 16030 '^$'.
 if [ $# -gt 0 ]; then extension "$@"; exit; fi
 
 catalog pg_type oid

@@ -1,5 +1,6 @@
-//! `vector`: distances and arithmetic of vectors.
+//! `vector`: distances and arithmetic of vectors. `sparse` has those of `sparsevec`.
 
+mod sparse;
 mod sums;
 
 use super::args::{array, bytes, float4, float8, int4, integer, numeric, text};
@@ -48,8 +49,12 @@ fn inner_product<N: Number>(vectors: [&[u8]; 2]) -> f64 {
 /// 1 less the cosine of the angle between them.
 fn cosine_distance<N: Number>(args: &[Datum]) -> Result<f64> {
     let terms = |one: f32, other: f32| [one * other, one * one, other * other];
-    let [product, one, other] = sums::<N, 3>(pair::<N>(args)?, terms).map(f64::from);
-    Ok(1.0 - (product / (one * other).sqrt()).clamp(-1.0, 1.0))
+    Ok(1.0 - cosine_of(sums::<N, 3>(pair::<N>(args)?, terms).map(f64::from)))
+}
+
+/// From the inner product of two vectors and their squared norms.
+fn cosine_of([product, one, other]: [f64; 3]) -> f64 {
+    (product / (one * other).sqrt()).clamp(-1.0, 1.0)
 }
 
 /// The angle between vectors of length 1, divided by π.
@@ -123,6 +128,10 @@ fn other_kind<N: Number, M: Number>(vector: &Datum) -> Result<Datum> {
 
 /// An array of numbers of any type as a vector.
 fn from_array<N: Number>(args: &[Datum]) -> Result<Datum> {
+    made::<N>(array_numbers(args)?.into_iter())
+}
+
+fn array_numbers(args: &[Datum]) -> Result<Vec<f32>> {
     let array = array(&args[0])?;
     if array.dims.len() > 1 {
         return Err(wrong("array must be 1-D"));
@@ -134,8 +143,7 @@ fn from_array<N: Number>(args: &[Datum]) -> Result<Datum> {
         Datum::Numeric(_) => sql_types::types::float::float4_in(&numeric(item)?.to_string()),
         _ => integer(item).map(|number| number as f32),
     };
-    let numbers = array.items.iter().map(number).collect::<Result<Vec<f32>>>()?;
-    made::<N>(numbers.into_iter())
+    array.items.iter().map(number).collect()
 }
 
 fn to_array<N: Number>(args: &[Datum]) -> Result<Datum> {
@@ -252,4 +260,25 @@ pub(crate) const TABLE: Table = &[
     compares!("halfvec_ge", is_ge),
     compares!("vector_gt", is_gt),
     compares!("halfvec_gt", is_gt),
+    number!("sparsevec_l2_distance", |args| Ok(sparse::squared_distance(args)?.sqrt())),
+    number!("sparsevec_l2_squared_distance", sparse::squared_distance),
+    number!("sparsevec_inner_product", sparse::inner_product),
+    number!("sparsevec_negative_inner_product", |args| Ok(-sparse::inner_product(args)?)),
+    number!("sparsevec_cosine_distance", sparse::cosine_distance),
+    number!("sparsevec_l1_distance", sparse::sum_of_distances),
+    number!("sparsevec_l2_norm", sparse::norm),
+    plain!("sparsevec_l2_normalize", sparse::normalized),
+    plain!("sparsevec", |args| of_length(Oid::SPARSEVEC, args, args[0].clone())),
+    plain!("vector_to_sparsevec", |args| of_length(Oid::SPARSEVEC, args, sparse::from_dense::<f32>(args)?)),
+    plain!("halfvec_to_sparsevec", |args| of_length(Oid::SPARSEVEC, args, sparse::from_dense::<f16>(args)?)),
+    plain!("array_to_sparsevec", |args| of_length(Oid::SPARSEVEC, args, sparse::from_array(args)?)),
+    plain!("sparsevec_to_vector", |args| of_length(Oid::VECTOR, args, sparse::to_dense::<f32>(args)?)),
+    plain!("sparsevec_to_halfvec", |args| of_length(Oid::HALFVEC, args, sparse::to_dense::<f16>(args)?)),
+    ("sparsevec_cmp", compare),
+    compares!("sparsevec_lt", is_lt),
+    compares!("sparsevec_le", is_le),
+    compares!("sparsevec_eq", is_eq),
+    compares!("sparsevec_ne", is_ne),
+    compares!("sparsevec_ge", is_ge),
+    compares!("sparsevec_gt", is_gt),
 ];

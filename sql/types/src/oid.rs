@@ -275,6 +275,8 @@ impl Oid {
     /// The types of the extension `vector`.
     pub const VECTOR: Oid = Oid(16_030);
     pub const HALFVEC: Oid = Oid(16_032);
+    pub const SPARSEVEC: Oid = Oid(16_034);
+    pub const SPARSEVEC_ARRAY: Oid = Oid(16_035);
 
     /// `pg_catalog`.
     pub const PG_CATALOG: Oid = Oid(11);

@@ -40,6 +40,7 @@ pub mod order;
 pub mod range;
 pub mod record;
 pub mod scalar;
+pub mod sparse_vector;
 pub mod sql_json;
 pub mod text;
 pub mod textsearch;

@@ -170,7 +170,7 @@ impl Binder<'_> {
             (Oid::NUMERIC, [p, s]) => numeric_typmod(&ExactNumberInfo::PrecisionAndScale(*p, *s as i64))?,
             (Oid::TIMESTAMP | Oid::TIMESTAMPTZ | Oid::TIME | Oid::TIMETZ, [p]) => (*p).min(6) as i32,
             (Oid::BIT | Oid::VARBIT, [n]) => *n as i32,
-            (oid @ (Oid::VECTOR | Oid::HALFVEC), numbers) => {
+            (oid @ (Oid::VECTOR | Oid::HALFVEC | Oid::SPARSEVEC), numbers) => {
                 let numbers = numbers.iter().map(|n| i32::try_from(*n).unwrap_or(i32::MAX));
                 typmod_in(oid, &numbers.collect::<Vec<_>>())?
             }

@@ -8,7 +8,7 @@
 use super::keys::has_nested_key;
 use super::placement::{REPLICAS, option};
 use super::sagas::{SAGA_SCHEMA, is_upgraded};
-use super::{AccessMethod, Bindings, CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
+use super::{AccessMethod, Bindings, CatalogSnapshot, Column, Descriptor, TableDescriptor, Trigger};
 use crate::Oid;
 use crate::registry::RangeRow;
 use crate::types::TypeRef;
@@ -127,6 +127,7 @@ pub const FEATURES: &[Feature] = &[
     extension!("tsm_system_rows", "extension-tsm_system_rows"),
     extension!("unaccent", "extension-unaccent"),
     extension!("vector", "extension-vector"),
+    Feature { name: "sparse-vectors", is_in: has_sparse_vector },
     Feature {
         // Its members would be dumped and dropped as ordinary objects.
         name: "external-extensions",
@@ -349,6 +350,22 @@ fn has_converted_key(table: &TableDescriptor, catalog: &CatalogSnapshot) -> bool
         let parent = catalog.table(key.referenced_table);
         parent.is_some_and(|parent| pairs.any(|(from, to)| is_special(child, from) != is_special(parent, to)))
     })
+}
+
+/// Whether an object declares a value of type `sparsevec`, which the extension lacks in older builds.
+fn has_sparse_vector(object: &Descriptor, catalog: &CatalogSnapshot) -> bool {
+    let is_sparse = |ty: Oid| matches!(ty, Oid::SPARSEVEC | Oid::SPARSEVEC_ARRAY);
+    let has_column = |columns: &[Column]| columns.iter().any(|column| is_sparse(column.ty.oid));
+    match object {
+        Descriptor::View(view) => has_column(&view.columns),
+        Descriptor::Composite(composite) => has_column(&composite.columns),
+        Descriptor::Type(_) => is_sparse(catalog.base_type(TypeRef::of(object.oid())).oid),
+        Descriptor::Function(function) => function.types().any(is_sparse),
+        Descriptor::Index(index) => {
+            index.columns.iter().filter_map(|it| it.expr_type).any(|ty| is_sparse(ty.oid))
+        }
+        other => table_of(other).is_some_and(|table| has_column(&table.columns)),
+    }
 }
 
 fn table_of(object: &Descriptor) -> Option<&TableDescriptor> {

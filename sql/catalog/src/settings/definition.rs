@@ -52,6 +52,7 @@ const ACTING: &[&str] = &[
     "default_transaction_deferrable",
     "default_transaction_isolation",
     "default_transaction_read_only",
+    "enable_indexscan",
     "enable_partition_pruning",
     "enable_partitionwise_aggregate",
     "enable_partitionwise_join",

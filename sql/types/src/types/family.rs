@@ -6,8 +6,8 @@
 
 use super::io::Io;
 use super::{
-    Datum, bit, cube, geometric, hstore, int_query, isn, jsonpath, ltree, money, network, range, text,
-    textsearch, transaction, vector,
+    Datum, bit, cube, geometric, hstore, int_query, isn, jsonpath, ltree, money, network, range,
+    sparse_vector, text, textsearch, transaction, vector,
 };
 use crate::registry::RangeRow;
 use crate::{Oid, Result};
@@ -38,6 +38,7 @@ const FAMILIES: &[&TypeFamily] = &[
     &hstore::FAMILY,
     &ltree::FAMILY,
     &vector::FAMILY,
+    &sparse_vector::FAMILY,
     &int_query::FAMILY,
     &cube::FAMILY,
     &isn::FAMILY,
@@ -72,7 +73,7 @@ pub fn is_textual(ty: Oid) -> bool {
 
 /// Whether a type's values are `Datum::Bytes`, stored as those bytes.
 pub fn is_binary(ty: Oid) -> bool {
-    let of_extension = [Oid::HSTORE, Oid::VECTOR, Oid::HALFVEC];
+    let of_extension = [Oid::HSTORE, Oid::VECTOR, Oid::HALFVEC, Oid::SPARSEVEC];
     let plain = [Oid::INET, Oid::CIDR, Oid::MACADDR, Oid::MACADDR8, Oid::PG_LSN, Oid::TID];
     plain.contains(&ty) || of_extension.contains(&ty) || is_shape(ty) || isn::FAMILY.types.contains(&ty)
 }

@@ -57,7 +57,7 @@ pub fn apply_typmod(ty: TypeRef, value: Datum, coercion: Coercion) -> Result<Dat
             bit::apply_varbit(&value, ty.typmod as usize, coercion)?.unwrap_or(Datum::Text(value))
         }
         (Oid::NUMERIC, Datum::Numeric(value)) => Datum::Numeric(value.apply_typmod(ty.typmod)?),
-        (oid @ (Oid::VECTOR | Oid::HALFVEC), Datum::Bytes(value)) => {
+        (oid @ (Oid::VECTOR | Oid::HALFVEC | Oid::SPARSEVEC), Datum::Bytes(value)) => {
             vector::reject_length(oid, &value, ty.typmod)?;
             Datum::Bytes(value)
         }
@@ -139,13 +139,17 @@ pub fn typmod_in(oid: Oid, numbers: &[i32]) -> Result<i32> {
             Ok(n.min(6))
         }
         Oid::INTERVAL => interval_typmod(FULL_RANGE, Some(one()?)),
-        Oid::VECTOR | Oid::HALFVEC => {
+        Oid::VECTOR | Oid::HALFVEC | Oid::SPARSEVEC => {
             let (n, name) = (one()?, catalog_name(oid));
             if n < 1 {
                 return Err(invalid(format!("dimensions for type {name} must be at least 1")));
             }
-            if n > vector::MAX_DIMENSIONS as i32 {
-                let max = vector::MAX_DIMENSIONS;
+            let max = if oid == Oid::SPARSEVEC {
+                super::sparse_vector::MAX_DIMENSIONS
+            } else {
+                vector::MAX_DIMENSIONS
+            };
+            if n > max as i32 {
                 return Err(invalid(format!("dimensions for type {name} cannot exceed {max}")));
             }
             Ok(n)
@@ -190,7 +194,8 @@ pub fn typmod_out(oid: Oid, typmod: i32) -> String {
         | Oid::BIT
         | Oid::VARBIT
         | Oid::VECTOR
-        | Oid::HALFVEC => format!("({typmod})"),
+        | Oid::HALFVEC
+        | Oid::SPARSEVEC => format!("({typmod})"),
         Oid::INTERVAL => {
             let precision = typmod & FULL_PRECISION;
             let fields = interval_fields(typmod >> 16 & FULL_RANGE);

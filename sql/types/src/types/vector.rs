@@ -139,31 +139,42 @@ pub fn made<N: Number>(numbers: impl ExactSizeIterator<Item = f32>) -> Result<Da
     Ok(Datum::Bytes(Bytes::from(encoded)))
 }
 
-fn wrong(message: impl Into<String>) -> SqlError {
+pub(super) fn wrong(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::DATA_EXCEPTION, message)
 }
 
 fn finite<N: Number>(number: f32) -> Result<N> {
     let near = N::near(number);
+    if near.wide().is_finite() {
+        return Ok(near);
+    }
+    reject_not_finite(N::NAME, number)?;
+    Err(out_of_range(&number.to_string(), N::NAME))
+}
+
+pub(super) fn reject_not_finite(ty: &str, number: f32) -> Result<()> {
     match number {
-        _ if number.is_nan() => Err(wrong(format!("NaN not allowed in {}", N::NAME))),
-        _ if number.is_infinite() => Err(wrong(format!("infinite value not allowed in {}", N::NAME))),
-        _ if near.wide().is_infinite() => Err(out_of_range(&number.to_string(), N::NAME)),
-        _ => Ok(near),
+        _ if number.is_nan() => Err(wrong(format!("NaN not allowed in {ty}"))),
+        _ if number.is_infinite() => Err(wrong(format!("infinite value not allowed in {ty}"))),
+        _ => Ok(()),
     }
 }
 
-fn out_of_range(number: &str, ty: &str) -> SqlError {
+pub(super) fn out_of_range(number: &str, ty: &str) -> SqlError {
     let message = format!("\"{number}\" is out of range for type {ty}");
     SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, message)
 }
 
 fn reject_count<N: Number>(count: usize) -> Result<()> {
+    reject_dimensions(N::NAME, count, MAX_DIMENSIONS)
+}
+
+pub(super) fn reject_dimensions(ty: &str, count: usize, max: usize) -> Result<()> {
     match count {
-        0 => Err(wrong(format!("{} must have at least 1 dimension", N::NAME))),
-        1..=MAX_DIMENSIONS => Ok(()),
+        0 => Err(wrong(format!("{ty} must have at least 1 dimension"))),
+        _ if count <= max => Ok(()),
         _ => {
-            let message = format!("{} cannot have more than {MAX_DIMENSIONS} dimensions", N::NAME);
+            let message = format!("{ty} cannot have more than {max} dimensions");
             Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message))
         }
     }
@@ -171,16 +182,23 @@ fn reject_count<N: Number>(count: usize) -> Result<()> {
 
 /// 22000 for a vector that a column with a length does not take.
 pub(super) fn reject_length(ty: Oid, encoded: &[u8], length: i32) -> Result<()> {
-    let count = encoded.len() / if ty == Oid::HALFVEC { f16::BYTES } else { f32::BYTES };
+    let count = match ty {
+        Oid::SPARSEVEC => super::sparse_vector::dimensions(encoded),
+        Oid::HALFVEC => encoded.len() / f16::BYTES,
+        _ => encoded.len() / f32::BYTES,
+    };
     if usize::try_from(length) == Ok(count) {
         return Ok(());
     }
     Err(wrong(format!("expected {length} dimensions, not {count}")))
 }
 
+pub(super) fn is_blank(c: char) -> bool {
+    c.is_ascii_whitespace() || c == '\u{b}'
+}
+
 /// `[1, 2.5, -3]`.
 fn read<N: Number>(text: &str) -> Result<Datum> {
-    let is_blank = |c: char| c.is_ascii_whitespace() || c == '\u{b}';
     let invalid = || invalid_syntax(N::NAME, text);
     let Some(inside) = text.trim_start_matches(is_blank).strip_prefix('[') else {
         return Err(invalid().with_detail("Vector contents must start with \"[\"."));
