@@ -110,6 +110,15 @@ impl ReadView {
         self.overlay.as_ref().is_some_and(|overlay| overlay.touches(span))
     }
 
+    /// The keys that the transaction has written in a span. `None`: they are more than `max`, or not all in memory.
+    pub fn own_keys(&self, span: &Span, max: usize) -> Option<Vec<Key>> {
+        let Some(overlay) = &self.overlay else { return Some(vec![]) };
+        // The buffer first: what leaves it meanwhile is in the spill area.
+        let writes = overlay.buffer.read().page(span, Direction::Forward, None, overlay.limit, max + 1);
+        let is_spilled = overlay.large.get().is_some_and(|large| large.touches(span));
+        (writes.len() <= max && !is_spilled).then(|| writes.into_iter().map(|(key, _)| key).collect())
+    }
+
     /// Never waits, costs a fraction of a microsecond: reads from own writes and the row cache.
     pub fn get_cached(&self, key: &[u8]) -> Result<Lookup> {
         Ok(self.read_cached(key, Bytes::copy_from_slice))
