@@ -400,7 +400,21 @@ fn begins_query(tokens: &[TokenWithSpan], at: usize) -> bool {
     let Some(before) = at.checked_sub(1) else { return true };
     matches!(tokens[before].token, Token::LParen | Token::RParen)
         || matches!(word_at(tokens, before), "union" | "except" | "intersect" | "all" | "distinct")
-        || word_at(tokens, 0) == "insert" && matches!(tokens[before].token, Token::Word(_)) && at > 2
+        || follows_insert_target(tokens, at)
+}
+
+/// Whether only a table's name and options lie between `INSERT INTO` and this position.
+fn follows_insert_target(tokens: &[TokenWithSpan], at: usize) -> bool {
+    // `OVERRIDING SYSTEM VALUE` can follow a column list.
+    if at > 2 && word_at(tokens, at - 3) == "overriding" {
+        return true;
+    }
+    // The longest is `INSERT INTO database.schema.table AS alias`.
+    let is_head = |&i: &usize| matches!(tokens[i].token, Token::Word(_) | Token::Period);
+    let mut head = (0..at).rev().take(9).take_while(is_head);
+    matches!(tokens[at - 1].token, Token::Word(_))
+        && word_at(tokens, at - 1) != "as"
+        && head.any(|i| i + 2 < at && word_at(tokens, i) == "insert" && word_at(tokens, i + 1) == "into")
 }
 
 /// `sqlparser` takes a plain number in FETCH only: another count goes before it, as that of LIMIT.
