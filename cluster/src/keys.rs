@@ -12,6 +12,7 @@
 //! | `0x02 · 1 u64 BE · 0x14 · range u64 BE` | the directory: a copy of a placed range's descriptor |
 //! | `0x02 · 1 u64 BE · 0x18` | timestamp of the last recovery that may have lost commits, u64 BE |
 //! | `0x02 · 1 u64 BE · 0x19` | timestamp of the last recovery from one node, even to a consistent earlier state, u64 BE |
+//! | `0x02 · 1 u64 BE · 0x1a` | the progress of a `rotation` |
 //!
 //! Each is stored as the one version at `Ts::ZERO` (`storage::mvcc`), written in place: replicated
 //! state that is not multi-version, under a key that engines can treat like any other.
@@ -53,6 +54,7 @@ const FEATURES: u8 = 0x13;
 const DIRECTORY: u8 = 0x14;
 const DATA_LOSS: u8 = 0x18;
 const RECOVERED_ALONE: u8 = 0x19;
+const ROTATION: u8 = 0x1a;
 /// First tag byte of range-local keys that the layer above names.
 pub const UPPER_TAGS: u8 = 0x80;
 
@@ -200,6 +202,15 @@ pub(crate) fn node(id: NodeId) -> Vec<u8> {
 
 pub(crate) fn features() -> Vec<u8> {
     range_local(META, FEATURES)
+}
+
+pub(crate) fn rotation() -> Vec<u8> {
+    range_local(META, ROTATION)
+}
+
+/// Whether `Members` has a copy of what a key of the engine holds.
+pub(crate) fn is_of_members(key: &[u8]) -> bool {
+    node_of(key).is_some() || key.starts_with(&features()) || key.starts_with(&rotation())
 }
 
 /// The records of all nodes.

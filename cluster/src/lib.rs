@@ -17,6 +17,7 @@
 //! acknowledgements of the others (`liveness`), and may delegate ranges of tables to followers (`node::gateway`). A *placed*
 //! range is on some nodes only. One of them leads it for the meta leader (`driver::placed`), and the others read it `remote`ly.
 //! `members` are the nodes, `placement` says which of them store a range and vote, and `health` which of them may stop.
+//! A `rotation` replaces their credentials.
 //!
 //! Range 1 is the meta group: members, id allocators (`node::ids`) and the limit of the timestamp oracle (`tso`). Range 2 is
 //! the first range of tables. What belongs to a range itself is replicated under `keys`; its `descriptor` holds its `spans` and
@@ -47,6 +48,7 @@ pub mod placement;
 pub mod proto;
 pub mod ranges;
 pub mod remote;
+pub mod rotation;
 pub mod rpc;
 pub mod snapshot;
 pub mod split;

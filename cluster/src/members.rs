@@ -1,7 +1,7 @@
 //! The nodes of the cluster: records of the meta group (`keys`), and the copy that each node keeps in memory.
 //!
 //! A record is the JSON of a [`Member`]. An empty one represents a node that has never had a network. Beside them lie the names
-//! of the format features that the data has, as a JSON array.
+//! of the format features that the data has, as a JSON array, and the record of a `rotation`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use storage::engine::{AnySnapshot, Iter as _, ReadMode, Snapshot as _, Space, WriteBatch};
 use storage::mvcc::read_version;
 
+use crate::rotation::Rotation;
 use crate::{NodeId, Result, keys};
 
 /// A node, as the cluster knows it.
@@ -162,6 +163,7 @@ impl Member {
 pub struct Members {
     records: ArcSwap<BTreeMap<NodeId, Member>>,
     features: ArcSwap<BTreeSet<String>>,
+    rotation: ArcSwap<Option<Rotation>>,
 }
 
 /// Adds the names of all format features to a batch for the meta group.
@@ -189,6 +191,10 @@ impl Members {
         self.features.load_full()
     }
 
+    pub(crate) fn rotation(&self) -> Option<Rotation> {
+        **self.rotation.load()
+    }
+
     pub(crate) fn load(&self, snapshot: &AnySnapshot) -> Result<()> {
         let malformed = || storage::Error::Malformed { what: "record of a node" };
         let (span, mut all) = (keys::nodes(), BTreeMap::new());
@@ -205,6 +211,8 @@ impl Members {
         }
         let features = keys::get(snapshot, &keys::features())?.map(|names| serde_json::from_slice(&names));
         self.features.store(Arc::new(features.transpose().map_err(|_| malformed())?.unwrap_or_default()));
+        let rotation = keys::get(snapshot, &keys::rotation())?.map(|record| serde_json::from_slice(&record));
+        self.rotation.store(Arc::new(rotation.transpose().map_err(|_| malformed())?));
         self.records.store(Arc::new(all));
         Ok(())
     }

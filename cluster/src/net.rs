@@ -8,6 +8,7 @@
 //!   each client that is handed on. Remote `reads` keep some open. The `resolver` caches their addresses.
 //! - A `request` comes from a node or an operator; the leader handles it (`admin`, `lost_ranges`). `timers` is what every node does
 //!   by itself. `features` keeps nodes of different versions from data that they cannot read.
+//! - A `rotation` replaces the certificate authority and the join token.
 //!
 //! Four threads: `heartbeat` has the heartbeats and their timer and nothing else, `reads` the remote reads, `tasks` the rows of
 //! distributed queries, `rpc` all the rest.
@@ -28,6 +29,7 @@ mod port;
 mod reads;
 mod request;
 mod resolver;
+mod rotation;
 mod rpc;
 mod stream;
 mod timers;
@@ -55,6 +57,7 @@ pub use identity::{ClusterId, Identity, Security};
 pub use join::{JoinOptions, enter};
 pub use link::{Link, Rejection};
 pub use request::{LostRange, MAX_RANGE_NOTES, Operator, RangeNote, Status};
+pub use rotation::{BlockingNode, CredentialStatus, RotationRequest};
 pub use stream::MaybeTlsStream;
 pub use verifier::ServerVerifier;
 pub use wire::Encoding;
@@ -96,6 +99,11 @@ pub trait Host: Send + Sync + 'static {
 
     /// The format features that this node's directory names: the first node may have had them before its cluster.
     fn needs(&self) -> Vec<String>;
+
+    /// Adds one of them, durably. Unlike the other methods, it is called on a thread that may wait.
+    fn name_feature(&self, _feature: &str) -> std::io::Result<()> {
+        Ok(())
+    }
 }
 
 /// What has gone over the network since the node started.
@@ -123,6 +131,7 @@ pub struct Net {
     /// Held over a change of the members; and over a snapshot, from its first byte until it is installed.
     changing: tokio::sync::Mutex<()>,
     importing: tokio::sync::Mutex<()>,
+    blocking_rotation: Mutex<Vec<BlockingNode>>,
     expelled: watch::Sender<Option<Rejection>>,
     sent_bytes: AtomicU64,
     dropped_frames: AtomicU64,
@@ -155,6 +164,7 @@ impl Net {
             dns: Default::default(),
             changing: Default::default(),
             importing: Default::default(),
+            blocking_rotation: Mutex::default(),
             expelled: watch::Sender::new(None),
             sent_bytes: AtomicU64::new(0),
             dropped_frames: AtomicU64::new(0),
@@ -176,6 +186,9 @@ impl Net {
         self.heartbeat.spawn(timers::tick(self.clone()));
         self.rpc.spawn(port::accept(self.clone(), port));
         self.rpc.spawn(timers::run(self.clone()));
+        if self.identity.secrets.is_some() {
+            self.rpc.spawn(rotation::run(self.clone()));
+        }
     }
 
     /// Ends the threads, and with them the port and the connections to other nodes.

@@ -2,9 +2,10 @@
 //!
 //! A request is stored as a state in the cluster's records. The command waits for its effect. If the command is interrupted,
 //! the cluster continues, and repeating the command resumes the wait. `stop` tells whether a node may be stopped.
-//! `sql_status` reads the system views, which a standalone node has too.
+//! `sql_status` reads the system views, which a standalone node has too. `rotate` replaces the cluster's credentials.
 
 mod endpoint;
+mod rotate;
 mod sql_port;
 mod sql_status;
 mod stop;
@@ -61,6 +62,7 @@ pub async fn cluster(command: ClusterCommand) -> Result<(), StartError> {
             print(&if show.json { json(&status)? } else { summary(&status) });
             status.leader.map(drop).ok_or_else(|| failed("the contacted node knows no leader"))
         }
+        ClusterCommand::Rotate(command) => rotate::run(&command).await,
         ClusterCommand::Recover { lost_nodes, accept_data_loss, target } => {
             let endpoint = Endpoint::open(&target).await?;
             recover(&endpoint, lost_nodes.into_iter().map(NodeId).collect(), accept_data_loss).await
@@ -220,8 +222,10 @@ fn summary(status: &Status) -> String {
     let (cluster, leader) = (status.cluster, leader.unwrap_or_else(|| "none".to_owned()));
     let (nodes, voters) =
         (status.nodes.iter().filter(|node| node.state != MemberState::Removed).count(), voters.len());
+    let rotation = status.credentials.as_ref().filter(|it| it.generation > 1);
+    let rotation = rotation.map(|it| format!("rotation {}\n", rotate::describe(it))).unwrap_or_default();
     format!(
-        "cluster  {cluster}\nleader   {leader}\nnodes    {nodes}\nvoters   {voters}: {health}{notes}\nranges   {}\n",
+        "cluster  {cluster}\nleader   {leader}\nnodes    {nodes}\nvoters   {voters}: {health}{notes}\nranges   {}\n{rotation}",
         range_summary(status)
     )
 }

@@ -39,7 +39,13 @@ impl Features for StoredFeatures {
         let named = self.0.iter().flat_map(|store| store.features());
         named
             .filter(|name| {
-                ![store::CLUSTER, store::RANGE_LEADERS, store::DIRECT_COMMITS].contains(&name.as_str())
+                ![
+                    store::CLUSTER,
+                    store::RANGE_LEADERS,
+                    store::DIRECT_COMMITS,
+                    cluster::rotation::CREDENTIAL_ROTATION,
+                ]
+                .contains(&name.as_str())
             })
             .collect()
     }

@@ -2,6 +2,7 @@
 
 use crate::config::Options;
 use clap::{Parser, Subcommand};
+use cluster::rotation::RotationStep;
 use std::path::PathBuf;
 
 /// A PostgreSQL-compatible distributed database.
@@ -112,6 +113,8 @@ pub enum NodeCommand {
 pub enum ClusterCommand {
     /// Show the leader, the voters and how many failures they survive; fails without a leader
     Status(Show),
+    /// Replace the certificate authority of the nodes and the join token, while the cluster runs
+    Rotate(Rotate),
     /// Revive the ranges that some lost nodes have left without a majority, and decommission these nodes
     Recover {
         /// The ids of the nodes that are gone for good, with commas
@@ -123,6 +126,36 @@ pub enum ClusterCommand {
         #[command(flatten)]
         target: Target,
     },
+}
+
+#[derive(clap::Args)]
+#[command(group = clap::ArgGroup::new("change").required(true))]
+pub struct Rotate {
+    /// A file that holds the new join token
+    #[arg(long, value_name = "FILE", group = "change")]
+    pub new_token_file: Option<PathBuf>,
+    /// Replace only the certificate authority
+    #[arg(long, group = "change")]
+    pub keep_token: bool,
+    /// Continue the rotation that has begun
+    #[arg(long, group = "change")]
+    pub resume: bool,
+    /// Begin no rotation if the credentials have reached this generation
+    #[arg(long, value_name = "N", conflicts_with = "resume")]
+    pub generation: Option<u64>,
+    /// Pause after the step trust or sign, while both tokens work
+    #[arg(long, value_name = "STEP", value_parser = pausing_step)]
+    pub until: Option<RotationStep>,
+    /// Return as soon as the rotation has begun
+    #[arg(long)]
+    pub no_wait: bool,
+    #[command(flatten)]
+    pub show: Show,
+}
+
+fn pausing_step(name: &str) -> Result<RotationStep, &'static str> {
+    let step = RotationStep::ALL.into_iter().find(|step| step.can_pause() && step.name() == name);
+    step.ok_or("a rotation can pause after trust or sign")
 }
 
 #[derive(clap::Args)]

@@ -25,6 +25,7 @@ use cluster::keys::FIRST_DATA;
 use cluster::liveness::Timeouts;
 use cluster::members::Profile;
 use cluster::net::{self, Identity, JoinOptions, Net};
+use cluster::rotation::CREDENTIAL_ROTATION;
 use cluster::snapshot::Inbox;
 use cluster::{Env, NodeId, NodeOptions, ReserveOptions, SystemEnv};
 use sql::catalog::store::has_catalog;
@@ -89,6 +90,9 @@ impl Node {
         if let Some((cluster, ports)) = config.cluster.as_ref().zip(ports) {
             let entered = enter(&dir, cluster, ports, env.clone()).await.map_err(|e| e.to_string())?;
             store.joins().map_err(|e| e.to_string())?;
+            if entered.identity().has_rotated() {
+                store.name(CREDENTIAL_ROTATION).map_err(|e| e.to_string())?;
+            }
             entered.set_snapshot_rate(cluster.snapshot_rate);
             cluster.region_latency.into_iter().for_each(|latency| entered.simulate_region_latency(latency));
             let (transport, replace_after) = (entered.clone(), cluster.replace_after);

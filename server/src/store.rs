@@ -14,6 +14,7 @@
 //! than it needs.
 
 use cluster::placement::PARTIAL_REPLICAS;
+use cluster::rotation::CREDENTIAL_ROTATION;
 use parking_lot::Mutex;
 use sql::catalog::{FEATURES, Feature, Requirements};
 use std::collections::BTreeMap;
@@ -38,6 +39,7 @@ pub(crate) fn known() -> impl Iterator<Item = &'static str> {
         RANGE_LEADERS,
         DIRECT_COMMITS,
         PARTIAL_REPLICAS,
+        CREDENTIAL_ROTATION,
     ])
 }
 

@@ -64,7 +64,7 @@ fn options_are_up_to_date() {
             let _ = writeln!(page, "| `phantomdb {group} {}{id}` | {about} |", command.get_name());
         }
     }
-    page += "\nThe commands of both take these options. `--json` is for `status` and `can-stop`. With [`--url`](../using/connect.md#commands), the other commands need a superuser.\n\n| Option | Meaning |\n|---|---|\n";
+    page += "\nThe commands of both take these options. `--json` is for `status`, `can-stop` and [`rotate`](../operating/rotation.md#options), which has more options and takes no `--url`. With [`--url`](../using/connect.md#commands), the other commands need a superuser.\n\n| Option | Meaning |\n|---|---|\n";
     let status = cli.find_subcommand("node").and_then(|node| node.find_subcommand("status"));
     for option in status.into_iter().flat_map(Command::get_arguments) {
         let _ = writeln!(page, "| {} | {} |", usage(option), meaning(option).0);

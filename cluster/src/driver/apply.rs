@@ -172,7 +172,7 @@ impl<W> Driver<W> {
                 self.handler.applied(range, state.applied, &batch);
             }
         }
-        let is_member = |op| matches!(op, Op::Put { key, .. } if keys::node_of(key).is_some() || key.starts_with(&keys::features()));
+        let is_member = |op| matches!(op, Op::Put { key, .. } if keys::is_of_members(key));
         if range == META && batch.iter().any(is_member) {
             self.load_members()?;
         }

@@ -1,5 +1,6 @@
 //! Handles administrative requests. Members change on the leader alone, one change at a time.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use storage::engine::WriteBatch;
@@ -38,7 +39,9 @@ impl Net {
             (Request::Announce { node, .. }, Caller::Node { id, .. }) if node == id => {
                 self.decide(request).await
             }
-            (Request::Announce { .. }, _) => Err(Rejection::WrongNode),
+            (Request::Announce { .. }, _) | (Request::OfMember(_), Caller::Guest { .. }) => {
+                Err(Rejection::WrongNode)
+            }
             // It has been passed on once.
             (_, Caller::Node { .. }) => self.decide(request).await,
             (_, Caller::Guest { .. }) => self.pass_on(request).await,
@@ -61,6 +64,8 @@ impl Net {
         let leader = node.leader().ok_or_else(|| later("the cluster has no leader"));
         match request {
             Request::Status => Ok(Reply::Status(self.status_of(&node))),
+            Request::Rotate(request) => self.rotate(&leader?, request).await,
+            Request::OfMember(request) => Ok(self.answer_member(request).await?),
             Request::Join { profile, wall_millis } => self.join(&leader?, profile, wall_millis).await,
             Request::Announce { node, profile, start } => self.announce(&leader?, node, profile, start).await,
             Request::SetState { node, state, may_shrink } => {
@@ -95,8 +100,11 @@ impl Net {
         }
         changed.retain(|member| member.profile.address == profile.address && member.id != leader.id());
         changed.iter_mut().for_each(|member| member.state = MemberState::Decommissioning);
-        let credentials =
-            self.identity.record.credentials.as_ref().map(|own| own.issue(self.identity.cluster(), id));
+        let credentials = self
+            .identity
+            .secrets
+            .as_ref()
+            .map(|own| own.tls.credentials().issue(self.identity.cluster(), id));
         let credentials = credentials.transpose().map_err(later)?;
         tracing::info!(node = id.0, address = ?profile.address, replaces = changed.first().map(|old| old.id.0), "a node joins");
         changed.push(Member { profile, ..Member::new(id) });
@@ -204,7 +212,7 @@ impl Net {
     }
 
     /// As this node sees it.
-    fn status_of(&self, node: &Node) -> Status {
+    fn status_of(&self, node: &Arc<Node>) -> Status {
         let (term, ranges) = (node.leaseholder().borrow().term().map(|term| term.0), node.ranges().count());
         let health = node.health();
         Status {
@@ -214,6 +222,7 @@ impl Net {
             ranges,
             nodes: node.status_with(health.as_ref()),
             failure_tolerance: health.map(|health| health.failure_tolerance()),
+            credentials: self.credential_status(node.leader()),
             range_notes: self
                 .host
                 .get()

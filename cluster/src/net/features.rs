@@ -32,7 +32,10 @@ impl Net {
         }
         let (net, leader, (reply, replied)) =
             (self.clone(), leader.clone(), std::sync::mpsc::sync_channel(1));
-        self.rpc.spawn(async move { reply.send(net.record_feature(&leader, feature).await) });
+        self.rpc.spawn(async move {
+            let _only_one = net.changing.lock().await;
+            reply.send(net.record_feature(&leader, feature).await)
+        });
         replied.recv().unwrap_or(Err(ProposeError::ShuttingDown.into()))
     }
 
@@ -55,8 +58,12 @@ impl Net {
         members.features().iter().cloned().chain(brought).collect()
     }
 
-    async fn record_feature(&self, leader: &Leader, feature: &str) -> Result<(), FeatureGateError> {
-        let _only_one = self.changing.lock().await;
+    /// Under `changing`.
+    pub(super) async fn record_feature(
+        &self,
+        leader: &Leader,
+        feature: &str,
+    ) -> Result<(), FeatureGateError> {
         let mut features = self.features(leader.members());
         let lacks = |member: &Member| {
             member.state.stays()

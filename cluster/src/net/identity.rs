@@ -3,18 +3,22 @@
 //! | file | content |
 //! |---|---|
 //! | `NODE` | JSON: cluster, id, address, last start, and in a secure cluster the certificates and their keys |
-//! | `join-token` | in a secure cluster: what guests have to know |
+//! | `join-token` | in a secure cluster: what guests have to know. After a rotation of the token, it is a copy of that in `NODE` |
 
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use storage::vfs::{RealVfs, Vfs as _, read_file, replace_file};
 
+use super::rotation::{Connection, Connections};
 use super::tls::{Credentials, MemberTls};
 use crate::NodeId;
 use crate::members::Start;
+use crate::rotation::RotationStep;
 
 const NODE: &str = "NODE";
 const TOKEN: &str = "join-token";
@@ -64,13 +68,28 @@ pub(super) struct Record {
 /// A member of a cluster, ready to prove it.
 pub struct Identity {
     dir: PathBuf,
-    pub(super) record: Record,
+    cluster: ClusterId,
+    id: NodeId,
+    pub(super) start: Start,
+    /// Locked while the file is written.
+    record: Mutex<Record>,
     pub(super) secrets: Option<Secrets>,
 }
 
 pub(super) struct Secrets {
-    pub(super) token: String,
+    /// The join token that the node has started with.
+    pub(super) start_token: String,
     pub(super) tls: MemberTls,
+    pub(super) connections: Connections,
+}
+
+impl Secrets {
+    /// The join tokens that guests may prove.
+    pub(super) fn tokens(&self) -> impl Iterator<Item = String> {
+        let own = self.tls.credentials();
+        let new = own.successor_after(RotationStep::Trust).and_then(|successor| successor.token.clone());
+        new.into_iter().chain([own.token.unwrap_or_else(|| self.start_token.clone())])
+    }
 }
 
 impl Record {
@@ -81,16 +100,15 @@ impl Record {
     }
 
     fn write(&self, dir: &Path) -> io::Result<()> {
-        replace_file(&RealVfs, &dir.join(NODE), &serde_json::to_vec_pretty(self)?).map_err(io::Error::other)
+        write(dir, NODE, &serde_json::to_vec_pretty(self)?)
     }
 
-    /// How the node's guests prove themselves; `given` takes the place of the stored token.
+    /// How the node's guests prove themselves; `given` takes the place of the stored token, unless a rotation has set that:
+    /// a stale configuration must not bring a retired token back.
     pub(super) fn security(&self, dir: &Path, given: Option<String>) -> io::Result<Security> {
-        if self.credentials.is_none() {
-            return Ok(Security::Insecure);
-        }
+        let Some(credentials) = &self.credentials else { return Ok(Security::Insecure) };
         let stored = read(dir, TOKEN)?.map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned());
-        Ok(Security::Token(given.or(stored)))
+        Ok(Security::Token(credentials.rotated_token().or(given).or(stored)))
     }
 }
 
@@ -105,8 +123,9 @@ impl Identity {
     pub fn secede(dir: &Path) -> io::Result<ClusterId> {
         let mut record = Record::read(dir)?.ok_or(io::ErrorKind::NotFound)?;
         record.cluster = ClusterId::draw();
-        if record.credentials.is_some() {
-            record.credentials = Some(Credentials::found(record.cluster, record.id)?);
+        if let Some(token) = record.credentials.as_ref().map(Credentials::rotated_token) {
+            record.credentials =
+                Some(Credentials { token, ..Credentials::found(record.cluster, record.id)? });
         }
         record.write(dir).map(|()| record.cluster)
     }
@@ -127,9 +146,13 @@ impl Identity {
                         dir.join(TOKEN).display()
                     )));
                 };
-                replace_file(&RealVfs, &dir.join(TOKEN), format!("{token}\n").as_bytes())
-                    .map_err(io::Error::other)?;
-                Some(Secrets { token, tls: MemberTls::new(credentials.clone(), record.cluster, record.id)? })
+                write_token(dir, &token)?;
+                let tls = MemberTls::new(credentials.clone(), record.cluster, record.id)?;
+                let secrets = Secrets { start_token: token, tls, connections: Connections::default() };
+                if given.as_ref().is_some_and(|given| secrets.tokens().all(|token| token != *given)) {
+                    tracing::warn!("the configured join token is ignored: a rotation has set another one");
+                }
+                Some(secrets)
             }
             (None, _) => {
                 return Err(io::Error::other(
@@ -145,25 +168,70 @@ impl Identity {
         }
         address.clone_into(&mut record.address);
         record.write(dir)?;
-        Ok(Identity { dir: dir.to_owned(), record, secrets })
+        let (cluster, id, start) = (record.cluster, record.id, record.start);
+        Ok(Identity { dir: dir.to_owned(), cluster, id, start, record: record.into(), secrets })
     }
 
     pub fn cluster(&self) -> ClusterId {
-        self.record.cluster
+        self.cluster
     }
 
     pub fn id(&self) -> NodeId {
-        self.record.id
+        self.id
     }
 
     /// Whether the cluster has known this node at an earlier start: its directory has had a log since.
     pub fn has_run_before(&self) -> bool {
-        self.record.start.count > 1
+        self.start.count > 1
+    }
+
+    /// Whether `NODE` needs the format feature [`CREDENTIAL_ROTATION`](crate::rotation::CREDENTIAL_ROTATION).
+    pub fn has_rotated(&self) -> bool {
+        self.record
+            .lock()
+            .credentials
+            .as_ref()
+            .is_some_and(|own| own.serial.is_some() || own.successor.is_some())
+    }
+
+    pub(super) fn register_connection(&self) -> Option<Arc<Connection>> {
+        self.secrets.as_ref().map(|secrets| secrets.connections.register(secrets.tls.credentials().serial))
+    }
+
+    /// The change takes effect once it is durable.
+    pub(super) fn change_credentials(
+        &self,
+        change: impl FnOnce(&mut Credentials) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let tls = &self.secrets.as_ref().ok_or(io::ErrorKind::Unsupported)?.tls;
+        let mut record = self.record.lock();
+        let mut changed = tls.credentials();
+        change(&mut changed)?;
+        if record.credentials.as_ref() == Some(&changed) {
+            return Ok(());
+        }
+        let changed = changed.issue(self.cluster, self.id)?;
+        changed.rotated_token().map_or(Ok(()), |token| write_token(&self.dir, &token))?;
+        let next = Record { credentials: Some(changed.clone()), ..record.clone() };
+        next.write(&self.dir)?;
+        *record = next;
+        tls.replace(changed);
+        Ok(())
     }
 
     pub(super) fn announced(&self) -> io::Result<()> {
-        Record { is_announced: true, ..self.record.clone() }.write(&self.dir)
+        let mut record = self.record.lock();
+        record.is_announced = true;
+        record.write(&self.dir)
     }
+}
+
+fn write_token(dir: &Path, token: &str) -> io::Result<()> {
+    write(dir, TOKEN, format!("{token}\n").as_bytes())
+}
+
+fn write(dir: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
+    replace_file(&RealVfs, &dir.join(name), bytes).map_err(io::Error::other)
 }
 
 fn read(dir: &Path, name: &str) -> io::Result<Option<Vec<u8>>> {

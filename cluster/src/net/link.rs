@@ -9,6 +9,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -16,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
 use tokio::net::TcpStream;
 
+use super::rotation::Connection;
 use super::tls::{self, Prover};
 use super::{ClusterId, Encoding, Identity, MaybeTlsStream, NetError, Security, legacy, resolver, wire};
 use crate::NodeId;
@@ -158,6 +160,8 @@ impl Preamble {
 pub struct Link {
     pub(super) stream: MaybeTlsStream,
     pub(super) encoding: Encoding,
+    /// `None` at a guest's end, and in an insecure cluster.
+    pub(super) connection: Option<Arc<Connection>>,
 }
 
 pub(super) async fn within<T, E: From<io::Error>>(
@@ -198,6 +202,10 @@ pub(super) async fn open(
             Dialer::Guest(security) => Preamble { is_secure: *security != Security::Insecure, cluster: None },
         };
         own.exchange(&mut socket).await?.ok_or(Rejection::Unjoined)?;
+        let connection = match dialer {
+            Dialer::Node { identity, .. } => identity.register_connection(),
+            Dialer::Guest(_) => None,
+        };
         let connector = match dialer {
             Dialer::Node { identity, .. } => identity
                 .secrets
@@ -213,7 +221,8 @@ pub(super) async fn open(
             }
             None => MaybeTlsStream::Plain(socket),
         };
-        Link::greet(stream, dialer, purpose).await
+        connection.iter().try_for_each(|connection| connection.bind(&stream))?;
+        Link::greet(stream, dialer, purpose).await.map(|link| Link { connection, ..link })
     })
     .await
 }
@@ -229,12 +238,9 @@ impl Link {
             (Dialer::Node { to: Some(to), .. }, MaybeTlsStream::Tls(stream)) if !tls::is_node(stream, to) => {
                 return Err(Rejection::WrongNode.into());
             }
-            (Dialer::Node { identity, address, to }, _) => Caller::Node {
-                id: identity.id(),
-                address: address.to_owned(),
-                start: identity.record.start,
-                to,
-            },
+            (Dialer::Node { identity, address, to }, _) => {
+                Caller::Node { id: identity.id(), address: address.to_owned(), start: identity.start, to }
+            }
             (Dialer::Guest(Security::Token(token)), MaybeTlsStream::Tls(stream)) => Caller::Guest {
                 proof: tls::prove(stream, token.as_ref().ok_or(Rejection::Token)?, Prover::Guest)?,
             },
@@ -251,7 +257,7 @@ impl Link {
             {
                 Err(Rejection::Token.into())
             }
-            _ => Ok(Link { stream, encoding }),
+            _ => Ok(Link { stream, encoding, connection: None }),
         }
     }
 
@@ -276,12 +282,19 @@ impl Link {
 
 impl AsyncRead for Link {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        if let Some(connection) = &self.connection {
+            connection.wake_on_revocation(cx.waker());
+            connection.check()?;
+        }
         Pin::new(&mut self.get_mut().stream).poll_read(cx, buf)
     }
 }
 
 impl AsyncWrite for Link {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        if let Some(connection) = &self.connection {
+            connection.check()?;
+        }
         Pin::new(&mut self.get_mut().stream).poll_write(cx, buf)
     }
 

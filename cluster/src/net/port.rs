@@ -54,16 +54,18 @@ pub(super) async fn accept(net: Arc<Net>, port: std::net::TcpListener) {
 impl Net {
     async fn admit(&self, mut socket: TcpStream) -> Result<(Link, Hello), NetError> {
         Preamble::of(&self.identity).exchange(&mut socket).await?;
+        let connection = self.identity.register_connection();
         let mut stream = match &self.identity.secrets {
             Some(secrets) => {
                 MaybeTlsStream::Tls(Box::new(secrets.tls.ends()?.1.accept(socket).await?.into()))
             }
             None => MaybeTlsStream::Plain(socket),
         };
+        connection.iter().try_for_each(|connection| connection.bind(&stream))?;
         let hello = wire::read_message(&mut stream, wire::MAX_SMALL_LENGTH).await?;
         let hello: Hello = serde_json::from_slice(&hello).map_err(std::io::Error::from)?;
         let welcome = self.welcome(&stream, &hello);
-        let mut link = Link { stream, encoding: hello.encoding() };
+        let mut link = Link { stream, encoding: hello.encoding(), connection };
         wire::write(&mut link, welcome.clone()).await?;
         welcome?;
         if let Caller::Node { id, address, .. } = &hello.caller {
@@ -82,11 +84,8 @@ impl Net {
             (Caller::Node { id, start, .. }, ..) => self.check_member(*id, *start).map(|()| vec![]),
             (Caller::Guest { .. }, ..) if hello.purpose != Purpose::Request => Err(Rejection::WrongNode),
             (Caller::Guest { proof }, MaybeTlsStream::Tls(stream), Some(secrets)) => {
-                let is_right = tls::is_proof(stream, &secrets.token, Prover::Guest, proof);
-                tls::prove(stream, &secrets.token, Prover::Host)
-                    .ok()
-                    .filter(|_| is_right)
-                    .ok_or(Rejection::Token)
+                let token = secrets.tokens().find(|token| tls::is_proof(stream, token, Prover::Guest, proof));
+                token.and_then(|token| tls::prove(stream, &token, Prover::Host).ok()).ok_or(Rejection::Token)
             }
             (Caller::Guest { .. }, ..) => Ok(vec![]),
         }

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::identity::Record;
 use super::link::{self, Dialer, Link, Purpose, within};
-use super::tls::Credentials;
+use super::rotation::{CredentialStatus, MemberRequest, RotationRequest};
+use super::tls::{ChannelBinding, Credentials};
 use super::{ClusterId, Net, NetError, Rejection, Security, wire};
 use crate::health::FailureTolerance;
 use crate::members::{MemberState, Profile, Start};
@@ -42,6 +43,8 @@ pub(super) enum Request {
         accepts_loss: bool,
         after_range: u64,
     },
+    Rotate(RotationRequest),
+    OfMember(MemberRequest),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -50,6 +53,7 @@ pub(super) enum Reply {
     Done,
     Status(Status),
     LostRanges { ranges: Vec<LostRange>, further: u64 },
+    ChannelBindings(Vec<ChannelBinding>),
 }
 
 impl Reply {
@@ -88,6 +92,9 @@ pub struct Status {
     /// `None`: there is no leader, or it is of an older version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure_tolerance: Option<FailureTolerance>,
+    /// `None` in those cases too, and in an insecure cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub credentials: Option<CredentialStatus>,
 }
 
 /// They fit a small message.
@@ -153,6 +160,11 @@ impl Operator {
         self.send_request(&Request::RecoverRanges { lost_nodes, accepts_loss, after_range })
             .await?
             .into_lost_ranges()
+    }
+
+    /// Returns when the rotation is on record. Only for a cluster whose status has `credentials`: an older node hangs up.
+    pub async fn rotate(&self, request: RotationRequest) -> Result<(), NetError> {
+        self.send_request(&Request::Rotate(request)).await.map(drop)
     }
 
     pub(super) async fn send_request(&self, request: &Request) -> Result<Reply, NetError> {

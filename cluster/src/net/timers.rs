@@ -73,7 +73,7 @@ pub(super) async fn run(net: Arc<Net>) {
 }
 
 async fn announce(net: &Arc<Net>) -> Result<(), NetError> {
-    let (node, start) = (net.identity.id(), net.identity.record.start);
+    let (node, start) = (net.identity.id(), net.identity.start);
     let request = Request::Announce { node, profile: net.profile.clone(), start };
     net.pass_on(request).await.inspect_err(|rejection| net.heed(rejection))?;
     let own = net.clone();

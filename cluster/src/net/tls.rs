@@ -4,6 +4,7 @@
 //! `node-<id>.phantomdb`. Every member has the authority's key, since any may become leader and admit others. So a node
 //! also signs its own certificate: at each start, and whenever the last one is a third through its life (`MemberTls`). A removed
 //! node is rejected by its id. The certificate in the stored credentials never expires; only older builds show it.
+//! During a `rotation` there are two authorities.
 //!
 //! Guests, which are joining nodes and operators, have no certificate and can check none. They and their host each prove
 //! that they know the join token, by an HMAC of keys of that very TLS session: of no use to anybody in between.
@@ -23,8 +24,10 @@ use tokio_rustls::rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use tokio_rustls::rustls::{self, ClientConfig, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
+use super::rotation::Successor;
 use super::{ClusterId, ServerVerifier};
 use crate::NodeId;
+use crate::rotation::RotationStep;
 
 /// The name that every node accepts: whom a connection has reached is checked by its certificate afterwards.
 const ANY_NODE: &str = "node.phantomdb";
@@ -35,7 +38,8 @@ const RENEW_AFTER: Duration = Duration::from_secs(30 * 24 * 3600);
 
 /// Both ends of connections between members. Open connections outlast the certificate that they began with.
 pub(super) struct MemberTls {
-    stored: Credentials,
+    /// Locked after `ends`.
+    stored: Mutex<Credentials>,
     identity: (ClusterId, NodeId),
     /// With the time of their certificate.
     ends: Mutex<Option<(SystemTime, (TlsConnector, TlsAcceptor))>>,
@@ -43,8 +47,19 @@ pub(super) struct MemberTls {
 
 impl MemberTls {
     pub(super) fn new(stored: Credentials, cluster: ClusterId, node: NodeId) -> io::Result<MemberTls> {
-        let tls = MemberTls { stored, identity: (cluster, node), ends: Mutex::default() };
+        let tls = MemberTls { stored: stored.into(), identity: (cluster, node), ends: Mutex::default() };
         tls.ends().map(|_| tls)
+    }
+
+    pub(super) fn credentials(&self) -> Credentials {
+        self.stored.lock().clone()
+    }
+
+    /// Later handshakes use these credentials.
+    pub(super) fn replace(&self, stored: Credentials) {
+        let mut ends = self.ends.lock();
+        *self.stored.lock() = stored;
+        *ends = None;
     }
 
     pub(super) fn ends(&self) -> io::Result<(TlsConnector, TlsAcceptor)> {
@@ -56,7 +71,8 @@ impl MemberTls {
         if let Some((_, ends)) = known.as_ref().filter(|(issued, _)| now < *issued + RENEW_AFTER) {
             return Ok(ends.clone());
         }
-        let ends = self.stored.sign(cluster, node, Some(now + LIFETIME))?.ends().map_err(io::Error::other)?;
+        let ends =
+            self.credentials().sign(cluster, node, Some(now + LIFETIME))?.ends().map_err(io::Error::other)?;
         if known.replace((now, ends.clone())).is_some() {
             tracing::info!("this node has renewed its certificate");
         }
@@ -69,23 +85,27 @@ fn now() -> SystemTime {
     SystemTime::UNIX_EPOCH + Duration::from_secs(UnixTime::now().as_secs())
 }
 
-/// All in PEM.
-#[derive(Clone, Serialize, Deserialize)]
+/// Certificates and keys are in PEM.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Credentials {
     pub(super) authority: String,
     pub(super) authority_key: String,
     pub(super) certificate: String,
     pub(super) key: String,
+    /// Of the rotation that has brought the authority.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) serial: Option<u64>,
+    /// The join token, from its first rotation on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) token: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) successor: Option<Successor>,
 }
 
 impl Credentials {
     pub(super) fn found(cluster: ClusterId, first_node: NodeId) -> io::Result<Credentials> {
-        let key = KeyPair::generate().map_err(io::Error::other)?;
-        let authority = authority(cluster).self_signed(&key).map_err(io::Error::other)?.pem();
-        let none = String::new;
-        let bare =
-            Credentials { authority, authority_key: key.serialize_pem(), certificate: none(), key: none() };
-        bare.issue(cluster, first_node)
+        let (authority, authority_key) = new_authority(cluster)?;
+        Credentials { authority, authority_key, ..Credentials::default() }.issue(cluster, first_node)
     }
 
     /// Those of another node.
@@ -95,8 +115,10 @@ impl Credentials {
 
     /// With a new key.
     fn sign(&self, cluster: ClusterId, node: NodeId, expiry: Option<SystemTime>) -> io::Result<Credentials> {
+        let signer =
+            self.successor_after(RotationStep::Sign).map_or(&self.authority_key, |new| &new.authority_key);
         let issue = || -> Result<Credentials, rcgen::Error> {
-            let issuer = Issuer::new(authority(cluster), KeyPair::from_pem(&self.authority_key)?);
+            let issuer = Issuer::new(authority(cluster), KeyPair::from_pem(signer)?);
             let (key, mut params) =
                 (KeyPair::generate()?, CertificateParams::new([name(node), ANY_NODE.into()])?);
             params.distinguished_name.push(DnType::CommonName, name(node));
@@ -110,6 +132,9 @@ impl Credentials {
     fn ends(&self) -> Result<(TlsConnector, TlsAcceptor), Box<dyn std::error::Error + Send + Sync>> {
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_slice(self.authority.as_bytes())?)?;
+        if let Some(new) = self.successor_after(RotationStep::Trust) {
+            roots.add(CertificateDer::from_pem_slice(new.authority.as_bytes())?)?;
+        }
         let (roots, provider) = (Arc::new(roots), Arc::new(default_provider()));
         let chain = vec![CertificateDer::from_pem_slice(self.certificate.as_bytes())?];
         let key = PrivateKeyDer::from_pem_slice(self.key.as_bytes())?;
@@ -126,6 +151,12 @@ impl Credentials {
         server.send_tls13_tickets = 0;
         Ok((Arc::new(client).into(), Arc::new(server).into()))
     }
+}
+
+/// Its certificate and its key.
+pub(super) fn new_authority(cluster: ClusterId) -> io::Result<(String, String)> {
+    let key = KeyPair::generate().map_err(io::Error::other)?;
+    Ok((authority(cluster).self_signed(&key).map_err(io::Error::other)?.pem(), key.serialize_pem()))
 }
 
 fn authority(cluster: ClusterId) -> CertificateParams {
@@ -168,9 +199,19 @@ pub(super) fn is_proof<S>(stream: &TlsStream<S>, token: &str, prover: Prover, pr
     session(stream, prover).is_ok_and(|session| hmac::verify(&key, &session, proof).is_ok())
 }
 
-/// RFC 8446, section 7.5.
 fn session<S>(stream: &TlsStream<S>, prover: Prover) -> io::Result<[u8; 32]> {
-    let (label, context) = (b"EXPORTER-phantomdb-join-token", Some(&[prover as u8][..]));
+    export(stream, b"EXPORTER-phantomdb-join-token", Some(&[prover as u8][..]))
+}
+
+/// Identifies a TLS session (RFC 9266).
+pub(super) type ChannelBinding = [u8; 32];
+
+pub(super) fn channel_binding<S>(stream: &TlsStream<S>) -> io::Result<ChannelBinding> {
+    export(stream, b"EXPORTER-Channel-Binding", None)
+}
+
+/// RFC 8446, section 7.5.
+fn export<S>(stream: &TlsStream<S>, label: &[u8], context: Option<&[u8]>) -> io::Result<[u8; 32]> {
     match stream {
         TlsStream::Client(stream) => stream.get_ref().1.export_keying_material([0; 32], label, context),
         TlsStream::Server(stream) => stream.get_ref().1.export_keying_material([0; 32], label, context),
@@ -208,7 +249,7 @@ mod tests {
         let identity = (ClusterId(7), NodeId(1));
         let stored = Credentials::found(identity.0, identity.1).unwrap();
         let (connector, acceptor) = stored.ends().unwrap();
-        let tls = MemberTls { stored, identity, ends: Mutex::default() };
+        let tls = MemberTls { stored: stored.into(), identity, ends: Mutex::default() };
         let long_ago = now() - LIFETIME - Duration::from_secs(60);
         for (time, is_valid) in
             [(long_ago, false), (long_ago + RENEW_AFTER / 2, false), (long_ago + RENEW_AFTER, true)]

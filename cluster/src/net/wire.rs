@@ -1,7 +1,7 @@
 //! The wire format between nodes, after the preamble (`link`).
 //!
 //! Everything travels in messages: `length u32 LE · crc32c u32 LE · payload`. A payload is a protobuf message of
-//! `cluster/proto`, which `replication`, `liveness` and `admin` convert to this crate's types. Towards a node that does not
+//! `cluster/proto`, which `replication`, `liveness`, `admin` and `rotation` convert to this crate's types. Towards a node that does not
 //! announce protobuf it has the `legacy` encoding.
 //!
 //! The hello is JSON, and the chunks of a snapshot are write batches. Among frames and heartbeats there are empty messages, and
@@ -10,6 +10,7 @@
 mod admin;
 mod liveness;
 mod replication;
+mod rotation;
 #[cfg(test)]
 mod tests;
 

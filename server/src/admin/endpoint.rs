@@ -86,7 +86,7 @@ impl Endpoint {
     }
 }
 
-fn operator(target: &Target) -> Result<Operator, StartError> {
+pub(super) fn operator(target: &Target) -> Result<Operator, StartError> {
     let Some(host) = &target.host else {
         let of_directory =
             Operator::of_directory(target.data_dir.as_deref().unwrap_or(Path::new(DEFAULT_DATA_DIR)));

@@ -1,12 +1,12 @@
 //! Requests, their replies, and all else that may be a rejection, as `admin.proto` has them.
 
 use super::Payload;
+use super::rotation::{self, decode_credentials, decode_optional, encode_credentials};
 use crate::health::FailureTolerance;
 use crate::members::{MemberState, Profile, Start};
 use crate::net::RangeNote;
 use crate::net::link::Welcome;
 use crate::net::request::{LostRange, Reply, Request, Status};
-use crate::net::tls::Credentials;
 use crate::net::transfer::Verdict;
 use crate::net::{ClusterId, Rejection};
 use crate::proto::admin::{self as proto, Empty, rejection, reply, request, verdict, welcome};
@@ -72,6 +72,8 @@ impl Payload for Request {
                 state: encode_state(state),
                 may_shrink,
             }),
+            Request::Rotate(it) => request::Kind::Rotate(rotation::encode_request(it)),
+            Request::OfMember(it) => request::Kind::OfMember(rotation::encode_member_request(it)),
             Request::Status => request::Kind::Status(Empty {}),
             Request::RecoverRanges { lost_nodes, accepts_loss, after_range } => {
                 let lost_nodes = lost_nodes.into_iter().map(|node| node.0).collect();
@@ -96,6 +98,8 @@ impl Payload for Request {
                 state: decode_state(set.state)?,
                 may_shrink: set.may_shrink,
             },
+            request::Kind::Rotate(it) => Request::Rotate(rotation::decode_request(it)?),
+            request::Kind::OfMember(it) => Request::OfMember(rotation::decode_member_request(it)?),
             request::Kind::Status(_) => Request::Status,
             request::Kind::RecoverRanges(it) => Request::RecoverRanges {
                 lost_nodes: it.lost_nodes.into_iter().map(NodeId).collect(),
@@ -118,6 +122,7 @@ impl Payload for Result<Reply, Rejection> {
                 node: node.0,
                 credentials: credentials.map(encode_credentials),
             }),
+            Ok(Reply::ChannelBindings(bindings)) => reply::Kind::ChannelBindings(bindings.concat().into()),
             Ok(Reply::Done) => reply::Kind::Done(Empty {}),
             Ok(Reply::Status(status)) => reply::Kind::Status(encode_status(status)),
             Ok(Reply::LostRanges { ranges, further }) => {
@@ -141,8 +146,12 @@ impl Payload for Result<Reply, Rejection> {
             reply::Kind::Joined(joined) => Ok(Reply::Joined {
                 cluster: ClusterId(joined.cluster),
                 node: NodeId(joined.node),
-                credentials: joined.credentials.map(decode_credentials),
+                credentials: decode_optional(joined.credentials, decode_credentials)?,
             }),
+            reply::Kind::ChannelBindings(bytes) => match bytes.as_chunks() {
+                (bindings, []) => Ok(Reply::ChannelBindings(bindings.to_vec())),
+                _ => return None,
+            },
             reply::Kind::Done(_) => Ok(Reply::Done),
             reply::Kind::Status(status) => Ok(Reply::Status(decode_status(status)?)),
             reply::Kind::LostRanges(proto::LostRanges { ranges, further }) => {
@@ -225,22 +234,13 @@ fn decode_state(state: i32) -> Option<MemberState> {
     }
 }
 
-fn encode_credentials(credentials: Credentials) -> proto::Credentials {
-    let Credentials { authority, authority_key, certificate, key } = credentials;
-    proto::Credentials { authority, authority_key, certificate, key }
-}
-
-fn decode_credentials(credentials: proto::Credentials) -> Credentials {
-    let proto::Credentials { authority, authority_key, certificate, key } = credentials;
-    Credentials { authority, authority_key, certificate, key }
-}
-
 fn encode_status(status: Status) -> proto::Status {
     proto::Status {
         cluster: status.cluster.0,
         leader: status.leader.map(|node| node.0),
         term: status.term,
         ranges: status.ranges as u64,
+        credentials: status.credentials.map(rotation::encode_status),
         nodes: status.nodes.into_iter().map(encode_node).collect(),
         failure_tolerance: status.failure_tolerance.map(|it| proto::FailureTolerance {
             current: it.current,
@@ -264,6 +264,7 @@ fn decode_status(status: proto::Status) -> Option<Status> {
         leader: status.leader.map(NodeId),
         term: status.term,
         ranges: status.ranges.try_into().ok()?,
+        credentials: decode_optional(status.credentials, rotation::decode_status)?,
         nodes: status.nodes.into_iter().map(decode_node).collect::<Option<_>>()?,
         failure_tolerance: status.failure_tolerance.map(|it| FailureTolerance {
             current: it.current,

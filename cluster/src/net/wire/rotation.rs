@@ -1,0 +1,94 @@
+//! Credentials and their rotation, as `admin.proto` has them.
+
+use crate::NodeId;
+use crate::net::rotation::{MemberRequest, Successor};
+use crate::net::tls::Credentials;
+use crate::net::{BlockingNode, CredentialStatus, RotationRequest};
+use crate::proto::admin::{self as proto, Empty, member_request::Kind};
+use crate::rotation::RotationStep;
+
+fn encode_step(step: Option<RotationStep>) -> i32 {
+    i32::from(match step {
+        None => proto::RotationStep::Unspecified,
+        Some(RotationStep::Trust) => proto::RotationStep::Trust,
+        Some(RotationStep::Sign) => proto::RotationStep::Sign,
+        Some(RotationStep::Retire) => proto::RotationStep::Retire,
+        Some(RotationStep::Disconnect) => proto::RotationStep::Disconnect,
+    })
+}
+
+/// `None` for an unknown value.
+fn decode_step(sent: i32) -> Option<Option<RotationStep>> {
+    RotationStep::ALL.into_iter().map(Some).chain([None]).find(|step| encode_step(*step) == sent)
+}
+
+pub(super) fn encode_credentials(credentials: Credentials) -> proto::Credentials {
+    let Credentials { authority, authority_key, certificate, key, serial, token, successor } = credentials;
+    let successor = successor.map(encode_successor);
+    proto::Credentials { authority, authority_key, certificate, key, serial, token, successor }
+}
+
+pub(super) fn decode_credentials(credentials: proto::Credentials) -> Option<Credentials> {
+    let proto::Credentials { authority, authority_key, certificate, key, serial, token, successor } =
+        credentials;
+    let successor = decode_optional(successor, decode_successor)?;
+    Some(Credentials { authority, authority_key, certificate, key, serial, token, successor })
+}
+
+/// `None` if the field is present and malformed.
+pub(super) fn decode_optional<P, T>(field: Option<P>, decode: fn(P) -> Option<T>) -> Option<Option<T>> {
+    field.map_or(Some(None), |sent| decode(sent).map(Some))
+}
+
+fn encode_successor(successor: Successor) -> proto::Successor {
+    let Successor { serial, authority, authority_key, token, step } = successor;
+    proto::Successor { serial, authority, authority_key, token, step: encode_step(step) }
+}
+
+fn decode_successor(successor: proto::Successor) -> Option<Successor> {
+    let proto::Successor { serial, authority, authority_key, token, step } = successor;
+    Some(Successor { serial, authority, authority_key, token, step: decode_step(step)? })
+}
+
+pub(super) fn encode_request(request: RotationRequest) -> proto::Rotate {
+    let RotationRequest { token, generation, until, only_resumes } = request;
+    proto::Rotate { token, generation, until: encode_step(until), only_resumes }
+}
+
+pub(super) fn decode_request(request: proto::Rotate) -> Option<RotationRequest> {
+    let proto::Rotate { token, generation, until, only_resumes } = request;
+    Some(RotationRequest { token, generation, until: decode_step(until)?, only_resumes })
+}
+
+pub(super) fn encode_member_request(request: MemberRequest) -> proto::MemberRequest {
+    let kind = match request {
+        MemberRequest::Store(successor) => Kind::Store(encode_successor(successor)),
+        MemberRequest::Advance { serial, step } => {
+            Kind::Advance(proto::Advance { serial, step: encode_step(Some(step)) })
+        }
+        MemberRequest::ChannelBindings => Kind::ChannelBindings(Empty {}),
+    };
+    proto::MemberRequest { kind: Some(kind) }
+}
+
+pub(super) fn decode_member_request(request: proto::MemberRequest) -> Option<MemberRequest> {
+    Some(match request.kind? {
+        Kind::Store(successor) => MemberRequest::Store(decode_successor(successor)?),
+        Kind::Advance(it) => MemberRequest::Advance { serial: it.serial, step: decode_step(it.step)?? },
+        Kind::ChannelBindings(_) => MemberRequest::ChannelBindings,
+    })
+}
+
+pub(super) fn encode_status(status: CredentialStatus) -> proto::CredentialStatus {
+    let CredentialStatus { generation, step, paused, waiting_for } = status;
+    let encode = |it: BlockingNode| proto::BlockingNode { node: it.node.0, reason: it.reason };
+    let waiting_for = waiting_for.into_iter().map(encode).collect();
+    proto::CredentialStatus { generation, step: encode_step(step), paused, waiting_for }
+}
+
+pub(super) fn decode_status(status: proto::CredentialStatus) -> Option<CredentialStatus> {
+    let proto::CredentialStatus { generation, step, paused, waiting_for } = status;
+    let decode = |it: proto::BlockingNode| BlockingNode { node: NodeId(it.node), reason: it.reason };
+    let waiting_for = waiting_for.into_iter().map(decode).collect();
+    Some(CredentialStatus { generation, step: decode_step(step)?, paused, waiting_for })
+}
