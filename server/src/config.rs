@@ -161,6 +161,9 @@ pub struct Options {
     /// File of rules for who may connect, in the format of pg_hba.conf [default: everybody with a password, from other machines by TLS]
     #[arg(long, env = "PHANTOMDB_HBA_FILE", value_name = "FILE")]
     pub hba_file: Option<PathBuf>,
+    /// File of user name maps for those rules, in the format of pg_ident.conf
+    #[arg(long, env = "PHANTOMDB_IDENT_FILE", value_name = "FILE")]
+    pub ident_file: Option<PathBuf>,
     /// Directory with the control files and scripts of extensions that are written in SQL
     #[arg(long, env = "PHANTOMDB_EXTENSION_DIR", value_name = "DIR")]
     pub extension_dir: Option<PathBuf>,
@@ -224,6 +227,7 @@ pub struct Config {
     pub tls_client_ca: Option<PathBuf>,
     /// The file of access rules.
     pub hba_file: Option<PathBuf>,
+    pub ident_file: Option<PathBuf>,
     pub extension_dir: Option<PathBuf>,
     pub log_format: LogFormat,
     pub log: String,
@@ -297,6 +301,7 @@ impl Options {
             tls_key: self.tls_key.or(file.tls_key),
             tls_client_ca: self.tls_client_ca.or(file.tls_client_ca),
             hba_file: self.hba_file.or(file.hba_file),
+            ident_file: self.ident_file.or(file.ident_file),
             extension_dir: self.extension_dir.or(file.extension_dir),
             log_format: self.log_format.or(file.log_format),
             log: self.log.or(file.log),
@@ -326,6 +331,9 @@ impl Options {
         }
         if self.extension_dir.as_ref().is_some_and(|dir| !dir.is_dir()) {
             return wrong("extension-dir is not a directory");
+        }
+        if self.ident_file.is_some() && self.hba_file.is_none() {
+            return wrong("ident-file needs hba-file: only a rule can name a map");
         }
         if self.tls_client_ca.is_some() && self.hba_file.is_none() {
             return wrong("tls-client-ca needs hba-file: only a rule can ask a client for its certificate");
@@ -377,6 +385,7 @@ impl Options {
             tls_files,
             tls_client_ca: self.tls_client_ca,
             hba_file: self.hba_file,
+            ident_file: self.ident_file,
             extension_dir: self.extension_dir,
             log_format: self.log_format.unwrap_or_default(),
             log,

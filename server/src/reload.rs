@@ -1,6 +1,6 @@
 //! Reloads the configuration on SIGHUP and `pg_reload_conf()`.
 //!
-//! `log`, `set`, `authentication-timeout`, `hba-file`, `extension-dir`, the options of TLS and sagas and the files that they name take effect
+//! `log`, `set`, `authentication-timeout`, `hba-file`, `ident-file`, `extension-dir`, the options of TLS and sagas and the files that they name take effect
 //! for what comes after; everything else needs a new start. A configuration with a fault changes nothing. What ALTER SYSTEM has
 //! stored is in no file, and takes effect nevertheless.
 
@@ -9,7 +9,7 @@ use crate::http_client::SagaTargets;
 use crate::pgwire::LoginConfig;
 use crate::start::Server;
 use crate::{access, telemetry, tls};
-use sql::shared::{Configured, RulesReader};
+use sql::shared::{Configured, MappingsReader, RulesReader};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -39,6 +39,7 @@ impl Server {
             tls_files: read.tls_files.clone(),
             tls_client_ca: read.tls_client_ca.clone(),
             hba_file: read.hba_file.clone(),
+            ident_file: read.ident_file.clone(),
             extension_dir: read.extension_dir.clone(),
             saga_urls: read.saga_urls.clone(),
             saga_tls_ca: read.saga_tls_ca.clone(),
@@ -69,7 +70,9 @@ pub(crate) fn login_config(config: &Config) -> Result<LoginConfig, ConfigError> 
 }
 
 pub(crate) fn rules(config: &Config) -> Result<Option<Vec<access::Rule>>, ConfigError> {
-    let load = |file: &Path| access::load(file, config.tls_client_ca.as_deref()).map_err(ConfigError);
+    let load = |file: &Path| {
+        access::load(file, config.tls_client_ca.as_deref(), config.ident_file.as_deref()).map_err(ConfigError)
+    };
     config.hba_file.as_deref().map(load).transpose()
 }
 
@@ -82,15 +85,18 @@ pub(crate) fn shown(config: &Config) -> Configured {
         ("ssl_ca_file", shown_path(config.tls_client_ca.as_deref())),
         ("unix_socket_directories", shown_path(config.socket_dir.as_deref())),
         ("hba_file", shown_path(config.hba_file.as_deref())),
+        ("ident_file", shown_path(config.ident_file.as_deref())),
     ];
     let reader = |file: PathBuf| -> RulesReader {
         let client_ca = config.tls_client_ca.clone();
         Arc::new(move || access::rows(&file, client_ca.as_deref()))
     };
+    let mappings = |file: PathBuf| -> MappingsReader { Arc::new(move || access::mapping_rows(&file)) };
     Configured {
         settings,
         defaults: config.defaults.clone(),
         read_rules: config.hba_file.clone().map(reader),
+        read_mappings: config.ident_file.clone().map(mappings),
         extension_dir: config.extension_dir.clone(),
     }
 }

@@ -4,8 +4,11 @@ import base64
 import contextlib
 import itertools
 import json
+import os
+import pwd
 import socket
 import struct
+import subprocess
 import tempfile
 import time
 import unittest
@@ -18,13 +21,22 @@ from urllib.request import Request
 import psycopg2
 from cluster import HTTP, TIMEOUT, eventually
 from cryptography.hazmat.primitives.asymmetric import ed25519
+from libpq_oauth import log_in
 from providers import BIND_PASSWORD, Directory, Issuer, make_certificate
-from servers import Cluster, Postgres
+from servers import BINARY, POSTGRES_18, Cluster, Postgres
 
 ADMIN = "host all postgres 127.0.0.1/32 trust\n"
+LOCAL = "local all all peer map=machine\nhostssl postgres all 127.0.0.1/32 cert map=machine\n"
+BIND_SUCCESS = bytes.fromhex("300c02010161070a010004000400")
 # Failures are spread over many roles, so that no login is throttled.
 SPARE_ROLES = [f"spare{number}" for number in range(6)]
 ROLES = ["ann", "bob", "a,b(*", "an*", "twin", "no-entry", *SPARE_ROLES]
+MAPS = rf"""staff /^(.*)@example\.com$ \1
+staff "Ann Lee" ann
+others "Ann Lee" bob
+machine {pwd.getpwuid(os.geteuid()).pw_name} ann
+machine provider ann
+"""
 
 
 def rules_file(rules):
@@ -76,25 +88,35 @@ class SignOn(unittest.TestCase):
         cls.broken.settimeout(TIMEOUT)
         ldap, affixes = f"ldap ldapserver=127.0.0.1 ldapport={directory.port}", 'ldapprefix="cn=" ldapsuffix=",o=test"'
         search = f'{ldap} ldapbasedn="o=test" ldapbinddn="cn=reader,o=test" ldapbindpasswd="{BIND_PASSWORD}"'
+        url = f'ldap ldapbinddn="cn=reader,o=test" ldapbindpasswd="{BIND_PASSWORD}" '
+        url += f"ldapurl=ldap://127.0.0.1:{directory.port}/o=test"
         oidc = f"issuer={cls.issuer.url} audience=db tls_ca={trusted}"
         cls.common = {
             "affixes": f"{ldap} {affixes}",
             "by_attribute": f"{search} ldapsearchattribute=sn",
             "by_filter": f'{search} ldapsearchfilter="(&(sn=$username)(!(cn=bob)))"',
+            "by_url": f"{url}??one?(%26(sn=$username)(!(cn=bob)))",
         }
         cls.rules = cls.common | {
             "start_tls": f"{ldap} {affixes} ldaptls=1 tls_ca={trusted}",
             "ldaps": f"{ldap} {affixes} ldapscheme=ldaps ldapport={directory.tls_port} tls_ca={trusted}",
             "untrusted": f"{ldap} {affixes} ldaptls=1 tls_ca={other}",
             "two_servers": f'{ldap} {affixes} ldapserver="127.0.0.1:{cls.broken.getsockname()[1]} 127.0.0.1"',
+            "url_sub": f"{url}?sn?sub",
+            "url_base": f"{url}?sn",
+            "hung": f"{ldap} {affixes} ldapport={cls.broken.getsockname()[1]}",
+            "mapped": f"jwt {oidc} map=staff",
+            "empty_map": f"jwt {oidc} map=nobody",
             "jwt": f"jwt {oidc}",
             "email": f"jwt {oidc} claim=email",
             "untrusted_issuer": f"jwt {oidc} tls_ca={other}",
             "oauth": f'oauth {oidc} scope="openid db"',
         }
-        cls.hba = files / "hba"
-        cls.hba.write_text(rules_file(cls.rules))
-        cls.cluster = Cluster(3, f"--hba-file={cls.hba}", "--join-token=0123456789abcdef", "--election-timeout=2s")
+        cls.files, cls.hba, cls.ident = files, files / "hba", files / "ident"
+        cls.hba.write_text(rules_file(cls.rules) + LOCAL)
+        cls.ident.write_text(MAPS)
+        access = [f"--hba-file={cls.hba}", f"--ident-file={cls.ident}", f"--socket-dir={files}", f"--tls-client-ca={trusted}"]
+        cls.cluster = Cluster(3, *access, "--join-token=0123456789abcdef", "--election-timeout=2s")
         for node in cls.cluster.nodes:
             node.command.remove("--insecure")
         populate(cls.enterClassContext(cls.cluster).admin, cls.rules)
@@ -148,7 +170,7 @@ class SignOn(unittest.TestCase):
 
     def test_wrong_rules_are_explained_without_the_bind_password(self):
         ldap = "ldap ldapserver=localhost"
-        self.addCleanup(self.hba.write_text, rules_file(self.rules))
+        self.addCleanup(self.hba.write_text, self.hba.read_text())
         for rule, error in [
             ("ldap", 'requires argument "ldapserver"'),
             (ldap, 'requires argument "ldapbasedn"'),
@@ -160,12 +182,61 @@ class SignOn(unittest.TestCase):
             (f"{ldap} ldapbasedn=b ldapbindpasswd=marker", "ldapbindpasswd=********"),
             ("jwt issuer=http://issuer.invalid audience=a", "not an https URL"),
             ("jwt issuer=https://issuer.invalid", 'requires argument "audience"'),
+            ("ldap ldapurl=localhost", "has no scheme"),
+            ("ldap ldapurl=http://localhost/b", "invalid ldapscheme"),
+            ("ldap ldapurl=ldap://a:marker@localhost/b", "could not parse LDAP URL"),
+            ("ldap ldapurl=ldap://localhost/b??deep", "the scope must be"),
+            ("ldap ldapurl=ldap://ldap.invalid/b", "needs ldaptls=1"),
+            (f"{ldap} ldapprefix=a map=staff", "only valid for"),
             ("trust ldapserver=localhost", "unrecognized authentication option"),
         ]:
             self.hba.write_text(f"host all all all {rule}")
             shown = self.node.admin.value("SELECT concat(error, options) FROM pg_hba_file_rules")
             self.assertIn(error, shown)
             self.assertNotIn("marker", shown)
+
+    def test_the_scope_of_an_ldap_url(self):
+        self.assertEqual(self.login("url_sub", "bob", "of bob"), "ok")
+        self.assertIn("28000", self.login("url_base", "bob", "of bob"))
+
+    def test_a_hung_directory_takes_only_its_own_share_of_the_checks(self):
+        with ThreadPoolExecutor(16) as pool, contextlib.ExitStack() as accepted:
+            waiting = [pool.submit(self.login, "hung", "ann", "pässword") for _ in range(16)]
+            connections = [accepted.enter_context(self.broken.accept()[0]) for _ in waiting]
+            self.assertEqual(self.login("affixes", "ann", "pässword"), "ok")
+            for connection in connections:
+                connection.recv(1024)
+                connection.sendall(BIND_SUCCESS)
+            self.assertEqual({login.result() for login in waiting}, {"ok"})
+
+    def test_a_map_turns_the_name_in_a_token_into_roles(self):
+        for name, role in [("Ann Lee", "ann"), ("bob@example.com", "bob")]:
+            cursor = self.session("mapped", role, self.issuer.token(name))
+            cursor.execute("SELECT current_user, system_user")
+            self.assertEqual(cursor.fetchone(), (role, f"jwt:{name}"))
+        for name, role in [("Ann Lee", "bob"), ("twin", "twin"), ("twin@example.com\n", "twin"), ("bob@example.com", "an*")]:
+            self.assertIn("28000", self.login("mapped", role, self.issuer.token(name)))
+        self.assertIn("28000", self.login("empty_map", "ann", self.issuer.token("ann")))
+
+    def test_maps_apply_to_sockets_and_certificates(self):
+        certificate = {"sslmode": "require", "sslcert": self.files / "trusted", "sslkey": self.files / "trusted.key"}
+        for options in [{"host": self.files}, {"host": "127.0.0.1", **certificate}]:
+            psycopg2.connect(port=self.node.port, dbname="postgres", user="ann", **options).close()
+            with self.assertRaisesRegex(psycopg2.OperationalError, "authentication failed"):
+                psycopg2.connect(port=self.node.port, dbname="postgres", user="provider", **options)
+
+    def test_the_view_of_the_maps_explains_wrong_lines(self):
+        self.addCleanup(self.ident.write_text, MAPS)
+        self.assertEqual(self.node.admin.sql("TABLE pg_ident_file_mappings")[1], (2, "staff", "Ann Lee", "ann", None))
+        for line, error in [("m a", "missing"), ("m a,b c", "multiple"), ("m /( c", "parentheses"), ("m a all", "sets of roles")]:
+            self.ident.write_text(line)
+            self.assertIn(error, self.node.admin.value("SELECT error FROM pg_ident_file_mappings"))
+
+    @unittest.skipUnless((POSTGRES_18 / "pg_config").exists(), "POSTGRES_18 does not name the programs of PostgreSQL 18")
+    def test_oauthbearer_with_libpq_18(self):
+        options = f"host=127.0.0.1 port={self.node.port} dbname=oauth user=ann oauth_issuer={self.issuer.url} oauth_client_id=a"
+        self.assertEqual(log_in(POSTGRES_18, options, self.issuer.token("ann")), ("openid db", ""))
+        self.assertIn("OAuth bearer authentication failed", log_in(POSTGRES_18, options, self.issuer.token("bob"))[1])
 
     def test_valid_tokens(self):
         for algorithm in self.issuer.keys:
@@ -213,7 +284,7 @@ class SignOn(unittest.TestCase):
         for message in ["", "n,a=postgres,\1auth=Bearer a\1\1", "n,,\1auth=\1auth=\1\1", "n,,\1auth=Basic a\1\1"]:
             self.assertIn("08P01", Wire(self.node.port, "oauth", "ann").bearer(message))
 
-    def test_the_console_logs_in_and_no_log_has_a_secret(self):
+    def test_the_console_logs_in_and_no_log_or_bundle_has_a_secret(self):
         def post(path, body, **headers):
             url = f"http://127.0.0.1:{self.node.http_port}/api/v1/{path}"
             return HTTP.open(
@@ -235,8 +306,13 @@ class SignOn(unittest.TestCase):
         logs = eventually(
             "the reason", lambda: "names another role" in (text := "".join(n.log() for n in self.cluster.nodes)) and text
         )
+        bundle = self.files / "bundle.tar"
+        command = [BINARY, "debug", "bundle", "--include-values", f"--output={bundle}", f"--url={self.node.admin.url}"]
+        subprocess.run(command, check=True, capture_output=True)
+        self.assertIn(b"hba_file", bundle.read_bytes())
         for secret in [BIND_PASSWORD, "pässword", token[:40]]:
             self.assertNotIn(secret, logs)
+            self.assertNotIn(secret.encode(), bundle.read_bytes())
 
     def test_a_session_survives_a_failover_without_a_valid_token(self):
         cursor = self.session("jwt", "ann", self.issuer.token("ann"))

@@ -10,6 +10,12 @@ pub(super) struct Word {
     pub(super) is_quoted: bool,
 }
 
+impl Word {
+    pub(super) fn names_file(&self) -> bool {
+        !self.is_quoted && self.text.starts_with('@')
+    }
+}
+
 /// Words with commas between them; never empty.
 pub(super) type Field = Vec<Word>;
 

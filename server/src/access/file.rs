@@ -1,12 +1,13 @@
 //! Loads `--hba-file`, both as the effective rules (all of its lines or none) and as the rows of `pg_hba_file_rules`.
 
 use super::rule::{ClientCert, ConnectionType, Name, Rule};
-use super::{fields, parse};
+use super::{fields, parse, user_map};
 use sql::shared::{RuleFields, RuleRow};
 use sql::{SqlError, SqlState};
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
+use std::sync::Arc;
 
 /// About 15,000 rules. A client's candidate rules are sent to the leader in one message.
 const MAX_BYTES: u64 = 1 << 20;
@@ -14,13 +15,26 @@ const MAX_BYTES: u64 = 1 << 20;
 type Line = (i32, Result<Rule, String>);
 
 /// `client_ca`: the file of `--tls-client-ca`. The error names the file and its first wrong line.
-pub(crate) fn load(path: &Path, client_ca: Option<&Path>) -> Result<Vec<Rule>, String> {
+pub(crate) fn load(
+    path: &Path,
+    client_ca: Option<&Path>,
+    ident_file: Option<&Path>,
+) -> Result<Vec<Rule>, String> {
     let lines = lines(&read(path)?, client_ca);
     if lines.is_empty() {
         return Err(format!("configuration file \"{}\" contains no entries", path.display()));
     }
-    let placed =
-        |(line, rule): Line| rule.map_err(|error| format!("{}, line {line}: {error}", path.display()));
+    let mappings = ident_file.map(user_map::load).transpose()?;
+    let with_mappings = |mut rule: Rule| -> Result<Rule, String> {
+        if let Some(map) = rule.map.as_mut().map(Arc::make_mut) {
+            let all = mappings.as_ref().ok_or("the option \"map\" needs --ident-file")?;
+            map.mappings = all.iter().filter(|mapping| mapping.map == map.name).cloned().collect();
+        }
+        Ok(rule)
+    };
+    let placed = |(line, rule): Line| {
+        rule.and_then(with_mappings).map_err(|error| format!("{}, line {line}: {error}", path.display()))
+    };
     lines.into_iter().map(placed).collect()
 }
 
@@ -33,7 +47,7 @@ pub(crate) fn rows(path: &Path, client_ca: Option<&Path>) -> Result<Vec<RuleRow>
 }
 
 /// Comments may be in any encoding.
-fn read(path: &Path) -> Result<String, String> {
+pub(super) fn read(path: &Path) -> Result<String, String> {
     let mut bytes = Vec::new();
     match File::open(path).and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut bytes)) {
         Err(error) => Err(format!("could not open configuration file \"{}\": {error}", path.display())),
@@ -61,6 +75,7 @@ fn shown(rule: Rule) -> RuleFields {
     let texts = |names: Vec<Name>| names.into_iter().map(|name| name.text).collect();
     let all = (rule.kind != ConnectionType::Local).then(|| "all".to_owned());
     let client_cert = rule.client_cert.map(ClientCert::option).map(str::to_owned);
+    let map = rule.map.map(|map| format!("map={}", map.name));
     RuleFields {
         kind: rule.kind.name(),
         databases: texts(rule.databases),
@@ -68,7 +83,7 @@ fn shown(rule: Rule) -> RuleFields {
         address: rule.network.map(|network| network.address.to_string()).or(all),
         netmask: rule.network.map(|network| network.mask.to_string()),
         method: rule.method.name(),
-        options: client_cert.into_iter().chain(rule.options.redacted()).collect(),
+        options: map.into_iter().chain(client_cert).chain(rule.options.redacted()).collect(),
     }
 }
 
@@ -161,7 +176,7 @@ mod tests {
             ("host all all all cert", "cert authentication is only supported on hostssl connections"),
             ("host all all all trust reject", "authentication option not in name=value format: reject"),
             ("host all all all trust a=b", "unrecognized authentication option name: \"a\""),
-            ("local all all peer map=m", "authentication option \"map\" is not supported"),
+            ("local all all trust map=m", "authentication option \"map\" is only valid for"),
             ("host all all all md5 clientcert=verify-ca", "clientcert can only be configured for"),
             ("hostssl all all all md5 clientcert=1", "invalid value for clientcert: \"1\""),
             ("hostssl all all all cert clientcert=verify-ca", "clientcert can only be set to"),

@@ -2,14 +2,15 @@
 
 use super::fields::{Field, Word};
 use super::rule::{ClientCert, ConnectionType, Meaning, Method, Name, Network, Rule};
-use super::{Provider, ProviderOptions};
+use super::{Provider, ProviderOptions, UserMap};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::sync::Arc;
 use std::vec::IntoIter;
 
 const OTHER_METHODS: [&str; 7] = ["password", "ident", "gss", "sspi", "pam", "bsd", "radius"];
 
 pub(super) fn rule(line: i32, fields: Vec<Field>) -> Result<Rule, String> {
-    if let Some(file) = fields.iter().flatten().find(|word| !word.is_quoted && word.text.starts_with('@')) {
+    if let Some(file) = fields.iter().flatten().find(|word| word.names_file()) {
         return Err(format!("names from a file are not supported: \"{}\"", file.text));
     }
     let mut fields = fields.into_iter();
@@ -26,8 +27,9 @@ pub(super) fn rule(line: i32, fields: Vec<Field>) -> Result<Rule, String> {
             None => options.0.push(word.text),
         }
     }
+    let map = options.take("map").map(|name| user_map(name, method)).transpose()?;
     Provider::parse(method, options.clone())?;
-    Ok(Rule { line, kind, databases, roles, network, method, client_cert, options })
+    Ok(Rule { line, kind, databases, roles, network, method, client_cert, options, map })
 }
 
 fn next(fields: &mut IntoIter<Field>, what: &str) -> Result<Field, String> {
@@ -126,6 +128,14 @@ fn method(text: &str, kind: ConnectionType) -> Result<Method, String> {
         }
         None => Err(format!("invalid authentication method \"{text}\"")),
     }
+}
+
+/// Its lines come from another file.
+fn user_map(name: String, method: Method) -> Result<Arc<UserMap>, String> {
+    match method {
+Method::Peer | Method::Cert | Method::OAuth | Method::Jwt => Ok(Arc::new(UserMap { name, mappings: vec![] })),
+_ => Err("authentication option \"map\" is only valid for authentication methods peer, cert, oauth, and jwt".to_owned()),
+}
 }
 
 fn certificate_check(value: &str, kind: ConnectionType, method: Method) -> Result<ClientCert, String> {

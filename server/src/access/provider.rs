@@ -1,11 +1,12 @@
 //! Identity providers (`docs/operating/single-sign-on.md`): another system checks the credentials, and the rule's `options` say which.
 //!
-//! `directory` describes an LDAP directory, and `ldap` binds to it. `issuer` fetches the keys of an OpenID Connect issuer, and
+//! `directory` and `ldap_url` describe an LDAP directory, and `ldap` binds to it. `issuer` fetches the keys of an OpenID Connect issuer, and
 //! `token` checks a JWT against them. Errors are sentences for the log, and never hold a password or a token.
 
 mod directory;
 mod issuer;
 mod ldap;
+mod ldap_url;
 mod options;
 mod token;
 mod trust;
@@ -13,7 +14,7 @@ mod trust;
 pub(crate) use issuer::{Issuer, KeyCache};
 pub(crate) use options::ProviderOptions;
 
-use super::Method;
+use super::{Method, UserMap};
 use directory::Directory;
 
 pub(crate) enum Provider {
@@ -42,10 +43,16 @@ impl Provider {
     }
 
     /// Checks a password or token of `role`, and returns the name under which the provider knows the client.
-    pub(crate) async fn verify(&self, role: &str, secret: &str, keys: &KeyCache) -> Result<String, Denial> {
+    pub(crate) async fn verify(
+        &self,
+        role: &str,
+        map: Option<&UserMap>,
+        secret: &str,
+        keys: &KeyCache,
+    ) -> Result<String, Denial> {
         match self {
             Provider::Directory(directory) => ldap::verify(directory, role, secret).await,
-            Provider::Issuer(issuer) => issuer.verify(role, secret, keys).await.map(|()| role.to_owned()),
+            Provider::Issuer(issuer) => issuer.verify(role, map, secret, keys).await,
         }
     }
 }

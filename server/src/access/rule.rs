@@ -1,8 +1,9 @@
 //! An access rule, and how it matches clients.
 
-use super::ProviderOptions;
+use super::{ProviderOptions, UserMap};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
+use std::sync::Arc;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Rule {
@@ -18,6 +19,8 @@ pub(crate) struct Rule {
     /// Release 0.1.0, which gets rules as JSON, knows no method that has any.
     #[serde(skip)]
     pub(crate) options: ProviderOptions,
+    #[serde(skip)]
+    pub(crate) map: Option<Arc<UserMap>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,7 +102,8 @@ pub(crate) struct ClientIdentity<'a> {
 pub(crate) fn candidates(rules: &[Rule], identity: ClientIdentity<'_>) -> Vec<Rule> {
     let mut found = Vec::new();
     for rule in rules.iter().filter(|rule| rule.fits(identity, |_| true)) {
-        found.push(rule.clone());
+        let map = rule.map.as_ref().map(|map| Arc::new(map.for_role(identity.role)));
+        found.push(Rule { map, ..rule.clone() });
         if rule.fits(identity, |_| false) {
             break;
         }

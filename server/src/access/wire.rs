@@ -1,8 +1,10 @@
 //! A rule on its way to the leader, as `proxy.proto` has it.
 
-use super::ProviderOptions;
 use super::rule::{ClientCert, ConnectionType, Meaning, Method, Name, Network, Rule};
+use super::{ProviderOptions, UserMap};
 use cluster::proto::proxy::{self as proto, rule};
+use sql::shared::Mapping;
+use std::sync::Arc;
 
 impl Rule {
     pub(crate) fn to_proto(&self) -> proto::Rule {
@@ -25,9 +27,11 @@ impl Rule {
             databases: self.databases.iter().map(encode_name).collect(),
             roles: self.roles.iter().map(encode_name).collect(),
             network: self.network.map(network),
-            method: encode_method(self.method).into(),
+            // A node that knows no maps would admit a client whose name is the role's.
+            method: encode_method(if self.map.is_some() { Method::Reject } else { self.method }).into(),
             client_cert: client_cert.into(),
             options: self.options.0.clone(),
+            map: self.map.as_ref().map(|map| encode_map(map, self.method)),
         }
     }
 
@@ -55,11 +59,24 @@ impl Rule {
             databases: sent.databases.into_iter().map(decode_name).collect::<Option<_>>()?,
             roles: sent.roles.into_iter().map(decode_name).collect::<Option<_>>()?,
             network,
-            method: decode_method(sent.method)?,
+            method: decode_method(sent.map.as_ref().map_or(sent.method, |map| map.method))?,
             client_cert,
             options: ProviderOptions(sent.options),
+            map: sent.map.map(decode_map).map(Arc::new),
         })
     }
+}
+
+fn encode_map(map: &UserMap, method: Method) -> proto::UserMap {
+    let encode =
+        |it: &Mapping| proto::UserMapping { system_name: it.system_name.clone(), role: it.role.clone() };
+    let mappings = map.mappings.iter().map(encode).collect();
+    proto::UserMap { name: map.name.clone(), mappings, method: encode_method(method).into() }
+}
+
+fn decode_map(proto::UserMap { name, mappings, .. }: proto::UserMap) -> UserMap {
+    let decode = |proto::UserMapping { system_name, role }| Mapping { map: name.clone(), system_name, role };
+    UserMap { mappings: mappings.into_iter().map(decode).collect(), name }
 }
 
 fn encode_method(method: Method) -> rule::Method {

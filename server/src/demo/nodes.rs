@@ -292,6 +292,7 @@ fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
     let access = [
         ("--extension-dir", &config.extension_dir),
         ("--hba-file", &config.hba_file),
+        ("--ident-file", &config.ident_file),
         ("--tls-client-ca", &config.tls_client_ca),
         ("--saga-tls-ca", &config.saga_tls_ca),
         ("--saga-headers-file", &config.saga_headers_file),

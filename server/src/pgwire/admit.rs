@@ -4,7 +4,7 @@ use super::auth::{self, Rejection};
 use super::listener::Shared;
 use super::sign_on::SignOn;
 use super::startup::Startup;
-use crate::access::{ClientCert, Method, Provider, ProviderOptions, Transport};
+use crate::access::{ClientCert, Method, Provider, ProviderOptions, Transport, UserMap, maps_to};
 use crate::config::Authentication;
 use crate::proxy::client_connection::ClientConnection;
 use crate::proxy::tunnel::Origin;
@@ -12,12 +12,14 @@ use crate::role::Services;
 use sql::session::run::{self, Login};
 use sql::{SqlError, SqlState};
 use std::io;
+use std::sync::Arc;
 
 /// The credentials that a client must present.
 struct AuthRequirement {
     method: Method,
     client_cert: Option<ClientCert>,
     options: ProviderOptions,
+    map: Option<Arc<UserMap>>,
     /// Of the rule, if there is one.
     line: Option<i32>,
 }
@@ -64,6 +66,7 @@ fn demand(
             method,
             client_cert: None,
             options: ProviderOptions::default(),
+            map: None,
             line: None,
         });
     };
@@ -73,6 +76,7 @@ fn demand(
             method: rule.method,
             client_cert: rule.client_cert,
             options: rule.options.clone(),
+            map: rule.map.clone(),
             line: Some(rule.line),
         }),
         None => Err(not_authorized(format!("no pg_hba.conf entry for {}", described(origin, startup)))),
@@ -104,16 +108,18 @@ async fn prove(
     services: &Services,
     startup: &Startup,
     login: &Login,
-    AuthRequirement { method, client_cert, options, .. }: AuthRequirement,
+    AuthRequirement { method, client_cert, options, map, .. }: AuthRequirement,
 ) -> io::Result<Result<Option<String>, Rejection>> {
     let (origin, user) = (&client_conn.handshake.origin, &startup.user);
     if client_cert.is_some() && origin.client_name.is_none() {
         return Ok(Err(not_authorized("connection requires a valid client certificate".to_owned()).into()));
     }
-    let is_another = client_cert == Some(ClientCert::VerifyFull) && origin.client_name.as_ref() != Some(user);
+    let map = map.as_deref();
+    let is_user = |name: &Option<String>| name.as_ref().is_some_and(|name| maps_to(map, name, user));
+    let is_another = client_cert == Some(ClientCert::VerifyFull) && !is_user(&origin.client_name);
     let proved = match method {
         Method::Trust => Ok(None),
-        Method::Cert => Ok(Some(format!("CN={user}"))),
+        Method::Cert => Ok(origin.client_name.as_ref().map(|name| format!("CN={name}"))),
         Method::Reject => Err(failed(method, origin, startup).into()),
         Method::Scram | Method::Md5 => {
             auth::password(client_conn, shared, startup, (login, method), services)
@@ -131,10 +137,10 @@ async fn prove(
                     "this node does not understand the rule's options",
                 )));
             };
-            let sign_on = SignOn { shared, provider: &provider, role: user, error };
+            let sign_on = SignOn { shared, provider: &provider, role: user, map, error };
             Box::pin(sign_on.run(client_conn, method)).await?.map(Some)
         }
-        Method::Peer if origin.system_user.as_ref() == Some(user) => Ok(Some(user.clone())),
+        Method::Peer if is_user(&origin.system_user) => Ok(origin.system_user.clone()),
         Method::Peer => {
             Err(Rejection::because(failed(method, origin, startup), "the system's user has another name"))
         }

@@ -3,7 +3,7 @@
 use super::auth::{Rejection, crowded, flush, gone, malformed, password_message, sasl_initial};
 use super::encode;
 use super::listener::Shared;
-use crate::access::{Denial, Issuer, LoginSource, Method, Provider};
+use crate::access::{Denial, Issuer, LoginSource, Method, Provider, UserMap};
 use crate::proxy::client_connection::ClientConnection;
 use pgwire::messages::startup::Authentication as Request;
 use sql::SqlError;
@@ -16,6 +16,7 @@ pub(super) struct SignOn<'a> {
     pub(super) shared: &'a Shared,
     pub(super) provider: &'a Provider,
     pub(super) role: &'a str,
+    pub(super) map: Option<&'a UserMap>,
     /// All that a rejected client is told.
     pub(super) error: SqlError,
 }
@@ -59,7 +60,7 @@ impl SignOn<'_> {
     async fn verify(&self, source: LoginSource, secret: &str) -> Outcome {
         let Shared { pauses, issuer_keys, .. } = self.shared;
         pauses.throttle(&source, self.role, || (), |()| false).await.map_err(|_| crowded())?;
-        let verdict = self.provider.verify(self.role, secret, issuer_keys).await;
+        let verdict = self.provider.verify(self.role, self.map, secret, issuer_keys).await;
         let is_wrong = matches!(verdict, Err(Denial::Invalid(_)));
         pauses.throttle(&source, self.role, || (), |()| is_wrong).await.map_err(|_| crowded())?;
         verdict.map_err(|(Denial::Invalid(why) | Denial::Unavailable(why))| {

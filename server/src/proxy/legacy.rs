@@ -65,6 +65,9 @@ pub(super) fn take_frame<'b>(bytes: &mut &'b [u8]) -> io::Result<Option<(StreamI
 }
 
 pub(super) fn encode_handshake(handshake: &Handshake) -> io::Result<Vec<u8>> {
+    if handshake.origin.rules.iter().flatten().any(|rule| rule.map.is_some()) {
+        return Err(io::Error::other("release 0.1.0 knows no user name maps"));
+    }
     Ok(serde_json::to_vec(handshake)?)
 }
 

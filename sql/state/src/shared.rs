@@ -37,7 +37,7 @@ mod xids;
 
 pub use self::cluster::{Cluster, NodeRole, NodeRow, RangeRow, SingleNode, Stream};
 pub use activity::{Peer, Phase};
-pub use configured::{Configured, RuleFields, RuleRow, RulesReader};
+pub use configured::{Configured, Mapping, MappingRow, MappingsReader, RuleFields, RuleRow, RulesReader};
 pub use exports::{ExportedSnapshot, ExportedSnapshots, Exports};
 pub use jobs::Jobs;
 pub use jobs::record::{JobKind, JobRecord, JobState};

@@ -1,8 +1,10 @@
 //! An LDAP directory, from the options that PostgreSQL has for it.
 
+use super::ldap_url;
 use super::options::{BIND_PASSWORD, ProviderOptions};
 use super::trust::{Authorities, is_loopback};
 use crate::access::Method;
+use ldap3::Scope;
 
 pub(super) const USER_NAME: &str = "$username";
 
@@ -29,6 +31,7 @@ pub(super) enum Lookup {
 
 pub(super) struct Search {
     pub(super) base: String,
+    pub(super) scope: Scope,
     /// Holds [`USER_NAME`].
     pub(super) filter: String,
     /// Both are empty for an anonymous search.
@@ -38,6 +41,7 @@ pub(super) struct Search {
 
 impl Directory {
     pub(super) fn parse(options: &mut ProviderOptions) -> Result<Directory, String> {
+        let scope = ldap_url::expand(options)?;
         let encryption = encryption(options)?;
         let port = match options.take("ldapport") {
             Some(text) => port_number(&text)?,
@@ -50,7 +54,7 @@ impl Directory {
         if encryption == Encryption::None && !servers.iter().all(|(host, _)| is_loopback(host)) {
             return Err("an LDAP server on another machine needs ldaptls=1 or ldapscheme=ldaps".to_owned());
         }
-        let (authorities, lookup) = (Authorities::parse(options), lookup(options)?);
+        let (authorities, lookup) = (Authorities::parse(options), lookup(options, scope)?);
         // The word may be the rest of a password that lacks its quotes.
         if options.has_unknown() && matches!(&lookup, Lookup::Search(it) if !it.bind_password.is_empty()) {
             return Err("unrecognized authentication option; quote values with blanks or commas".to_owned());
@@ -82,7 +86,7 @@ fn server(text: &str, default_port: u16) -> Result<(String, u16), String> {
     Ok((host.trim_matches(['[', ']']).to_owned(), port))
 }
 
-fn lookup(options: &mut ProviderOptions) -> Result<Lookup, String> {
+fn lookup(options: &mut ProviderOptions, scope: Scope) -> Result<Lookup, String> {
     let names = ["ldapbasedn", "ldapbinddn", BIND_PASSWORD, "ldapsearchattribute", "ldapsearchfilter"];
     let search = names.map(|name| options.take(name));
     let (prefix, suffix) = (options.take("ldapprefix"), options.take("ldapsuffix"));
@@ -112,5 +116,5 @@ fn lookup(options: &mut ProviderOptions) -> Result<Lookup, String> {
         return Err(format!("\"{filter}\" is not an LDAP search filter with {USER_NAME}"));
     }
     let (bind_dn, bind_password) = (bind_dn.unwrap_or_default(), bind_password.unwrap_or_default());
-    Ok(Lookup::Search(Search { base, filter, bind_dn, bind_password }))
+    Ok(Lookup::Search(Search { base, scope, filter, bind_dn, bind_password }))
 }

@@ -3,7 +3,7 @@
 use super::token::{Claims, Key, Token};
 use super::trust::{Authorities, is_loopback};
 use super::{Denial, ProviderOptions};
-use crate::access::Method;
+use crate::access::{Method, UserMap, maps_to};
 use crate::http_client::root_cause;
 use cluster::{Env, SystemEnv};
 use parking_lot::Mutex;
@@ -27,7 +27,7 @@ type Failure = Box<dyn Error + Send + Sync>;
 pub(crate) struct Issuer {
     url: String,
     audience: String,
-    /// The claim that holds the role's name.
+    /// The claim that holds the client's name.
     claim: String,
     /// What a client without a token is told to ask the issuer for.
     pub(crate) scope: String,
@@ -73,7 +73,14 @@ impl Issuer {
         format!("{}/.well-known/openid-configuration", self.url.trim_end_matches('/'))
     }
 
-    pub(super) async fn verify(&self, role: &str, text: &str, cache: &KeyCache) -> Result<(), Denial> {
+    /// Returns the client's name.
+    pub(super) async fn verify(
+        &self,
+        role: &str,
+        map: Option<&UserMap>,
+        text: &str,
+        cache: &KeyCache,
+    ) -> Result<String, Denial> {
         let invalid = |why: &str| Denial::Invalid(format!("the token {why}"));
         let token = Token::parse(text).ok_or_else(|| invalid("is not a JWT"))?;
         let keys = cache.0.lock().entry((self.url.clone(), self.authorities.clone())).or_default().clone();
@@ -85,16 +92,19 @@ impl Issuer {
             claims = token.verify(&keys.current());
         }
         let claims = claims.ok_or_else(|| invalid("is not signed by a key of the issuer"))?;
-        self.objection(claims, role).map_or(Ok(()), |why| Err(invalid(why)))
+        if let Some(why) = self.objection(claims) {
+            return Err(invalid(why));
+        }
+        let name = claims.text(&self.claim).filter(|name| !name.contains('\0') && maps_to(map, name, role));
+        name.map(str::to_owned).ok_or_else(|| invalid("names another role"))
     }
 
-    fn objection(&self, claims: &Claims, role: &str) -> Option<&'static str> {
+    fn objection(&self, claims: &Claims) -> Option<&'static str> {
         let now = Duration::from_millis(SystemEnv::default().wall_millis()).as_secs_f64();
         let conditions = [
             (claims.is("iss", &self.url), "is from another issuer"),
             (claims.includes("aud", &self.audience), "is for another audience"),
             (claims.is_current(now), "has expired or is not valid yet"),
-            (claims.is(&self.claim, role), "names another role"),
             (self.claim != "email" || claims.is_true("email_verified"), "has an unverified email address"),
         ];
         conditions.into_iter().find(|(holds, _)| !holds).map(|(_, why)| why)

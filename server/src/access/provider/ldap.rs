@@ -4,8 +4,10 @@ use super::Denial;
 use super::directory::{Directory, Encryption, Lookup, Search, USER_NAME};
 use futures::FutureExt;
 use ldap3::exop::Exop;
-use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, Scope, SearchEntry, SearchOptions, StdStream};
+use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, SearchEntry, SearchOptions, StdStream};
+use parking_lot::Mutex;
 use rustls::pki_types::ServerName;
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -26,7 +28,9 @@ const SIZE_LIMIT_EXCEEDED: u32 = 4;
 const BUSY_OR_UNAVAILABLE: [u32; 2] = [51, 52];
 
 /// Each check takes three file descriptors.
-static CHECKS: Semaphore = Semaphore::const_new(16);
+const MAX_CHECKS: usize = 16;
+/// By server, so that one that hangs holds up no login by another.
+static CHECKS: Mutex<BTreeMap<(String, u16), Arc<Semaphore>>> = Mutex::new(BTreeMap::new());
 
 type Failure = Box<dyn Error + Send + Sync>;
 /// The distinguished name, or why the server does not accept the credentials.
@@ -38,8 +42,11 @@ pub(super) async fn verify(directory: &Directory, role: &str, password: &str) ->
     if password.is_empty() {
         return Err(Denial::Invalid("the password is empty".to_owned()));
     }
-    let (_permit, mut failures) = (CHECKS.acquire().await, Vec::new());
+    let mut failures = Vec::new();
     for (host, port) in &directory.servers {
+        let new = || Arc::new(Semaphore::new(MAX_CHECKS));
+        let checks = CHECKS.lock().entry((host.clone(), *port)).or_insert_with(new).clone();
+        let _permit = checks.acquire().await;
         // ldap3 panics on some malformed responses.
         let asked = AssertUnwindSafe(ask(directory, (host, *port), role, password)).catch_unwind();
         let failure = match tokio::time::timeout(TIMEOUT, asked).await {
@@ -113,7 +120,7 @@ async fn find(ldap: &mut Ldap, search: &Search, role: &str) -> Result<Verdict, F
     ldap.simple_bind(&search.bind_dn, &search.bind_password).await?.success()?;
     let filter = search.filter.replace(USER_NAME, &ldap3::ldap_escape(role));
     let ldap = ldap.with_search_options(SearchOptions::new().sizelimit(2));
-    let found = ldap.search(&search.base, Scope::Subtree, &filter, vec![NO_ATTRIBUTES.to_owned()]).await?;
+    let found = ldap.search(&search.base, search.scope, &filter, vec![NO_ATTRIBUTES.to_owned()]).await?;
     if found.0.len() > 1 || found.1.rc == SIZE_LIMIT_EXCEEDED {
         return Ok(Err("the LDAP search found several entries".to_owned()));
     }

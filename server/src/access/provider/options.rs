@@ -5,7 +5,7 @@ use std::fmt;
 
 pub(super) const BIND_PASSWORD: &str = "ldapbindpasswd";
 /// PostgreSQL has these.
-const UNSUPPORTED: [&str; 5] = ["map", "clientname", "ldapurl", "validator", "delegate_ident_mapping"];
+const UNSUPPORTED: [&str; 3] = ["clientname", "validator", "delegate_ident_mapping"];
 
 /// As they stand in the file.
 #[derive(Clone, Default)]
@@ -17,7 +17,7 @@ fn value_of<'o>(option: &'o str, name: &str) -> Option<&'o str> {
 
 impl ProviderOptions {
     /// Removes an option. Its last value counts.
-    pub(super) fn take(&mut self, name: &str) -> Option<String> {
+    pub(in crate::access) fn take(&mut self, name: &str) -> Option<String> {
         let value = self.0.iter().rev().find_map(|option| value_of(option, name)).map(str::to_owned);
         self.0.retain(|option| value_of(option, name).is_none());
         value

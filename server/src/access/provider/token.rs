@@ -97,6 +97,10 @@ impl Key {
 }
 
 impl Claims {
+    pub(super) fn text(&self, claim: &str) -> Option<&str> {
+        self.0.get(claim)?.as_str()
+    }
+
     pub(super) fn is(&self, claim: &str, text: &str) -> bool {
         self.0.get(claim).is_some_and(|value| value == text)
     }

@@ -7,9 +7,10 @@ use sql_types::version::PostgresVersion;
 use std::sync::Arc;
 
 /// Settings that an option of `phantomdb start` decides, with that option.
-const OPTIONS: [(&str, &str); 12] = [
+const OPTIONS: [(&str, &str); 13] = [
     ("authentication_timeout", "authentication-timeout"),
     ("hba_file", "hba-file"),
+    ("ident_file", "ident-file"),
     ("listen_addresses", "sql-addr"),
     ("max_connections", "max-connections"),
     ("port", "sql-addr"),

@@ -12,6 +12,8 @@ pub struct Configured {
     pub defaults: Vec<(String, String)>,
     /// Reads the file of access rules as it is now, whichever rules are in effect; `None`: the node has no such file.
     pub read_rules: Option<RulesReader>,
+    /// Likewise for the file of user name maps.
+    pub read_mappings: Option<MappingsReader>,
     /// `--extension-dir`.
     pub extension_dir: Option<std::path::PathBuf>,
 }
@@ -34,4 +36,22 @@ pub struct RuleFields {
     pub netmask: Option<String>,
     pub method: &'static str,
     pub options: Vec<String>,
+}
+
+pub type MappingsReader = Arc<dyn Fn() -> Result<Vec<MappingRow>> + Send + Sync>;
+
+/// A row of `pg_ident_file_mappings`.
+pub struct MappingRow {
+    pub line: i32,
+    /// Or what is wrong with the line.
+    pub mapping: std::result::Result<Mapping, String>,
+}
+
+/// A line of a user name map.
+#[derive(Clone, Debug)]
+pub struct Mapping {
+    pub map: String,
+    /// After a leading slash, a regular expression.
+    pub system_name: String,
+    pub role: String,
 }

@@ -7,7 +7,7 @@ use crate::catalog::builtin::definition::File;
 use crate::catalog::builtin::value::{flag, name, named, optional, texts};
 use crate::privilege::disclosure::Source;
 use crate::settings::{Defaults, find};
-use crate::shared::RuleRow;
+use crate::shared::{MappingRow, RuleRow};
 use crate::types::datetime::MICROS_PER_SECOND;
 use crate::types::datetime::abbreviation::{self, Meaning};
 use crate::types::{Datum, Interval};
@@ -163,6 +163,25 @@ pub(super) fn access_rules(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Ve
                 ("netmask", optional(rule.netmask)),
                 ("auth_method", name(rule.method)),
                 ("options", if rule.options.is_empty() { Datum::Null } else { texts(rule.options) }),
+            ]),
+            Err(error) => known.push(("error", name(error))),
+        }
+        named(view, &known)
+    };
+    Ok(read()?.into_iter().map(row).collect())
+}
+
+/// `pg_ident_file_mappings`: the file as it is now.
+pub(super) fn user_mappings(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    require_superuser("pg_ident_file_mappings", cx)?;
+    let Some(read) = cx.session.sessions.configured().read_mappings else { return Ok(vec![]) };
+    let row = |MappingRow { line, mapping }| {
+        let mut known = vec![("line_number", Datum::Int4(line))];
+        match mapping {
+            Ok(it) => known.extend([
+                ("map_name", name(it.map)),
+                ("sys_name", name(it.system_name)),
+                ("pg_username", name(it.role)),
             ]),
             Err(error) => known.push(("error", name(error))),
         }

@@ -70,7 +70,7 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_foreign_table", VirtualSource::Shared(foreign_data::tables)),
     ("pg_group", VirtualSource::Computed(role::groups)),
     ("pg_hba_file_rules", VirtualSource::Shared(settings::access_rules)),
-    ("pg_ident_file_mappings", VirtualSource::Empty),
+    ("pg_ident_file_mappings", VirtualSource::Shared(settings::user_mappings)),
     ("pg_index", VirtualSource::Keyed(index::rows, 1)),
     ("pg_indexes", VirtualSource::Computed(views::indexes)),
     ("pg_inherits", VirtualSource::Shared(partition::parents)),
