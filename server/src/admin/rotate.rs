@@ -24,6 +24,9 @@ struct Client<'c> {
 pub(super) async fn run(command: &Rotate) -> Result<(), StartError> {
     let mut client = Client::new(command)?;
     let before = client.status().await?;
+    if before.step.is_none() && client.operator.security == Security::Token(client.new_token.clone()) {
+        eprintln!("warning: the new join token is the current one");
+    }
     // Without a token, only the generation keeps a retry from rotating twice.
     let next = command.keep_token.then_some(before.generation + u64::from(before.step.is_none()));
     let request = RotationRequest {
@@ -66,8 +69,12 @@ pub(super) fn describe(status: &CredentialStatus) -> String {
 
 fn read_token(file: &Path) -> Result<String, StartError> {
     match security(false, None, Some(file)) {
-        Ok(Security::Token(Some(token))) if token.len() <= MAX_TOKEN_BYTES => Ok(token),
-        Ok(_) => Err(failed(format!("new-token-file: at most {MAX_TOKEN_BYTES} bytes are possible"))),
+        Ok(Security::Token(Some(token))) if token.len() <= MAX_TOKEN_BYTES && !token.contains('\n') => {
+            Ok(token)
+        }
+        Ok(_) => {
+            Err(failed(format!("new-token-file: a token is one line of at most {MAX_TOKEN_BYTES} bytes")))
+        }
         Err(error) => Err(failed(error.to_string().replacen("join-token-file", "new-token-file", 1))),
     }
 }
