@@ -44,6 +44,11 @@ pub enum Error {
 }
 
 impl Error {
+    /// Whether a file or directory is missing.
+    pub fn is_not_found(&self) -> bool {
+        matches!(self, Error::Io { source, .. } if source.kind() == std::io::ErrorKind::NotFound)
+    }
+
     /// Whether the same call can succeed later without intervention.
     pub fn retry(&self) -> bool {
         matches!(self, Error::WouldBlock | Error::Unavailable { .. })

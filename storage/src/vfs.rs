@@ -2,6 +2,7 @@
 //!
 //! `real` is the operating system; `sim` keeps files in memory and loses, tears and rejects what a real disk may lose, tear and
 //! reject, repeatable from a seed. `memory` is one file in transit to or from elsewhere. `room` is what a disk has left.
+//! `encrypted` lies between `real` and the files of a directory that has a key, RocksDB's included.
 //!
 //! What callers may rely on, in both:
 //! 1. Written bytes are durable after [`VfsFile::sync_data`] returned `Ok`, nothing before.
@@ -9,6 +10,7 @@
 //! 3. After a failed `sync_data` nothing is known about the file's unsynced bytes, and a later
 //!    success says nothing about them: the caller must give up, not retry.
 
+mod encrypted;
 mod memory;
 mod real;
 mod room;
@@ -18,6 +20,9 @@ use std::path::Path;
 
 use crate::{Error, Result};
 
+pub use encrypted::{
+    EncryptedDir, KEYS, KeyState, KeyUsage, Layout, encrypts_temporary_files, is_encrypted, unnamed_file,
+};
 pub use memory::MemoryFile;
 pub use real::RealVfs;
 pub use room::DiskSpace;
@@ -106,6 +111,11 @@ pub fn replace_file(vfs: &dyn Vfs, path: &Path, bytes: &[u8]) -> Result<()> {
     file.sync_data()?;
     vfs.rename(&temporary, path)?;
     vfs.sync_dir(path.parent().unwrap_or(path))
+}
+
+/// Takes a missing file for an empty result.
+pub fn unless_gone<T: Default>(result: Result<T>) -> Result<T> {
+    result.or_else(|error| if error.is_not_found() { Ok(T::default()) } else { Err(error) })
 }
 
 fn io_error(op: &'static str, path: &Path, source: std::io::Error) -> Error {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use storage::engine::Span;
 use storage::kvf::{KvfCursor, KvfReader, KvfWriter};
 use storage::mvcc;
-use storage::vfs::{RealVfs, Vfs, VfsFile};
+use storage::vfs::{VfsFile, unnamed_file};
 use txn::KvBlock;
 
 use super::merge::{Layer, Overlay, user};
@@ -100,8 +100,7 @@ fn merged(runs: impl Iterator<Item = Arc<KvfReader>>, first: &[u8]) -> Option<Bo
 
 fn write(scratch: &Path, fill: impl FnOnce(&mut KvfWriter) -> Result<()>) -> Result<Arc<KvfReader>> {
     let path = scratch.join(format!("changes-{:016x}", rand::random::<u64>()));
-    let file: Arc<dyn VfsFile> = RealVfs.create(&path)?.into();
-    RealVfs.remove(&path)?;
+    let file: Arc<dyn VfsFile> = unnamed_file(&path)?.into();
     let mut writer = KvfWriter::over(file.clone(), &path);
     fill(&mut writer)?;
     writer.finish()?;

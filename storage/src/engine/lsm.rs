@@ -1,7 +1,7 @@
 //! The engine on RocksDB: one database per node for all ranges, no write-ahead log of its own.
 //!
 //! - `store` opens the database: column families `data`, `intent`, `meta` (apply states) and one for `copies`; it owns
-//!   the FORMAT file and turns RocksDB's errors into ours. `options` sizes it.
+//!   the FORMAT file and turns RocksDB's errors into ours. `options` sizes it. `file_system` encrypts its files.
 //! - An iteration of the apply loop is one RocksDB batch, apply states included, and flushes are atomic
 //!   over all column families: after a crash the files hold a prefix of the iterations. `persisted` reads
 //!   `meta` bypassing the memtables.
@@ -21,6 +21,7 @@
 //! Locks, in order: `writer`, then `current`, or the list of loaded files; pool slots are only ever tried.
 
 mod copies;
+mod file_system;
 mod gc;
 mod options;
 mod page_cache;

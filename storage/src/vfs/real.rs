@@ -1,14 +1,14 @@
-//! Files of the operating system.
+//! Files of the operating system. The free functions bypass encryption.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::ErrorKind;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use super::{DirLock, DiskSpace, Vfs, VfsFile, io_error};
+use super::{DirLock, DiskSpace, Vfs, VfsFile, encrypted, io_error};
 use crate::{Error, Result, os};
 
-/// The operating system's file system.
+/// The operating system's file system. It encrypts the files of a mounted [`EncryptedDir`](super::EncryptedDir).
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RealVfs;
 
@@ -20,7 +20,7 @@ impl RealVfs {
 
     /// Gives a file a second name. Only the row engine on disk needs this: its files are none of ours.
     pub(crate) fn link(&self, from: &Path, to: &Path) -> Result<()> {
-        fs::hard_link(from, to).map_err(|e| io_error("link", to, e))
+        encrypted::find(to).map_or_else(|| link(from, to), |(dir, _)| dir.link(from, to))
     }
 }
 
@@ -35,15 +35,40 @@ impl RealFile {
     }
 }
 
+pub(super) fn create(path: &Path) -> Result<Box<dyn VfsFile>> {
+    create_as(path, path)
+}
+
+/// Creates a file at `path` that later messages call `name`.
+pub(super) fn create_as(path: &Path, name: &Path) -> Result<Box<dyn VfsFile>> {
+    let file = OpenOptions::new().read(true).write(true).create(true).truncate(true).open(path);
+    Ok(RealFile::boxed(file.map_err(|e| io_error("create", path, e))?, name))
+}
+
+pub(super) fn open(path: &Path) -> Result<Box<dyn VfsFile>> {
+    let file = OpenOptions::new().read(true).write(true).open(path);
+    Ok(RealFile::boxed(file.map_err(|e| io_error("open", path, e))?, path))
+}
+
+pub(super) fn remove(path: &Path) -> Result<()> {
+    fs::remove_file(path).map_err(|e| io_error("remove", path, e))
+}
+
+pub(super) fn rename(from: &Path, to: &Path) -> Result<()> {
+    fs::rename(from, to).map_err(|e| io_error("rename", from, e))
+}
+
+pub(super) fn link(from: &Path, to: &Path) -> Result<()> {
+    fs::hard_link(from, to).map_err(|e| io_error("link", to, e))
+}
+
 impl Vfs for RealVfs {
     fn create(&self, path: &Path) -> Result<Box<dyn VfsFile>> {
-        let file = OpenOptions::new().read(true).write(true).create(true).truncate(true).open(path);
-        Ok(RealFile::boxed(file.map_err(|e| io_error("create", path, e))?, path))
+        encrypted::find(path).map_or_else(|| create(path), |(dir, mode)| dir.create(path, mode))
     }
 
     fn open(&self, path: &Path) -> Result<Box<dyn VfsFile>> {
-        let file = OpenOptions::new().read(true).write(true).open(path);
-        Ok(RealFile::boxed(file.map_err(|e| io_error("open", path, e))?, path))
+        encrypted::find(path).map_or_else(|| open(path), |(dir, mode)| dir.open(path, mode))
     }
 
     fn exists(&self, path: &Path) -> Result<bool> {
@@ -51,11 +76,11 @@ impl Vfs for RealVfs {
     }
 
     fn remove(&self, path: &Path) -> Result<()> {
-        fs::remove_file(path).map_err(|e| io_error("remove", path, e))
+        encrypted::find(path).map_or_else(|| remove(path), |(dir, _)| dir.remove(path))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> Result<()> {
-        fs::rename(from, to).map_err(|e| io_error("rename", from, e))
+        encrypted::find(to).map_or_else(|| rename(from, to), |(dir, _)| dir.rename(from, to))
     }
 
     fn create_dir_all(&self, path: &Path) -> Result<()> {
@@ -69,6 +94,7 @@ impl Vfs for RealVfs {
             // A name that is not UTF-8 is none of ours.
             names.extend(entry.map_err(failed)?.file_name().into_string().ok());
         }
+        names.retain(|name: &String| name != encrypted::COPY);
         names.sort();
         Ok(names)
     }

@@ -5,6 +5,8 @@
 //! `-<first>-<last>`, the beginnings of those user keys in hexadecimal. The link keeps the staged name
 //! valid: after a crash the log may name the file again, until the apply state behind it is durable. Then
 //! `after_checkpoint` removes the name. What an ended process staged and never named goes with `unstage`.
+//!
+//! In an encrypted directory only the log has the keys: the name on the disk ends after n.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -20,7 +22,7 @@ use super::warm::Warmer;
 use crate::Result;
 use crate::key::prefix_end;
 use crate::mvcc::SUFFIX;
-use crate::vfs::{RealVfs, Vfs};
+use crate::vfs::{RealVfs, Vfs, is_encrypted};
 
 const STAGED: &str = "staged-";
 /// Names that RocksDB moves into the database; what is left of them after a crash is removed at open.
@@ -45,6 +47,8 @@ impl StagedFiles {
         for name in RealVfs.list(store.dir())? {
             if name.starts_with(MOVED) {
                 RealVfs.remove(&store.dir().join(&name))?;
+            } else if name.starts_with(STAGED) && file_name(&store, &name) != name {
+                RealVfs.rename(&store.dir().join(&name), &store.dir().join(file_name(&store, &name)))?;
             }
             let digits = name.strip_prefix(STAGED).and_then(|rest| rest.split('-').next());
             let number = digits.and_then(|digits| u64::from_str_radix(digits, 16).ok());
@@ -76,7 +80,9 @@ impl StagedFiles {
         let mut whole = name.to_owned();
         if matches!(space, Space::Data) {
             whole = format!("{name}-{}-{}", spelled(&span.lo), spelled(&span.hi));
-            RealVfs.rename(&self.path(name), &self.path(&whole))?;
+            if self.path(name) != self.path(&whole) {
+                RealVfs.rename(&self.path(name), &self.path(&whole))?;
+            }
             self.spans.lock().insert(whole.clone(), span);
         }
         RealVfs.sync_dir(self.store.dir())?;
@@ -87,7 +93,7 @@ impl StagedFiles {
     pub(super) fn load(&self, space: Space, names: &[&str]) -> Result<()> {
         let mut moved = vec![];
         for name in names {
-            let link = self.path(&format!("{MOVED}{name}"));
+            let link = self.store.dir().join(format!("{MOVED}{}", file_name(&self.store, name)));
             if RealVfs.exists(&link)? {
                 // Left by an attempt that failed.
                 RealVfs.remove(&link)?;
@@ -133,7 +139,7 @@ impl StagedFiles {
         }
         let loaded = self.loaded.lock();
         for name in RealVfs.list(self.store.dir())?.iter().filter(|name| name.starts_with(STAGED)) {
-            if !loaded.contains(name) {
+            if !loaded.iter().any(|loaded| file_name(&self.store, loaded) == name) {
                 RealVfs.remove(&self.path(name))?;
             }
         }
@@ -146,8 +152,14 @@ impl StagedFiles {
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.store.dir().join(name)
+        self.store.dir().join(file_name(&self.store, name))
     }
+}
+
+/// The name that a staged file has on the disk.
+fn file_name<'n>(store: &Store, name: &'n str) -> &'n str {
+    let keys = name.match_indices('-').nth(1).filter(|_| is_encrypted(store.dir()));
+    keys.map_or(name, |(at, _)| &name[..at])
 }
 
 fn spelled(key: &[u8]) -> String {

@@ -13,6 +13,7 @@ use rocksdb::{
 };
 
 use super::super::{ApplyState, RangeId, ReadMode, Space, Span};
+use super::file_system::ENV;
 use super::gc::Garbage;
 use super::options::{LASTING_FILES, LsmOptions, UNCACHE, WARM_WRITES};
 use super::warm::BlockCache;
@@ -76,7 +77,13 @@ impl TableFile {
 impl Store {
     pub(super) fn open(dir: &Path, options: &LsmOptions, garbage: &Arc<Garbage>) -> Result<Store> {
         check_format(dir)?;
-        let families = options.build(garbage);
+        let mut families = options.build(garbage);
+        if vfs::is_encrypted(dir) {
+            // The writer of a staged file takes its environment from the options of its column family.
+            for options in [&mut families.db, &mut families.data, &mut families.staged_intent] {
+                options.set_env(&ENV);
+            }
+        }
         let (data, intent) = (families.data.clone(), families.staged_intent);
         let descriptors = [
             ColumnFamilyDescriptor::new(ColumnFamilyId::Delta.name(), families.delta),
