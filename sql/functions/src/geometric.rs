@@ -122,7 +122,7 @@ fn inside(p: Point, points: &[Point]) -> bool {
     let mut within = false;
     for (at, a) in points.iter().enumerate() {
         let b = &points[(at + 1) % points.len()];
-        if on_segment(p, *a, *b) {
+        if on_side(p, *a, *b) {
             return true;
         }
         if (a.y > p.y) != (b.y > p.y) && p.x < (b.x - a.x) * (p.y - a.y) / (b.y - a.y) + a.x {
@@ -130,6 +130,17 @@ fn inside(p: Point, points: &[Point]) -> bool {
         }
     }
     within
+}
+
+/// Much stricter than `on_segment`, which accepts a point at a distance of about the root of the tolerance.
+fn on_side(p: Point, a: Point, b: Point) -> bool {
+    let between = |own: f64, a: f64, b: f64| (a.min(b) - TOLERANCE..=a.max(b) + TOLERANCE).contains(&own);
+    between(p.x, a.x, b.x) && between(p.y, a.y, b.y) && (same(a.y, b.y) || same(orientation(p, a, b), 0.0))
+}
+
+/// Positive if the way from `a` through `b` to `c` turns left.
+fn orientation(a: Point, b: Point, c: Point) -> f64 {
+    (b.x - a.x) * (c.y - a.y) - (b.y - a.y) * (c.x - a.x)
 }
 
 fn on_segment(p: Point, a: Point, b: Point) -> bool {
@@ -153,9 +164,14 @@ fn polygon_area(points: &[Point]) -> f64 {
 }
 
 fn bounds(points: &[Point]) -> Shape {
+    let (high, low) = bounding_corners(points);
+    Shape::Box(high, low)
+}
+
+fn bounding_corners(points: &[Point]) -> (Point, Point) {
     let fold =
         |pick: fn(f64, f64) -> f64, of: fn(&Point) -> f64| points.iter().map(of).reduce(pick).unwrap_or(0.0);
-    Shape::Box(
+    (
         Point { x: fold(f64::max, |p| p.x), y: fold(f64::max, |p| p.y) },
         Point { x: fold(f64::min, |p| p.x), y: fold(f64::min, |p| p.y) },
     )
@@ -339,6 +355,10 @@ pub(crate) const TABLE: Table = &[
     ("path_close", |cx, args| Ok(Shape::Path { closed: true, points: polygon_of(cx, args, 0)? }.datum())),
     ("path_open", |cx, args| Ok(Shape::Path { closed: false, points: polygon_of(cx, args, 0)? }.datum())),
     ("poly_path", |cx, args| Ok(Shape::Path { closed: true, points: polygon_of(cx, args, 0)? }.datum())),
+    ("path_poly", |cx, args| match shape(cx, args, 0)? {
+        Shape::Path { closed: true, points } => Ok(Shape::Polygon(points).datum()),
+        _ => Err(super::args::invalid("open path cannot be converted to polygon")),
+    }),
     ("poly_box", |cx, args| Ok(bounds(&polygon_of(cx, args, 0)?).datum())),
     ("box_poly", |_, args| {
         let (high, low) = corners(&args[0])?;

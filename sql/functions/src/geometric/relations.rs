@@ -1,7 +1,8 @@
 //! Spatial relations of circles, boxes, polygons and paths.
 
 use super::{
-    Point, Shape, centre, circle, corners, distance, inside, less, on_segment, polygon_of, same, shape,
+    Point, Shape, bounding_corners, box_contains, boxes_overlap, centre, circle, corners, distance, inside,
+    less, on_segment, on_side, orientation, polygon_of, same, shape,
 };
 use crate::{KernelContext, Table};
 use sql_types::Result;
@@ -33,7 +34,6 @@ fn sides(points: &[Point]) -> impl Iterator<Item = (Point, Point)> {
 }
 
 fn segments_meet((a, b): (Point, Point), (c, d): (Point, Point)) -> bool {
-    let orientation = |p: Point, q: Point, r: Point| (q.x - p.x) * (r.y - p.y) - (q.y - p.y) * (r.x - p.x);
     (orientation(a, b, c) * orientation(a, b, d) < 0.0 && orientation(c, d, a) * orientation(c, d, b) < 0.0)
         || on_segment(a, c, d)
         || on_segment(c, a, b)
@@ -42,7 +42,34 @@ fn segments_meet((a, b): (Point, Point), (c, d): (Point, Point)) -> bool {
 fn polygons_overlap(a: &[Point], b: &[Point]) -> bool {
     let begins_in =
         |inner: &[Point], outer: &[Point]| inner.first().is_some_and(|first| inside(*first, outer));
-    begins_in(a, b) || begins_in(b, a) || sides(a).any(|one| sides(b).any(|other| segments_meet(one, other)))
+    boxes_overlap(bounding_corners(a), bounding_corners(b))
+        && (begins_in(a, b)
+            || begins_in(b, a)
+            || sides(a).any(|one| sides(b).any(|other| segments_meet(one, other))))
+}
+
+fn polygon_contains(outer: &[Point], inner: &[Point]) -> bool {
+    box_contains(bounding_corners(outer), bounding_corners(inner))
+        && sides(inner).all(|side| contains_segment(outer, side))
+}
+
+/// The border cuts a segment into pieces, each of which lies inside or outside as a whole.
+fn contains_segment(polygon: &[Point], (a, b): (Point, Point)) -> bool {
+    let cut = |(c, d): (Point, Point)| match on_side(c, a, b) {
+        true => distance(a, c) / distance(a, b),
+        false if orientation(a, b, c) * orientation(a, b, d) > 0.0 => 0.0,
+        false => orientation(c, d, a) / (orientation(c, d, a) - orientation(c, d, b)),
+    };
+    let mut cuts: Vec<f64> =
+        sides(polygon).map(cut).filter(|at| 0.0 < *at && *at < 1.0).chain([0.0, 1.0]).collect();
+    cuts.sort_unstable_by(f64::total_cmp);
+    let mut middles = cuts.windows(2).map(|piece| (piece[0] + piece[1]) / 2.0);
+    inside(a, polygon)
+        && middles.all(|at| inside(Point { x: a.x + at * (b.x - a.x), y: a.y + at * (b.y - a.y) }, polygon))
+}
+
+fn is_same_circle((a, r): Circle, (b, s): Circle) -> bool {
+    [(a.x, b.x), (a.y, b.y), (r, s)].into_iter().all(|(a, b)| same(a, b) || (a.is_nan() && b.is_nan()))
 }
 
 /// Whether two polygons have the same corners, from any start and in either direction.
@@ -103,6 +130,7 @@ pub(crate) const TABLE: Table = &[
     circles!("circle_overlap", |(a, r), (b, s)| at_most(distance(a, b), r + s)),
     circles!("circle_contain", contains),
     circles!("circle_contained", |a, b| contains(b, a)),
+    circles!("circle_same", is_same_circle),
     circles!("circle_left", |(a, r), (b, s)| less(a.x + r, b.x - s)),
     circles!("circle_right", |(a, r), (b, s)| less(b.x + s, a.x - r)),
     circles!("circle_below", |(a, r), (b, s)| less(a.y + r, b.y - s)),
@@ -113,6 +141,12 @@ pub(crate) const TABLE: Table = &[
     }),
     ("poly_same", |cx, args| {
         Ok(Datum::Bool(is_same_polygon(&polygon_of(cx, args, 0)?, &polygon_of(cx, args, 1)?)))
+    }),
+    ("poly_contain", |cx, args| {
+        Ok(Datum::Bool(polygon_contains(&polygon_of(cx, args, 0)?, &polygon_of(cx, args, 1)?)))
+    }),
+    ("poly_contained", |cx, args| {
+        Ok(Datum::Bool(polygon_contains(&polygon_of(cx, args, 1)?, &polygon_of(cx, args, 0)?)))
     }),
     ("poly_overlap", |cx, args| {
         Ok(Datum::Bool(polygons_overlap(&polygon_of(cx, args, 0)?, &polygon_of(cx, args, 1)?)))
