@@ -46,6 +46,8 @@ pub struct TableStatistics {
     pub groups: BTreeMap<u32, GroupStatistics>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub expressions: Vec<ExpressionStatistics>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub terms: Vec<TermStatistics>,
     /// What was read; older builds did not say.
     #[serde(default)]
     pub storage: Option<Storage>,
@@ -74,6 +76,22 @@ pub struct ExpressionStatistics {
     pub index: u32,
     pub place: usize,
     pub values: ColumnStatistics,
+}
+
+/// Of the terms in a column of an inverted index. Fractions are of all rows of the table, also for a partial index.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct TermStatistics {
+    /// The index's OID, the position among its columns, and the type of that column.
+    pub index: u32,
+    pub place: u8,
+    pub ty: TypeRef,
+    /// The most common terms, ascending, with their fractions.
+    pub common: Vec<(Vec<u8>, f64)>,
+    /// The average fraction of another term.
+    pub other: f64,
+    /// Equi-depth histogram bounds of the other terms, and the entries between two of them as a fraction of the rows.
+    pub bounds: Vec<Vec<u8>>,
+    pub step: f64,
 }
 
 /// Of the columns of one statistics object. Columns are named by their numbers, ascending.

@@ -2,6 +2,7 @@
 //!
 //! - `table_read`: how to reach the rows of one table: by key, by index, by range, all; `access`: what it chose.
 //!   `terms`: what an inverted index finds; `path_scan`: what a path index does. `sample`: what TABLESAMPLE does.
+//!   `distance_scan`: shapes in the order of their distance.
 //!   `catalog_read`: the same for system catalogs. `prune`: which partitions are read.
 //!   `operand`: the values that keys are compared with. `custom`: expressions for the values of one execution.
 //! - `select`: SELECT of one table in the row executor. `query`: any other query, and the choice of its executor; `choose` decides
@@ -34,6 +35,7 @@ pub mod cost;
 mod cost_class;
 mod cursor;
 mod custom;
+mod distance_scan;
 pub mod explain;
 mod follower_safe;
 mod footprint;
@@ -79,6 +81,7 @@ pub use cost::{AccessPath, ReaderKind};
 pub use cost_class::CostClass;
 pub use cursor::prepare_cursor;
 pub use custom::with_values;
+pub use distance_scan::DistanceScan;
 pub use explain::scan::{Shown, scan};
 pub use follower_safe::{FollowerSafe, is_follower_safe_expr};
 pub use footprint::Footprint;
@@ -237,6 +240,7 @@ impl Plan {
             }
             // Some values have no terms.
             Access::Terms(_)
+            | Access::Distance(_)
             | Access::Paths(_)
             | Access::Skip { .. }
             | Access::Sample(_)

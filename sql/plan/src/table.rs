@@ -52,8 +52,11 @@ pub use columnar::{Columnar, ColumnarFormat};
 pub use covering::can_store_included;
 pub use exclusion::Exclusion;
 pub use index::{Entries, Entry, IndexCodec, IndexPart, IndexSource};
-pub use inverted::{BoxSearch, Inverted, Operator, RangeSearch, Search, Side, is_searchable};
-pub(crate) use inverted::{Class, InvertedColumn};
+pub use inverted::{
+    BoxSearch, DistanceSearch, Inverted, InvertedColumn, NearestCell, Operator, RangeSearch, Search, Side,
+    is_searchable,
+};
+pub(crate) use inverted::{Class, DistanceFunction};
 pub(crate) use nested::push_item;
 pub use nested::push_value;
 pub use out_of_line::{LargeValue, UNFETCHED, is_out_of_line};

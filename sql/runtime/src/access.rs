@@ -4,7 +4,8 @@
 //!   constraints that wait for that. `sink`: where its rows go; `cursor`: a few at a time. `route`: on which node it runs.
 //!   `counters`: how many rows it has changed. `instrument`: what it notes for EXPLAIN ANALYZE.
 //! - `read`: rows of one table, block by block. `search`: many lookups in key order. `catalog`: rows of system catalogs.
-//!   `candidates`: the rows that an inverted index names, from the `postings` of its terms. `multikey`: those of a path index.
+//!   `candidates`: the rows that an inverted index names, from the `postings` of its terms and from `term_spans`.
+//!   `by_distance`: its rows nearest first. `multikey`: those of a path index.
 //!   `orphan`: index entries that have outlived their rows. `out_of_line`: large values, which lie beside their rows.
 //! - `lock`: locks of rows and tables, and the newest version of a row that changed while it was waited for.
 //!   `child_tables`: those of the partitions that a query reads. `newest`: catalog entries that have come meanwhile.
@@ -15,6 +16,7 @@
 //! - `slot_views`: the views of replication slots.
 //! - `freshness`: snapshots that see the commits of other nodes. `sequence_batches`: many `nextval` on a gateway.
 
+mod by_distance;
 mod candidates;
 mod catalog;
 pub mod child_tables;
@@ -43,6 +45,7 @@ mod sequence_batches;
 mod sink;
 mod slot_views;
 pub mod subscription;
+mod term_spans;
 mod transaction;
 pub mod variables;
 

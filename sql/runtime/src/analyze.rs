@@ -1,5 +1,6 @@
 //! ANALYZE: a random `sample` of a table's rows, then from it the statistics of each `column`, of each indexed `expression` and of each `group` of columns
 //! that CREATE STATISTICS names. A table with others below it gets those of all their rows, from the same pass.
+//! Inverted indexes get the statistics of their `terms`.
 //!
 //! Of a large table only some key ranges are read (`key_ranges`). For auto-analyze (`automatic`) and VACUUM ANALYZE,
 //! a table is large much sooner.
@@ -10,6 +11,7 @@ mod expression;
 mod group;
 mod key_ranges;
 mod sample;
+mod terms;
 
 use crate::cancel::CancelToken;
 use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor, storage_of};
@@ -91,6 +93,7 @@ impl Pass<'_> {
             let (mut statistics, rows) = (statistics_of(&codec, &mut sample, with_children), sample.rows);
             statistics.expressions =
                 expression::expression_statistics(&codec, &catalog, sample.sampled(), rows);
+            statistics.terms = terms::term_statistics(&codec, &catalog, sample.sampled());
             Ok((sample, statistics))
         })
         .await?;

@@ -1,7 +1,7 @@
 //! Access paths to the rows of one table, with the values that name them.
 
 use super::operand::{Bound, End};
-use super::{BlockSample, PathScan, TermSearch};
+use super::{BlockSample, DistanceScan, PathScan, TermSearch};
 use crate::expr::{Compiled, EvalContext};
 use crate::ir::{Expr, FromIndex, SortKey};
 use crate::table::{TableCodec, Through};
@@ -67,6 +67,8 @@ pub enum Access {
     Skip { index: Option<usize>, range: RangeBound },
     /// The candidates of an inverted index: the filter is evaluated on each.
     Terms(TermSearch),
+    /// The rows of an inverted index in the order of a distance: the filter is evaluated on each.
+    Distance(Arc<DistanceScan>),
     /// The candidates of a path index, each once: the filter is evaluated on each.
     Paths(Box<PathScan>),
     /// The rows of several access paths, each once and in key order: the filter is evaluated on each.
@@ -217,6 +219,7 @@ impl Access {
             Access::Index { index, .. } => Some(*index),
             Access::List(KeyList { index, .. }) | Access::Skip { index, .. } => *index,
             Access::Terms(search) => Some(search.index),
+            Access::Distance(scan) => Some(scan.index),
             Access::Paths(scan) => Some(scan.index),
             _ => None,
         }

@@ -22,6 +22,8 @@ pub const ENTRY: f64 = 2.0;
 pub const SEEK: f64 = 50.0;
 /// A call of a user-defined function.
 pub const CALL: f64 = 20.0;
+/// An operator that an inverted index serves, on one row.
+pub(super) const RECHECK: f64 = 2.0;
 /// A row that the row executor joins, groups or sorts, and the same in the batch executor.
 pub const ROW: f64 = 3.0;
 pub(super) const BATCH_ROW: f64 = 0.3;
@@ -149,6 +151,13 @@ impl Contents<'_> {
         if min <= 0.0 {
             return None;
         }
+        // Each access path evaluates the operators of an inverted index on all rows that it reads.
+        let recheck_cost = |access: &Access| match access.term_search() {
+            Some(Access::Terms(search)) if named.is_known => search.recheck_cost(),
+            _ => 0.0,
+        };
+        let recheck = rivals.clone().map(recheck_cost).fold(recheck_cost(planned), f64::max);
+        min += named.rows * recheck;
         let is_wide = named.is_known || (reader == ReaderKind::Batch && named.rows > MAX_ASSUMED);
         // An index is read by one thread, a scan of columns by all: the batch executor needs no safety margin for an alternative.
         let margin = if reader == ReaderKind::Batch { 1.0 } else { 2.0 };
@@ -163,8 +172,9 @@ impl Contents<'_> {
             }
             let is_whole = rival.is_whole() && rival.index().is_none();
             let cost = margin * cost + if is_whole && reader != ReaderKind::Batch { GROWN } else { 0.0 };
-            if cost < min && (is_wide || (named.is_known && !is_whole && cost <= WORTH)) {
-                (min, path) = (cost, Some(at));
+            let total = cost + named.rows * recheck;
+            if total < min && (is_wide || (named.is_known && !is_whole && cost <= WORTH)) {
+                (min, path) = (total, Some(at));
             }
         }
         path

@@ -1,17 +1,19 @@
 //! Cardinality estimates for a table in FROM: from its statistics or, without them, from its bytes.
 //!
 //! `passing`: the rows for which predicates are true. `named`: those that an access reads. `elements`: both for arrays.
+//! `terms`: both for inverted indexes.
 
 mod elements;
 mod named;
 mod passing;
+mod terms;
 
 pub(crate) use named::Named;
 
 use crate::Result;
 use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor};
 use crate::expr::{Compiled, EvalContext};
-use crate::ir::Expr;
+use crate::ir::{Expr, ExprKind, FromIndex};
 use crate::plan::{Access, TableRead};
 use crate::statistics::{ColumnStatistics, Equality, StatisticsStore, TARGET, TableStatistics};
 use crate::table::{IndexCodec, IndexSource, TableCodec};
@@ -96,12 +98,25 @@ fn unique_keys(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Vec<Vec<i1
 const EQUAL: f64 = 0.005;
 const UNEQUAL: f64 = 0.333;
 const OTHER: f64 = 0.25;
+/// The default selectivity of a value without statistics: low enough that an index on it is used.
+const INDEXED: f64 = 0.001;
 /// Items of an array that is not known yet.
 const UNKNOWN_LIST: f64 = 10.0;
 /// Distinct values of a column that nothing is known of.
 pub(super) const DISTINCT: f64 = 200.0;
 /// A table that was truncated or rewritten since its statistics has no more than so many times the rows that its bytes suggest.
 const DENSEST: f64 = 10.0;
+
+/// The item of FROM that an expression over one table reads.
+fn range_of(expr: &Expr) -> Option<FromIndex> {
+    let mut range = None;
+    expr.walk(&mut |e| {
+        if let ExprKind::Column(column) = &e.kind {
+            range = Some(column.range);
+        }
+    });
+    range
+}
 
 /// The rows of a whole table, one at least.
 pub fn rows_of(store: &StatisticsStore, view: &ReadView, codec: &TableCodec) -> Result<f64> {

@@ -12,12 +12,12 @@ mod list;
 mod range;
 mod sorted;
 
-use super::TermSearch;
 use super::access::{Access, RangeBound, Request, TableRead};
 use super::cost::ReaderKind;
 use super::custom::{has_open_document_filter, has_optional_predicate, has_parameter};
 use super::predicate::{conjunction, guards_first};
 use super::size::Contents;
+use super::{DistanceScan, TermSearch};
 use crate::bind::{conjuncts_of, is_implied, same_over};
 use crate::catalog::IndexState;
 use crate::expr::{Compiled, compile};
@@ -229,6 +229,9 @@ pub fn reach_as(read: &TableRead, range: FromIndex, conjuncts: &[Expr]) -> Resul
         reached.read.find_by_tids(tids.clone());
         return Ok(Reached { rest: conjuncts.to_vec(), ..reached });
     }
+    if matches!(read.access, Access::Distance(_)) {
+        return Ok(Reached { rest: conjuncts.to_vec(), ..reach(&read.codec, range, &[], Indexes::Primary)? });
+    }
     let kind = |access: &Access| (discriminant(access), access.index());
     reach_by(&read.codec, range, conjuncts, |_, others| {
         others.iter().position(|other| kind(&other.access) == kind(&read.access))
@@ -370,9 +373,14 @@ impl Chooser<'_> {
                 continue;
             }
             if index.inverted.is_some() {
-                if let Some((search, consumed)) = TermSearch::of(self.codec, i, self.range, self.conjuncts)? {
+                if let Some((search, consumed)) = self.term_search(i)? {
                     let score = 4 * consumed.len() as u32 - 1;
                     all.push(Choice { score, access: Access::Terms(search), consumed });
+                }
+                if let Some(key) = self.order_by.first()
+                    && let Some(scan) = DistanceScan::of(self.codec, i, self.range, self.conjuncts, key)?
+                {
+                    all.push(Choice { score: 0, access: Access::Distance(scan), consumed: vec![] });
                 }
                 continue;
             }
@@ -390,6 +398,14 @@ impl Chooser<'_> {
             self.add_skip_scans(&mut all, &comparisons)?;
         }
         Ok(all)
+    }
+
+    fn term_search(&self, index: usize) -> Result<Option<(TermSearch, Vec<usize>)>> {
+        let mut found = TermSearch::of(self.codec, index, self.range, self.conjuncts)?;
+        if let Some((search, _)) = &mut found {
+            search.is_sorted = !self.order_by.is_empty();
+        }
+        Ok(found)
     }
 
     /// For keys whose first column has no predicate, but whose second has. Only estimates can make one the chosen path.

@@ -1,5 +1,6 @@
 //! The predicates of a filter that an inverted index can find candidates for. It guarantees none of them.
 
+use super::cost::{CALL, RECHECK};
 use super::table_read::{comparable, depends_on_rows, slot_of};
 use crate::Result;
 use crate::bind::same_over;
@@ -7,29 +8,43 @@ use crate::expr::{Compiled, EvalContext, compile};
 use crate::functions::trigram;
 use crate::ir::{CastKind, Expr, ExprKind, FromIndex};
 use crate::registry::Registry;
-use crate::table::{Class, IndexSource, Inverted, InvertedColumn, Operator, Search, Side, TableCodec};
+use crate::table::{Class, IndexSource, InvertedColumn, Operator, Search, Side, TableCodec};
+use crate::types::Datum;
 
-/// Rows that may pass some predicates, by the terms that they have in an inverted index. They come in key order.
+/// Rows that may pass some predicates, by the terms that they have in an inverted index.
 #[derive(Debug)]
 pub struct TermSearch {
     /// Position among the table's indexes.
     pub index: usize,
+    /// The rows have to come in key order.
+    pub is_sorted: bool,
     predicate: Predicate,
 }
 
 #[derive(Debug)]
 enum Predicate {
-    /// The operand sees no row.
-    Operator {
-        column: u8,
-        /// Of the indexed column in the table, unless it is an expression.
-        position: Option<usize>,
-        class: Class,
-        operator: Operator,
-        operand: Box<Compiled>,
-    },
+    Operator(Box<TermTest>),
     All(Vec<Predicate>),
     Any(Vec<Predicate>),
+}
+
+/// An operator on a column of the index.
+#[derive(Debug)]
+pub(super) struct TermTest {
+    pub(super) column: u8,
+    /// Of the indexed column in the table, unless it is an expression.
+    pub(super) position: Option<usize>,
+    class: Class,
+    pub(super) operator: Operator,
+    /// It sees no row.
+    pub(super) operand: Compiled,
+}
+
+impl TermTest {
+    pub(super) fn search(&self, operand: &Datum, eval: &EvalContext<'_>) -> Result<Search> {
+        self.class
+            .search(self.column, self.operator, operand, &|setting| trigram::threshold(&eval.call, setting))
+    }
 }
 
 impl TermSearch {
@@ -42,15 +57,12 @@ impl TermSearch {
         conjuncts: &[&Expr],
     ) -> Result<Option<(TermSearch, Vec<usize>)>> {
         let Some(inverted) = &codec.indexes[index].inverted else { return Ok(None) };
-        let matcher = Matcher { inverted, range, width: codec.width() };
-        let (mut all, mut used) = (vec![], vec![]);
-        for (at, conjunct) in conjuncts.iter().enumerate() {
-            if let Some(predicate) = matcher.predicate(conjunct)? {
-                all.push(predicate);
-                used.push(at);
-            }
-        }
-        Ok((!all.is_empty()).then_some((TermSearch { index, predicate: Predicate::All(all) }, used)))
+        Matcher { columns: &inverted.columns, range, width: codec.width() }.search(index, conjuncts)
+    }
+
+    /// What evaluating its predicates on a row costs, beyond a comparison.
+    pub(super) fn recheck_cost(&self) -> f64 {
+        self.predicate.cost()
     }
 
     /// The terms to look for, with the values of one execution.
@@ -64,15 +76,23 @@ impl TermSearch {
     }
 }
 
-/// Of an operator on the column at a position.
-type Selectivity<'s> = &'s dyn Fn(usize, Operator, &Compiled) -> Option<f64>;
+type Selectivity<'s> = &'s dyn Fn(&TermTest) -> Option<f64>;
 
 impl Predicate {
+    fn cost(&self) -> f64 {
+        match self {
+            Predicate::Operator(test) => match (test.position, test.operator, test.class) {
+                (None, ..) | (_, Operator::Alike(_), _) => CALL,
+                (.., Class::Whole(_) | Class::Elements(_)) => 0.0,
+                _ => RECHECK,
+            },
+            Predicate::All(parts) | Predicate::Any(parts) => parts.iter().map(Predicate::cost).sum(),
+        }
+    }
+
     fn share(&self, of_test: Selectivity<'_>) -> Option<f64> {
         match self {
-            Predicate::Operator { position, operator, operand, .. } => {
-                of_test((*position)?, *operator, operand)
-            }
+            Predicate::Operator(test) => of_test(test),
             Predicate::All(parts) => parts.iter().map(|part| part.share(of_test)).product(),
             Predicate::Any(parts) => {
                 parts.iter().map(|part| part.share(of_test)).sum::<Option<f64>>().map(|sum| sum.min(1.0))
@@ -84,11 +104,10 @@ impl Predicate {
         let each =
             |parts: &[Predicate]| parts.iter().map(|part| part.terms(eval)).collect::<Result<Vec<_>>>();
         match self {
-            Predicate::Operator { column, class, operator, operand, .. } => {
-                let threshold = |setting: &str| trigram::threshold(&eval.call, setting);
+            Predicate::Operator(test) => {
                 // The filter decides whether its error is raised.
-                let Ok(operand) = operand.eval(eval, &[]) else { return Ok(Search::Everything) };
-                class.search(*column, *operator, &operand, &threshold)
+                let Ok(operand) = test.operand.eval(eval, &[]) else { return Ok(Search::Everything) };
+                test.search(&operand, eval)
             }
             Predicate::All(parts) => each(parts).map(Search::all),
             Predicate::Any(parts) => each(parts).map(Search::any),
@@ -96,13 +115,30 @@ impl Predicate {
     }
 }
 
-struct Matcher<'a> {
-    inverted: &'a Inverted,
-    range: FromIndex,
-    width: usize,
+/// Matches expressions over `range` with some columns of an index.
+pub(super) struct Matcher<'a> {
+    pub(super) columns: &'a [InvertedColumn],
+    pub(super) range: FromIndex,
+    pub(super) width: usize,
 }
 
 impl Matcher<'_> {
+    pub(super) fn search(
+        &self,
+        index: usize,
+        conjuncts: &[&Expr],
+    ) -> Result<Option<(TermSearch, Vec<usize>)>> {
+        let (mut all, mut used) = (vec![], vec![]);
+        for (at, conjunct) in conjuncts.iter().enumerate() {
+            if let Some(predicate) = self.predicate(conjunct)? {
+                all.push(predicate);
+                used.push(at);
+            }
+        }
+        Ok((!all.is_empty())
+            .then_some((TermSearch { index, is_sorted: true, predicate: Predicate::All(all) }, used)))
+    }
+
     /// What holds wherever an expression is true.
     fn predicate(&self, expr: &Expr) -> Result<Option<Predicate>> {
         let each = |parts: &[Expr]| parts.iter().map(|part| self.predicate(part)).collect::<Result<Vec<_>>>();
@@ -126,7 +162,7 @@ impl Matcher<'_> {
         let registry = Registry::get();
         let Some(function) = registry.proc(*function) else { return Ok(None) };
         let is_equality = registry.operator(*operator).is_some_and(|row| row.name == "=");
-        for column in self.inverted.columns.iter().filter(|column| self.is(indexed, column)) {
+        for column in self.columns.iter().filter(|column| self.is(indexed, column)) {
             let operator = match column.class {
                 Class::Whole(ty) => {
                     (is_equality && comparable(ty, operand.ty.oid)).then_some(Operator::Equals)
@@ -144,14 +180,20 @@ impl Matcher<'_> {
             {
                 continue;
             }
-            let operand = Box::new(compile(operand, &|_| None)?);
-            return Ok(Some(Predicate::Operator { column, position, class, operator, operand }));
+            let operand = compile(operand, &|_| None)?;
+            return Ok(Some(Predicate::Operator(Box::new(TermTest {
+                column,
+                position,
+                class,
+                operator,
+                operand,
+            }))));
         }
         Ok(None)
     }
 
     /// Whether an expression of the query is what a column of the index holds, also behind a relabelling cast.
-    fn is(&self, expr: &Expr, column: &InvertedColumn) -> bool {
+    pub(super) fn is(&self, expr: &Expr, column: &InvertedColumn) -> bool {
         match (&expr.kind, &column.source) {
             (_, IndexSource::Expression(stored)) if same_over(expr, &stored.bound, self.range) => true,
             (ExprKind::Column(named), IndexSource::Column(at)) => {

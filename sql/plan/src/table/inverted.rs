@@ -8,13 +8,14 @@
 //!
 //! `class`: which terms a value has, and which of them an operator requests; `json`, `words`, `range`, `bounding_box`,
 //! `label_path`: the same for documents, texts, ranges, shapes and `ltree`. `json_path`: those that a jsonpath requests.
-//! `term`: their bytes. `search`: predicates over terms.
+//! `term`: their bytes. `search`: predicates over terms. `distance`: how near a bounding box can be.
 //!
 //! Entries on disk depend on all of this. Other terms, or terms for a type that has none, need a new flag in `IndexDescriptor`:
 //! an index that was built without them must not be searched for them.
 
 mod bounding_box;
 mod class;
+mod distance;
 mod json;
 mod json_path;
 mod label_path;
@@ -26,19 +27,22 @@ mod words;
 pub use bounding_box::BoxSearch;
 pub(crate) use class::Class;
 pub use class::{Operator, Side};
+pub(crate) use distance::DistanceFunction;
+pub use distance::{DistanceSearch, NearestCell};
 pub use range::RangeSearch;
 pub use search::Search;
 
+use super::TableCodec;
 use super::index::{Entries, Entry, IndexExpr, IndexSource, source_of};
-use crate::Result;
 use crate::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, TableDescriptor};
 use crate::expr::EvalContext;
 use crate::ir::ExprKind;
 use crate::types::{Datum, TypeRef};
+use crate::{Result, SqlError};
 use std::borrow::Cow;
 use std::sync::Arc;
 use storage::key::{ColumnOrder, KeyKind, KeyReader, KeyWriter};
-use term::Terms;
+use term::{Term, Terms};
 
 /// Entries that one row has in one index at most, and the bytes that its key takes in all of them.
 const MAX_TERMS: usize = 16_384;
@@ -66,7 +70,37 @@ pub struct InvertedColumn {
     pub class: Class,
 }
 
+impl InvertedColumn {
+    /// The terms of a row, ascending. `None`: they are more than `max`.
+    pub fn terms(&self, values: &[Datum], max: usize, eval: &EvalContext<'_>) -> Result<Option<Vec<Term>>> {
+        let mut terms = Terms::at_most(max);
+        match &self.source {
+            IndexSource::Column(at) => self.class.add_terms(&values[*at], &mut terms)?,
+            IndexSource::Expression(expr) => {
+                self.class.add_terms(&expr.compiled.eval(eval, values)?, &mut terms)?
+            }
+        }
+        Ok(terms.finish())
+    }
+}
+
 impl Inverted {
+    /// By its position among a table's indexes.
+    pub fn of(codec: &TableCodec, index: usize) -> Result<&Inverted> {
+        codec.indexes[index]
+            .inverted
+            .as_ref()
+            .ok_or_else(|| SqlError::internal("terms of an index that has none"))
+    }
+
+    /// Whether a row has one term at most in each column.
+    pub fn has_single_terms(&self) -> bool {
+        let is_single = |class| {
+            matches!(class, Class::Whole(_) | Class::Ranges | Class::BoundingBox(_) | Class::LabelPath)
+        };
+        self.columns.iter().all(|column| is_single(column.class))
+    }
+
     pub(super) fn new(
         index: &IndexDescriptor,
         table: &TableDescriptor,
@@ -91,6 +125,8 @@ impl Inverted {
             columns.push(InvertedColumn { place, source, ty, class });
         }
         predicate.into_iter().for_each(|predicate| add_reads(predicate, &mut reads));
+        reads.sort_unstable();
+        reads.dedup();
         Ok(Inverted { columns, reads, prefix })
     }
 
@@ -108,14 +144,7 @@ impl Inverted {
         let max = MAX_TERMS.min(MAX_BYTES / row_suffix.len().max(1));
         let mut entries = Entries::new();
         for column in &self.columns {
-            let mut terms = Terms::at_most(max - entries.len());
-            match &column.source {
-                IndexSource::Column(at) => column.class.add_terms(&values[*at], &mut terms)?,
-                IndexSource::Expression(expr) => {
-                    column.class.add_terms(&expr.compiled.eval(eval, values)?, &mut terms)?;
-                }
-            }
-            let Some(terms) = terms.finish() else {
+            let Some(terms) = column.terms(values, max - entries.len(), eval)? else {
                 return Ok(std::iter::once(entry(self.rows_of_all_terms())).collect());
             };
             entries.extend(terms.iter().map(|term| entry(self.rows_of(column.place, term))));

@@ -1,5 +1,7 @@
 //! The rows that an inverted index names for a search, in key order.
 //!
+//! If any order will do, one search of spans is read in growing chunks, each in key order. A LIMIT then ends it early.
+//!
 //! Each term's posting list is positioned at or after one row. A predicate that needs n of its parts cannot hold before the
 //! n-th smallest of their positions, so all lists seek there next; a position that no longer moves is a candidate. This rule
 //! covers intersections, unions and similarity thresholds.
@@ -10,24 +12,20 @@
 use super::AscendingSearch;
 use super::postings::Postings;
 use super::read::{lookup, missing_row};
-use crate::table::{BoxSearch, Inverted, RangeSearch, Search, TableCodec};
-use crate::{Result, SqlError, txn_error};
+use super::term_spans::{CommonTerms, TermSpans};
+use crate::Result;
+use crate::plan::TermSearch;
+use crate::table::{Inverted, Search, TableCodec};
 use smallvec::SmallVec;
-use std::collections::VecDeque;
-use storage::engine::{Direction, Span};
-use storage::key::{prefix_end, prefix_span};
 use txn::{Key, KvBlock, ReadView};
 
 /// Terms that a search follows side by side. Those beyond are taken to be in every row.
 const MAX_TERMS: usize = 1024;
 /// Bytes of the blocks of all terms together, and as many for the rows of rare terms that prefixes and ranges represent.
 const MAX_BYTES: usize = 4 << 20;
-/// What a listed row takes beside its bytes.
-const LISTED_BYTES: usize = 24;
-/// Entries that make a term one to be followed by itself, among those in a span.
-const COMMON: usize = 128;
-/// Entries of the first block of a scan that may run past its span.
-const FIRST_BLOCK: usize = 8;
+/// Bytes of the rows of the first chunk. Each further one has `GROWTH` times as many.
+const FIRST_CHUNK_BYTES: usize = 8 << 10;
+const GROWTH: usize = 8;
 /// Candidates that are looked up singly. Further ones may lie so close that a scan beside them is faster.
 const SINGLES: usize = 1024;
 /// The number of term seeks after which the task yields and checks for cancellation.
@@ -44,6 +42,8 @@ pub(super) struct Candidates {
     seeks: usize,
     found: usize,
     beside: Option<AscendingSearch>,
+    /// The spans that follow the current chunk, and the bytes of the next one.
+    later: Option<(TermSpans, usize)>,
 }
 
 enum Formula {
@@ -72,19 +72,36 @@ impl Candidates {
     pub(super) async fn open(
         view: &ReadView,
         codec: &TableCodec,
-        index: usize,
+        planned: &TermSearch,
         search: Search,
     ) -> Result<Option<Candidates>> {
-        let inverted = codec.indexes[index].inverted.as_ref();
-        let inverted = inverted.ok_or_else(|| SqlError::internal("terms of an index that has none"))?;
+        let (index, inverted) = (planned.index, Inverted::of(codec, planned.index)?);
         // Between two blocks no scan holds the snapshot.
         let view = view.clone().pinned();
         let mut opening = Opening { view: &view, inverted, terms: vec![], room: MAX_BYTES };
-        let Some(wanted) = opening.formula(search).await? else { return Ok(None) };
+        // A row with several entries could come in several chunks.
+        let has_one_entry = inverted.has_single_terms() && !codec.indexes[index].may_have_orphans;
+        let (wanted, later) = if !planned.is_sorted && has_one_entry && search.is_of_spans() {
+            let spans = TermSpans::of(search, inverted, CommonTerms::Listed);
+            (Formula::AtMin(1, vec![]), Some((spans, FIRST_CHUNK_BYTES)))
+        } else {
+            let Some(wanted) = opening.formula(search).await? else { return Ok(None) };
+            (wanted, None)
+        };
         let mut terms = opening.terms;
         let formula = Formula::AtMin(1, vec![wanted, Formula::Term(terms.len())]);
         terms.push(Postings::of(inverted.rows_of_all_terms()));
-        Ok(Some(Candidates { view, index, terms, formula, place: vec![], seeks: 0, found: 0, beside: None }))
+        Ok(Some(Candidates {
+            view,
+            index,
+            terms,
+            formula,
+            place: vec![],
+            seeks: 0,
+            found: 0,
+            beside: None,
+            later,
+        }))
     }
 
     /// Adds the next rows to `out`, until it has so many rows or bytes; `false`: there are no more.
@@ -95,7 +112,7 @@ impl Candidates {
         out: &mut KvBlock,
     ) -> Result<bool> {
         while out.len() < rows && out.bytes() < bytes {
-            if !self.advance().await? {
+            if !self.advance(codec).await? {
                 return Ok(false);
             }
             let key = Key::from(codec.key_from_suffix(&self.place));
@@ -124,7 +141,7 @@ impl Candidates {
         keys: &mut Vec<Key>,
     ) -> Result<bool> {
         for _ in 0..rows {
-            if !self.advance().await? {
+            if !self.advance(codec).await? {
                 return Ok(false);
             }
             keys.push(Key::from(codec.key_from_suffix(&self.place)));
@@ -134,7 +151,21 @@ impl Candidates {
     }
 
     /// Moves `place` to the next candidate; `false`: there is none.
-    async fn advance(&mut self) -> Result<bool> {
+    async fn advance(&mut self, codec: &TableCodec) -> Result<bool> {
+        while !self.advance_in_chunk().await? {
+            let Some((spans, bytes)) = self.later.as_mut().filter(|later| !later.0.is_at_end()) else {
+                return Ok(false);
+            };
+            spans.read(&self.view, Inverted::of(codec, self.index)?, *bytes).await?;
+            *bytes = MAX_BYTES.min(*bytes * GROWTH);
+            self.terms = vec![Postings::listed(&std::mem::take(&mut spans.listed))];
+            (self.formula, self.found, self.beside) = (Formula::Term(0), 0, None);
+            self.place.clear();
+        }
+        Ok(true)
+    }
+
+    async fn advance_in_chunk(&mut self) -> Result<bool> {
         let max_bytes = MAX_BYTES / self.terms.len();
         loop {
             for term in &mut self.terms {
@@ -170,20 +201,13 @@ impl Opening<'_> {
         match search {
             Search::Everything => Ok(None),
             Search::Term(column, term) => Ok(self.follow(Postings::of(self.inverted.rows_of(column, &term)))),
-            Search::Prefix(column, start) => {
-                let span = prefix_span(&self.inverted.beginning_with(column, &start));
-                self.any_within(VecDeque::from([span]), Wanted::All).await
-            }
-            Search::Ranges(column, ranges) => {
-                let key = |term: &[u8]| self.inverted.rows_of(column, term);
-                let spans =
-                    ranges.spans().map(|(first, last)| Span { lo: key(&first), hi: prefix_end(&key(&last)) });
-                self.any_within(spans.collect(), Wanted::Ranges(&ranges)).await
-            }
-            Search::Boxes(column, boxes) => {
-                let [lo, last] = [&boxes.first, &boxes.last].map(|term| self.inverted.rows_of(column, term));
-                self.any_within([Span { lo, hi: prefix_end(&last) }].into(), Wanted::Boxes(column, &boxes))
-                    .await
+            Search::Prefix(..) | Search::Ranges(..) | Search::Boxes(..) => {
+                let before = self.terms.len();
+                if !self.follow_spans(search).await? {
+                    self.terms.truncate(before);
+                    return Ok(None);
+                }
+                Ok(Some(Formula::AtMin(1, (before..self.terms.len()).map(Formula::Term).collect())))
             }
             Search::AtMin(mut count, parts) => {
                 let (before, mut telling) = (self.terms.len(), vec![]);
@@ -209,125 +233,16 @@ impl Opening<'_> {
         })
     }
 
-    /// Any wanted term in some ascending spans of the index. Common ones are followed, the rows of all others
-    /// become one list.
-    async fn any_within(&mut self, spans: VecDeque<Span>, wanted: Wanted<'_>) -> Result<Option<Formula>> {
-        let before = self.terms.len();
-        let mut within = TermSpans { spans, wanted, listed: KvBlock::default(), entries: 0 };
-        while !within.spans.is_empty() {
-            if !self.scan(&mut within).await? {
-                self.terms.truncate(before);
-                return Ok(None);
+    /// Follows the common terms in a search's spans, and the rows of all others as one list; `false`: they are too many.
+    async fn follow_spans(&mut self, search: Search) -> Result<bool> {
+        let mut spans = TermSpans::of(search, self.inverted, CommonTerms::Returned);
+        while let Some(common) = spans.read(self.view, self.inverted, self.room).await? {
+            if self.follow(Postings::of(common)).is_none() {
+                return Ok(false);
             }
         }
-        if self.follow(Postings::listed(&within.listed)).is_none() {
-            self.terms.truncate(before);
-            return Ok(None);
-        }
-        Ok(Some(Formula::AtMin(1, (before..self.terms.len()).map(Formula::Term).collect())))
-    }
-
-    /// Reads from the first span on, until it has to seek; `false`: the terms or rows are too many.
-    ///
-    /// Most spans of a range search are empty, and an entry behind them proves that for all at once. A SERIALIZABLE transaction
-    /// scans each by itself, because it would conflict with the writers between them.
-    async fn scan(&mut self, within: &mut TermSpans<'_>) -> Result<bool> {
-        let last = if self.view.remembers_reads() { 0 } else { within.spans.len() - 1 };
-        let span = Span { lo: within.spans[0].lo.clone(), hi: within.spans[last].hi.clone() };
-        let mut scan = self.view.scan(span.clone(), Direction::Forward);
-        let may_skip = last > 0 || matches!(within.wanted, Wanted::Boxes(..));
-        let (mut block, mut size) = (KvBlock::default(), if may_skip { FIRST_BLOCK } else { COMMON });
-        while scan.next_block(size, MAX_BYTES, &mut block).await.map_err(txn_error)? {
-            within.count(block.len()).await;
-            let (term, end) = (self.inverted.split(block.key(0))?.0, block.key(block.len() - 1));
-            if block.len() == COMMON && end.starts_with(term) {
-                let is_wanted = within.wants(end, self.inverted)?;
-                within.skip_to(&prefix_end(term));
-                return Ok(!is_wanted || self.follow(Postings::of(term.to_vec())).is_some());
-            }
-            for (key, _) in block.iter() {
-                if within.wants(key, self.inverted)? {
-                    let row = self.inverted.split(key)?.1;
-                    let Some(room) = self.room.checked_sub(row.len() + LISTED_BYTES) else {
-                        return Ok(false);
-                    };
-                    self.room = room;
-                    within.listed.push(row, &[]);
-                }
-            }
-            within.skip_unwanted(end, self.inverted)?;
-            if within.spans.front().is_none_or(|next| *end < next.lo[..]) {
-                return Ok(true);
-            }
-            size = COMMON.min(4 * size);
-        }
-        within.skip_to(&span.hi);
-        Ok(true)
-    }
-}
-
-/// Which of the terms in some spans a search is for.
-#[derive(Clone, Copy)]
-enum Wanted<'a> {
-    All,
-    Ranges(&'a RangeSearch),
-    /// With their column of the index.
-    Boxes(u8, &'a BoxSearch),
-}
-
-/// The state of `Opening::any_within`.
-struct TermSpans<'a> {
-    /// Those that are left to read.
-    spans: VecDeque<Span>,
-    wanted: Wanted<'a>,
-    listed: KvBlock,
-    /// Read since the task has yielded.
-    entries: usize,
-}
-
-impl TermSpans<'_> {
-    /// Whether an entry has one of the terms. Keys never go back.
-    fn wants(&mut self, key: &[u8], inverted: &Inverted) -> Result<bool> {
-        self.drop_before(key);
-        if self.spans.front().is_none_or(|span| *key < span.lo[..]) {
-            return Ok(false);
-        }
-        Ok(match self.wanted {
-            Wanted::All => true,
-            Wanted::Ranges(ranges) => ranges.accepts(&inverted.term(key)?),
-            Wanted::Boxes(_, boxes) => boxes.accepts(&inverted.term(key)?),
-        })
-    }
-
-    /// Skips from an entry to the next term that could be wanted.
-    fn skip_unwanted(&mut self, key: &[u8], inverted: &Inverted) -> Result<()> {
-        if let Wanted::Boxes(column, boxes) = self.wanted {
-            match boxes.next_from(&inverted.term(key)?) {
-                Some(term) => self.skip_to(&inverted.rows_of(column, &term)),
-                None => self.spans.clear(),
-            }
-        }
-        Ok(())
-    }
-
-    fn drop_before(&mut self, key: &[u8]) {
-        while self.spans.front().is_some_and(|span| span.hi[..] <= *key) {
-            self.spans.pop_front();
-        }
-    }
-
-    fn skip_to(&mut self, key: &[u8]) {
-        self.drop_before(key);
-        if let Some(span) = self.spans.front_mut().filter(|span| span.lo[..] < *key) {
-            key.clone_into(&mut span.lo);
-        }
-    }
-
-    async fn count(&mut self, entries: usize) {
-        self.entries += entries;
-        if self.entries >= YIELD_EVERY {
-            self.entries = 0;
-            tokio::task::yield_now().await;
-        }
+        let Some(room) = self.room.checked_sub(spans.listed_bytes()) else { return Ok(false) };
+        self.room = room;
+        Ok(self.follow(Postings::listed(&spans.listed)).is_some())
     }
 }

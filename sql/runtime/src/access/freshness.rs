@@ -128,6 +128,7 @@ fn span_of_path(codec: &TableCodec, access: &Access, eval: &EvalContext<'_>) -> 
         },
         Access::Current(_)
         | Access::Terms(_)
+        | Access::Distance(_)
         | Access::Paths(_)
         | Access::Skip { .. }
         | Access::Sample(_)

@@ -11,6 +11,7 @@ pub(super) use skip::first_key;
 pub use span::{as_type, whole_key};
 pub(super) use span::{push_value, span_of};
 
+use super::by_distance::ByDistance;
 use super::candidates::Candidates;
 use super::multikey::{self, SeenRows};
 use super::orphan::Orphans;
@@ -31,8 +32,8 @@ use storage::row::has_pointers;
 use txn::{Key, KvBlock, Lookup, ReadView, Scan};
 
 /// Rows and bytes that one block of a scan holds at most.
-const BLOCK_ROWS: usize = 1024;
-const BLOCK_BYTES: usize = 256 << 10;
+pub(super) const BLOCK_ROWS: usize = 1024;
+pub(super) const BLOCK_BYTES: usize = 256 << 10;
 /// An index entry does not show the size of its row. So the first block fetches this many rows, and later ones about this many bytes.
 const FIRST_FETCH_ROWS: usize = 128;
 const FETCH_BYTES: usize = 2 << 20;
@@ -89,6 +90,7 @@ enum ReadSource {
         entries: KvBlock,
     },
     Terms(Box<Candidates>),
+    Distance(Box<ByDistance>),
     /// It has the rest of the table.
     Sample(BlockSample, Span),
 }
@@ -116,7 +118,7 @@ impl Cursor {
         }
         let (mut through, mut candidates) = (access.through(), None);
         if let Access::Terms(search) = access {
-            let opened = Box::pin(Candidates::open(&view, codec, search.index, search.terms(eval)?));
+            let opened = Box::pin(Candidates::open(&view, codec, search, search.terms(eval)?));
             candidates = opened.await?.map(Box::new);
             if candidates.is_none() {
                 through = Through::Table;
@@ -212,6 +214,10 @@ impl Cursor {
                 cursor.view = cursor.view.clone().pinned();
                 cursor.start(ReadSource::Sample(*sample, codec.span()));
             }
+            Access::Distance(scan) => match ByDistance::open(&cursor.view, codec, scan, eval)? {
+                Some(rows) => cursor.start(ReadSource::Distance(rows)),
+                None => cursor.start_spans(None, vec![codec.span()]),
+            },
             Access::Terms(_) => match candidates {
                 Some(candidates) => cursor.start(ReadSource::Terms(candidates)),
                 None => cursor.start_spans(None, vec![codec.span()]),
@@ -377,6 +383,9 @@ impl Cursor {
                 }
                 ReadSource::Sample(sample, rest) => {
                     Box::pin(fill_by_sample(&self.view, sample, rest, &mut self.block)).await?
+                }
+                ReadSource::Distance(nearest) => {
+                    Box::pin(nearest.fill(codec, (rows, BLOCK_BYTES), &mut self.block)).await?
                 }
                 ReadSource::Terms(candidates) => {
                     Box::pin(candidates.fill(codec, (rows, BLOCK_BYTES), &mut self.block)).await?

@@ -10,6 +10,10 @@ use crate::statistics::ExpressionStatistics;
 use crate::table::{IndexSource, TableCodec};
 use crate::{Oid, Result};
 
+pub(super) fn calls_user_function(expr: &Expr) -> bool {
+    rewrite::any(expr, &|e| matches!(e.kind, ExprKind::Call { function, .. } if function >= Oid::FIRST_USER))
+}
+
 /// Left out are partial indexes, whose expressions may fail for other rows, and user-defined functions, which need a role.
 pub(super) fn expression_statistics(
     codec: &TableCodec,
@@ -19,13 +23,11 @@ pub(super) fn expression_statistics(
 ) -> Vec<ExpressionStatistics> {
     let info = SessionInfo::neutral();
     let eval = EvalContext { call: CallContext::new(&info, catalog), params: &[] };
-    let is_users =
-        |e: &Expr| matches!(e.kind, ExprKind::Call { function, .. } if function >= Oid::FIRST_USER);
     let mut all = vec![];
     for index in codec.indexes.iter().filter(|index| index.predicate.is_none() && !sample.is_empty()) {
         for (place, part) in index.parts.iter().enumerate() {
             let IndexSource::Expression(expr) = &part.source else { continue };
-            if expr.bound.as_collation_key().is_some() || rewrite::any(&expr.bound, &is_users) {
+            if expr.bound.as_collation_key().is_some() || calls_user_function(&expr.bound) {
                 continue;
             }
             let computed = |row: &SampledRow| {

@@ -56,7 +56,11 @@ pub fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo)
         node = node.over(arm(&shown.read.access, shown.read, catalog));
         condition = "Recheck Cond";
     }
-    for (name, predicates) in [(condition, shown.bounds), ("Filter", shown.rest)] {
+    let order: &[Expr] = match &shown.read.access {
+        Access::Distance(scan) => std::slice::from_ref(&scan.key),
+        _ => &[],
+    };
+    for (name, predicates) in [(condition, shown.bounds), ("Order By", order), ("Filter", shown.rest)] {
         if let Some(all) = all_of(predicates) {
             node.details
                 .push((name.to_owned(), Detail::Text(predicate_text(catalog, session, table, &all, prefix))));

@@ -7,6 +7,7 @@ use super::planner::{Cost, Demand, Planner};
 use super::step::{Joined, Steps};
 use crate::Result;
 use crate::ir::{Query, SortKey};
+use crate::plan::Access;
 use crate::plan::cost::{ROW, SEEK, WORTH};
 use crate::plan::select::is_scalar;
 use std::rc::Rc;
@@ -166,6 +167,10 @@ impl Search<'_> {
 
     /// An incremental sort reads all rows that equal the last wanted one in the sorted keys.
     fn cost_of_ties(&self, key: &SortKey, path: &Rc<Path>) -> Result<f64> {
+        // Distances seldom tie.
+        if path.table.source.stored().is_some_and(|read| matches!(read.access, Access::Distance(_))) {
+            return Ok(0.0);
+        }
         let all = self.first_rows.map_or(0.0, |(_, rows)| path.table.cost.run + rows * SEEK);
         Ok(all / distinct(self.planner, self.join, key.value())?)
     }

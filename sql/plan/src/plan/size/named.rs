@@ -1,12 +1,13 @@
 //! Estimates the rows that an access path reads, for the values of one execution. A value costs a binary search: statements
 //! that take microseconds call this.
 
-use super::{Contents, EQUAL, UNEQUAL, UNKNOWN_LIST};
+use super::{Contents, EQUAL, INDEXED, UNEQUAL, UNKNOWN_LIST};
 use crate::bind::conjuncts_of;
 use crate::expr::compile;
 use crate::functions::args::bytes;
 use crate::functions::document::bounds::Interval;
 use crate::ir::ExprKind;
+use crate::plan::TermSearch;
 use crate::plan::access::{Access, Edge, Inclusive, KeyItems, KeyList, RangeBound};
 use crate::plan::operand::{Bound, End};
 use crate::plan::path_scan::{PathScan, are_points};
@@ -15,9 +16,6 @@ use crate::table::IndexSource;
 use crate::types::Datum;
 use smallvec::SmallVec;
 use std::ops;
-
-/// The default selectivity of a value without statistics: low enough that an index on it is used.
-const INDEXED: f64 = 0.001;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Named {
@@ -52,6 +50,11 @@ impl Contents<'_> {
         }
     }
 
+    fn candidates(&self, search: &TermSearch) -> Named {
+        let known = self.share_of_search(search);
+        Named { rows: (self.rows * known.unwrap_or(INDEXED)).max(1.0), is_known: known.is_some() }
+    }
+
     pub fn named(&self, access: &Access) -> Named {
         let skipped = usize::from(matches!(access, Access::Skip { .. }));
         let mut naming =
@@ -81,15 +84,11 @@ impl Contents<'_> {
                     .map(|arm| self.named(arm))
                     .fold(Named { rows: self.rows, is_known: true }, narrow);
             }
-            Access::Terms(search) => {
-                let known = search.share(&|column, operator, operand| {
-                    self.share_by_elements(column, operator, &self.value(operand)?)
-                });
-                return Named {
-                    rows: (self.rows * known.unwrap_or(INDEXED)).max(1.0),
-                    is_known: known.is_some(),
-                };
-            }
+            Access::Terms(search) => return self.candidates(search),
+            Access::Distance(scan) => match &scan.filter {
+                Some(search) => return self.candidates(search),
+                None => 1.0,
+            },
         };
         let rows = (self.rows * share.min(1.0) * naming.in_index()).max(1.0);
         Named { rows, is_known: naming.is_known }

@@ -1,6 +1,6 @@
 //! Selectivity estimates: the fraction of a table's rows for which predicates are true.
 
-use super::{Contents, EQUAL, OTHER, UNEQUAL};
+use super::{Contents, EQUAL, OTHER, UNEQUAL, range_of};
 use crate::Oid;
 use crate::bind::{conjuncts_of, same_over};
 use crate::expr::compile;
@@ -29,7 +29,8 @@ impl Contents<'_> {
     pub(crate) fn share_passing(&self, predicates: &[&Expr]) -> f64 {
         let (mut by_column, mut share) = (BTreeMap::<i16, Vec<&Expr>>::new(), 1.0);
         for predicate in predicates.iter().copied() {
-            if let Some(own) = self.share_by_index(predicate).or_else(|| self.share_of_arrays(predicate)) {
+            let own = self.share_by_index(predicate).or_else(|| self.share_of_arrays(predicate));
+            if let Some(own) = own.or_else(|| self.share_by_terms(predicate)) {
                 share *= own;
                 continue;
             }
@@ -57,13 +58,8 @@ impl Contents<'_> {
         self.statistics.as_ref().filter(|known| !known.expressions.is_empty())?;
         let ExprKind::Call { operator, args, .. } = &predicate.kind else { return None };
         let [operand, value] = &args[..] else { return None };
-        let mut range = None;
-        operand.walk(&mut |e| {
-            if let ExprKind::Column(column) = &e.kind {
-                range = Some(column.range);
-            }
-        });
-        let range = range.filter(|_| !depends_on_rows(value) && comparable(operand.ty.oid, value.ty.oid))?;
+        let range = range_of(operand)
+            .filter(|_| !depends_on_rows(value) && comparable(operand.ty.oid, value.ty.oid))?;
         let known = self.codec.indexes.iter().find_map(|index| {
             let holds = |part: &IndexPart| matches!(&part.source, IndexSource::Expression(own) if same_over(operand, &own.bound, range));
             self.expression(index, index.parts.iter().position(holds)?)

@@ -6,7 +6,6 @@ use super::{Choice, Chooser};
 use crate::Result;
 use crate::bind::conjuncts_of;
 use crate::ir::{Expr, ExprKind};
-use crate::plan::TermSearch;
 use crate::plan::access::Access;
 
 /// ORs of one filter that are tried.
@@ -44,7 +43,7 @@ impl Chooser<'_> {
         Ok(())
     }
 
-    /// Intersects the narrowest inverted index with the narrowest sorted one. Statistics seldom tell how common a term is, and an
+    /// Intersects the narrowest inverted index with the narrowest sorted one. Statistics may not tell how common a term is, and an
     /// intersection gives up its wider arm. So this is the planned path, unless an arm has the requested order.
     fn beside_terms(&self, all: &[Choice], comparisons: &[Comparison<'_>]) -> Result<Option<Choice>> {
         let narrowest = |test: &dyn Fn(&Choice) -> bool| {
@@ -72,7 +71,7 @@ impl Chooser<'_> {
             (_, Some(index)) => Some(Access::Index { index, range, is_covering: false }),
             (_, None) => Some(Access::Rows(range)),
         };
-        let second = TermSearch::of(self.codec, search.index, self.range, self.conjuncts)?;
+        let second = self.term_search(search.index)?;
         let has_order = [sorted, terms].iter().any(|arm| self.order(&arm.access).0 > 0);
         Ok(first.zip(second).map(|(first, (search, _))| Choice {
             score: if has_order { sorted.score.min(terms.score) } else { sorted.score + terms.score },

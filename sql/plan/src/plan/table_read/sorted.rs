@@ -21,6 +21,7 @@ impl Chooser<'_> {
         }
         let fixed = match access {
             Access::Key(_) | Access::Current(_) => return (self.order_by.len(), Direction::Forward),
+            Access::Distance(_) => return (1, Direction::Forward),
             Access::Skip { .. } | Access::Sample(_) => return (0, Direction::Forward),
             Access::Rows(range) | Access::Index { range, .. } => range.equal.len(),
             Access::List(KeyList { items: KeyItems::Array { before, .. }, .. }) => before.len(),

@@ -15,33 +15,85 @@ use crate::types::geometric::{Point, Shape};
 use crate::{Oid, Result, SqlError};
 
 const CUBE_DIMENSIONS: usize = 3;
+const MAX_AXES: usize = 2 * CUBE_DIMENSIONS;
+const SIGN: u32 = 1 << 31;
 /// Twice the tolerance of geometric comparisons.
-const TOLERANCE: f64 = 2e-6;
+pub(super) const TOLERANCE: f64 = 2e-6;
 /// Far above the relative rounding error of a distance.
-const ROUNDING: f64 = 1e-12;
+pub(super) const ROUNDING: f64 = 1e-12;
 const UNBOUNDED: Bounds = [f64::NEG_INFINITY, f64::INFINITY];
 
-type Bounds = [f64; 2];
+pub(super) type Bounds = [f64; 2];
+
+/// A rectangle on the curve's axes, with both corners included.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Cell {
+    pub(super) low: [u32; MAX_AXES],
+    pub(super) high: [u32; MAX_AXES],
+    axes: usize,
+}
+
+impl Cell {
+    pub(super) fn all(axes: usize) -> Cell {
+        Cell { low: [0; MAX_AXES], high: [u32::MAX; MAX_AXES], axes }
+    }
+
+    /// That of one term.
+    pub(super) fn of(term: &[u8]) -> Cell {
+        let (mut low, axes) = ([0_u32; MAX_AXES], (term.len() / 4).clamp(1, MAX_AXES));
+        // Each chunk has eight bits of every axis.
+        for chunk in term.chunks_exact(axes) {
+            let bits = chunk.iter().fold(0_u64, |bits, byte| (bits << 8) | u64::from(*byte));
+            for (shift, own) in low[..axes].iter_mut().rev().enumerate() {
+                *own = (0..8_usize)
+                    .rev()
+                    .fold(*own, |own, at| (own << 1) | ((bits >> (at * axes + shift)) & 1) as u32);
+            }
+        }
+        Cell { low, high: low, axes }
+    }
+
+    pub(super) fn unbounded(dimensions: usize) -> Cell {
+        let low = std::array::from_fn(|axis| coordinate(UNBOUNDED[axis % 2]));
+        Cell { low, high: low, axes: 2 * dimensions }
+    }
+
+    pub(super) fn overlaps(&self, other: &Cell) -> bool {
+        (0..self.axes).all(|axis| self.low[axis] <= other.high[axis] && other.low[axis] <= self.high[axis])
+    }
+
+    /// Splits the terms that share `depth` bits by the next one.
+    pub(super) fn halves(self, depth: usize) -> [Cell; 2] {
+        let (axis, mask) = (depth % self.axes, SIGN >> (depth / self.axes));
+        let (mut lower, mut upper) = (self, self);
+        lower.high[axis] &= !mask;
+        upper.low[axis] |= mask;
+        [lower, upper]
+    }
+
+    pub(super) fn first(&self) -> Term {
+        interleaved(&self.low[..self.axes])
+    }
+}
 
 /// The terms whose coordinate on each axis lies between those of two corners.
 #[derive(Debug)]
 pub struct BoxSearch {
     pub first: Term,
     pub last: Term,
-    /// The bits of each axis.
-    masks: Vec<Term>,
+    pub(super) cell: Cell,
 }
 
 impl BoxSearch {
     pub fn accepts(&self, term: &[u8]) -> bool {
-        self.masks.iter().all(|mask| {
-            masked(&self.first, mask).le(masked(term, mask))
-                && masked(term, mask).le(masked(&self.last, mask))
-        })
+        (&self.first[..]..=&self.last[..]).contains(&term) && self.cell.overlaps(&Cell::of(term))
     }
 
     /// The first term from this one on that it accepts.
     pub fn next_from(&self, term: &[u8]) -> Option<Term> {
+        if self.accepts(term) {
+            return Some(Term::from_slice(term));
+        }
         let (mut low, mut high, mut next) = (self.first.clone(), self.last.clone(), None);
         for at in 0..8 * term.len().min(low.len()) {
             match [term, &low[..], &high[..]].map(|bits| bits[at / 8] & bit(at) != 0) {
@@ -62,7 +114,7 @@ impl BoxSearch {
     fn across(&self, corner: &Term, at: usize) -> Term {
         let (mut moved, was_set) = (corner.clone(), corner[at / 8] & bit(at) != 0);
         moved[at / 8] ^= bit(at);
-        for lower in (at..8 * corner.len()).step_by(self.masks.len()).skip(1) {
+        for lower in (at..8 * corner.len()).step_by(self.cell.axes).skip(1) {
             let byte = &mut moved[lower / 8];
             *byte = if was_set { *byte | bit(lower) } else { *byte & !bit(lower) };
         }
@@ -70,16 +122,11 @@ impl BoxSearch {
     }
 }
 
-fn bit(at: usize) -> u8 {
+pub(super) fn bit(at: usize) -> u8 {
     0x80 >> (at % 8)
 }
 
-fn masked(term: &[u8], mask: &[u8]) -> impl Iterator<Item = u8> {
-    term.iter().zip(mask).map(|(byte, mask)| byte & mask)
-}
-
-fn interleaved(coordinates: impl Iterator<Item = u32>) -> Term {
-    let coordinates: Vec<u32> = coordinates.collect();
+fn interleaved(coordinates: &[u32]) -> Term {
     let mut term = Term::from_elem(0, 4 * coordinates.len());
     for (axis, coordinate) in coordinates.iter().enumerate() {
         for place in (0..32).filter(|place: &usize| (*coordinate >> (31 - place)) & 1 == 1) {
@@ -92,7 +139,13 @@ fn interleaved(coordinates: impl Iterator<Item = u32>) -> Term {
 
 fn coordinate(bound: f64) -> u32 {
     let bound = bound as f32;
-    if bound < 0.0 { !bound.to_bits() } else { bound.to_bits() | (1 << 31) }
+    if bound < 0.0 { !bound.to_bits() } else { bound.to_bits() | SIGN }
+}
+
+/// The inverse of `coordinate`. Those beyond the infinities count as infinite.
+pub(super) fn bound(position: u32) -> f64 {
+    let position = position.clamp(coordinate(f64::NEG_INFINITY), coordinate(f64::INFINITY));
+    f32::from_bits(if position < SIGN { !position } else { position ^ SIGN }).into()
 }
 
 /// What a function checks, by its internal name.
@@ -100,8 +153,8 @@ pub(super) fn operator(function: &str, side: Side) -> Option<Operator> {
     let [left, right] = match function {
         "point_eq" => [Oid::POINT; 2],
         "box_overlap" | "box_contain" | "box_contained" | "box_same" => [Oid::BOX; 2],
-        "circle_overlap" | "circle_contain" | "circle_contained" => [Oid::CIRCLE; 2],
-        "poly_overlap" | "poly_same" => [Oid::POLYGON; 2],
+        "circle_overlap" | "circle_contain" | "circle_contained" | "circle_same" => [Oid::CIRCLE; 2],
+        "poly_overlap" | "poly_contain" | "poly_contained" | "poly_same" => [Oid::POLYGON; 2],
         "cube_overlap" | "cube_contains" | "cube_contained" | "cube_eq" => [Oid::CUBE; 2],
         "box_contain_pt" => [Oid::BOX, Oid::POINT],
         "circle_contain_pt" => [Oid::CIRCLE, Oid::POINT],
@@ -115,20 +168,26 @@ pub(super) fn operator(function: &str, side: Side) -> Option<Operator> {
 }
 
 pub(super) fn term_of(ty: Oid, value: &Datum) -> Result<Term> {
-    Ok(interleaved(bounds(ty, value)?.into_iter().flatten().map(coordinate)))
+    Ok(interleaved(&bounds(ty, value)?.into_iter().flatten().map(coordinate).collect::<Vec<_>>()))
 }
 
-/// The terms of the values whose bounding boxes overlap the operand's.
-pub(super) fn search(column: u8, ty: Oid, operand: &Datum) -> Result<Search> {
+/// The terms of the values of type `indexed` whose bounding boxes overlap that of an operand of type `ty`.
+pub(super) fn search(column: u8, indexed: Oid, ty: Oid, operand: &Datum) -> Result<Search> {
     let bounds = bounds(ty, operand)?;
-    let first = interleaved(bounds.iter().flat_map(|[lower, _]| [0, coordinate(lower - TOLERANCE)]));
-    let last = interleaved(bounds.iter().flat_map(|[_, upper]| [coordinate(upper + TOLERANCE), u32::MAX]));
-    let axes = 2 * bounds.len();
-    let mask = |axis| interleaved((0..axes).map(|other| if other == axis { u32::MAX } else { 0 }));
-    Ok(Search::Boxes(column, BoxSearch { first, last, masks: (0..axes).map(mask).collect() }))
+    let mut cell = Cell::all(2 * bounds.len());
+    for (dimension, [from, to]) in bounds.into_iter().enumerate() {
+        let (lower, upper) = (2 * dimension, 2 * dimension + 1);
+        (cell.low[upper], cell.high[lower]) = (coordinate(from - TOLERANCE), coordinate(to + TOLERANCE));
+        // Both bounds of a finite point are equal, and no other point matches a finite operand.
+        if indexed == Oid::POINT {
+            (cell.low[lower], cell.high[upper]) = (cell.low[upper], cell.high[lower]);
+        }
+    }
+    let (first, last) = (cell.first(), interleaved(&cell.high[..cell.axes]));
+    Ok(Search::Boxes(column, Box::new(BoxSearch { first, last, cell })))
 }
 
-fn bounds(ty: Oid, value: &Datum) -> Result<Vec<Bounds>> {
+pub(super) fn bounds(ty: Oid, value: &Datum) -> Result<Vec<Bounds>> {
     let (mut bounds, dimensions): (Vec<Bounds>, _) = if ty == Oid::CUBE {
         (Cube::of(value)?.0.iter().map(|(a, b)| hull([*a, *b].into_iter())).collect(), CUBE_DIMENSIONS)
     } else {

@@ -198,7 +198,9 @@ impl Class {
         match (operator, self) {
             (_, Class::Ranges) => return range::search(column, operator, operand),
             (_, Class::LabelPath) => return Ok(label_path::search(column, operator, text(operand)?)),
-            (Operator::Intersects(ty), _) => return bounding_box::search(column, ty, operand),
+            (Operator::Intersects(ty), Class::BoundingBox(indexed)) => {
+                return bounding_box::search(column, indexed, ty, operand);
+            }
             (Operator::Matches, _) => {
                 let query = query::of(operand)?;
                 return Ok(query.map_or_else(Search::nothing, |query| words::matching(column, &query)));

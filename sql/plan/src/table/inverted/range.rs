@@ -68,9 +68,11 @@ impl RangeSearch {
         })
     }
 
-    /// Whether a term within `spans` is that of such a range.
+    /// Whether a term is that of such a range.
     pub fn accepts(&self, term: &[u8]) -> bool {
-        term.last_chunk().is_some_and(|upper| self.upper.contains(u64::from_be_bytes(*upper)))
+        let Some((rest, upper)) = term.split_last_chunk() else { return false };
+        self.upper.contains(u64::from_be_bytes(*upper))
+            && rest.last_chunk().is_some_and(|lower| self.lower.contains(u64::from_be_bytes(*lower)))
     }
 }
 
@@ -120,6 +122,8 @@ pub(super) fn search(column: u8, operator: Operator, operand: &Datum) -> Result<
         (Operator::Contains, None) => Search::Everything,
         (Operator::Contains, Some(all)) => ranges(Extent::up_to(all.lower), Extent::from(all.upper)),
         (Operator::IsWithin | Operator::Equals, None) => empty(),
+        // No network is empty.
+        (Operator::IsWithin, Some(all)) if matches!(operand, Datum::Bytes(_)) => ranges(all, all),
         (Operator::IsWithin, Some(all)) => Search::any([empty(), ranges(all, all)]),
         (Operator::Equals, Some(all)) => ranges(Extent::at(all.lower), Extent::at(all.upper)),
         _ => return Err(SqlError::internal("an operator of another class")),

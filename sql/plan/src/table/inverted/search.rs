@@ -17,7 +17,7 @@ pub enum Search {
     /// It has the term of such a range.
     Ranges(u8, RangeSearch),
     /// It has the term of such a bounding box.
-    Boxes(u8, BoxSearch),
+    Boxes(u8, Box<BoxSearch>),
     /// So many of these hold, one at least. None of them is `Everything`.
     AtMin(usize, Vec<Search>),
 }
@@ -41,6 +41,23 @@ impl Search {
 
     pub fn any(parts: impl IntoIterator<Item = Search>) -> Search {
         Search::at_least(1, parts.into_iter().collect())
+    }
+
+    /// Whether it is for any of the terms that it accepts in some spans of one column.
+    pub fn is_of_spans(&self) -> bool {
+        matches!(self, Search::Prefix(..) | Search::Ranges(..) | Search::Boxes(..))
+    }
+
+    /// Whether it holds for a row that has only this term, if all its parts are of the term's column.
+    pub fn accepts(&self, term: &[u8]) -> bool {
+        match self {
+            Search::Everything => true,
+            Search::Term(_, own) => own[..] == *term,
+            Search::Prefix(_, start) => term.starts_with(start),
+            Search::Ranges(_, ranges) => ranges.accepts(term),
+            Search::Boxes(_, boxes) => boxes.accepts(term),
+            Search::AtMin(count, parts) => parts.iter().filter(|part| part.accepts(term)).count() >= *count,
+        }
     }
 
     pub(super) fn nothing() -> Search {
