@@ -99,7 +99,7 @@ OLDER      ?=
 # Parts of `make test` that run concurrently, longest first. Parts with several nodes form their own group: a node that
 # is starved of CPU loses its lease. For that reason test-console, with its browser, runs alone.
 NODE_PARTS    := test-sql test-smoke test-diff test-clients test-replication test-dumps test-commands
-CLUSTER_PARTS := test-distributed test-follower test-sdk test-failover test-mixed test-sign-on test-placed test-deploy test-docs
+CLUSTER_PARTS := test-distributed test-follower test-sdk test-failover test-mixed test-sign-on test-rotation test-placed test-deploy test-docs
 
 # No target is a file.
 .PHONY: $(shell sed -n 's/^\([a-z][a-z-]*\):.*/\1/p' Makefile)
@@ -297,7 +297,11 @@ test-replication:
 
 test-sign-on:
 	@scripts/setup.sh clients postgres slapd
-	tests/sign_on/run.sh $(PHANTOMDB)
+	POSTGRES_18=$(POSTGRES_18) tests/sign_on/run.sh $(PHANTOMDB)
+
+test-rotation:
+	@scripts/setup.sh clients
+	tests/rotation/run.sh $(PHANTOMDB)
 
 test-sdk:
 	@scripts/setup.sh sdk
@@ -418,6 +422,10 @@ version-diff: build
 replication: build
 	@scripts/setup.sh clients postgres replication
 	LONG=1 POSTGRES_18=$(POSTGRES_18) tests/replication/run.sh $(PHANTOMDB) $(addprefix -k ,$(T))
+
+rotation: build
+	@scripts/setup.sh clients
+	LONG=1 tests/rotation/run.sh $(PHANTOMDB) $(addprefix -k ,$(T))
 
 nested-diff: build
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested $(NESTED_ARGS)
