@@ -6,6 +6,7 @@
 //!   So the tree on disk is never ahead, and a start brings it up to the LSM's prefix of the log from the journal.
 //! - `read`: a snapshot is one of each store, published when both hold an iteration.
 //! - `staged` has the part of a staged file that is meant for the tree.
+//! - A `watch` reports the keys that are written in either store.
 //!
 //! A full disk may stop an iteration between the two stores. Nobody sees it then, and the next change finishes it first; the
 //! caller repeats the iteration, which changes nothing.
@@ -16,9 +17,11 @@ mod journal;
 mod read;
 mod route;
 mod staged;
+mod watch;
 
 use std::path::Path;
 use std::sync::Arc;
+use std::thread::Thread;
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
@@ -34,6 +37,8 @@ pub use read::{HybridIter, HybridSnapshot};
 use route::Store;
 pub use route::{btree_span, is_in_btree, reaches_btree};
 use staged::StagedFiles;
+use watch::Watches;
+pub use watch::{Watch, WriteNumber, Written};
 
 /// The directories of the two stores in a data directory.
 pub const DIRECTORIES: [&str; 2] = ["lsm", "btree"];
@@ -75,6 +80,7 @@ struct Writer {
     last: u64,
     /// That entry, while the tree lacks it.
     owed: Option<WriteBatch>,
+    watches: Watches,
 }
 
 impl HybridEngine {
@@ -86,7 +92,7 @@ impl HybridEngine {
         let (first, last) = journal::replay(&lsm, &btree, &btree_dir)?;
         let is_replayed = journal::durable(&btree)? < last;
         let engine = HybridEngine {
-            writer: Mutex::new(Writer { last, owed: None }),
+            writer: Mutex::new(Writer { last, owed: None, watches: Watches::default() }),
             current: RwLock::new(HybridSnapshot::of(&lsm, &btree)),
             trimmed: Mutex::new(first),
             staged: StagedFiles::open(btree_dir)?,
@@ -100,6 +106,11 @@ impl HybridEngine {
         }
     }
 
+    /// Reports the writes from now on to a span within one index, and wakes `owner` when they pile up. Waits for a write in progress.
+    pub fn watch(&self, span: Span, owner: Option<Thread>) -> Result<Arc<Watch>> {
+        self.writer.lock().watches.add(span, owner)
+    }
+
     /// Runs a change of the stores, and publishes the snapshot that shows it.
     fn change(&self, writer: &mut Writer, change: impl FnOnce(&mut Writer) -> Result<()>) -> Result<()> {
         self.pay(writer)?;
@@ -107,6 +118,7 @@ impl HybridEngine {
         let snapshot = HybridSnapshot::of(&self.lsm, &self.btree);
         // The old one goes after the lock: its end is a call into both stores.
         let old = std::mem::replace(&mut *self.current.write(), snapshot);
+        writer.watches.publish();
         drop(old);
         Ok(())
     }
@@ -141,12 +153,13 @@ impl HybridEngine {
         }
         journal::put(&mut for_lsm, writer.last + 1, &for_btree);
         write(&for_lsm)?;
-        *writer = Writer { last: writer.last + 1, owed: Some(for_btree) };
+        (writer.last, writer.owed) = (writer.last + 1, Some(for_btree));
         self.pay(writer)
     }
 
     /// Atomically applies batches that load no files.
     fn write(&self, writer: &mut Writer, batches: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
+        batches.iter().for_each(|(_, batch, _)| writer.watches.note(batch));
         if !batches.iter().any(|(_, batch, _)| route::touches_btree(batch)) {
             return self.lsm.apply(batches);
         }
@@ -173,10 +186,16 @@ impl HybridEngine {
             let Op::Load { space, file } = op else { continue };
             let (of_lsm, of_btree) = staged::parts(file);
             of_lsm.into_iter().for_each(|name| for_lsm.load(space, name));
+            if let (Space::Data, Some(name)) = (space, of_lsm) {
+                writer.watches.note_file(&super::lsm::reach(name));
+            }
             for_btree.extend(of_btree);
         }
         for name in &for_btree {
-            self.staged.read(name, |chunk| self.write_unlogged(writer, (WriteBatch::new(), chunk)))?;
+            self.staged.read(name, |chunk| {
+                writer.watches.note(&chunk);
+                self.write_unlogged(writer, (WriteBatch::new(), chunk))
+            })?;
         }
         self.lsm.apply(&[(range, &for_lsm, state)])?;
         self.staged.applied(&for_btree);
@@ -230,6 +249,7 @@ impl Engine for HybridEngine {
             }
         };
         self.change(&mut writer, |writer| {
+            writer.watches.note(batch);
             if !touches_btree {
                 return self.lsm.apply_unlogged(batch, mode);
             }

@@ -52,6 +52,7 @@ pub use read::{LsmIter, LsmSnapshot};
 use read::{Shared, View};
 use reclaim::Reclaimer;
 use staged::StagedFiles;
+pub(super) use staged::reach;
 use store::{ColumnFamilyId, Store};
 
 /// Below this estimate `approx_bytes` counts entries, because RocksDB's estimate sees files only.

@@ -170,7 +170,7 @@ fn spelled(key: &[u8]) -> String {
 }
 
 /// A span that has all user keys of a file. It comes from the name, because the log may name a file again after a crash.
-pub(super) fn reach(name: &str) -> Span {
+pub(in crate::engine) fn reach(name: &str) -> Span {
     let bytes = |digits: &str| -> Option<Vec<u8>> {
         (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok()).collect()
     };
