@@ -10,7 +10,7 @@ use std::sync::Arc;
 use storage::engine::lsm::{Copies, Delta, Segment, Settled};
 use storage::engine::{Direction, Engine as _, Span};
 
-use crate::{Error, ReadView, Result, TxnDb};
+use crate::{Error, ReadView, Result, SpanSet, TxnDb};
 
 impl TxnDb {
     /// The node's columnar copies; `None`: its engine keeps none.
@@ -25,14 +25,36 @@ impl TxnDb {
 }
 
 impl ReadView {
-    /// The segments that can represent parts of a span, ascending; they may reach beyond it. Waits for commits in progress, as
-    /// a scan does, and the whole span counts as read.
-    pub async fn segments(&self, span: &Span) -> Result<Vec<Arc<Segment>>> {
-        let Some(copies) = self.db().copies() else { return Ok(vec![]) };
+    /// Waits for the commits in progress that a scan of the span would see, and counts all of it as read.
+    pub async fn close_as_read(&self, span: &Span) -> Result<()> {
         self.scan(span.clone(), Direction::Forward).close_timestamp().await?;
         if let Some(reads) = self.reads() {
             reads.reach(reads.begin_span(), span, Direction::Forward, None);
         }
+        Ok(())
+    }
+
+    /// Returns the parts of closed spans whose committed rows all lie in the data space of this node's engine. Fails if the view
+    /// is too old for them.
+    pub fn stored_parts(&self, spans: &SpanSet) -> Result<SpanSet> {
+        let (db, mut local) = (self.db(), vec![]);
+        self.check()?;
+        for span in spans.iter() {
+            db.btree_gc.check(span, self.ts())?;
+            match db.ranges().is_span_local(span) {
+                true => local.push(span.clone()),
+                false => local.extend_from_slice(&db.ranges().local_parts(span)),
+            }
+        }
+        let unresolved = db.participant.large.unresolved(self.ts());
+        Ok(SpanSet::from_iter(local).difference(&unresolved.iter().flat_map(|large| large.spans()).collect()))
+    }
+
+    /// The segments that can represent parts of a span, ascending; they may reach beyond it. Waits for commits in progress, as
+    /// a scan does, and the whole span counts as read.
+    pub async fn segments(&self, span: &Span) -> Result<Vec<Arc<Segment>>> {
+        let Some(copies) = self.db().copies() else { return Ok(vec![]) };
+        self.close_as_read(span).await?;
         // The list before the segments: what is resolved in between has ended those that it met.
         let unresolved = self.db().participant.large.unresolved(self.ts());
         let mut segments = copies.segments(span);
