@@ -8,6 +8,7 @@ mod page;
 mod pools;
 mod slots;
 mod spread;
+mod vector_indexes;
 
 use crate::pgwire::Shared;
 use crate::role::{Role, Services};
@@ -35,6 +36,7 @@ pub(crate) fn page(shared: &Shared) -> String {
         followers(&mut page, node);
     }
     log_and_engine(&mut page, node);
+    vector_indexes::write(&mut page, shared.role.node.vectors.store().metrics());
     process(&mut page, &shared.role);
     lease(&mut page, shared);
     network(&mut page, shared);

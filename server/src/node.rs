@@ -7,6 +7,7 @@
 //! | `STORE`, `FEATURES`, `INITIALIZED` | which builds may open it, and whether it has held a catalog (`store`) |
 //! | `log/` | the raft log |
 //! | `lsm/`, `btree/` | the two stores of the row engine |
+//! | `vector/` | the segments of vector indexes (`sql::vector_index`) |
 //! | `NODE`, `join-token` | in a cluster: who the node is (`cluster::net`) |
 //! | `ELECTION_TIMEOUT` | in a cluster: how long the node must not vote after a restart (`election_timeout`) |
 //! | `snapshot/` | in a cluster: the data of the leader while it arrives (`cluster::snapshot`) |
@@ -30,6 +31,7 @@ use cluster::snapshot::Inbox;
 use cluster::{Env, NodeId, NodeOptions, ReserveOptions, SystemEnv};
 use sql::catalog::store::has_catalog;
 use sql::resources::NodeMemory;
+use sql::vector_index::{Maintenance, VectorStoreOptions};
 use std::net::{SocketAddr, TcpListener};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -55,6 +57,7 @@ pub(crate) struct Node {
     pub(crate) store: Arc<Store>,
     pub(crate) budget: Budget,
     pub(crate) history: Arc<History>,
+    pub(crate) vectors: Arc<Maintenance>,
     dir: PathBuf,
     timeouts: Timeouts,
     /// Last: the directory is free when everything above has ended.
@@ -111,7 +114,15 @@ impl Node {
         if net.is_none() && cluster.leader().is_none() {
             return Err(format!("the node did not start: {}", cluster::Error::NotAlone));
         }
+        let vectors = Maintenance::start(VectorStoreOptions {
+            node: cluster.clone(),
+            vfs: Arc::new(RealVfs),
+            directory: config.data_dir.join("vector"),
+            limit_bytes: budget.all,
+            shared_memory: budget.shared.clone(),
+        });
         let node = Node {
+            vectors: Arc::new(vectors.map_err(|e| format!("the vector indexes: {e}"))?),
             cluster,
             net,
             store,
@@ -143,8 +154,9 @@ impl Node {
 
     /// What was committed is in the engine afterwards.
     pub(crate) async fn close(&self) -> Result<(), String> {
-        let (cluster, history) = (self.cluster.clone(), self.history.clone());
+        let (cluster, history, vectors) = (self.cluster.clone(), self.history.clone(), self.vectors.clone());
         let close = move || {
+            vectors.stop();
             history.close();
             cluster.shutdown()
         };

@@ -51,7 +51,7 @@ use sql_exec as exec;
 pub use sql_functions as functions;
 pub use sql_plan::{expr, plan, table};
 use sql_runtime::analyze;
-pub use sql_runtime::{access, capture, node, remote, resources};
+pub use sql_runtime::{access, capture, node, remote, resources, vector_index};
 pub use sql_state::{info, log, session_line, shared};
 pub use sql_syntax::{self as syntax, words};
 use sql_system::pgcatalog;

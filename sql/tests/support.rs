@@ -47,6 +47,7 @@ pub(crate) fn options(cluster: Arc<dyn Cluster>) -> SqlOptions {
         cluster,
         backups: None,
         tasks: None,
+        vectors: None,
         locale: Default::default(),
     }
 }

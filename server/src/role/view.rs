@@ -32,6 +32,7 @@ struct View {
     net: Option<Arc<Net>>,
     store: Arc<Store>,
     history: Arc<History>,
+    vectors: Arc<sql::vector_index::VectorStore>,
     /// Followers are chosen round-robin.
     dialed: AtomicUsize,
 }
@@ -45,6 +46,7 @@ pub(super) fn sql_options(role: &super::Role, source: Source) -> SqlOptions {
         net,
         store,
         history: node.history.clone(),
+        vectors: node.vectors.store().clone(),
         dialed: AtomicUsize::new(0),
     });
     SqlOptions {
@@ -55,6 +57,7 @@ pub(super) fn sql_options(role: &super::Role, source: Source) -> SqlOptions {
         cluster: view,
         backups: None,
         tasks: role.tasks.clone().map(|tasks| tasks as _),
+        vectors: Some(node.vectors.store().clone()),
         locale: Default::default(),
     }
 }
@@ -143,6 +146,10 @@ impl Cluster for View {
 
     fn log_files(&self) -> std::io::Result<Vec<(String, std::fs::Metadata)>> {
         self.store.log_files()
+    }
+
+    fn vector_index_bytes(&self, storage_id: u64, index: sql::Oid) -> u64 {
+        self.vectors.file_bytes(storage_id, index)
     }
 
     fn disk_space(&self) -> Option<storage::vfs::DiskSpace> {

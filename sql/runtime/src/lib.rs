@@ -7,6 +7,7 @@
 //! | `access` | the transaction of a statement, and reading and locking rows |
 //! | `remote` | work for the sessions of other nodes |
 //! | `node` | what all statements of a node share |
+//! | `vector_index` | the segments of vector indexes, and searches in them |
 //! | `resources` | query memory and threads |
 
 pub mod access;
@@ -15,6 +16,7 @@ pub mod capture;
 pub mod node;
 pub mod remote;
 pub mod resources;
+pub mod vector_index;
 
 use sql_bind::bind;
 use sql_catalog::{cancel, catalog, ir, memo, privilege, settings, statistics, txn_error};

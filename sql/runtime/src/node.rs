@@ -73,6 +73,8 @@ pub struct SqlOptions {
     pub backups: MaybeBackups,
     /// The `TaskService` of the batch executor, which is a layer above this one. `None`: there are no other nodes.
     pub tasks: Option<Arc<dyn Any + Send + Sync>>,
+    /// `None`: searches by vector indexes scan their tables.
+    pub vectors: Option<Arc<crate::vector_index::VectorStore>>,
     /// Of the databases that a new data directory begins with.
     pub locale: crate::catalog::DatabaseLocale,
 }

@@ -72,6 +72,8 @@ pub struct NodeMemory {
     state: Mutex<PoolState>,
     engines: Mutex<Vec<Weak<QueryMemory>>>,
     pub(super) slots: Slots,
+    /// What the vector indexes hold.
+    index_bytes: AtomicUsize,
 }
 
 impl NodeMemory {
@@ -85,8 +87,19 @@ impl NodeMemory {
         let slots = Slots::new((operators / MEMORY_OF_ONE).max(cores), SLOT_TIMEOUT);
         register(
             &NODES,
-            NodeMemory { size, operators, state: Mutex::default(), engines: Mutex::default(), slots },
+            NodeMemory {
+                size,
+                operators,
+                state: Mutex::default(),
+                engines: Mutex::default(),
+                slots,
+                index_bytes: AtomicUsize::new(0),
+            },
         )
+    }
+
+    pub(crate) fn set_index_bytes(&self, bytes: usize) {
+        self.index_bytes.store(bytes, Relaxed);
     }
 
     pub(super) fn size(&self) -> usize {
@@ -176,7 +189,8 @@ impl QueryMemory {
         let store: usize = engines.iter().map(|engine| engine.outside.lock().store).sum();
         let sessions: usize = engines.iter().map(|engine| engine.outside.lock().sessions).sum();
         // An estimate must not leave the queries nothing.
-        self.node.state.lock().others = store + sessions.max(penalty).min(self.node.size / 2);
+        self.node.state.lock().others =
+            store + self.node.index_bytes.load(Relaxed) + sessions.max(penalty).min(self.node.size / 2);
         while self.reserved() > self.node.size && evict_oldest(&engines, u64::MAX).is_some() {}
     }
 

@@ -40,6 +40,11 @@ pub trait Cluster: Send + Sync {
         None
     }
 
+    /// Returns the size of this node's files of a vector index.
+    fn vector_index_bytes(&self, _storage_id: u64, _index: crate::Oid) -> u64 {
+        0
+    }
+
     /// This node's. `None`: the store has no nodes.
     fn node_id(&self) -> Option<u64> {
         None

@@ -56,7 +56,8 @@ fn of_table(cx: &SystemContext<'_>, table: &TableDescriptor, part: Part) -> Resu
         .map(|index| of_index(cx, table, index))
         .collect::<Result<Vec<_>>>()?;
     let own = whole_blocks(bytes(cx, &storage_of(table))?.saturating_sub(sizes.iter().sum()));
-    let indexes: u64 = sizes.into_iter().map(whole_blocks).sum();
+    let files = cx.catalog.indexes_of(table.oid).map(|index| of_segments(cx, table, index));
+    let indexes: u64 = sizes.into_iter().chain(files).map(whole_blocks).sum();
     Ok(match part {
         Part::Rows | Part::Table => own,
         Part::Indexes => indexes,
@@ -76,6 +77,12 @@ fn of_index(cx: &SystemContext<'_>, table: &TableDescriptor, index: &IndexDescri
     index_prefixes(table, index).iter().map(|prefix| bytes(cx, &prefix_span(prefix))).sum()
 }
 
+/// The files of a vector index lie outside of the engine, and only this node's count.
+fn of_segments(cx: &SystemContext<'_>, table: &TableDescriptor, index: &IndexDescriptor) -> u64 {
+    let node = cx.session.node.as_ref().filter(|_| index.has_segments);
+    node.map_or(0, |node| node.cluster.vector_index_bytes(table.storage_id, index.oid))
+}
+
 fn result(bytes: u64) -> Result<Datum> {
     Ok(Datum::Int8(i64::try_from(bytes).unwrap_or(i64::MAX)))
 }
@@ -89,7 +96,7 @@ fn of_relation(cx: &SystemContext<'_>, args: &[Datum], part: Part) -> Result<Dat
     if let Some(index) = cx.catalog.index(relation)
         && let Some(table) = cx.catalog.table(index.table)
     {
-        return result(whole_blocks(of_index(cx, table, index)?));
+        return result(whole_blocks(of_index(cx, table, index)? + of_segments(cx, table, index)));
     }
     let known = cx.names().relation(relation).is_some();
     Ok(if known { Datum::Int8(0) } else { Datum::Null })

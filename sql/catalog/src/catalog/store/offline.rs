@@ -1,4 +1,5 @@
-//! Reads the descriptors straight from an engine, where no transaction can run: before a node serves, and in `phantomdb recover`.
+//! Reads the descriptors straight from an engine, where no transaction can run: before a node serves, for its vector indexes, and
+//! in `phantomdb recover`.
 
 use super::{DESCRIPTORS, assemble, decode, shared};
 use crate::catalog::{CatalogSnapshot, Descriptor};
@@ -15,7 +16,8 @@ pub fn has_catalog(engine: &AnySnapshot) -> storage::Result<bool> {
     engine.iter(Space::Data, &span, ReadMode::Block)?.seek_ge(&span.lo)
 }
 
-/// The newest catalog of each database. It may include DDL whose commit is undecided, so it is only fit for reports.
+/// The newest catalog of each database. It may include DDL whose commit is undecided, so it is only fit for reports and
+/// derived data.
 pub fn stored_catalogs(engine: &AnySnapshot) -> Result<Vec<Arc<CatalogSnapshot>>> {
     let span = prefix_span(&table_prefix(DESCRIPTORS, 0));
     let mut versions = engine.iter(Space::Data, &span, ReadMode::Block)?;
