@@ -68,13 +68,7 @@ pub(super) fn function(name: &RoutineName, cx: &ExecContext<'_>) -> Result<Optio
 pub(super) fn is_omitted(name: &RoutineName, cx: &ExecContext<'_>) -> bool {
     let Ok((schemas, last)) = searched(name, cx) else { return false };
     let created = cx.txn.catalog().snapshot().extensions().filter(|it| schemas.contains(&it.schema));
-    created.filter_map(|it| extension::named(&it.name)).any(|known| {
-        let is_omitted = |ty: &DataType| {
-            let DataType::Custom(ty, _) = ty else { return false };
-            names::parts(ty).is_ok_and(|parts| parts.last().is_some_and(|ty| known.omits("type", ty)))
-        };
-        known.omits("function", &last) || name.args.iter().flatten().any(is_omitted)
-    })
+    created.filter_map(|it| extension::named(&it.name)).any(|known| known.omits(&last))
 }
 
 /// For GRANT … ON ALL … IN SCHEMA.

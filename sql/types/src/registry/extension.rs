@@ -258,12 +258,11 @@ impl Known {
         !matches!(self.name, "bloom" | "earthdistance" | "pg_stat_statements")
     }
 
-    /// Whether PostgreSQL's extension has a `function` or `type` of that name and this one does not. Most of them serve
-    /// PostgreSQL's indexes. A line of `omitted.txt` has the extension, the kind and names; `*` ends a prefix.
-    pub fn omits(&self, kind: &str, name: &str) -> bool {
+    /// Whether PostgreSQL's extension has a function of that name and this one does not. Most of them serve
+    /// PostgreSQL's indexes. A line of `omitted.txt` has the extension and names; `*` ends a prefix.
+    pub fn omits(&self, name: &str) -> bool {
         let lines = include_str!("extension/omitted.txt").lines();
-        let own =
-            lines.filter_map(|line| line.strip_prefix(self.name)?.strip_prefix(' ')?.strip_prefix(kind));
+        let own = lines.filter_map(|line| line.strip_prefix(self.name)?.strip_prefix(' '));
         own.flat_map(str::split_whitespace)
             .any(|listed| listed.strip_suffix('*').map_or(listed == name, |prefix| name.starts_with(prefix)))
     }
