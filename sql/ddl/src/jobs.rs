@@ -8,6 +8,8 @@
 //! 3. `backfill` adds the entries of the other rows, in sorted runs or a block a transaction, and records how far it came.
 //! 4. One change of the catalog lets readers in, and removes the job's row (`publish`).
 //!
+//! A `vector_index` has no entries: its step 3 builds this node's segments, all at once.
+//!
 //! ALTER COLUMN TYPE works likewise: what is built is the shadow table, each row as it will be with an entry for each index,
 //! and at the end it takes the table's place. A row that has no next version ends the job (`shadow_table`).
 //!
@@ -19,6 +21,7 @@ mod build;
 mod control;
 mod publish;
 mod shadow_table;
+pub(crate) mod vector_index;
 
 pub use control::control;
 

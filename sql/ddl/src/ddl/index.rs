@@ -1,7 +1,8 @@
-//! CREATE INDEX, and the indexes of constraints. `partitioned`: those of partitioned tables. `reindex`.
+//! CREATE INDEX, and the indexes of constraints. `partitioned`: those of partitioned tables. `reindex`. `vector`: `hnsw` and `ivfflat`.
 
 pub(super) mod partitioned;
 pub(super) mod reindex;
+mod vector;
 
 use super::names::{fold, made_up, parts, table};
 use super::stored::granted_text;
@@ -20,7 +21,6 @@ use crate::syntax::keys::{index_option, unmarked};
 use crate::syntax::tablespace;
 use crate::table::stale_index::required_version;
 use crate::table::{can_store_included, is_collated, is_searchable};
-use crate::types::TypeRef;
 use crate::words::FamilyKind;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
@@ -119,10 +119,13 @@ fn unused_notice(
     }
     let method = index.method.name();
     let detail = match index.method {
-        AccessMethod::Brin | AccessMethod::Gist | AccessMethod::SpGist | AccessMethod::Gin => {
-            format!("Access method \"{method}\" is not implemented for its operator classes.")
+        AccessMethod::Bloom => format!("Access method \"{method}\" is not implemented."),
+        AccessMethod::Hnsw | AccessMethod::IvfFlat
+            if index.uses_alterable_objects(cx.txn.catalog().snapshot()) =>
+        {
+            format!("Access method \"{method}\" is not implemented for user-defined functions.")
         }
-        _ => format!("Access method \"{method}\" is not implemented."),
+        _ => format!("Access method \"{method}\" is not implemented for its operator classes."),
     };
     let message = format!("index \"{}\" will not be used by queries", index.name);
     Ok(Some(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message).with_detail(detail)))
@@ -179,6 +182,7 @@ fn option(expr: &Expr) -> Result<(String, String)> {
 fn checked_options(method: AccessMethod, options: Vec<(String, String)>) -> Result<Vec<(String, String)>> {
     options.iter().try_for_each(|(name, _)| check_option(method, name))?;
     super::storage_parameter::check_values(&options)?;
+    vector::check_options(&options)?;
     Ok(options)
 }
 
@@ -277,11 +281,8 @@ pub(super) fn index_column(
         Some(_) => binding::collated(cx, ty, under)?.collation,
         None => Oid::NONE,
     };
-    let TypeRef { oid: base, typmod, .. } = cx.txn.catalog().snapshot().base_type(ty);
-    if matches!(method, AccessMethod::Hnsw | AccessMethod::IvfFlat) && base != Oid::BIT && typmod < 0 {
-        let message = "column does not have dimensions";
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
-    }
+    vector::check_type(method, ty, cx.txn.catalog().snapshot())?;
+    let base = cx.txn.catalog().snapshot().base_type(ty).oid;
     let (options, class) = column.operator_class.as_ref().map(unmarked).unzip();
     if let Some((options, class)) = options.zip(class.as_ref()) {
         resolved.class_options = class_options(method, class, options)?;
@@ -516,19 +517,24 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, table: Oid, NewIndex(new): New
     partitioned::require_key(&table, &new)?;
     change::exclude_writers(cx, &table).await?;
     let oid = cx.node.next_oid().await?;
-    let index = IndexDescriptor {
+    let mut index = IndexDescriptor {
         oid,
         database: table.database,
         schema: table.schema,
         table: table.oid,
         ..for_build(cx, &table, IndexDescriptor { number: table.next_index_number, ..new })?
     };
-    let has_entries = index.has_entries();
+    // A new partition does not end the exact results of an older index.
+    index.has_segments &=
+        cx.txn.catalog().snapshot().index(index.parent).is_none_or(|parent| parent.has_segments);
+    let (has_entries, has_segments) = (index.has_entries(), index.has_segments);
     table.next_index_number += 1;
     change::create(cx, Descriptor::Index(index)).await?;
     change::replace(cx, Descriptor::Table(table.clone())).await?;
     if has_entries {
         rewrite::fill_index(cx, &table, oid).await?;
+    } else if has_segments {
+        Box::pin(vector::build(cx, &table, oid)).await?;
     }
     Ok(oid)
 }

@@ -28,7 +28,8 @@ pub(super) async fn suits(
 
 /// Whether a job could build the index.
 pub(super) fn may(cx: &ExecContext<'_>, table: &TableDescriptor, index: &IndexDescriptor) -> bool {
-    may_take_steps(cx, table) && index.clone().rebuilt(table, cx.txn.catalog().snapshot()).has_access_path()
+    let index = index.clone().rebuilt(table, cx.txn.catalog().snapshot());
+    may_take_steps(cx, table) && (index.has_access_path() || index.has_segments)
 }
 
 /// Whether a change of the table may go on after its transaction.

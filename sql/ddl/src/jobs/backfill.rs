@@ -15,7 +15,7 @@ mod key_filter;
 pub(super) use bulk::Bulk;
 
 use super::build::{begin, dropped};
-use super::{shadow_table, unless_conflict};
+use super::{shadow_table, unless_conflict, vector_index};
 use crate::access::TableReader;
 use crate::access::out_of_line::ValueSource;
 use crate::cancel::CancelToken;
@@ -66,7 +66,8 @@ pub(super) async fn step(
         JobKind::ShadowTable => index.shadow_table().is_some(),
     };
     let built: Vec<&IndexCodec> = codec.indexes.iter().filter(is_built).collect();
-    if built.is_empty() {
+    let has_segments = catalog.index(record.id).is_some_and(|index| index.has_segments);
+    if built.is_empty() && !has_segments {
         return Err(SqlError::internal("a job that builds nothing"));
     }
     let info = SessionInfo::of_absent_owner(&catalog, table.owner, &record.settings);
@@ -75,6 +76,16 @@ pub(super) async fn step(
     }
     let filler = Filler { catalog: &catalog, codec: &codec, built, info: &info, locks };
     node.refresh().await?;
+    if has_segments {
+        let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
+        vector_index::check_rows(&codec, record.id, node.db.view(node.db.snapshot_ts()), &eval, cancel)
+            .await?;
+        Box::pin(vector_index::build(node, &catalog, record.id, cancel, |rows| {
+            job.record.lock().rows = rows
+        }))
+        .await?;
+        return Ok(Step::Last);
+    }
     if record.kind == JobKind::Index
         && let Some((record, step)) = Box::pin(bulk.step(&filler, &node.db, &record, cancel)).await?
     {

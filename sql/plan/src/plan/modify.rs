@@ -522,6 +522,11 @@ impl RowCompiler<'_> {
                 checks.push((check.name.clone(), self.row_expr(&expr)?));
             }
         }
+        for index in &codec.vector_indexes {
+            let Some(check) = index.write_check() else { continue };
+            unread::remove_read(&mut unread, &check);
+            checks.push((index.name.clone(), self.row_expr(&check)?));
+        }
         let plan = ModifyPlan {
             action,
             unread,

@@ -12,10 +12,7 @@ use super::value::push_key;
 use crate::bind::body::bind_stored_calling;
 use crate::bind::{bind_stored_expr, with_times_read};
 use crate::catalog::keys::{entries_prefix, key_kind_of};
-use crate::catalog::{
-    Bindings, CatalogSnapshot, Descriptor, IndexColumn, IndexDescriptor, IndexState, TableDescriptor,
-    stored_functions,
-};
+use crate::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor, IndexState, TableDescriptor};
 use crate::expr::{Compiled, EvalContext, compile};
 use crate::ir::Expr;
 use crate::types::{Datum, TypeRef};
@@ -181,7 +178,7 @@ impl IndexCodec {
             constraint: index.constraint,
             deferral: index.deferral,
             exclusion,
-            may_have_orphans: may_have_orphans(index, catalog),
+            may_have_orphans: index.uses_alterable_objects(catalog),
             included: Included::of(index, table, catalog).filter(|_| !index.unique && paths.is_none()),
             parts,
             inverted,
@@ -356,21 +353,6 @@ impl IndexCodec {
         let rest = reader.rest();
         Ok(if self.is_shared() { rest.strip_prefix(&[BESIDE]).unwrap_or(rest) } else { rest })
     }
-}
-
-/// A function can be replaced, or read settings though it is declared immutable. A text search configuration can be altered.
-fn may_have_orphans(index: &IndexDescriptor, catalog: &CatalogSnapshot) -> bool {
-    let can_change = |oid: Oid| match catalog.get(oid).map(|found| &**found) {
-        Some(Descriptor::Function(function)) => function.constructor_of.is_none(),
-        Some(
-            Descriptor::Operator(_)
-            | Descriptor::TextSearchConfiguration(_)
-            | Descriptor::TextSearchDictionary(_),
-        ) => true,
-        _ => false,
-    };
-    let mut texts = index.columns.iter().flat_map(|column| &column.expr).chain(&index.predicate);
-    texts.any(|text| stored_functions(text).chain(Bindings::of(text).oids()).any(can_change))
 }
 
 /// Where the values of an index column come from, and their type.

@@ -5,20 +5,22 @@ use super::index::{IndexExpr, IndexSource, source_of};
 use crate::catalog::keys::{VectorDistance, vector_distance};
 use crate::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, TableDescriptor};
 use crate::expr::EvalContext;
-use crate::ir::ExprKind;
+use crate::info::SessionInfo;
+use crate::ir::{Expr, ExprKind};
 use crate::types::{Datum, TypeRef, vector};
 use crate::{Oid, Result};
-use sql_ann::Metric;
+use sql_ann::{Effort, Metric};
 
-/// pgvector's default for the option `lists`.
+/// pgvector's defaults for the option `lists` and for `hnsw.ef_search`.
 const DEFAULT_LISTS: u32 = 100;
+const DEFAULT_EF_SEARCH: f32 = 40.0;
 
 #[derive(Debug)]
 pub struct VectorIndex {
     pub oid: Oid,
     pub name: String,
-    /// REINDEX gives it a new one.
-    pub number: u32,
+    /// Queries may use it: no job is building it.
+    pub is_valid: bool,
     pub metric: Metric,
     pub dimensions: usize,
     /// Positions of the columns that `value` reads, ascending.
@@ -53,7 +55,7 @@ impl VectorIndex {
         Ok(Some(VectorIndex {
             oid: index.oid,
             name: index.name.clone(),
-            number: index.number,
+            is_valid: index.is_valid(),
             metric: match distance {
                 VectorDistance::L2 => Metric::L2,
                 VectorDistance::InnerProduct => Metric::InnerProduct,
@@ -79,6 +81,33 @@ impl VectorIndex {
             IndexSource::Column(column) => Ok(Some(row[*column].clone())),
             IndexSource::Expression(expr) => expr.compiled.eval(eval, row).map(Some),
         }
+    }
+
+    /// Returns a check that is never false, but fails where `value` would. Writers compute nothing else for the index.
+    pub fn write_check(&self) -> Option<Expr> {
+        let boolean = |kind| Expr::new(kind, TypeRef::of(Oid::BOOL));
+        let is_null = match &self.source {
+            IndexSource::Column(_) => None,
+            IndexSource::Expression(expr) => {
+                Some(boolean(ExprKind::IsNull { arg: Box::new(expr.computed.clone()), negated: false }))
+            }
+        };
+        let guards: Vec<&Expr> =
+            is_null.iter().chain(self.predicate.iter().map(|own| &own.computed)).collect();
+        let passes = boolean(ExprKind::Const(Datum::Bool(true)));
+        (!guards.is_empty()).then(|| guards.into_iter().fold(passes, Expr::only_if))
+    }
+
+    /// Returns how widely a session searches the index. `None`: its settings ask for exact results.
+    pub fn effort(&self, session: &SessionInfo) -> Option<Effort> {
+        let setting = |name: &str| session.settings.get(name)?.parse::<f32>().ok();
+        let factor = match self.lists {
+            _ if session.settings.get("enable_indexscan").is_some_and(|value| value == "off") => return None,
+            None => setting("hnsw.ef_search")? / DEFAULT_EF_SEARCH,
+            // One probe has the calibrated recall already, and pgvector's users set ten or more.
+            Some(lists) => setting("ivfflat.probes").filter(|probes| *probes < lists as f32)?.sqrt(),
+        };
+        Some(Effort::Scaled(factor))
     }
 
     /// Appends the numbers of a vector. Returns `false` for a null.

@@ -2,8 +2,8 @@
 
 use super::TableDescriptor;
 use crate::Oid;
-use crate::catalog::CatalogSnapshot;
 use crate::catalog::keys::{has_version_2_terms, is_indexable_range, is_number_or_time, vector_distance};
+use crate::catalog::{Bindings, CatalogSnapshot, Descriptor, stored_functions};
 use crate::types::TypeRef;
 use crate::words::Deferral;
 use serde::{Deserialize, Serialize};
@@ -137,7 +137,8 @@ impl IndexDescriptor {
             _ => (false, false),
         };
         let has_segments = matches!(self.method, AccessMethod::Hnsw | AccessMethod::IvfFlat)
-            && self.columns.iter().all(|column| vector_distance(column.class).is_some());
+            && self.columns.iter().all(|column| vector_distance(column.class).is_some())
+            && !self.uses_alterable_objects(catalog);
         IndexDescriptor {
             inverted,
             version_2_entries,
@@ -145,6 +146,22 @@ impl IndexDescriptor {
             expression_version: Self::EXPRESSION_VERSION,
             ..self
         }
+    }
+
+    /// Whether its expressions may come to have other values. A function can be replaced, or read settings though it is declared
+    /// immutable. A text search configuration can be altered.
+    pub fn uses_alterable_objects(&self, catalog: &CatalogSnapshot) -> bool {
+        let can_change = |oid: Oid| match catalog.get(oid).map(|found| &**found) {
+            Some(Descriptor::Function(function)) => function.constructor_of.is_none(),
+            Some(
+                Descriptor::Operator(_)
+                | Descriptor::TextSearchConfiguration(_)
+                | Descriptor::TextSearchDictionary(_),
+            ) => true,
+            _ => false,
+        };
+        let mut texts = self.columns.iter().flat_map(|column| &column.expr).chain(&self.predicate);
+        texts.any(|text| stored_functions(text).chain(Bindings::of(text).oids()).any(can_change))
     }
 
     /// Whether its access method has entries for its columns.

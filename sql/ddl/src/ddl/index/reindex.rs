@@ -1,6 +1,6 @@
 //! REINDEX: the entries are rebuilt, in new storage.
 
-use super::{current, for_build};
+use super::{current, for_build, vector};
 use crate::access::{ExecContext, Steps};
 use crate::catalog::{Descriptor, IndexDescriptor, IndexState, TableDescriptor, schema_name};
 use crate::ddl::names::{self, parts};
@@ -52,6 +52,10 @@ pub(in crate::ddl) async fn run(
         if concurrently && what == Reindexed::Index && !index.exclusion.is_empty() {
             let message = "concurrent index creation for exclusion constraints is not supported";
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        if index.has_segments {
+            Box::pin(rebuild_segments(oid, &table, cx)).await?;
+            continue;
         }
         // The rows themselves are the primary index.
         if !index.has_entries() {
@@ -105,6 +109,19 @@ pub async fn rebuild_index(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
         truncate::drop_storage(cx, old).await?;
     }
     Ok(())
+}
+
+/// Rebuilds a vector index in place, which blocks neither readers nor writers.
+async fn rebuild_segments(oid: Oid, table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
+    change::exclude_ddl(cx, table).await?;
+    let Some(old) = cx.txn.catalog().snapshot().index(oid).cloned() else { return Ok(()) };
+    let table = current(cx, table.oid)?;
+    if !old.has_segments {
+        let new = for_build(cx, &table, old)?;
+        change::replace(cx, Descriptor::Index(new)).await?;
+        change::annotate(cx, Descriptor::Table(table.clone())).await?;
+    }
+    vector::build(cx, &table, oid).await
 }
 
 /// The index of a partitioned table has no entries, but tells the planner which entries its parts have.
