@@ -13,6 +13,8 @@
 //!
 //! A stage has one task on each node, or a single one on the coordinator, which needs no encoding and so may hold any operator.
 //! Shares follow the replicas only for speed: any node can read any key at the snapshot.
+//!
+//! The row executor uses the same service for a `vector_search` in placed ranges.
 
 mod broadcast;
 mod codec;
@@ -26,6 +28,7 @@ mod service;
 mod shares;
 mod stages;
 mod task;
+mod vector_search;
 mod worker;
 
 pub(super) use coordinator::Coordinator;
@@ -33,3 +36,4 @@ pub(super) use deferred::Deferred;
 pub(super) use scope::{Attempt, Scope};
 pub use service::{TaskMetrics, TaskService};
 pub(super) use stages::with_stages;
+pub use vector_search::{RemoteCandidates, RemoteSearch};

@@ -71,7 +71,7 @@ mod width;
 mod window;
 mod wrap;
 
-pub use distribute::{TaskMetrics, TaskService};
+pub use distribute::{RemoteCandidates, RemoteSearch, TaskMetrics, TaskService};
 pub use env::GivenRows;
 pub use explain::{BatchRun, explain};
 pub use physical::with_planner;

@@ -3,7 +3,7 @@
 //! - `table_read`: how to reach the rows of one table: by key, by index, by range, all; `access`: what it chose.
 //!   `terms`: what an inverted index finds; `path_scan`: what a path index does. `sample`: what TABLESAMPLE does.
 //!   `distance_scan`: shapes in the order of their distance.
-//!   `catalog_read`: the same for system catalogs. `prune`: which partitions are read.
+//!   `catalog_read`: the same for system catalogs. `prune`: which partitions are read. `nearest`: searches of vector indexes.
 //!   `operand`: the values that keys are compared with. `custom`: expressions for the values of one execution.
 //! - `select`: SELECT of one table in the row executor. `query`: any other query, and the choice of its executor; `choose` decides
 //!   between the two. `nested`: join order and methods of the row executor. `mixed`: its parts in a plan of the batch executor.
@@ -45,6 +45,7 @@ mod lookup;
 mod mixed;
 mod modify;
 mod modifying_cte;
+pub mod nearest;
 mod nested;
 mod operand;
 pub mod order;
@@ -82,7 +83,7 @@ pub use cost_class::CostClass;
 pub use cursor::prepare_cursor;
 pub use custom::with_values;
 pub use distance_scan::DistanceScan;
-pub use explain::scan::{Shown, scan};
+pub use explain::scan::{Shown, nearest_scan, scan};
 pub use follower_safe::{FollowerSafe, is_follower_safe_expr};
 pub use footprint::Footprint;
 pub use inner::{Planned, Plans, plan_inner};

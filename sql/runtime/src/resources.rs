@@ -5,6 +5,7 @@
 //! - `slots`: the queue of large queries.
 //! - `memory`: the one pool; `columns`: what scans keep in it, with a `patch` for each changed segment; `held`: rows
 //!   that statements keep for later; `row_store`: those that go to a file when they are many.
+//! - `key_groups`: what the filters of vector searches keep in that pool.
 //! - `temp_files`: the limits on what queries spill; `page_file`: a file that is read in any order.
 //! - `blocking_task`: where work runs that may compute for long.
 
@@ -15,6 +16,7 @@ mod dependencies;
 pub mod engine;
 pub mod error;
 mod held;
+pub mod key_groups;
 pub mod memory;
 mod page_file;
 pub mod patch;

@@ -39,8 +39,9 @@ pub(super) fn nested(
     clauses.extend(nested.windows.first().map(|_| (Stage::Windows, Node::new("WindowAgg"))));
     clauses.extend(nested.distinct.then(|| (Stage::Distinct, unique(query, &text))));
     let names = Names { catalog: &explain.plan.catalog, session: cx.info };
+    let presorted = if nested.is_approximate { 0 } else { nested.presorted };
     clauses.extend(
-        nested.order.first().map(|_| (Stage::Sort, sorted(&query.order_by, nested.presorted, &names, &text))),
+        nested.order.first().map(|_| (Stage::Sort, sorted(&query.order_by, presorted, &names, &text))),
     );
     clauses.extend(nested.distinct_on.first().map(|_| (Stage::Unique, Node::new("Unique"))));
     clauses.extend(nested.pinned.as_ref().map(|_| (Stage::Pinned, Node::new("Result"))));

@@ -11,7 +11,7 @@ use crate::plan::explain::scan::width_of;
 use crate::plan::explain::{Estimate, Node, ROW_COST, Relation};
 use crate::plan::{
     AccessPath, InsertRows, ModifyAction, ModifyPlan, Reached, SelectPlan, Shown, TableRead, TargetRows,
-    conjuncts_of, reach_as, scan, table_size, with_values,
+    conjuncts_of, nearest_scan, reach_as, scan, table_size, with_values,
 };
 use crate::types::Datum;
 use crate::{Result, SqlError};
@@ -102,7 +102,7 @@ pub(super) fn table(
     let eval = EvalContext { call: CallContext::new(cx.info, catalog), params };
     let view = cx.txn.view(cx.node);
     let path = read.cheapest(&cx.node.statistics, &view, &eval)?;
-    let read = read.by(&path);
+    let (nearest, read) = (read.nearest.as_deref(), read.by(&path));
     if let AccessPath::Custom(_) = path {
         predicates = with_values(filter, &eval)?;
     }
@@ -111,7 +111,10 @@ pub(super) fn table(
     let alias = query.and_then(|query| query.ranges.first()).map_or(&read.codec.table.name, |r| &r.alias);
     let shown =
         Shown { read, alias, bounds: &bounds, rest: &rest, size: &size, qualified: explain.options.verbose };
-    Ok(scan(&shown, catalog, cx.info))
+    Ok(match nearest {
+        Some(nearest) => nearest_scan(&shown, nearest, catalog, cx.info),
+        None => scan(&shown, catalog, cx.info),
+    })
 }
 
 pub(super) async fn modify(

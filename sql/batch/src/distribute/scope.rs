@@ -2,11 +2,12 @@
 
 use super::service::{TaskService, close_timestamp};
 use crate::access::ExecContext;
-use crate::catalog::{Change, Descriptor};
+use crate::catalog::{CatalogSnapshot, Change, Descriptor};
 use crate::env::QueryEnv;
 use crate::ir::{Expr, ExprKind, Query, Rewrite, rewrite};
+use crate::node::SqlNode;
 use crate::plan::{Plan, is_follower_safe_expr};
-use crate::remote::{Peer, is_of_node, with_catalog};
+use crate::remote::{Peer, Workers, is_of_node, with_catalog};
 use crate::settings::ReadFrom;
 use crate::table::TableCodec;
 use crate::types::TypeRef;
@@ -108,15 +109,9 @@ impl Scope {
         let setting = |name| cx.info.settings.get(name).map(String::as_str);
         let mode = setting("phantom.distribute").filter(|mode| *mode != "off")?;
         let (changes, closed) = (cx.txn.catalog().changes(), cx.txn.closed_snapshot.as_deref());
-        let is_historical =
-            view.ts() < plan.catalog.version || (plan.catalog.local_version != 0 && changes.is_empty());
-        // Such a read must not wait for leaders.
-        let may_be_stale =
-            cx.info.read_from != ReadFrom::Leader && setting("phantom.max_staleness") != Some("0");
         let stays = cx.depth > 0
             || view.remembers_reads()
-            || is_historical
-            || (may_be_stale && closed.is_none())
+            || !can_close(view, &plan.catalog, cx)
             || !changes.iter().all(is_of_relation)
             // A restart would repeat its side effects.
             || !query.properties(Some(&plan.catalog)).allows(Rewrite::Prefetch);
@@ -152,31 +147,8 @@ impl Scope {
 
     /// `None`: it cannot be closed now, and the query runs on this node.
     pub(super) async fn snapshot(&self, env: &QueryEnv) -> Result<Option<Snapshot>> {
-        let (node, ts) = (&env.session.node, env.view.ts());
-        let close = async || {
-            let closed = match node.db.epoch() {
-                0 => close_timestamp(node, ts).await?,
-                _ => self.close_at_meta_leader(ts).await,
-            };
-            Ok(closed.map(|closed| with_catalog(closed, node, &env.catalog)))
-        };
+        let close = || closed_snapshot(&env.session.node, &self.service.workers, env.view.ts(), &env.catalog);
         self.snapshot.get_or_try_init(close).await.cloned()
-    }
-
-    /// Only the meta leader knows how far the logs of all ranges have come.
-    async fn close_at_meta_leader(&self, ts: Ts) -> Option<Snapshot> {
-        let leader = self.peers().into_iter().find(|peer| peer.is_meta_leader)?;
-        match self
-            .service
-            .workers
-            .call_briefly(leader.id, Bytes::new(), request::Kind::Close(ts.0))
-            .await
-            .ok()?
-            .kind?
-        {
-            response::Kind::Closed(snapshot) => Some(snapshot),
-            _ => None,
-        }
     }
 
     /// Whether other nodes find the same rows in a table. The B+tree keeps old versions too briefly.
@@ -207,6 +179,39 @@ impl Scope {
     /// A user-defined type, or one that names objects, may depend on uncommitted catalog entries.
     fn shows_type(&self, ty: TypeRef) -> bool {
         self.uncommitted.is_empty() || (ty.oid < Oid::FIRST_USER && !is_oid_like(ty.oid))
+    }
+}
+
+/// Whether other nodes can get a statement's snapshot, with its committed catalog.
+pub(super) fn can_close(view: &ReadView, catalog: &CatalogSnapshot, cx: &ExecContext<'_>) -> bool {
+    let is_historical =
+        view.ts() < catalog.version || (catalog.local_version != 0 && cx.txn.catalog().changes().is_empty());
+    // Such a read must not wait for leaders.
+    let may_be_stale = cx.info.read_from != ReadFrom::Leader
+        && cx.info.settings.get("phantom.max_staleness").is_none_or(|max| max != "0");
+    !is_historical && (!may_be_stale || cx.txn.closed_snapshot.is_some())
+}
+
+/// `None`: the timestamp cannot be closed now.
+pub(super) async fn closed_snapshot(
+    node: &SqlNode,
+    workers: &Workers,
+    ts: Ts,
+    catalog: &CatalogSnapshot,
+) -> Result<Option<Snapshot>> {
+    let closed = match node.db.epoch() {
+        0 => close_timestamp(node, ts).await?,
+        _ => close_at_meta_leader(workers, ts).await,
+    };
+    Ok(closed.map(|closed| with_catalog(closed, node, catalog)))
+}
+
+/// Only the meta leader knows how far the logs of all ranges have come.
+async fn close_at_meta_leader(workers: &Workers, ts: Ts) -> Option<Snapshot> {
+    let leader = workers.available().into_iter().find(|peer| peer.is_meta_leader)?;
+    match workers.call_briefly(leader.id, Bytes::new(), request::Kind::Close(ts.0)).await.ok()?.kind? {
+        response::Kind::Closed(snapshot) => Some(snapshot),
+        _ => None,
     }
 }
 

@@ -162,6 +162,9 @@ impl TaskService {
                     return Ok(respond(response::Kind::Closed(snapshot)));
                 }
             }
+            Kind::VectorSearch(search) => {
+                return self.search_vectors(search).await.map(response::Kind::VectorCandidates).map(respond);
+            }
             Kind::SetPlan(plan) => self.query(&id)?.run(|query| query.decode_plan(plan)).await?,
             Kind::Execute(execute) => self.query(&id)?.run(|query| query.execute_for_peer(execute)).await?,
             Kind::Fetch(partition) => return self.query(&id)?.run(move |query| query.fetch(partition)).await,

@@ -1,5 +1,6 @@
 //! Access paths to the rows of one table, with the values that name them.
 
+use super::nearest::Nearest;
 use super::operand::{Bound, End};
 use super::{BlockSample, DistanceScan, PathScan, TermSearch};
 use crate::expr::{Compiled, EvalContext};
@@ -28,6 +29,8 @@ pub struct TableRead {
     pub wanted: Vec<usize>,
     /// Whether rows come in the requested order.
     pub ordered: bool,
+    /// A nested loop reads it through a vector index. `access` is then the access path of the filter alone.
+    pub nearest: Option<Box<Nearest>>,
     /// A LIMIT may end it.
     pub(super) limited: bool,
     /// Other access paths to the same rows: see `cost`.

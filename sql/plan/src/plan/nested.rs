@@ -48,7 +48,7 @@ use crate::bind::conjuncts_of;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::{Compiled, EvalContext, compile};
 use crate::ir::{CastKind, Distinct, Expr, ExprKind, FromKind, Properties, Query, Rewrite, SortKey, rewrite};
-use crate::table::TableCodec;
+use crate::table::{TableCodec, VectorIndex};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState, functions};
 use from::Join;
@@ -63,6 +63,8 @@ pub struct NestedPlan {
     /// The rows that its tables were taken to have.
     pub(super) tables: Vec<(Arc<TableCodec>, f64)>,
     pub(super) assumptions: Vec<planner::Assumption>,
+    /// It may search these. A session that wants exact results of one runs the query in the batch executor.
+    pub(super) vector_indexes: Vec<Arc<VectorIndex>>,
     pub locks_rows: bool,
     pub calls: Calls,
     pub(super) outline: OnceLock<Arc<str>>,
@@ -102,6 +104,8 @@ pub struct NestedQuery {
     /// The joined rows come in the order of so many of these keys: rows that are equal in them are grouped and sorted by
     /// themselves, and a limit ends the join.
     pub presorted: usize,
+    /// They may come only roughly in that order (`plan::nearest`), so all rows of the limit are sorted together.
+    pub is_approximate: bool,
     /// Of equal rows one is left.
     pub distinct: bool,
     /// DISTINCT ON: of rows that have the same values here the first is left.
@@ -220,6 +224,7 @@ pub(super) fn plan_nested(
         query,
         tables: planner.tables.take(),
         assumptions: planner.assumptions.take(),
+        vector_indexes: planner.vector_indexes.take(),
         locks_rows,
         calls,
         outline: OnceLock::new(),
@@ -253,6 +258,8 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
         return Ok(None);
     };
     rest.ctes.clear();
+    let is_approximate =
+        estimate.presorted > 0 && rest.limit.is_some() && join.distance_key(&rest, catalog).is_some();
     let defers_inner = !rest.is_grouped()
         && rest.windows.is_empty()
         && !matches!(rest.distinct, Distinct::All)
@@ -304,7 +311,7 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
     };
     let is_sorted =
         estimate.presorted == rest.order_by.len() && groups.is_none() && !distinct && distinct_on.is_empty();
-    let order = if is_sorted { vec![] } else { sort_keys(&rest.order_by)? };
+    let order = if is_sorted && !is_approximate { vec![] } else { sort_keys(&rest.order_by)? };
     let visible = rest.targets.iter().filter(|target| !target.junk);
     Ok(Some(NestedQuery {
         given,
@@ -319,6 +326,7 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
         groups,
         windows,
         presorted: estimate.presorted.min(order.len()),
+        is_approximate,
         order,
         distinct,
         distinct_on,

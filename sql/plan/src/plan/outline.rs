@@ -69,7 +69,7 @@ impl TableRead {
             Through::PrimaryKey => catalog.index(table.primary_key).map(|index| &index.name),
             Through::Index(at) => Some(&self.codec.indexes[at].name),
         };
-        match index {
+        match self.nearest.as_ref().map(|nearest| &nearest.index.name).or(index) {
             Some(index) => format!("Index Scan using {index} on {}", table.name),
             None => format!("Seq Scan on {}", table.name),
         }

@@ -2,6 +2,7 @@
 
 use super::Pruning;
 use super::access::TableRead;
+use super::nearest::Nearest;
 use super::table_read::choose;
 use crate::bind::conjuncts_of;
 use crate::catalog::{CatalogSnapshot, ColumnMap};
@@ -41,6 +42,8 @@ pub struct PartitionTreeRead {
     /// The order in which rows are wanted; child tables may have them so.
     pub order_by: Vec<SortKey>,
     limited: bool,
+    /// The first key of `order_by` is a distance that vector indexes may supply.
+    pub(super) is_by_distance: bool,
     child_tables: ByChildTable<ChildTableRead>,
 }
 
@@ -64,7 +67,15 @@ impl PartitionTreeRead {
         let conjuncts = filter.map(conjuncts_of).unwrap_or_default();
         let pruning = Pruning::new(catalog, model.codec.table.oid, FromIndex(0), &conjuncts)?;
         let (filter, order_by) = (filter.cloned(), order_by.to_vec());
-        Ok(PartitionTreeRead { model, pruning, filter, order_by, limited, child_tables: ByChildTable::new() })
+        Ok(PartitionTreeRead {
+            model,
+            pruning,
+            filter,
+            order_by,
+            limited,
+            is_by_distance: false,
+            child_tables: ByChildTable::new(),
+        })
     }
 
     pub fn child_table(&self, child_table: Oid, catalog: &CatalogSnapshot) -> Result<Arc<ChildTableRead>> {
@@ -77,7 +88,11 @@ impl PartitionTreeRead {
             let order_by = self.order_by.iter().map(key).collect::<Result<Vec<_>>>()?;
             let wanted = self.model.wanted.iter().map(|at| columns.position(*at).ok_or_else(no_column));
             let wanted = wanted.collect::<Result<_>>()?;
-            let read = choose(&codec, FromIndex(0), filter.as_ref(), &order_by, self.limited, wanted)?;
+            let mut read = choose(&codec, FromIndex(0), filter.as_ref(), &order_by, self.limited, wanted)?;
+            if let Some(key) = order_by.first().filter(|_| self.is_by_distance) {
+                read.nearest =
+                    Nearest::of(&codec, &key.expr, &filter.as_ref().map(conjuncts_of).unwrap_or_default())?;
+            }
             Ok(ChildTableRead { read, filter })
         })
     }

@@ -133,6 +133,9 @@ impl QueryPlan {
             return Ok(Some(RowRun { plan: shape.clone(), budget: ALLOWANCE, probed: vec![] }));
         }
         let Some(plan) = self.row_plan(sizes, eval)? else { return Ok(None) };
+        if plan.vector_indexes.iter().any(|index| index.effort(eval.call.session).is_none()) {
+            return Ok(None);
+        }
         if plan.calls == Calls::WithSideEffects
             && !(self.is_read_at_once && has_small_result(&plan.query, eval))
         {
@@ -157,7 +160,7 @@ impl QueryPlan {
         let plan = generic
             .as_ref()
             .and_then(|generic| generic.plan.as_ref())
-            .filter(|plan| plan.calls == Calls::None);
+            .filter(|plan| plan.calls == Calls::None && plan.vector_indexes.is_empty());
         // A system catalog may have to be built first.
         plan.is_some_and(|plan| plan.query.cost.total() < PLANNING && plan.query.finds_its_rows(&|_| true))
             && !self.needs_values.load(Ordering::Relaxed)

@@ -321,6 +321,7 @@ impl Chooser<'_> {
             limited,
             rivals,
             forgoes_index: false,
+            nearest: None,
             request: None,
         };
         Reached { read, bounds, rest }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 pub struct TableCounters {
     pub table: Arc<RelationCounters>,
     primary_key: Option<Arc<RelationCounters>>,
-    /// In the order of the codec's.
+    /// In the order of the codec's, with its vector indexes last.
     indexes: Vec<Arc<RelationCounters>>,
 }
 
@@ -26,10 +26,17 @@ pub enum Through {
 impl TableCounters {
     fn find(codec: &TableCodec, session: &SessionInfo) -> Option<TableCounters> {
         let index = |oid| session.relation_counters(oid, RelationKind::Index);
+        let vector_indexes = codec.vector_indexes.iter().map(|own| own.oid);
         Some(TableCounters {
             table: session.relation_counters(codec.table.oid, RelationKind::Table)?,
             primary_key: Some(codec.table.primary_key).filter(|key| *key != Oid::NONE).and_then(index),
-            indexes: codec.indexes.iter().map(|own| index(own.oid)).collect::<Option<_>>()?,
+            indexes: codec
+                .indexes
+                .iter()
+                .map(|own| own.oid)
+                .chain(vector_indexes)
+                .map(index)
+                .collect::<Option<_>>()?,
         })
     }
 
@@ -59,6 +66,12 @@ impl TableCodec {
     pub fn count_scan(&self, session: &SessionInfo, through: Through) -> Option<Through> {
         self.stats(session)?.count(through, RelationCount::Scans, 1);
         Some(through)
+    }
+
+    /// As `count_scan`, for a vector index.
+    pub fn count_vector_search(&self, session: &SessionInfo, index: Oid) -> Option<Through> {
+        let at = self.vector_indexes.iter().position(|own| own.oid == index)?;
+        self.count_scan(session, Through::Index(self.indexes.len() + at))
     }
 
     /// Counts rows of a read that `count_scan` has counted.

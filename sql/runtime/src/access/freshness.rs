@@ -107,7 +107,7 @@ fn target_by_key(Upcoming { plan, params, info }: Upcoming<'_>) -> Option<(Key, 
 }
 
 /// A span of primary keys that holds all rows of a read.
-pub(crate) fn span_of_rows(read: &TableRead, eval: &EvalContext<'_>) -> Span {
+pub fn span_of_rows(read: &TableRead, eval: &EvalContext<'_>) -> Span {
     let narrower = |a: Span, b: Span| Span { lo: a.lo.max(b.lo), hi: a.hi.min(b.hi) };
     let span = read.paths().map(|path| span_of_path(&read.codec, &path.access, eval)).reduce(narrower);
     span.filter(|span| span.lo < span.hi).unwrap_or_else(|| read.codec.span())

@@ -2,6 +2,7 @@
 //! queries.
 
 use super::error::from_df;
+use super::key_groups::KeyGroupCache;
 use super::memory::{NodeMemory, OutsideUsage, QueryMemory};
 use super::push_down::PushDown;
 use super::temp_files::TempFiles;
@@ -50,6 +51,9 @@ const NARROW_ROW: usize = 16;
 /// table, and if the array takes no more than this part of the memory.
 const ARRAY_PART: usize = 64;
 
+/// The cached keys for filtered vector searches take at most this part of the memory.
+const KEY_GROUPS_PART: usize = 16;
+
 /// Batches that wait for the session to send them.
 const BATCHES_AHEAD: usize = 2;
 
@@ -64,6 +68,7 @@ pub struct Engine {
     parallel: SessionState,
     memory: Arc<NodeMemory>,
     pub(super) temp_files: Arc<TempFiles>,
+    pub key_groups: KeyGroupCache,
     calls: Semaphore,
     /// The maximum length of a join's array.
     array_places: usize,
@@ -129,6 +134,7 @@ impl Engine {
             parallel,
             memory: memory.clone(),
             temp_files: TempFiles::new(runtime.disk_manager.clone()),
+            key_groups: KeyGroupCache::new(memory.size() / KEY_GROUPS_PART),
             calls: Semaphore::new(MAX_CALLS),
             array_places: memory.size() / ARRAY_PART / size_of::<u32>(),
             normal: ThreadSet::new(Priority::Normal, cores, MAX_CALLS)?,

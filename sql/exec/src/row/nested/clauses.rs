@@ -1,7 +1,7 @@
 //! From the joined rows of a query to its result: groups, windows, DISTINCT, ORDER BY, row locks, LIMIT and the select list.
 //!
 //! The rows pass these in parts: block by block if no clause compares them, else as many as are equal in the keys that the join
-//! has sorted (an incremental sort), else all at once.
+//! has sorted (an incremental sort), else all at once. Rows from a vector index are one part, which ends at the limit.
 
 use super::group::Groups;
 use super::join::Join;
@@ -59,6 +59,7 @@ impl Search<'_, '_> {
         let left =
             row_count(query.limit.as_ref(), &self.over(&first), "LIMIT")?.map_or(max, |limit| limit.min(max));
         let wanted = if query.can_stop_early() { left.min(expected).saturating_add(skip) } else { u64::MAX };
+        let wanted = wanted.saturating_add(u64::from(query.is_approximate && needs_ties(query)));
         let is_open = left > 0 && self.passes(query.gate.as_ref(), &first)?;
         self.measurements.note(query, Stage::Result, |result| result.loops += 1);
         let join = Some(Join::new(query, is_open.then(|| first.clone()), wanted));
@@ -136,6 +137,9 @@ impl Search<'_, '_> {
 
     /// The next joined rows that need not be compared with later ones.
     async fn next_part(&mut self, run: &mut Run<'_>) -> Found<Vec<Row>> {
+        if run.query.is_approximate {
+            return Box::pin(self.rows_of_limit(run)).await;
+        }
         let sorted = &run.query.order[..run.query.presorted];
         while let Some(join) = &mut run.join {
             let Some(mut block) = self.next_block(join).await? else { break };
@@ -159,6 +163,31 @@ impl Search<'_, '_> {
         }
         run.join = None;
         Ok(std::mem::take(&mut run.pending))
+    }
+
+    /// Returns as many joined rows as the limit reaches, and those that tie with the last if that matters. It ends the join.
+    async fn rows_of_limit(&mut self, run: &mut Run<'_>) -> Found<Vec<Row>> {
+        let (sorted, mut rows, mut held) = (&run.query.order[..run.query.presorted], vec![], 0);
+        let last = usize::try_from(run.left.saturating_add(run.skip) - 1).unwrap_or(usize::MAX);
+        while let Some(join) = &mut run.join
+            && let Some(mut block) = self.next_block(join).await?
+        {
+            let before = self.bytes;
+            self.hold(&block)?;
+            held += self.bytes - before;
+            rows.append(&mut block);
+            let Some((last, newest)) = rows.get(last).zip(rows.last()) else { continue };
+            if !needs_ties(run.query)
+                || compare_keys(&orders(sorted), &self.keys(sorted, last)?, &self.keys(sorted, newest)?)
+                    .is_ne()
+            {
+                break;
+            }
+        }
+        run.join = None;
+        // Under LATERAL the vectors of all searches would add up, though only their select lists are kept.
+        self.bytes -= held;
+        Ok(rows)
     }
 
     /// A part after the clauses that compare rows. Only its first `max_read` rows are in order.
@@ -271,6 +300,11 @@ impl Search<'_, '_> {
     pub(super) fn keys(&self, keys: &[(Compiled, CallOrder)], row: &Row) -> Result<Vec<Datum>> {
         keys.iter().map(|(key, _)| key.eval(&self.over(row), &[])).collect()
     }
+}
+
+/// Whether rows beyond the limit can be in the result, if they equal its last row in the presorted keys.
+fn needs_ties(query: &NestedQuery) -> bool {
+    query.presorted < query.order.len() || !query.ties.is_empty()
 }
 
 pub(super) fn orders(keys: &[(Compiled, CallOrder)]) -> Vec<CallOrder> {

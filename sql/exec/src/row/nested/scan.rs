@@ -1,7 +1,8 @@
 //! Reads one item of FROM for one row of the items before it. `merge`: child tables and the sides of a union, in an order.
-//! `recursion`: a recursive query, round by round.
+//! `recursion`: a recursive query, round by round. `nearest`: a table through a vector index.
 
 mod merge;
+mod nearest;
 mod recursion;
 
 use super::clauses::Run;
@@ -17,6 +18,7 @@ use crate::expr::set_function::SideBySide;
 use crate::info::SessionInfo;
 use crate::ir::{ROW_KEY, RowLock, XMIN};
 use crate::plan::cost::{CALL, ENTRY, FETCH, SEEK};
+use crate::plan::nearest::Nearest;
 use crate::plan::{
     Access, AccessPath, CatalogRead, ChildTableRead, InnerQuery, NestedSource, NestedTable,
     PartitionTreeRead, TableRead,
@@ -28,6 +30,7 @@ use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
 use bytes::Bytes;
 use merge::Merge;
+use nearest::NearestScan;
 use recursion::Recursion;
 use std::sync::Arc;
 use std::time::Instant;
@@ -62,6 +65,7 @@ enum Feed<'p> {
     Rows(Arc<Vec<Row>>, usize),
     Given(StoreReader<Arc<RowStore>>),
     Cursor(Box<Reading<'p>>),
+    Nearest(Box<NearestScan<'p>>),
     Query(Box<Run<'p>>, std::vec::IntoIter<Row>),
     Functions(Box<SideBySide>),
     Recursion(Box<Recursion<'p>>),
@@ -80,6 +84,13 @@ enum Read<'p> {
 }
 
 impl Read<'_> {
+    fn nearest(&self) -> Option<&Nearest> {
+        match self {
+            Read::Table(read) => read.nearest.as_deref(),
+            Read::ChildTable(child_table, _) => child_table.read.nearest.as_deref(),
+        }
+    }
+
     fn get(&self) -> &TableRead {
         match self {
             Read::Table(read) => read,
@@ -105,7 +116,7 @@ impl<'p> Scan<'p> {
             Feed::Bucket(rows, at) | Feed::Rows(rows, at) => *at == rows.len(),
             Feed::Given(rows) => rows.is_at_end(),
             Feed::Cursor(reading) => reading.cursor.is_at_end(),
-            Feed::Query(..) | Feed::Functions(_) | Feed::Recursion(_) => false,
+            Feed::Query(..) | Feed::Functions(_) | Feed::Recursion(_) | Feed::Nearest(_) => false,
         };
         is_drained && self.later.len() == 0 && self.merge.is_none()
     }
@@ -235,6 +246,9 @@ impl Search<'_, '_> {
 
     async fn open_cursor<'p>(&mut self, read: Read<'p>, row: &Row, wanted: u64) -> Found<Feed<'p>> {
         self.spend(SEEK)?;
+        if read.nearest().is_some() {
+            return Ok(self.open_nearest(read, row, wanted)?);
+        }
         let mut cursor = Cursor::open(read.get(), self.view.clone(), &self.over(row)).await?;
         let wanted = usize::try_from(wanted).unwrap_or(usize::MAX);
         cursor.read_ahead(if read.get().filter.is_some() { wanted.saturating_mul(2) } else { wanted });
@@ -291,6 +305,7 @@ impl Search<'_, '_> {
                 }
                 Ok(rows.next().map(|found| picked(table, &found)))
             }
+            Feed::Nearest(scan) => self.next_nearest(scan, table, row).await,
             Feed::Cursor(reading) => loop {
                 let Reading { cursor, read, values } = &mut **reading;
                 let read = read.get();

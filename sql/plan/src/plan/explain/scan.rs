@@ -6,6 +6,7 @@ use crate::catalog::{CatalogSnapshot, schema_name};
 use crate::info::SessionInfo;
 use crate::ir::{Expr, ExprKind};
 use crate::pgcatalog::predicate_text;
+use crate::plan::nearest::Nearest;
 use crate::plan::size::TableSize;
 use crate::plan::{Access, TableRead};
 use crate::table::Through;
@@ -72,6 +73,25 @@ pub fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo)
         + read * (ROW_COST + OPERATOR_COST * shown.rest.len() as f64);
     node.estimate = Estimate { startup: 0.0, total, rows: shown.size.passing, width };
     node
+}
+
+/// The search of a vector index. It evaluates all predicates on the rows that it fetches.
+pub fn nearest_scan(
+    shown: &Shown<'_>,
+    nearest: &Nearest,
+    catalog: &CatalogSnapshot,
+    session: &SessionInfo,
+) -> Node {
+    let Node { relation, estimate, .. } = scan(shown, catalog, session);
+    let prefix = shown.qualified.then_some(shown.alias);
+    let text = |e: &Expr| predicate_text(catalog, session, &shown.read.codec.table, e, prefix);
+    let node =
+        Node { relation, estimate, index: Some(nearest.index.name.clone()), ..Node::new("Index Scan") };
+    let node = node.detail("Order By", text(&nearest.key));
+    match all_of(&[shown.bounds, shown.rest].concat()) {
+        Some(filter) => node.detail("Filter", text(&filter)),
+        None => node,
+    }
 }
 
 /// An access path that is combined with others, under PostgreSQL's names for such steps.

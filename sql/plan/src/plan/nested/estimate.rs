@@ -13,6 +13,7 @@ use crate::Result;
 use crate::bind::{conjuncts_of, same_expr};
 use crate::ir::{Distinct, Expr, Query};
 use crate::plan::cost::{BATCH_ROW, ROW};
+use crate::plan::nearest::distance_key;
 use crate::plan::pull_up::count;
 use crate::plan::select::is_scalar;
 
@@ -65,7 +66,9 @@ pub(super) fn cheapest(
     let usable = usable_keys(query);
     let gathers = query.is_grouped() || !matches!(query.distinct, Distinct::No) || !query.windows.is_empty();
     let can_stop = |presorted: usize| presorted.min(usable) > 0 || (query.order_by.is_empty() && !gathers);
-    let fraction = wanted.map(|rows| rows * UNEVENNESS / all_rows).filter(|fraction| *fraction < 1.0);
+    // A vector index can beat a scan even if all rows that pass are wanted.
+    let fraction = wanted.map(|rows| (rows * UNEVENNESS / all_rows).min(1.0));
+    let fraction = fraction.filter(|fraction| *fraction < 1.0 || distance_key(query).is_some());
     if let Some(fraction) = fraction.filter(|_| can_stop(usize::MAX)) {
         let whole = search.cost_of(plan.cost) + demand.loops * joined_rows * ROW;
         search.first_rows = Some((fraction, joined_rows));
@@ -175,7 +178,9 @@ impl Estimate {
             };
             let runs_again = query.limit.is_some() && subplan.cost.startup + subplan.cost.run > 0.0;
             let each = if runs_again { BATCH_APPLY } else { BATCH_SUBPLAN };
-            self.batch_cost += query.batch_cost + rows * each;
+            // It has no vector index, and would scan the table each time.
+            let scans = if runs_again && query.is_approximate { rows } else { 1.0 };
+            self.batch_cost += scans * query.batch_cost + rows * each;
         }
     }
 

@@ -13,6 +13,7 @@ use crate::ir::{
     RowLock, TABLE_OID, XMIN, rewrite,
 };
 use crate::plan::guards_first;
+use crate::plan::nearest::distance_key;
 use crate::plan::pull_up::{enclose, expand_joins, reduce_outer_joins};
 use crate::registry::Registry;
 use crate::types::TypeRef;
@@ -141,6 +142,11 @@ impl Join {
             && args.iter().all(|side| self.items_of(side) != 0)
     }
 
+    /// As `nearest::distance_key`. Volatile predicates would drop rows after the sort.
+    pub(super) fn distance_key<'q>(&self, query: &'q Query, catalog: &CatalogSnapshot) -> Option<&'q Expr> {
+        distance_key(query).filter(|_| !self.late.as_ref().is_some_and(|late| is_pinned(late, catalog)))
+    }
+
     /// The item whose column a place in the row is.
     pub(super) fn item_of(&self, place: usize) -> Option<usize> {
         self.items.iter().position(|item| (item.at..item.at + item.columns.len()).contains(&place))
@@ -209,7 +215,7 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<Option<Vec<Op
         }
     }
     let pinned: Vec<Expr> = filter.extract_if(.., |e| is_pinned(e, catalog)).collect();
-    lift_subqueries(query, &mut open, &mut filter)?;
+    lift_subqueries(query, &mut open, &mut filter, catalog)?;
     filter.extend(pinned);
     query.filter = all_of(filter);
     let fits = |(range, _, on): &Open| is_read_here(query, *range) && !on.iter().any(has_subplan);
@@ -268,7 +274,12 @@ fn is_read_here(query: &Query, range: FromIndex) -> bool {
 }
 
 /// Subqueries that items are found by become items, see `lift`.
-fn lift_subqueries(query: &mut Query, open: &mut Vec<Open>, filter: &mut Vec<Expr>) -> Result<()> {
+fn lift_subqueries(
+    query: &mut Query,
+    open: &mut Vec<Open>,
+    filter: &mut Vec<Expr>,
+    catalog: &CatalogSnapshot,
+) -> Result<()> {
     let (first, mut items) = (query.ranges.len(), vec![]);
     let all: Vec<FromIndex> = open.iter().map(|(range, ..)| *range).collect();
     let may_lock = !query.locking.is_empty();
@@ -287,6 +298,11 @@ fn lift_subqueries(query: &mut Query, open: &mut Vec<Open>, filter: &mut Vec<Exp
         if let FromKind::Functions { calls, .. } = &mut entry.kind {
             calls.iter_mut().try_for_each(|function| lift(&mut function.call, &[], first, &mut items))?;
         }
+    }
+    if distance_key(query)
+        .is_some_and(|key| has_subplan(key) && key.properties(Some(catalog)).allows(Rewrite::Move))
+    {
+        lift(&mut query.order_by[0].expr, &all, first, &mut items)?;
     }
     guard(&mut items, filter, &all)?;
     open.extend((first..first + items.len()).map(|range| (FromIndex(range as u32), ItemKind::Inner, vec![])));

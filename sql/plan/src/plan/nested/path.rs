@@ -1,7 +1,8 @@
 //! The ways to read one item of FROM, given the items before it, with their costs. Here: tables, catalogs, functions and rows
-//! in memory. `derived`: subqueries.
+//! in memory. `derived`: subqueries. `nearest`: vector indexes.
 
 mod derived;
+mod nearest;
 
 pub(super) use derived::{inner_query, work_tables};
 
@@ -21,6 +22,7 @@ use crate::plan::access::Access;
 use crate::plan::catalog_read::{CatalogRead, expected};
 use crate::plan::cost::{BATCH_ROW, FETCH, ROW, SEEK, WORTH};
 use crate::plan::custom::has_parameter;
+use crate::plan::nearest::{as_distance, index_for};
 use crate::plan::pull_up::count;
 use crate::plan::size::{Contents, DISTINCT};
 use crate::plan::table_read::{Costed, choose, costed, depends_on_rows, sortable_keys};
@@ -41,6 +43,8 @@ const BATCH_CATALOG: f64 = 50_000.0;
 const BATCH_TABLE: f64 = 1000.0;
 /// The share of the partitions that values which are not known yet leave.
 const UNPRUNED: f64 = 0.1;
+/// The distinct values of a distance between vectors, which hardly repeats.
+const DISTANCES: f64 = 1e9;
 
 pub(super) struct Path {
     pub(super) table: Arc<NestedTable>,
@@ -213,6 +217,11 @@ impl Request<'_> {
     }
 
     fn table(&self, codec: &Arc<TableCodec>) -> Result<Paths> {
+        if !codec.vector_indexes.is_empty()
+            && let Some(paths) = self.vector_table(codec)?
+        {
+            return Ok(paths);
+        }
         let ((own, rest), contents) = (self.own_predicates()?, self.planner.contents(codec)?);
         let own: Vec<&Expr> = own.iter().collect();
         let (mut cheapest, sorted) = costed(codec, &own, &self.own_keys()?, &self.wanted(), &contents)?;
@@ -291,10 +300,13 @@ impl Request<'_> {
         let mut order_by = self.own_keys()?;
         // Without an index for the order, the partitions may still come in that of the first key.
         order_by.truncate(sortable_keys(codec, &own.iter().collect::<Vec<_>>(), &order_by)?.max(1));
+        let distance = self.distance()?;
+        let vector_index = distance.and_then(|key| index_for(codec, &key, &Vec::from_iter(&own)));
         let filter = all_of(own);
         let limited = !order_by.is_empty();
         let model = choose(codec, FromIndex(0), filter.as_ref(), &order_by, limited, self.wanted())?;
-        let read = PartitionTreeRead::new(model, filter.as_ref(), &order_by, limited, catalog)?;
+        let mut read = PartitionTreeRead::new(model, filter.as_ref(), &order_by, limited, catalog)?;
+        read.is_by_distance = order_by.len() == 1 && self.is_by_distance();
         let has_values = !filter.as_ref().is_some_and(has_parameter);
         let known = read.pruning.child_tables(eval).ok().filter(|_| has_values);
         let share = if known.is_none() && read.pruning.narrows() { UNPRUNED } else { 1.0 };
@@ -308,14 +320,21 @@ impl Request<'_> {
             let path = child.read.cheapest_rival(&contents).map_or(&child.read, |at| &child.read.rivals[at]);
             let conjuncts: Vec<&Expr> = child.filter.iter().flat_map(conjuncts_of).collect();
             self.note_selectivity(&child.read.codec, &conjuncts, &contents);
-            let whole = contents.cost_of_lookup(&path.access);
-            let startup = if path.ordered { SEEK.min(whole) } else { whole };
-            cost = Cost {
-                once: 0.0,
-                startup: cost.startup + each * startup,
-                run: cost.run + each * (whole - startup),
+            let whole = match vector_index {
+                Some((index, _)) => {
+                    batch_cost += each * index.batch_cost(&path.access, &contents);
+                    index.exact_cost(&path.access, &contents)
+                }
+                None => contents.cost_of_lookup(&path.access),
             };
-            rows += each * contents.rows * contents.share_passing(&conjuncts);
+            let passing = contents.rows * contents.share_passing(&conjuncts);
+            let startup = if path.ordered { SEEK.min(whole) } else { whole };
+            let Cost { startup, run, .. } = match &child.read.nearest {
+                Some(nearest) => self.search_cost(&nearest.index, &path.access, &contents, passing),
+                None => Cost { once: 0.0, startup, run: whole - startup },
+            };
+            cost = Cost { once: 0.0, startup: cost.startup + each * startup, run: cost.run + each * run };
+            rows += each * passing;
             batch_cost += each * self.batch_cost(&contents, &path.access, 0.0);
         }
         let (source, presorted) = (NestedSource::PartitionTree(Box::new(read)), order_by.len());
@@ -364,6 +383,9 @@ impl Request<'_> {
 pub(super) fn distinct(planner: &Planner<'_>, join: &Join, e: &Expr) -> Result<f64> {
     if let ExprKind::Const(_) = e.kind {
         return Ok(1.0);
+    }
+    if as_distance(e).is_some() {
+        return Ok(DISTANCES);
     }
     let mut places = vec![];
     e.walk(&mut |e| {

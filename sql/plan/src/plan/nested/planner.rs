@@ -7,7 +7,7 @@ use crate::ir::Expr;
 use crate::plan::cost::ReaderKind;
 use crate::plan::size::Contents;
 use crate::statistics::StatisticsStore;
-use crate::table::TableCodec;
+use crate::table::{TableCodec, VectorIndex};
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use txn::ReadView;
@@ -81,6 +81,7 @@ pub(super) struct Planner<'p> {
     /// The rows that tables were taken to have.
     pub(super) tables: RefCell<Vec<(Arc<TableCodec>, f64)>>,
     pub(super) assumptions: RefCell<Vec<Assumption>>,
+    pub(super) vector_indexes: RefCell<Vec<Arc<VectorIndex>>>,
     effort: Cell<usize>,
 }
 
@@ -93,6 +94,7 @@ impl<'p> Planner<'p> {
             params,
             tables: RefCell::default(),
             assumptions: RefCell::default(),
+            vector_indexes: RefCell::default(),
             effort: Cell::new(0),
         }
     }

@@ -227,6 +227,9 @@ impl<'s> Steps<'s> {
                 self.join.items[joined.at].reads.iter().any(|place| self.join.item_of(*place).is_some());
             return Ok(if is_lateral { table.cost.startup } else { 0.0 });
         }
+        if table.source.queries().iter().any(|query| query.is_approximate) && joined.is_lateral(self.join) {
+            return Ok(joined.path.batch_cost);
+        }
         let Steps { planner, join, .. } = *self;
         let joins = || {
             join.predicates.iter().filter(|it| it.items & 1 << joined.at != 0 && it.items.count_ones() > 1)

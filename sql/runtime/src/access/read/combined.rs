@@ -89,7 +89,12 @@ fn ascending(mut keys: Vec<Key>) -> Vec<Key> {
 
 impl Cursor {
     /// Appends keys until there are more than `max`, and returns whether the cursor has ended by then.
-    async fn collect_keys(&mut self, codec: &TableCodec, max: usize, keys: &mut Vec<Key>) -> Result<bool> {
+    pub async fn collect_keys(
+        &mut self,
+        codec: &TableCodec,
+        max: usize,
+        keys: &mut Vec<Key>,
+    ) -> Result<bool> {
         while keys.len() <= max {
             let (before, rows) = (keys.len(), (max + 1 - keys.len()).min(BLOCK_ROWS));
             let more = match &mut self.source {

@@ -5,9 +5,10 @@ use crate::Result;
 use crate::functions::document;
 use crate::ir::{
     CteBody, Distinct, Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Rewrite, SetOpKind, SortKey,
-    can_substitute,
+    can_substitute, rewrite,
 };
 use crate::plan::cost::ROW;
+use crate::plan::nearest::as_distance;
 use crate::plan::nested::from::{Predicate, add_reads};
 use crate::plan::nested::planner::{Cost, Demand, Planner};
 use crate::plan::nested::source::{InnerQuery, NestedSource};
@@ -46,6 +47,16 @@ impl Request<'_> {
             return Ok(None);
         };
         let keys = self.own_keys()?;
+        if let Some(key) = keys.first().filter(|_| self.rows.is_some() && !locks_rows)
+            && query.secured_table().is_some()
+            && let Some(sorted) = sorted_by_distance(&query, key)?
+        {
+            let path = match self.is_by_distance() {
+                true => self.queries([&sorted].into_iter(), demand, 1, &rest)?,
+                false => None,
+            };
+            return Ok(Some((cheapest, path)));
+        }
         let keys = &keys[..keys
             .iter()
             .take_while(|key| {
@@ -189,6 +200,20 @@ fn is_document_order(key: &Expr, query: &Query) -> bool {
     let ExprKind::Call { function: document::SORT_KEY, args, .. } = &key.kind else { return false };
     matches!(&args[..], [Expr { kind: ExprKind::Column(_), .. }, Expr { kind: ExprKind::Const(_), .. }])
         && is_secured_table(query)
+}
+
+/// Returns the subquery of row security in the order of a key over its outputs, if a vector index may supply that. Its rows are
+/// then only roughly in order.
+fn sorted_by_distance(query: &Query, key: &SortKey) -> Result<Option<Query>> {
+    let mut key = key.clone();
+    rewrite::replace(&mut key.expr, &mut |e| {
+        let ExprKind::Column(column) = e.kind else { return Ok(None) };
+        Ok(query.targets.get(column.column as usize - 1).map(|target| target.expr.clone()))
+    })?;
+    if as_distance(&key.expr).is_none() || query.limit.is_some() || query.offset.is_some() {
+        return Ok(None);
+    }
+    Ok(Some(Query { order_by: vec![key], ..query.clone() }))
 }
 
 /// The query with its rows in the order of keys over its outputs; `None`: its own order decides which rows it has, or a
