@@ -1,6 +1,7 @@
 //! The command line.
 
 use crate::config::Options;
+pub use crate::encryption::KeyOptions;
 use clap::{Parser, Subcommand};
 use cluster::rotation::RotationStep;
 use std::path::PathBuf;
@@ -50,6 +51,9 @@ pub enum Command {
     Restore(Restore),
     /// Make a stopped node a cluster of its own, after the others are lost
     Recover(Recover),
+    /// Show the keys of an encrypted data directory, or print one of its files
+    #[command(subcommand)]
+    Encryption(EncryptionCommand),
     /// Collect what is needed to look into a problem
     #[command(subcommand)]
     Debug(DebugCommand),
@@ -194,6 +198,8 @@ pub struct Target {
     #[arg(long, env = "PHANTOMDB_JOIN_TOKEN_FILE", value_name = "FILE")]
     pub join_token_file: Option<PathBuf>,
     #[command(flatten)]
+    pub keys: KeyOptions,
+    #[command(flatten)]
     pub server: SqlServer,
 }
 
@@ -205,6 +211,8 @@ pub struct Recover {
     /// Do it; without this the command only says what may be lost
     #[arg(long)]
     pub accept_data_loss: bool,
+    #[command(flatten)]
+    pub keys: KeyOptions,
 }
 
 #[derive(Subcommand)]
@@ -293,6 +301,36 @@ pub struct Restore {
     /// The directory to make; it must be empty
     #[arg(long, env = "PHANTOMDB_DATA_DIR", value_name = "DIR")]
     pub data_dir: PathBuf,
+    #[command(flatten)]
+    pub keys: KeyOptions,
+}
+
+#[derive(Subcommand)]
+pub enum EncryptionCommand {
+    /// Show the master key, and the bytes under each data key
+    Status {
+        #[command(flatten)]
+        dir: DataDir,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Print a file as plaintext
+    Cat {
+        /// Its path within the data directory, such as join-token or postgres-password
+        file: PathBuf,
+        #[command(flatten)]
+        dir: DataDir,
+    },
+}
+
+#[derive(clap::Args)]
+pub struct DataDir {
+    /// Data directory of a running or stopped node
+    #[arg(long, env = "PHANTOMDB_DATA_DIR", value_name = "DIR")]
+    pub data_dir: PathBuf,
+    #[command(flatten)]
+    pub keys: KeyOptions,
 }
 
 #[derive(Subcommand)]

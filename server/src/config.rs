@@ -14,6 +14,7 @@ pub use self::cluster::ClusterConfig;
 pub(crate) use self::cluster::{rpc_address, security};
 pub use self::console::{ConsoleConfig, ConsoleMode};
 pub use self::password::Password;
+pub use crate::encryption::KeySource;
 use crate::{descriptors, machine, telemetry};
 use reqwest::Url;
 use serde::Deserialize;
@@ -164,6 +165,12 @@ pub struct Options {
     /// File of user name maps for those rules, in the format of pg_ident.conf
     #[arg(long, env = "PHANTOMDB_IDENT_FILE", value_name = "FILE")]
     pub ident_file: Option<PathBuf>,
+    /// File with master keys, one a line and the newest first, under which the data directory is encrypted [default: no encryption]
+    #[arg(long, env = "PHANTOMDB_ENCRYPTION_KEY_FILE", value_name = "FILE")]
+    pub encryption_key_file: Option<PathBuf>,
+    /// Shell command that prints these keys, such as the client of a key management service
+    #[arg(long, env = "PHANTOMDB_ENCRYPTION_KEY_COMMAND", value_name = "COMMAND", hide_env_values = true)]
+    pub encryption_key_command: Option<String>,
     /// Directory with the control files and scripts of extensions that are written in SQL
     #[arg(long, env = "PHANTOMDB_EXTENSION_DIR", value_name = "DIR")]
     pub extension_dir: Option<PathBuf>,
@@ -189,6 +196,8 @@ const RESERVED_CONNECTIONS: usize = 3;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     pub data_dir: PathBuf,
+    /// `None`: the directory is not encrypted.
+    pub key_source: Option<KeySource>,
     pub sql_addr: SocketAddr,
     /// Where the Unix socket is, if there is one.
     pub socket_dir: Option<PathBuf>,
@@ -302,6 +311,8 @@ impl Options {
             tls_client_ca: self.tls_client_ca.or(file.tls_client_ca),
             hba_file: self.hba_file.or(file.hba_file),
             ident_file: self.ident_file.or(file.ident_file),
+            encryption_key_file: self.encryption_key_file.or(file.encryption_key_file),
+            encryption_key_command: self.encryption_key_command.or(file.encryption_key_command),
             extension_dir: self.extension_dir.or(file.extension_dir),
             log_format: self.log_format.or(file.log_format),
             log: self.log.or(file.log),
@@ -361,6 +372,8 @@ impl Options {
         telemetry::filter(&log)?;
         Ok(Config {
             data_dir: self.data_dir.unwrap_or_else(|| PathBuf::from("phantom-data")),
+            key_source: KeySource::of(self.encryption_key_file, self.encryption_key_command)
+                .map_err(ConfigError)?,
             sql_addr,
             socket_dir: self.socket_dir,
             http_addr,

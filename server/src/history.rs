@@ -8,6 +8,7 @@ pub(crate) mod metrics;
 pub(crate) mod remote;
 mod segments;
 
+use crate::encryption::key_records;
 use crate::role::Role;
 use crate::telemetry;
 use cluster::proto::history::{Page, Read, Record, Request, Topic, record::Body, request::Kind};
@@ -22,6 +23,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use storage::vfs::EncryptedDir;
 use tokio::runtime::Handle;
 use tokio::time::MissedTickBehavior;
 
@@ -44,6 +46,7 @@ pub(crate) struct History {
     pub(crate) metrics: MetricHistory,
     pub(crate) recorder: Recorder,
     files: Mutex<Files>,
+    encrypted_dir: Option<Arc<EncryptedDir>>,
     /// One with several threads.
     runtime: Handle,
 }
@@ -70,11 +73,12 @@ fn topic_of(record: &Record) -> Option<Topic> {
         Body::Conflict(_) => Topic::Conflicts,
         Body::Capture(_) => Topic::Captures,
         Body::LogLine(_) => Topic::Log,
+        Body::EncryptionKey(_) => Topic::EncryptionKeys,
     })
 }
 
 impl History {
-    pub(crate) fn new(data_dir: &Path) -> Arc<History> {
+    pub(crate) fn new(data_dir: &Path, encrypted_dir: Option<Arc<EncryptedDir>>) -> Arc<History> {
         let ring =
             |(topic, name, mebibytes)| (topic, Ring::new(data_dir.join("history"), name, mebibytes << 20));
         let (rings, minute) = (RINGS.map(ring).into(), floor(now(), MINUTE));
@@ -82,6 +86,7 @@ impl History {
             metrics: MetricHistory::new(data_dir),
             recorder: Recorder::default(),
             files: Mutex::new(Files { rings, minute, plans: HashSet::new(), is_failing: false }),
+            encrypted_dir,
             runtime: Handle::current(),
         })
     }
@@ -145,6 +150,10 @@ impl History {
         let topic = Topic::try_from(read.topic).map_err(io::Error::other)?;
         let since = match topic {
             Topic::Metrics => return self.metrics.page(read, now()),
+            Topic::EncryptionKeys => {
+                let records = key_records(self.encrypted_dir.as_deref()).map_err(io::Error::other)?;
+                return Ok(Page { records, ..Page::default() });
+            }
             Topic::Statements => floor(read.since, MINUTE),
             Topic::Plans => floor(read.since, HOUR),
             _ => read.since,

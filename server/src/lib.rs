@@ -13,7 +13,7 @@
 //! - `node`: a data directory (`private`), its storage and its place in a cluster. `role`: txn and sql on top of it, for as long
 //!   as it is the meta leader or a gateway. `password`: the one of `postgres` on the first start.
 //! - `admin`: the admin commands that query a cluster or change its members. `recover`: the one for when most of them are lost.
-//! - `store`: which builds may open a data directory.
+//! - `store`: which builds may open a data directory. `encryption`: its keys.
 //! - `pgwire`: one task per connection: startup, authentication, the session loop, rows to bytes.
 //! - `proxy`: forwards clients to the nodes that run their sessions, and migrates these.
 //! - `spread`: decides which nodes run sessions and lead ranges.
@@ -31,6 +31,7 @@ pub mod config;
 mod decoder;
 pub mod demo;
 mod descriptors;
+mod encryption;
 mod history;
 mod http;
 mod http_client;

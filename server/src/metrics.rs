@@ -41,8 +41,15 @@ pub(crate) fn page(shared: &Shared) -> String {
     lease(&mut page, shared);
     network(&mut page, shared);
     spread::write(&mut page, &shared.role);
+    encryption(&mut page, &shared.role);
     errors_and_lines(&mut page);
     page.text()
+}
+
+fn encryption(page: &mut Page, role: &Role) {
+    let help = "With encryption at rest: bytes of files that are plaintext or have a retired key";
+    let bytes = role.node.key_rotation.as_ref().map(|rotation| rotation.pending_bytes() as f64);
+    page.known_gauge("phantomdb_encryption_pending_bytes", help, bytes);
 }
 
 fn connections(page: &mut Page, role: &Role, leading: &Services) {

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `LOCK` | held while a process uses the directory |
 //! | `STORE`, `FEATURES`, `INITIALIZED` | which builds may open it, and whether it has held a catalog (`store`) |
+//! | `KEYS` | with encryption at rest: the data keys. A new file with user data or secrets must be in `encryption::layout` |
 //! | `log/` | the raft log |
 //! | `lsm/`, `btree/` | the two stores of the row engine |
 //! | `vector/` | the segments of vector indexes (`sql::vector_index`) |
@@ -18,6 +19,7 @@
 mod election_timeout;
 
 use crate::config::{ClusterConfig, Config};
+use crate::encryption::{self, Rotation};
 use crate::history::History;
 use crate::private::make_private;
 use crate::store::{self, Store};
@@ -58,6 +60,8 @@ pub(crate) struct Node {
     pub(crate) budget: Budget,
     pub(crate) history: Arc<History>,
     pub(crate) vectors: Arc<Maintenance>,
+    /// `None`: the directory is not encrypted.
+    pub(crate) key_rotation: Option<Arc<Rotation>>,
     dir: PathBuf,
     timeouts: Timeouts,
     /// Last: the directory is free when everything above has ended.
@@ -82,6 +86,7 @@ impl Node {
         make_private(&dir).map_err(|e| format!("cannot make {}: {e}", dir.display()))?;
         let lock = RealVfs.lock(&dir.join("LOCK")).map_err(|e| e.to_string())?;
         let store = Arc::new(Store::open(&dir)?);
+        let unlocked = encryption::open_for_node(&dir, &store, config.key_source.as_ref())?;
         let (env, budget) = (Arc::new(SystemEnv::default()), Budget::of(config));
         let node_id = Identity::of_directory(&dir).map_err(|e| e.to_string())?.unwrap_or(NodeId::FIRST_NODE);
         if store.is_initialized() && !has_log(&dir) {
@@ -121,13 +126,17 @@ impl Node {
             limit_bytes: budget.all,
             shared_memory: budget.shared.clone(),
         });
+        let history = History::new(&config.data_dir, unlocked.as_ref().map(|it| it.dir.clone()));
+        let key_rotation =
+            unlocked.zip(config.key_source.clone()).map(|(dir, source)| Rotation::start(dir, source));
         let node = Node {
             vectors: Arc::new(vectors.map_err(|e| format!("the vector indexes: {e}"))?),
             cluster,
             net,
             store,
             budget,
-            history: History::new(&config.data_dir),
+            history,
+            key_rotation: key_rotation.transpose().map_err(|e| e.to_string())?.map(Arc::new),
             dir: config.data_dir.clone(),
             timeouts,
             lock: Some(lock).into(),
@@ -155,7 +164,9 @@ impl Node {
     /// What was committed is in the engine afterwards.
     pub(crate) async fn close(&self) -> Result<(), String> {
         let (cluster, history, vectors) = (self.cluster.clone(), self.history.clone(), self.vectors.clone());
+        let key_rotation = self.key_rotation.clone();
         let close = move || {
+            key_rotation.iter().for_each(|rotation| rotation.stop());
             vectors.stop();
             history.close();
             cluster.shutdown()

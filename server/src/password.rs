@@ -2,13 +2,11 @@
 
 use crate::config::Config;
 use crate::internal_sql::InternalSession;
-use crate::tls::write_private;
 use sql::node::SqlNode;
 use sql::shared::Sessions;
-use std::fs::{self, File};
-use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
+use storage::vfs::{RealVfs, Vfs, replace_file, unless_gone};
 
 /// 32 letters and digits: each is 5 bits.
 const ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
@@ -56,20 +54,11 @@ fn make() -> String {
 
 /// Removes the file of a previously generated password that is not in effect.
 fn forget(data_dir: &Path) -> Result<(), String> {
-    let file = data_dir.join(FILE);
-    match fs::remove_file(&file) {
-        Err(error) if error.kind() != ErrorKind::NotFound => {
-            Err(format!("cannot remove {}: {error}", file.display()))
-        }
-        _ => Ok(()),
-    }
+    unless_gone(RealVfs.remove(&data_dir.join(FILE))).map_err(|error| error.to_string())
 }
 
 /// Writes the password file durably and atomically.
 fn keep(data_dir: &Path, password: &str) -> Result<(), String> {
-    let (file, new) = (data_dir.join(FILE), data_dir.join("postgres-password.new"));
-    write_private(&new, format!("{password}\n").as_bytes())
-        .and_then(|()| fs::rename(&new, &file))
-        .and_then(|()| File::open(data_dir)?.sync_all())
-        .map_err(|error| format!("cannot write {}: {error}", file.display()))
+    replace_file(&RealVfs, &data_dir.join(FILE), format!("{password}\n").as_bytes())
+        .map_err(|error| error.to_string())
 }

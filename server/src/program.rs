@@ -37,6 +37,9 @@ pub fn run() -> ! {
         Command::Backup(command) => block_on(backups::commands::run(command)),
         Command::Restore(options) => block_on(backups::restore::run(options)),
         Command::Recover(options) => block_on(async { recover::run(&options) }),
+        Command::Encryption(command) => {
+            crate::encryption::commands::run(&command).map_err(|error| error.to_string())
+        }
         Command::Completions { shell } => print(&manual::completions(shell)),
         Command::ManPages { dir } => manual::write_pages(&dir),
         Command::Version => {

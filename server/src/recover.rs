@@ -48,6 +48,7 @@ impl Transport for Offline {
 
 pub fn run(options: &Recover) -> Result<(), StartError> {
     let dir = &options.data_dir;
+    crate::encryption::unlock(dir, &options.keys).map_err(StartError)?;
     let no_member =
         || failed(format!("{} is not the data directory of a member of a cluster", dir.display()));
     let node = Identity::of_directory(dir).map_err(failed)?.ok_or_else(no_member)?;

@@ -2,7 +2,7 @@
 //!
 //! `log`, `set`, `authentication-timeout`, `hba-file`, `ident-file`, `extension-dir`, the options of TLS and sagas and the files that they name take effect
 //! for what comes after; everything else needs a new start. A configuration with a fault changes nothing. What ALTER SYSTEM has
-//! stored is in no file, and takes effect nevertheless.
+//! stored is in no file, and takes effect nevertheless. So do new master keys of encryption at rest.
 
 use crate::config::{Authentication, Config, ConfigError, Options};
 use crate::http_client::SagaTargets;
@@ -22,6 +22,7 @@ impl Server {
     /// Errors go to the log: nobody waits for a response.
     pub(crate) fn reload(&mut self, options: Options) {
         tracing::info!("reloading the configuration");
+        self.shared.role.node.key_rotation.iter().for_each(|rotation| rotation.reload());
         if let Err(error) = self.try_reload(options) {
             tracing::error!(%error, "the configuration has a fault: nothing was changed");
         }
@@ -110,6 +111,7 @@ fn shown_path(path: Option<&Path>) -> String {
 fn needs_start(old: &Config, new: &Config) -> Vec<&'static str> {
     let same = [
         ("data-dir", old.data_dir == new.data_dir),
+        ("the source of encryption keys", old.key_source == new.key_source),
         ("sql-addr", old.sql_addr == new.sql_addr),
         ("socket-dir", old.socket_dir == new.socket_dir),
         ("http-addr", old.http_addr == new.http_addr),

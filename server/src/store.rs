@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use sql::catalog::{FEATURES, Feature, Requirements};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use storage::vfs::{RealVfs, Vfs, read_file, replace_file};
+use storage::vfs::{KEYS, RealVfs, Vfs, read_file, replace_file};
 
 const WORD: &str = "phantomdb-store";
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -29,6 +29,8 @@ pub(crate) const CLUSTER: &str = "cluster";
 pub(crate) const RANGE_LEADERS: &str = "range-leaders";
 /// Gateways coordinate commits, and their records and intents name their epochs. A cluster spreads only with this protocol.
 pub(crate) const DIRECT_COMMITS: &str = "direct-commits";
+/// The files are encrypted. This concerns neither other nodes nor backups.
+pub(crate) const ENCRYPTION: &str = "encryption";
 pub(crate) const RESTORING: &str = "RESTORING";
 const INITIALIZED: &str = "INITIALIZED";
 
@@ -96,7 +98,7 @@ impl Store {
         let mut features = BTreeMap::new();
         for line in read(&dir.join("FEATURES"))?.unwrap_or_default().lines() {
             let (name, version) = line.split_once(' ').unwrap_or((line, "of another version"));
-            if !known().any(|known| known == name) {
+            if name != ENCRYPTION && !known().any(|known| known == name) {
                 return Err(format!(
                     "{} was written by a newer version: it has {name}, written by PhantomDB {version}, which this \
                      PhantomDB {VERSION} does not know",
@@ -116,8 +118,10 @@ impl Store {
 
     /// A restore has made the directory whole. Its first start names the features of its catalog, but cannot see `of_rows`.
     pub(crate) fn restored(dir: &Path, of_rows: Option<&str>) -> storage::Result<()> {
-        if let Some(name) = of_rows {
-            replace_file(&RealVfs, &dir.join("FEATURES"), format!("{name} {VERSION}\n").as_bytes())?;
+        let names = of_rows.into_iter().chain(RealVfs.exists(&dir.join(KEYS))?.then_some(ENCRYPTION));
+        let lines: String = names.map(|name| format!("{name} {VERSION}\n")).collect();
+        if !lines.is_empty() {
+            replace_file(&RealVfs, &dir.join("FEATURES"), lines.as_bytes())?;
         }
         write_format(dir)?;
         RealVfs.remove(&dir.join(RESTORING))?;
@@ -181,8 +185,13 @@ impl Store {
         self.name(CLUSTER).and_then(|()| self.write_first_format())
     }
 
+    pub(crate) fn is_encrypted(&self) -> bool {
+        self.state.lock().features.contains_key(ENCRYPTION)
+    }
+
+    /// The features that a reader of this node's data must know.
     pub(crate) fn features(&self) -> Vec<String> {
-        self.state.lock().features.keys().cloned().collect()
+        self.state.lock().features.keys().filter(|name| *name != ENCRYPTION).cloned().collect()
     }
 
     pub(crate) fn name(&self, feature: &str) -> storage::Result<()> {

@@ -4,11 +4,11 @@
 pub(crate) mod binding;
 
 use crate::config::Config;
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use storage::vfs::{RealVfs, is_encrypted, read_file, replace_file};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::crypto::CryptoProvider;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -54,7 +54,7 @@ pub(crate) fn of(config: &Config) -> Result<Tls, String> {
 pub fn load(certificate: &Path, key: &Path, client_ca: Option<&Path>) -> Result<Tls, TlsError> {
     let chain = certificates(certificate)?;
     let certificate_hash = chain.first().and_then(|first| binding::certificate_hash(first));
-    let private = PrivateKeyDer::from_pem_file(key).map_err(|error| fault(key, error))?;
+    let private = private_key(key)?;
     let provider = Arc::new(tokio_rustls::rustls::crypto::ring::default_provider());
     let clients = match client_ca {
         Some(file) => client_verifier(file, provider.clone())?,
@@ -76,6 +76,16 @@ pub fn load(certificate: &Path, key: &Path, client_ca: Option<&Path>) -> Result<
     http.alpn_protocols = vec![b"http/1.1".to_vec()];
     let [acceptor, http_acceptor] = [config, http].map(|config| TlsAcceptor::from(Arc::new(config)));
     Ok(Tls { acceptor, http_acceptor, certificate_hash })
+}
+
+fn private_key(file: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
+    let key = match is_encrypted(file) {
+        true => {
+            PrivateKeyDer::from_pem_slice(&read_file(&RealVfs, file).map_err(|error| fault(file, error))?)
+        }
+        false => PrivateKeyDer::from_pem_file(file),
+    };
+    key.map_err(|error| fault(file, error))
 }
 
 /// At least one.
@@ -123,13 +133,6 @@ pub fn make(data_dir: &Path) -> io::Result<()> {
     let mut names = vec!["localhost".to_owned(), "127.0.0.1".to_owned(), "::1".to_owned()];
     names.extend(crate::os::host_name());
     let made = rcgen::generate_simple_self_signed(names).map_err(io::Error::other)?;
-    write_private(&key, made.signing_key.serialize_pem().as_bytes())?;
+    replace_file(&RealVfs, &key, made.signing_key.serialize_pem().as_bytes()).map_err(io::Error::other)?;
     fs::write(&certificate, made.cert.pem())
-}
-
-/// Writes a file that only its owner may read.
-pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
-    file.write_all(bytes)?;
-    file.sync_all()
 }

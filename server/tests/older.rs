@@ -91,6 +91,7 @@ async fn backups_of_earlier_builds_are_restored() {
             backup: None,
             passphrase_file: Some(passphrase),
             data_dir: data.clone().into(),
+            keys: Default::default(),
         };
         server::backups::restore::run(restore).await.unwrap();
         let server = Server::start(&options(data.as_ref()).load().unwrap()).await.unwrap();

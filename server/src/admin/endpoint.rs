@@ -88,8 +88,9 @@ impl Endpoint {
 
 pub(super) fn operator(target: &Target) -> Result<Operator, StartError> {
     let Some(host) = &target.host else {
-        let of_directory =
-            Operator::of_directory(target.data_dir.as_deref().unwrap_or(Path::new(DEFAULT_DATA_DIR)));
+        let dir = target.data_dir.as_deref().unwrap_or(Path::new(DEFAULT_DATA_DIR));
+        crate::encryption::unlock(dir, &target.keys).map_err(StartError)?;
+        let of_directory = Operator::of_directory(dir);
         return of_directory.map_err(|error| failed(format!("{error}: give --url, --data-dir or --host")));
     };
     let security = security(

@@ -6,6 +6,7 @@
 use super::commands::{here, open, size};
 use super::dropped_spans;
 use crate::cli::Restore;
+use crate::encryption::encrypt;
 use crate::node::open_storage;
 use crate::private::make_private;
 use crate::start::{StartError, failed, print};
@@ -21,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::Ts;
 use storage::engine::hybrid::{self, HybridOptions};
-use storage::vfs::{DirLock, RealVfs, Vfs};
+use storage::vfs::{DirLock, KEYS, RealVfs, Vfs};
 use txn::{Limits, TxnDb};
 
 /// Rows come as files, bypassing the engine's memory.
@@ -30,7 +31,7 @@ const ENGINE_BYTES: usize = 256 << 20;
 const NOTHING: [&str; 2] = ["lost+found", "LOCK"];
 /// What a restore makes.
 const DIRECTORIES: [&str; 3] = ["log", hybrid::DIRECTORIES[0], hybrid::DIRECTORIES[1]];
-const FILES: [&str; 4] = ["STORE", "STORE.tmp", "FEATURES", "FEATURES.tmp"];
+const FILES: [&str; 6] = [KEYS, "KEYS.tmp", "STORE", "STORE.tmp", "FEATURES", "FEATURES.tmp"];
 
 /// A clock that is past the restored timestamp, whatever this machine's says: new commits must lie above all versions.
 struct After(SystemEnv, Ts);
@@ -50,11 +51,13 @@ pub async fn run(options: Restore) -> Result<(), StartError> {
     let restore_target = RestoreTarget { at, backup: options.backup.map(BackupId), database: None };
     let place = here(options.from, options.passphrase_file)?;
     check_empty(&dir).map_err(failed)?;
+    let masters = options.keys.read().map_err(StartError)?;
     Work::run(move |work| {
         let mut restore = backup::Restore::new(work, open(work, &place)?, restore_target)?;
         let _lock = begin(&dir)?;
         let entries = loop {
             clear(&dir)?;
+            masters.clone().map(|masters| encrypt(&dir, masters)).transpose()?;
             let snapshot = restore.open(work, &dropped_spans(), &dir)?;
             print(&format!("Restoring {}\n", describe(restore.plan())));
             match load(work, &restore, &snapshot, &dir) {

@@ -7,7 +7,7 @@ use toml::de::DeTable;
 type IsSet = fn(&Options) -> bool;
 
 /// The keys that the file may use.
-const KEYS: [(&str, IsSet); 40] = [
+const KEYS: [(&str, IsSet); 42] = [
     ("data-dir", |o| o.data_dir.is_some()),
     ("sql-addr", |o| o.sql_addr.is_some()),
     ("socket-dir", |o| o.socket_dir.is_some()),
@@ -44,6 +44,8 @@ const KEYS: [(&str, IsSet); 40] = [
     ("tls-client-ca", |o| o.tls_client_ca.is_some()),
     ("hba-file", |o| o.hba_file.is_some()),
     ("ident-file", |o| o.ident_file.is_some()),
+    ("encryption-key-file", |o| o.encryption_key_file.is_some()),
+    ("encryption-key-command", |o| o.encryption_key_command.is_some()),
     ("extension-dir", |o| o.extension_dir.is_some()),
     ("log-format", |o| o.log_format.is_some()),
     ("log", |o| o.log.is_some()),

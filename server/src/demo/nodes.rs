@@ -72,6 +72,9 @@ impl Demo {
         if config.first_password.is_some() {
             return Err(failed("a demo of several nodes makes its own password"));
         }
+        if config.key_source.is_some() {
+            return Err(failed("a demo of several nodes is not encrypted"));
+        }
         // Held until all are chosen, so that none is chosen twice.
         let mut held = vec![];
         let mut near = |first: SocketAddr, number: u16| -> Result<SocketAddr, StartError> {

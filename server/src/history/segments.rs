@@ -11,11 +11,12 @@
 use cluster::proto::history::{Page, Record};
 use prost::Message;
 use std::collections::BTreeMap;
-use std::fs::{self, DirBuilder, OpenOptions};
-use std::io::{self, Write};
+use std::fs::{self, DirBuilder};
+use std::io;
 use std::ops::Range;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
-use std::path::PathBuf;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use storage::vfs::{RealVfs, Vfs, VfsFile, read_file, unless_gone};
 
 const SEGMENT_BYTES: u64 = 1 << 20;
 /// Every start of the node adds one, however small.
@@ -28,6 +29,8 @@ pub(super) struct Ring {
     segments: BTreeMap<u64, Segment>,
     /// Whether the last segment is this process's own, and whole.
     is_open: bool,
+    /// That segment, once it has bytes. Only its creator can append to an encrypted file.
+    file: Option<Box<dyn VfsFile>>,
 }
 
 #[derive(Default)]
@@ -52,7 +55,7 @@ impl Ring {
             Some((number, Segment { bytes: entry.metadata().ok()?.len(), ..Segment::default() }))
         };
         let segments = fs::read_dir(&dir).into_iter().flatten().flatten().filter_map(segment).collect();
-        Ring { dir, name, max_bytes, segments, is_open: false }
+        Ring { dir, name, max_bytes, segments, is_open: false, file: None }
     }
 
     fn path(&self, number: u64) -> PathBuf {
@@ -74,14 +77,13 @@ impl Ring {
                 bytes.extend(message);
                 segment.add_time(record.time);
             }
-            let file = OpenOptions::new().append(true).create(true).mode(0o600).open(&path);
-            if let Err(error) = file.and_then(|mut file| file.write_all(&bytes)) {
+            if let Err(error) = write(&mut self.file, &path, segment.bytes, &bytes) {
                 // An empty segment is tried again: a full disk must not push the old ones out.
                 self.is_open = segment.bytes == 0;
                 if self.is_open {
-                    drop(fs::remove_file(path));
+                    drop(RealVfs.remove(&path));
                 }
-                return Err(error);
+                return Err(io::Error::other(error));
             }
             segment.bytes += bytes.len() as u64;
         }
@@ -93,16 +95,16 @@ impl Ring {
         let (last, bytes) =
             self.segments.last_key_value().map_or((0, 0), |(number, last)| (*number, last.bytes));
         DirBuilder::new().recursive(true).mode(0o700).create(&self.dir)?;
-        if self.is_open && bytes < SEGMENT_BYTES {
+        if self.is_open && bytes < SEGMENT_BYTES && (bytes == 0 || self.path(last).exists()) {
             return Ok(last);
         }
         while (self.segments.len() >= MAX_SEGMENTS
             || self.segments.values().map(|it| it.bytes).sum::<u64>() + SEGMENT_BYTES > self.max_bytes)
             && let Some((oldest, _)) = self.segments.pop_first()
         {
-            or_empty(fs::remove_file(self.path(oldest)))?;
+            or_empty(RealVfs.remove(&self.path(oldest)))?;
         }
-        self.is_open = true;
+        (self.is_open, self.file) = (true, None);
         Ok(last.saturating_add(1))
     }
 
@@ -113,7 +115,7 @@ impl Ring {
         };
         let mut wanted = self.segments.range(from..).filter(|(_, segment)| may_have(segment));
         let Some((number, segment)) = wanted.next() else { return Ok(Page::default()) };
-        let bytes = or_empty(fs::read(self.path(*number)))?;
+        let bytes = or_empty(read_file(&RealVfs, &self.path(*number)))?;
         let mut rest = &bytes[..];
         let all = std::iter::from_fn(|| decode(&mut rest)).inspect(|record| segment.add_time(record.time));
         let records = all.filter(|record| times.contains(&record.time)).collect();
@@ -121,10 +123,17 @@ impl Ring {
     }
 }
 
+/// Creates the file unless it is open, and closes it after an error.
+fn write(open: &mut Option<Box<dyn VfsFile>>, path: &Path, offset: u64, bytes: &[u8]) -> storage::Result<()> {
+    let file = open.take().map_or_else(|| RealVfs.create(path), Ok)?;
+    file.write_at(offset, bytes)?;
+    *open = Some(file);
+    Ok(())
+}
+
 /// An operator may delete the files.
-fn or_empty<T: Default>(result: io::Result<T>) -> io::Result<T> {
-    result
-        .or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(T::default()) } else { Err(error) })
+fn or_empty<T: Default>(result: storage::Result<T>) -> io::Result<T> {
+    unless_gone(result).map_err(io::Error::other)
 }
 
 fn decode(bytes: &mut &[u8]) -> Option<Record> {
@@ -175,7 +184,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let mut ring = Ring::new(dir.path().into(), "log", 4 << 20);
         ring.append(records(0..3).iter()).unwrap();
-        OpenOptions::new().write(true).open(ring.path(1)).unwrap().set_len(25_000).unwrap();
+        RealVfs.open(&ring.path(1)).unwrap().set_len(25_000).unwrap();
         let mut ring = Ring::new(dir.path().into(), "log", 4 << 20);
         ring.append(records(3..5).iter()).unwrap();
         assert_eq!(times(&ring, 0..9), [0, 1, 3, 4]);

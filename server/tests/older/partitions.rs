@@ -94,7 +94,14 @@ async fn a_directory_is_migrated_when_it_is_opened() {
 async fn so_is_a_whole_backup() {
     let dir = unpacked();
     let (from, data) = (dir.path().join("backups").display().to_string(), dir.path().join("restored"));
-    let restore = Restore { from, to: None, backup: None, passphrase_file: None, data_dir: data.clone() };
+    let restore = Restore {
+        from,
+        to: None,
+        backup: None,
+        passphrase_file: None,
+        data_dir: data.clone(),
+        keys: Default::default(),
+    };
     server::backups::restore::run(restore).await.unwrap();
     let server = start(options(&data)).await;
     is_migrated(&connect(&server).await).await;

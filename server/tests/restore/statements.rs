@@ -102,7 +102,14 @@ async fn a_restore_names_its_backup_and_warns_when_that_is_not_the_newest() {
 
     let data = tempfile::tempdir().unwrap();
     let (from, data_dir) = (backup_dir.0.path().display().to_string(), data.path().to_owned());
-    let restore = server::cli::Restore { from, to: None, backup: None, passphrase_file: None, data_dir };
+    let restore = server::cli::Restore {
+        from,
+        to: None,
+        backup: None,
+        passphrase_file: None,
+        data_dir,
+        keys: Default::default(),
+    };
     server::backups::restore::run(restore).await.unwrap();
     let restored = Site { server: start(options(data.path())).await, _dir: data };
     assert_eq!(restored.session("postgres").await.rows("select count(*) from t").await, "1");

@@ -7,12 +7,14 @@
 //!   that statements keep for later; `row_store`: those that go to a file when they are many.
 //! - `key_groups`: what the filters of vector searches keep in that pool.
 //! - `temp_files`: the limits on what queries spill; `page_file`: a file that is read in any order.
+//! - `encrypted_spill`: the encryption of spill files.
 //! - `blocking_task`: where work runs that may compute for long.
 
 pub mod blocking_task;
 pub mod cancellable;
 pub mod columns;
 mod dependencies;
+mod encrypted_spill;
 pub mod engine;
 pub mod error;
 mod held;

@@ -8,7 +8,7 @@
 //! - a file for each group of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
 //!   `aggregate`, `cast`, `collation`, `operator`, `operator_family`, `rewrite`, `changed_builtins`, `foreign_data`,
 //!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `event_trigger`, `policy`, `publication`, `extension`, `partition`, `database`, `sequence`, `text_search` with `token_type`, `comment`; the
-//!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `cluster`.
+//!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `encryption`, `cluster`.
 //! - `versions`: the columns that came after PostgreSQL 15.
 //! - `address`: the objects that a descriptor holds.
 //! - `information_schema`: the views of the SQL standard.
@@ -30,6 +30,7 @@ mod constraint;
 mod database;
 pub mod deparse;
 pub mod depend;
+mod encryption;
 pub(crate) mod event_trigger;
 pub mod expression;
 pub mod extension;

@@ -4,15 +4,14 @@
 //! directory, but `calamine` refuses such a file. So it is copied, with headers that agree (APPNOTE 4.3.7, 4.3.12 and 4.3.16).
 
 use super::Input;
-use std::fs::File;
+use super::file::InputFile;
 use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
-use std::os::unix::fs::FileExt;
 
 const DATA_DESCRIPTOR_FLAG: u8 = 8;
 const MAX_DIRECTORY_BYTES: usize = 1 << 20;
 
 /// A file that cannot be repaired is returned as it is, so that its reader reports the damage.
-pub(super) fn open(input: &Input) -> io::Result<File> {
+pub(super) fn open(input: &Input) -> io::Result<InputFile> {
     let archive = zip::ZipArchive::new(BufReader::new(input.rewound()?));
     if archive.is_ok_and(|mut archive| archive.validate_header_consistency().is_ok()) {
         return input.rewound();
@@ -24,14 +23,14 @@ fn little_endian(bytes: &[u8]) -> u64 {
     bytes.iter().rev().fold(0, |number, byte| number * 256 + u64::from(*byte))
 }
 
-fn record<const N: usize>(file: &File, offset: u64, signature: &[u8]) -> io::Result<[u8; N]> {
+fn record<const N: usize>(file: &InputFile, offset: u64, signature: &[u8]) -> io::Result<[u8; N]> {
     let mut bytes = [0; N];
     file.read_exact_at(&mut bytes, offset)?;
     if bytes.starts_with(signature) { Ok(bytes) } else { Err(io::ErrorKind::InvalidData.into()) }
 }
 
-fn repair(input: &Input) -> io::Result<File> {
-    let (mut file, mut copy, mut directory) = (input.rewound()?, tempfile::tempfile()?, Vec::<u8>::new());
+fn repair(input: &Input) -> io::Result<InputFile> {
+    let (mut file, mut copy, mut directory) = (input.rewound()?, input.file.temporary()?, Vec::<u8>::new());
     let field = |number: u64| u32::try_from(number).map(u32::to_le_bytes).map_err(io::Error::other);
     let mut end: [u8; 22] = record(&file, input.size.saturating_sub(22), b"PK\x05\x06")?;
     let mut next = little_endian(&end[16..20]);
@@ -55,7 +54,7 @@ fn repair(input: &Input) -> io::Result<File> {
         directory.extend(central.iter().chain(&name));
         copy.write_all(&[&local[..4], &central[6..32], &name[..]].concat())?;
         file.seek(SeekFrom::Start(start + 30 + little_endian(&local[26..28]) + little_endian(&local[28..])))?;
-        io::copy(&mut (&file).take(size), &mut copy)?;
+        io::copy(&mut (&mut file).take(size), &mut copy)?;
     }
     end[12..16].copy_from_slice(&field(directory.len() as u64)?);
     end[16..20].copy_from_slice(&field(copy.stream_position()?)?);

@@ -5,6 +5,7 @@
 //! The child's standard input is the file, and its standard output is a socket. The parent sends a `Request`, and the child
 //! answers with `Message`s. Each is a line of JSON. Both ends are the same build.
 
+use super::file::Key;
 use super::record::{Kind, MAX_ROW_BYTES, Record};
 use super::{Event, Findings, Input, Pass};
 use crate::{Diagnostic, Error, Options, Result};
@@ -39,6 +40,7 @@ pub(super) enum Isolation {
 struct Request {
     options: Options,
     columns: Vec<String>,
+    key: Option<Key>,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -98,7 +100,10 @@ impl<'d> Decoder<'d> {
     fn start(mut command: Command, input: &Input, pass: &Pass<'d>) -> io::Result<Decoder<'d>> {
         let (socket, other_end) = UnixStream::pair()?;
         socket.set_read_timeout(Some(POLL_INTERVAL))?;
-        command.stdin(input.rewound()?).stdout(OwnedFd::from(other_end)).stderr(Stdio::null());
+        command
+            .stdin(input.rewound()?.file.try_clone()?)
+            .stdout(OwnedFd::from(other_end))
+            .stderr(Stdio::null());
         Ok(Decoder { process: command.spawn()?, socket, interrupt: pass.interrupt })
     }
 }
@@ -133,7 +138,11 @@ fn refusal(error: io::Error) -> Error {
 }
 
 pub(super) fn read(command: fn() -> io::Result<Command>, input: &Input, pass: &mut Pass<'_>) -> Result<()> {
-    let request = Request { options: pass.findings.options.clone(), columns: pass.columns.to_vec() };
+    let request = Request {
+        options: pass.findings.options.clone(),
+        columns: pass.columns.to_vec(),
+        key: input.file.key,
+    };
     let not_started =
         |error| Error::connection(format!("cannot start the process that reads the file: {error}"));
     let decoder = command().and_then(|command| Decoder::start(command, input, pass)).map_err(not_started)?;
@@ -187,6 +196,7 @@ pub fn decode_for_parent() -> io::Result<()> {
     let socket = UnixStream::from(io::stdout().as_fd().try_clone_to_owned()?);
     let mut parent = BufReader::new(socket.try_clone()?);
     let request: Request = receive(&mut parent, &mut vec![])?;
+    input.file.key = request.key;
     std::thread::Builder::new().stack_size(STACK_BYTES).spawn(move || {
         // After any failure the parent misses `Message::End`.
         let _ = std::panic::catch_unwind(|| decode(input, &request, &mut BufWriter::new(&socket)));

@@ -1,14 +1,15 @@
 //! A file, its compression and its format.
 
 use super::child::Isolation;
+use super::file::InputFile;
 use super::text::Guess;
 use crate::{Error, Format, Result};
 use std::fs::File;
 use std::io::{self, Read, Seek};
 use std::path::Path;
 use std::process::Command;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
 
 /// A compressed file may grow by this factor, or to `MIN_EXPANDED_BYTES` if that is more.
 const MAX_EXPANSION: u64 = 200;
@@ -18,7 +19,7 @@ const MIN_EXPANDED_BYTES: u64 = 64 << 20;
 pub struct Input {
     pub(crate) name: String,
     pub(crate) size: u64,
-    file: File,
+    pub(super) file: InputFile,
     pub(super) encoding: OnceLock<Guess>,
     pub(super) isolation: Isolation,
 }
@@ -29,7 +30,7 @@ impl Input {
         Ok(Input {
             name,
             size: file.metadata()?.len(),
-            file,
+            file: InputFile { file: Arc::new(file), key: None },
             encoding: OnceLock::new(),
             isolation: Isolation::None,
         })
@@ -39,6 +40,12 @@ impl Input {
     /// must limit its own memory, and call [`decode_for_parent`](crate::decode_for_parent).
     pub fn isolated(self, command: fn() -> io::Result<Command>) -> Input {
         Input { isolation: Isolation::Parent(command), ..self }
+    }
+
+    /// Gives the key, if the file was written through an [`encryption::Ctr`].
+    pub fn with_key(mut self, key: Option<[u8; 32]>) -> Input {
+        self.file.key = key;
+        self
     }
 
     /// Copies a stream into a temporary file.
@@ -61,13 +68,13 @@ impl Input {
         }
     }
 
-    pub(super) fn rewound(&self) -> io::Result<File> {
-        (&self.file).rewind()?;
-        self.file.try_clone()
+    pub(super) fn rewound(&self) -> io::Result<InputFile> {
+        let mut file = self.file.clone();
+        file.rewind().map(|()| file)
     }
 
     pub(crate) fn position(&self) -> u64 {
-        (&self.file).stream_position().unwrap_or(0)
+        (&*self.file.file).stream_position().unwrap_or(0)
     }
 
     pub(super) fn check_expansion(&self, bytes: u64) -> Result<()> {

@@ -14,7 +14,6 @@ use parquet::arrow::arrow_reader::{
 };
 use parquet::basic::LogicalType;
 use parquet::file::metadata::ParquetMetaDataReader;
-use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
 const MAX_BATCH_ROWS: u64 = 1024;

@@ -1,5 +1,6 @@
 //! One sheet of an Excel workbook. Its cells are streamed, but the shared strings are in memory.
 
+use super::file::InputFile;
 use super::grid::Grid;
 use super::record::{Kind, MAX_ROW_BYTES, Record};
 use super::{Input, Pass, archive};
@@ -7,7 +8,6 @@ use crate::value::date;
 use crate::{Error, Result};
 use calamine::{DataRef, ExcelDateTime, Reader, SheetType, SheetVisible, Xlsx};
 use std::borrow::Cow;
-use std::fs::File;
 use std::io::{BufRead, BufReader, Seek};
 
 /// This bounds the XML parts that are held in memory, which are all but the sheets.
@@ -16,7 +16,7 @@ const MAX_SHARED_BYTES: u64 = 128 << 20;
 const TABLE_ROWS: usize = 2;
 const PROBED_CELLS: usize = 10_000;
 
-type Workbook = Xlsx<BufReader<File>>;
+type Workbook = Xlsx<BufReader<InputFile>>;
 
 fn unreadable(error: impl std::fmt::Display) -> Error {
     Error::input(format!("the file is not a readable .xlsx workbook: {error}"))
@@ -24,7 +24,7 @@ fn unreadable(error: impl std::fmt::Display) -> Error {
 
 pub(super) fn read(input: &Input, pass: &mut Pass<'_>) -> Result<()> {
     let mut file = archive::open(input)?;
-    check_sizes(&file, input, pass)?;
+    check_sizes(&mut file, input, pass)?;
     file.rewind()?;
     let mut workbook = Workbook::new(BufReader::new(file)).map_err(unreadable)?;
     let sheet = choose_sheet(&mut workbook, pass)?;
@@ -57,7 +57,7 @@ pub(super) fn read(input: &Input, pass: &mut Pass<'_>) -> Result<()> {
 }
 
 /// Inflates every part, because the sizes that an archive declares can be false, and the parser has no limits.
-fn check_sizes(file: &File, input: &Input, pass: &Pass<'_>) -> Result<()> {
+fn check_sizes(file: &mut InputFile, input: &Input, pass: &Pass<'_>) -> Result<()> {
     let mut archive = zip::ZipArchive::new(BufReader::new(file)).map_err(unreadable)?;
     let (mut total, mut shared) = (0, 0);
     for at in 0..archive.len() {

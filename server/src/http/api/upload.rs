@@ -6,6 +6,7 @@ use axum::Json;
 use axum::body::{Body, HttpBody};
 use axum::extract::Path;
 use axum::http::StatusCode;
+use encryption::Ctr;
 use futures::StreamExt;
 use parking_lot::Mutex;
 use serde::Deserialize;
@@ -90,19 +91,21 @@ pub(super) async fn store(
     let mut upload = request.login.uploads.lock(&id).await?;
     upload.input = None;
     let dir = request.api.backend()?.shared.role.config.data_dir.clone();
-    let written = request.api.listener()?.elsewhere.spawn(write(body, dir));
+    let key: Option<[u8; 32]> = storage::vfs::encrypts_temporary_files().then(encryption::random);
+    let written = request.api.listener()?.elsewhere.spawn(write(body, dir, key.map(Ctr::new)));
     let file = written.await.map_err(ApiError::internal)??;
     let input = Input::new(upload.name.clone(), file).map_err(ApiError::internal)?;
-    upload.input = Some(input.isolated(crate::decoder::command));
+    upload.input = Some(input.with_key(key).isolated(crate::decoder::command));
     Ok(StatusCode::NO_CONTENT)
 }
 
-async fn write(body: Body, dir: PathBuf) -> Result<std::fs::File, ApiError> {
+async fn write(body: Body, dir: PathBuf, cipher: Option<Ctr>) -> Result<std::fs::File, ApiError> {
     check_size(HttpBody::size_hint(&body).lower())?;
     let mut file = tokio::fs::File::from_std(tempfile::tempfile_in(&dir).map_err(ApiError::internal)?);
     let (mut chunks, mut size, mut next_check) = (body.into_data_stream(), 0_u64, 0_u64);
     while let Some(chunk) = chunks.next().await {
         let chunk = chunk.map_err(ApiError::bad_request)?;
+        let encrypted = cipher.as_ref().map(|cipher| cipher.applied(size, &chunk));
         size += chunk.len() as u64;
         check_size(size)?;
         if size >= next_check {
@@ -112,7 +115,7 @@ async fn write(body: Body, dir: PathBuf) -> Result<std::fs::File, ApiError> {
                 return Err(ApiError::new(StatusCode::INSUFFICIENT_STORAGE, SqlState::DISK_FULL, message));
             }
         }
-        file.write_all(&chunk).await.map_err(ApiError::internal)?;
+        file.write_all(encrypted.as_deref().unwrap_or(&chunk)).await.map_err(ApiError::internal)?;
     }
     file.flush().await.map_err(ApiError::internal)?;
     Ok(file.into_std().await)

@@ -1,6 +1,7 @@
 //! DataFusion as this node runs it: one memory pool, one spill directory and two sets of threads for all
 //! queries.
 
+use super::encrypted_spill::encrypting;
 use super::error::from_df;
 use super::key_groups::KeyGroupCache;
 use super::memory::{NodeMemory, OutsideUsage, QueryMemory};
@@ -114,9 +115,10 @@ impl Engine {
     pub fn new(memory: &Arc<NodeMemory>, planner: MakePlanner) -> Result<Engine> {
         // It fails if an earlier engine of the process has set it.
         let _ = set_join_set_tracer(&InheritAccount);
+        let disk = DiskManagerBuilder::default().with_max_temp_directory_size(u64::MAX);
         let runtime = RuntimeEnvBuilder::new()
             .with_memory_pool(QueryMemory::new(memory))
-            .with_disk_manager_builder(DiskManagerBuilder::default().with_max_temp_directory_size(u64::MAX))
+            .with_disk_manager_builder(encrypting(disk).map_err(from_df)?)
             .build_arc()
             .map_err(from_df)?;
         let cores = std::thread::available_parallelism().map_or(1, usize::from);

@@ -71,6 +71,7 @@ impl Session {
             BackupStatement::Take { database, to, incremental } => {
                 let taking = take(node, &*backups, database.as_deref(), to, *incremental, info.pid);
                 let row = session.or_interrupt(pin!(taking)).await??;
+                self.notices.extend(plaintext_warning(to));
                 return Ok(Outcome::Next(PortalState::of_rows([row].into_iter().collect(), tag.into())));
             }
             BackupStatement::Show(place) => {
@@ -85,7 +86,7 @@ impl Session {
             }
             BackupStatement::CreateSchedule(create) => {
                 session.or_interrupt(pin!(add_schedule(node, &*backups, create, info))).await??;
-                self.notices.extend(unit_warnings(create));
+                self.notices.extend(unit_warnings(create).chain(plaintext_warning(&create.to)));
             }
             BackupStatement::DropSchedule { name, if_exists } => {
                 if !session.or_interrupt(pin!(drop_schedule(&*backups, name))).await?? {
@@ -166,6 +167,15 @@ async fn add_schedule(
     let (id, name, place) = (node.next_oid().await?, create.name.clone(), (&create.to).into());
     let schedule = Schedule { id, name, place, every, full_every, keep, archive: create.archive };
     backups.add_schedule(schedule, create.to.take_over).await
+}
+
+/// The keys of encryption at rest do not protect backups.
+fn plaintext_warning(to: &Location) -> Option<Notice> {
+    (to.passphrase_file.is_none() && storage::vfs::encrypts_temporary_files()).then(|| {
+        let error =
+            SqlError::new(SqlState::WARNING, "the data directory is encrypted, but the backup is not");
+        Notice { severity: "WARNING", error: error.with_hint("Give the option passphrase_file.") }
+    })
 }
 
 /// An `interval` without a unit is in seconds, which `keep = 7` hardly means.

@@ -61,6 +61,7 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_default_acl", VirtualSource::Computed(database::default_acls)),
     ("pg_depend", VirtualSource::Computed(depend::rows)),
     ("pg_description", VirtualSource::Keyed(comment::rows, 0)),
+    ("pg_encryption_keys", VirtualSource::Shared(super::encryption::keys)),
     ("pg_enum", VirtualSource::Computed(types::labels)),
     ("pg_event_trigger", VirtualSource::Computed(event_trigger::rows)),
     ("pg_extension", VirtualSource::Shared(extension::rows)),

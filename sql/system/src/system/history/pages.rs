@@ -63,7 +63,7 @@ pub fn records(session: &SessionInfo, mut read: Read) -> Result<impl Iterator<It
 fn redacted(mut record: Record, viewer: Viewer<'_>) -> Option<Record> {
     let role = Oid(record.role);
     let source = match record.body.as_mut()? {
-        Body::Metrics(_) => return Some(record),
+        Body::Metrics(_) | Body::EncryptionKey(_) => return Some(record),
         Body::LogLine(_) => Source::Unknown,
         Body::Plan(_) | Body::Statement(_) | Body::Activity(_) => Source::Statements(role),
         Body::Capture(capture) => Source::Execution { role, session_role: capture.session_role.map(Oid) },

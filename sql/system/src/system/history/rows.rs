@@ -34,7 +34,7 @@ impl Reader {
             Some(Body::Activity(it)) => activity(it),
             Some(Body::Conflict(it)) => conflict(it),
             Some(Body::Capture(it)) => capture(it),
-            Some(Body::Plan(_)) | None => return vec![],
+            Some(Body::Plan(_) | Body::EncryptionKey(_)) | None => return vec![],
         };
         vec![row(&[&origin, &statement, &own])]
     }
