@@ -9,6 +9,8 @@
  *   POWERCUT_TRASH        a directory on the same file system; deleted files wait there, since a deletion is a change
  *   POWERCUT_IGNORE_SYNC  "1": fsync and fdatasync lie (the negative control)
  *   POWERCUT_SYNC_US      what a sync costs, microseconds
+ *   POWERCUT_THREAD       optional: the name of a thread whose syncs are counted
+ *   POWERCUT_STEP         with that, a file: the process is killed before the sync whose number is the file's length
  *
  * Order: the record is in the journal before the change is made, a sync's record before the call returns. Both are
  * under one lock, so the journal's order is the order of the changes. A torn last record is a change that was not made.
@@ -29,12 +31,14 @@
 #include <limits.h>
 #include <linux/falloc.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
@@ -248,10 +252,25 @@ void *mmap64(void *where, size_t n, int protection, int flags, int fd, off_t at)
     return mmap(where, n, protection, flags, fd, at);
 }
 
+/* The thread waits while the file is empty. Before the kill it pauses, so that other threads act on what it has half done. */
+static void count_step(void) {
+    enum { POLL_US = 2000, PAUSE_US = 30000 };
+    static off_t steps;
+    const char *thread = getenv("POWERCUT_THREAD"), *file = getenv("POWERCUT_STEP");
+    char name[16] = "";
+    struct stat st;
+    if (!thread || !file || prctl(PR_GET_NAME, name) || strcmp(name, thread)) return;
+    while (stat(file, &st) || st.st_size == 0) usleep(POLL_US);
+    if (++steps < st.st_size) return;
+    usleep(PAUSE_US);
+    kill(getpid(), SIGKILL);
+}
+
 static int synced(int fd) {
     struct stat st;
     if (journal < 0) return -1;
     if (fstat(fd, &st)) return 0;
+    count_step();
     if (sync_us) usleep(sync_us);
     pthread_mutex_lock(&lock);
     /* The record may be written after the wait: more is durable then than the call promised, never less. */

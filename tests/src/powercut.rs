@@ -60,6 +60,17 @@ impl Harness {
         ]
     }
 
+    /// More environment, by which `cut_at_step` controls the thread of this name.
+    pub fn stepping(&self, thread: &str) -> [(String, String); 2] {
+        let file = self.journal.with_extension("step").to_string_lossy().into_owned();
+        [("POWERCUT_THREAD".into(), thread.into()), ("POWERCUT_STEP".into(), file)]
+    }
+
+    /// Has the process killed before that thread's sync of this number, from 1. With `None` its first sync waits for a number.
+    pub fn cut_at_step(&self, step: Option<usize>) -> std::io::Result<()> {
+        fs::File::create(self.journal.with_extension("step"))?.set_len(step.unwrap_or(0) as u64)
+    }
+
     /// The power cut itself, after the process was killed: returns what was lost and clears the journal.
     pub fn cut(&self, rng: &mut impl rand::Rng) -> Result<Loss, String> {
         let records = journal::read(&self.journal)?;

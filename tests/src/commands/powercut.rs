@@ -1,5 +1,8 @@
 //! `system-tests powercut`: power cuts of the real binary under load. Unsynced data is lost, acknowledged commits must not be.
 
+mod keys;
+
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
@@ -25,6 +28,12 @@ pub(crate) struct Options {
     /// Power cuts.
     #[arg(long, default_value_t = 1000)]
     cuts: u32,
+    /// Cut at each step of this work of encryption at rest, in place of --cuts at random times.
+    #[arg(long)]
+    during: Option<keys::Work>,
+    /// With --during: cut at only one in this many steps.
+    #[arg(long, default_value = "1")]
+    stride: NonZeroUsize,
     /// Connections.
     #[arg(long, default_value_t = 6)]
     workers: usize,
@@ -94,6 +103,9 @@ fn in_temp_dir(
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 fn cuts(options: &Options, dir: &Path, syncs: Syncs, count: u32, seed: u64) -> Result<(), String> {
+    if let Some(work) = options.during {
+        return keys::cuts(options, work, dir, syncs, seed).map_err(|error| error.to_string());
+    }
     let harness = Harness::new(dir, "data")?;
     let mut node = Phantomdb::new(&options.binary, &harness.directory);
     node.environment = harness.environment(syncs, options.sync_us);
