@@ -287,6 +287,10 @@ impl Plan {
             Access::Rows(range) | Access::Index { range, .. } => {
                 range.lower.is_some() || range.upper.is_some()
             }
+            Access::Terms(search) => {
+                read.codec.indexes[search.index].inverted.as_ref().is_some_and(|it| it.has_single_terms())
+            }
+            Access::Distance(_) => true,
             _ => false,
         };
         is_range && read.codec.indexes.iter().all(|index| index.predicate.is_none())
