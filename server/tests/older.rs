@@ -4,6 +4,7 @@
 mod bindings;
 mod collated;
 mod gin;
+mod gist;
 pub(crate) mod partitions;
 mod ranges;
 mod sagas;

@@ -6,6 +6,7 @@
 //! - `server` runs a case and counts the rows read; [`run`] compares; `src/commands/plan_diff.rs` calls it.
 //! - `steps` compares the rows and loops of `EXPLAIN ANALYZE`.
 //! - `tests/plans/predicates.grammar` generates scripts that run each predicate with and without indexes.
+//! - `tests/plans/searches.grammar` generates scripts that search by GiST, SP-GiST, GIN and BRIN.
 
 mod case;
 mod joins;

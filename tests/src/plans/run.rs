@@ -46,6 +46,9 @@ pub struct Setup {
     /// Generated tables, on each of which predicates run with and without indexes.
     #[arg(long, default_value_t = 0)]
     tables: usize,
+    /// Generated scripts, each of which searches six tables by GiST, SP-GiST, GIN or BRIN.
+    #[arg(long, default_value_t = 0)]
+    searches: usize,
     /// How many of 1,000 cases may read over ten times PostgreSQL's rows.
     #[arg(long, default_value_t = 5)]
     excessive: usize,
@@ -98,25 +101,44 @@ pub fn run(setup: &Setup, seed: u64, dir: &Path) -> Result<(), Box<dyn Error>> {
         compare_application(setup, seed, &mut reference, &mut ours)?;
     }
     if setup.tables > 0 {
-        compare_predicates(setup, seed, &mut reference, &mut ours)?;
+        let rules = setup.read("../differential/types.grammar")? + &setup.read("predicates.grammar")?;
+        compare_scripts(
+            setup,
+            "predicates",
+            scripts(&rules, seed).take(setup.tables),
+            &mut reference,
+            &mut ours,
+        )?;
+    }
+    if setup.searches > 0 {
+        let rules = setup.read("searches.grammar")?;
+        compare_scripts(
+            setup,
+            "searches",
+            scripts(&rules, seed).take(setup.searches),
+            &mut reference,
+            &mut ours,
+        )?;
     }
     Ok(())
 }
 
-/// Each predicate must select PostgreSQL's rows from a table without indexes, and from a copy with generated ones.
-fn compare_predicates(
+fn scripts(rules: &str, seed: u64) -> impl Iterator<Item = String> {
+    let (grammar, mut random) = (Grammar::parse(rules), StdRng::seed_from_u64(seed));
+    std::iter::repeat_with(move || grammar.generate(&mut random))
+}
+
+/// Each statement must give PostgreSQL's rows, and enough of them must use an index.
+fn compare_scripts(
     setup: &Setup,
-    seed: u64,
+    kind: &str,
+    scripts: impl Iterator<Item = String>,
     reference: &mut Server,
     ours: &mut Server,
 ) -> Result<(), Box<dyn Error>> {
-    let grammar =
-        Grammar::parse(&(setup.read("../differential/types.grammar")? + &setup.read("predicates.grammar")?));
-    let mut random = StdRng::seed_from_u64(seed);
-    let scripts = (0..setup.tables).map(|_| grammar.generate(&mut random));
     let types = setup.read("../differential/types.sql")?;
     let mut tally = Tally::of(&types, scripts, &mut reference.wire, &mut ours.wire)?;
-    let passed = tally.report("predicates", setup.show);
+    let passed = tally.report(kind, setup.show);
     say(&format!("{} of {} inspected plans use an index", tally.index_plans, tally.plans));
     if !passed {
         Err("results differ, or too few statements give rows".into())
