@@ -1,4 +1,7 @@
 //! The `workload` with a change for each write. Every node follows the log meanwhile, and reads all of it again at the end.
+//! `races` has single commits.
+
+mod races;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

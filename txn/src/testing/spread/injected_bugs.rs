@@ -11,7 +11,7 @@ use crate::injected::Bug;
 const SEEDS: u64 = 30;
 const ANOMALIES: &[&str] = &["stale read", "wrong read", "lost update", "not serializable"];
 
-fn caught<T>(bug: Bug, words: &[&str], scenario: impl Fn(&mut Cluster) -> T) {
+pub(super) fn caught<T>(bug: Bug, words: &[&str], scenario: impl Fn(&mut Cluster) -> T) {
     let mut failures = (0..SEEDS).filter_map(|seed| run(seed, 3, Some(bug), &scenario).err());
     let found = failures.find(|why| words.iter().any(|word| why.contains(word)));
     eprintln!("{bug:?}: {}", found.unwrap_or_else(|| panic!("{bug:?} was not seen in {SEEDS} seeds")));
