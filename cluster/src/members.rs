@@ -38,7 +38,16 @@ pub struct Profile {
     /// Of its program.
     pub version: String,
     /// Names of the format features that its program can read. Nothing is written that a member does not know.
-    pub knows: Vec<String>,
+    #[serde(serialize_with = "put_names", deserialize_with = "names")]
+    pub knows: Arc<[String]>,
+}
+
+fn put_names<S: serde::Serializer>(names: &[String], serializer: S) -> Result<S::Ok, S::Error> {
+    names.serialize(serializer)
+}
+
+fn names<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Arc<[String]>, D::Error> {
+    Vec::<String>::deserialize(deserializer).map(Arc::from)
 }
 
 /// Distinguishes the starts of a node, and so its data directory from an older copy of it.

@@ -207,12 +207,12 @@ fn decode_rejection(proto: proto::Rejection) -> Option<Rejection> {
 
 fn encode_profile(profile: Profile) -> proto::Profile {
     let Profile { address, sql_address, locality, version, knows } = profile;
-    proto::Profile { address, sql_address, locality: locality.to_string(), version, knows }
+    proto::Profile { address, sql_address, locality: locality.to_string(), version, knows: knows.to_vec() }
 }
 
 fn decode_profile(profile: proto::Profile) -> Option<Profile> {
     let proto::Profile { address, sql_address, locality, version, knows } = profile;
-    Some(Profile { address, sql_address, locality: locality.parse().ok()?, version, knows })
+    Some(Profile { address, sql_address, locality: locality.parse().ok()?, version, knows: knows.into() })
 }
 
 fn encode_state(state: MemberState) -> i32 {
