@@ -14,6 +14,7 @@ mod registers;
 mod registry;
 mod scratch;
 mod sequence;
+mod stream;
 mod truncate;
 mod write_skew;
 
@@ -35,6 +36,16 @@ const THINK_TIME: Duration = Duration::from_millis(100);
 trait Workload: Sync {
     /// The statements that create and fill the tables. They run as one transaction.
     fn schema(&self) -> String;
+
+    /// Runs once all tables exist, before any client.
+    fn prepare(&self, _: &mut Session) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// The tables that the workload `stream` follows. Each has a primary key, and keeps its columns.
+    fn published_tables(&self) -> &'static [&'static str] {
+        &[]
+    }
 
     /// The tables that begin with two ranges, and that faults split further and move. Their keys begin with an integer.
     fn split_tables(&self) -> &'static [&'static str] {

@@ -25,6 +25,10 @@ impl Workload for Bank {
         &["account"]
     }
 
+    fn published_tables(&self) -> &'static [&'static str] {
+        &["account", "transfer"]
+    }
+
     fn contents(&self) -> &'static [&'static str] {
         &["account", "transfer"]
     }

@@ -25,6 +25,10 @@ impl Workload for Bulk {
             .into()
     }
 
+    fn published_tables(&self) -> &'static [&'static str] {
+        &["bulk"]
+    }
+
     fn contents(&self) -> &'static [&'static str] {
         &["(SELECT id, batch, octet_length(padding) FROM bulk)"]
     }

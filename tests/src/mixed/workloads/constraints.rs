@@ -22,6 +22,10 @@ impl Workload for Constraints {
         &["parent"]
     }
 
+    fn published_tables(&self) -> &'static [&'static str] {
+        &["child"]
+    }
+
     fn contents(&self) -> &'static [&'static str] {
         &["parent", "child", "booking"]
     }

@@ -17,6 +17,10 @@ impl Workload for Queue {
             .into()
     }
 
+    fn published_tables(&self) -> &'static [&'static str] {
+        &["job"]
+    }
+
     fn contents(&self) -> &'static [&'static str] {
         &["job", "finished_job"]
     }

@@ -6,7 +6,7 @@ use clap::ValueEnum;
 
 use super::{
     ROWS, Workload, advisory, bank, bulk, constraints, indexes, large_objects, notify, queue, registers,
-    scratch, sequence, truncate, write_skew,
+    scratch, sequence, stream, truncate, write_skew,
 };
 use crate::mixed::clients::Client;
 use crate::mixed::session::{Attempt, Session, require};
@@ -29,10 +29,12 @@ pub enum WorkloadKind {
     Sequence,
     Truncate,
     WriteSkew,
+    // It is last, because it follows the tables of those before it.
+    Stream,
 }
 
 impl WorkloadKind {
-    fn build(self) -> Box<dyn Workload> {
+    fn build(self, earlier: &[Box<dyn Workload>]) -> Box<dyn Workload> {
         match self {
             WorkloadKind::Advisory => Box::new(advisory::Advisory),
             WorkloadKind::Bank => Box::new(bank::Bank::default()),
@@ -47,6 +49,10 @@ impl WorkloadKind {
             WorkloadKind::Sequence => Box::new(sequence::Sequence::default()),
             WorkloadKind::Truncate => Box::new(truncate::Truncate::default()),
             WorkloadKind::WriteSkew => Box::new(write_skew::WriteSkew),
+            WorkloadKind::Stream => {
+                let tables = earlier.iter().flat_map(|workload| workload.published_tables());
+                Box::new(stream::Stream::new(tables.copied().collect()))
+            }
         }
     }
 }
@@ -67,11 +73,16 @@ pub(in crate::mixed) struct Workloads(Vec<Box<dyn Workload>>);
 impl Workloads {
     pub(in crate::mixed) fn new(kinds: &[WorkloadKind]) -> Workloads {
         let kinds: BTreeSet<_> = kinds.iter().copied().chain([WorkloadKind::Scratch]).collect();
-        Workloads(kinds.into_iter().map(WorkloadKind::build).collect())
+        let mut workloads: Vec<Box<dyn Workload>> = vec![];
+        for kind in kinds {
+            workloads.push(kind.build(&workloads));
+        }
+        Workloads(workloads)
     }
 
     pub(in crate::mixed) fn set_up(&self, session: &mut Session) -> Result<(), String> {
         self.0.iter().try_for_each(|workload| session.apply(&workload.schema(), &[DUPLICATE_TABLE]))?;
+        self.0.iter().try_for_each(|workload| workload.prepare(session))?;
         let split = |table| format!("SELECT pg_split_range('{table}', {ROWS} / 2)");
         self.split_tables().into_iter().try_for_each(|table| session.apply(&split(table), &[]))
     }

@@ -29,6 +29,10 @@ impl Workload for Truncate {
         &["shelf"]
     }
 
+    fn published_tables(&self) -> &'static [&'static str] {
+        &["stock"]
+    }
+
     fn contents(&self) -> &'static [&'static str] {
         &["shelf", "stock"]
     }
