@@ -40,6 +40,8 @@ const FIRST_USER_SID: u64 = 64;
 pub const SLOTS_SID: u8 = FIRST_USER_SID as u8;
 /// The storage id of the change log's global shard, in index 1 as well.
 pub const GLOBAL_LOG_SID: u8 = SLOTS_SID - 1;
+/// The storage id of the old definitions that readers of the change log need.
+pub const ARCHIVE_SID: u8 = 19;
 
 const STORE_LOCAL: u8 = 0x01;
 const RANGE_LOCAL: u8 = 0x02;
@@ -121,6 +123,11 @@ pub fn mark_slot_owner(key: &[u8]) -> Option<RangeId> {
 /// The keys of the change log: those of its global shard, and those of the ranges' shards.
 pub fn change_log() -> [Span; 2] {
     [GLOBAL_LOG_SID, SLOTS_SID].map(|sid| prefix_span(&table_prefix(sid.into(), 1)))
+}
+
+/// Whether a key is stored only for replication slots.
+pub(crate) fn is_for_replication(key: &[u8]) -> bool {
+    matches!(key, [TABLES, GLOBAL_LOG_SID | SLOTS_SID, 1, ..] | [TABLES, ARCHIVE_SID, ..])
 }
 
 /// The shard of the change log that is set aside for a range, like its mark slot; or the global shard.

@@ -81,7 +81,7 @@ mod view;
 pub use block::KvBlock;
 pub use bulk::{Load, Run, RunWrite};
 pub use change_log::{ChangeEvent, ChangeReader, LoggedCommit, Lsn};
-pub use cluster::keys::{change_log as change_log_spans, data_outside_tables};
+pub use cluster::keys::{ARCHIVE_SID, change_log as change_log_spans, data_outside_tables};
 pub use cluster::{Route, SpanSet, SplitAt, placement};
 pub use commit::Commit;
 pub use db::{Gauges, Lookup, TxnDb};

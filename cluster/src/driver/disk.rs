@@ -18,7 +18,7 @@ use storage::mvcc::read_version;
 use super::{Driver, InjectedBug};
 use crate::Result;
 use crate::command::Command;
-use crate::keys::MAX_SYSTEM_SID;
+use crate::keys::{MAX_SYSTEM_SID, is_for_replication};
 use crate::limits::{
     DISK_CHECK_INTERVAL, HEARTBEAT_INTERVAL, LOW_DISK_CHECKPOINT_INTERVAL, LOW_DISK_TRANSFER_DELAY,
 };
@@ -101,10 +101,16 @@ impl DiskState {
     }
 }
 
-/// Those of the system do not count: a `DROP TABLE` writes some.
+/// Those of the system do not count: a `DROP TABLE` writes some. Nor does what a commit stores for replication slots beside
+/// its other writes, or a slot would prevent `DELETE` and `DROP`.
 fn adds_rows(batch: &WriteBatch) -> bool {
+    let has_other_writes = batch.iter().any(|op| match op {
+        Op::Put { space, key, .. } => space == Space::Intent || !is_for_replication(key),
+        _ => false,
+    });
     let mut intent_bytes = 0;
     batch.iter().any(|op| match op {
+        Op::Put { space: Space::Data, key, .. } if has_other_writes && is_for_replication(key) => false,
         Op::Put { space: Space::Data, key, value } => {
             split_table_prefix(key).is_ok_and(|(table, _)| table.sid > MAX_SYSTEM_SID)
                 && read_version(value).is_ok_and(|version| version.row.is_some())

@@ -156,6 +156,11 @@ impl Cluster for View {
         self.store.disk_space()
     }
 
+    fn has_full_disk(&self) -> bool {
+        self.cluster.has_full_disk()
+            || self.cluster.followers().values().any(|it| it.is_live && it.has_full_disk)
+    }
+
     fn node_id(&self) -> Option<u64> {
         Some(self.cluster.id().0)
     }

@@ -123,7 +123,7 @@ async fn enforce_limit(node: &SqlNode, slot: &mut Slot) -> Result<Option<u64>> {
     if slot.invalidation.is_some() {
         return Ok(None);
     }
-    let retained = node.db.retained_change_bytes(slot.restart_lsn()).await.map_err(txn_error)?;
+    let retained = node.retained_bytes(slot).await?;
     if node.max_slot_bytes().is_some_and(|limit| retained > limit) {
         invalidate(node, slot, Invalidation::RetainedTooMuch).await?;
         return Ok(None);

@@ -56,7 +56,7 @@ async fn existing(source: &CatalogSource<'_>) -> Result<Vec<(Slot, Option<i32>)>
 
 async fn safe_size(source: &CatalogSource<'_>, slot: &Slot) -> Option<i64> {
     let limit = source.node.max_slot_bytes().filter(|_| slot.invalidation.is_none())?;
-    let measured = source.node.db.retained_change_bytes(slot.restart_lsn());
+    let measured = source.node.retained_bytes(slot);
     let retained = tokio::time::timeout(SIZE_TIMEOUT, measured).await.ok()?.ok()?;
     limit.checked_signed_diff(retained)
 }

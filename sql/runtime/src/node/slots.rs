@@ -5,7 +5,7 @@
 
 use super::SqlNode;
 use crate::catalog::Capture;
-use crate::catalog::store::{slot_key, slots_span};
+use crate::catalog::store::{archive, slot_key, slots_span};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use serde::{Deserialize, Serialize};
 use txn::{Direction, KvBlock, LockObject, TxnOptions};
@@ -184,12 +184,18 @@ impl SqlNode {
         slot.restore_id != self.restore_id || self.catalog.snapshot(slot.database).is_none()
     }
 
-    /// A slot that retains more bytes is lost. The limit shrinks with the free space of this node's disk.
+    /// Estimates the bytes of changes and of old definitions that a slot retains.
+    pub async fn retained_bytes(&self, slot: &Slot) -> Result<u64> {
+        let changes = self.db.retained_change_bytes(slot.restart_lsn()).await.map_err(txn_error)?;
+        Ok(changes + archive::bytes_since(&self.db, slot.restart_lsn().ts()).await?)
+    }
+
+    /// A slot that retains more bytes is lost. The limit shrinks with the free space of this node's disk, and when any disk is full.
     pub fn max_slot_bytes(&self) -> Option<u64> {
         let megabytes = self.system.defaults().1.integer("max_slot_wal_keep_size");
         let configured = u64::try_from(megabytes).ok().map(|megabytes| megabytes << 20);
-        let disk = self.options.cluster.disk_space();
-        disk.map(|disk| configured.unwrap_or(disk.total / DISK_SHARE).min(disk.free.max(MIN_LIMIT_BYTES)))
-            .or(configured)
+        let Some(disk) = self.options.cluster.disk_space() else { return configured };
+        let free = if self.options.cluster.has_full_disk() { 0 } else { disk.free };
+        Some(configured.unwrap_or(disk.total / DISK_SHARE).min(free.max(MIN_LIMIT_BYTES)))
     }
 }

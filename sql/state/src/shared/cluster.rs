@@ -45,6 +45,11 @@ pub trait Cluster: Send + Sync {
         0
     }
 
+    /// Whether this node's disk is full, or at the meta leader that of any live node.
+    fn has_full_disk(&self) -> bool {
+        false
+    }
+
     /// This node's. `None`: the store has no nodes.
     fn node_id(&self) -> Option<u64> {
         None

@@ -14,11 +14,11 @@ use crate::{Oid, Result, SqlError, txn_error};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::Ts;
-use storage::engine::Direction;
+use storage::engine::{Direction, Span};
 use storage::key::{ColumnOrder, KeyReader, KeyWriter, prefix_span, split_table_prefix, table_prefix};
 use txn::{Key, KvBlock, LatestSource, Transaction, TxnDb, TxnOptions};
 
-const ARCHIVE: u64 = 19;
+const ARCHIVE: u64 = txn::ARCHIVE_SID as u64;
 const ABSENT: &[u8] = &[0];
 const BLOCK_ROWS: usize = 256;
 const BLOCK_BYTES: usize = 1 << 20;
@@ -96,6 +96,14 @@ pub async fn replaced_since(
         visit(ts, replaced);
     }
     Ok(())
+}
+
+/// Estimates the bytes of the commits after a timestamp, in all databases.
+pub async fn bytes_since(db: &Arc<TxnDb>, since: Ts) -> Result<u64> {
+    let mut first = KeyWriter::table(ARCHIVE, 0);
+    first.push_i64(since.0 as i64, ColumnOrder::KEY);
+    let span = Span { lo: first.finish(), ..prefix_span(&table_prefix(ARCHIVE, 0)) };
+    db.approx_bytes_of(span.into()).await.map_err(txn_error)
 }
 
 /// Deletes the rows of the commits at or before `upto`.
