@@ -46,6 +46,8 @@ use crate::{
 
 /// Bytes of a write buffer that commits in one proposal: half of what may wait for the log.
 const MAX_ONE_ROUND: usize = cluster::limits::MAX_QUEUED_BYTES / 2;
+/// A version takes about this many bytes beside its key and its row.
+const VERSION_OVERHEAD: usize = 32;
 
 /// How a transaction ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -219,7 +221,7 @@ impl Work {
 
     fn batch(&self, part: impl Iterator<Item = usize> + Clone, ts: Ts, tag: TxnTag) -> WriteBatch {
         let writes = part.map(|at| (&self.keys[at], &self.writes[at]));
-        let bytes: usize = writes.clone().map(|(k, w)| k.len() + row_len(w) + 32).sum();
+        let bytes: usize = writes.clone().map(|(k, w)| k.len() + row_len(w) + VERSION_OVERHEAD).sum();
         let mut batch = WriteBatch::with_capacity(bytes);
         let (mut key, mut value) = (Vec::new(), Vec::new());
         for (user_key, write) in writes {
@@ -227,9 +229,11 @@ impl Work {
                 continue;
             }
             key.clear();
+            key.reserve(user_key.len() + VERSION_OVERHEAD);
             key.extend_from_slice(user_key);
             mvcc::push_suffix(&mut key, ts);
             value.clear();
+            value.reserve(row_len(write) + VERSION_OVERHEAD);
             write.push_version(&mut value, tag);
             batch.put(Space::Data, &key, &value);
         }

@@ -63,6 +63,9 @@ fn reject_other_indexes(
     table: &TableDescriptor,
     cx: &ExecContext<'_>,
 ) -> Result<()> {
+    if cx.node.catalog.last_published() == planned.version.0 {
+        return Ok(());
+    }
     let Some(newest) = cx.node.catalog.snapshot(table.database) else { return Ok(()) };
     // A dropped table is detected through its descriptor.
     if newest.version == planned.version || newest.table(table.oid).is_none() {
