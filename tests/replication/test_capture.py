@@ -137,6 +137,12 @@ class Capture(Case):
         node.restart()
         self.assert_same_stream()
 
+    def test_values_name_objects_that_were_dropped_since(self) -> None:
+        self.on_both("CREATE SCHEMA s CREATE TABLE gone (); CREATE TEXT SEARCH CONFIGURATION s.words (COPY = simple)")
+        self.on_both(EVERYTHING, CREATE_SLOT, "CREATE TABLE t AS SELECT 's.gone'::regclass, 's.words'::regconfig")
+        self.on_both("DROP SCHEMA s CASCADE")
+        self.assert_same_stream()
+
     def test_a_new_slot_waits_for_new_tables_and_messages(self) -> None:
         self.phantom.sql(EVERYTHING)
         pool = self.enterContext(ThreadPoolExecutor())

@@ -211,6 +211,13 @@ class Slots(Case):
         db.sql(f"SELECT pg_drop_replication_slot('s'); {CREATE}('s', 'wal2json'); DELETE FROM t WHERE id = 0")
         self.assertEqual(db.sql("SELECT operation FROM pg_changes('s')"), [("delete",)])
 
+    def test_a_dry_run_sends_no_message(self):
+        db = self.with_slot(self.phantom)
+        dry_run = "BEGIN; SET LOCAL phantomdb.dry_run = on; SELECT pg_logical_emit_message({}, 'test', ''); ROLLBACK"
+        db.sql(dry_run.format("true"))
+        self.assert_fails(db, dry_run.format("false"), "25001")
+        self.assertEqual(db.sql("SELECT * FROM pg_changes('s')"), [])
+
     def test_a_slot_survives_a_crash_but_not_a_restore(self):
         node, identifier = self.enterContext(Phantom()), "SELECT system_identifier FROM pg_control_system()"
         db = self.with_slot(node.admin)

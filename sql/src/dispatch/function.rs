@@ -49,7 +49,7 @@ pub(crate) async fn call_function(
 ) -> Result<Values> {
     // An advisory lock that an earlier call has requested may be what protects this one.
     cx.info.settle().await?;
-    check_dry_run(function, cx)?;
+    check_dry_run(function, &args, cx)?;
     if function == Oid::PG_SEQUENCE_LAST_VALUE {
         return last_value(&args, cx).await.map(one);
     }
@@ -153,10 +153,11 @@ async fn fold_query(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
 }
 
 /// A dry run of the HTTP API refuses the functions whose changes a rollback does not undo.
-fn check_dry_run(function: Oid, cx: &ExecContext<'_>) -> Result<()> {
+fn check_dry_run(function: Oid, args: &[Datum], cx: &ExecContext<'_>) -> Result<()> {
     let outlasts_rollback = (function.administers_cluster() && function != Oid::PG_CLUSTER_STATUS)
         || function.controls_jobs()
         || function.uses_slots()
+        || (function.emits_message() && matches!(args.first(), Some(Datum::Bool(false))))
         || function.splits_range()
         || function.restores_statistics()
         || function == commit_mark::RESOLVE;

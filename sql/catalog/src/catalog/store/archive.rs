@@ -35,7 +35,9 @@ pub fn is_archived(object: &Descriptor, catalog: &CatalogSnapshot) -> bool {
         object,
         D::Schema(_) | D::Type(_) | D::Function(_) | D::Collation(_) | D::Extension(_) | D::Publication(_)
     );
-    (is_relation || is_other) && !catalog.is_temporary(object.schema().unwrap_or(object.oid()))
+    let is_text_search = matches!(object, D::TextSearchConfiguration(_) | D::TextSearchDictionary(_));
+    (is_relation || is_other || is_text_search)
+        && !catalog.is_temporary(object.schema().unwrap_or(object.oid()))
 }
 
 impl CatalogStore {
