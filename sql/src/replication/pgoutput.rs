@@ -22,6 +22,8 @@ use txn::Lsn;
 const MAX_VERSION: u32 = 4;
 /// Consumers know the types with lower OIDs, so those get no Type message.
 const FIRST_DESCRIBED_TYPE: Oid = Oid(10_000);
+/// Most messages fit into this capacity.
+const MESSAGE_BYTES: usize = 256;
 
 #[derive(Default)]
 pub(super) struct Pgoutput {
@@ -143,13 +145,13 @@ struct Writer<'w> {
 impl Writer<'_> {
     fn begin(&mut self) -> Result<()> {
         let commit = self.event.commit;
-        self.data.put_u8(b'B');
+        self.start(b'B');
         self.data.put_u64(commit.commit_lsn().0);
         self.data.put_i64(micros_of(commit.ts));
         self.data.put_u32(self.event.xid());
         if let Some(origin) = self.event.origin {
             self.finish(None);
-            self.data.put_u8(b'O');
+            self.start(b'O');
             self.data.put_u64(origin.lsn);
             self.string(&origin.name)?;
         }
@@ -159,7 +161,8 @@ impl Writer<'_> {
 
     fn commit(&mut self) {
         let commit = self.event.commit;
-        self.data.put_slice(b"C\0");
+        self.start(b'C');
+        self.data.put_u8(0);
         self.data.put_u64(commit.commit_lsn().0);
         self.data.put_u64(commit.end_lsn().0);
         self.data.put_i64(micros_of(commit.ts));
@@ -170,7 +173,7 @@ impl Writer<'_> {
     fn column_type(&mut self, declared: Oid, base: Oid) -> Result<()> {
         let names = Names { catalog: self.event.catalog, session: self.info };
         let (schema, name) = type_name(&names, base)?;
-        self.data.put_u8(b'Y');
+        self.start(b'Y');
         self.data.put_u32(declared.0);
         self.string(names.schema(schema).filter(|_| schema != Oid::PG_CATALOG).unwrap_or_default())?;
         self.string(&name)?;
@@ -179,7 +182,7 @@ impl Writer<'_> {
     }
 
     fn relation(&mut self, relation: &Relation) -> Result<()> {
-        self.data.put_u8(b'R');
+        self.start(b'R');
         self.data.put_u32(relation.oid.0);
         self.string(&relation.schema)?;
         self.string(&relation.name)?;
@@ -206,7 +209,7 @@ impl Writer<'_> {
             RowEvent::Update { old, new } => (b'U', old, Some(new)),
             RowEvent::Delete { old } => (b'D', old, None),
         };
-        self.data.put_u8(kind);
+        self.start(kind);
         self.data.put_u32(relation.oid.0);
         if let Some(old) = old {
             self.tuple(if relation.identity == ReplicaIdentity::Full { b'O' } else { b'K' }, relation, old)?;
@@ -246,7 +249,7 @@ impl Writer<'_> {
     }
 
     fn truncate(&mut self, relations: &[Arc<Relation>], flags: u8) {
-        self.data.put_u8(b'T');
+        self.start(b'T');
         self.data.put_u32(relations.len() as u32);
         self.data.put_u8(flags);
         relations.iter().for_each(|relation| self.data.put_u32(relation.oid.0));
@@ -254,7 +257,7 @@ impl Writer<'_> {
     }
 
     fn message(&mut self, prefix: &str, content: &[u8]) -> Result<()> {
-        self.data.put_u8(b'M');
+        self.start(b'M');
         self.data.put_u8(self.event.is_transactional().into());
         self.data.put_u64(self.event.lsn.0);
         self.string(prefix)?;
@@ -270,6 +273,11 @@ impl Writer<'_> {
         self.info.format.client_encoding.encode_tail(&mut self.data, start)?;
         self.data.put_u8(0);
         Ok(())
+    }
+
+    fn start(&mut self, kind: u8) {
+        self.data.reserve(MESSAGE_BYTES);
+        self.data.put_u8(kind);
     }
 
     fn finish(&mut self, lsn: Option<Lsn>) {

@@ -10,6 +10,8 @@ use crate::{Result, Transaction};
 
 /// The size of a chunk. A larger change takes several.
 const CHUNK_BYTES: usize = 64 << 10;
+/// The changes of a small transaction fit into this capacity.
+const FIRST_TAIL_BYTES: usize = 512;
 
 #[derive(Default)]
 pub(crate) struct ChangeList {
@@ -74,7 +76,7 @@ impl Transaction {
         self.note_write();
         let mut list = self.changes.take().unwrap_or_else(|| {
             let head = Head { database, list: [self.db.snapshot_ts().0, self.tag().0], ..Head::default() };
-            Box::new(ChangeList { head, ..ChangeList::default() })
+            Box::new(ChangeList { head, tail: Vec::with_capacity(FIRST_TAIL_BYTES), ..ChangeList::default() })
         });
         debug_assert_eq!(list.head.database, database, "a transaction changes one database");
         // A change that may be stored anywhere stays with those before it.

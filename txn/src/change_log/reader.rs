@@ -23,7 +23,7 @@ use crate::{Error, KvBlock, ReadView, Result, TxnDb};
 const PAGE_BYTES: usize = 1 << 20;
 const MIN_SHARD_BYTES: usize = 16 << 10;
 /// A reader that keeps up with a busy log lets commits gather for so long.
-const BATCH_INTERVAL: Duration = Duration::from_millis(5);
+const BATCH_INTERVAL: Duration = Duration::from_millis(10);
 /// A node hears nothing of the shards that it does not store. It polls them, less often with each time that they had nothing.
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(200);
 const MAX_WAIT: Duration = Duration::from_secs(1);
