@@ -73,7 +73,7 @@ COLLECTION_ARGS ?=
 DOCUMENT_DIFF_ARGS ?=
 COLUMNAR_ARGS ?=
 NESTED_ARGS ?=
-PLAN_DIFF_ARGS ?= --cases 5000
+PLAN_DIFF_ARGS ?= --cases 5000 --searches 50
 SQL_DIFF_ARGS ?= --cases 15000
 HISTORY_ARGS ?= --transactions 100000 --kills 5 --negative-control
 FAILOVER_ARGS ?=
@@ -331,7 +331,7 @@ test-diff:
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --cases 300 --seed 1
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested --cases 500 --seed 1
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds routes --cases 6 --seed 1
-	$(BIN)/system-tests plan-diff --binary $(PHANTOMDB) --cases 1000 --seed 1 --excessive 10 --steps 20 --tables 3
+	$(BIN)/system-tests plan-diff --binary $(PHANTOMDB) --cases 1000 --seed 1 --excessive 10 --steps 20 --tables 3 --searches 2
 
 test-deploy:
 	@scripts/setup.sh deploy
@@ -385,6 +385,9 @@ bench-import: build
 
 bench-shop: build
 	$(BIN)/with-server -- sh -c '$(WITH) -- bench/with-drivers.sh bench/shop/compare.py --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(SHOP_ARGS)'
+
+bench-indexes: build
+	$(BIN)/with-server -- sh -c '$(WITH) -- bench/with-drivers.sh bench/indexes.py --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(INDEX_ARGS)'
 
 bench-collections: build
 	$(BIN)/with-server -- sh -c '$(WITH) -- bench/with-drivers.sh bench/collections/measure.py --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(COLLECTION_ARGS)'
