@@ -30,6 +30,13 @@ password:
   # A Secret with the key `password`: the first one of the role postgres. Empty: the chart makes one and keeps it over upgrades.
   existingSecret: ""
 
+# Encryption at rest, with one of these two. It cannot be turned off again.
+encryption:
+  # A Secret with the key `keys`: master keys, one a line and the newest first. The nodes notice a change without a restart.
+  existingSecret: ""
+  # A shell command that prints them.
+  keyCommand: ""
+
 tls:
   # A Secret of type kubernetes.io/tls for the SQL port. Empty: each node signs a certificate for itself.
   # The nodes always speak mutual TLS with each other, with certificates that the cluster issues.

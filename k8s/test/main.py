@@ -33,6 +33,7 @@ CUSTOM: chart.Object = {
     "joinToken": {"existingSecret": "own"},
     "password": {"existingSecret": "login"},
     "tls": {"existingSecret": "certificate"},
+    "encryption": {"existingSecret": "own"},
     "locality": "region=$(REGION),zone=$(ZONE)",
     "extraArgs": ["--memory=512MiB"],
     "extraEnv": [{"name": "PHANTOMDB_MAX_CONNECTIONS", "valueFrom": {"secretKeyRef": {"name": "own", "key": "clients"}}}],
@@ -76,7 +77,7 @@ REJECTED: list[chart.Object] = [
 def chart_values(_binary: str) -> None:
     optional = ("password", "rollout", "joinPods", "scaling", "decommissionTimeoutSeconds", "localityFromNode")
     newer = ("confirmScaleDownTo", "extraVolumes", "extraVolumeMounts", "restore", "serviceAccount", "userId", "podLabels")
-    for values in ({}, CUSTOM, dict.fromkeys(optional + newer)):
+    for values in ({}, CUSTOM, dict.fromkeys((*optional, *newer, "encryption"))):
         chart.helm("lint", "--strict", values=values)
     for values in REJECTED:
         output = failure(partial(chart.helm, "template", chart.RELEASE, values=values))
@@ -165,18 +166,20 @@ def chart_lost_majority(binary: str) -> None:
 
 
 def chart_custom(binary: str) -> None:
-    """With the user's certificate, token, password and zones; a fourth pod comes and goes."""
+    """With the user's certificate, token, password, keys and zones; a fourth pod comes and goes."""
     objects = chart.render(CUSTOM)
     check(all(each["kind"] != "Secret" for each in objects), "the chart makes a Secret beside the user's")
     service = f"{chart.one(objects, 'StatefulSet')['metadata']['name']}.{chart.NAMESPACE}.svc"
     with tempfile.TemporaryDirectory() as directory:
-        own = {"token": secrets.token_hex(16).encode() + b"\n", "clients": b"77"}
+        own = {"token": secrets.token_hex(16).encode() + b"\n", "clients": b"77", "keys": secrets.token_hex(32).encode()}
         login = {"password": PASSWORD.encode() + b"\n"}
         existing = {"own": own, "login": login, "certificate": certificate(Path(directory), service)}
         verified = {"PGHOST": service, "PGSSLMODE": "verify-full", "PGSSLROOTCERT": f"{directory}/tls.crt"}
         with deployed(binary, chart.containers(objects, existing)) as nodes:
             cluster = Cluster(nodes[:3], verified, PASSWORD)
             check(cluster.psql(nodes[1], "SHOW max_connections") == "77", "extraEnv does not reach the server")
+            encrypted = cluster.psql(nodes[1], "SELECT bool_and(master_key IS NOT NULL) FROM pg_encryption_keys")
+            check(encrypted == "t", "the master keys do not reach the server")
             cluster.add(nodes[3])
             locality = cluster.status()[nodes[1].address]["locality"]
             check(locality == "region=north,zone=north-1", f"the second pod is in {locality!r}")

@@ -1,6 +1,7 @@
 # Becomes `phantomdb "$@"`, with the settings that only a running pod knows. Follows pod.sh.
 
-identity() { sed -n "s/^  \"$1\": \([0-9]*\),\$/\1/p" "$DATA_DIR/NODE"; }
+node_file() { if [ -e "$DATA_DIR/KEYS" ]; then phantomdb encryption cat --data-dir "$DATA_DIR" NODE; else cat "$DATA_DIR/NODE"; fi; }
+identity() { node_file | sed -n "s/^  \"$1\": \([0-9]*\),\$/\1/p"; }
 
 is_removed() {
     [ -e "$DATA_DIR/NODE" ] || return 1

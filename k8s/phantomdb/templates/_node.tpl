@@ -31,6 +31,15 @@ env:
   {{- if include "phantomdb.readsNodeLabels" . }}
   - {name: LOCALITY_FILE, value: /data/locality}
   {{- end }}
+  {{- with .Values.encryption }}
+  {{- if and .existingSecret .keyCommand }}
+  {{- fail "encryption.existingSecret and encryption.keyCommand exclude each other" }}
+  {{- else if .existingSecret }}
+  - {name: PHANTOMDB_ENCRYPTION_KEY_FILE, value: /secrets/encryption/keys}
+  {{- else if .keyCommand }}
+  - {name: PHANTOMDB_ENCRYPTION_KEY_COMMAND, value: {{ quote .keyCommand }}}
+  {{- end }}
+  {{- end }}
   {{- with .Values.extraEnv }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
@@ -46,6 +55,9 @@ volumeMounts:
   - {name: initialized, mountPath: /secrets/initialized, readOnly: true}
   {{- if .Values.tls.existingSecret }}
   - {name: tls, mountPath: /secrets/tls, readOnly: true}
+  {{- end }}
+  {{- if (.Values.encryption).existingSecret }}
+  - {name: encryption-keys, mountPath: /secrets/encryption, readOnly: true}
   {{- end }}
   {{- with .Values.extraVolumeMounts }}
   {{- toYaml . | nindent 2 }}

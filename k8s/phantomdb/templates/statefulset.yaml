@@ -162,6 +162,10 @@ spec:
         - name: tls
           secret: {secretName: {{ quote . }}, defaultMode: 288}
         {{- end }}
+        {{- with (.Values.encryption).existingSecret }}
+        - name: encryption-keys
+          secret: {secretName: {{ quote . }}, defaultMode: 288}
+        {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
