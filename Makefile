@@ -62,6 +62,7 @@ RESTARTS   ?= $(or $(LIVES),1000)
 CASES      ?= 100000
 BENCH_ARGS ?=
 TPCH_ARGS  ?=
+ENCRYPTION_ARGS ?=
 TPCC_ARGS  ?=
 LOAD_ARGS  ?=
 SYSBENCH_ARGS ?=
@@ -98,7 +99,7 @@ OLDER      ?=
 
 # Parts of `make test` that run concurrently, longest first. Parts with several nodes form their own group: a node that
 # is starved of CPU loses its lease. For that reason test-console, with its browser, runs alone.
-NODE_PARTS    := test-sql test-smoke test-diff test-clients test-replication test-dumps test-commands
+NODE_PARTS    := test-sql test-smoke test-diff test-clients test-replication test-dumps test-commands test-encryption
 CLUSTER_PARTS := test-distributed test-follower test-sdk test-failover test-mixed test-sign-on test-rotation test-placed test-deploy test-docs
 
 # No target is a file.
@@ -299,6 +300,10 @@ test-sign-on:
 	@scripts/setup.sh clients postgres slapd
 	POSTGRES_18=$(POSTGRES_18) tests/sign_on/run.sh $(PHANTOMDB)
 
+test-encryption:
+	@scripts/setup.sh clients
+	tests/encryption/run.sh $(PHANTOMDB)
+
 test-rotation:
 	@scripts/setup.sh clients
 	tests/rotation/run.sh $(PHANTOMDB)
@@ -361,6 +366,9 @@ bench-results: setup
 
 bench-pgbench: build
 	$(BIN)/bench pgbench --binary $(PHANTOMDB) $(BENCH_ARGS)
+
+bench-encryption: build
+	python3 -B bench/encryption.py $(PHANTOMDB) $(ENCRYPTION_ARGS)
 
 bench-tpch: build
 	$(BIN)/bench tpch --binary $(PHANTOMDB) $(TPCH_ARGS)
@@ -425,6 +433,12 @@ version-diff: build
 replication: build
 	@scripts/setup.sh clients postgres replication
 	LONG=1 POSTGRES_18=$(POSTGRES_18) tests/replication/run.sh $(PHANTOMDB) $(addprefix -k ,$(T))
+
+encryption: build
+	@scripts/setup.sh clients
+	LONG=1 tests/encryption/run.sh $(PHANTOMDB) $(addprefix -k ,$(T))
+	$(BIN)/system-tests powercut --binary $(PHANTOMDB) --during rotation --negative-control
+	$(BIN)/system-tests powercut --binary $(PHANTOMDB) --during conversion
 
 rotation: build
 	@scripts/setup.sh clients
