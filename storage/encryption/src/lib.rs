@@ -12,6 +12,8 @@ mod header;
 mod key;
 mod keyring;
 mod master;
+#[cfg(test)]
+mod tests;
 mod xts;
 
 pub use ctr::Ctr;

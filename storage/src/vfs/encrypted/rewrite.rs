@@ -107,3 +107,47 @@ fn check_room(path: &Path, bytes: u64) -> Result<()> {
     let after = DiskSpace { free: disk.free.saturating_sub(bytes), ..disk };
     if after.is_scarce() { Err(Error::DiskFull { op: "rewrite", path: path.to_owned() }) } else { Ok(()) }
 }
+
+#[cfg(test)]
+mod tests {
+    use encryption::MasterKeys;
+
+    use super::*;
+    use crate::vfs::read_file;
+
+    fn layout(path: &Path) -> Option<Mode> {
+        match path.to_str()? {
+            "pages" => Some(Mode::Overwrite),
+            "records" => Some(Mode::Append),
+            _ => None,
+        }
+    }
+
+    #[test]
+    fn open_files_keep_what_is_written_between_the_steps_of_their_copies() {
+        let (root, masters) = (tempfile::tempdir().unwrap(), MasterKeys::parse(&"07".repeat(32)).unwrap());
+        let mount = || EncryptedDir::load_or_create(root.path(), layout, &masters, 0).unwrap().mount();
+        let (dir, paths) = (mount(), ["pages", "records"].map(|name| root.path().join(name)));
+        let [pages, records] = paths.each_ref().map(|path| RealVfs.create(path).unwrap());
+        let (mut overwritten, mut appended, mut step) =
+            (vec![0xff; 3 * STEP_BYTES], vec![0xff; STEP_BYTES], 0);
+        pages.write_at(0, &overwritten).unwrap();
+        records.write_at(0, &appended).unwrap();
+        dir.rotate(masters.newest(), 1).unwrap();
+        let mut write = |_: u64| -> ControlFlow<()> {
+            step += 1_u8;
+            for at in [0, STEP_BYTES - 1500, 2 * STEP_BYTES].map(|at| at + 613 * usize::from(step)) {
+                pages.write_at(at as u64, &[step; 700]).unwrap();
+                overwritten[at..at + 700].fill(step);
+            }
+            records.write_at(appended.len() as u64, &[step; 7]).unwrap();
+            appended.extend([step; 7]);
+            ControlFlow::Continue(())
+        };
+        dir.rewrite_files(&mut write).unwrap();
+        assert!(write(0).is_continue());
+        assert!(records.write_at(0, b"the keystream would repeat").is_err());
+        assert!(mount().keyring().retired.is_empty());
+        assert!(paths.map(|path| read_file(&RealVfs, &path).unwrap()) == [overwritten, appended]);
+    }
+}
