@@ -99,7 +99,7 @@ OLDER      ?=
 
 # Parts of `make test` that run concurrently, longest first. Parts with several nodes form their own group: a node that
 # is starved of CPU loses its lease. For that reason test-console, with its browser, runs alone.
-NODE_PARTS    := test-sql test-smoke test-diff test-clients test-replication test-dumps test-commands test-encryption
+NODE_PARTS    := test-sql test-smoke test-diff test-clients test-replication test-vectors test-dumps test-commands test-encryption
 CLUSTER_PARTS := test-distributed test-follower test-sdk test-failover test-mixed test-sign-on test-rotation test-placed test-deploy test-docs
 
 # No target is a file.
@@ -296,6 +296,10 @@ test-replication:
 	@scripts/setup.sh clients postgres
 	tests/replication/run.sh $(PHANTOMDB) $(addprefix -k ,$(T))
 
+test-vectors:
+	@scripts/setup.sh clients
+	tests/vectors/run.sh $(PHANTOMDB) $(addprefix -k ,$(T))
+
 test-sign-on:
 	@scripts/setup.sh clients postgres slapd
 	POSTGRES_18=$(POSTGRES_18) tests/sign_on/run.sh $(PHANTOMDB)
@@ -439,6 +443,10 @@ encryption: build
 	LONG=1 tests/encryption/run.sh $(PHANTOMDB) $(addprefix -k ,$(T))
 	$(BIN)/system-tests powercut --binary $(PHANTOMDB) --during rotation --negative-control
 	$(BIN)/system-tests powercut --binary $(PHANTOMDB) --during conversion
+
+vector-faults: build
+	@scripts/setup.sh clients
+	LONG=1 tests/vectors/run.sh $(PHANTOMDB) $(addprefix -k ,$(T))
 
 rotation: build
 	@scripts/setup.sh clients
