@@ -185,17 +185,16 @@ class Segments(unittest.TestCase):
 
     @unittest.skipUnless(LONG, "needs LONG=1")
     def test_index_larger_than_memory(self) -> None:
-        """The index repeats each vector, so that a small table gives large files."""
+        """The index pads each vector with zeros, so that a small table gives large files."""
         memory, vectors = 128 << 20, Vectors(32)
         self.start("128MiB")
         self.cursor.execute("CREATE TABLE items (id int PRIMARY KEY, v vector(32))")
         for first in range(0, 300_000, 10_000):
             vectors.copy(self.cursor, range(first, first + 10_000))
 
-        def repeated(vector: str, doublings: int = 6) -> str:
-            return repeated(f"({vector} || {vector})", doublings - 1) if doublings else f"({vector}::vector(2048))"
-
-        create = f"CREATE INDEX ON items USING hnsw ({repeated('v')} vector_l2_ops)"
+        zeros = ",".join("0" * 2016)
+        padded = f"((v || '[{zeros}]')::vector(2048))"
+        create = f"CREATE INDEX ON items USING hnsw ({padded} vector_l2_ops)"
         with ThreadPoolExecutor() as pool:
             cancelled = pool.submit(self.cursor.execute, create)
             eventually("the first files", self.files)
@@ -206,7 +205,7 @@ class Segments(unittest.TestCase):
         def search() -> int:
             """Returns how many of the ten nearest rows the index finds."""
             query = vectors.one()
-            found = nearest(self.cursor, f"{repeated('v')} <-> '[{','.join([query[1:-1]] * 64)}]'", 10, DEFAULT_EFFORT)
+            found = nearest(self.cursor, f"{padded} <-> '[{query[1:-1]},{zeros}]'", 10, DEFAULT_EFFORT)
             return len(dict(found).keys() & dict(nearest(self.cursor, f"v <-> '{query}'", 10, None)).keys())
 
         def build_and_search() -> int:
