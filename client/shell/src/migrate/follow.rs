@@ -22,7 +22,10 @@ impl Migration<'_, '_> {
             say(&format!("copied {}", self.await_copy()?))?;
             schema::run_deferred(&mut self.target)?;
             say("analyzing")?;
-            tables.keys().try_for_each(|name| self.target.execute(&format!("ANALYZE {}", name.sql)))?;
+            // This form samples a large table, and does not wait for its columnar copy.
+            tables
+                .keys()
+                .try_for_each(|name| self.target.execute(&format!("VACUUM ANALYZE {}", name.sql)))?;
             self.state.enter(&mut self.target, Phase::Following)?;
         }
         self.unpause()?;
