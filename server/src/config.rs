@@ -322,6 +322,10 @@ impl Options {
     }
 
     fn check(self) -> Result<Config, ConfigError> {
+        let data_dir = self.data_dir.clone().unwrap_or_else(|| PathBuf::from("phantom-data"));
+        if self.encryption_key_file.is_some() || self.encryption_key_command.is_some() {
+            crate::encryption::check_layout(&data_dir, &self).map_err(ConfigError)?;
+        }
         let cluster = ClusterConfig::of(&self)?;
         let first_password = Password::of(&self)?;
         let sql_addr = address("sql-addr", self.sql_addr.as_deref().unwrap_or("127.0.0.1:5432"))?;
@@ -371,7 +375,7 @@ impl Options {
         let log = self.log.unwrap_or_else(|| "info".to_owned());
         telemetry::filter(&log)?;
         Ok(Config {
-            data_dir: self.data_dir.unwrap_or_else(|| PathBuf::from("phantom-data")),
+            data_dir,
             key_source: KeySource::of(self.encryption_key_file, self.encryption_key_command)
                 .map_err(ConfigError)?,
             sql_addr,

@@ -13,6 +13,7 @@ mod report;
 mod rotation;
 mod source;
 
+pub(crate) use layout::check_layout;
 pub(crate) use open::{encrypt, open_for_node, unlock};
 pub(crate) use report::key_records;
 pub(crate) use rotation::Rotation;

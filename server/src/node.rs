@@ -166,10 +166,12 @@ impl Node {
         let (cluster, history, vectors) = (self.cluster.clone(), self.history.clone(), self.vectors.clone());
         let key_rotation = self.key_rotation.clone();
         let close = move || {
-            key_rotation.iter().for_each(|rotation| rotation.stop());
             vectors.stop();
             history.close();
-            cluster.shutdown()
+            let closed = cluster.shutdown();
+            // Last, because it may wait for a key command.
+            key_rotation.iter().for_each(|rotation| rotation.stop());
+            closed
         };
         let closed = tokio::task::spawn_blocking(close).await;
         self.net.iter().for_each(|net| net.stop());

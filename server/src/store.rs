@@ -185,8 +185,10 @@ impl Store {
         self.name(CLUSTER).and_then(|()| self.write_first_format())
     }
 
-    pub(crate) fn is_encrypted(&self) -> bool {
-        self.state.lock().features.contains_key(ENCRYPTION)
+    /// Whether `FEATURES` says so. It needs no lock.
+    pub(crate) fn is_encrypted(dir: &Path) -> Result<bool, String> {
+        let features = read(&dir.join("FEATURES"))?.unwrap_or_default();
+        Ok(features.lines().any(|line| line.split(' ').next() == Some(ENCRYPTION)))
     }
 
     /// The features that a reader of this node's data must know.

@@ -44,13 +44,13 @@ class Keys(unittest.TestCase):
         node = self.start(Node(encrypted=False))
         self.assertEqual(node.admin.sql("SELECT state, master_key FROM pg_encryption_keys"), [("plaintext", None)])
         node.stop()
-        (node.data / "notes").write_text(self.marker)
+        (node.data / "log/server.log").write_text(self.marker)
         self.assertIn("data/btree/pages", Search(self.marker).scan(node))
         node.add_key()
         node.restart()
         with repeating(self.insert):
             first = node.await_rewritten()
-            self.assertEqual(Search(self.marker).scan(node), {"data/notes"})
+            self.assertEqual(Search(self.marker).scan(node), {"data/log/server.log"})
             node.add_key()
             node.reload()
             second = node.await_rewritten()
@@ -81,6 +81,7 @@ class Keys(unittest.TestCase):
         self.check_refused("is damaged", *node.key_options)
         keyring.unlink()
         self.check_refused("KEYS is missing", *node.key_options)
+        self.assertIn("KEYS is missing", run(BINARY, "encryption", "cat", "lsm/LOG", "--data-dir", node.data).stderr)
         keyring.write_bytes(sound)
         self.check_rows()
 
@@ -131,6 +132,8 @@ class Keys(unittest.TestCase):
         self.assertEqual(Search("PRIVATE KEY").scan(node), {"data/NODE", "data/certs/server.key"})
         node.admin.url += f"?sslmode=require&password={texts['postgres-password'].strip()}"
         node.add_key()
+        self.node = node
+        self.check_refused("keep the file elsewhere", *node.key_options, f"--join-token-file={node.data}/lsm/../join-token")
         self.enterContext(node).await_rewritten()
         node.restart()
         self.assertEqual({name: node.cli("encryption", "cat", name) for name in texts}, texts)

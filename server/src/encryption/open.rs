@@ -6,7 +6,7 @@ use cluster::{Env, SystemEnv};
 use encryption::MasterKeys;
 use std::path::Path;
 use std::sync::Arc;
-use storage::vfs::{EncryptedDir, KEYS};
+use storage::vfs::{EncryptedDir, KEYS, RealVfs, Vfs};
 
 /// A mounted directory, and the master keys that were given for it.
 pub(crate) struct Unlocked {
@@ -23,16 +23,25 @@ fn needs_key(dir: &Path) -> String {
     format!("{} is encrypted: give --encryption-key-file or --encryption-key-command", dir.display())
 }
 
+fn has_keyring(dir: &Path) -> Result<bool, String> {
+    // Read first, since a starting node writes it second.
+    let is_encrypted = Store::is_encrypted(dir)?;
+    match RealVfs.exists(&dir.join(KEYS)).map_err(|error| error.to_string())? {
+        false if is_encrypted => Err(format!(
+            "{} is encrypted, but its file KEYS is missing: replace this node or restore a backup",
+            dir.display()
+        )),
+        has_keys => Ok(has_keys),
+    }
+}
+
 /// With a source of keys, the directory is encrypted from now on. The caller holds its lock.
 pub(crate) fn open_for_node(
     dir: &Path,
     store: &Store,
     source: Option<&KeySource>,
 ) -> Result<Option<Unlocked>, String> {
-    let has_keys = dir.join(KEYS).try_exists().map_err(|error| format!("{}: {error}", dir.display()))?;
-    if store.is_encrypted() && !has_keys {
-        return Err(store.has_lost("file KEYS"));
-    }
+    let has_keys = has_keyring(dir)?;
     let Some(source) = source else { return if has_keys { Err(needs_key(dir)) } else { Ok(None) } };
     let unlocked = encrypt(dir, source.read()?).map_err(|error| error.to_string())?;
     store.name(ENCRYPTION).map_err(|error| error.to_string())?;
@@ -51,7 +60,7 @@ pub(crate) fn encrypt(dir: &Path, masters: MasterKeys) -> storage::Result<Unlock
 
 /// Mounts a directory if it is encrypted. It changes nothing, so the node may be running.
 pub(crate) fn unlock(dir: &Path, keys: &KeyOptions) -> Result<Option<Unlocked>, String> {
-    if !dir.join(KEYS).exists() {
+    if !has_keyring(dir)? {
         return Ok(None);
     }
     let masters = keys.read()?.ok_or_else(|| needs_key(dir))?;
