@@ -401,6 +401,9 @@ bench-shop: build
 bench-indexes: build
 	$(BIN)/with-server -- sh -c '$(WITH) -- bench/with-drivers.sh bench/indexes.py --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(INDEX_ARGS)'
 
+bench-vectors: build
+	$(WITH) -- bench/with-drivers.sh bench/vectors/nearest.py --postgres '$(PGVECTOR)' $(VECTOR_ARGS)
+
 bench-collections: build
 	$(BIN)/with-server -- sh -c '$(WITH) -- bench/with-drivers.sh bench/collections/measure.py --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" $(COLLECTION_ARGS)'
 

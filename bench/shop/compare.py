@@ -3,16 +3,14 @@
 Both servers must run on this Linux machine. Fails if their results differ.
 """
 import argparse
-import contextlib
 import json
-import os
 import statistics
 import sys
-import time
 from dataclasses import dataclass
 from pathlib import Path
 
 import psycopg
+from server_clock import cpu_ms, server_clock
 
 HERE = Path(__file__).parent
 # A statement is slow if it exceeds both.
@@ -40,42 +38,24 @@ class Statement:
         return "ORDER BY" in self.sql.rsplit(")", 1)[-1]
 
 
-def peer_process(socket: int) -> int:
-    """The process that holds the other end of a local TCP connection."""
-    sockets = [line.split() for table in Path("/proc/net").glob("tcp*") for line in table.read_text().splitlines()]
-    ends = [(row[2], row[1]) for row in sockets if row[9] == str(os.fstat(socket).st_ino)]
-    names = [f"socket:[{row[9]}]" for row in sockets if (row[1], row[2]) in ends]
-    for process in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):
-            if any(os.readlink(file) in names for file in (process / "fd").iterdir()):
-                return int(process.name)
-    sys.exit("cannot find a server's process: connect over TCP on this machine, as the server's user or root")
-
-
 class Server:
     def __init__(self, conninfo: str) -> None:
         self.connection = psycopg.connect(conninfo, autocommit=True, cursor_factory=psycopg.RawCursor)
         self.connection.execute("SET timezone = 'UTC'")
-        # The clock that `clock_getcpuclockid` names.
-        self.clock = ~peer_process(self.connection.fileno()) << 3 | 2
+        self.clock = server_clock(self.connection.fileno())
 
     def load(self, rows: int) -> None:
         for paragraph in (HERE / "schema.sql").read_text().replace(":rows", str(rows)).split("\n\n"):
             self.connection.execute(paragraph)
 
-    def cpu_ms(self) -> float:
-        # Linux updates the clock of another process when that process sleeps.
-        time.sleep(0.002)
-        return time.clock_gettime(self.clock) * 1000
-
     def run(self, statement: Statement) -> tuple[float, object]:
         """Returns the CPU milliseconds, those of the rollback included, and the result."""
         # psycopg would deallocate its prepared statements if it saw the ROLLBACK.
         self.connection.pgconn.exec_(b"BEGIN")
-        start = self.cpu_ms()
+        start = cpu_ms(self.clock)
         cursor = self.connection.execute(statement.sql, statement.values, prepare=True)
         self.connection.pgconn.exec_(b"ROLLBACK")
-        ms = self.cpu_ms() - start
+        ms = cpu_ms(self.clock) - start
         rows = cursor.fetchall() if cursor.description else []
         return ms, (cursor.statusmessage, rows if statement.is_ordered() else sorted(rows, key=repr))
 
