@@ -40,6 +40,24 @@ pub(crate) static KERNELS: LazyLock<Kernels> = LazyLock::new(|| {
     scalar::KERNELS
 });
 
+/// Starts to load the bytes into the cache.
+#[cfg(target_arch = "x86_64")]
+#[inline]
+pub(crate) fn prefetch(bytes: &[u8]) {
+    use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
+    const CACHE_LINE: usize = 64;
+    let mut line = bytes.as_ptr().map_addr(|address| address & !(CACHE_LINE - 1));
+    while line < bytes.as_ptr_range().end {
+        // SAFETY: every x86-64 processor has SSE, and a prefetch accepts any address.
+        unsafe { _mm_prefetch::<_MM_HINT_T0>(line.cast()) };
+        line = line.wrapping_add(CACHE_LINE);
+    }
+}
+
+/// Stable Rust has a prefetch only for x86.
+#[cfg(not(target_arch = "x86_64"))]
+pub(crate) fn prefetch(_: &[u8]) {}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -13,7 +13,7 @@
 
 use crate::code::{Code, Factors};
 use crate::format::Reader;
-use crate::kernels::BLOCK_ROWS;
+use crate::kernels::{BLOCK_ROWS, prefetch};
 use crate::{Error, Result};
 use std::iter::zip;
 
@@ -96,6 +96,19 @@ impl List {
         let (factors, levels) =
             self.fine[row * self.fine_bytes()..][..self.fine_bytes()].split_at(Factors::BYTES);
         (Factors::from_bytes(std::array::from_fn(|at| factors.as_chunks().0[at])), levels)
+    }
+
+    /// Does nothing beyond the last block.
+    #[inline]
+    pub(crate) fn prefetch_block(&self, row: usize) {
+        if let Some(block) = self.blocks.chunks(self.block_bytes()).nth(row / BLOCK_ROWS) {
+            prefetch(block);
+        }
+    }
+
+    #[inline]
+    pub(crate) fn prefetch_fine_code(&self, row: usize) {
+        prefetch(&self.fine[row * self.fine_bytes()..][..self.fine_bytes()]);
     }
 
     pub(crate) fn push(&mut self, key: &[u8], tag: u64, code: &Code) {

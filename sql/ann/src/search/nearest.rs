@@ -62,11 +62,13 @@ impl Nearest {
         self.upper_bounds.len() == self.count
     }
 
-    pub(super) fn offer(&mut self, list: &List, position: Position, estimate: Estimate) {
-        if estimate.score - self.margin * estimate.error >= self.threshold {
-            return;
-        }
-        self.found.push(Found::new(list, position, estimate));
+    pub(super) fn excludes(&self, estimate: Estimate) -> bool {
+        estimate.exceeds(self.threshold, self.margin)
+    }
+
+    pub(super) fn add(&mut self, row: Found) {
+        let estimate = row.estimate;
+        self.found.push(row);
         self.upper_bounds.push(Ranked::new(estimate.score + self.margin * estimate.error, 0));
         if self.upper_bounds.len() > self.count {
             self.upper_bounds.pop();
@@ -93,13 +95,12 @@ impl Nearest {
 
     fn prune(&mut self) {
         self.found.sort_by(|one, other| one.estimate.score.total_cmp(&other.estimate.score));
-        let is_excluded =
-            |row: &mut Found| row.estimate.score - self.margin * row.estimate.error >= self.threshold;
+        let is_excluded = |row: &mut Found| row.estimate.exceeds(self.threshold, self.margin);
         self.found.extract_if(self.count.min(self.found.len()).., is_excluded).for_each(drop);
         self.found.truncate(self.max_count);
     }
 
-    /// The rows by ascending estimate: at least `count`, if as many were offered.
+    /// The rows by ascending estimate: at least `count`, if as many were added.
     pub(super) fn finish(mut self) -> Vec<Found> {
         self.prune();
         self.found

@@ -11,11 +11,29 @@ const FLOAT_ERROR: f32 = 1e-4;
 /// A centroid with a smaller squared length has no direction.
 const MIN_SQUARE: f32 = 1e-20;
 
+/// The bit of each row of a block. A table, because a loop with shifts is not vectorized without AVX2.
+static SLOT_BITS: [u32; BLOCK_ROWS] = {
+    let (mut bits, mut slot) = ([0; BLOCK_ROWS], 0);
+    while slot < BLOCK_ROWS {
+        bits[slot] = 1 << slot;
+        slot += 1;
+    }
+    bits
+};
+
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Estimate {
     pub(super) score: f32,
     /// The standard deviation.
     pub(super) error: f32,
+}
+
+impl Estimate {
+    /// Whether the score is at least `margin` standard deviations above the threshold.
+    #[inline]
+    pub(super) fn exceeds(self, threshold: f32, margin: f32) -> bool {
+        self.score - margin * self.error >= threshold
+    }
 }
 
 /// A query's point, prepared for the kernels.
@@ -94,14 +112,33 @@ impl Estimator<'_> {
     }
 
     #[inline]
-    pub(super) fn lookups(&self, block: &Block<'_>) -> [i32; BLOCK_ROWS] {
+    fn lookups(&self, block: &Block<'_>) -> [i32; BLOCK_ROWS] {
         (KERNELS.sum_lookups)(&self.query.tables, block.signs)
     }
 
     /// By a row's 1-bit code, from its sum of [`Estimator::lookups`].
     #[inline]
-    pub(super) fn coarse(&self, factors: Factors, sum: i32) -> Estimate {
+    fn coarse(&self, factors: Factors, sum: i32) -> Estimate {
         self.estimate(factors, self.query.lowest + self.query.step * sum as f32, self.coarse_length)
+    }
+
+    /// The slots of a block whose 1-bit estimates do not exceed the threshold, in order. Unused slots may be among them.
+    pub(super) fn promising(
+        &self,
+        block: &Block<'_>,
+        margin: f32,
+        threshold: f32,
+    ) -> impl Iterator<Item = usize> + use<> {
+        let (sums, mut slots) = (self.lookups(block), 0);
+        for (slot, bit) in SLOT_BITS.iter().enumerate() {
+            let exceeds = self.coarse(block.factors(slot), sums[slot]).exceeds(threshold, margin);
+            slots |= bit & u32::from(exceeds).wrapping_sub(1);
+        }
+        std::iter::from_fn(move || {
+            let slot = slots.trailing_zeros() as usize;
+            slots &= slots.checked_sub(1)?;
+            Some(slot)
+        })
     }
 
     /// By a row's 4-bit code.

@@ -12,9 +12,11 @@ const MIN_RANK: usize = 10;
 /// A search probes lists for at least this many rows. That costs less than fetching its results, and protects small indexes,
 /// whose calibration rests on few rows.
 const MIN_CODES: f32 = 4096.0;
+/// This many rows are scanned before any of them is refined, so that their 4-bit codes load meanwhile.
+const ROWS_PER_STEP: usize = 16 * BLOCK_ROWS;
 /// The margins of the 1-bit and the 4-bit estimates at the default effort, in standard deviations.
-const COARSE_MARGIN: f32 = 2.0;
-const FINE_MARGIN: f32 = 1.0;
+const COARSE_MARGIN: f32 = 1.8;
+const FINE_MARGIN: f32 = 0.8;
 /// From this effort on, only the number of lists grows.
 const MAX_MARGIN_EFFORT: f32 = 64.0;
 /// At the default effort a batch has at most four times the requested rows, and this many more. It bounds the cost of near-duplicates.
@@ -57,6 +59,8 @@ pub struct Search {
     /// Standard deviations that the effort adds to both margins.
     extra_margin: f32,
     returned: FxHashSet<Position>,
+    /// The rows of one step that their 1-bit codes do not exclude.
+    promising: Vec<usize>,
     stats: Stats,
 }
 
@@ -72,6 +76,7 @@ impl Search {
             effort,
             extra_margin,
             returned: FxHashSet::default(),
+            promising: vec![],
             stats: Stats::default(),
         }
     }
@@ -160,26 +165,30 @@ impl Search {
         nearest: &mut Nearest,
     ) {
         let margin = COARSE_MARGIN + self.extra_margin;
+        list.prefetch_block(0);
+        list.prefetch_block(BLOCK_ROWS);
         self.stats.codes += list.rows() as u64;
-        for first in (0..list.rows()).step_by(BLOCK_ROWS) {
-            let block = list.block(first);
-            let sums = estimator.lookups(&block);
-            let coarse = |slot: usize| estimator.coarse(block.factors(slot), sums[slot]);
-            let mut excluded = u32::MAX.unbounded_shl((list.rows() - first) as u32);
-            for (slot, bit) in SLOT_BITS.iter().enumerate() {
-                let Estimate { score, error } = coarse(slot);
-                excluded |= bit & u32::from(score - margin * error >= nearest.threshold()).wrapping_neg();
+        for first in (0..list.rows()).step_by(ROWS_PER_STEP) {
+            self.promising.clear();
+            for first in (first..list.rows().min(first + ROWS_PER_STEP)).step_by(BLOCK_ROWS) {
+                list.prefetch_block(first + 2 * BLOCK_ROWS);
+                let slots = estimator.promising(&list.block(first), margin, nearest.threshold());
+                for row in slots.map(|slot| first + slot).take_while(|&row| row < list.rows()) {
+                    list.prefetch_fine_code(row);
+                    self.promising.push(row);
+                }
             }
-            while excluded != u32::MAX {
-                let slot = excluded.trailing_ones() as usize;
-                excluded |= SLOT_BITS[slot];
-                let row = first + slot;
-                let position = Position { row: row as u32, ..start };
-                if !part.accepts(list.key(row), list.tag(row)) {
-                    nearest.reject(coarse(slot).score);
-                } else if !self.returned.contains(&position) {
-                    self.stats.refined += 1;
-                    nearest.offer(list, position, estimator.fine(list.fine_code(row)));
+            self.stats.refined += self.promising.len() as u64;
+            for &row in &self.promising {
+                let (estimate, position) =
+                    (estimator.fine(list.fine_code(row)), Position { row: row as u32, ..start });
+                if nearest.excludes(estimate) || self.returned.contains(&position) {
+                    continue;
+                }
+                if part.accepts(list.key(row), list.tag(row)) {
+                    nearest.add(Found::new(list, position, estimate));
+                } else {
+                    nearest.reject(estimate.score);
                 }
             }
         }
@@ -200,13 +209,3 @@ impl Search {
         Ok(())
     }
 }
-
-/// The bit of each row of a block. A table, because a loop with shifts is not vectorized without AVX2.
-static SLOT_BITS: [u32; BLOCK_ROWS] = {
-    let (mut bits, mut slot) = ([0; BLOCK_ROWS], 0);
-    while slot < BLOCK_ROWS {
-        bits[slot] = 1 << slot;
-        slot += 1;
-    }
-    bits
-};
