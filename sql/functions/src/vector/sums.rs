@@ -19,6 +19,11 @@ pub(super) fn sums<N: Number, const K: usize>(
         // SAFETY: the processor has both features.
         return unsafe { avx2::sums::<N, K>(vectors, terms) };
     }
+    #[cfg(target_arch = "aarch64")]
+    if std::arch::is_aarch64_feature_detected!("neon") {
+        // SAFETY: the processor has the feature.
+        return unsafe { neon::sums::<N, K>(vectors, terms) };
+    }
     accumulate::<N, K>(vectors, decode::<N>, terms)
 }
 
@@ -89,6 +94,47 @@ mod avx2 {
         let bits = _mm_shuffle_epi8(unsafe { _mm_loadu_si128(block[..2 * LANES].as_ptr().cast()) }, swap);
         let is_negative = _mm_cmpgt_epi16(bits, _mm_set1_epi16(-1));
         _mm256_cvtph_ps(_mm_xor_si128(bits, _mm_or_si128(is_negative, _mm_set1_epi16(i16::MIN))))
+    }
+}
+
+#[cfg(target_arch = "aarch64")]
+mod neon {
+    use super::{Block, Number, accumulate};
+    use std::arch::aarch64::*;
+
+    #[target_feature(enable = "neon")]
+    pub(super) fn sums<N: Number, const K: usize>(
+        vectors: [&[u8]; 2],
+        terms: impl Fn(f32, f32) -> [f32; K],
+    ) -> [f32; K] {
+        let decode = |block: &[u8]| {
+            let numbers = if N::BYTES == 2 { halves(block) } else { [singles(block), singles(&block[16..])] };
+            // SAFETY: both types are eight floats.
+            unsafe { std::mem::transmute::<[float32x4_t; 2], Block>(numbers) }
+        };
+        accumulate::<N, K>(vectors, decode, terms)
+    }
+
+    #[inline]
+    #[target_feature(enable = "neon")]
+    fn load(bytes: &[u8]) -> uint8x16_t {
+        // SAFETY: the slice has the 16 bytes, and the load needs no alignment.
+        unsafe { vld1q_u8(bytes[..16].as_ptr()) }
+    }
+
+    #[inline]
+    #[target_feature(enable = "neon")]
+    fn singles(bytes: &[u8]) -> float32x4_t {
+        let (bits, sign) = (vreinterpretq_u32_u8(vrev32q_u8(load(bytes))), vdupq_n_u32(1 << 31));
+        vreinterpretq_f32_u32(veorq_u32(bits, vorrq_u32(vcltq_u32(bits, sign), sign)))
+    }
+
+    #[inline]
+    #[target_feature(enable = "neon")]
+    fn halves(block: &[u8]) -> [float32x4_t; 2] {
+        let (bits, sign) = (vreinterpretq_u16_u8(vrev16q_u8(load(block))), vdupq_n_u16(1 << 15));
+        let bits = veorq_u16(bits, vorrq_u16(vcltq_u16(bits, sign), sign));
+        [vget_low_u16(bits), vget_high_u16(bits)].map(|four| vcvt_f32_f16(vreinterpret_f16_u16(four)))
     }
 }
 
