@@ -6,9 +6,10 @@
 //! signature. What has no line runs a row at a time (`scalar`).
 //!
 //! - `input`: arguments, and the loops over them.
-//! - The implementations by type: `integer`, `float`, `numeric`, `datetime`, `text`, `pattern`, `json`.
+//! - The implementations by type: `integer`, `float`, `numeric`, `datetime`, `text`, `pattern`, `json`, `distance`.
 
 mod datetime;
+mod distance;
 mod float;
 mod input;
 mod integer;
@@ -67,6 +68,7 @@ const TABLES: &[(Failure, &[Line])] = &[
     (Failure::Possible, pattern::FALLIBLE),
     (Failure::Never, json::SAFE),
     (Failure::Possible, json::FALLIBLE),
+    (Failure::Possible, distance::FALLIBLE),
 ];
 
 /// The vectorized implementation of a function, if there is one.

@@ -71,6 +71,7 @@ pub use hash::{PARTITION_SEED, combine_hashes, is_hashable, partition_hash, type
 pub use locale::check_locale;
 pub use lookup::{by_oid, scalar, set_returning};
 pub use textsearch::rewrite::rewrite_by_rules;
+pub use vector::distance as vector_distance;
 pub use xml::rows_to_xml;
 
 use context::Table;

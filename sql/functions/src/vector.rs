@@ -1,15 +1,16 @@
 //! `vector`: distances and arithmetic of vectors. `sparse` has those of `sparsevec`.
 
+pub mod distance;
 mod sparse;
 mod sums;
 
 use super::args::{array, bytes, float4, float8, int4, integer, numeric, text};
 use super::{KernelContext, Table};
+use distance::{cosine, cosine_of, inner_product, l1, l2, l2_squared};
 use half::f16;
 use sql_types::types::vector::{Number, made, numbers};
 use sql_types::types::{Coercion, Datum, TypeRef, apply_typmod};
 use sql_types::{Oid, Result, SqlError, SqlState};
-use sums::sums;
 
 pub(super) fn wrong(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::DATA_EXCEPTION, message)
@@ -27,34 +28,6 @@ fn pair<N: Number>(args: &[Datum]) -> Result<[&[u8]; 2]> {
         return Err(wrong(format!("different {} dimensions {one} and {other}", N::NAME)));
     }
     Ok([one, other])
-}
-
-/// The sum of what each pair of numbers gives.
-fn sum<N: Number>(vectors: [&[u8]; 2], of: impl Fn(f32, f32) -> f32) -> f32 {
-    sums::<N, 1>(vectors, |one, other| [of(one, other)])[0]
-}
-
-fn squared_distance<N: Number>(args: &[Datum]) -> Result<f64> {
-    Ok(f64::from(sum::<N>(pair::<N>(args)?, |one, other| (one - other) * (one - other))))
-}
-
-fn sum_of_distances<N: Number>(args: &[Datum]) -> Result<f64> {
-    Ok(f64::from(sum::<N>(pair::<N>(args)?, |one, other| (one - other).abs())))
-}
-
-fn inner_product<N: Number>(vectors: [&[u8]; 2]) -> f64 {
-    f64::from(sum::<N>(vectors, |one, other| one * other))
-}
-
-/// 1 less the cosine of the angle between them.
-fn cosine_distance<N: Number>(args: &[Datum]) -> Result<f64> {
-    let terms = |one: f32, other: f32| [one * other, one * one, other * other];
-    Ok(1.0 - cosine_of(sums::<N, 3>(pair::<N>(args)?, terms).map(f64::from)))
-}
-
-/// From the inner product of two vectors and their squared norms.
-fn cosine_of([product, one, other]: [f64; 3]) -> f64 {
-    (product / (one * other).sqrt()).clamp(-1.0, 1.0)
 }
 
 /// The angle between vectors of length 1, divided by π.
@@ -199,20 +172,20 @@ fn compare(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 pub(crate) const TABLE: Table = &[
-    number!("l2_distance", |args| Ok(squared_distance::<f32>(args)?.sqrt())),
-    number!("halfvec_l2_distance", |args| Ok(squared_distance::<f16>(args)?.sqrt())),
-    number!("vector_l2_squared_distance", squared_distance::<f32>),
-    number!("halfvec_l2_squared_distance", squared_distance::<f16>),
+    number!("l2_distance", |args| pair::<f32>(args).map(l2::<f32>)),
+    number!("halfvec_l2_distance", |args| pair::<f16>(args).map(l2::<f16>)),
+    number!("vector_l2_squared_distance", |args| pair::<f32>(args).map(l2_squared::<f32>)),
+    number!("halfvec_l2_squared_distance", |args| pair::<f16>(args).map(l2_squared::<f16>)),
     number!("inner_product", |args| Ok(inner_product::<f32>(pair::<f32>(args)?))),
     number!("halfvec_inner_product", |args| Ok(inner_product::<f16>(pair::<f16>(args)?))),
     number!("vector_negative_inner_product", |args| Ok(-inner_product::<f32>(pair::<f32>(args)?))),
     number!("halfvec_negative_inner_product", |args| Ok(-inner_product::<f16>(pair::<f16>(args)?))),
-    number!("cosine_distance", cosine_distance::<f32>),
-    number!("halfvec_cosine_distance", cosine_distance::<f16>),
+    number!("cosine_distance", |args| pair::<f32>(args).map(cosine::<f32>)),
+    number!("halfvec_cosine_distance", |args| pair::<f16>(args).map(cosine::<f16>)),
     number!("vector_spherical_distance", angle::<f32>),
     number!("halfvec_spherical_distance", angle::<f16>),
-    number!("l1_distance", sum_of_distances::<f32>),
-    number!("halfvec_l1_distance", sum_of_distances::<f16>),
+    number!("l1_distance", |args| pair::<f32>(args).map(l1::<f32>)),
+    number!("halfvec_l1_distance", |args| pair::<f16>(args).map(l1::<f16>)),
     number!("vector_norm", |args| Ok(norm::<f32>(bytes(&args[0])?))),
     number!("halfvec_l2_norm", |args| Ok(norm::<f16>(bytes(&args[0])?))),
     plain!("vector_dims", dimensions::<f32>),

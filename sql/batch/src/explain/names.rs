@@ -119,7 +119,7 @@ impl Names {
             return self.column(column.name());
         }
         if let Some(literal) = e.downcast_ref::<Literal>() {
-            return constant(literal);
+            return constant(literal, None);
         }
         if let Some(binary) = e.downcast_ref::<BinaryExpr>() {
             let op = match binary.op() {
@@ -155,7 +155,12 @@ impl Names {
             return format!("CASE {} END", parts.join(" "));
         }
         let Some(call) = e.downcast_ref::<ScalarFunctionExpr>() else { return e.to_string() };
-        let args: Vec<String> = call.args().iter().map(|arg| self.expr(arg)).collect();
+        let function = oid_of(call.fun()).and_then(|oid| Registry::get().proc(oid));
+        let args = call.args().iter().enumerate().map(|(at, arg)| match arg.downcast_ref::<Literal>() {
+            Some(literal) => constant(literal, function.and_then(|row| row.args.get(at).copied())),
+            None => self.expr(arg),
+        });
+        let args: Vec<String> = args.collect();
         match (operator_of(call.fun()), &args[..]) {
             (Some(operator), [left, right]) => format!("({left} {operator} {right})"),
             // A key or a cast represents the value itself.
@@ -209,11 +214,14 @@ fn tables(plan: &Arc<dyn ExecutionPlan>) -> usize {
     usize::from(plan.is::<ScanExec>()) + plan.children().into_iter().map(tables).sum::<usize>()
 }
 
-fn constant(literal: &Literal) -> String {
+/// `declared` is the type of the argument that the literal is, since several types share an Arrow type.
+fn constant(literal: &Literal, declared: Option<Oid>) -> String {
     let value = literal.value();
-    let (ty, quoted) = match value.data_type() {
-        DataType::Utf8View => (Oid::TEXT, true),
-        DataType::BinaryView => (Oid::NUMERIC, true),
+    let (ty, name) = match (value.data_type(), declared) {
+        (_, Some(Oid::VECTOR)) => (Oid::VECTOR, "vector"),
+        (_, Some(Oid::HALFVEC)) => (Oid::HALFVEC, "halfvec"),
+        (DataType::Utf8View, _) => (Oid::TEXT, "text"),
+        (DataType::BinaryView, _) => (Oid::NUMERIC, "numeric"),
         _ => return value.to_string(),
     };
     let array = value.to_array().ok();
@@ -223,12 +231,7 @@ fn constant(literal: &Literal) -> String {
         Some(value) => {
             let mut text = vec![];
             output(ty, &value, &Default::default(), &mut text);
-            let text = String::from_utf8_lossy(&text).into_owned();
-            if quoted {
-                format!("'{text}'::{}", if ty == Oid::TEXT { "text" } else { "numeric" })
-            } else {
-                text
-            }
+            format!("'{}'::{name}", String::from_utf8_lossy(&text))
         }
     }
 }

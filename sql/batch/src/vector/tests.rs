@@ -74,6 +74,12 @@ fn document() -> impl Strategy<Value = Datum> {
         .prop_map(|text| Datum::Bytes(crate::types::jsonb::from_text(text).unwrap()))
 }
 
+/// These bytes are small numbers of either sign, in a `vector` and in a `halfvec`. A few vectors have another length.
+fn stored_vector() -> impl Strategy<Value = Datum> {
+    let bytes = |length: usize| prop::collection::vec(prop_oneof![0x3eu8..0x42, 0xbeu8..0xc2], length);
+    prop_oneof![19 => bytes(40), 1 => bytes(4)].prop_map(|bytes| Datum::Bytes(bytes.into()))
+}
+
 fn integer(min: i64, max: i64) -> impl Strategy<Value = i64> {
     prop_oneof![8 => -3i64..9, 1 => Just(min), 1 => Just(max), 1 => min..=max]
 }
@@ -96,6 +102,7 @@ fn value(function: &ProcRow, at: usize) -> BoxedStrategy<Datum> {
         Oid::INT4 => integer(i32::MIN.into(), i32::MAX.into()).prop_map(|v| Datum::Int4(v as i32)).boxed(),
         Oid::INT8 => integer(i64::MIN, i64::MAX).prop_map(Datum::Int8).boxed(),
         Oid::JSONB => document().boxed(),
+        Oid::VECTOR | Oid::HALFVEC => stored_vector().boxed(),
         _ if has_unit => word(UNITS).boxed(),
         _ if at == 1 && function.src.contains("regex") => word(EXPRESSIONS).boxed(),
         _ if at == 1 && function.src.contains("like") => pattern().boxed(),

@@ -62,12 +62,16 @@ mod avx2 {
     use super::{Block, LANES, Number, accumulate};
     use std::arch::x86_64::*;
 
+    /// In a column the next vectors follow, and the processor does not prefetch across pages by itself.
+    const PREFETCH_BYTES: usize = 2048;
+
     #[target_feature(enable = "avx2,f16c")]
     pub(super) fn sums<N: Number, const K: usize>(
         vectors: [&[u8]; 2],
         terms: impl Fn(f32, f32) -> [f32; K],
     ) -> [f32; K] {
         let decode = |block: &[u8]| {
+            _mm_prefetch::<_MM_HINT_T0>(block.as_ptr().wrapping_add(PREFETCH_BYTES).cast());
             let numbers = if N::BYTES == 2 { halves(block) } else { singles(block) };
             // SAFETY: both types are eight floats.
             unsafe { std::mem::transmute::<__m256, Block>(numbers) }
