@@ -1,4 +1,7 @@
-"""Prints the licences and notices of the crates and the console's packages in phantomdb. The packages and the image ship them."""
+"""Prints the licences and notices of the crates and the console's packages in phantomdb. The packages and the image ship them.
+
+With the argument phantomdb-operator, it prints those of that program.
+"""
 
 import gzip
 import io
@@ -14,6 +17,7 @@ from typing import Any, cast
 Package = dict[str, Any]
 
 ROOT = Path(__file__).resolve().parents[1]
+WORKSPACES = {"phantomdb": ROOT, "phantomdb-operator": ROOT / "k8s/operator"}
 NOTICE = re.compile(r"(licen[cs]e|copying|copyright|notice|unlicense)(?!.*\.(rs|c|h|py)$)", re.IGNORECASE)
 # Directories of a crate, or of the C library in it, of which nothing is compiled.
 UNUSED = {"assets", "contrib", "examples", "programs", "tests"}
@@ -30,14 +34,15 @@ def output(*command: str) -> str:
     return subprocess.run(command, cwd=ROOT, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
-def linked() -> list[Package]:
+def linked(program: str) -> list[Package]:
     """Without our own crates, and without those that only run during the build or the tests."""
     host = output("rustc", "--print", "host-tuple").strip()
     cargo = os.environ.get("CARGO", "cargo")
-    metadata = json.loads(output(cargo, "metadata", "--locked", "--format-version=1", f"--filter-platform={host}"))
+    manifest = f"--manifest-path={WORKSPACES[program]}/Cargo.toml"
+    metadata = json.loads(output(cargo, "metadata", manifest, "--locked", "--format-version=1", f"--filter-platform={host}"))
     packages = {package["id"]: package for package in metadata["packages"]}
     needs = {node["id"]: node["deps"] for node in metadata["resolve"]["nodes"]}
-    waiting = [key for key in metadata["workspace_members"] if packages[key]["name"] == "phantomdb"]
+    waiting = [key for key in metadata["workspace_members"] if packages[key]["name"] == program]
     found: set[str] = set()
     while waiting:
         key = waiting.pop()
@@ -67,7 +72,8 @@ def main() -> None:
     cast(io.TextIOWrapper, sys.stdout).reconfigure(encoding="utf-8")
     users: dict[str, list[str]] = defaultdict(list)
     print(HEAD)
-    packages = linked()
+    (program,) = sys.argv[1:] or ["phantomdb"]
+    packages = linked(program)
     by_name = {package["name"]: package for package in packages}
     for package in packages:
         holder = by_name[LICENSED_WITH[package["name"]]] if package["name"] in LICENSED_WITH else package
@@ -77,8 +83,9 @@ def main() -> None:
             users[text.strip("\n")].append(f"{crate} ({place})")
     for text, crates in users.items():
         print("", RULE, *crates, RULE, text, sep="\n")
-    console = gzip.decompress((ROOT / "console/dist/licenses.txt.gz").read_bytes()).decode()
-    print("", RULE, "The web console", RULE, console, sep="\n")
+    if program == "phantomdb":
+        console = gzip.decompress((ROOT / "console/dist/licenses.txt.gz").read_bytes()).decode()
+        print("", RULE, "The web console", RULE, console, sep="\n")
 
 
 if __name__ == "__main__":

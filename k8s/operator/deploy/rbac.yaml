@@ -1,0 +1,25 @@
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: phantomdb-operator}
+rules:
+  - {apiGroups: [phantomdb.io], resources: [phantomclusters], verbs: [get, list]}
+  - {apiGroups: [phantomdb.io], resources: [phantomclusters/status], verbs: [update]}
+  - {apiGroups: [""], resources: [pods, persistentvolumeclaims], verbs: [list, create, patch, delete]}
+  - {apiGroups: [""], resources: [pods/eviction, events], verbs: [create]}
+  - {apiGroups: [""], resources: [secrets], verbs: [get, create, patch]}
+  # Some platforms let only those who may delete an object set its owner.
+  - {apiGroups: [""], resources: [services], verbs: [get, create, patch, delete]}
+  - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, create, patch, delete]}
+  - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [get]}
+  # For the region and zone of a pod.
+  - {apiGroups: [""], resources: [nodes], verbs: [get]}
+  # For the adoption of a Helm release.
+  - {apiGroups: [apps], resources: [statefulsets], verbs: [get, delete]}
+  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [phantomdb-operator], verbs: [get, update]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: phantomdb-operator}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: phantomdb-operator}
+subjects:
+  - {kind: ServiceAccount, name: phantomdb-operator, namespace: phantomdb-system}
