@@ -208,7 +208,7 @@ fmt-check:
 
 test: setup
 	@scripts/setup.sh rsync clippy nextest lint postgres slapd clients deploy sdk console
-	@scripts/test.sh $(JOBS) "test-build lint-scripts lint-sdk lint-console test-build-cache" \
+	@scripts/test.sh $(JOBS) "test-build lint-scripts lint-sdk lint-console test-build-cache test-operator" \
 	  $(if $(filter ci,$(TEST_BUILD)),lint-build,lint-rust) test-real-time \
 	  idle:test-simulated "$(NODE_PARTS)" "$(CLUSTER_PARTS)" test-console
 
@@ -346,10 +346,26 @@ test-deploy:
 	@scripts/setup.sh deploy
 	k8s/test/run.sh $(PHANTOMDB)
 
+# The operator has a workspace of its own. The wrapper in .cargo/config.toml is for the server.
+OPERATOR_CARGO = cd k8s/operator && CARGO_TARGET_DIR=$(CACHE)/operator RUSTC_WORKSPACE_WRAPPER= $(CARGO)
+operator:
+	$(OPERATOR_CARGO) build --locked
+
+test-operator:
+	@scripts/setup.sh clippy
+	$(OPERATOR_CARGO) fmt --all -- --check
+	$(OPERATOR_CARGO) clippy --locked --workspace --all-targets -- -D warnings
+	$(OPERATOR_CARGO) test --locked --workspace
+
+OPERATOR_SEEDS ?= 10000
+sim-operator:
+	export PHANTOM_SEEDS=$(OPERATOR_SEEDS) && $(OPERATOR_CARGO) test --locked -p decision
+
 # The image gets the ci build, or BINARY. T selects tests.
-test-kubernetes: $(if $(BINARY),,demo-build)
+test-kubernetes: operator $(if $(BINARY),,demo-build)
 	@scripts/setup.sh deploy kubernetes
-	k8s/test/e2e/run.sh $(or $(BINARY),$(call target_dir,ci)/release/phantomdb) $(if $(OLDER),--older $(OLDER)) $(T)
+	k8s/test/e2e/run.sh $(or $(BINARY),$(call target_dir,ci)/release/phantomdb) $(CACHE)/operator/debug/phantomdb-operator \
+	  $(if $(OLDER),--older $(OLDER)) $(if $(MAX_WAIT),--max-wait $(MAX_WAIT)) $(T)
 
 test-docs:
 	@scripts/setup.sh clients postgres

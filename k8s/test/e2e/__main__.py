@@ -1,7 +1,8 @@
-"""Tests the image and the chart on a real Kubernetes control plane. run.sh starts this in namespaces of its own.
+"""Tests the images, the chart and the operator on a real Kubernetes control plane. run.sh starts this in namespaces of its own.
 
 control_plane.py starts Kubernetes. kubelet.py and pod.py run its pods, with runtime.py and network.py.
-scenarios.py drives Helm through release.py, and docker.py tests the image without Kubernetes.
+scenarios.py drives Helm through release.py, and operator_scenarios.py the operator through phantom_cluster.py.
+Both use installation.py and load.py. docker.py tests the image without Kubernetes.
 """
 
 import argparse
@@ -14,17 +15,21 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
+from typing import TypeVar
 
 import chart
 import yaml
 
-from e2e import docker
+from e2e import docker, operator_scenarios, scenarios
 from e2e.control_plane import ControlPlane
+from e2e.installation import Installation
 from e2e.kubelet import Kubelet
 from e2e.network import Network
+from e2e.phantom_cluster import Operator, PhantomCluster
 from e2e.release import Release
 from e2e.runtime import Image
-from e2e.scenarios import SCENARIOS
+
+Kind = TypeVar("Kind", bound=Installation)
 
 
 def abort(error: threading.ExceptHookArgs) -> None:
@@ -33,17 +38,15 @@ def abort(error: threading.ExceptHookArgs) -> None:
     os._exit(1)
 
 
-def run_scenario(scenario: Callable[[Release], None], kubelet: Kubelet) -> None:
-    release = Release(kubelet, scenario.__name__.replace("_", "-"))
+def run_scenario(scenario: Callable[[Kind], None], create: Callable[[str], Kind]) -> None:
+    installation = create(scenario.__name__.replace("_", "-"))
     try:
-        scenario(release)
+        scenario(installation)
     except Exception:
-        for pod in kubelet.history(release.namespace)[-8:]:
-            print(f"--- {pod.name} at {pod.sandbox.address}", *pod.log.read_text().splitlines()[-12:], sep="\n")
-        print(release.kubectl("get events --field-selector=type=Warning"))
+        installation.print_diagnosis()
         raise
     finally:
-        release.kubectl("delete statefulsets,jobs,pods --all --wait=false")
+        installation.stop()
 
 
 def passes(name: str, test: Callable[[], None]) -> bool:
@@ -59,19 +62,27 @@ def passes(name: str, test: Callable[[], None]) -> bool:
 
 def main() -> int:
     parser = argparse.ArgumentParser()
-    parser.add_argument("--image", type=Path, required=True)
+    parser.add_argument("--images", type=Path, required=True)
     parser.add_argument("--directory", type=Path, required=True)
-    parser.add_argument("--older", type=Path, help="the binary from which the scenario `upgrade` starts")
+    parser.add_argument("--older", type=Path, help="the binary from which the scenarios upgrade")
+    parser.add_argument("--max-wait", type=float, help="the seconds that a commit in operator_lifecycle may take")
     parser.add_argument("--jobs", type=int, default=3, help="how many tests run at a time; they mostly wait")
     parser.add_argument("tests", nargs="*")
     options = parser.parse_args()
     threading.excepthook = abort
-    network, image = Network(), Image(options.image)
+    network, image = Network(), Image(options.images / "phantomdb")
     version = yaml.safe_load(Path(chart.CHART, "Chart.yaml").read_text())["appVersion"]
-    images = {f"phantomdb:{version}": image, "phantomdb:older": Image(options.image, options.older and options.older.resolve())}
+    images = {
+        f"phantomdb:{version}": image,
+        "phantomdb:current": image,
+        "phantomdb:older": Image(image.directory, options.older and options.older.resolve()),
+        f"phantomdb-operator:{version}": Image(options.images / "phantomdb-operator"),
+    }
     kubelet = Kubelet(ControlPlane(options.directory), network, images)
+    release, cluster = partial(Release, kubelet), partial(PhantomCluster, Operator(kubelet), options.max_wait)
     tests = {test.__name__: partial(test, docker.Docker(network, image, options.directory)) for test in docker.TESTS}
-    tests |= {scenario.__name__: partial(run_scenario, scenario, kubelet) for scenario in SCENARIOS}
+    tests |= {each.__name__: partial(run_scenario, each, release) for each in scenarios.SCENARIOS}
+    tests |= {each.__name__: partial(run_scenario, each, cluster) for each in operator_scenarios.SCENARIOS}
     names = options.tests or list(tests)
     with ThreadPoolExecutor(options.jobs) as pool:
         results = list(pool.map(passes, names, [tests[name] for name in names]))

@@ -18,7 +18,8 @@ Object = dict[str, Any]
 # Seconds after which something counts as hanging. A rollout takes 20 for each pod.
 TIMEOUT = 420
 CONTROLLERS = (
-    "statefulset,job,disruption,garbagecollector,serviceaccount,root-ca-cert-publisher,persistentvolume-binder,pvc-protection"
+    "statefulset,deployment,replicaset,job,disruption,garbagecollector,serviceaccount,"
+    "root-ca-cert-publisher,persistentvolume-binder,pvc-protection"
 )
 
 
@@ -61,6 +62,8 @@ class ControlPlane:
     def write_credentials(self) -> None:
         request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=kubernetes".split()
         names = f"subjectAltName=DNS:kubernetes.default.svc,IP:{GATEWAY}"
+        # rustls accepts no authority as a server.
+        request += ["-addext", "basicConstraints=critical,CA:FALSE"]
         run([*request, "-addext", names, "-keyout", str(self.key), "-out", str(self.certificate)])
         (self.directory / "tokens.csv").write_text(f"{self.token},admin,admin,system:masters\n")
         cluster = {"server": f"https://{GATEWAY}", "certificate-authority": str(self.certificate)}

@@ -1,13 +1,12 @@
 #!/bin/sh
-# Builds docker/Dockerfile's last stage around the binary $1, without a registry or a Docker engine. The directory $2 gets `root`,
-# a link to the image's files, and `image.json`. They are reused while their inputs stay the same. Run it in a mount namespace.
+# Builds the last stages of the Dockerfiles around the server $1 and the operator $2, without a registry or a Docker engine.
+# Each image gets a directory in $3 with `root`, a link to its files, and `image.json`. Run it in a mount namespace.
 set -eu
-binary=$(realpath "$1")
+server=$(realpath "$1")
+operator=$(realpath "$2")
 repository=$(cd "$(dirname "$0")/../../.." && pwd)
-mkdir -p "$2"
-cd "$2"
-inputs=$(cd "$repository" && cat "$binary" docker/Dockerfile docker/*.sh packaging/notices.py k8s/test/e2e/image.sh | cksum)
-[ "$inputs" != "$(cat inputs 2>/dev/null)" ] || exit 0
+mkdir -p "$3"
+cd "$3"
 
 buildah() { command buildah --root "$PWD/storage" --runroot "$PWD/run" --storage-driver vfs "$@"; }
 
@@ -26,15 +25,24 @@ if ! buildah inspect --type image "docker.io/library/$base" >/dev/null 2>&1; the
     buildah commit --quiet --rm --format docker "$container" "docker.io/library/$base" >/dev/null
 fi
 
-echo "test-kubernetes: building the image"
-rm -rf inputs context
-buildah rm --all >/dev/null
-"$repository/docker/install.sh" "$binary" context/out
-sed -n '/^FROM debian:/,$ { s/--from=build //; p }' "$repository/docker/Dockerfile" >context/Dockerfile
-buildah bud --isolation chroot --pull-never --format docker --tag phantomdb context >build.log 2>&1 || { tail build.log >&2; exit 1; }
+# build NAME SOURCE-DIRECTORY BINARY reuses the image while its inputs, and those of the image before it, stay the same.
+build() {
+    inputs=${inputs:-}$(cd "$repository" && cat "$3" "$2/Dockerfile" "$2"/*.sh packaging/notices.py k8s/test/e2e/image.sh | cksum)
+    [ "$inputs" != "$(cat "$1/inputs" 2>/dev/null)" ] || return 0
+    echo "test-kubernetes: building the image $1"
+    rm -rf "$1" context
+    mkdir "$1"
+    buildah rm "$1-working-container" >/dev/null 2>&1 || true
+    "$repository/$2/install.sh" "$3" context/out
+    sed '/^FROM .* AS build$/,/^$/d; s/--from=build //' "$repository/$2/Dockerfile" >context/Dockerfile
+    buildah bud --isolation chroot --pull-never --format docker --build-arg SERVER_IMAGE=phantomdb --tag "$1" context >build.log 2>&1 ||
+        { tail build.log >&2; exit 1; }
+    buildah inspect --type image "$1" >"$1/image.json"
+    ln -s "$(buildah mount "$(buildah from --pull-never "$1")")" "$1/root"
+    rm -r context
+    echo "$inputs" >"$1/inputs"
+}
+
+build phantomdb docker "$server"
+build phantomdb-operator k8s/operator "$operator"
 buildah rmi --prune >/dev/null
-buildah inspect --type image phantomdb >image.json
-container=$(buildah from --pull-never phantomdb)
-ln -sfn "$(buildah mount "$container")" root
-rm -r context
-echo "$inputs" >inputs

@@ -28,7 +28,7 @@ class Kubelet(TCPServer):
         # All that have ever run, by UID and oldest first.
         self.pods: dict[str, Pod] = {}
         self.register()
-        for loop in (self.serve_forever, self.run_pods, self.provision):
+        for loop in (self.serve_forever, self.run_pods, self.update_secrets, self.provision):
             threading.Thread(target=loop, daemon=True).start()
 
     def register(self) -> None:
@@ -73,6 +73,12 @@ class Kubelet(TCPServer):
                 threading.Thread(target=pod.run, daemon=True).start()
             if event == "DELETED" or "deletionTimestamp" in metadata:
                 self.pods[metadata["uid"]].deleted.set()
+            self.pods[metadata["uid"]].annotate(metadata.get("annotations", {}))
+
+    def update_secrets(self) -> None:
+        for _, secret in self.api.watch("secrets"):
+            for pod in self.history(secret["metadata"]["namespace"]):
+                pod.has_stale_files.set()
 
     def history(self, namespace: str, prefix: str = "") -> list[Pod]:
         pods = self.pods.copy().values()

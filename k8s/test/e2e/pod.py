@@ -40,9 +40,16 @@ class Pod:
         self.deleted = threading.Event()
         # While a test holds this, the container does not start.
         self.start_lock = threading.Lock()
+        self.annotations: dict[str, str] = self.metadata.get("annotations", {})
+        self.has_stale_files = threading.Event()
         self.process: Process | None = None
         self.is_ready = False
         self.restarts = 0
+
+    def annotate(self, annotations: dict[str, str]) -> None:
+        if annotations != self.annotations:
+            self.annotations = annotations
+            self.has_stale_files.set()
 
     def run(self) -> None:
         self.report("Pending", {"waiting": {"reason": "PodInitializing"}})
@@ -77,28 +84,41 @@ class Pod:
         fields = {"metadata.name": self.name, "spec.nodeName": self.spec["nodeName"], "status.podIP": self.sandbox.address}
         fields |= {f"metadata.labels['topology.kubernetes.io/{level}']": "" for level in ("region", "zone")}
         env = chart.environment(container, fields, {})
-        words = container["command"] + container.get("args", [])
+        image = self.images[container["image"]]
+        words = container.get("command", image.config["Entrypoint"]) + container.get("args", [])
         command = [re.sub(r"\$\$|\$\((\w+)\)", lambda m: env.get(m[1], m[0]) if m[1] else "$", word) for word in words]
-        user = self.spec["securityContext"]["runAsUser"]
-        self.process = Process(self.images[container["image"]], self.sandbox, user, command, env, mounts, self.log)
+        user = self.spec["securityContext"].get("runAsUser", int(image.config["User"]))
+        self.process = Process(image, self.sandbox, user, command, env, mounts, self.log)
         return self.process
 
     def supervise(self, container: Object, process: Process) -> int:
         running, failures, has_started = {"running": {"startedAt": now()}}, 0, "startupProbe" not in container
         probe = container.get("readinessProbe")
         if container is self.container:
-            self.report("Running", running, is_ready=not probe)
+            self.report("Running", running, is_ready=not probe, has_started=has_started)
         while True:
             with suppress(subprocess.TimeoutExpired):
                 return process.bwrap.wait(1)
             if self.deleted.is_set():
                 return self.terminate(container, process)
-            has_started = has_started or self.passes(container["startupProbe"])
+            self.refresh_files()
+            if not has_started and self.passes(container["startupProbe"]):
+                has_started = True
+                self.report("Running", running, has_started=True)
             if probe and has_started:
                 failures = 0 if self.passes(probe) else failures + 1
                 tolerated = probe["failureThreshold"] * probe["periodSeconds"] if self.is_ready else 1
                 if (failures < tolerated) != self.is_ready:
-                    self.report("Running", running, is_ready=not self.is_ready)
+                    self.report("Running", running, is_ready=not self.is_ready, has_started=True)
+
+    def refresh_files(self) -> None:
+        """A volume whose Secret is gone keeps its files."""
+        if self.has_stale_files.is_set():
+            self.has_stale_files.clear()
+            for volume in self.spec["volumes"]:
+                if volume.keys() & {"secret", "downwardAPI"}:
+                    with suppress(ApiError):
+                        self.volume(volume["name"])
 
     def terminate(self, container: Object, process: Process) -> int:
         """A container that outlasts its grace period fails the test."""
@@ -131,13 +151,14 @@ class Pod:
         if group := self.spec["securityContext"].get("fsGroup"):
             os.chown(directory, 0, group)
             directory.chmod(0o2775)
-        for kind in volume.keys() & {"secret", "configMap", "projected"}:
-            for file in directory.iterdir():
-                file.unlink()
-            for source in volume[kind].get("sources", [volume]):
-                for key, content in self.files(source).items():
-                    (directory / key).write_bytes(content)
-                    (directory / key).chmod(volume[kind]["defaultMode"])
+        for kind in volume.keys() & {"secret", "configMap", "downwardAPI", "projected"}:
+            files = dict(file for source in volume[kind].get("sources", [volume]) for file in self.files(source).items())
+            for key, content in files.items():
+                (directory / ".new").write_bytes(content)
+                (directory / ".new").chmod(volume[kind]["defaultMode"])
+                (directory / ".new").replace(directory / key)
+            for key in os.listdir(directory) - files.keys():
+                (directory / key).unlink()
         return directory
 
     def files(self, source: Object) -> dict[str, bytes]:
@@ -154,10 +175,14 @@ class Pod:
                 return {name: self.api.call("POST", path, {"spec": {}})["status"]["token"].encode()}
             case {"downwardAPI": {"items": [{"path": "namespace"}]}}:
                 return {"namespace": self.metadata["namespace"].encode()}
+            case {"downwardAPI": {"items": items}}:
+                fields = {f"metadata.annotations['{name}']": value for name, value in self.annotations.items()}
+                return {item["path"]: fields.get(item["fieldRef"]["fieldPath"], "").encode() for item in items}
         raise Failure(f"the test cannot mount {source}")
 
-    def report(self, phase: str, state: Object, is_ready: bool = False) -> None:
+    def report(self, phase: str, state: Object, is_ready: bool = False, has_started: bool = False) -> None:
         container = {"name": self.container["name"], "state": state, "ready": is_ready, "restartCount": self.restarts}
+        container["started"] = has_started
         condition = {"type": "Ready", "status": str(is_ready), "lastTransitionTime": now()}
         status = {"phase": phase, "podIP": self.sandbox.address, "conditions": [condition], "containerStatuses": [container]}
         if not self.update("PATCH", "/status", {"metadata": {"uid": self.uid}, "status": status}):

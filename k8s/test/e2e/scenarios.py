@@ -7,12 +7,13 @@ from concurrent.futures import ThreadPoolExecutor
 from local import ROOT, check, failure, run
 
 from e2e.control_plane import Object, wait
+from e2e.installation import NAME, PLACED, execute
 from e2e.kubelet import IPV6_LABEL, REGION, ZONE
-from e2e.release import NAME, Release, execute
+from e2e.load import under_load
+from e2e.release import Release
 
 # The commit of the newest release.
 RELEASED = "6a8c1f2f"
-PLACED = "CREATE TABLESPACE placed WITH (regions = 'eu')"
 
 
 def upgrade(release: Release) -> None:
@@ -25,7 +26,7 @@ def upgrade(release: Release) -> None:
     release.kubectl("create secret generic rotated --from-literal=token=the-second-join-token")
     values: Object = {"image": {"tag": ""}, "joinToken": {"existingSecret": "rotated"}}
     release.refuses("another join token", values | {"replicas": 4})
-    with release.under_load():
+    with under_load(release):
         release.upgrade(values)
         release.check_settled(3)
         order = re.findall(r"evicted \S+-(\d)", release.pod("rollout").log.read_text())
@@ -39,7 +40,7 @@ def bad_upgrade(release: Release) -> None:
     """A bad image stops no pod, and a bad option only one. The Job has to be safe without the PodDisruptionBudget."""
     release.install({})
     release.create_table()
-    with release.under_load():
+    with under_load(release):
         release.refuses("pre-upgrade", {"image": {"tag": "missing"}}, "--timeout=5s")
         with ThreadPoolExecutor() as pool:
             upgrading = pool.submit(failure, lambda: release.upgrade({"extraArgs": ["--no-such-option"]}))
@@ -60,7 +61,7 @@ def scale(release: Release) -> None:
     release.create_table("placed")
     release.check_settled(3)
     down = {"replicas": 3, "confirmScaleDownTo": 3}
-    with release.under_load():
+    with under_load(release):
         release.upgrade({"replicas": 5})
         release.refuses("confirmScaleDownTo=3", {}, "--reset-values")
         release.refuses("separate upgrades", down | {"storage": {"size": "40Gi"}})
@@ -168,10 +169,8 @@ def lost_volumes(release: Release) -> None:
 
 def restore(release: Release) -> None:
     """With IPv6 only, mounted files, and the user's own service account and user id."""
-    spec = {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}
-    release.api.call("POST", f"{release.path}/persistentvolumeclaims", {"metadata": {"name": "backups"}, "spec": spec})
     files = {"passphrase": "a passphrase for the backups", "hba.conf": "hostssl all postgres all scram-sha-256\n"}
-    release.api.call("POST", f"{release.path}/secrets", {"metadata": {"name": "files"}, "stringData": files})
+    release.set_secret("files", files)
     release.kubectl("create serviceaccount own")
     values = {
         "podLabels": {IPV6_LABEL: "true"},
@@ -179,7 +178,7 @@ def restore(release: Release) -> None:
         "serviceAccount": {"existingName": "own"},
         "extraArgs": ["--hba-file=/files/hba.conf"],
         "extraVolumes": [
-            {"name": "backups", "persistentVolumeClaim": {"claimName": "backups"}},
+            release.create_backup_volume(),
             {"name": "files", "secret": {"secretName": "files"}},
         ],
         "extraVolumeMounts": [{"name": name, "mountPath": f"/{name}"} for name in ("backups", "files")],
