@@ -191,9 +191,10 @@ async fn indexes_are_built_beside_a_writer() {
     server.shutdown().await.unwrap();
 }
 
-/// 3,000 rows that all have the term `common`; every 500th is `rare`.
+/// 3,000 rows that all have the term `common`; every 500th is `rare`. With statistics, common terms would lead to a scan.
 async fn fill_wide(client: &Client) {
-    let table = "create table wide (id int primary key, body jsonb, words tsvector);
+    let table = "create table wide (id int primary key, body jsonb, words tsvector)
+          with (autovacuum_enabled = off);
         insert into wide select n, jsonb_build_object('common', true, 'rare', n % 500 = 0, 'odd', n % 2),
             format('common w%s wide%s', n, n % 2)::tsvector from generate_series(1, 3000) n;
         create index wide_terms on wide using gin (body, words)";
