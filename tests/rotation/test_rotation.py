@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import re
 import secrets
 import ssl
 import subprocess
@@ -17,7 +18,7 @@ from cluster import TIMEOUT, eventually, reserve_port
 from servers import BINARY, ENVIRONMENT, Cluster, Phantom
 from volume import Volume
 
-STEPS = ["trust", "sign", "retire", "disconnect", None]
+LAST_STEPS = re.compile('step="(disconnect|done)"')
 long = unittest.skipUnless(os.environ.get("LONG"), "needs LONG=1")
 
 
@@ -131,19 +132,41 @@ class Rotation(unittest.TestCase):
         self.assertEqual(files_with(Volume(node).credentials["authority_key"].splitlines()[2]), {"NODE"})
         self.assertEqual(files_with(self.new.read_text()), {"NODE", "join-token"})
 
+    def await_blocked(self, step, node):
+        number = Volume(node).id
+        return self.await_status(lambda it: it["step"] == step and number in [each["node"] for each in it["waiting_for"]])
+
+    def kill_leader(self, status):
+        leader = next(node for node in self.nodes if Volume(node).id == status["leader"])
+        leader.kill()
+        return leader
+
+    def kill_leader_during(self, step, *arguments):
+        """A node that cannot write its credentials holds the rotation at the step after a pause."""
+        obstacle = self.nodes[0].data / "NODE.tmp"
+        eventually("a write to end", lambda: subprocess.run(["mkdir", obstacle], check=False).returncode == 0)
+        self.rotate("--resume", "--no-wait", *arguments)
+        leader = self.kill_leader(self.await_blocked(step, self.nodes[0]))
+        obstacle.rmdir()
+        self.await_blocked(step, leader)
+        return leader
+
     def test_the_leader_is_killed_at_each_step_and_a_node_joins(self):
         self.start()
         with self.commits(psycopg2.Error) as await_commit:
-            self.rotate(f"--new-token-file={self.new}", "--no-wait")
-            for number, step in enumerate(STEPS[:-1]):
-                leader = self.await_status(lambda it, later=STEPS[number:]: it["step"] in later)["leader"]
-                node = next(node for node in self.nodes if Volume(node).id == leader)
-                node.kill()
-                self.await_status(lambda it, down=leader: not it["step"] or down in [w["node"] for w in it["waiting_for"]])
-                await_commit()
-                if step == "sign":
-                    self.join(self.new)
-                node.start()
+            self.rotate(f"--new-token-file={self.new}", "--until=trust")
+            self.kill_leader(self.await_status(lambda it: it["paused"])).restart()
+            killed = self.kill_leader_during("sign", "--until=sign")
+            self.join(self.new)
+            killed.restart()
+            self.await_status(lambda it: it["paused"])
+            killed = self.kill_leader_during("retire")
+            await_commit()
+            leader = self.cluster.leader()
+            killed.start()
+            # The last step writes nothing, so a slow test may kill after it.
+            eventually("the last step", lambda: any(LAST_STEPS.search(node.log()) for node in self.nodes))
+            leader.restart()
             self.assertEqual(self.rotate("--resume"), (2, None))
         self.cluster.await_ready()
         self.assert_tokens(self.new)
@@ -171,6 +194,8 @@ class Rotation(unittest.TestCase):
         self.assertIn("is the current one", self.command("cluster", "rotate", f"--new-token-file={self.new}").stderr)
         self.assert_refused("none can be skipped", "--keep-token", "--generation=4")
         self.assert_refused("at least 16", f"--new-token-file={os.devnull}")
+        self.hba.write_text(self.hba.read_text() * 2)
+        self.assert_refused("one line", f"--new-token-file={self.hba}")
         self.assert_refused("trust or sign", "--keep-token", "--until=retire")
         for _ in range(2):
             self.assertEqual(self.rotate("--keep-token", "--generation=3"), (3, None))
