@@ -1,9 +1,11 @@
 """The change log has no gap or repetition: at a slot's start, in large transactions, and while ranges change and nodes die."""
 
 import contextlib
+import os
 import random
 import re
 import threading
+import unittest
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
@@ -11,9 +13,10 @@ import psycopg2
 from cluster import eventually
 from debezium import Debezium
 from psycopg2.extras import LogicalReplicationConnection
-from servers import Cluster, Database, Phantom
+from servers import BINARY, Cluster, Database, Phantom
 from support import IS_LONG, Case, long
 
+OLDER = os.environ.get("OLDER", "")
 ACCOUNTS = 1000
 TABLES = """CREATE TABLE accounts (id int PRIMARY KEY, balance int);
             CREATE TABLE ledger (account int REFERENCES accounts, id bigint, PRIMARY KEY (account, id))"""
@@ -152,6 +155,80 @@ class ChangeLog(Case):
         )
         self.postgres.until("SELECT sum(id) FROM big", sum(range(2, rows + 1)))
 
+    @long
+    def test_changes_arrive_during_an_index_build(self):
+        pool, db = self.enterContext(ThreadPoolExecutor()), self.enterContext(Phantom()).admin
+        db.sql(f"{BANK}; INSERT INTO accounts SELECT -n, 0 FROM generate_series(1, 50000) n")
+        db.sql(NEW_SLOT)
+        # The build hashes 300 GB, so it lasts until the node is killed.
+        pool.submit(db.sql, "CREATE INDEX CONCURRENTLY ON accounts (md5(repeat(id::text, 1000000)))")
+        is_building = "SELECT bool_and(phase LIKE 'building%') FROM pg_stat_progress_create_index"
+        db.until(is_building)
+        for count in range(1, 11):
+            db.sql("UPDATE accounts SET balance = balance + 1 WHERE id = 1")
+            self.assertEqual(db.value(f"SELECT count(*) {CHANGES}"), count)
+        self.assertTrue(db.value(is_building))
+
+    @long
+    def test_a_subscriber_follows_writers_through_rewrites(self):
+        db = self.phantom
+        db.sql(BANK)
+        self.postgres.sql(TABLES)
+        self.subscribe(db, "bank")
+        with transfers(db) as acknowledged:
+            for statement in (
+                "ALTER TABLE accounts ALTER balance TYPE numeric",
+                "ALTER TABLE accounts SET ACCESS METHOD btree",
+                "CREATE UNIQUE INDEX CONCURRENTLY by_id ON accounts (id)",
+                "ALTER TABLE accounts REPLICA IDENTITY USING INDEX by_id",
+                "REINDEX TABLE CONCURRENTLY accounts",
+                "ALTER TABLE accounts ALTER id TYPE bigint",
+                "ALTER TABLE ledger DROP CONSTRAINT ledger_pkey",
+                "ALTER TABLE ledger ADD PRIMARY KEY (id)",
+            ):
+                db.sql(statement)
+                await_more(acknowledged)
+        self.await_equal_tables(db)
+
+    @unittest.skipUnless(OLDER, "OLDER names a binary without change streams")
+    def test_a_slot_needs_all_nodes_upgraded(self):
+        cluster = Cluster(3, *Cluster.SPREAD)
+        for node in cluster.nodes:
+            node.command[0] = os.path.abspath(OLDER)
+        db = self.enterContext(cluster).admin
+        db.sql(f"{TABLES}; INSERT INTO accounts SELECT generate_series(1, {ACCOUNTS}), 0")
+        self.postgres.sql(TABLES)
+
+        def upgrade(node: Phantom) -> None:
+            node.command[0] = BINARY
+            node.restart()
+            cluster.await_ready()
+            await_more(acknowledged)
+
+        with transfers(db) as acknowledged:
+            upgrade(cluster.nodes[0])
+            upgrade(cluster.nodes[1])
+            while cluster.leader() is cluster.nodes[2]:
+                cluster.nodes[2].restart()
+                cluster.await_ready()
+            self.assert_fails(db, NEW_SLOT, "55000")
+            upgrade(cluster.nodes[2])
+            db.until("CREATE PUBLICATION bank FOR ALL TABLES; SELECT true")
+            self.subscribe(db, "bank")
+            await_more(acknowledged)
+        self.await_equal_tables(db)
+        downgraded = cluster.nodes[2]
+        downgraded.command[0] = os.path.abspath(OLDER)
+        downgraded.kill()
+        downgraded.start()
+        eventually("the older node is rejected", downgraded.process.poll)
+        self.assertIn("change-log", downgraded.log())
+
+    def await_equal_tables(self, db: Database) -> None:
+        for table in ("ledger", "accounts"):
+            digest = f"SELECT count(*) || ' ' || md5(string_agg(t::text, '' ORDER BY id)) FROM {table} t"
+            self.postgres.until(digest, db.value(digest))
+
     def subscribe(self, db: Database, publication: str) -> None:
         self.postgres.sql(f"CREATE SUBSCRIPTION follower CONNECTION '{db.url}' PUBLICATION {publication}")
         self.postgres.until("SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel")
@@ -197,9 +274,7 @@ class ChangeLog(Case):
                 (cluster.leader() if turn % 3 == 0 else random.choice(cluster.nodes)).restart()
                 cluster.await_ready()
                 await_more(acknowledged)
-        for table in ("ledger", "accounts"):
-            digest = f"SELECT count(*) || ' ' || md5(string_agg(t::text, '' ORDER BY id)) FROM {table} t"
-            self.postgres.until(digest, db.value(digest))
+        self.await_equal_tables(db)
         debezium.until_equal("accounts", "ledger")
 
         # Nobody has advanced this slot.

@@ -1,20 +1,28 @@
 """Imports of busy and real databases from PostgreSQL 15 and 18, with a command that is killed five times."""
 
+import contextlib
 import os
+import signal
 import subprocess
 import time
 from pathlib import Path
 
-from cluster import eventually
 from migration import MigrationCase
-from servers import ENVIRONMENT, POSTGRES_15, POSTGRES_18, Cluster, Database, Phantom, Postgres
+from servers import ENVIRONMENT, POSTGRES_15, POSTGRES_18, Cluster, Database, Phantom, Postgres, Server
 from support import long
 
 SCALE = int(os.environ.get("SCALE", "10"))
+ROUNDS = 3
 APPLICATIONS = Path(__file__).resolve().parents[1] / "clients/apps/run.sh"
 USER_TABLES = "FROM pg_class WHERE relkind = 'r' AND relnamespace = 'public'::regnamespace"
 BALANCES = "SELECT sum(abalance), (SELECT sum(delta) FROM pgbench_history), count(*) FROM pgbench_accounts"
 SEQUENCES = "SELECT sequencename, last_value FROM pg_sequences WHERE schemaname = 'public'"
+
+
+def cpu_seconds(pid: int) -> float:
+    """Includes the children that have ended, such as PostgreSQL's backends."""
+    ticks = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:15]
+    return sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK")
 
 
 @long
@@ -27,19 +35,25 @@ class Live(MigrationCase):
         self.program(POSTGRES_15 / "pgbench", "-iq", f"--scale={SCALE}", "--foreign-keys", self.source.url)
         self.source.sql("ALTER TABLE pgbench_history ADD id serial PRIMARY KEY; CREATE INDEX ON pgbench_accounts (bid)")
 
+    def kill(self, command: subprocess.Popen[str]) -> None:
+        command.kill()
+        self.assertEqual(command.wait(), -signal.SIGKILL, "the command had ended by itself")
+
     def import_with_kills(self) -> None:
-        self.begin(until="created the schema").kill()
-        copying = self.spawn(*self.command())
-        self.target.until("SELECT sum(rows_copied) > 0 FROM pg_subscription_tables")
-        copying.kill()
-        (self.new.leader() if isinstance(self.new, Cluster) else self.new).restart()
-        self.new.await_ready()
-        self.begin(until="copied").kill()
-        self.begin(until="caught up").kill()
-        verifying = self.begin("--verify", until="caught up")
-        paused = "SELECT 1 FROM pg_subscription_progress WHERE stop_lsn IS NOT NULL"
-        eventually("a pause", lambda: self.target.sql(paused) or verifying.poll() is not None)
-        verifying.kill()
+        # --cutover waits for the end of this session, and --verify for that of its transaction.
+        with contextlib.closing(self.source.connect()) as session:
+            self.kill(self.begin("--cutover", until="created the schema"))
+            copying = self.spawn(*self.command("--cutover"))
+            self.target.until("SELECT sum(rows_copied) > 0 FROM pg_subscription_tables")
+            self.kill(copying)
+            (self.new.leader() if isinstance(self.new, Cluster) else self.new).restart()
+            self.new.await_ready()
+            self.kill(self.begin("--cutover", until="copied"))
+            self.kill(self.begin("--cutover", until="waiting for these to end"))
+            session.cursor().execute("BEGIN; SELECT txid_current()")
+            verifying = self.begin("--verify", until="caught up")
+            self.target.until("SELECT stop_lsn IS NOT NULL FROM pg_subscription_progress")
+            self.kill(verifying)
         self.migrate("--verify")
 
     def plant_difference(self, table: str, column: str, where: str) -> None:
@@ -103,9 +117,18 @@ class Live(MigrationCase):
         self.start(POSTGRES_15, Phantom())
         self.fill()
         peer = self.enterContext(Postgres("fsync=on", "wal_level=replica"))
-        clone = ["pgcopydb", "clone", "--source", self.source.url, "--target", peer.admin.url, "--dir", peer.directory / "clone"]
-        for name, command, copy in [("pgcopydb", clone, peer.admin), ("phantomdb import", self.command(), self.target)]:
-            start = time.monotonic()
-            self.program(*command)
-            print(f"\n{name}: {time.monotonic() - start:.1f} s at scale {SCALE}")
-            self.assertEqual(copy.sql(BALANCES), self.source.sql(BALANCES))
+        for _ in range(ROUNDS):
+            clone, self.target = self.database(peer), self.database(self.new)
+            paths = ["--source", self.source.url, "--target", clone.url, "--dir", str(peer.directory / clone.name)]
+            self.time_copy(["pgcopydb", "clone", *paths], peer, clone)
+            self.time_copy(self.command(), self.new, self.target)
+            self.migrate("--detach")
+
+    def time_copy(self, command: list[str], server: Server, copy: Database) -> None:
+        processes = (os.getpid(), self.old.process.pid, server.process.pid)
+        cpu, start = sum(map(cpu_seconds, processes)), time.monotonic()
+        self.program(*command)
+        seconds, cpu = time.monotonic() - start, sum(map(cpu_seconds, processes)) - cpu
+        print(f"{Path(command[0]).name}: {seconds:.1f} s and {cpu:.1f} s of CPU at scale {SCALE}")
+        self.assertEqual(copy.sql(BALANCES), self.source.sql(BALANCES))
+        copy.sql("CHECKPOINT")
