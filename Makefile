@@ -69,6 +69,7 @@ SYSBENCH_ARGS ?=
 EVENT_ARGS ?=
 POOLING_ARGS ?=
 MIXED_ARGS ?=
+STREAM_ARGS ?=
 DOCUMENT_ARGS ?=
 COLLECTION_ARGS ?=
 DOCUMENT_DIFF_ARGS ?=
@@ -455,7 +456,7 @@ version-diff: build
 
 replication: build
 	@scripts/setup.sh clients postgres replication
-	LONG=1 POSTGRES_18=$(POSTGRES_18) tests/replication/run.sh $(PHANTOMDB) $(addprefix -k ,$(T))
+	LONG=1 OLDER=$(OLDER) POSTGRES_18=$(POSTGRES_18) tests/replication/run.sh $(PHANTOMDB) $(addprefix -k ,$(T))
 
 encryption: build
 	@scripts/setup.sh clients
@@ -505,6 +506,10 @@ mixed-workload: build
 bench-guard: server
 	@scripts/setup.sh guard
 	python3 -B bench/guard.py $(PHANTOMDB) $(GUARD_ARGS)
+
+bench-streams: server
+	@scripts/setup.sh postgres
+	python3 -B bench/streams.py $(PHANTOMDB) $(STREAM_ARGS)
 
 bench-placement: server
 	python3 -B bench/placement.py $(PHANTOMDB) $(PLACEMENT_ARGS)
