@@ -591,6 +591,9 @@ apps: build
 	@scripts/setup.sh clients
 	$(WITH_VERSION) -- tests/clients/apps/run.sh $(APPS)
 
+pgvector-clients: build
+	$(WITH) -- tests/clients/pgvector/run.sh
+
 # pgTAP, pg_partman and pgmq. T selects tests.
 extensions: build
 	tests/clients/extensions/fetch.sh $(CACHE)/extensions

@@ -1,0 +1,17 @@
+#!/bin/sh
+# Fetches the tests of pgvector's Python client, and runs them against the server in PGHOST and PGPORT. Arguments go to pytest.
+set -eu
+here=$(cd "$(dirname "$0")" && pwd)
+address=${PGHOST:?}:${PGPORT:?}
+python=$("$here/../../../scripts/venv.sh" "${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/pgvector/venv" "$here/requirements.txt")
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+cd "$work"
+"$python" -m pip download -q --disable-pip-version-check --no-deps --no-binary :all: --no-build-isolation "$(grep ^pgvector "$here/requirements.txt")"
+tar -xf pgvector-*.tar.gz --strip-components 1
+# pg8000 reads no environment variables, so the URLs get the address.
+for client in psycopg psycopg2 asyncpg django sqlalchemy; do
+    sed "s|localhost/|$address/|" "tests/test_$client.py" > "test_$client.py"
+done
+psql -X -q -c 'CREATE DATABASE pgvector_python_test' -c '\c pgvector_python_test' -c 'CREATE EXTENSION vector'
+USER=$PGUSER "$python" -m pytest -q "$@" test_*.py
