@@ -15,7 +15,7 @@ from pages import ROOT, Block, read
 PAGE_CHECKS = {"links": links.check, "layout": layout.check}
 # A step is a page, one section of a page, or a script in setup/ that provides what the page assumes.
 SCENARIOS = {
-    "tutorial": ["README.md#quick-start", "docs/using/tutorial.md"],
+    "tutorial": ["README.md#quick-start", "docs/using/tutorial.md", "docs/using/vector-search.md"],
     "connect": ["drivers.sh", "docs/using/connect.md"],
     "migrate": ["source.sh", "docs/using/migrate.md"],
     "upgrades": [
