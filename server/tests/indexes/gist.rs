@@ -56,6 +56,13 @@ async fn limits_and_statistics_bound_what_is_read() {
         assert_eq!(found, rows, "{query}");
         assert!(entries.contains(&read), "{query} read {read} entries");
     }
+    run(&client, "create role guest; grant select on t to guest; alter table t enable row level security")
+        .await;
+    run(&client, "create policy even on t using (n % 2 = 0)").await;
+    let query = "set role guest; select n from t order by p <-> '(7.1,7.1)' limit 2; reset role";
+    let (found, read) = read_through(&client, "i", query).await;
+    assert_eq!(found, "358 356");
+    assert!((2..=100).contains(&read), "read {read} entries");
     drop(client);
     server.shutdown().await.unwrap();
 }

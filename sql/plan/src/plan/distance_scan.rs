@@ -80,7 +80,7 @@ impl DistanceScan {
 }
 
 /// The function of an ascending distance, its argument that depends on the row, and its other one.
-fn distance_of(key: &SortKey) -> Option<(DistanceFunction, &Expr, &Expr)> {
+pub(super) fn distance_of(key: &SortKey) -> Option<(DistanceFunction, &Expr, &Expr)> {
     let ExprKind::Call { function, args, .. } = &key.expr.kind else { return None };
     let (indexed, side, operand) = match &args[..] {
         _ if key.descending || key.nulls_first || !is_scalar(&key.expr) => return None,

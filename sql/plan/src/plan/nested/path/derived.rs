@@ -8,6 +8,7 @@ use crate::ir::{
     can_substitute, rewrite,
 };
 use crate::plan::cost::ROW;
+use crate::plan::distance_scan::distance_of;
 use crate::plan::nearest::as_distance;
 use crate::plan::nested::from::{Predicate, add_reads};
 use crate::plan::nested::planner::{Cost, Demand, Planner};
@@ -60,7 +61,9 @@ impl Request<'_> {
         let keys = &keys[..keys
             .iter()
             .take_while(|key| {
-                matches!(key.value().kind, ExprKind::Column(_)) || is_document_order(key.value(), &query)
+                matches!(key.value().kind, ExprKind::Column(_))
+                    || is_document_order(key.value(), &query)
+                    || is_distance_of_shapes(key, &query)
             })
             .count()];
         if keys.is_empty() || self.rows.is_none() || locks_rows || cheapest.is_single {
@@ -199,6 +202,15 @@ fn is_one_row(query: &Query) -> bool {
 fn is_document_order(key: &Expr, query: &Query) -> bool {
     let ExprKind::Call { function: document::SORT_KEY, args, .. } = &key.kind else { return false };
     matches!(&args[..], [Expr { kind: ExprKind::Column(_), .. }, Expr { kind: ExprKind::Const(_), .. }])
+        && is_secured_table(query)
+}
+
+/// Whether a key is the distance of a column that a GiST index behind row security may supply. The scan computes it for hidden
+/// rows too, which cannot fail.
+fn is_distance_of_shapes(key: &SortKey, query: &Query) -> bool {
+    let ExprKind::Call { args, .. } = &key.expr.kind else { return false };
+    matches!(&args[..], [Expr { kind: ExprKind::Column(_), .. }, _])
+        && distance_of(key).is_some()
         && is_secured_table(query)
 }
 
