@@ -7,9 +7,11 @@ import subprocess
 import unittest
 
 import psycopg2
-from cluster import reserve_port
+from cluster import eventually, reserve_port
 from nodes import REPOSITORY, Node, Search, long, repeating, run
 from servers import BINARY
+
+FINISHED = "all files have the active data key"
 
 
 class Keys(unittest.TestCase):
@@ -141,13 +143,60 @@ class Keys(unittest.TestCase):
         self.assertIn("leader", node.cli("node", "status"))
         self.assertIn("is encrypted", run(BINARY, "node", "status", "--data-dir", node.data).stderr)
 
-    @long
-    def test_a_rotation_waits_for_disk_space(self):
+    def start_with_disk_faults(self):
         node = Node()
         shim = node.directory / "shim.so"
         subprocess.run(["cc", "-shared", "-fPIC", "-o", shim, REPOSITORY / "tests/disk/shim.c", "-ldl"], check=True)
         node.variables += [f"LD_PRELOAD={shim}", f"DISK_DIR={node.data.resolve()}"]
         self.start(node).await_rewritten()
+        return node
+
+    @long
+    def test_rocksdb_resumes_after_a_full_disk(self):
+        node = self.start_with_disk_faults()
+        # This leaves the B+tree nothing to write, so the next checkpoint fails in RocksDB.
+        node.stop()
+        node.restart()
+        node.admin.sql("CREATE TABLE filler (v text)")
+
+        def can_write():
+            with contextlib.suppress(psycopg2.errors.DiskFull):
+                return node.admin.value("INSERT INTO filler VALUES (%s) RETURNING true", secrets.token_hex(2000))
+
+        node.data.with_suffix(".full").touch()
+        node.await_log("no space left on device: could not flush")
+        node.data.with_suffix(".full").unlink()
+        eventually("a write", can_write)
+        self.insert()
+        node.stop()
+        self.check_rows()
+
+    @long
+    def test_the_disk_fills_during_a_copy(self):
+        node = self.start_with_disk_faults()
+        hangs, full = node.data.with_suffix(".hangs"), node.data.with_suffix(".full")
+        copy = node.data / "log/REWRITE.tmp"
+
+        def is_held_in_a_copy():
+            node.add_key()
+            node.reload()
+            finished = node.log().count(FINISHED)
+            eventually("a copy", lambda: copy.exists() or node.log().count(FINISHED) > finished)
+            hangs.touch()
+            eventually("a sync", lambda: hangs.stat().st_size or not copy.exists())
+            return copy.exists() or hangs.unlink()
+
+        eventually("a copy that waits", is_held_in_a_copy)
+        hangs.rename(full)
+        node.await_log("cannot finish")
+        self.assertEqual(list(node.data.rglob(copy.name)), [])
+        full.unlink()
+        node.await_rewritten()
+        self.check_rows()
+
+    @long
+    def test_a_rotation_waits_for_disk_space(self):
+        node = self.start_with_disk_faults()
         # A low disk takes the keyring but no copy. A full one takes neither.
         for failures, (fault, has_new_keyring) in enumerate([("low", True), ("full", False)], 1):
             switch = node.data.with_suffix(f".{fault}")
@@ -156,8 +205,6 @@ class Keys(unittest.TestCase):
             node.reload()
             node.await_log("cannot finish", failures)
             self.assertEqual(node.status()["is_newest_master_key"], has_new_keyring)
-            with contextlib.suppress(psycopg2.errors.DiskFull):
-                node.admin.sql("CHECKPOINT")
             self.assertEqual(node.admin.value("SELECT count(*) FROM l"), self.rows)
             switch.unlink()
             node.await_rewritten()
