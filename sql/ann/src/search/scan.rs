@@ -12,6 +12,8 @@ const MIN_RANK: usize = 10;
 /// A search probes lists for at least this many rows. That costs less than fetching its results, and protects small indexes,
 /// whose calibration rests on few rows.
 const MIN_CODES: f32 = 4096.0;
+/// A list counts for at most this many of them. One full of duplicates says nothing about the rows of the others.
+const MAX_COUNTED_ROWS: usize = 512;
 /// This many rows are scanned before any of them is refined, so that their 4-bit codes load meanwhile.
 const ROWS_PER_STEP: usize = 16 * BLOCK_ROWS;
 /// The margins of the 1-bit and the 4-bit estimates at the default effort, in standard deviations.
@@ -128,14 +130,15 @@ impl Search {
         let rows = parts.iter().map(|(_, part)| part.rows()).sum();
         let (point, scores) = codebook.locate(&self.query)?;
         let (query, mut centroids) = (Query::new(point), Ranked::all(&scores));
-        let mut probed = 0;
+        let (mut probed, mut counted) = (0, 0_usize);
         while probed < centroids.len() {
             let rank = nearest.rank().saturating_add(self.returned.len()).max(MIN_RANK);
             let calibrated =
                 codebook.probes(rank, rows).max(MIN_CODES * centroids.len() as f32 / rows.max(1) as f32);
             let wanted = (calibrated * self.effort).ceil() as usize;
-            let more =
-                if nearest.is_full() { wanted.saturating_sub(probed) } else { wanted.max(probed).max(1) };
+            // `calibrated` takes the lists to be of equal size.
+            let has_enough = nearest.is_full() && 2.0 * counted as f32 >= MIN_CODES * self.effort;
+            let more = if has_enough { wanted.saturating_sub(probed) } else { wanted.max(probed).max(1) };
             if more == 0 {
                 break;
             }
@@ -147,6 +150,7 @@ impl Search {
                     let start = Position { part: part_number, list: number as u32, row: 0 };
                     if let Some(list) = part.list(start.list)? {
                         self.scan(part, &list, start, &estimator, nearest);
+                        counted += list.rows().min(MAX_COUNTED_ROWS);
                     }
                 }
                 probed += 1;

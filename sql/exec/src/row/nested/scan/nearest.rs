@@ -36,6 +36,9 @@ const MAX_OWN_ROWS: usize = 10_000;
 const GROWTH: usize = 3;
 /// A pass under a filter takes so many times the candidates that are enough on average.
 const MARGIN: f64 = 1.25;
+/// A filter may reject the neighborhood of the operand. Its rows then lie at the edge of each pass, where the index misses the
+/// most. So a search that fetches rows to test them has this multiple of the effort, which costs little beside the fetches.
+const FILTER_EFFORT: f32 = 2.0;
 /// An exact pass keeps so many times the rows that are wanted, since another would read all rows again.
 const SCAN_MARGIN: usize = 16;
 
@@ -201,6 +204,12 @@ impl Passes {
     async fn search(&mut self, count: usize, cx: &PassContext<'_>) -> Result<()> {
         let Passes { index: Some(index), ranking, .. } = self else { return Ok(()) };
         if index.candidates.is_none() {
+            if let Effort::Scaled(factor) = &mut index.effort
+                && index.prefilter.is_none()
+                && index.selectivity < 1.0
+            {
+                *factor *= FILTER_EFFORT;
+            }
             let opened =
                 Candidates::open(&index.span, ranking.operand(), index.effort, index.prefilter.clone(), cx);
             index.candidates = Some(opened.await?);
