@@ -144,7 +144,7 @@ impl<'a> Binder<'a> {
             })
             .collect();
         // A variadic form that expands to the same types as another loses to it.
-        let remaining: Vec<_> = matching
+        let mut remaining: Vec<_> = matching
             .iter()
             .enumerate()
             .filter(|(i, c)| {
@@ -154,6 +154,10 @@ impl<'a> Binder<'a> {
             })
             .map(|(_, c)| c.clone())
             .collect();
+        // `l2_norm` of a `vector` is ambiguous in pgvector, but definitions stored by 0.2.0 rely on its `halfvec` form.
+        if remaining.iter().any(|c| c.args == [Oid::HALFVEC]) {
+            remaining.retain(|c| c.args != [Oid::SPARSEVEC]);
+        }
         self.choose(types, remaining)
             .map_or_else(|none| if none { Found::None } else { Found::Ambiguous }, Found::Function)
     }
