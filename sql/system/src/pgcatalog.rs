@@ -9,6 +9,7 @@
 //!   `aggregate`, `cast`, `collation`, `operator`, `operator_family`, `rewrite`, `changed_builtins`, `foreign_data`,
 //!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `event_trigger`, `policy`, `publication`, `extension`, `partition`, `database`, `sequence`, `text_search` with `token_type`, `comment`; the
 //!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `encryption`, `cluster`.
+//! - `history_pages`: fetches the records of all nodes.
 //! - `versions`: the columns that came after PostgreSQL 15.
 //! - `address`: the objects that a descriptor holds.
 //! - `information_schema`: the views of the SQL standard.
@@ -36,6 +37,7 @@ pub mod expression;
 pub mod extension;
 pub(crate) mod foreign_data;
 pub mod group_statistics;
+pub(crate) mod history_pages;
 pub mod index;
 pub(crate) mod information_schema;
 mod jobs;

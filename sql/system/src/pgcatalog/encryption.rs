@@ -2,12 +2,12 @@
 
 use super::CatalogCx;
 use super::cluster::{number, reads_all};
+use super::history_pages::records;
 use crate::Result;
 use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{named, optional};
 use crate::shared::backup_values::time_of;
-use crate::system::history::records;
 use crate::types::Datum;
 use cluster::proto::history::{Read, Record, Topic, record::Body};
 use storage::Ts;

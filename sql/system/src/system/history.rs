@@ -1,14 +1,14 @@
 //! The history of all nodes (`docs/operating/history.md`). Each view is its function of the same name over all time.
 //!
-//! `pages` fetches the records that the role may see, and `rows` makes rows of them.
+//! `records` fetches the records that the role may see, and `rows` makes rows of them.
 
-mod pages;
 mod rows;
 
-pub use pages::records;
+pub use crate::pgcatalog::history_pages::records;
 
 use super::{SetTable, SystemContext, Table, int4, wrong};
 use crate::functions::set::Rows;
+use crate::pgcatalog::history_pages::tell_all;
 use crate::privilege::disclosure::Source;
 use crate::types::{Datum, Interval};
 use crate::{Result, SqlError, SqlState};
@@ -55,6 +55,6 @@ fn capture(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         role: cx.session.role.0,
         session_role: Some(cx.session.session_role.0),
     };
-    pages::tell_all(cx.session, &request::Kind::Capture(request))?;
+    tell_all(cx.session, &request::Kind::Capture(request))?;
     Ok(Datum::text(""))
 }

@@ -86,7 +86,7 @@ fn redacted(mut record: Record, viewer: Viewer<'_>) -> Option<Record> {
 }
 
 /// Fails if a node refuses.
-pub(super) fn tell_all(session: &SessionInfo, request: &Kind) -> Result<()> {
+pub(crate) fn tell_all(session: &SessionInfo, request: &Kind) -> Result<()> {
     let nodes = Nodes::of(session)?;
     let refusal = nodes.left.iter().find_map(|node| nodes.ask(*node, *request)?.error);
     refusal.map_or(Ok(()), |refusal| Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, refusal)))
