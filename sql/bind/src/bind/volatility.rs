@@ -21,24 +21,21 @@ pub fn changes(expr: &Expr, is_immutable: &dyn Fn(Oid) -> bool) -> bool {
         Some(function) => function.volatility != Volatility::Immutable,
         None => !is_immutable(function),
     };
-    // Input and output of these types depend on session settings.
-    let by_settings = |ty: TypeRef| {
-        matches!(
-            ty.oid,
-            Oid::DATE | Oid::TIME | Oid::TIMETZ | Oid::TIMESTAMP | Oid::TIMESTAMPTZ | Oid::INTERVAL
-        )
-    };
+    // The output, or the input, of these types depends on session settings.
+    let has_stable_output =
+        |ty: TypeRef| matches!(ty.oid, Oid::DATE | Oid::TIMESTAMP | Oid::TIMESTAMPTZ | Oid::INTERVAL);
+    let has_stable_input = |ty: TypeRef| has_stable_output(ty) || matches!(ty.oid, Oid::TIME | Oid::TIMETZ);
     let mut found = false;
     expr.walk(&mut |e| {
         found |= match &e.kind {
             // Concatenation with a non-text value is as volatile as that value's output.
             ExprKind::Call { function: TEXT_AND_ANY | ANY_AND_TEXT, args, .. } => {
-                args.iter().any(|arg| by_settings(arg.ty))
+                args.iter().any(|arg| has_stable_output(arg.ty))
             }
             ExprKind::Call { function, .. } => changes(*function),
             ExprKind::Cast { kind: CastKind::Function(function), .. } => changes(*function),
             ExprKind::Cast { kind: CastKind::InOut, arg, .. } => {
-                by_settings(arg.ty) || by_settings(e.ty) && time_literal(e).is_none()
+                has_stable_output(arg.ty) || has_stable_input(e.ty) && time_literal(e).is_none()
             }
             ExprKind::Session(_) => true,
             _ => false,
