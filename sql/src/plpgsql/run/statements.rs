@@ -195,12 +195,13 @@ impl Run {
             .into_iter()
             .map(|(value, ty)| (String::new(), value, ty))
             .chain(frame.tables.iter().map(table));
-        let (mut names, mut params) = (vec![], vec![]);
+        let (mut names, mut collations, mut params) = (vec![], vec![], vec![]);
         for (of, (name, value, ty)) in (0..).zip(all) {
             names.push(NamedParam { name, field: None, of, ty: ty.oid });
+            collations.push(ty.collation);
             params.push(value);
         }
-        let (types, mut texts) = (ParamTypes::named(names), separate(&text));
+        let (types, mut texts) = (ParamTypes::named(names).with_collations(collations), separate(&text));
         let last = texts.pop().unwrap_or_else(|| text.as_str().into());
         for text in texts {
             let ready = self.of_text(text, types.clone(), params.clone(), cx)?;

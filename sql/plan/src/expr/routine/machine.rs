@@ -7,7 +7,7 @@ use super::{Calls, Routine, Typed, Value};
 use crate::expr::{CallContext, EvalContext};
 use crate::info::profiler::ProfiledCall;
 use crate::syntax::plpgsql::program::{Address, Failure, FragmentId, Op, Slot};
-use crate::types::Datum;
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// Iterations of loops after which the driver looks whether the body may go on.
@@ -115,6 +115,13 @@ impl Machine {
                 && let Some(domain) = self.frame.bound(env, fragment)?.domain
             {
                 ty.oid = domain;
+            }
+            // A parameter of EXECUTE has the collation of its type, not that of its expression.
+            if let (Op::Push, Some(fragment)) = (&instruction.op, instruction.value)
+                && let Some((Datum::Text(_) | Datum::Array(_) | Datum::Null, ty)) = &mut value
+            {
+                let declared = self.frame.bound(env, fragment)?.domain.unwrap_or(ty.oid);
+                ty.collation = env.call.catalog.base_type(TypeRef::of(declared)).collation;
             }
             self.next += 1;
             if let Some(stop) = self.apply(env, &instruction.op, value)? {
