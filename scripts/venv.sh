@@ -1,6 +1,12 @@
 #!/bin/sh
 # venv.sh DIRECTORY REQUIREMENTS: prints the Python of a virtual environment, which is made again when the requirements change.
 set -eu
+# Parts of `make test` that share an environment run concurrently.
+if command -v flock >/dev/null; then
+    mkdir -p "$1"
+    exec 9>"$1.lock"
+    flock 9
+fi
 if ! cmp -s "$2" "$1/requirements.txt"; then
     python3 -m venv --clear "$1"
     "$1/bin/pip" install -q --disable-pip-version-check -r "$2" >&2
