@@ -33,6 +33,7 @@ pub fn next(observed: &Observation) -> Step {
     };
     let changes = [
         recommission,
+        decommission_replaced,
         delete_unused,
         restart::replace_unready,
         await_pods,
@@ -116,6 +117,13 @@ fn recommission(observed: &Observation, cluster: &Cluster) -> Option<Step> {
     let mut staying = (0..observed.spec.replicas).filter_map(|ordinal| cluster.newest_at(ordinal));
     let member = staying.find(|member| member.state == MemberState::Decommissioning)?;
     Some(Act(Action::Recommission(member.id)))
+}
+
+/// The server does this by itself when the successor joins, but a recommissioning that arrives just afterwards undoes it.
+fn decommission_replaced(_: &Observation, cluster: &Cluster) -> Option<Step> {
+    let mut down = cluster.members.iter().filter(|it| it.state == MemberState::Active && !it.is_live);
+    let member = down.find(|it| cluster.newest_at(it.ordinal).is_some_and(|newest| newest.id != it.id))?;
+    Some(Confirm(Action::Decommission(member.id)))
 }
 
 /// The pod goes first, so that no node can join from a volume while its deletion is being confirmed.

@@ -66,6 +66,15 @@ fn a_claim_of_unknown_contents_stays() {
 }
 
 #[test]
+fn a_replaced_member_does_not_stay_active() {
+    let mut observed = settled(3);
+    let members = &mut observed.cluster.as_mut().unwrap().members;
+    members.push(Member { id: NodeId(3), ..members[1].clone() });
+    members[1].is_live = false;
+    assert_eq!(next(&observed), Step::Confirm(Action::Decommission(NodeId(1))));
+}
+
+#[test]
 fn three_nodes_do_not_shrink() {
     let mut observed = settled(3);
     observed.spec.replicas = 1;

@@ -83,9 +83,13 @@ fn run(seed: u64, decide: Decide) -> Result<(), String> {
 fn runs_are_safe_and_converge() {
     let seeds =
         variable("PHANTOM_SEED").map_or(0..variable("PHANTOM_SEEDS").unwrap_or(300), |seed| seed..seed + 1);
-    for seed in seeds {
-        assert_eq!(run(seed, |observed| next(&observed)), Ok(()), "PHANTOM_SEED={seed}");
-    }
+    let threads = std::thread::available_parallelism().unwrap().get();
+    let check = |seed| assert_eq!(run(seed, |observed| next(&observed)), Ok(()), "PHANTOM_SEED={seed}");
+    std::thread::scope(|scope| {
+        for share in (0..threads).map(|first| seeds.clone().skip(first).step_by(threads)) {
+            scope.spawn(move || share.for_each(check));
+        }
+    });
 }
 
 /// Each of these is an operator that overlooks one thing.
