@@ -24,6 +24,7 @@ class Installation:
         self.path = f"/api/v1/namespaces/{namespace}"
         self.env = {"KUBECONFIG": str(self.api.kubeconfig), "HOME": str(self.api.directory)}
         self.password = ""
+        self.crashes = 0
         self.committed: set[str] = set()
         labels = {"pod-security.kubernetes.io/enforce": "restricted"}
         if not self.api.find(self.path):
@@ -112,6 +113,7 @@ class Installation:
     def crashed(self, *ordinals: int) -> Iterator[None]:
         """The servers of these pods are killed, and do not restart within the block."""
         pods = [self.pod(ordinal) for ordinal in ordinals]
+        self.crashes += 1
         with ExitStack() as held:
             for pod in pods:
                 held.enter_context(pod.start_lock)

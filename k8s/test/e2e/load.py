@@ -55,10 +55,19 @@ class Client:
         return self.connection is not None
 
 
+def is_failover(error: psycopg.Error) -> bool:
+    """An error at the login has no SQLSTATE in libpq."""
+    return error.sqlstate in ("57P01", "40003") or "due to a change of the leader" in str(error)
+
+
 @contextmanager
 def under_load(installation: Installation) -> Iterator[list[float]]:
-    """Yields the seconds that each commit has taken, with its retries. Only a pod that goes away may fail a write."""
+    """Yields the seconds that each commit has taken, with its retries.
+
+    A write may fail only through a pod that goes away, or because a leader has crashed.
+    """
     waits: list[float] = []
+    crashes = installation.crashes
     done, clients = threading.Event(), [Client(installation, waits) for _ in range(CLIENTS)]
     with ThreadPoolExecutor(CLIENTS) as pool:
         running = [pool.submit(client.run, done) for client in clients]
@@ -69,4 +78,6 @@ def under_load(installation: Installation) -> Iterator[list[float]]:
         for each in running:
             each.result()
     errors = [(pod.name, error) for client in clients for pod, error in client.errors if not pod.deleted.is_set()]
+    if installation.crashes > crashes:
+        errors = [(name, error) for name, error in errors if not is_failover(error)]
     check(not errors, f"writes have failed: {errors}")

@@ -66,7 +66,8 @@ def evict_all(cluster: PhantomCluster) -> None:
 
 def lose_all_volumes(cluster: PhantomCluster) -> None:
     cluster.wait_for("BackupsWorking")
-    archived = f"SELECT archived_until > '{cluster.psql(0, 'SELECT now()')}'::timestamptz + '2 s' FROM pg_backup_schedules"
+    now = cluster.psql(0, "SELECT now()")
+    archived = f"SELECT archived_until > '{now}'::timestamptz + interval '2 s' FROM pg_backup_schedules"
     wait("all commits were archived", lambda: cluster.psql(0, archived) == "t")
     cluster.lose_volumes(0, 1, 2)
     cluster.wait_for("VolumesLost")
