@@ -193,10 +193,10 @@ def operator_secrets(cluster: PhantomCluster) -> None:
     cluster.install({"encryption": {"keySecret": "keys"}})
     cluster.create_table()
     cluster.refuses("cannot be turned off", {"encryption": None})
+    earlier = master_keys()
     for keys, reason in ((f"short\n{old}", "32 bytes"), (new, "lacks a master key")):
         cluster.set_secret("keys", {"keys": keys})
         cluster.wait_for("InvalidSpec", reason)
-    earlier = master_keys()
     with cluster.phase("a new master key"):
         cluster.set_secret("keys", {"keys": f"{new}\n{old}"})
     cluster.set_secret("keys", {"keys": new})
