@@ -43,6 +43,7 @@ class Cluster:
         self.ports: dict[int, int] = {}
         self.http_ports: dict[int, int] = {}
         self.memory = "1GiB"
+        self.is_standalone = False
         self.wrapper: list[str] = []
         self.join: list[str] = []
         self.options: dict[int, list[str]] = {}
@@ -58,6 +59,8 @@ class Cluster:
 
     def start(self, node: int) -> None:
         command = [*self.wrapper, self.binary, "start", "--insecure", f"--memory={self.memory}", *self.options[node]]
+        if self.is_standalone:
+            command = [word for word in command if not word.startswith(("--rpc-addr=", "--join=", "--election-timeout="))]
         (self.directory / "tmp").mkdir(exist_ok=True)
         env = dict(os.environ, TMPDIR=str(self.directory / "tmp"))
         with open(self.directory / f"{node}.log", "ab") as log:

@@ -28,6 +28,8 @@ TPCH_GROUPS = """ALTER TABLE lineitem ADD FOREIGN KEY (l_orderkey) REFERENCES or
 QUERIES, RETRIES = "phantomdb_distributed_queries_total", "phantomdb_distributed_retries_total"
 # Enough ranges for six nodes.
 LARGE_DATA = ["--range-size=64MiB"]
+# The manual asks for this much beyond `--memory`, or for an eighth of it if that is more.
+OVERHEAD_MIB = 384
 SHUFFLE = "SELECT count(*), sum(n), sum(m) FROM (SELECT b.r, sum(a.n) n, count(*) m FROM a JOIN b ON a.r = b.k GROUP BY 1) q"
 
 
@@ -68,7 +70,7 @@ def compare_cpu(cluster: Cluster, queries: dict[str, str], arguments: argparse.N
     for nodes in sorted({3, arguments.nodes}):
         if nodes > 3:
             for _ in range(3, nodes):
-                cluster.add(*LARGE_DATA)
+                cluster.add(*LARGE_DATA, *arguments.start_args.split())
             wait_until(lambda: len(cluster.shares()) == len(cluster.processes) and cluster.is_settled(), pause=2)
         spread = measure(cluster, "auto", queries, arguments.rounds)
         for name, (rows, used) in spread.items():
@@ -80,29 +82,60 @@ def compare_cpu(cluster: Cluster, queries: dict[str, str], arguments: argparse.N
         print(f"{text} the busiest takes {max(shares):.2f}, all {sum(shares):.2f}", flush=True)
 
 
-def load_tpch(cluster: Cluster, files: str, keys: str = "") -> dict[str, str]:
-    """Returns the queries by their names."""
-    cluster.sql((BENCH / "tpch/schema.sql").read_text() + keys)
-    for table in TPCH_TABLES:
+def copy_tpch(cluster: Cluster, files: str, tables: list[str]) -> None:
+    for table in tables:
         cluster.sql(f"\\copy {table} FROM '{files}/{table}.csv' CSV HEADER")
-    cluster.sql("ANALYZE")
+
+
+def tpch_queries() -> dict[str, str]:
     return {path.stem: path.read_text() for path in sorted(BENCH.glob("tpch/q*.sql"))}
 
 
 def tpch(cluster: Cluster, arguments: argparse.Namespace) -> None:
-    compare_cpu(cluster, load_tpch(cluster, arguments.tpch, TPCH_GROUPS), arguments)
+    cluster.sql((BENCH / "tpch/schema.sql").read_text() + TPCH_GROUPS)
+    copy_tpch(cluster, arguments.tpch, TPCH_TABLES)
+    cluster.sql("ANALYZE")
+    compare_cpu(cluster, tpch_queries(), arguments)
+
+
+def peak_mib(cluster: Cluster) -> list[int]:
+    """Returns the highest resident size that each node has had."""
+    statuses = (Path(f"/proc/{process.pid}/status").read_text() for process in cluster.processes.values())
+    return [int(status.split("VmHWM:")[1].split()[0]) >> 10 for status in statuses]
+
+
+def preload(cluster: Cluster, arguments: argparse.Namespace) -> None:
+    """Loads tables into a standalone node, which bypasses its log, and restarts it as the first node of a cluster."""
+    cluster.sql((BENCH / "tpch/schema.sql").read_text())
+    copy_tpch(cluster, arguments.tpch, arguments.preload)
+    # ANALYZE waits until the loads are resolved, so the snapshots carry each row once.
+    cluster.sql("ANALYZE")
+    print(f"preloaded; peak {peak_mib(cluster)[0]} MiB", flush=True)
+    cluster.kill(1)
+    cluster.is_standalone = False
+    cluster.start(1)
 
 
 def large(cluster: Cluster, arguments: argparse.Namespace) -> None:
-    """Each query once, for data that is too large to be measured in several rounds."""
-    for name, query in load_tpch(cluster, arguments.tpch).items():
+    """Each query once, for data that is too large to be measured in several rounds. Fails if a node exceeds its memory."""
+    preload(cluster, arguments)
+    for _ in range(1, arguments.nodes):
+        cluster.add(*arguments.start_args.split())
+    wait_until(lambda: cluster.sql("SELECT min(cardinality(voters)) >= 3 FROM pg_ranges") == "t", pause=2)
+    rest = [table for table in TPCH_TABLES if table not in arguments.preload]
+    copy_tpch(cluster, arguments.tpch, rest)
+    cluster.sql(f"ANALYZE {', '.join(rest)}")
+    print(f"loaded; peaks {peak_mib(cluster)} MiB", flush=True)
+    for name, query in tpch_queries().items():
         began = time.monotonic()
         rows = len(run(cluster, "auto", query).splitlines())
-        print(f"{name}: {rows} rows in {time.monotonic() - began:.1f} s", flush=True)
-    statuses = (Path(f"/proc/{process.pid}/status").read_text() for process in cluster.processes.values())
-    peak = max(int(status.split("VmHWM:")[1].split()[0]) for status in statuses)
-    plans, restarts = (int(cluster.metric(name)) for name in (QUERIES, RETRIES))
-    print(f"{plans} distributed plans, {restarts} restarts; a node's resident memory was at most {peak >> 10} MiB")
+        print(f"{name}: {rows} rows in {time.monotonic() - began:.1f} s; peaks {peak_mib(cluster)} MiB", flush=True)
+    plans, restarts, budgets = (int(cluster.metric(name)) for name in (QUERIES, RETRIES, "phantomdb_memory_budget_bytes"))
+    print(f"{plans} distributed plans, {restarts} restarts")
+    budget_mib = budgets // arguments.nodes >> 20
+    limit_mib = budget_mib + max(OVERHEAD_MIB, budget_mib // 8)
+    if max(peak_mib(cluster)) > limit_mib:
+        raise AssertionError(f"a node has exceeded {limit_mib} MiB")
 
 
 def transactions(cluster: Cluster, arguments: argparse.Namespace) -> None:
@@ -237,6 +270,8 @@ def main() -> None:
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--memory", default="2GiB", help="of each node")
     parser.add_argument("--tpch", default="/var/tmp/phantomdb-tpch/tpch-1-csv", help="the files that `bench tpch` has made")
+    parser.add_argument("--preload", nargs="*", default=[], help="tables that `large` loads before the other nodes join")
+    parser.add_argument("--start-args", default="", help="more arguments for `phantomdb start`")
     parser.add_argument("--events", help="the file that `bench events` has made")
     parser.add_argument("--rows", type=int, default=55000, help="of the tables of generated, kills and cancels")
     for name, default in {"rounds": 3, "pairs": 150, "queries": 20000, "kills": 200, "cancels": 1000, "seed": 1}.items():
@@ -245,10 +280,11 @@ def main() -> None:
     for part in [parts[name] for name in arguments.parts]:
         with temporary_cluster(arguments.binary) as cluster:
             cluster.memory = arguments.memory
+            cluster.is_standalone = part is large
             grows = part in (tpch, events)
             options = ["--spread=always"] if part is generated else LARGE_DATA if grows and arguments.nodes > 3 else []
-            for _ in range(3 if grows else arguments.nodes):
-                cluster.add(*options)
+            for _ in range(3 if grows else 1 if part is large else arguments.nodes):
+                cluster.add(*options, *arguments.start_args.split())
             part(cluster, arguments)
 
 
