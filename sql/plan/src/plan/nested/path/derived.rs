@@ -2,6 +2,7 @@
 
 use super::{FEW_ROWS, Found, Path, Paths, Request};
 use crate::Result;
+use crate::bind::conjuncts_of;
 use crate::functions::document;
 use crate::ir::{
     CteBody, Distinct, Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Rewrite, SetOpKind, SortKey,
@@ -9,12 +10,14 @@ use crate::ir::{
 };
 use crate::plan::cost::ROW;
 use crate::plan::distance_scan::distance_of;
-use crate::plan::nearest::as_distance;
+use crate::plan::nearest::{as_distance, index_for};
 use crate::plan::nested::from::{Predicate, add_reads};
 use crate::plan::nested::planner::{Cost, Demand, Planner};
 use crate::plan::nested::source::{InnerQuery, NestedSource};
 use crate::plan::nested::{plan, union};
 use crate::plan::pull_up::{count, is_secured_table, push_into};
+use crate::plan::table_read::depends_on_rows;
+use crate::table::TableCodec;
 use crate::types::Datum;
 use std::rc::Rc;
 
@@ -49,10 +52,11 @@ impl Request<'_> {
         };
         let keys = self.own_keys()?;
         if let Some(key) = keys.first().filter(|_| self.rows.is_some() && !locks_rows)
-            && query.secured_table().is_some()
+            && let Some(table) = query.secured_table()
             && let Some(sorted) = sorted_by_distance(&query, key)?
         {
-            let path = match self.is_by_distance() {
+            let codec = TableCodec::of(self.planner.catalog, table.oid())?;
+            let path = match self.is_by_distance() && has_leakproof_distance(&sorted, &codec) {
                 true => self.queries([&sorted].into_iter(), demand, 1, &rest)?,
                 false => None,
             };
@@ -226,6 +230,18 @@ fn sorted_by_distance(query: &Query, key: &SortKey) -> Result<Option<Query>> {
         return Ok(None);
     }
     Ok(Some(Query { order_by: vec![key], ..query.clone() }))
+}
+
+/// Whether the distance that a table's subquery is sorted by may be computed before its policies, as a merge of partitions does.
+/// It cannot fail on the values of a column with dimensions, or of an indexed expression.
+fn has_leakproof_distance(query: &Query, codec: &TableCodec) -> bool {
+    let conjuncts: Vec<&Expr> = query.filter.iter().flat_map(conjuncts_of).collect();
+    let is_plain =
+        |e: &Expr| !depends_on_rows(e) || (matches!(e.kind, ExprKind::Column(_)) && e.ty.typmod >= 0);
+    query.order_by.iter().all(|key| {
+        as_distance(&key.expr).is_some_and(|(_, args)| args.iter().all(is_plain))
+            || index_for(codec, &key.expr, &conjuncts).is_some()
+    })
 }
 
 /// The query with its rows in the order of keys over its outputs; `None`: its own order decides which rows it has, or a
