@@ -191,7 +191,7 @@ fn apart(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (a, b) = (shape(cx, args, 0)?, shape(cx, args, 1)?);
     let (p, other) = match (a, b) {
         (Shape::Circle(a, r), Shape::Circle(b, s)) => {
-            return Ok(Datum::Float8((distance(a, b) - r - s).max(0.0)));
+            return Ok(Datum::Float8((distance(a, b) - r - s).clamp(0.0, f64::INFINITY)));
         }
         (Shape::Box(a, b), Shape::Box(c, d)) => {
             return Ok(Datum::Float8(distance(centre(a, b), centre(c, d))));
@@ -204,9 +204,13 @@ fn apart(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
         Shape::Segment(a, b) => perpendicular::to_segment(p, (a, b)),
         Shape::Line(line) => perpendicular::to_line(p, line),
         Shape::Box(high, low) => {
-            distance(p, Point { x: p.x.clamp(low.x, high.x), y: p.y.clamp(low.y, high.y) })
+            // `clamp` panics if a bound is NaN.
+            let nearest = |own: f64, low: f64, high: f64| {
+                if low <= high { own.clamp(low, high) } else { low.midpoint(high) }
+            };
+            distance(p, Point { x: nearest(p.x, low.x, high.x), y: nearest(p.y, low.y, high.y) })
         }
-        Shape::Circle(c, radius) => (distance(p, c) - radius).max(0.0),
+        Shape::Circle(c, radius) => (distance(p, c) - radius).clamp(0.0, f64::INFINITY),
         Shape::Polygon(points) if inside(p, &points) => 0.0,
         Shape::Polygon(points) => perpendicular::to_polygon(p, &points),
         Shape::Path { points, closed } => perpendicular::to_path(p, &points, closed),
