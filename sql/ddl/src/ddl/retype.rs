@@ -20,7 +20,7 @@ use crate::ir::Expr;
 use crate::ir::expand::expand_own_row;
 use crate::plan::ColumnSource;
 use crate::syntax::ddl::{AlterAction, SequenceOption};
-use crate::table::ShadowTable;
+use crate::table::{ShadowTable, TableCodec};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{DataType, ObjectName};
@@ -154,6 +154,7 @@ async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[ColumnChange<'
     if let [Conversion { at, text, value: Ok(expr), is_wider }] = &conversions[..]
         && may_succeed(cx, &old.table, *at, expr, *is_wider)
         && has_immutable_checks(cx, &table, *at)
+        && (*is_wider || !is_checked_by_vector_index(&old, *at))
         && online::is_busy(cx, &old.table).await?
     {
         let (column, value, merges) = (Some(*at as i16 + 1), text.clone(), !is_wider);
@@ -286,6 +287,11 @@ fn has_immutable_checks(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize
         let bound = bind_stored_expr(cx.txn.catalog().snapshot(), &check.expr, Some(table), None);
         matches!(bound.and_then(|bound| stored_may_change(cx, table, &check.expr, &bound)), Ok(false))
     })
+}
+
+/// Whether a partial or expression vector index reads a column. A shadow table would not evaluate it on the new values.
+fn is_checked_by_vector_index(codec: &TableCodec, at: usize) -> bool {
+    codec.vector_indexes.iter().any(|index| index.columns.contains(&at) && index.write_check().is_some())
 }
 
 /// Checks the table's constraints on rows that have new values in some columns.

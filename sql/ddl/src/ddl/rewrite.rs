@@ -90,6 +90,10 @@ pub(super) async fn rewrite_rows(
                     None => values_of(cx, &eval, set, &values).await?,
                 };
                 set.iter().zip(changed).for_each(|((column, _), value)| values[*column] = value);
+                // These indexes have no entries, but their expressions must not fail for any row.
+                for index in &codec.vector_indexes {
+                    index.value(&values, &of_owner)?;
+                }
             }
             for &column in &encoded {
                 if new.columns[column].not_null && values[column].is_null() {
