@@ -7,12 +7,16 @@ use crate::ddl::storage_parameter::invalid;
 use crate::expr::{CallContext, EvalContext};
 use crate::jobs::vector_index;
 use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result, SqlError, SqlState};
 
 /// Fails for a type that such an index does not take, whatever its operator class.
 pub(super) fn check_type(method: AccessMethod, ty: TypeRef, catalog: &CatalogSnapshot) -> Result<()> {
     match catalog.base_type(ty) {
         _ if !matches!(method, AccessMethod::Hnsw | AccessMethod::IvfFlat) => Ok(()),
+        TypeRef { oid: Oid::VARBIT, .. } => {
+            let message = format!("type not supported for {} index", method.name());
+            Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
+        }
         TypeRef { oid: Oid::VECTOR | Oid::HALFVEC | Oid::SPARSEVEC, typmod: ..0, .. } => Err(no_dimensions()),
         _ => Ok(()),
     }
