@@ -45,9 +45,7 @@ impl Cell {
         for chunk in term.chunks_exact(axes) {
             let bits = chunk.iter().fold(0_u64, |bits, byte| (bits << 8) | u64::from(*byte));
             for (shift, own) in low[..axes].iter_mut().rev().enumerate() {
-                *own = (0..8_usize)
-                    .rev()
-                    .fold(*own, |own, at| (own << 1) | ((bits >> (at * axes + shift)) & 1) as u32);
+                *own = (*own << 8) | u32::from(gather(bits >> shift, axes));
             }
         }
         Cell { low, high: low, axes }
@@ -91,35 +89,35 @@ impl BoxSearch {
 
     /// The first term from this one on that it accepts.
     pub fn next_from(&self, term: &[u8]) -> Option<Term> {
-        if self.accepts(term) {
-            return Some(Term::from_slice(term));
-        }
-        let (mut low, mut high, mut next) = (self.first.clone(), self.last.clone(), None);
-        for at in 0..8 * term.len().min(low.len()) {
-            match [term, &low[..], &high[..]].map(|bits| bits[at / 8] & bit(at) != 0) {
-                [false, false, true] => {
-                    next = Some(self.across(&low, at));
-                    high = self.across(&high, at);
+        let (from, mut rest, mut next) = (Cell::of(term).low, self.cell, None);
+        for mask in (0..u32::BITS).map(|place| SIGN >> place) {
+            for (axis, from) in from[..self.cell.axes].iter().enumerate() {
+                // Where the upper half of the axis begins.
+                let middle = (from | mask) & !(mask - 1);
+                match [*from, rest.low[axis], rest.high[axis]].map(|bits| bits & mask != 0) {
+                    [false, false, true] => {
+                        next.insert(rest).low[axis] = middle;
+                        rest.high[axis] = middle - 1;
+                    }
+                    [true, false, true] => rest.low[axis] = middle,
+                    [false, true, _] => return Some(rest.first()),
+                    [true, _, false] => return next.as_ref().map(Cell::first),
+                    [false, false, false] | [true, true, true] => {}
                 }
-                [true, false, true] => low = self.across(&low, at),
-                [false, true, _] => return Some(low),
-                [true, _, false] => return next,
-                [false, false, false] | [true, true, true] => {}
             }
         }
         Some(Term::from_slice(term))
     }
+}
 
-    /// Moves a corner along one axis, just far enough to flip a bit.
-    fn across(&self, corner: &Term, at: usize) -> Term {
-        let (mut moved, was_set) = (corner.clone(), corner[at / 8] & bit(at) != 0);
-        moved[at / 8] ^= bit(at);
-        for lower in (at..8 * corner.len()).step_by(self.cell.axes).skip(1) {
-            let byte = &mut moved[lower / 8];
-            *byte = if was_set { *byte | bit(lower) } else { *byte & !bit(lower) };
-        }
-        moved
-    }
+/// Packs the eight bits that lie `stride` apart, from the lowest on: first into pairs, and then into fours.
+fn gather(bits: u64, stride: usize) -> u8 {
+    let fours = 1 | (1_u64 << (4 * stride));
+    let pairs = fours | (fours << (2 * stride));
+    let bits = bits & (pairs | (pairs << stride));
+    let bits = (bits | (bits >> (stride - 1))) & (0b11 * pairs);
+    let bits = (bits | (bits >> (2 * (stride - 1)))) & (0b1111 * fours);
+    (bits | (bits >> (4 * (stride - 1)))) as u8
 }
 
 pub(super) fn bit(at: usize) -> u8 {
@@ -218,4 +216,31 @@ fn corners(ty: Oid, value: &Datum) -> Result<Vec<Point>> {
         }
         _ => return Err(SqlError::internal("a value without a bounding box")),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_term_gives_its_coordinates_back() {
+        let coordinates = [0x8000_0001, 0x1234_5678, u32::MAX, 0, 0xdead_beef, 0x5555_aaaa];
+        for axes in [4, MAX_AXES] {
+            assert_eq!(Cell::of(&interleaved(&coordinates[..axes])).low[..axes], coordinates[..axes]);
+        }
+    }
+
+    #[test]
+    fn a_search_skips_to_the_next_term_in_its_rectangle() {
+        let cell = Cell { low: [1, 3, 0, 2, 0, 0], high: [6, 4, 2, 5, 0, 0], axes: 4 };
+        let search = BoxSearch { first: cell.first(), last: interleaved(&cell.high[..4]), cell };
+        let mut next = None;
+        for term in (0..4096_u128).rev().map(u128::to_be_bytes) {
+            if search.accepts(&term) {
+                next = Some(Term::from_slice(&term));
+            }
+            assert_eq!(search.next_from(&term), next);
+        }
+        assert_eq!(next, Some(search.first));
+    }
 }
