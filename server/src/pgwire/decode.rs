@@ -42,10 +42,7 @@ impl<'a> BodyReader<'a> {
 
     /// A zero-terminated string, which must be UTF-8.
     pub(super) fn string(&mut self) -> Result<&'a str> {
-        let end = self
-            .0
-            .iter()
-            .position(|b| *b == 0)
+        let end = memchr::memchr(0, self.0)
             .ok_or_else(|| SqlError::new(SqlState::PROTOCOL_VIOLATION, "invalid string in message"))?;
         let text = &self.0[..end];
         self.0 = &self.0[end + 1..];

@@ -7,7 +7,7 @@ use super::run;
 use super::statements::Prepared;
 use crate::error::Notice;
 use crate::info::SessionInfo;
-use crate::plan::{PlanContext, has_failing_constant};
+use crate::plan::{PlanContext, QueryPlan, has_failing_constant};
 use crate::registry::Registry;
 use crate::shared::Phase;
 use crate::syntax::escapes::with_marks;
@@ -101,7 +101,9 @@ impl Session {
         let mut prepared = self.analyse_shared(Some(statement), types).ok()?;
         prepared.counted.get_mut().parameters = Parameters::OfLiterals;
         let plan = prepared.plan.as_ref()?;
-        let same_access_path = plan.finds_its_rows() || plan.reads_a_range();
+        let same_access_path = plan.finds_its_rows()
+            || plan.reads_a_range()
+            || plan.query().is_some_and(QueryPlan::is_vector_search);
         (same_access_path && prepared.params.len() == found.literals.len()).then(|| Arc::new(prepared))
     }
 

@@ -11,8 +11,10 @@
 use smol_str::SmolStr;
 use sql_types::Oid;
 
-/// Maximum length of a text to fingerprint; longer statements are rarely repeated.
+/// Maximum length of a fingerprint; longer statements are rarely repeated.
 const MAX_LENGTH: usize = 4096;
+/// Maximum length of a statement with its literals, which may be embeddings or documents.
+const MAX_TEXT_LENGTH: usize = 64 << 10;
 /// Maximum number of literals of one statement.
 const MAX_LITERALS: usize = 64;
 
@@ -208,12 +210,13 @@ fn quoted_name(text: &str) -> Option<usize> {
 /// The fingerprint of a single statement; `None` for one with comments, typed literals and other things that a look at
 /// its characters does not settle.
 pub fn fingerprint(text: &str) -> Option<Fingerprint> {
-    if text.len() > MAX_LENGTH {
+    if text.len() > MAX_TEXT_LENGTH {
         return None;
     }
-    let mut scanner = Scanner { text, at: 0, out: String::with_capacity(text.len() + 8), literals: vec![] };
+    let mut scanner =
+        Scanner { text, at: 0, out: String::with_capacity(text.len().min(MAX_LENGTH) + 8), literals: vec![] };
     scanner.run()?;
-    Some(Fingerprint { text: scanner.out, literals: scanner.literals })
+    (scanner.out.len() <= MAX_LENGTH).then_some(Fingerprint { text: scanner.out, literals: scanner.literals })
 }
 
 struct Scanner<'t> {
@@ -349,6 +352,13 @@ mod tests {
         assert_eq!(text, "UPDATE t SET a = a + -$1 WHERE id = $2 AND s = $3");
         assert_eq!(literals, [Literal::Int4(5), Literal::Int8(3_000_000_000), Literal::Text("x y".into())]);
         assert!(print("insert into t1 (a2) values (7, '')").is_some());
+    }
+
+    #[test]
+    fn literals_do_not_count_for_the_length() {
+        let long = "a".repeat(2 * MAX_LENGTH);
+        assert_eq!(print(&format!("select '{long}'")).unwrap().0, "select $1");
+        assert_eq!(print(&format!("select 1, {long}")), None);
     }
 
     #[test]

@@ -223,8 +223,10 @@ impl<'a> Lexer<'a> {
                 }
                 b'\\' if escapes => self.escape(&mut value, &mut surrogate, start)?,
                 _ => {
-                    value.push(byte);
-                    self.at += 1;
+                    let rest = &self.bytes[self.at..];
+                    let len = memchr::memchr2(b'\'', b'\\', &rest[1..]).map_or(rest.len(), |at| at + 1);
+                    value.extend_from_slice(&rest[..len]);
+                    self.at += len;
                 }
             }
         }

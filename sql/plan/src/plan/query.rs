@@ -8,6 +8,7 @@
 use super::access::{Access, TableRead};
 use super::cost::{BATCH_START, FETCH, ROW, ReaderKind};
 use super::custom::{fold, fold_once, is_open_document_filter};
+use super::nearest::distance_key;
 use super::nested::{Calls, NestedPlan, NestedQuery, NestedSource, Rewritten, Sizes, plan_nested, rewritten};
 use super::size::{Contents, rows_of};
 use super::stable_calls::StableCalls;
@@ -171,6 +172,18 @@ impl QueryPlan {
         self.shape().is_some_and(|shape| shape.finds_its_rows(&|_| true))
     }
 
+    /// Whether it wants the nearest rows of one table that has a vector index. Where the values of its parameters matter, it gets
+    /// a custom plan.
+    pub fn is_vector_search(&self) -> bool {
+        let Some([step]) = self.shape().map(|shape| &shape.steps[..]) else { return false };
+        distance_key(&self.query).is_some()
+            && step.planned().source.stored().is_some_and(|TableRead { codec, .. }| {
+                !codec.vector_indexes.is_empty()
+                    && codec.vector_indexes.iter().all(|index| index.predicate.is_none())
+                    && codec.indexes.iter().all(|index| index.predicate.is_none())
+            })
+    }
+
     /// The row executor has used up its budget.
     pub fn report_overrun(&self) {
         self.needs_values.store(true, Ordering::Relaxed);
@@ -198,7 +211,14 @@ impl QueryPlan {
         let mut custom = Rewritten { query: query.query.clone(), params: query.params };
         rewrite::query(&mut custom.query, 0, &mut |e, _| fold_once(e, eval))?;
         let custom = plan_nested(&custom, eval, Some(sizes))?;
-        let is_futile = custom.as_ref().is_some_and(|plan| (plan.query.cost.total() - cost).abs() < PLANNING);
+        let is_futile = custom.as_ref().is_some_and(|plan| {
+            // The costs of two searches without a filter differ only by the assumed limit.
+            let is_same_search = plan.query.is_approximate
+                && generic.query.is_approximate
+                && self.query.filter.is_none()
+                && self.is_vector_search();
+            is_same_search || (plan.query.cost.total() - cost).abs() < PLANNING
+        });
         self.futile.store(if is_futile { futile.saturating_add(1) } else { 0 }, Ordering::Relaxed);
         Ok(custom.map(Arc::new))
     }

@@ -211,8 +211,8 @@ fn read<N: Number>(text: &str) -> Result<Datum> {
     for word in inside.split(',').map(|word| word.trim_matches(is_blank)) {
         reject_count::<N>(numbers.len() + 1)?;
         let number: f32 = word.parse().map_err(|_| invalid())?;
-        let is_written_out = word.bytes().any(|byte| byte.is_ascii_digit());
-        if is_written_out && N::near(number).wide().is_infinite() {
+        let is_written_out = || word.bytes().any(|byte| byte.is_ascii_digit());
+        if N::near(number).wide().is_infinite() && is_written_out() {
             return Err(out_of_range(word, N::NAME));
         }
         numbers.push(number);
