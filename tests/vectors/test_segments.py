@@ -9,7 +9,7 @@ import psycopg2.errors
 from cluster import eventually
 from history import History
 from servers import Phantom
-from vectors import DEFAULT_EFFORT, LONG, Vectors, assert_served, await_encoded, metric, nearest, recall
+from vectors import DEFAULT_EFFORT, LONG, Vectors, assert_equals_scan, assert_served, await_encoded, metric, nearest, recall
 
 
 class Segments(unittest.TestCase):
@@ -41,6 +41,13 @@ class Segments(unittest.TestCase):
 
     def test_history_in_btree(self) -> None:
         self.run_history("USING btree")
+
+    def test_rows_that_the_transaction_has_deleted_displace_no_others(self) -> None:
+        self.start()
+        history = History(self.node.admin, 2000)
+        history.cursor.execute("BEGIN; DELETE FROM items WHERE id % 4 > 0")
+        for _ in range(200):
+            assert_equals_scan(history.cursor, history.vectors.one(), 1)
 
     def test_snapshot_older_than_the_files(self) -> None:
         self.start()

@@ -21,14 +21,14 @@ use crate::ir::XMIN;
 use crate::plan::nearest::{Nearest, NearestCosts, SEARCH};
 use crate::plan::{Contents, NestedTable, TableRead};
 use crate::row::nested::{Finding, Found, Row, Search};
-use candidates::Candidates;
+use candidates::{Candidates, Target};
 use prefilter::Prefilter;
 use ranking::Ranking;
 use sql_ann::Effort;
 use sql_runtime::node::SqlNode;
 use std::sync::Arc;
 use storage::engine::Span;
-use txn::{Key, ReadView};
+use txn::ReadView;
 
 /// A transaction that has written more rows of the table than this scans it.
 const MAX_OWN_ROWS: usize = 10_000;
@@ -75,12 +75,8 @@ struct Passes {
 }
 
 struct IndexPasses {
-    span: Span,
-    effort: Effort,
-    /// The rows that the transaction has written, until the first pass scores them.
-    own_keys: Vec<Key>,
+    target: Target,
     candidates: Option<Candidates>,
-    prefilter: Option<Arc<Prefilter>>,
     selectivity: f64,
     /// The candidates that have passed the filter.
     passed: usize,
@@ -104,11 +100,8 @@ impl Search<'_, '_> {
         let remote = RemoteSearch::of(&span, &view, self.call.catalog, self.cx);
         let usable = nearest.index.effort(self.call.session).zip(view.own_keys(&span, MAX_OWN_ROWS));
         let index = usable.map(|(effort, own_keys)| IndexPasses {
-            span,
-            effort,
-            own_keys,
+            target: Target { span, effort, own_keys, prefilter: None },
             candidates: None,
-            prefilter: None,
             selectivity: costs.selectivity,
             passed: 0,
             limit: 0,
@@ -188,7 +181,7 @@ impl Passes {
         let Some(index) = self.index.as_mut().filter(|_| pays(goal)) else { return Ok(None) };
         let mut count = if index.selectivity < 1.0 { MARGIN * goal / index.selectivity } else { goal };
         let wasted = ((count - goal) * cx.costs.candidate).min(cx.costs.exact);
-        if index.prefilter.is_none()
+        if index.target.prefilter.is_none()
             && wasted > SEARCH
             && let Some(prefilter) = Box::pin(Prefilter::cheaper_than(wasted, cx)).await?
         {
@@ -196,7 +189,7 @@ impl Passes {
                 candidates.close(&mut self.ranking.seen);
             }
             // The new search begins with the rows that have passed so far.
-            (index.prefilter, count) = (Some(Arc::new(prefilter)), goal + index.passed as f64);
+            (index.target.prefilter, count) = (Some(Arc::new(prefilter)), goal + index.passed as f64);
         }
         Ok(pays(count).then_some(count.ceil() as usize))
     }
@@ -204,19 +197,16 @@ impl Passes {
     async fn search(&mut self, count: usize, cx: &PassContext<'_>) -> Result<()> {
         let Passes { index: Some(index), ranking, .. } = self else { return Ok(()) };
         if index.candidates.is_none() {
-            if let Effort::Scaled(factor) = &mut index.effort
-                && index.prefilter.is_none()
+            if let Effort::Scaled(factor) = &mut index.target.effort
+                && index.target.prefilter.is_none()
                 && index.selectivity < 1.0
             {
                 *factor *= FILTER_EFFORT;
             }
-            let opened =
-                Candidates::open(&index.span, ranking.operand(), index.effort, index.prefilter.clone(), cx);
-            index.candidates = Some(opened.await?);
+            index.candidates = Some(Candidates::open(&index.target, ranking.operand(), cx).await?);
         }
         let candidates = index.candidates.as_mut().expect("it was just opened");
-        let own_keys = std::mem::take(&mut index.own_keys);
-        let batch = candidates.next(count, own_keys, &mut ranking.seen, cx).await?;
+        let batch = candidates.next(count, &mut ranking.seen, cx).await?;
 
         // The last candidates only compete with the first: nearer rows may come in the next pass.
         let (first, last) = batch.ranked.split_at(count.min(batch.ranked.len()));
@@ -226,7 +216,7 @@ impl Passes {
         index.selectivity = (passed as f64).max(0.5) / count as f64;
         ranking.add_keys(&batch.unranked, cx).await?;
         ranking.sort();
-        if let Some(prefilter) = &index.prefilter {
+        if let Some(prefilter) = &index.target.prefilter {
             prefilter.charge_for(&batch.ranked, cx).await?;
         }
         if batch.is_last {

@@ -13,9 +13,33 @@ use storage::Ts;
 use storage::engine::Span;
 use txn::Key;
 
+/// Which rows a search ranks, and how thoroughly.
+pub(super) struct Target {
+    pub(super) span: Span,
+    pub(super) effort: Effort,
+    /// The rows that the transaction has written. Their committed versions must not displace other candidates.
+    pub(super) own_keys: Vec<Key>,
+    pub(super) prefilter: Option<Arc<Prefilter>>,
+}
+
+impl Target {
+    fn filter(&self) -> Option<KeyFilter> {
+        if self.own_keys.is_empty() && self.prefilter.is_none() {
+            return None;
+        }
+        let own_keys: FxHashSet<Key> = self.own_keys.iter().cloned().collect();
+        let prefilter = self.prefilter.clone();
+        Some(Arc::new(move |key: &[u8], since: Ts| {
+            !own_keys.contains(key) && prefilter.as_ref().is_none_or(|it| it.accepts(key, since))
+        }))
+    }
+}
+
 pub(super) struct Candidates {
     query: Vec<f32>,
     effort: Effort,
+    /// The transaction's own rows, until the first pass returns them.
+    own_keys: Vec<Key>,
     /// `None`: it has given all its keys.
     local: Option<VectorSearch>,
     /// The spans of which other nodes have more keys. Those nodes keep no state, so each pass asks for all keys so far.
@@ -39,41 +63,47 @@ pub(super) struct Batch {
 }
 
 impl Candidates {
-    pub(super) async fn open(
-        span: &Span,
-        operand: &Datum,
-        effort: Effort,
-        prefilter: Option<Arc<Prefilter>>,
-        cx: &PassContext<'_>,
-    ) -> Result<Candidates> {
+    pub(super) async fn open(target: &Target, operand: &Datum, cx: &PassContext<'_>) -> Result<Candidates> {
         let (index, codec, mut query) = (&cx.nearest.index, &*cx.read.codec, vec![]);
         index.floats(operand, &mut query);
         // Any vector serves for a null, whose distances are all equal, and for wrong dimensions, which the first row reports.
         query.resize(index.dimensions, 1.0);
-        let filter = prefilter.map(|prefilter| {
-            Arc::new(move |key: &[u8], since: Ts| prefilter.accepts(key, since)) as KeyFilter
-        });
-        let spans = std::slice::from_ref(span);
+        let (spans, effort, filter) = (std::slice::from_ref(&target.span), target.effort, target.filter());
         let request = SearchRequest { codec, index: index.oid, spans, query: &query, effort, filter };
         let local = Some(VectorSearch::open(cx.node.options.vectors.as_ref(), cx.view, request).await?);
         let counted = codec.count_vector_search(cx.eval.call.session, index.oid);
         let (remote_spans, waiting, scanned) = Default::default();
-        Ok(Candidates { query, effort, local, remote_spans, remote_count: 0, waiting, scanned, counted })
+        Ok(Candidates {
+            query,
+            effort,
+            own_keys: target.own_keys.clone(),
+            local,
+            remote_spans,
+            remote_count: 0,
+            waiting,
+            scanned,
+            counted,
+        })
     }
 
-    /// Returns the next `count` candidates, and those that the estimates cannot tell from them. `unranked` keys are added.
+    /// Returns the next `count` candidates, and those that the estimates cannot tell from them.
     pub(super) async fn next(
         &mut self,
         count: usize,
-        unranked: Vec<Key>,
         seen: &mut FxHashSet<Key>,
         cx: &PassContext<'_>,
     ) -> Result<Batch> {
+        let (own_rows, unranked) = (self.own_keys.len(), std::mem::take(&mut self.own_keys));
         let mut batch = Batch { ranked: vec![], unranked, spans: vec![], is_last: false };
         let mut ranked = self.ask_local(count, &mut batch, cx).await?;
-        let taken = ranked.len().max(2 * count);
+        // The estimates of other nodes come without their errors, so the effort decides how many compete.
+        let taken = match self.effort {
+            Effort::Scaled(factor) => ranked.len().max((2.0 * factor.max(1.0) * count as f32) as usize),
+            Effort::AllLists => usize::MAX,
+        };
         if !self.remote_spans.is_empty() {
-            ranked.extend(Box::pin(self.ask_replicas(count, &mut batch, cx)).await?);
+            // They rank the committed versions of own rows too.
+            ranked.extend(Box::pin(self.ask_replicas(count + own_rows, &mut batch, cx)).await?);
         }
         batch.unranked.retain(|key| seen.insert(key.clone()));
         batch.spans.retain(|span| !self.scanned.contains(span));
