@@ -23,6 +23,8 @@ const FINISHED: &str = "all files have the active data key";
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// The load runs for this long before the first step.
 const WARM_UP: Duration = Duration::from_millis(100);
+/// Each start adds files, and so steps. On one directory the cuts would never reach the end of the work.
+const ROTATIONS_PER_DIRECTORY: usize = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Work {
@@ -49,15 +51,16 @@ pub(super) fn cuts(options: &Options, work: Work, dir: &Path, syncs: Syncs, seed
     node.environment.extend(harness.stepping(THREAD));
     let (memory, mut rng) = (Memory::new(options.workers), StdRng::seed_from_u64(seed));
     let steps = (rng.random_range(1..=options.stride.get())..).step_by(options.stride.get());
-    let (mut site, mut count) = (Site { harness, node, memory, keys: vec![], rng, acknowledged: 0 }, 0);
+    let (mut site, mut count) = (Site { harness, node, memory, keys: vec![], rng, acknowledged: 0 }, 0_usize);
+    let per_directory = if work == Work::Rotation { ROTATIONS_PER_DIRECTORY } else { 1 };
     for step in steps {
-        if work == Work::Conversion || count == 0 {
+        if count.is_multiple_of(per_directory) {
             site.create(work, options.workers)?;
         }
         site.add_key();
-        let is_cut = site.run(step).and_then(|is_cut| match work {
-            Work::Conversion => site.start_and_verify().and_then(|server| site.cut(server)).map(|()| is_cut),
-            Work::Rotation => Ok(is_cut),
+        let is_cut = site.run(step).and_then(|is_cut| match (count + 1).is_multiple_of(per_directory) {
+            true => site.start_and_verify().and_then(|server| site.cut(server)).map(|()| is_cut),
+            false => Ok(is_cut),
         });
         if !is_cut.map_err(|error| format!("step {step}: {error}"))? {
             break;
