@@ -222,7 +222,7 @@ class ChangeLog(Case):
         downgraded.kill()
         downgraded.start()
         eventually("the older node is rejected", downgraded.process.poll)
-        self.assertIn("change-log", downgraded.log())
+        self.assertRegex(downgraded.log().splitlines()[-1], "change-log|written by a newer version")
 
     def await_equal_tables(self, db: Database) -> None:
         for table in ("ledger", "accounts"):

@@ -42,7 +42,7 @@ class Live(MigrationCase):
     def import_with_kills(self) -> None:
         # --cutover waits for the end of this session, and --verify for that of its transaction.
         with contextlib.closing(self.source.connect()) as session:
-            self.kill(self.begin("--cutover", until="created the schema"))
+            self.kill(self.begin(until="created the schema"))
             copying = self.spawn(*self.command("--cutover"))
             self.target.until("SELECT sum(rows_copied) > 0 FROM pg_subscription_tables")
             self.kill(copying)
