@@ -295,6 +295,69 @@ async fn deleting_a_row_ahead_of_the_backfill_leaves_its_unique_key_to_another_r
     server.shutdown().await.unwrap();
 }
 
+/// Builds a unique index on `t (v)`. A writer runs `before` in a transaction, and `after` once the job has read the table.
+/// Returns the build's error code, or the rows that the index finds.
+async fn unique_index_beside(server: &Server, before: &str, after: &str) -> Result<String, String> {
+    let (client, writer, holder) = (connect(server).await, connect(server).await, connect(server).await);
+    let table = "drop table if exists t; create table t (id int primary key, v int);
+                 insert into t values (1, 10), (2, 20), (3, 30)";
+    client.batch_execute(table).await.unwrap();
+    let change = Change::begin(server, "create unique index on t (v)").await;
+    let job = "select concat_ws(', ', j.phase, a.wait_event_type) from pg_jobs j, pg_stat_activity a
+               where a.query like 'create unique%' and a.state = 'active'";
+    while one(&client, job).await != "waiting for writers before build, Lock" {}
+    holder.batch_execute("begin; lock table t in row exclusive mode").await.unwrap();
+    writer.batch_execute(&format!("begin; {before}")).await.unwrap();
+    let write = async {
+        while one(&client, job).await != "building index: scanning table, Lock" {}
+        writer.batch_execute(after).await.unwrap();
+        holder.batch_execute("commit").await.unwrap();
+    };
+    if let (Some((code, _)), ()) = tokio::join!(change.end(), write) {
+        return Err(code);
+    }
+    // An insert shows what the index has: it fails exactly for the keys with an entry.
+    let mut taken = vec![];
+    for v in [10, 20, 30, 40] {
+        if client.batch_execute(&format!("insert into t values ({v}, {v})")).await.is_err() {
+            taken.push(one(&client, &format!("select min(id) || ':{v}' from t where v = {v}")).await);
+        }
+    }
+    Ok(taken.join(" "))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_of_a_unique_index_meets_the_keys_that_were_written_after_its_snapshot() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    for (meanwhile, expected) in [
+        ("insert into t values (4, 20)", Err("23505")),
+        ("update t set v = 30 where id = 1", Err("23505")),
+        ("update t set v = 40 where id = 1", Ok("2:20 3:30 1:40")),
+        ("insert into t values (4, 20); delete from t where id = 2", Ok("1:10 4:20 3:30")),
+        (
+            "insert into t values (4, 20); delete from t where id = 2; delete from t where id = 4",
+            Ok("1:10 3:30"),
+        ),
+        (
+            "update t set v = 20 where id = 1; delete from t where id = 2; update t set v = 10 where id = 1",
+            Ok("1:10 3:30"),
+        ),
+    ] {
+        let found = unique_index_beside(&server, meanwhile, "commit").await;
+        assert_eq!(found.as_deref().map_err(String::as_str), expected, "{meanwhile}");
+    }
+    // The second row's tombstone hides the entry of the first. A job that sees both rows may also fail.
+    let found =
+        unique_index_beside(&server, "insert into t values (4, 20)", "commit; delete from t where id = 4")
+            .await;
+    assert!(
+        matches!(found.as_deref().map_err(String::as_str), Ok("1:10 2:20 3:30") | Err("23505")),
+        "{found:?}"
+    );
+    server.shutdown().await.unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn an_index_from_sorted_runs_agrees_with_a_table_that_changes_meanwhile() {
     let dir = tempfile::tempdir().unwrap();

@@ -68,7 +68,7 @@ impl Ingest {
     }
 
     /// Writes the files of a run, which is sorted and holds no key twice.
-    pub async fn stage(mut self, run: Run) -> Result<Ingest> {
+    pub async fn stage(mut self, run: Arc<Run>) -> Result<Ingest> {
         off_thread(move || {
             run.indexes().try_for_each(|index| self.stage_index(&run, index))?;
             let db = self.view.db();

@@ -145,7 +145,7 @@ async fn collection_and_the_feed_wait_for_entries_that_are_ingested_below_a_tomb
     (0..1000).for_each(|n| {
         run.push(0, txn::RunWrite { key: &key(n), row: &[7; ROW_BYTES], unique: None, mark: 0 })
     });
-    assert!(ingest.stage(run).await.unwrap().load().await.unwrap());
+    assert!(ingest.stage(run.into()).await.unwrap().load().await.unwrap());
     for (n, is_there) in [(0, true), (1, false), (2, true), (999, true)] {
         assert_eq!(db.view(db.snapshot_ts()).get(&key(n)).await.unwrap().is_some(), is_there, "{n}");
     }

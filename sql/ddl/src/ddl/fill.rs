@@ -51,7 +51,7 @@ impl Filler {
     async fn reject_duplicates(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
         self.load.sort().await.map_err(txn_error)?;
         let view = cx.txn.fresh_view(cx.node).await?;
-        match first_taken(&view, self.load.run(), u64::MAX, |_| true).await? {
+        match first_taken(&view, self.load.run(), u64::MAX).await? {
             None => Ok(()),
             Some(write) => {
                 let catalog = cx.txn.catalog().snapshot();

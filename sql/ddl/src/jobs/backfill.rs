@@ -11,6 +11,7 @@
 
 mod bulk;
 mod key_filter;
+mod unique;
 
 pub(super) use bulk::Bulk;
 

@@ -187,7 +187,7 @@ impl BulkRows {
         self.load.sort().await.map_err(txn_error)?;
         self.load.bulk_lock(cx.txn.open(cx.node), last, cx.info.lock_timeout()).await.map_err(txn_error)?;
         let view = cx.txn.fresh_view(cx.node).await?;
-        let taken = first_taken(&view, self.load.run(), upto, |_| true).await?;
+        let taken = first_taken(&view, self.load.run(), upto).await?;
         Ok(taken.map(|write| {
             let index = Oid(write.unique.unwrap_or_default());
             if self
@@ -259,13 +259,7 @@ fn is_deferred(index: &IndexCodec, cx: &ExecContext<'_>) -> bool {
 }
 
 /// Of a sorted run the write with the lowest row number, up to `upto`, whose key came before, or is in the view.
-/// `may_exist` sees each key, and can save its lookup.
-pub async fn first_taken<'r>(
-    view: &ReadView,
-    run: &'r Run,
-    upto: u64,
-    mut may_exist: impl FnMut(&[u8]) -> bool,
-) -> Result<Option<RunWrite<'r>>> {
+pub async fn first_taken<'r>(view: &ReadView, run: &'r Run, upto: u64) -> Result<Option<RunWrite<'r>>> {
     let mut first: Option<RunWrite<'_>> = None;
     for index in run.indexes() {
         let writes = run.index(index).filter(|write| write.unique.is_some() && write.mark <= upto);
@@ -275,8 +269,8 @@ pub async fn first_taken<'r>(
         let mut before: Option<&[u8]> = None;
         for write in writes {
             // The sort is stable: of two equal keys the second one came later.
-            let taken = before.replace(write.key) == Some(write.key)
-                || may_exist(write.key) && existing.find(write.key).await?.is_some();
+            let taken =
+                before.replace(write.key) == Some(write.key) || existing.find(write.key).await?.is_some();
             if taken && first.is_none_or(|first| write.mark < first.mark) {
                 first = Some(write);
             }

@@ -1,14 +1,12 @@
 //! Backfills an index in sorted runs (`txn::Ingest`). One run is written while the next is read and sorted.
 //!
-//! Writers would not see a run's unique keys before it is stored. So a run with such keys is stored only if the table has not
-//! changed since its snapshot, and under a lock that keeps it so. Otherwise transactions take over for some blocks.
+//! A run of a `unique` index needs a moment without writers. If it gets none, transactions take over for some blocks.
 
-use super::super::build::{begin, table_of};
 use super::key_filter::KeyFilter;
+use super::unique::duplicate_key;
 use super::{BLOCK, Filler, Step};
 use crate::access::TableReader;
 use crate::cancel::CancelToken;
-use crate::exec::write::first_taken;
 use crate::expr::{CallContext, EvalContext};
 use crate::shared::JobRecord;
 use crate::table::could_not_create;
@@ -17,7 +15,7 @@ use crate::{Result, SqlError, txn_error};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use storage::Ts;
-use txn::{Ingest, Run, RunWrite, TableMode, TxnDb, Uncancellable, WaitPolicy};
+use txn::{Ingest, Run, RunWrite, Transaction, TxnDb, Uncancellable};
 
 /// After a run that could not be stored, they start small and grow by this factor.
 const GROWTH: u64 = 8;
@@ -46,7 +44,7 @@ struct KnownKeys {
 /// The entries of consecutive rows.
 struct Batch {
     ingest: Ingest,
-    run: Run,
+    run: Arc<Run>,
     rows: u64,
     /// The job's state after it.
     record: JobRecord,
@@ -83,8 +81,17 @@ impl Bulk {
                 Step::Last => Ok(None),
             }
         };
-        let (is_stored, next) =
-            tokio::join!(filler.store(ingest, run, &record, &mut self.known, cancel), next);
+        let store = async {
+            if filler.is_unique() {
+                filler.reject_duplicates(&ingest, &run, &record, &mut self.known).await?;
+            }
+            let ingest = ingest.stage(run.clone()).await.map_err(txn_error)?;
+            match filler.is_unique() {
+                true => filler.load_unique(db, ingest, &run, &record, cancel).await,
+                false => load(ingest, None, cancel).await,
+            }
+        };
+        let (is_stored, next) = tokio::join!(store, next);
         if !is_stored? {
             (self.backoff, self.has_failed, self.known) = (BACKOFF_BLOCKS, true, None);
             return Ok(None);
@@ -132,7 +139,7 @@ impl Filler<'_> {
         drop(reader);
         let run = off_thread(move || {
             run.sort();
-            run
+            Arc::new(run)
         })
         .await?;
         Ok(Some(Batch { ingest, run, rows, record, step }))
@@ -154,56 +161,66 @@ impl Filler<'_> {
         Ok(Some(KnownKeys { filter: KeyFilter::new(db.run_bytes() / 2), since: ingest.view().ts() }))
     }
 
-    /// Whether all entries of the run are stored.
-    async fn store(
+    /// Fails with 23505 if the run has a key twice, or one of another row.
+    async fn reject_duplicates(
         &self,
-        ingest: Ingest,
-        run: Run,
+        ingest: &Ingest,
+        run: &Arc<Run>,
         record: &JobRecord,
         known: &mut Option<KnownKeys>,
-        cancel: &CancelToken,
-    ) -> Result<bool> {
+    ) -> Result<()> {
         if let Some(KnownKeys { since, .. }) = known
             && !ingest.is_unchanged(&self.codec.span(), *since).await.map_err(txn_error)?
         {
             *known = None;
         }
-        let (view, runtime, mut keys) =
-            (ingest.view().clone(), tokio::runtime::Handle::current(), known.take());
+        let (view, run, runtime, mut keys) =
+            (ingest.view().clone(), run.clone(), tokio::runtime::Handle::current(), known.take());
         let checked = off_thread(move || {
             let may_exist = |key: &[u8]| keys.as_mut().is_none_or(|keys| keys.filter.test_and_add(key));
-            let taken = runtime.block_on(first_taken(&view, &run, u64::MAX, may_exist));
-            let taken = taken.map(|taken| taken.map(|write| (write.key.to_vec(), write.row.to_vec())));
-            (run, taken, keys)
+            let duplicate = runtime.block_on(duplicate_key(&view, &run, may_exist));
+            (duplicate, keys)
         });
-        let (run, taken, keys) = checked.await?;
+        let (duplicate, keys) = checked.await?;
         *known = keys;
-        if let Some((key, own)) = taken? {
-            // A writer, or an interrupted run, may have stored the row's own entry.
-            let stored = ingest.view().get(&key).await.map_err(txn_error)?;
-            return match stored.is_some_and(|stored| stored == own) {
-                true => Ok(false),
-                false => Err(could_not_create(self.catalog, record.id, &key)),
-            };
-        }
-        let ingest = ingest.stage(run).await.map_err(txn_error)?;
-        let mut lock = begin(self.locks);
-        if self.is_unique() {
-            match lock.lock_table(table_of(record), TableMode::Share, WaitPolicy::NoWait).await {
-                Err(txn::Error::LockNotAvailable { .. }) => return Ok(false),
-                locked => locked.map_err(txn_error)?,
-            }
-            if !ingest.is_unchanged(&self.codec.span(), ingest.view().ts()).await.map_err(txn_error)? {
-                return Ok(false);
-            }
-        }
-        let _held_off = cancel.hold_off();
-        let load = async move {
-            let is_stored = ingest.load().await?;
-            lock.commit().await.map(|_| is_stored)
-        };
-        Uncancellable::new(load).await.map_err(txn_error)
+        duplicate?.map_or(Ok(()), |key| Err(could_not_create(self.catalog, record.id, &key)))
     }
+
+    /// Returns whether all rows of the run have their entries.
+    async fn load_unique(
+        &self,
+        db: &Arc<TxnDb>,
+        ingest: Ingest,
+        run: &Run,
+        record: &JobRecord,
+        cancel: &CancelToken,
+    ) -> Result<bool> {
+        let Some(lock) = self.stop_writers(record).await? else { return Ok(false) };
+        let (index, since) = (self.built[0], ingest.view().ts());
+        // The writers of a deferrable key move other rows' entries, which they would not find.
+        if index.is_shared() && !ingest.is_unchanged(&self.codec.span(), since).await.map_err(txn_error)? {
+            return Ok(false);
+        }
+        let is_untouched = ingest.is_unchanged(&index.span(), since).await.map_err(txn_error)?;
+        if !load(ingest, Some(lock), cancel).await? {
+            return Ok(false);
+        }
+        if !is_untouched {
+            self.repair(&db.view(db.snapshot_ts().max(since)).pinned(), run).await?;
+        }
+        Ok(true)
+    }
+}
+
+/// Returns whether all entries are stored. `lock` is held until then.
+async fn load(ingest: Ingest, lock: Option<Transaction>, cancel: &CancelToken) -> Result<bool> {
+    let _held_off = cancel.hold_off();
+    let load = async move {
+        let is_stored = ingest.load().await;
+        drop(lock);
+        is_stored
+    };
+    Uncancellable::new(load).await.map_err(txn_error)
 }
 
 async fn off_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T> {

@@ -139,7 +139,17 @@ impl ModifyExecutor<'_, '_> {
         let (timeout, txn) = (self.cx.info.lock_timeout(), self.cx.txn.open(self.cx.node));
         let committed = txn.lock_unique(key, timeout).await.map_err(txn_error)?;
         let written = txn.written(key).await.map_err(txn_error)?;
-        Ok(written.map_or(committed, |written| written.row).is_some_and(|value| value != own))
+        match written.map(|written| written.row) {
+            None => Ok(committed.is_some_and(|value| value != own)),
+            Some(Some(value)) if value != own => {
+                // If this transaction deletes the other row too, the key still needs a tombstone: a backfill may be about to
+                // store the first row's entry at an older timestamp.
+                txn.put_own(key.clone(), value);
+                txn.moved(key.clone(), Key::copy_from_slice(&[]));
+                Ok(true)
+            }
+            Some(_) => Ok(false),
+        }
     }
 
     /// Buffers a key that must be new. It is locked first, so that a concurrent inserter of the same
