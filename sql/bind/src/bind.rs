@@ -85,6 +85,7 @@ pub use collation::{collated, no_collation, output_type};
 pub use conflict::no_arbiter;
 pub use group::keys_relied_on;
 pub use implied::{conjuncts_of, is_implied, truth_test};
+pub use inline::inline_set_functions;
 pub use json::{evaluate_json_operands, json_operation, json_returning};
 pub use literal::with_times_read;
 pub use locale::without_collation;

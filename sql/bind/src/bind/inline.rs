@@ -1,7 +1,11 @@
 //! Inlining of user-defined functions: a body that is one query replaces the call.
 //!
 //! The body is bound on its own, with the function's arguments as parameters; then the call's arguments stand in for the
-//! parameters. Any other body runs statements, so its call is not inlined (`user_call`).
+//! parameters. Any other body runs statements, so its call is not inlined (`user_call`). `set_function` inlines calls in FROM.
+
+mod set_function;
+
+pub use set_function::inline_set_functions;
 
 use super::coerce::place;
 use super::row::null_value_test;
@@ -119,20 +123,24 @@ impl Binder<'_> {
     /// Whether the function's declaration and the place of its call allow inlining.
     fn may_inline_here(&self, function: &FunctionDescriptor) -> bool {
         let is_value = !function.returns_set && function.columns.is_empty();
-        // The fields of a record are known only when it is there.
-        let takes_record = function.args.iter().any(|arg| arg.ty.oid == Oid::RECORD);
         // Other settings act when values are printed.
         let has_settings = function.settings.iter().any(|(name, _)| name != "search_path");
         // A grouping set may have a call as its key and leave out an expression that equals the body.
         let may_be_key =
             self.clause != Clause::Where && self.levels.last().is_some_and(|level| level.has_grouping_sets);
-        let has_room =
-            self.bodies.left > 0 && !self.budget.is_low() && !self.bodies.around.contains(&function.oid);
         is_value
-            && has_room
-            && !takes_record
+            && self.can_bind_body(function)
             && !may_be_key
             && (!has_settings || self.is_stored() || self.clause == Clause::Default)
+    }
+
+    /// Whether the function's body can be bound here, within the statement's budget and without recursion.
+    fn can_bind_body(&self, function: &FunctionDescriptor) -> bool {
+        // The fields of a record are known only when it is there.
+        !function.args.iter().any(|arg| arg.ty.oid == Oid::RECORD)
+            && self.bodies.left > 0
+            && !self.budget.is_low()
+            && !self.bodies.around.contains(&function.oid)
     }
 
     /// Binds a body that is one query, over the function's parameters.

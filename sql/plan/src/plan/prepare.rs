@@ -67,7 +67,10 @@ pub(crate) fn prepare_with(
             plan_procedure(cx, &statement.text, call, &mut types)?
         }
         Body::Bindable(_) => {
-            let bound = bind::bind_cancellable(&mut cx.bind_context(&mut types), statement)?;
+            let mut bound = bind::bind_cancellable(&mut cx.bind_context(&mut types), statement)?;
+            if let Bound::Query(query) = &mut bound {
+                bind::inline_set_functions(&cx.bind_context(&mut types), statement, query)?;
+            }
             locks = locks_of(&bound);
             cost_class = CostClass::of(&bound);
             shows_snapshot = super::footprint::shows_snapshot(&bound);
