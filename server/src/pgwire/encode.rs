@@ -8,7 +8,7 @@ use super::connection_log::Trace;
 use super::kind;
 use bytes::BytesMut;
 use pgwire::messages::Message;
-use pgwire::messages::copy::{CopyDone, CopyInResponse, CopyOutResponse};
+use pgwire::messages::copy::{CopyBothResponse, CopyDone, CopyInResponse, CopyOutResponse};
 use pgwire::messages::response::{ErrorResponse, NoticeResponse, NotificationResponse};
 use pgwire::messages::startup::{
     Authentication, BackendKeyData, NegotiateProtocolVersion, ParameterStatus, SecretKey, Startup,
@@ -126,6 +126,11 @@ pub(super) fn copy_response(out: &mut Vec<u8>, plan: &CopyPlan) {
         CopyDirection::In => seldom(out, &CopyInResponse::new(format, columns, formats)),
         CopyDirection::Out => seldom(out, &CopyOutResponse::new(format, columns, formats)),
     }
+}
+
+/// The format is text, and there are no columns.
+pub(super) fn copy_both_response(out: &mut Vec<u8>) {
+    seldom(out, &CopyBothResponse::new(0, 0, vec![]));
 }
 
 pub(super) fn copy_done(out: &mut Vec<u8>) {

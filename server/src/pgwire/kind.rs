@@ -32,4 +32,3 @@ pub(crate) const ROW_DESCRIPTION: u8 = data::MESSAGE_TYPE_BYTE_ROW_DESCRITION;
 pub(crate) const DATA_ROW: u8 = data::MESSAGE_TYPE_BYTE_DATA_ROW;
 pub(crate) const ERROR_RESPONSE: u8 = response::MESSAGE_TYPE_BYTE_ERROR_RESPONSE;
 pub(crate) const FUNCTION_CALL_RESPONSE: u8 = b'V';
-pub(crate) const COPY_BOTH_RESPONSE: u8 = copy::MESSAGE_TYPE_BYTE_COPY_BOTH_RESPONSE;

@@ -74,8 +74,7 @@ impl Connection {
     }
 
     async fn copy_both(&mut self, mut sender: Box<Sender>) -> io::Result<Sql<()>> {
-        // The format is text, and there are no columns.
-        message(&mut self.out, kind::COPY_BOTH_RESPONSE, |out| out.extend_from_slice(&[0; 3]));
+        encode::copy_both_response(&mut self.out);
         let stop = loop {
             if let Err(stop) = self.stream_batch(&mut sender).await {
                 break stop;
