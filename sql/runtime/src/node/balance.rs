@@ -34,6 +34,9 @@ pub(super) fn start(node: &Arc<SqlNode>) {
 
 /// Bytes of memory that the process has for itself, without the pages of files; 0 where the system does not report it.
 pub fn resident() -> usize {
+    if !storage::os::uses_linux_calls() {
+        return 0;
+    }
     let text = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     anonymous_bytes(&text).unwrap_or(0)
 }
