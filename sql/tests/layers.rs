@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 /// From the bottom up; each `lib.rs` says what each is for.
 const LAYERS: &str =
     "txn_error memo cancel catalog ir privilege settings statistics shared info log bind pgcatalog system
-    expr table plan resources vector_index node remote access capture analyze batch row query write exec jobs ddl advice history
+    expr table plan resources vector_index node remote access capture analyze window batch row query write exec jobs ddl advice history
     explain plpgsql saga commit_mark replication dispatch follower copy session subscriber saga_runner distributed start";
 
 fn layer(module: &Path) -> Option<usize> {

@@ -2,11 +2,12 @@
 //!
 //! - `sum`: sum, avg. `spread`: variance, stddev. `float`: all of these, min and max over floats. `regression`: corr,
 //!   covar, regr_….
-//! - `fold`: one value is kept (min, bool_and, bit_or). `list`: every row is (array_agg, string_agg).
+//! - `extreme`: min, max. `fold`: one value is kept (bool_and, bit_or). `list`: every row is (array_agg, string_agg).
 //! - `vector`: sum, avg of vectors.
 //! - `ordered`: percentile_cont, percentile_disc, mode.
 //! - `transition`: their steps as ordinary functions.
 
+mod extreme;
 mod float;
 mod fold;
 mod list;
@@ -19,9 +20,10 @@ mod vector;
 
 use super::KernelContext;
 use crate::json::JsonAgg;
+use extreme::{Extreme, MovingExtreme};
 use float::FloatState;
 pub use float::{FloatWork, Moments};
-use fold::{Extreme, fold, fold_bits, fold_bool};
+use fold::{BoolCounts, fold, fold_bits};
 use half::f16;
 pub use list::nest;
 use list::{ListResult, StringAgg, list};
@@ -31,7 +33,7 @@ use spread::NumericSpread;
 pub use spread::Spread;
 use sql_types::registry::Registry;
 use sql_types::types::sql_json::{Keys, Nulls};
-use sql_types::types::{Datum, Interval, Numeric};
+use sql_types::types::{Datum, Interval};
 use sql_types::{Oid, Result};
 use std::sync::{Arc, OnceLock};
 use sum::{IntegerResult, IntervalSum, NumericSum, integer_sum};
@@ -41,6 +43,10 @@ use vector::VectorSum;
 pub trait AggregateKernel: Send + Sync {
     /// The state of an empty group.
     fn start(&self) -> Box<dyn AggregateState>;
+    /// The same for a window frame whose start moves. This state may take more memory, so that it can `retract` every row.
+    fn start_moving(&self) -> Box<dyn AggregateState> {
+        self.start()
+    }
 }
 
 /// What one group has collected.
@@ -104,21 +110,35 @@ impl AggregateKernel for StartExtreme {
     fn start(&self) -> Box<dyn AggregateState> {
         Box::new(Extreme { ty: self.ty, greatest: self.greatest, value: Datum::Null })
     }
+
+    fn start_moving(&self) -> Box<dyn AggregateState> {
+        Box::new(MovingExtreme::new(self.ty, self.greatest))
+    }
 }
 
 struct StartSpread(Spread);
 
 impl AggregateKernel for StartSpread {
     fn start(&self) -> Box<dyn AggregateState> {
-        Box::new(NumericSpread { spread: self.0, count: 0, sum: Numeric::zero(0), squares: Numeric::zero(0) })
+        Box::new(NumericSpread::new(self.0))
     }
 }
 
-struct StartFloat(FloatWork);
+/// The work, and the type of its argument.
+struct StartFloat(FloatWork, Oid);
 
 impl AggregateKernel for StartFloat {
     fn start(&self) -> Box<dyn AggregateState> {
         Box::new(FloatState::new(self.0))
+    }
+
+    fn start_moving(&self) -> Box<dyn AggregateState> {
+        match self.0 {
+            FloatWork::Least | FloatWork::Greatest => {
+                Box::new(MovingExtreme::new(self.1, self.0 == FloatWork::Greatest))
+            }
+            _ => self.start(),
+        }
     }
 }
 
@@ -139,9 +159,9 @@ fn build() -> Kernels {
     add(k, 2113, || IntervalSum { average: false, count: 0, sum: Interval::default() });
     add(k, 2106, || IntervalSum { average: true, count: 0, sum: Interval::default() });
     // bool_and, every, bool_or
-    add(k, 2517, || fold(|_, args| fold_bool(args, |a, b| a && b)));
-    add(k, 2519, || fold(|_, args| fold_bool(args, |a, b| a && b)));
-    add(k, 2518, || fold(|_, args| fold_bool(args, |a, b| a || b)));
+    add(k, 2517, BoolCounts::all);
+    add(k, 2519, BoolCounts::all);
+    add(k, 2518, BoolCounts::any);
     add(k, 2112, || integer_sum(IntegerResult::Money));
     add(k, 3538, StringAgg::default);
     add(k, 3545, StringAgg::default);
@@ -194,7 +214,7 @@ fn by_name(kernels: &mut Kernels) {
     }
     for row in registry.procs() {
         if let Some(work) = FloatWork::of(row.oid) {
-            kernels.insert(row.oid, Box::new(StartFloat(work)));
+            kernels.insert(row.oid, Box::new(StartFloat(work, row.args[0])));
         } else if let Some(spread) = Spread::named(row.name) {
             kernels.insert(row.oid, Box::new(StartSpread(spread)));
         }

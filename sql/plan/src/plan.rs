@@ -14,7 +14,7 @@
 //! - `catalog_write`: the writes to system catalogs that run as DDL.
 //! - `advice`: indexes that would make a workload cheaper.
 //! - `size`: how many rows a table gives; `cost`: the cost model, and which access path an execution takes.
-//! - `key_subquery`, `order`, `predicate`, `explain`: what both executors go by.
+//! - `key_subquery`, `order`, `predicate`, `window`, `frame`, `grouping`, `explain`: what both executors go by.
 //! - `inner`, `body`: plans of the statements in functions. `prepared`: EXECUTE.
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
 //! - `modifying_cte`: data-modifying CTEs. `rewritten`: what rules make of a statement. `tables`: the tables a statement uses, and their locks.
@@ -39,6 +39,8 @@ mod distance_scan;
 pub mod explain;
 mod follower_safe;
 mod footprint;
+pub mod frame;
+pub mod grouping;
 mod inner;
 pub mod key_subquery;
 mod lookup;
@@ -69,6 +71,7 @@ mod stable_calls;
 mod table_read;
 mod tables;
 mod terms;
+pub mod window;
 
 pub use crate::bind::conjuncts_of;
 pub use access::{Access, Edge, Inclusive, KeyItems, KeyList, RangeBound, TableRead};
@@ -100,7 +103,7 @@ pub use modify::{
 pub use modifying_cte::{Part, PartsPlan};
 pub use nested::{
     Calls, Cost, GroupCall, GroupPlan, HashJoin, InnerQuery, JoinStep, NestedPlan, NestedQuery, NestedSource,
-    NestedSubPlan, NestedTable, PinnedFilter, Question, Sizes, SubPlanKind, WindowFunction, WindowPlan,
+    NestedSubPlan, NestedTable, PinnedFilter, Question, Sizes, SubPlanKind, WindowPlan,
 };
 pub use operand::{Bound, Derivation, End, ZONE_CHANGE_DAYS};
 pub use order::{CallOrder, compare_keys, hash_key, row_key};

@@ -3,6 +3,7 @@
 //! | Module | Contents |
 //! |---|---|
 //! | `capture` | the entries of the change log: writing and decoding them |
+//! | `window` | window functions over a partition |
 //! | `analyze` | ANALYZE |
 //! | `access` | the transaction of a statement, and reading and locking rows |
 //! | `remote` | work for the sessions of other nodes |
@@ -17,6 +18,7 @@ pub mod node;
 pub mod remote;
 pub mod resources;
 pub mod vector_index;
+pub mod window;
 
 use sql_bind::bind;
 use sql_catalog::{cancel, catalog, ir, memo, privilege, settings, statistics, txn_error};

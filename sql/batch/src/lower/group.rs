@@ -1,7 +1,6 @@
 //! Aggregates, GROUP BY, HAVING and DISTINCT.
 
 use super::expr::is_volatile;
-use super::grouping_sets::grouping_value;
 use super::simpler_groups::{has_one_scale, simplify};
 use super::subquery::{innermost_calls, replace_calls};
 use super::{Lowerer, Rel, Scope, column};
@@ -12,7 +11,9 @@ use crate::ir::rewrite::{self, fingerprint};
 use crate::ir::{Aggregate, ColumnRef, Expr, ExprKind, Query};
 use crate::key::key_expr;
 use crate::leaf::PlanColumn;
+use crate::plan::grouping::grouping_value;
 use crate::plan::order::{KeyClass, group_class, key_class};
+use crate::plan::window::under_filter;
 use crate::plan::{CallOrder, conjuncts_of};
 use crate::registry::Registry;
 use crate::resources::error::from_df;
@@ -229,16 +230,7 @@ impl Lowerer {
             returns: ty,
             distinct: call.distinct,
             keeps_rows: call.distinct || !order.is_empty() || super::input_order::lists(call.function),
-            order: call
-                .order_by
-                .iter()
-                .zip(&order)
-                .map(|(key, (_, ty))| CallOrder {
-                    ty: *ty,
-                    descending: key.descending,
-                    nulls_first: key.nulls_first,
-                })
-                .collect(),
+            order: call.order_by.iter().map(CallOrder::of).collect(),
             env: self.env.clone(),
         });
         exprs.extend(order.into_iter().map(|(e, _)| e));
@@ -460,17 +452,6 @@ fn native(
 fn argument_exprs(call: &Aggregate) -> impl Iterator<Item = Expr> {
     let values = call.direct.iter().chain(&call.args).chain(call.order_by.iter().map(|k| &k.expr));
     values.map(|e| under_filter(e, call.filter.as_ref())).chain(call.filter.clone())
-}
-
-/// An argument that is computed only for the rows that FILTER lets pass: for others it may divide by zero.
-pub(super) fn under_filter(e: &Expr, filter: Option<&Expr>) -> Expr {
-    match filter {
-        Some(filter) if !matches!(e.kind, ExprKind::Column(_) | ExprKind::Const(_)) => {
-            let arms = vec![(filter.clone(), e.clone())];
-            Expr::new(ExprKind::Case { operand: None, arms, otherwise: None }, e.ty).with_at(e.at)
-        }
-        _ => e.clone(),
-    }
 }
 
 /// Columns read outside aggregates that are no grouping expression: the primary key determines them.

@@ -62,7 +62,7 @@ impl Running {
     ) -> Running {
         Running {
             window: match &*recipe.work {
-                Work::Window(work) => Some(WindowRun::new(work, &recipe, context)),
+                Work::Window(_) => Some(WindowRun::new(&recipe, context)),
                 _ => None,
             },
             expansion: None,

@@ -1,7 +1,8 @@
 //! `row_number`, `rank` and `dense_rank` need only the row before. A window with no other call holds no partition.
 
-use super::{What, WindowWork, same};
+use super::same;
 use crate::plan::compare_keys;
+use crate::plan::window::{What, WindowWork};
 use crate::types::Datum;
 
 #[derive(Default)]

@@ -1,58 +1,51 @@
-//! Aggregates that keep one value: min, max, bool_and, the bit ones, intersections of ranges.
+//! Aggregates that keep one value: bool_and, the bit ones, intersections of ranges.
 
 use super::AggregateState;
 use crate::{KernelContext, ScalarFn, args};
-use sql_types::types::{Datum, compare};
-use sql_types::{Oid, Result};
+use sql_types::Result;
+use sql_types::types::Datum;
 
-/// min and max of a type.
-pub(super) struct Extreme {
-    pub(super) ty: Oid,
-    pub(super) greatest: bool,
-    pub(super) value: Datum,
+/// bool_and and bool_or.
+pub(super) struct BoolCounts {
+    /// One row with this value makes it the result.
+    decisive: bool,
+    /// The rows that are false, and those that are true.
+    rows: [u64; 2],
 }
 
-impl Extreme {
-    /// Enums order by the actual type.
-    fn ordered_as(&self, cx: &KernelContext<'_>) -> Oid {
-        if self.ty == Oid::ANYENUM { cx.arg_type(0) } else { self.ty }
+impl BoolCounts {
+    pub(super) fn all() -> BoolCounts {
+        BoolCounts { decisive: false, rows: [0; 2] }
     }
 
-    fn take(&mut self, cx: &KernelContext<'_>, value: &Datum) {
-        if value.is_null() {
-            return;
-        }
-        let ty = self.ordered_as(cx);
-        // Of equal values that look different the later one stays, of padded texts the earlier.
-        let better = self.value.is_null() || {
-            let order = compare(ty, value, &self.value);
-            let beyond = if self.greatest { order.is_gt() } else { order.is_lt() };
-            beyond || order.is_eq() && ty != Oid::BPCHAR
-        };
-        if better {
-            self.value = value.clone();
-        }
+    pub(super) fn any() -> BoolCounts {
+        BoolCounts { decisive: true, rows: [0; 2] }
     }
 }
 
-impl AggregateState for Extreme {
-    fn retract(&mut self, cx: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
-        Ok(args
-            .iter()
-            .all(|value| value.is_null() || compare(self.ordered_as(cx), value, &self.value).is_ne()))
-    }
-
-    fn accumulate(&mut self, cx: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
-        args.first().into_iter().for_each(|value| self.take(cx, value));
+impl AggregateState for BoolCounts {
+    fn accumulate(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
+        if let Some(value) = args.first().filter(|value| !value.is_null()) {
+            self.rows[usize::from(args::boolean(value)?)] += 1;
+        }
         Ok(())
     }
 
+    fn retract(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
+        if let Some(value) = args.first().filter(|value| !value.is_null()) {
+            self.rows[usize::from(args::boolean(value)?)] -= 1;
+        }
+        Ok(true)
+    }
+
     fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
-        Ok(self.value.clone())
+        let result =
+            [self.decisive, !self.decisive].into_iter().find(|value| self.rows[usize::from(*value)] > 0);
+        Ok(result.map_or(Datum::Null, Datum::Bool))
     }
 }
 
-/// bool_and, bool_or, and the bit aggregates.
+/// An aggregate that combines its value with each row's by a function.
 pub(super) struct Fold {
     with: ScalarFn,
     value: Datum,
@@ -71,10 +64,6 @@ impl AggregateState for Fold {
     fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
         Ok(self.value.clone())
     }
-}
-
-pub(super) fn fold_bool(args: &[Datum], op: fn(bool, bool) -> bool) -> Result<Datum> {
-    Ok(Datum::Bool(op(args::boolean(&args[0])?, args::boolean(&args[1])?)))
 }
 
 /// Integers by `op`; bit strings by the operator of that internal name, which checks their lengths.

@@ -1,6 +1,7 @@
 //! variance and stddev of integers and numeric.
 
 use super::AggregateState;
+use super::sum::ExactSum;
 use crate::{KernelContext, args};
 use sql_types::Result;
 use sql_types::types::{Datum, Numeric};
@@ -48,26 +49,39 @@ impl Spread {
 
 /// variance and stddev over integers and numeric: exact sums.
 pub(super) struct NumericSpread {
-    pub(super) spread: Spread,
-    pub(super) count: i64,
-    pub(super) sum: Numeric,
-    pub(super) squares: Numeric,
+    spread: Spread,
+    sum: ExactSum,
+    squares: ExactSum,
+}
+
+impl NumericSpread {
+    pub(super) fn new(spread: Spread) -> NumericSpread {
+        NumericSpread { spread, sum: ExactSum::new(), squares: ExactSum::new() }
+    }
+}
+
+fn argument(args: &[Datum]) -> Result<Option<Numeric>> {
+    Ok(match args.first() {
+        None | Some(Datum::Null) => None,
+        Some(Datum::Numeric(value)) => Some(value.clone()),
+        Some(other) => Some(Numeric::from_i64(args::integer(other)?)),
+    })
 }
 
 impl AggregateState for NumericSpread {
     fn accumulate(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
-        let Some(value) = args.first().filter(|value| !value.is_null()) else { return Ok(()) };
-        let value = match value {
-            Datum::Numeric(value) => value.clone(),
-            other => Numeric::from_i64(args::integer(other)?),
-        };
-        self.count += 1;
-        self.squares = self.squares.add(&value.mul(&value)?)?;
-        self.sum = self.sum.add(&value)?;
-        Ok(())
+        let Some(value) = argument(args)? else { return Ok(()) };
+        self.squares.add(&value.mul(&value)?)?;
+        self.sum.add(&value)
+    }
+
+    fn retract(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
+        let Some(value) = argument(args)? else { return Ok(true) };
+        Ok(self.squares.remove(&value.mul(&value)?)? && self.sum.remove(&value)?)
     }
 
     fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
-        Ok(self.spread.of_sums(self.count, &self.sum, &self.squares)?.map_or(Datum::Null, Datum::Numeric))
+        let spread = self.spread.of_sums(self.sum.count, &self.sum.value, &self.squares.value)?;
+        Ok(spread.map_or(Datum::Null, Datum::Numeric))
     }
 }

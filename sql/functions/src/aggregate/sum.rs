@@ -58,51 +58,68 @@ impl AggregateState for IntegerSum {
     }
 }
 
-/// sum and avg of numeric.
-pub(super) struct NumericSum {
-    average: bool,
-    count: i64,
-    sum: Numeric,
+/// A sum that can drop a value again.
+pub(super) struct ExactSum {
+    pub(super) count: i64,
+    pub(super) value: Numeric,
     /// The sum has the largest scale of its values, and this many of them have it.
     with_max_scale: i64,
 }
 
+impl ExactSum {
+    pub(super) fn new() -> ExactSum {
+        ExactSum { count: 0, value: Numeric::zero(0), with_max_scale: 0 }
+    }
+
+    pub(super) fn add(&mut self, value: &Numeric) -> Result<()> {
+        if value.scale > self.value.scale {
+            self.with_max_scale = 0;
+        }
+        self.with_max_scale += i64::from(value.scale >= self.value.scale);
+        self.count += 1;
+        self.value = self.value.add(value)?;
+        Ok(())
+    }
+
+    /// Returns false if the sum of the other values, or its scale, is not known.
+    pub(super) fn remove(&mut self, value: &Numeric) -> Result<bool> {
+        self.with_max_scale -= i64::from(value.scale == self.value.scale);
+        self.count -= 1;
+        self.value = self.value.sub(value)?;
+        Ok(value.is_finite() && (self.with_max_scale > 0 || !self.value.is_finite()))
+    }
+}
+
+/// sum and avg of numeric.
+pub(super) struct NumericSum {
+    average: bool,
+    sum: ExactSum,
+}
+
 impl NumericSum {
     pub(super) fn new(average: bool) -> NumericSum {
-        NumericSum { average, count: 0, sum: Numeric::zero(0), with_max_scale: 0 }
+        NumericSum { average, sum: ExactSum::new() }
     }
 }
 
 impl AggregateState for NumericSum {
     fn accumulate(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
         let Some(value) = args.first().filter(|value| !value.is_null()) else { return Ok(()) };
-        let value = args::numeric(value)?;
-        if value.scale > self.sum.scale {
-            self.with_max_scale = 0;
-        }
-        self.with_max_scale += i64::from(value.scale >= self.sum.scale);
-        self.count += 1;
-        self.sum = self.sum.add(value)?;
-        Ok(())
+        self.sum.add(args::numeric(value)?)
     }
 
     fn retract(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
         let Some(value) = args.first().filter(|value| !value.is_null()) else { return Ok(true) };
-        let value = args::numeric(value)?;
-        self.with_max_scale -= i64::from(value.scale == self.sum.scale);
-        self.count -= 1;
-        self.sum = self.sum.sub(value)?;
-        Ok(value.is_finite() && (self.with_max_scale > 0 || !self.sum.is_finite()))
+        self.sum.remove(args::numeric(value)?)
     }
 
     fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
-        if self.count == 0 {
-            return Ok(Datum::Null);
-        }
-        Ok(Datum::Numeric(match self.average {
-            true => self.sum.div(&Numeric::from_i64(self.count))?,
-            false => self.sum.clone(),
-        }))
+        let ExactSum { count, value, .. } = &self.sum;
+        Ok(match self.average {
+            _ if *count == 0 => Datum::Null,
+            true => Datum::Numeric(value.div(&Numeric::from_i64(*count))?),
+            false => Datum::Numeric(value.clone()),
+        })
     }
 }
 
@@ -120,6 +137,18 @@ impl AggregateState for IntervalSum {
             self.sum = datetime::add_intervals(self.sum, args::interval(value)?)?;
         }
         Ok(())
+    }
+
+    fn retract(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
+        let Some(value) = args.first().filter(|value| !value.is_null()) else { return Ok(true) };
+        let value = args::interval(value)?;
+        // After an overflow, the sum of the new frame decides whether that is an error.
+        let Some(rest) = datetime::subtract_intervals(self.sum, value).ok().filter(|_| value.is_finite())
+        else {
+            return Ok(false);
+        };
+        (self.count, self.sum) = (self.count - 1, rest);
+        Ok(true)
     }
 
     fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {

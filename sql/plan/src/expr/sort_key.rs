@@ -1,6 +1,7 @@
 //! The order of rows by their sort keys.
 
 use crate::Oid;
+use crate::ir::SortKey;
 use crate::types::Datum;
 use std::cmp::Ordering;
 
@@ -10,6 +11,12 @@ pub struct CallOrder {
     pub ty: Oid,
     pub descending: bool,
     pub nulls_first: bool,
+}
+
+impl CallOrder {
+    pub fn of(key: &SortKey) -> CallOrder {
+        CallOrder { ty: key.expr.ty.oid, descending: key.descending, nulls_first: key.nulls_first }
+    }
 }
 
 /// The order of two rows by their sort keys.

@@ -10,7 +10,7 @@
 //! 2. `from` lists items and predicates, with `semi_join` and `lift` for subqueries in WHERE and `equality` for what follows.
 //! 3. `order` searches the join orders. `step` joins one item by lookups or a hash table, `path` finds its access paths, and
 //!    `planner` has the sizes. The result is in the types of `source`.
-//! 4. `subplans` plans the other subqueries and the `calls` of functions, `window` window functions, and `estimate` adds up
+//! 4. `subplans` plans the other subqueries and the `calls` of functions, `group` aggregates, `window` window functions, and `estimate` adds up
 //!    what the clauses cost.
 
 mod calls;
@@ -20,6 +20,7 @@ mod equality;
 mod estimate;
 mod extremes;
 mod from;
+mod group;
 mod lift;
 mod order;
 mod path;
@@ -35,10 +36,11 @@ mod window;
 pub use calls::Calls;
 pub(super) use calls::has_call;
 pub(super) use equality::sides;
+pub use group::{GroupCall, GroupPlan};
 pub use planner::{Cost, Sizes};
 pub use source::{HashJoin, InnerQuery, JoinStep, NestedSource, NestedTable};
 pub use subplans::{NestedSubPlan, PinnedFilter, Question, SubPlanKind};
-pub use window::{WindowFunction, WindowPlan};
+pub use window::WindowPlan;
 
 use super::access::TableRead;
 use super::cost::BATCH_START;
@@ -159,28 +161,6 @@ impl NestedQuery {
     }
 }
 
-/// GROUP BY and aggregates. Other expressions are those of a group's first row.
-#[derive(Debug)]
-pub struct GroupPlan {
-    /// Empty: all rows are one group, also when there are none.
-    pub keys: Vec<(Compiled, Oid)>,
-    pub calls: Vec<GroupCall>,
-    pub having: Option<Compiled>,
-}
-
-/// One aggregate call.
-#[derive(Debug)]
-pub struct GroupCall {
-    pub function: Oid,
-    pub args: Vec<Compiled>,
-    pub types: Vec<Oid>,
-    pub returns: Oid,
-    pub distinct: bool,
-    pub filter: Option<Compiled>,
-    /// ORDER BY inside the call.
-    pub order: Vec<(Compiled, CallOrder)>,
-}
-
 /// A query after the rewrites that depend on neither sizes nor values.
 #[derive(Debug)]
 pub(super) struct Rewritten {
@@ -292,15 +272,14 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
     if let Some(pinned) = &pinned {
         estimate.add_subplans(&pinned.subplans, &[], defers_inner);
     }
-    let groups = if rest.aggregated || !rest.group_by.is_empty() {
-        let calls = take_calls(&mut rest, subplan_builder.known())?;
-        let keys = rest.group_by.iter().map(|key| Ok((constant(key)?, key.ty.oid)));
-        let keys = keys.collect::<Result<_>>()?;
-        Some(GroupPlan { keys, calls, having: rest.having.as_ref().map(constant).transpose()? })
-    } else {
-        None
-    };
-    let numbered = subplan_builder.known() + groups.as_ref().map_or(0, |groups| groups.calls.len());
+    let mut groups = None;
+    if rest.is_grouped() {
+        groups = GroupPlan::take(&mut rest, given..subplan_builder.known())?;
+        if groups.is_none() {
+            return Ok(None);
+        }
+    }
+    let numbered = subplan_builder.known() + groups.as_ref().map_or(0, GroupPlan::width);
     let windows = window::take_windows(&mut rest, numbered)?;
     let distinct = matches!(rest.distinct, Distinct::All);
     let distinct_on = match &rest.distinct {
@@ -359,19 +338,14 @@ fn constant(expr: &Expr) -> Result<Compiled> {
 }
 
 fn sort_keys(keys: &[SortKey]) -> Result<Vec<(Compiled, CallOrder)>> {
-    let key = |key: &SortKey| {
-        let SortKey { descending, nulls_first, .. } = *key;
-        Ok((constant(&key.expr)?, CallOrder { ty: key.expr.ty.oid, descending, nulls_first }))
-    };
-    keys.iter().map(key).collect()
+    keys.iter().map(|key| Ok((constant(&key.expr)?, CallOrder::of(key)))).collect()
 }
 
 /// Whether all that the query computes can be computed here. Subqueries are looked at when they are planned.
 fn fits(query: &Query, catalog: &CatalogSnapshot) -> bool {
     let groups = query.aggregated || !query.group_by.is_empty();
     let sortable = |expr: &Expr| is_sortable(expr.ty.oid, catalog);
-    let mut plain = query.grouping_sets.is_none()
-        && (!query.with_ties || query.locking.is_empty())
+    let mut plain = (!query.with_ties || query.locking.is_empty())
         && match &query.distinct {
             Distinct::No => true,
             Distinct::All => query.targets.iter().all(|target| sortable(&target.expr)),
@@ -383,7 +357,7 @@ fn fits(query: &Query, catalog: &CatalogSnapshot) -> bool {
         && !(query.limit.is_some() && has_locking_subquery(query))
         && (query.locking.is_empty() || !query.secured)
         && query.samples.is_empty()
-        && (groups || query.having.is_none())
+        && (groups || !query.is_grouped())
         && query.order_by.iter().all(|key| sortable(&key.expr))
         && [&query.limit, &query.offset].into_iter().flatten().all(|count| !has_subplan(count));
     let mut visit = |expr: &Expr| plain &= is_computable(expr, query);
@@ -431,10 +405,13 @@ pub(super) fn is_computable(expr: &Expr, query: &Query) -> bool {
     expr.walk(&mut |e| {
         computable &= match &e.kind {
             ExprKind::Aggregate(call) => {
-                query.is_grouped() && call.direct.is_empty() && functions::aggregate(call.function).is_some()
+                // Direct arguments are evaluated with each row, which lacks the nulls of a grouping set.
+                let has_args = query.grouping_sets.is_none() || call.direct.is_empty();
+                query.is_grouped() && has_args && functions::aggregate(call.function).is_some()
             }
             ExprKind::Window(call) => window::is_supported(call, query),
-            ExprKind::SetCall { .. } | ExprKind::Grouping(_) => false,
+            ExprKind::Grouping(_) => query.grouping_sets.is_some(),
+            ExprKind::SetCall { .. } => false,
             ExprKind::Call { function, .. } => *function >= Oid::FIRST_USER || !function.runs_statements(),
             ExprKind::Cast { kind: CastKind::Function(function), .. } => {
                 Properties::of_function(*function, None).allows(Rewrite::Repeat)
@@ -443,24 +420,4 @@ pub(super) fn is_computable(expr: &Expr, query: &Query) -> bool {
         };
     });
     computable
-}
-
-/// Takes the aggregates out of what is above the groups: their results are parameters behind `known`.
-fn take_calls(query: &mut Query, known: usize) -> Result<Vec<GroupCall>> {
-    let mut calls = vec![];
-    rewrite::query(query, 0, &mut |expr, _| {
-        let ExprKind::Aggregate(call) = &expr.kind else { return Ok(()) };
-        calls.push(GroupCall {
-            function: call.function,
-            args: call.args.iter().map(constant).collect::<Result<_>>()?,
-            types: call.args.iter().map(|arg| arg.ty.oid).collect(),
-            returns: expr.ty.oid,
-            distinct: call.distinct,
-            filter: call.filter.as_ref().map(constant).transpose()?,
-            order: sort_keys(&call.order_by)?,
-        });
-        expr.kind = parameter(known + calls.len() - 1)?;
-        Ok(())
-    })?;
-    Ok(calls)
 }

@@ -204,7 +204,8 @@ impl Search<'_, '_> {
         if query.is_plain() {
             return Ok(rows);
         }
-        self.spend(rows.len() as f64 * ROW)?;
+        let sets = query.groups.as_ref().and_then(|plan| plan.sets.as_ref()).map_or(1, Vec::len);
+        self.spend((rows.len() * sets) as f64 * ROW)?;
         let mut since = self.measurements.now();
         let mut ended = |search: &mut Self, stage, rows: &[Row]| {
             search.measurements.add(query, stage, since, rows.len());
@@ -222,7 +223,7 @@ impl Search<'_, '_> {
                 groups.add(row, self.call)?;
                 self.check_growth(before)?;
             }
-            let none = if rows.is_empty() && plan.keys.is_empty() {
+            let none = if rows.is_empty() && (plan.keys.is_empty() || plan.sets.is_some()) {
                 self.no_row(query, first).await?
             } else {
                 vec![]
@@ -277,14 +278,7 @@ impl Search<'_, '_> {
     }
 
     fn sorted(&self, keys: &[(Compiled, CallOrder)], mut rows: Vec<Row>, max_read: usize) -> Found<Vec<Row>> {
-        let before = self.allocated();
-        let mut values = Vec::with_capacity(rows.len() * keys.len());
-        for row in &rows {
-            self.check_growth(before)?;
-            for (key, _) in keys {
-                values.push(key.eval(&self.over(row), &[])?);
-            }
-        }
+        let values = self.all_keys(keys.iter().map(|(key, _)| key), &rows)?;
         let (mut places, order) = (Vec::from_iter(0..rows.len()), orders(keys));
         let of_row = |at: usize| &values[at * keys.len()..][..keys.len()];
         // Equal rows keep their order, so that the pages of a result do not overlap.
@@ -295,6 +289,23 @@ impl Search<'_, '_> {
             places.sort_by(compare);
         }
         Ok(places.into_iter().map(|at| std::mem::take(&mut rows[at])).collect())
+    }
+
+    /// The keys of all rows, one row after the other.
+    pub(super) fn all_keys<'k>(
+        &self,
+        keys: impl ExactSizeIterator<Item = &'k Compiled> + Clone,
+        rows: &[Row],
+    ) -> Found<Vec<Datum>> {
+        let before = self.allocated();
+        let mut values = Vec::with_capacity(rows.len() * keys.len());
+        for row in rows {
+            self.check_growth(before)?;
+            for key in keys.clone() {
+                values.push(key.eval(&self.over(row), &[])?);
+            }
+        }
+        Ok(values)
     }
 
     pub(super) fn keys(&self, keys: &[(Compiled, CallOrder)], row: &Row) -> Result<Vec<Datum>> {

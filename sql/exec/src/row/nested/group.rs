@@ -14,7 +14,8 @@ pub(super) struct Groups<'p> {
     /// Places in `groups`.
     known: FxHashMap<Vec<u8>, usize>,
     groups: Vec<Group>,
-    /// The key of the last row, whose memory is reused.
+    /// The keys of the last row, as values and as bytes. Their memory is reused.
+    values: Vec<Datum>,
     key: Vec<u8>,
 }
 
@@ -22,6 +23,9 @@ struct Group {
     /// What expressions beside the aggregates read.
     first: Vec<Datum>,
     calls: Vec<GroupState>,
+    /// The number of its grouping set, and its keys there.
+    set: usize,
+    keys: Vec<Datum>,
 }
 
 struct GroupState {
@@ -34,47 +38,73 @@ struct GroupState {
 
 impl<'p> Groups<'p> {
     pub(super) fn new(plan: &'p GroupPlan) -> Groups<'p> {
-        Groups { plan, known: FxHashMap::default(), groups: vec![], key: vec![] }
+        Groups { plan, known: FxHashMap::default(), groups: vec![], values: vec![], key: vec![] }
     }
 
     pub(super) fn add(&mut self, row: &[Datum], call: CallContext<'_>) -> Result<()> {
-        let eval = EvalContext { call, params: row };
-        let at =
-            if self.plan.keys.is_empty() && !self.groups.is_empty() { 0 } else { self.group_of(row, &eval)? };
-        self.plan
-            .calls
-            .iter()
-            .zip(&mut self.groups[at].calls)
-            .try_for_each(|(call, state)| state.add(call, &eval))
+        let (GroupPlan { keys, sets, calls, .. }, eval) = (self.plan, EvalContext { call, params: row });
+        self.values.clear();
+        for (key, _) in keys {
+            self.values.push(key.eval(&eval, &[])?);
+        }
+        for set in 0..sets.as_ref().map_or(1, Vec::len) {
+            let is_only_group = keys.is_empty() && sets.is_none() && !self.groups.is_empty();
+            let at = if is_only_group { 0 } else { self.group_of(row, set)? };
+            calls
+                .iter()
+                .zip(&mut self.groups[at].calls)
+                .try_for_each(|(call, state)| state.add(call, &eval))?;
+        }
+        Ok(())
     }
 
-    /// The place of a row's group, which may be new.
-    fn group_of(&mut self, row: &[Datum], eval: &EvalContext<'_>) -> Result<usize> {
-        let GroupPlan { keys, calls, .. } = self.plan;
+    /// The place of the last row's group in a grouping set. The group may be new.
+    fn group_of(&mut self, row: &[Datum], set: usize) -> Result<usize> {
+        let GroupPlan { keys, sets, calls, .. } = self.plan;
+        let is_in_set = |at: usize| sets.as_ref().is_none_or(|sets| sets[set][at]);
         self.key.clear();
-        for (key, ty) in keys {
-            row_key(&[(*ty, &key.eval(eval, &[])?)], &mut self.key)?;
+        if sets.is_some() {
+            self.key.extend(set.to_le_bytes());
+        }
+        for (at, ((_, ty), value)) in keys.iter().zip(&self.values).enumerate() {
+            if is_in_set(at) {
+                row_key(&[(*ty, value)], &mut self.key)?;
+            }
         }
         if let Some(at) = self.known.get(&self.key) {
             return Ok(*at);
         }
-        let mut first = Vec::with_capacity(row.len() + calls.len());
+        let mut first = Vec::with_capacity(row.len() + self.plan.width());
         first.extend_from_slice(row);
+        let shown = self.values.iter().enumerate().filter(|_| sets.is_some());
+        let shown = shown.map(|(at, value)| if is_in_set(at) { value.clone() } else { Datum::Null });
         self.known.insert(self.key.clone(), self.groups.len());
-        self.groups.push(Group::new(calls, first)?);
+        self.groups.push(Group::new(calls, first, set, shown.collect())?);
         Ok(self.groups.len() - 1)
     }
 
-    /// A row a group: its first one, with the aggregates behind it. `none` represents the first one of no rows.
+    /// Returns a row for each group, as `GroupPlan` describes it. `none` represents the first one of no rows.
     pub(super) fn finish(mut self, none: Vec<Datum>, call: CallContext<'_>) -> Result<Vec<Vec<Datum>>> {
-        let GroupPlan { keys, calls, having } = self.plan;
-        if keys.is_empty() && self.groups.is_empty() {
-            self.groups.push(Group::new(calls, none)?);
+        let GroupPlan { keys, sets, calls, having } = self.plan;
+        match sets {
+            Some(sets) if self.groups.is_empty() => {
+                for (set, _) in sets.iter().enumerate().filter(|(_, set)| !set.contains(&true)) {
+                    self.groups.push(Group::new(calls, none.clone(), set, vec![Datum::Null; keys.len()])?);
+                }
+            }
+            Some(_) => self.groups.sort_by_key(|group| group.set),
+            None if keys.is_empty() && self.groups.is_empty() => {
+                self.groups.push(Group::new(calls, none, 0, vec![])?);
+            }
+            None => {}
         }
         let mut rows = Vec::with_capacity(self.groups.len());
-        for Group { first: mut row, calls: states } in self.groups {
+        for Group { first: mut row, calls: states, set, keys } in self.groups {
             for (one, state) in calls.iter().zip(states) {
                 row.push(state.finish(one, call)?);
+            }
+            if sets.is_some() {
+                row.extend(keys.into_iter().chain([Datum::Int4(set as i32)]));
             }
             if having
                 .as_ref()
@@ -88,13 +118,13 @@ impl<'p> Groups<'p> {
 }
 
 impl Group {
-    fn new(calls: &[GroupCall], first: Vec<Datum>) -> Result<Group> {
+    fn new(calls: &[GroupCall], first: Vec<Datum>, set: usize, keys: Vec<Datum>) -> Result<Group> {
         let state = |call: &GroupCall| {
             let kernel = functions::aggregate(call.function);
             let kernel = kernel.ok_or_else(|| SqlError::internal("an aggregate without a kernel"))?;
             Ok(GroupState { state: kernel.start(), sorted: vec![], seen: FxHashSet::default() })
         };
-        Ok(Group { first, calls: calls.iter().map(state).collect::<Result<_>>()? })
+        Ok(Group { first, calls: calls.iter().map(state).collect::<Result<_>>()?, set, keys })
     }
 }
 

@@ -1,67 +1,78 @@
 //! Window functions over the rows of their partitions.
 
-use super::clauses::orders;
-use super::group::Groups;
-use super::{Row, Search};
+use super::{Found, Row, Search, Stop};
 use crate::Result;
-use crate::plan::{WindowFunction, WindowPlan, compare_keys};
+use crate::expr::{CallContext, Compiled, EvalContext};
+use crate::plan::{CallOrder, WindowPlan, compare_keys};
 use crate::types::Datum;
+use sql_runtime::window::{PartitionRun, SortedRows, WindowInput};
 
-/// A row with its keys: those of its partition, and those of the order in it.
-type Keyed = (Vec<Datum>, Vec<Datum>, Row);
+/// The cost of a value that a call reads. An aggregate that cannot drop rows reads its whole frame for each row.
+const READ: f64 = 0.1;
+
+/// Rows with their partition and sort keys. Other values are computed when a call needs them, as in PostgreSQL.
+struct KeyedRows<'r> {
+    rows: &'r [Row],
+    /// The positions in `rows`, in the window's order.
+    places: &'r [usize],
+    /// `width` keys for each row.
+    keys: &'r [Datum],
+    width: usize,
+    reads: &'r [Compiled],
+    call: CallContext<'r>,
+    values_read: u64,
+}
+
+impl SortedRows for KeyedRows<'_> {
+    fn value(&mut self, row: usize, read: usize) -> Result<Datum> {
+        let place = self.places[row];
+        self.values_read += 1;
+        match read < self.width {
+            true => Ok(self.keys[place * self.width + read].clone()),
+            false => self.reads[read].eval(&EvalContext { call: self.call, params: &self.rows[place] }, &[]),
+        }
+    }
+}
 
 impl Search<'_, '_> {
     /// Sorts rows by partition and order, and appends their results.
-    pub(super) fn window(&self, plan: &WindowPlan, rows: Vec<Row>) -> Result<Vec<Row>> {
-        let (partition, order) = (orders(&plan.partition), orders(&plan.order));
-        let keyed = rows
-            .into_iter()
-            .map(|row| Ok((self.keys(&plan.partition, &row)?, self.keys(&plan.order, &row)?, row)));
-        let mut keyed = keyed.collect::<Result<Vec<Keyed>>>()?;
-        keyed.sort_by(|(a, b, _), (c, d, _)| {
-            compare_keys(&partition, a, c).then_with(|| compare_keys(&order, b, d))
-        });
-        let mut results = Vec::with_capacity(keyed.len());
-        for rows in keyed.chunk_by(|(a, ..), (b, ..)| compare_keys(&partition, a, b).is_eq()) {
-            self.partition(plan, rows, &mut results)?;
+    pub(super) fn window(&mut self, plan: &WindowPlan, mut rows: Vec<Row>) -> Found<Vec<Row>> {
+        let (WindowPlan { work, reads }, width) = (plan, plan.work.keys());
+        let ascending = |ty: &crate::Oid| CallOrder { ty: *ty, descending: false, nulls_first: false };
+        let order: Vec<CallOrder> = work.partition.iter().map(ascending).chain(work.order.clone()).collect();
+        let keys = self.all_keys(reads[..width].iter(), &rows)?;
+        let compare = |order: &[CallOrder], a: usize, b: usize| {
+            compare_keys(order, &keys[a * width..][..order.len()], &keys[b * width..][..order.len()])
+        };
+        let mut places = Vec::from_iter(0..rows.len());
+        places.sort_by(|a, b| compare(&order, *a, *b));
+
+        let (call, cancel, engine) = (self.call, self.cx.cancel, &self.cx.node.engine);
+        let mut keyed =
+            KeyedRows { rows: &rows, places: &places, keys: &keys, width, reads, call, values_read: 0 };
+        let (mut results, mut start, before) = (vec![], 0, self.allocated());
+        for partition in places.chunk_by(|a, b| compare(&order[..work.partition.len()], *a, *b).is_eq()) {
+            let input = &mut WindowInput { work, rows: &mut keyed, call, cancel, engine };
+            let mut run = PartitionRun::new(start..start + partition.len(), input)?;
+            while !run.is_done() {
+                run.push_next(
+                    &mut WindowInput { work, rows: &mut keyed, call, cancel, engine },
+                    &mut results,
+                )?;
+                self.check_growth(before)?;
+                if keyed.values_read as f64 * READ > self.budget && self.can_restart {
+                    return Err(Stop::TooMany);
+                }
+            }
+            start += partition.len();
         }
-        let extended = keyed.into_iter().zip(results).map(|((.., mut row), result)| {
-            row.push(result);
+        self.spend(keyed.values_read as f64 * READ)?;
+        let mut results = results.into_iter();
+        let extended = places.into_iter().map(|place| {
+            let mut row = std::mem::take(&mut rows[place]);
+            row.extend(results.by_ref().take(work.calls.len()));
             row
         });
         Ok(extended.collect())
-    }
-
-    fn partition(&self, plan: &WindowPlan, rows: &[Keyed], results: &mut Vec<Datum>) -> Result<()> {
-        let (order, begin) = (orders(&plan.order), results.len());
-        let peers = rows.chunk_by(|(_, a, _), (_, b, _)| compare_keys(&order, a, b).is_eq());
-        match &plan.function {
-            WindowFunction::RowNumber => results.extend((1..=rows.len() as i64).map(Datum::Int8)),
-            WindowFunction::Rank | WindowFunction::DenseRank => {
-                for (peers, dense) in peers.zip(1..) {
-                    let is_dense = matches!(plan.function, WindowFunction::DenseRank);
-                    let rank = if is_dense { dense } else { (results.len() - begin) as i64 + 1 };
-                    results.extend(peers.iter().map(|_| Datum::Int8(rank)));
-                }
-            }
-            WindowFunction::Shift { by, value, default } => {
-                for (at, (.., row)) in rows.iter().enumerate() {
-                    results.push(
-                        match (at.checked_add_signed(*by).and_then(|other| rows.get(other)), default) {
-                            (Some((.., other)), _) => value.eval(&self.over(other), &[])?,
-                            (None, Some(default)) => default.eval(&self.over(row), &[])?,
-                            (None, None) => Datum::Null,
-                        },
-                    );
-                }
-            }
-            WindowFunction::Aggregate(call) => {
-                let mut group = Groups::new(call);
-                rows.iter().try_for_each(|(.., row)| group.add(row, self.call))?;
-                let result = group.finish(vec![], self.call)?.concat().pop();
-                results.resize(begin + rows.len(), result.unwrap_or(Datum::Null));
-            }
-        }
-        Ok(())
     }
 }

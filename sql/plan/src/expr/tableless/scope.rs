@@ -68,12 +68,7 @@ impl Scope {
     }
 
     pub(super) fn sort_keys(&self, keys: &[SortKey]) -> Result<(Exprs, Vec<CallOrder>)> {
-        let order = |key: &SortKey| CallOrder {
-            ty: key.expr.ty.oid,
-            descending: key.descending,
-            nulls_first: key.nulls_first,
-        };
-        Ok((self.exprs(keys.iter().map(|key| &key.expr))?, keys.iter().map(order).collect()))
+        Ok((self.exprs(keys.iter().map(|key| &key.expr))?, keys.iter().map(CallOrder::of).collect()))
     }
 }
 

@@ -87,7 +87,9 @@ pub(super) fn cheapest(
         finished.push(step);
     }
     let presorted = plan.presorted.min(usable);
-    let passes = usize::from(gathers) + usize::from(presorted < query.order_by.len());
+    let sets = query.grouping_sets.as_ref().map_or(1, Vec::len);
+    batch_cost += joined_rows * BATCH_ROW * sets.saturating_sub(1) as f64;
+    let passes = usize::from(gathers) * sets + usize::from(presorted < query.order_by.len());
     let joined = Cost { run: plan.cost.run + joined_rows * ROW * passes as f64, ..plan.cost };
     let can_stop_early = can_stop(presorted);
     let first_part = first_part(planner, join, query, presorted)?;
@@ -120,7 +122,8 @@ fn first_part(planner: &Planner<'_>, join: &Join, query: &Query, presorted: usiz
 fn usable_keys(query: &Query) -> usize {
     let keys = query.order_by.iter().take_while(|key| is_scalar(&key.expr));
     match &query.distinct {
-        _ if !query.windows.is_empty() || (query.is_grouped() && query.group_by.is_empty()) => 0,
+        _ if !query.windows.is_empty() || query.grouping_sets.is_some() => 0,
+        _ if query.is_grouped() && query.group_by.is_empty() => 0,
         Distinct::On(own) => keys.take_while(|key| own.iter().any(|own| same_expr(own, key.value()))).count(),
         Distinct::No | Distinct::All => keys.count(),
     }

@@ -1,15 +1,17 @@
 //! The value of one call for the current row. Rows with the same frame share one value.
 
+use super::WindowInput;
 use super::partition::Partition;
-use super::{StoredRows, What, WindowFunction};
-use crate::env::QueryEnv;
 use crate::ir::FrameExclude;
+use crate::plan::window::{What, WindowFunction};
 use crate::resources::HeldBytes;
-use crate::size::BATCH_BYTES;
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 use sql_functions::{AggregateKernel, AggregateState};
 use std::ops::Range;
+
+/// An aggregate's state may take this many bytes without an account.
+const FREE_BYTES: usize = 2 << 20;
 
 /// What a call keeps from one row of a partition to the next.
 #[derive(Default)]
@@ -17,19 +19,20 @@ pub(super) struct CallState {
     /// The last value, and the rows that it was made of.
     last: Option<(Range<usize>, Datum)>,
     aggregate: Option<Box<dyn AggregateState>>,
+    /// A state has failed to drop a row, so the next ones are those for moving frames.
+    is_moving: bool,
     args: Vec<Datum>,
     held: HeldBytes,
 }
 
-pub(super) struct CallRun<'c> {
+pub(super) struct CallRun<'c, 'i> {
     pub(super) call: &'c WindowFunction,
     pub(super) state: &'c mut CallState,
     pub(super) partition: &'c mut Partition,
-    pub(super) stored: &'c mut StoredRows,
-    pub(super) env: &'c QueryEnv,
+    pub(super) stored: &'c mut WindowInput<'i>,
 }
 
-impl CallRun<'_> {
+impl CallRun<'_, '_> {
     pub(super) fn value(mut self) -> Result<Datum> {
         let (first, count, call) = (self.partition.rows.start, self.partition.rows.len(), self.call);
         let (partition, stored) = (&mut *self.partition, &mut *self.stored);
@@ -103,23 +106,26 @@ impl CallRun<'_> {
         }
         let before = before.map(|(rows, _)| rows.clone());
         let before = before.filter(|rows| rows.contains(&frame.start) && rows.end <= frame.end);
-        let (env, call) = (self.env, self.call);
-        let eval = env.eval(&[]);
-        let cx = eval.call.kernel(&call.types, call.returns);
+        let (context, call) = (self.stored.call, self.call);
+        let cx = context.kernel(&call.types, call.returns);
         let mut kept = self.state.aggregate.take().zip(before);
         while let Some((state, rows)) = kept.as_mut().filter(|(_, rows)| rows.start < frame.start) {
             rows.start += 1;
             if self.read_arguments(rows.start - 1)? && !state.retract(&cx, &self.state.args)? {
-                kept = None;
+                (kept, self.state.is_moving) = (None, true);
             }
         }
-        let (mut state, done) = kept.map_or_else(|| (kernel.start(), 0), |(state, rows)| (state, rows.len()));
+        let (mut state, done) = match kept {
+            Some((state, rows)) => (state, rows.len()),
+            None if self.state.is_moving => (kernel.start_moving(), 0),
+            None => (kernel.start(), 0),
+        };
         for row in self.partition.frame_rows(self.stored)?.skip(done) {
             if self.read_arguments(row)? {
                 state.accumulate(&cx, &self.state.args)?;
             }
-            if state.bytes() > BATCH_BYTES {
-                self.state.held.set(&env.session.node.engine, state.bytes())?;
+            if state.bytes() > FREE_BYTES {
+                self.state.held.set(self.stored.engine, state.bytes())?;
             }
         }
         let _memory = sql_types::memory::reserve_text(state.bytes())?;
@@ -130,7 +136,7 @@ impl CallRun<'_> {
 
     /// Returns whether the row passes the call's FILTER.
     fn read_arguments(&mut self, row: usize) -> Result<bool> {
-        self.env.cancel.check()?;
+        self.stored.cancel.check()?;
         if let Some(at) = self.call.filter
             && !matches!(self.stored.value(row, at)?, Datum::Bool(true))
         {

@@ -1,9 +1,10 @@
 //! The current row of a partition, its peers and its frame. Each bound moves on from where it was for the row before, so rows that
 //! have spilled are read in sequence.
 
-use super::{Bound, FrameSpec, RangeLimits, StoredRows};
+use super::WindowInput;
 use crate::Result;
 use crate::ir::{FrameExclude, FrameMode};
+use crate::plan::frame::{Bound, FrameSpec, RangeLimits};
 use crate::types;
 use std::iter::Chain;
 use std::ops::Range;
@@ -11,7 +12,7 @@ use std::ops::Range;
 /// The rows of a frame: those before the excluded ones, the current row among these, and those behind them.
 pub(super) type FrameRows = Chain<Chain<Range<usize>, Range<usize>>, Range<usize>>;
 
-/// Rows go by their numbers in the store.
+/// Rows go by their numbers in the sorted input.
 pub(super) struct Partition {
     pub(super) rows: Range<usize>,
     pub(super) current: usize,
@@ -37,7 +38,7 @@ pub(super) struct PeerGroup {
 
 impl PeerGroup {
     /// The group after the last one is empty.
-    fn advance(&mut self, stored: &mut StoredRows, end: usize) -> Result<()> {
+    fn advance(&mut self, stored: &mut WindowInput<'_>, end: usize) -> Result<()> {
         *self = PeerGroup {
             number: self.number + 1,
             rows: self.rows.end..stored.end_of_peers(self.rows.end..end)?,
@@ -53,14 +54,14 @@ impl Partition {
         Partition { rows, current, frame, peers, bound_groups, bound_rows: [current; 2] }
     }
 
-    pub(super) fn peers(&mut self, stored: &mut StoredRows) -> Result<PeerGroup> {
+    pub(super) fn peers(&mut self, stored: &mut WindowInput<'_>) -> Result<PeerGroup> {
         while self.peers.rows.end <= self.current {
             self.peers.advance(stored, self.rows.end)?;
         }
         Ok(self.peers.clone())
     }
 
-    pub(super) fn frame_rows(&mut self, stored: &mut StoredRows) -> Result<FrameRows> {
+    pub(super) fn frame_rows(&mut self, stored: &mut WindowInput<'_>) -> Result<FrameRows> {
         let (all, own) = (self.bounds(stored)?, self.current..self.current + 1);
         let (excluded, spared) = match self.frame.exclude {
             FrameExclude::NoOthers => (0..0, 0..0),
@@ -73,12 +74,12 @@ impl Partition {
     }
 
     /// Returns the frame before its exclusion.
-    pub(super) fn bounds(&mut self, stored: &mut StoredRows) -> Result<Range<usize>> {
+    pub(super) fn bounds(&mut self, stored: &mut WindowInput<'_>) -> Result<Range<usize>> {
         let start = self.bound(stored, Side::Start)?;
         Ok(start..self.bound(stored, Side::End)?.max(start))
     }
 
-    fn bound(&mut self, stored: &mut StoredRows, side: Side) -> Result<usize> {
+    fn bound(&mut self, stored: &mut WindowInput<'_>, side: Side) -> Result<usize> {
         let FrameSpec { mode, start, end, range, .. } = self.frame;
         let bound = [start, end][side as usize];
         let shifted = |here: usize| match bound {
@@ -114,7 +115,7 @@ impl Partition {
     /// Nulls are farther away than any offset. A limit may go back, as a month after January 31 does.
     fn bound_by_value(
         &mut self,
-        stored: &mut StoredRows,
+        stored: &mut WindowInput<'_>,
         side: Side,
         limits: RangeLimits,
         limit: usize,
