@@ -159,18 +159,17 @@ sql: setup
 env: setup
 	@echo 'export CARGO_TARGET_DIR="$(CARGO_TARGET_DIR)" ROCKSDB_LIB_DIR="$(ROCKSDB_LIB_DIR)" ROCKSDB_STATIC=$(ROCKSDB_STATIC)'
 
-# The ci build, which `make test` then reuses.
+# The quick build, which `make t` and `make sql` then reuse.
 demo-build: setup
-	@scripts/setup.sh clippy
-	@echo "Building the server with little optimization. To measure its speed, use make pgo."
-	@$(TEST_ENV) $(call cargo,ci,build) --workspace --bin phantomdb
+	@echo "Building the server without optimization. To measure its speed, use make pgo."
+	@$(call cargo,quick,build) --workspace --bin phantomdb
 
-demo cluster: BIN = $(call target_dir,ci)/release
+demo cluster: BIN = $(call target_dir,quick)/release
 demo: demo-build
-	$(PHANTOMDB) demo
+	$(LARGE_STACK) $(PHANTOMDB) demo
 
 cluster: demo-build
-	$(PHANTOMDB) demo --nodes 3
+	$(LARGE_STACK) $(PHANTOMDB) demo --nodes 3
 
 console:
 	@scripts/setup.sh console
@@ -362,8 +361,12 @@ OPERATOR_SEEDS ?= 10000
 sim-operator:
 	export PHANTOM_SEEDS=$(OPERATOR_SEEDS) && $(OPERATOR_CARGO) test --locked -p decision
 
+test-server: setup
+	@scripts/setup.sh clippy
+	$(TEST_ENV) $(call cargo,ci,build) --workspace --bin phantomdb
+
 # The image gets the ci build, or BINARY. T selects tests.
-test-kubernetes: operator $(if $(BINARY),,demo-build)
+test-kubernetes: operator $(if $(BINARY),,test-server)
 	@scripts/setup.sh deploy kubernetes
 	k8s/test/e2e/run.sh $(or $(BINARY),$(call target_dir,ci)/release/phantomdb) $(CACHE)/operator/debug/phantomdb-operator \
 	  $(if $(OLDER),--older $(OLDER)) $(if $(MAX_WAIT),--max-wait $(MAX_WAIT)) $(T)

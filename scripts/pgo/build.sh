@@ -11,7 +11,7 @@ build() {
     mkdir -p "$1"
     printf '#!/bin/sh\nexec "%s" "%s" "$@"\n' "$here/rustc.sh" "$2" >"$1/rustc.sh"
     chmod +x "$1/rustc.sh"
-    RUSTC_WORKSPACE_WRAPPER=$1/rustc.sh CARGO_TARGET_DIR=$1 cargo build --release --workspace --bin phantomdb
+    RUSTC_WORKSPACE_WRAPPER=$1/rustc.sh CARGO_TARGET_DIR=$1 cargo build --locked --release --workspace --bin phantomdb
 }
 
 train() {
