@@ -225,6 +225,9 @@ impl Lowerer {
         if self.depth.get() == 1 && !self.statement.allows(Rewrite::Prefetch) && pins.is_empty() {
             pull_up(&mut query, &self.env.catalog, &self.env.info)?;
         }
+        if self.depth.get() == 1 && !self.client.is_empty() {
+            rewrite::queries(&mut query, &mut grouping_sets::keep_keys_apart)?;
+        }
         self.settle(&mut query)?;
         // A pinned range has to stay in this query.
         if pins.is_empty() {

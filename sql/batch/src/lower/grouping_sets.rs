@@ -2,10 +2,11 @@
 //! more key and nulls for the keys that the set leaves out.
 
 use super::{Lowerer, Rel};
-use crate::ir::Expr;
+use crate::ir::rewrite::{self, fingerprint};
+use crate::ir::{Expr, ExprKind, Query};
 use crate::leaf::PlanColumn;
 use crate::resources::error::from_df;
-use crate::types::TypeRef;
+use crate::types::{Datum, TypeRef};
 use crate::unary::Work;
 use crate::{Oid, Result};
 use datafusion::common::Column;
@@ -42,4 +43,32 @@ impl Lowerer {
         *keys = made;
         Ok(real)
     }
+}
+
+/// A key is recognized by its expression, after parameters have become values. `a + $1` and `a + $2` must stay two keys if these
+/// are equal. So the nth key, if it has a parameter, becomes `coalesce(key, NULL, …)` with n nulls, wherever the query has it.
+pub(super) fn keep_keys_apart(query: &mut Query) -> Result<()> {
+    let needs_mark =
+        |key: &Expr| rewrite::any(key, &|e| matches!(e.kind, ExprKind::Param(_))) && !key.returns_set();
+    if query.grouping_sets.is_none() || query.group_by.len() < 2 || !query.group_by.iter().any(needs_mark) {
+        return Ok(());
+    }
+    let mut marked = vec![];
+    for (at, key) in query.group_by.iter_mut().enumerate() {
+        let print = fingerprint(key)?;
+        if needs_mark(key) {
+            let nulls = std::iter::repeat_n(Expr::constant(Datum::Null, key.ty), at + 1);
+            key.kind = ExprKind::Coalesce(std::iter::once(key.clone()).chain(nulls).collect());
+        }
+        marked.push((print, key.clone()));
+    }
+    query.for_each_output(&mut |output| {
+        rewrite::replace(output, &mut |e| {
+            if let ExprKind::Aggregate(_) = e.kind {
+                return Ok(Some(e.clone()));
+            }
+            let print = fingerprint(e)?;
+            Ok(marked.iter().find(|(known, _)| *known == print).map(|(_, key)| key.clone()))
+        })
+    })
 }

@@ -81,6 +81,34 @@ pub fn query(q: &mut Query, depth: u16, change: Change<'_>) -> Result<()> {
     all(targets.chain(order).chain(q.group_by.iter_mut()).chain(rest), depth, change)
 }
 
+/// Changes a query and all queries inside it, inner ones first.
+pub fn queries(q: &mut Query, change: &mut dyn FnMut(&mut Query) -> Result<()>) -> Result<()> {
+    query(q, 0, &mut |e, _| match &mut e.kind {
+        ExprKind::Subquery(subquery) => with_sources(&mut subquery.query, change),
+        _ => Ok(()),
+    })?;
+    with_sources(q, change)
+}
+
+/// As `queries`, without the subqueries in expressions.
+fn with_sources(q: &mut Query, change: &mut dyn FnMut(&mut Query) -> Result<()>) -> Result<()> {
+    for cte in &mut q.ctes {
+        if let CteBody::Query(body) = &mut cte.body {
+            with_sources(body, change)?;
+        }
+    }
+    for entry in &mut q.ranges {
+        if let FromKind::Subquery { query: inner, .. } = &mut entry.kind {
+            with_sources(inner, change)?;
+        }
+    }
+    if let Some(set_op) = &mut q.set_op {
+        with_sources(&mut set_op.left, change)?;
+        with_sources(&mut set_op.right, change)?;
+    }
+    change(q)
+}
+
 /// Moves the references of `q` to WITH queries outside it one level further out; `depth` is the number of queries between `q`
 /// and the place that moves.
 pub fn shift_ctes(q: &mut Query, depth: u16) -> Result<()> {

@@ -41,32 +41,14 @@ fn only_call(kind: &FromKind) -> Option<(&TableFunction, Oid, &[Expr])> {
 
 impl Binder<'_> {
     fn inline_all(&mut self, query: &mut Query) -> Result<()> {
-        rewrite::query(query, 0, &mut |e, _| match &mut e.kind {
-            ExprKind::Subquery(subquery) => self.inline_items(&mut subquery.query),
-            _ => Ok(()),
-        })?;
-        self.inline_items(query)
-    }
-
-    /// Inlines the calls of a query and of the queries that it reads, except for those in expressions.
-    fn inline_items(&mut self, query: &mut Query) -> Result<()> {
-        for cte in &mut query.ctes {
-            if let CteBody::Query(body) = &mut cte.body {
-                self.inline_items(body)?;
+        rewrite::queries(query, &mut |query| {
+            for entry in &mut query.ranges {
+                if let Some(subquery) = self.as_subquery(&entry.kind)? {
+                    entry.kind = subquery;
+                }
             }
-        }
-        if let Some(set_op) = &mut query.set_op {
-            self.inline_items(&mut set_op.left)?;
-            self.inline_items(&mut set_op.right)?;
-        }
-        for entry in &mut query.ranges {
-            if let FromKind::Subquery { query, .. } = &mut entry.kind {
-                self.inline_items(query)?;
-            } else if let Some(subquery) = self.as_subquery(&entry.kind)? {
-                entry.kind = subquery;
-            }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     /// `None`: the item is no such call, or it has to be called.
