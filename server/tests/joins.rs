@@ -59,9 +59,9 @@ async fn lookups_give_way_to_a_hash_table(client: &Client) {
 }
 
 async fn the_batch_executor_gets_the_rows_of_a_join(client: &Client) {
-    let sql = "select percentile_disc(0.5) within group (order by t.id) from team m join task t on t.team = m.id where name = 't7'";
+    let sql = "select rank(9806) within group (order by t.id) from team m join task t on t.team = m.id where name = 't7'";
     assert!(plan(client, sql).await.contains("CTE lookups_1"));
-    reads_at_most(client, sql, "9806", 300).await;
+    reads_at_most(client, sql, "50", 300).await;
 }
 
 async fn indexes_are_combined_and_have_statistics(client: &Client) {
