@@ -59,7 +59,9 @@ pub fn run(target: &Target, protocol: Protocol, mode: Mode, path: &Path) -> Resu
             }
             Line::Step(step) => {
                 let scene = scene.as_mut().ok_or("a step before the first scene (##)")?;
-                let got = scene.step(&step.session, &step.sql, step.until_finished)?;
+                let got = scene.step(&step.session, &step.sql, step.until_finished);
+                // An earlier difference is often the cause.
+                let got = got.map_err(|error| [&wrong[..], &[error]].concat().join("\n"))?;
                 if mode == Mode::Override {
                     step.learn(got, ours);
                 } else if step.expected(ours) != got {
