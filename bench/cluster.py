@@ -67,6 +67,11 @@ class Cluster:
             self.processes[node] = subprocess.Popen(command, stdout=log, stderr=log, env=env)
         wait_until(lambda: self.sql("SELECT 1", node) == "1")
 
+    def stop(self, node: int) -> None:
+        process = self.processes.pop(node)
+        process.terminate()
+        process.wait()
+
     def kill(self, node: int) -> None:
         process = self.processes.pop(node)
         process.kill()

@@ -30,7 +30,6 @@ CREATE TABLE history (id bigserial PRIMARY KEY, account int REFERENCES account) 
 CREATE FUNCTION balance_of(n int) RETURNS int LANGUAGE plpgsql
   AS 'DECLARE b int; BEGIN SELECT balance INTO b FROM account WHERE id = n; RETURN b; END';
 ANALYZE;
-CHECKPOINT;
 """
 READ = "SELECT balance FROM account WHERE id = :id;"
 UPDATE = "UPDATE account SET balance = balance + 1 WHERE id = :id;"
@@ -96,10 +95,13 @@ def main() -> None:
     baseline: dict[str, int] = json.loads(BASELINE.read_text())
     counts: dict[str, int] = {}
     with temporary_cluster(args.binary) as cluster:
-        output = f"--callgrind-out-file={cluster.directory}/callgrind"
-        cluster.wrapper = ["valgrind", "--tool=callgrind", "--fair-sched=yes", "--dump-line=no", output]
         cluster.add()
         cluster.sql(SCHEMA)
+        # A shutdown flushes the memtable. A timer would do that during some workload, and a scan of files takes more instructions.
+        cluster.stop(1)
+        output = f"--callgrind-out-file={cluster.directory}/callgrind"
+        cluster.wrapper = ["valgrind", "--tool=callgrind", "--fair-sched=yes", "--dump-line=no", output]
+        cluster.start(1)
         for name in args.workloads:
             counts[name] = min(instructions(cluster, WORKLOADS[name]) for _ in range(RUNS))
             change = f"{counts[name] / baseline[name] - 1:+.1%}" if name in baseline else "new"
