@@ -97,7 +97,7 @@ def main() -> None:
     with temporary_cluster(args.binary) as cluster:
         cluster.add()
         cluster.sql(SCHEMA)
-        # A shutdown flushes the memtable. A timer would do that during some workload, and a scan of files takes more instructions.
+        # A shutdown flushes the memtable. A timer would do it during some workload, and scans of files take more instructions.
         cluster.stop(1)
         output = f"--callgrind-out-file={cluster.directory}/callgrind"
         cluster.wrapper = ["valgrind", "--tool=callgrind", "--fair-sched=yes", "--dump-line=no", output]
