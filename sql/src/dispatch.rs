@@ -155,13 +155,13 @@ impl Execution {
                 None => Box::pin(ready(Err(SqlError::internal("a query without its plan")))),
             },
             (ExecutionState::PartitionTree(state), PlanKind::PartitionTree(select)) => {
-                Box::pin(partition_tree::run(state, plan, select, params, cx, max_rows, sink))
+                partition_tree::run(state, plan, select, params, cx, max_rows, sink)
             }
             (ExecutionState::Modify(state), PlanKind::Modify(modify)) => {
-                Box::pin(modify::run(state, plan, modify, params, cx, max_rows, sink))
+                modify::run(state, plan, modify, params, cx, max_rows, sink)
             }
             (ExecutionState::Parts(state), PlanKind::Parts(parts)) => {
-                Box::pin(modifying_cte::run(state, plan, parts, params, cx, max_rows, sink))
+                modifying_cte::run(state, plan, parts, params, cx, max_rows, sink)
             }
             (ExecutionState::Rewritten(state), PlanKind::Rewritten(steps)) => {
                 Box::pin(rewritten::run(state, plan, steps, params, cx, max_rows, sink))

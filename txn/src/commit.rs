@@ -7,7 +7,7 @@
 //! 4. Validate the required reads of keys that are not written, at that timestamp: raise their
 //!    high-water mark, wait for commits below, compare.
 //! 5. Propose all versions as one batch, when their keys lie in one range. When it is applied,
-//!    `Participant::on_applied` refreshes the row cache and passes the latches on; then the proposer wakes,
+//!    `Participant::on_applied` refreshes the caches and passes the latches on; then the proposer wakes,
 //!    returns, and drops its row locks. Keys in several ranges go through `parallel_commit`. A batch of temporary
 //!    tables alone is applied here, bypassing log and ranges (`unlogged`).
 //!
@@ -101,13 +101,13 @@ async fn commit_writes(txn: &mut Transaction, bytes: usize) -> Result<Commit> {
     let db = txn.db.clone();
     if txn.large.get().is_some() || bytes > MAX_ONE_ROUND.min(db.limits.buffer_bytes) {
         if db.peers.is_gateway() {
-            return Box::pin(distributed::commit::commit_large(txn)).await;
+            return distributed::commit::commit_large(txn).await;
         }
         return Ok(Commit { ts: Some(large::commit::commit(txn).await?) });
     }
     let ts = match commit_locally(&db, Work::of(txn), txn.tag()).await? {
         Attempt::Committed(ts) => ts,
-        Attempt::NeedsCoordinator(work) => Box::pin(distributed::commit::commit(txn, work)).await?,
+        Attempt::NeedsCoordinator(work) => distributed::commit::commit(txn, work).await?,
     };
     Ok(Commit { ts: Some(ts) })
 }

@@ -40,7 +40,7 @@ impl TxnDb {
         if self.peers.is_gateway() || self.peers.is_spread() || self.ranges().has_placed() {
             return Ok(None);
         }
-        let _gathered = Box::pin(self.gather()).await?;
+        let _gathered = self.gather().await?;
         // Before the timestamp is issued, so that an export at a later one finds the pin.
         let _exports_wait = self.ingests.pin(self.snapshot_ts());
         let view = self.view(self.backend.next_ts()?).pinned();

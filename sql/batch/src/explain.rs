@@ -46,6 +46,7 @@ use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMerge
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::union::UnionExec;
 use datafusion_distributed::NetworkBoundaryExt;
+use futures::future::BoxFuture;
 use names::Names;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -98,29 +99,32 @@ pub(super) fn outline(plan: &Arc<dyn ExecutionPlan>, catalog: &CatalogSnapshot) 
 }
 
 /// Plans a query as a run would.
-pub async fn explain(
-    plan: &Plan,
-    (query, mut given): (&Query, GivenRows),
-    params: &[Datum],
-    cx: &mut ExecContext<'_>,
-) -> Result<BatchRun> {
-    let begun = Instant::now();
-    // Data-modifying CTEs have not run.
-    if let PlanKind::Parts(whole) = &plan.kind {
-        whole
-            .parts
-            .iter()
-            .filter_map(|part| part.index)
-            .for_each(|index| given.set(GivenSlot::With(index), Default::default()));
-    }
-    let (env, _requests, _guard) = super::run::environment((plan, query), params, given, &Arc::default(), cx);
-    let mut lowerer = Lowerer::new(env.clone(), ThreadMode::Parallel);
-    let lowered = lowerer.query(query)?;
-    let read = std::mem::take(&mut *env.session.child_tables.lock());
-    child_tables::enter(cx, &plan.catalog, &read).await?;
-    let planned = Planned::new(&env, &lowered.plan, lowerer.cost_class().threads()).await?;
-    let plan = with_stages(planned, &env, false).await?.plan;
-    Ok(BatchRun { env, plan, has_results: false, planning: begun.elapsed(), time: Mutex::default() })
+pub fn explain<'a>(
+    plan: &'a Plan,
+    (query, mut given): (&'a Query, GivenRows),
+    params: &'a [Datum],
+    cx: &'a mut ExecContext<'_>,
+) -> BoxFuture<'a, Result<BatchRun>> {
+    Box::pin(async move {
+        let begun = Instant::now();
+        // Data-modifying CTEs have not run.
+        if let PlanKind::Parts(whole) = &plan.kind {
+            whole
+                .parts
+                .iter()
+                .filter_map(|part| part.index)
+                .for_each(|index| given.set(GivenSlot::With(index), Default::default()));
+        }
+        let (env, _requests, _guard) =
+            super::run::environment((plan, query), params, given, &Arc::default(), cx);
+        let mut lowerer = Lowerer::new(env.clone(), ThreadMode::Parallel);
+        let lowered = lowerer.query(query)?;
+        let read = std::mem::take(&mut *env.session.child_tables.lock());
+        child_tables::enter(cx, &plan.catalog, &read).await?;
+        let planned = Planned::new(&env, &lowered.plan, lowerer.cost_class().threads()).await?;
+        let plan = with_stages(planned, &env, false).await?.plan;
+        Ok(BatchRun { env, plan, has_results: false, planning: begun.elapsed(), time: Mutex::default() })
+    })
 }
 
 struct Printer<'a> {

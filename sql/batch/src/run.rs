@@ -19,6 +19,7 @@ use crate::plan::Plan;
 use crate::resources::engine::Batches;
 use crate::types::Datum;
 use datafusion::arrow::array::RecordBatch;
+use futures::future::BoxFuture;
 use sql_types::memory::{self, Account};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
@@ -66,31 +67,37 @@ struct Running {
 }
 
 /// Runs or goes on.
-pub async fn run(
-    state: &mut BatchState,
-    plan: &Plan,
-    query: &Query,
-    params: &[Datum],
-    cx: &mut ExecContext<'_>,
+pub fn run<'a>(
+    state: &'a mut BatchState,
+    plan: &'a Plan,
+    query: &'a Query,
+    params: &'a [Datum],
+    cx: &'a mut ExecContext<'_>,
     max_rows: Option<u64>,
-    sink: &mut dyn RowSink,
-) -> Result<Progress> {
-    if state.running.is_none() {
-        state.running = Some(begin(state, (plan, query), params, cx, max_rows).await?);
-    }
-    let Some(running) = &mut state.running else { return Ok(Progress::Done("SELECT 0".into())) };
-    let mut now = 0;
-    loop {
-        if let Some(progress) = running.send(&mut now, max_rows, sink)? {
-            return Ok(progress);
+    sink: &'a mut dyn RowSink,
+) -> BoxFuture<'a, Result<Progress>> {
+    Box::pin(async move {
+        if state.running.is_none() {
+            state.running = Some(begin(state, (plan, query), params, cx, max_rows).await?);
         }
-        if running.has_ended {
-            return Ok(Progress::Done(format!("SELECT {}", running.sent)));
+        let Some(running) = &mut state.running else { return Ok(Progress::Done("SELECT 0".into())) };
+        let mut now = 0;
+        loop {
+            if let Some(progress) = running.send(&mut now, max_rows, sink)? {
+                return Ok(progress);
+            }
+            if running.has_ended {
+                return Ok(Progress::Done(format!("SELECT {}", running.sent)));
+            }
+            running
+                .fetch(
+                    max_rows.map(|rows| rows - now),
+                    state.noted.as_ref().and_then(|noted| noted.get()),
+                    cx,
+                )
+                .await?;
         }
-        running
-            .fetch(max_rows.map(|rows| rows - now), state.noted.as_ref().and_then(|noted| noted.get()), cx)
-            .await?;
-    }
+    })
 }
 
 /// Up to the first batch. A query that loses a node, lacks memory or meets wide rows by then starts again, at the same snapshot.

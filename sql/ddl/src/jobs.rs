@@ -33,6 +33,7 @@ use crate::node::SqlNode;
 use crate::shared::SessionHandle;
 use crate::shared::jobs::{Driver, Job, JobRequest};
 use crate::{Result, SqlError, SqlState, txn_error};
+use futures::future::BoxFuture;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -66,35 +67,37 @@ pub fn start(node: &Arc<SqlNode>) {
 }
 
 /// Drives the jobs that a session waits for. One that fails or is cancelled also cancels the later ones.
-pub async fn run_for_session(
-    node: &Arc<SqlNode>,
+pub fn run_for_session<'a>(
+    node: &'a Arc<SqlNode>,
     drivers: Vec<Option<Driver>>,
-    session: &SessionHandle,
-    locks: &LockSession,
+    session: &'a SessionHandle,
+    locks: &'a LockSession,
     timeout: Option<Duration>,
-) -> Result<()> {
-    let cancel = &session.cancel;
-    let mut failed: Option<SqlError> = None;
-    for driver in drivers {
-        let Some(driver) = driver else { return Err(stopped()) };
-        let job = driver.job();
-        let ended = match &failed {
-            Some(error) => Err(error.clone()),
-            None => session.or_interrupt(pin!(run(node, job, locks, timeout, cancel))).await,
-        };
-        match ended {
-            Ok(Ok(())) => {}
-            // It has undone its own work.
-            Ok(Err(error)) if !is_stop(&error) => failed = Some(error),
-            Ok(Err(error)) => return Err(error),
-            Err(error) if is_stop(&error) => return Err(error),
-            Err(error) => {
-                give_up(node, job, locks, &error, cancel).await?;
-                failed = Some(error);
+) -> BoxFuture<'a, Result<()>> {
+    Box::pin(async move {
+        let cancel = &session.cancel;
+        let mut failed: Option<SqlError> = None;
+        for driver in drivers {
+            let Some(driver) = driver else { return Err(stopped()) };
+            let job = driver.job();
+            let ended = match &failed {
+                Some(error) => Err(error.clone()),
+                None => session.or_interrupt(pin!(run(node, job, locks, timeout, cancel))).await,
+            };
+            match ended {
+                Ok(Ok(())) => {}
+                // It has undone its own work.
+                Ok(Err(error)) if !is_stop(&error) => failed = Some(error),
+                Ok(Err(error)) => return Err(error),
+                Err(error) if is_stop(&error) => return Err(error),
+                Err(error) => {
+                    give_up(node, job, locks, &error, cancel).await?;
+                    failed = Some(error);
+                }
             }
         }
-    }
-    failed.map_or(Ok(()), Err)
+        failed.map_or(Ok(()), Err)
+    })
 }
 
 /// Drives a job that no session waits for.

@@ -103,7 +103,7 @@ pub fn run<'r>(
                 QueryState::Batch(batch) => {
                     let (state, rest) = &mut **batch;
                     let query = rest.as_ref().unwrap_or(&query.query);
-                    return Box::pin(batch::run(state, plan, query, params, cx, max_rows, sink)).await;
+                    return batch::run(state, plan, query, params, cx, max_rows, sink).await;
                 }
             }
         }

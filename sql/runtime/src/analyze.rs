@@ -20,6 +20,7 @@ use crate::statistics::{ColumnStatistics, Storage, TableStatistics};
 use crate::table::TableCodec;
 use crate::{Oid, Result, SqlError};
 use column::column_statistics;
+use futures::future::BoxFuture;
 use group::group_statistics;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
@@ -47,18 +48,20 @@ pub enum Extent {
 
 /// Gathers the statistics of a table, as `view` shows it, and keeps them; also those of the partitions below it that are
 /// `wanted`. Returns these tables with their rows.
-pub async fn analyze(
-    node: &Arc<SqlNode>,
-    catalog: &Arc<CatalogSnapshot>,
+pub fn analyze<'a>(
+    node: &'a Arc<SqlNode>,
+    catalog: &'a Arc<CatalogSnapshot>,
     table: Oid,
-    wanted: &(dyn Fn(Oid) -> bool + Sync),
+    wanted: &'a (dyn Fn(Oid) -> bool + Sync),
     extent: Extent,
     view: ReadView,
     cancel: CancelToken,
-) -> Result<Vec<(Oid, i64)>> {
-    let mut pass = Pass { node, catalog, wanted, extent, view: view.pinned(), cancel, done: vec![] };
-    pass.gather(&TableCodec::of(catalog, table)?.table).await?;
-    Ok(pass.done)
+) -> BoxFuture<'a, Result<Vec<(Oid, i64)>>> {
+    Box::pin(async move {
+        let mut pass = Pass { node, catalog, wanted, extent, view: view.pinned(), cancel, done: vec![] };
+        pass.gather(&TableCodec::of(catalog, table)?.table).await?;
+        Ok(pass.done)
+    })
 }
 
 struct Pass<'p> {

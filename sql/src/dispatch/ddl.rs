@@ -32,7 +32,7 @@ pub(super) async fn run(statement: &DdlPlan, params: &[Datum], cx: &mut ExecCont
 async fn define(statement: &DdlPlan, params: &[Datum], cx: &mut ExecContext<'_>) -> Result<String> {
     // As in PostgreSQL, it fires no event trigger.
     if let Some(write) = &statement.catalog_write {
-        return Box::pin(ddl::write_catalog(write, params, cx)).await;
+        return ddl::write_catalog(write, params, cx).await;
     }
     if let Some(tag) = ddl::event_trigger::tag_of(statement) {
         cx.txn.check_writable(format_args!("{tag}"))?;

@@ -72,7 +72,7 @@ async fn rebuild_if_stale(
         return Ok(false);
     }
     let oid = index.oid;
-    commit(node, catalog.database, move |cx| Box::pin(ddl::rebuild_index(oid, cx))).await?;
+    commit(node, catalog.database, move |cx| ddl::rebuild_index(oid, cx)).await?;
     tracing::info!(table = &*table.name, index = &*index.name, "a stale index was rebuilt");
     Ok(true)
 }

@@ -145,7 +145,7 @@ async fn migrate(node: &Arc<SqlNode>, whole: &TableDescriptor) -> Result<u64> {
     session.apply_startup(&[], &unhurried)?;
     let info = session.begin_alone(Isolation::ReadCommitted, "migration").await?;
     let done = match session.context(&info) {
-        Ok(mut cx) => Box::pin(ddl::migrate(whole.oid, &mut cx)).await,
+        Ok(mut cx) => ddl::migrate(whole.oid, &mut cx).await,
         Err(error) => Err(error),
     };
     session.end_alone(done).await

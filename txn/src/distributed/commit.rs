@@ -15,6 +15,7 @@ use cluster::NodeId;
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Committed};
 use cluster::rpc::Channel;
+use futures::future::BoxFuture;
 use storage::Ts;
 use storage::mvcc::TxnTag;
 
@@ -26,16 +27,18 @@ use crate::session::SessionState;
 use crate::{Error, Key, Result, Transaction, TxnDb, Uncancellable, unlogged};
 
 /// Commits writes that fit into memory, and are not all temporary.
-pub(crate) async fn commit(txn: &mut Transaction, mut work: Work) -> Result<Ts> {
-    let (db, tag, session) = (txn.db.clone(), txn.tag(), txn.session.clone());
-    let Some(temporary) = take_temporary(&db, &mut work, tag).await? else {
-        return commit_logged(&db, work, tag, session.as_deref()).await;
-    };
-    Uncancellable::new(async move {
-        let ts = commit_logged(&db, work, tag, session.as_deref()).await?;
-        apply_temporary(&db, temporary, ts, tag).await.map(|()| ts)
+pub(crate) fn commit<'a>(txn: &'a mut Transaction, mut work: Work) -> BoxFuture<'a, Result<Ts>> {
+    Box::pin(async move {
+        let (db, tag, session) = (txn.db.clone(), txn.tag(), txn.session.clone());
+        let Some(temporary) = take_temporary(&db, &mut work, tag).await? else {
+            return commit_logged(&db, work, tag, session.as_deref()).await;
+        };
+        Uncancellable::new(async move {
+            let ts = commit_logged(&db, work, tag, session.as_deref()).await?;
+            apply_temporary(&db, temporary, ts, tag).await.map(|()| ts)
+        })
+        .await
     })
-    .await
 }
 
 /// Takes out the writes to temporary tables, and validates them.
@@ -78,10 +81,12 @@ async fn commit_logged(
 }
 
 /// Commits a gateway's large transaction.
-pub(crate) async fn commit_large(txn: &mut Transaction) -> Result<Commit> {
-    let (db, state) = (txn.db.clone(), txn.export_state().await?);
-    let commit = Commit { ts: forward(&db, state).await?.ts.map(Ts) };
-    txn.finish_export(commit).await.map(|()| commit)
+pub(crate) fn commit_large<'a>(txn: &'a mut Transaction) -> BoxFuture<'a, Result<Commit>> {
+    Box::pin(async move {
+        let (db, state) = (txn.db.clone(), txn.export_state().await?);
+        let commit = Commit { ts: forward(&db, state).await?.ts.map(Ts) };
+        txn.finish_export(commit).await.map(|()| commit)
+    })
 }
 
 async fn forward(db: &TxnDb, transaction: proto::Transaction) -> Result<Committed> {

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use bytes::Bytes;
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{Get, GetKind, Versions};
+use futures::future::BoxFuture;
 use futures::future::join_all;
 use storage::Ts;
 
@@ -52,8 +53,10 @@ pub(crate) fn is_preferred(db: &TxnDb, key: &[u8], ts: Ts) -> bool {
         && db.peers.recent_reads.is_first(key, ts)
 }
 
-pub(crate) async fn row(db: &Arc<TxnDb>, key: &[u8], ts: Ts) -> Result<Newest> {
-    at_leaders(db, &[wire::key(key)], ts, GetKind::Row).await?.pop().ok_or_else(wire::malformed)
+pub(crate) fn row<'a>(db: &'a Arc<TxnDb>, key: &'a [u8], ts: Ts) -> BoxFuture<'a, Result<Newest>> {
+    Box::pin(async move {
+        at_leaders(db, &[wire::key(key)], ts, GetKind::Row).await?.pop().ok_or_else(wire::malformed)
+    })
 }
 
 /// Validates the required reads that need a message, unless they are many. Returns the others.

@@ -22,6 +22,7 @@ use cluster::limits::UNAVAILABLE_TIMEOUT;
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Close, Closed, ClosedIndex, Read, SafePoints, Seal, Timestamp};
 use cluster::snapshot::AppliedIndexes;
+use futures::future::BoxFuture;
 use storage::Ts;
 use storage::engine::{ApplyState, RangeId, Span, WriteBatch};
 
@@ -167,22 +168,29 @@ impl TxnDb {
 
     /// Has the leaders of a span close `ts`. If one of them has just changed, the span is still open afterwards. `since`: when the
     /// first attempt failed.
-    pub(crate) async fn close_remote(&self, span: &Span, ts: Ts, since: &mut Option<Duration>) -> Result<()> {
-        let asked_at = self.peers.read_leases.recalls();
-        let indexes = close_elsewhere(self, span, ts).await;
-        self.admit(&indexes, ts).await?;
-        self.hold_leases(&indexes, ts, asked_at);
-        let is_open =
-            |range: &Arc<Descriptor>| range.range != META && !self.has_closed(prefix_of(span), range, ts);
-        let Some(open) = self.backend.ranges().overlapping(span).into_iter().find(is_open) else {
-            return Ok(());
-        };
-        let member = self.peers.member()?;
-        let now = member.mono();
-        if open.is_placed() && *since.get_or_insert(now) + member.scale(UNAVAILABLE_TIMEOUT) <= now {
-            return Err(unavailable(open.range));
-        }
-        self.await_leader().await
+    pub(crate) fn close_remote<'a>(
+        &'a self,
+        span: &'a Span,
+        ts: Ts,
+        since: &'a mut Option<Duration>,
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let asked_at = self.peers.read_leases.recalls();
+            let indexes = close_elsewhere(self, span, ts).await;
+            self.admit(&indexes, ts).await?;
+            self.hold_leases(&indexes, ts, asked_at);
+            let is_open =
+                |range: &Arc<Descriptor>| range.range != META && !self.has_closed(prefix_of(span), range, ts);
+            let Some(open) = self.backend.ranges().overlapping(span).into_iter().find(is_open) else {
+                return Ok(());
+            };
+            let member = self.peers.member()?;
+            let now = member.mono();
+            if open.is_placed() && *since.get_or_insert(now) + member.scale(UNAVAILABLE_TIMEOUT) <= now {
+                return Err(unavailable(open.range));
+            }
+            self.await_leader().await
+        })
     }
 
     /// Waits until a large transaction's rows of a temporary table have come through the log.

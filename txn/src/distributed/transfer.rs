@@ -18,6 +18,7 @@ use cluster::limits::UNAVAILABLE_TIMEOUT;
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Recall, Resolve};
 use cluster::{Descriptor, NodeId, ProposeError};
+use futures::future::BoxFuture;
 use futures::future::{Either, pending, select, try_join_all};
 use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
@@ -165,13 +166,15 @@ impl TxnDb {
     }
 
     /// At the meta leader: brings all ranges here.
-    pub async fn gather(self: &Arc<Self>) -> Result<Gathered> {
-        if self.peers.is_gateway() {
-            return Err(Error::NotLeader);
-        }
-        // A move claims its range and then looks for gatherers, so one of the two sees the other.
-        let gathered = Gathered::new(&self.peers);
-        recall_where(self, |_, _| true).await.map(|()| gathered)
+    pub fn gather<'a>(self: &'a Arc<Self>) -> BoxFuture<'a, Result<Gathered>> {
+        Box::pin(async move {
+            if self.peers.is_gateway() {
+                return Err(Error::NotLeader);
+            }
+            // A move claims its range and then looks for gatherers, so one of the two sees the other.
+            let gathered = Gathered::new(&self.peers);
+            recall_where(self, |_, _| true).await.map(|()| gathered)
+        })
     }
 }
 

@@ -16,6 +16,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use cluster::SpanSet;
+use futures::future::BoxFuture;
 use storage::Ts;
 use storage::engine::{Direction, Span, WriteBatch};
 
@@ -37,52 +38,55 @@ use crate::participant::RANGE;
 use crate::transaction::Require;
 use crate::{Isolation, Key, Result, Transaction, TxnDb, key_changes};
 
-pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
-    let head = PendingHead::take(txn);
-    spill::spill(txn).await?;
-    let db = txn.db.clone();
-    let large = spill::spill_area_of(txn).await?;
-    // Readers of the change log have to wait from the timestamp on, as those of the rows do.
-    large.include(head.iter().map(|head| &head.key));
-    let _one_at_a_time = db.participant.large_commit.lock().await;
-    // An unavailable range may hold undecided parts that are not latched yet.
-    check_available(&db, &large)?;
-    if !db.participant.injected.has(Bug::LargeUnfenced) {
-        fence(&db, &large).await?;
-    }
-    let snapshot = txn.options.isolation.keeps_snapshot().then(|| txn.statement_ts());
-    let (validated, checked) = (db.clone(), large.clone());
-    let covered = off_thread(move || validate(&validated, &checked, snapshot)).await?;
-    check_available(&db, &large)?;
-    read_lease::recall_all(&db).await;
-    db.keep_time().await;
-    let ts = stamp(&db, &large, head.as_ref().map_or(Ok(0), PendingHead::reserved_lsns)?)?;
-    let required = txn.take_required();
-    let spans = std::mem::take(&mut txn.required_spans);
-    let is_own =
-        |key: &Key| -> Result<bool> { Ok(spill_area::holds(&db.backend.snapshot(), RANGE, large.id, key)?) };
-    if txn.options.isolation == Isolation::Serializable {
-        db.reserved.admit(|| large.spans())?;
-    }
-    validate_reads(&db, &large.slot, &required, &spans, ts, &is_own).await?;
-    validate_spilled_reads(&db, &large, ts).await?;
-    if let Some(head) = head {
-        head.stamp(txn, ts)?;
+pub(crate) fn commit<'a>(txn: &'a mut Transaction) -> BoxFuture<'a, Result<Ts>> {
+    Box::pin(async move {
+        let head = PendingHead::take(txn);
         spill::spill(txn).await?;
-    }
-    let mut batch = WriteBatch::new();
-    record::put(&mut batch, RANGE, large.id, &Record { ts, tag: large.tag, extent: large.extent() });
-    // From here the transaction is not aborted by dropping it: the record decides.
-    txn.decided = true;
-    let deciding = Deciding { db: db.clone(), large: large.clone() };
-    let mut pipeline = Pipeline::new(db.clone());
-    pipeline.send(batch).await?;
-    pipeline.drain().await?;
-    // Not before: the collector would look for this garbage while there is none.
-    db.participant.covered.add_all(covered);
-    drop(deciding);
-    db.participant.metrics.large_commits.add(1);
-    Ok(ts)
+        let db = txn.db.clone();
+        let large = spill::spill_area_of(txn).await?;
+        // Readers of the change log have to wait from the timestamp on, as those of the rows do.
+        large.include(head.iter().map(|head| &head.key));
+        let _one_at_a_time = db.participant.large_commit.lock().await;
+        // An unavailable range may hold undecided parts that are not latched yet.
+        check_available(&db, &large)?;
+        if !db.participant.injected.has(Bug::LargeUnfenced) {
+            fence(&db, &large).await?;
+        }
+        let snapshot = txn.options.isolation.keeps_snapshot().then(|| txn.statement_ts());
+        let (validated, checked) = (db.clone(), large.clone());
+        let covered = off_thread(move || validate(&validated, &checked, snapshot)).await?;
+        check_available(&db, &large)?;
+        read_lease::recall_all(&db).await;
+        db.keep_time().await;
+        let ts = stamp(&db, &large, head.as_ref().map_or(Ok(0), PendingHead::reserved_lsns)?)?;
+        let required = txn.take_required();
+        let spans = std::mem::take(&mut txn.required_spans);
+        let is_own = |key: &Key| -> Result<bool> {
+            Ok(spill_area::holds(&db.backend.snapshot(), RANGE, large.id, key)?)
+        };
+        if txn.options.isolation == Isolation::Serializable {
+            db.reserved.admit(|| large.spans())?;
+        }
+        validate_reads(&db, &large.slot, &required, &spans, ts, &is_own).await?;
+        validate_spilled_reads(&db, &large, ts).await?;
+        if let Some(head) = head {
+            head.stamp(txn, ts)?;
+            spill::spill(txn).await?;
+        }
+        let mut batch = WriteBatch::new();
+        record::put(&mut batch, RANGE, large.id, &Record { ts, tag: large.tag, extent: large.extent() });
+        // From here the transaction is not aborted by dropping it: the record decides.
+        txn.decided = true;
+        let deciding = Deciding { db: db.clone(), large: large.clone() };
+        let mut pipeline = Pipeline::new(db.clone());
+        pipeline.send(batch).await?;
+        pipeline.drain().await?;
+        // Not before: the collector would look for this garbage while there is none.
+        db.participant.covered.add_all(covered);
+        drop(deciding);
+        db.participant.metrics.large_commits.add(1);
+        Ok(ts)
+    })
 }
 
 /// The record is in flight. However the wait for it ends, the background finishes the transaction: it resolves what is

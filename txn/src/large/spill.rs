@@ -25,34 +25,36 @@ const PIPELINE: usize = 4;
 
 /// Spills everything that is buffered. The buffer keeps its writes until the spill area has them, so that views that are read
 /// meanwhile miss nothing.
-pub(crate) async fn spill(txn: &mut Transaction) -> Result<()> {
-    let db = txn.db.clone();
-    let large = spill_area_of(txn).await?;
-    let spilled_locks = Arc::new(txn.spilled_locks());
-    let at = {
-        let buffer = txn.buffer.read();
-        db.participant.metrics.spilled_bytes.add(buffer.bytes() as u64);
-        large.include(buffer.iter().map(|(key, _)| key));
-        large.include_changes(buffer.iter().map(|(key, _)| key));
-        large.include_reads(spilled_locks.reads.iter().map(|(key, _)| key));
-        large.include_locks(spilled_locks.locks.iter().map(|(key, _)| key));
-        buffer.position()
-    };
-    large.reaches(Position(at.0 + 1));
-    distributed::large::update(&db, &large);
-    let (buffer, moved, own) = (txn.buffer.clone(), spilled_locks.clone(), large.clone());
-    let mut files = Files::new(&db, Space::Intent);
-    let files = off_thread(move || {
-        write_beside(&mut files, &own, at, spill_area::READS, &moved.reads)?;
-        write_beside(&mut files, &own, at, spill_area::LOCKS, &moved.locks)?;
-        write_buffer(&mut files, &own, &buffer.read(), &moved.of_writes)?;
-        Ok(files)
-    });
-    files.await?.load(RANGE.into(), Some(&large)).await?;
-    large.spilled_up_to(txn.buffer.write().spilled());
-    distributed::large::update(&db, &large);
-    txn.have_moved(&spilled_locks);
-    Ok(())
+pub(crate) fn spill<'a>(txn: &'a mut Transaction) -> BoxFuture<'a, Result<()>> {
+    Box::pin(async move {
+        let db = txn.db.clone();
+        let large = spill_area_of(txn).await?;
+        let spilled_locks = Arc::new(txn.spilled_locks());
+        let at = {
+            let buffer = txn.buffer.read();
+            db.participant.metrics.spilled_bytes.add(buffer.bytes() as u64);
+            large.include(buffer.iter().map(|(key, _)| key));
+            large.include_changes(buffer.iter().map(|(key, _)| key));
+            large.include_reads(spilled_locks.reads.iter().map(|(key, _)| key));
+            large.include_locks(spilled_locks.locks.iter().map(|(key, _)| key));
+            buffer.position()
+        };
+        large.reaches(Position(at.0 + 1));
+        distributed::large::update(&db, &large);
+        let (buffer, moved, own) = (txn.buffer.clone(), spilled_locks.clone(), large.clone());
+        let mut files = Files::new(&db, Space::Intent);
+        let files = off_thread(move || {
+            write_beside(&mut files, &own, at, spill_area::READS, &moved.reads)?;
+            write_beside(&mut files, &own, at, spill_area::LOCKS, &moved.locks)?;
+            write_buffer(&mut files, &own, &buffer.read(), &moved.of_writes)?;
+            Ok(files)
+        });
+        files.await?.load(RANGE.into(), Some(&large)).await?;
+        large.spilled_up_to(txn.buffer.write().spilled());
+        distributed::large::update(&db, &large);
+        txn.have_moved(&spilled_locks);
+        Ok(())
+    })
 }
 
 /// The transaction's spill area, made when it is requested first. Only the meta leader knows of it as locks, and as rows that
@@ -64,7 +66,7 @@ pub(crate) async fn spill_area_of(txn: &Transaction) -> Result<Arc<Large>> {
     let large = if txn.db.peers.is_gateway() {
         Large::new(Box::pin(distributed::large::begin(txn)).await?, txn.id, txn.tag())
     } else {
-        let _gathered = Box::pin(txn.db.gather()).await?;
+        let _gathered = txn.db.gather().await?;
         let large = Large::new(txn.db.backend.next_ts()?.0, txn.id, txn.tag());
         txn.db.participant.large.add(large.clone());
         large

@@ -12,34 +12,37 @@ use crate::syntax::Fragment;
 use crate::syntax::ddl::AlterAction;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
+use futures::future::BoxFuture;
 
 /// Returns the command tag.
-pub async fn write_catalog(
-    write: &CatalogWrite,
-    params: &[Datum],
-    cx: &mut ExecContext<'_>,
-) -> Result<String> {
-    if !cx.info.superuser {
-        return Err(SqlError::new(
-            SqlState::INSUFFICIENT_PRIVILEGE,
-            "must be superuser to change a system catalog",
-        ));
-    }
-    cx.txn.check_writable(format_args!("{}", write.command))?;
-    let (outer, plans, query) =
-        (cx.txn.outer_statement(), Plans::default(), Fragment::from(write.query.as_str()));
-    let found = Box::pin(run_inner(&plans, &query, write.params.clone(), params.to_vec(), cx)).await;
-    cx.txn.resume(outer);
-    let rows = found?.rows;
-    for row in &rows {
-        let [Datum::Oid(object), values @ ..] = &row[..] else {
-            return Err(SqlError::internal("a catalog row without its OID"));
-        };
-        for (change, value) in write.changes.iter().zip(values) {
-            Box::pin(apply(*object, *change, value, cx)).await?;
+pub fn write_catalog<'a>(
+    write: &'a CatalogWrite,
+    params: &'a [Datum],
+    cx: &'a mut ExecContext<'_>,
+) -> BoxFuture<'a, Result<String>> {
+    Box::pin(async move {
+        if !cx.info.superuser {
+            return Err(SqlError::new(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                "must be superuser to change a system catalog",
+            ));
         }
-    }
-    Ok(format!("{} {}", write.command, rows.len()))
+        cx.txn.check_writable(format_args!("{}", write.command))?;
+        let (outer, plans, query) =
+            (cx.txn.outer_statement(), Plans::default(), Fragment::from(write.query.as_str()));
+        let found = Box::pin(run_inner(&plans, &query, write.params.clone(), params.to_vec(), cx)).await;
+        cx.txn.resume(outer);
+        let rows = found?.rows;
+        for row in &rows {
+            let [Datum::Oid(object), values @ ..] = &row[..] else {
+                return Err(SqlError::internal("a catalog row without its OID"));
+            };
+            for (change, value) in write.changes.iter().zip(values) {
+                Box::pin(apply(*object, *change, value, cx)).await?;
+            }
+        }
+        Ok(format!("{} {}", write.command, rows.len()))
+    })
 }
 
 async fn apply(object: Oid, change: CatalogChange, value: &Datum, cx: &mut ExecContext<'_>) -> Result<()> {

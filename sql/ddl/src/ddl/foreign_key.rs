@@ -426,5 +426,12 @@ fn plan_of(cx: &ExecContext<'_>, oid: Oid, key: ForeignKey) -> Result<Arc<Foreig
     let parent = rewrite::codec(cx, key.referenced_table)?;
     let positions = |numbers: &[i16]| numbers.iter().map(|n| *n as usize - 1).collect::<Vec<_>>();
     let (child_columns, parent_columns) = (positions(&key.columns), positions(&key.referenced_columns));
-    Ok(Arc::new(ForeignKeyPlan { key, child, child_columns, parent, parent_columns }))
+    Ok(Arc::new(ForeignKeyPlan {
+        key,
+        child,
+        child_columns,
+        parent,
+        parent_columns,
+        referring: Default::default(),
+    }))
 }

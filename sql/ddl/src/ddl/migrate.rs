@@ -18,22 +18,25 @@ use super::{change, index};
 use crate::access::ExecContext;
 use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, storage_of};
 use crate::{Oid, Result};
+use futures::future::BoxFuture;
 
 /// Migrates a table; the number of its rows.
-pub async fn migrate(table: Oid, cx: &mut ExecContext<'_>) -> Result<u64> {
-    let whole = index::current(cx, table)?;
-    cx.node.refresh().await?;
-    let view = cx.node.db.view(cx.node.db.snapshot_ts()).pinned();
-    let mut catalog = CatalogSnapshot::clone(cx.txn.catalog().snapshot());
-    for object in separate(&mut catalog, &whole, &view, cx).await? {
-        match cx.txn.catalog().snapshot().get(object.oid()).is_some() {
-            true => change::write(cx, object).await?,
-            false => change::add(cx, object).await?,
+pub fn migrate<'a>(table: Oid, cx: &'a mut ExecContext<'_>) -> BoxFuture<'a, Result<u64>> {
+    Box::pin(async move {
+        let whole = index::current(cx, table)?;
+        cx.node.refresh().await?;
+        let view = cx.node.db.view(cx.node.db.snapshot_ts()).pinned();
+        let mut catalog = CatalogSnapshot::clone(cx.txn.catalog().snapshot());
+        for object in separate(&mut catalog, &whole, &view, cx).await? {
+            match cx.txn.catalog().snapshot().get(object.oid()).is_some() {
+                true => change::write(cx, object).await?,
+                false => change::add(cx, object).await?,
+            }
         }
-    }
-    let rows = rows::spread(&view, &catalog, &whole, cx).await?;
-    let emptied = TableDescriptor { storage_id: fresh_storage(cx, &whole).await?, ..whole.clone() };
-    change::write(cx, Descriptor::Table(emptied)).await?;
-    drop_storage(cx, storage_of(&whole)).await?;
-    Ok(rows)
+        let rows = rows::spread(&view, &catalog, &whole, cx).await?;
+        let emptied = TableDescriptor { storage_id: fresh_storage(cx, &whole).await?, ..whole.clone() };
+        change::write(cx, Descriptor::Table(emptied)).await?;
+        drop_storage(cx, storage_of(&whole)).await?;
+        Ok(rows)
+    })
 }

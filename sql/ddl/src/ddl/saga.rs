@@ -13,6 +13,7 @@ use crate::syntax::ddl::{AlterAction, CreateSaga};
 use crate::types::Datum;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError};
+use futures::future::BoxFuture;
 use sqlparser::ast::ObjectName;
 use std::sync::Arc;
 
@@ -51,20 +52,22 @@ pub fn target(create: &CreateSaga, cx: &ExecContext<'_>) -> Result<Option<Oid>> 
 }
 
 /// Adds the saga, or retires the current version of the one that it replaces. `schema`: see `target`.
-pub async fn create(
-    create: &CreateSaga,
+pub fn create<'a>(
+    create: &'a CreateSaga,
     schema: Option<Oid>,
-    cx: &mut ExecContext<'_>,
-) -> Result<SagaDescriptor> {
-    let existing = cx.txn.catalog().snapshot().saga_in(or_shared(schema, cx)?, &create.name);
-    let Some(saga) = existing.filter(|_| create.or_replace).cloned() else {
-        return add(&create.name, schema, cx.info.role, cx).await;
-    };
-    change::require_owner(cx, "saga", &saga.name, saga.owner)?;
-    // Concurrent replacements and drops wait for each other here.
-    change::write(cx, Descriptor::Saga(saga.clone())).await?;
-    retire(&saga, cx).await?;
-    Ok(saga)
+    cx: &'a mut ExecContext<'_>,
+) -> BoxFuture<'a, Result<SagaDescriptor>> {
+    Box::pin(async move {
+        let existing = cx.txn.catalog().snapshot().saga_in(or_shared(schema, cx)?, &create.name);
+        let Some(saga) = existing.filter(|_| create.or_replace).cloned() else {
+            return add(&create.name, schema, cx.info.role, cx).await;
+        };
+        change::require_owner(cx, "saga", &saga.name, saga.owner)?;
+        // Concurrent replacements and drops wait for each other here.
+        change::write(cx, Descriptor::Saga(saga.clone())).await?;
+        retire(&saga, cx).await?;
+        Ok(saga)
+    })
 }
 
 fn or_shared(schema: Option<Oid>, cx: &ExecContext<'_>) -> Result<Oid> {
@@ -72,26 +75,28 @@ fn or_shared(schema: Option<Oid>, cx: &ExecContext<'_>) -> Result<Oid> {
 }
 
 /// Adds a saga that every role may start.
-pub async fn add(
-    name: &str,
+pub fn add<'a>(
+    name: &'a str,
     schema: Option<Oid>,
     owner: Oid,
-    cx: &mut ExecContext<'_>,
-) -> Result<SagaDescriptor> {
-    let (oid, scope) = (cx.node.next_oid().await?, schema.unwrap_or(Oid::NONE));
-    let is_taken =
-        cx.txn.catalog().snapshot().sagas().any(|other| other.scope == scope && other.name == name);
-    let saga = SagaDescriptor {
-        oid,
-        database: cx.info.database,
-        name: name.to_owned(),
-        schema: or_shared(schema, cx)?,
-        owner,
-        scope: if is_taken { oid } else { scope },
-        ..Default::default()
-    };
-    change::add(cx, Descriptor::Saga(saga.clone())).await?;
-    Ok(saga)
+    cx: &'a mut ExecContext<'_>,
+) -> BoxFuture<'a, Result<SagaDescriptor>> {
+    Box::pin(async move {
+        let (oid, scope) = (cx.node.next_oid().await?, schema.unwrap_or(Oid::NONE));
+        let is_taken =
+            cx.txn.catalog().snapshot().sagas().any(|other| other.scope == scope && other.name == name);
+        let saga = SagaDescriptor {
+            oid,
+            database: cx.info.database,
+            name: name.to_owned(),
+            schema: or_shared(schema, cx)?,
+            owner,
+            scope: if is_taken { oid } else { scope },
+            ..Default::default()
+        };
+        change::add(cx, Descriptor::Saga(saga.clone())).await?;
+        Ok(saga)
+    })
 }
 
 /// Ends the saga's current version. Running sagas keep it.
@@ -124,17 +129,21 @@ pub(super) async fn alter(
 }
 
 /// Locks the schema `pg_saga`, so that only one transaction upgrades it.
-pub async fn lock_schema(cx: &mut ExecContext<'_>) -> Result<()> {
-    let schema = cx.txn.catalog().snapshot().get(or_shared(None, cx)?).cloned();
-    let schema = schema.ok_or_else(|| names::no_schema(SAGA_SCHEMA))?;
-    change::write(cx, Descriptor::clone(&schema)).await
+pub fn lock_schema<'a>(cx: &'a mut ExecContext<'_>) -> BoxFuture<'a, Result<()>> {
+    Box::pin(async move {
+        let schema = cx.txn.catalog().snapshot().get(or_shared(None, cx)?).cloned();
+        let schema = schema.ok_or_else(|| names::no_schema(SAGA_SCHEMA))?;
+        change::write(cx, Descriptor::clone(&schema)).await
+    })
 }
 
 /// Writes what `privilege::system` decides, and returns it.
-pub async fn protect(cx: &mut ExecContext<'_>) -> Result<Vec<Protected>> {
-    let changes = system::protect(cx.txn.catalog().snapshot());
-    for protected in &changes {
-        change::write(cx, protected.object.clone()).await?;
-    }
-    Ok(changes)
+pub fn protect<'a>(cx: &'a mut ExecContext<'_>) -> BoxFuture<'a, Result<Vec<Protected>>> {
+    Box::pin(async move {
+        let changes = system::protect(cx.txn.catalog().snapshot());
+        for protected in &changes {
+            change::write(cx, protected.object.clone()).await?;
+        }
+        Ok(changes)
+    })
 }

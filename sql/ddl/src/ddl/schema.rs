@@ -12,6 +12,7 @@ use crate::syntax::keys::unmarked;
 use crate::syntax::{Body, DdlStatement, Statement};
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
+use futures::future::BoxFuture;
 use sqlparser::ast::{Ident, ObjectName, SchemaName, Statement as Ast};
 use std::sync::Arc;
 
@@ -114,11 +115,13 @@ pub(super) fn require_create(cx: &ExecContext<'_>) -> Result<()> {
 }
 
 /// Makes a schema of the server itself: its name may be a reserved one, and default privileges do not apply.
-pub async fn create_own(name: &str, cx: &mut ExecContext<'_>) -> Result<()> {
-    let oid = cx.node.next_oid().await?;
-    let (database, owner) = (cx.info.database, Oid::BOOTSTRAP_ROLE);
-    let schema = SchemaDescriptor { oid, database, name: name.to_owned(), owner, ..Default::default() };
-    change::add(cx, Descriptor::Schema(schema)).await
+pub fn create_own<'a>(name: &'a str, cx: &'a mut ExecContext<'_>) -> BoxFuture<'a, Result<()>> {
+    Box::pin(async move {
+        let oid = cx.node.next_oid().await?;
+        let (database, owner) = (cx.info.database, Oid::BOOTSTRAP_ROLE);
+        let schema = SchemaDescriptor { oid, database, name: name.to_owned(), owner, ..Default::default() };
+        change::add(cx, Descriptor::Schema(schema)).await
+    })
 }
 
 /// The role after AUTHORIZATION.

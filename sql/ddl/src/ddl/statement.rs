@@ -17,17 +17,24 @@ use crate::syntax::ddl::{AlterAction, ObjectKind};
 use crate::syntax::{Body, DdlStatement, Statement};
 use crate::types::Datum;
 use crate::{Result, SqlError};
+use futures::future::BoxFuture;
 use sqlparser::ast::{ObjectName, Statement as Ast};
 use std::pin::Pin;
 
 /// Runs one DDL statement with the values of its parameters, and returns its command tag.
-pub async fn run_plan(plan: &DdlPlan, values: &[Datum], cx: &mut ExecContext<'_>) -> Result<String> {
-    match &plan.body {
-        Body::OwnDdl(definition) if let DdlStatement::CreateTableAs(create) = &**definition => {
-            create_as::create(create, plan.params.clone(), values, cx).await
+pub fn run_plan<'a>(
+    plan: &'a DdlPlan,
+    values: &'a [Datum],
+    cx: &'a mut ExecContext<'_>,
+) -> BoxFuture<'a, Result<String>> {
+    Box::pin(async move {
+        match &plan.body {
+            Body::OwnDdl(definition) if let DdlStatement::CreateTableAs(create) = &**definition => {
+                create_as::create(create, plan.params.clone(), values, cx).await
+            }
+            _ => run(plan, cx).await,
         }
-        _ => run(plan, cx).await,
-    }
+    })
 }
 
 /// Runs a statement without parameters.

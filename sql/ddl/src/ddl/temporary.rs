@@ -10,6 +10,7 @@ use crate::info::SecurityContext;
 use crate::privilege::Object;
 use crate::words::{OnCommit, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
+use futures::future::BoxFuture;
 use sqlparser::ast::ObjectName;
 
 /// The schema and name of a new relation.
@@ -72,51 +73,55 @@ fn require_temporary(cx: &ExecContext<'_>) -> Result<()> {
 }
 
 /// DISCARD TEMP: the schema goes with all it holds.
-pub async fn discard(cx: &mut ExecContext<'_>) -> Result<()> {
-    let catalog = cx.txn.catalog().snapshot();
-    let Some(schema) = cx.info.temporary_schema(catalog) else { return Ok(()) };
-    let all = dependency::all_of(catalog, &[dependency::Object::Whole(schema)]);
-    // A read-only transaction may do this too: poolers reset sessions whatever their settings are.
-    let options = cx.txn.options();
-    cx.txn.set_options(txn::TxnOptions { access: txn::Access::ReadWrite, ..options })?;
-    let removed = super::drop::remove(all, cx).await;
-    cx.txn.set_options(options).and(removed)
+pub fn discard<'a>(cx: &'a mut ExecContext<'_>) -> BoxFuture<'a, Result<()>> {
+    Box::pin(async move {
+        let catalog = cx.txn.catalog().snapshot();
+        let Some(schema) = cx.info.temporary_schema(catalog) else { return Ok(()) };
+        let all = dependency::all_of(catalog, &[dependency::Object::Whole(schema)]);
+        // A read-only transaction may do this too: poolers reset sessions whatever their settings are.
+        let options = cx.txn.options();
+        cx.txn.set_options(txn::TxnOptions { access: txn::Access::ReadWrite, ..options })?;
+        let removed = super::drop::remove(all, cx).await;
+        cx.txn.set_options(options).and(removed)
+    })
 }
 
 /// Runs the ON COMMIT actions of temporary tables: deletes their rows or drops them.
-pub async fn at_commit(cx: &mut ExecContext<'_>) -> Result<()> {
-    let catalog = cx.txn.catalog().snapshot();
-    let Some(schema) = cx.info.temporary_schema(catalog) else { return Ok(()) };
-    if !cx.txn.catalog().changes().is_empty() {
-        reject_lasting_users(schema, cx)?;
-    }
-    let tables = catalog.relations_in(schema).filter_map(|d| match &**d {
-        Descriptor::Table(table) => Some((table.oid, table.on_commit)),
-        _ => None,
-    });
-    let mut tables: Vec<(Oid, OnCommit)> =
-        tables.filter(|(_, what)| *what != OnCommit::PreserveRows).collect();
-    // A table that goes takes those below it along.
-    tables.sort_by_key(|(_, what)| *what == OnCommit::Drop);
-    for (table, what) in tables {
-        match what {
-            OnCommit::Drop => {
-                let all =
-                    dependency::all_of(cx.txn.catalog().snapshot(), &[dependency::Object::Whole(table)]);
-                Box::pin(super::drop::remove(all, cx)).await?;
-            }
-            _ => {
-                reject_preserved_references(table, cx)?;
-                let codec = super::rewrite::codec(cx, table)?;
-                // All rows are of this transaction: most often they are still with it.
-                cx.txn.open(cx.node).forget_writes(&codec.storage_span());
-                if !Box::pin(super::rewrite::is_empty(cx, &codec)).await? {
-                    Box::pin(super::truncate::empty(cx, table)).await?;
+pub fn at_commit<'a>(cx: &'a mut ExecContext<'_>) -> BoxFuture<'a, Result<()>> {
+    Box::pin(async move {
+        let catalog = cx.txn.catalog().snapshot();
+        let Some(schema) = cx.info.temporary_schema(catalog) else { return Ok(()) };
+        if !cx.txn.catalog().changes().is_empty() {
+            reject_lasting_users(schema, cx)?;
+        }
+        let tables = catalog.relations_in(schema).filter_map(|d| match &**d {
+            Descriptor::Table(table) => Some((table.oid, table.on_commit)),
+            _ => None,
+        });
+        let mut tables: Vec<(Oid, OnCommit)> =
+            tables.filter(|(_, what)| *what != OnCommit::PreserveRows).collect();
+        // A table that goes takes those below it along.
+        tables.sort_by_key(|(_, what)| *what == OnCommit::Drop);
+        for (table, what) in tables {
+            match what {
+                OnCommit::Drop => {
+                    let all =
+                        dependency::all_of(cx.txn.catalog().snapshot(), &[dependency::Object::Whole(table)]);
+                    Box::pin(super::drop::remove(all, cx)).await?;
+                }
+                _ => {
+                    reject_preserved_references(table, cx)?;
+                    let codec = super::rewrite::codec(cx, table)?;
+                    // All rows are of this transaction: most often they are still with it.
+                    cx.txn.open(cx.node).forget_writes(&codec.storage_span());
+                    if !Box::pin(super::rewrite::is_empty(cx, &codec)).await? {
+                        Box::pin(super::truncate::empty(cx, table)).await?;
+                    }
                 }
             }
         }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 /// Reports 0A000 for a permanent object that uses a function, type or sequence of the session: nobody would drop it along with

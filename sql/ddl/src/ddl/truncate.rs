@@ -7,6 +7,7 @@ use crate::exec::write::trigger;
 use crate::privilege::Object;
 use crate::words::{Privileges, TriggerTiming};
 use crate::{Oid, Result, SqlError, SqlState};
+use futures::future::BoxFuture;
 use rustc_hash::FxHashSet;
 use sqlparser::ast::{CascadeOption, Truncate, TruncateIdentityOption};
 use storage::engine::Span;
@@ -36,14 +37,16 @@ pub(super) async fn tables(truncate: &Truncate, cx: &mut ExecContext<'_>) -> Res
 }
 
 /// Truncates a table with its partitions although foreign keys refer to it, for a subscription that copies it again.
-pub async fn ignoring_references(table: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
-    let (mut all, table) = (Emptied::default(), index::current(cx, table)?);
-    reject_table(cx, &table, false)?;
-    all.add(table.oid);
-    if table.partitioned.is_some() {
-        cx.txn.catalog().snapshot().partition_tree(table.oid).iter().for_each(|part| all.add(part.oid));
-    }
-    empty_all(&all, None, false, cx).await
+pub fn ignoring_references<'a>(table: Oid, cx: &'a mut ExecContext<'_>) -> BoxFuture<'a, Result<()>> {
+    Box::pin(async move {
+        let (mut all, table) = (Emptied::default(), index::current(cx, table)?);
+        reject_table(cx, &table, false)?;
+        all.add(table.oid);
+        if table.partitioned.is_some() {
+            cx.txn.catalog().snapshot().partition_tree(table.oid).iter().for_each(|part| all.add(part.oid));
+        }
+        empty_all(&all, None, false, cx).await
+    })
 }
 
 async fn empty_all(

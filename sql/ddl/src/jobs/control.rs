@@ -5,27 +5,35 @@ use crate::privilege::member::has_privileges_of;
 use crate::shared::backups::ScheduleAction;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
+use futures::future::BoxFuture;
 
 /// Returns whether the job received the request. A schema change acts on it after its next block of rows.
-pub async fn control(function: Oid, args: &[Datum], cx: &ExecContext<'_>) -> Result<Datum> {
-    let [Datum::Oid(id)] = *args else { return Ok(Datum::Null) };
-    let how = match function {
-        Oid::PG_PAUSE_JOB => ScheduleAction::Pause,
-        Oid::PG_RESUME_JOB => ScheduleAction::Resume,
-        _ => ScheduleAction::Remove,
-    };
-    let Some(job) = cx.node.view().all_jobs()?.into_iter().map(|job| job.record()).find(|job| job.id == id)
-    else {
-        return control_schedule(id, how, cx).await.map(Datum::Bool);
-    };
-    if !has_privileges_of(cx.txn.catalog().snapshot(), cx.info.role, job.owner) {
-        let message = "must be a member of the role that began the job";
-        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
-    }
-    Ok(Datum::Bool(match cx.node.peers.meta_leader() {
-        Some(meta_leader) => meta_leader.control_job(id, how).await?,
-        None => cx.node.jobs.control(id, how),
-    }))
+pub fn control<'a>(
+    function: Oid,
+    args: &'a [Datum],
+    cx: &'a ExecContext<'_>,
+) -> BoxFuture<'a, Result<Datum>> {
+    Box::pin(async move {
+        let [Datum::Oid(id)] = *args else { return Ok(Datum::Null) };
+        let how = match function {
+            Oid::PG_PAUSE_JOB => ScheduleAction::Pause,
+            Oid::PG_RESUME_JOB => ScheduleAction::Resume,
+            _ => ScheduleAction::Remove,
+        };
+        let Some(job) =
+            cx.node.view().all_jobs()?.into_iter().map(|job| job.record()).find(|job| job.id == id)
+        else {
+            return control_schedule(id, how, cx).await.map(Datum::Bool);
+        };
+        if !has_privileges_of(cx.txn.catalog().snapshot(), cx.info.role, job.owner) {
+            let message = "must be a member of the role that began the job";
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        }
+        Ok(Datum::Bool(match cx.node.peers.meta_leader() {
+            Some(meta_leader) => meta_leader.control_job(id, how).await?,
+            None => cx.node.jobs.control(id, how),
+        }))
+    })
 }
 
 async fn control_schedule(id: Oid, how: ScheduleAction, cx: &ExecContext<'_>) -> Result<bool> {

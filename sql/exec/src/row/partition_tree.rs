@@ -6,6 +6,7 @@ use crate::expr::{CallContext, EvalContext};
 use crate::plan::{PartitionTreeSelect, Plan, SelectPlan, TableUse};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
+use futures::future::BoxFuture;
 use std::sync::Arc;
 use txn::ReadView;
 
@@ -50,43 +51,45 @@ pub fn run_now(
 }
 
 /// Runs or goes on.
-pub async fn run(
-    state: &mut PartitionTreeState,
-    plan: &Plan,
-    partition_tree: &PartitionTreeSelect,
-    params: &[Datum],
-    cx: &mut ExecContext<'_>,
+pub fn run<'a>(
+    state: &'a mut PartitionTreeState,
+    plan: &'a Plan,
+    partition_tree: &'a PartitionTreeSelect,
+    params: &'a [Datum],
+    cx: &'a mut ExecContext<'_>,
     max_rows: Option<u64>,
-    sink: &mut dyn RowSink,
-) -> Result<Progress> {
-    let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
-    let mut since = cx.now_if_measured();
-    let reading = match &mut state.0 {
-        Some(reading) => reading,
-        none => none.insert(Box::new(open(plan, partition_tree, &eval, cx).await?)),
-    };
-    let Reading { view, later, child_table, running } = &mut **reading;
-    let before = running.sent;
-    loop {
-        if let Some(select) = child_table {
-            let read = select.read.as_ref().ok_or_else(without_read)?;
-            let left = max_rows.map(|max| max - (running.sent - before));
-            let progress = select::scan(running, read, select, &eval, cx, left, sink).await;
-            running.report(partition_tree, Some(read), since, cx);
-            since = cx.now_if_measured();
-            match progress? {
-                Progress::Done(_) => {}
-                progress => return Ok(progress),
-            }
-        }
-        let Some(next) = later.next().filter(|_| !running.has_enough()) else {
-            running.report(partition_tree, None, since, cx);
-            return Ok(Progress::Done(format!("SELECT {}", running.sent)));
+    sink: &'a mut dyn RowSink,
+) -> BoxFuture<'a, Result<Progress>> {
+    Box::pin(async move {
+        let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
+        let mut since = cx.now_if_measured();
+        let reading = match &mut state.0 {
+            Some(reading) => reading,
+            none => none.insert(Box::new(open(plan, partition_tree, &eval, cx).await?)),
         };
-        let select = child_table.insert(partition_tree.child_table(next, &plan.catalog)?);
-        let read = select.read.as_ref().ok_or_else(without_read)?;
-        running.begin(read, &cx.node.statistics, view.clone(), &eval).await?;
-    }
+        let Reading { view, later, child_table, running } = &mut **reading;
+        let before = running.sent;
+        loop {
+            if let Some(select) = child_table {
+                let read = select.read.as_ref().ok_or_else(without_read)?;
+                let left = max_rows.map(|max| max - (running.sent - before));
+                let progress = select::scan(running, read, select, &eval, cx, left, sink).await;
+                running.report(partition_tree, Some(read), since, cx);
+                since = cx.now_if_measured();
+                match progress? {
+                    Progress::Done(_) => {}
+                    progress => return Ok(progress),
+                }
+            }
+            let Some(next) = later.next().filter(|_| !running.has_enough()) else {
+                running.report(partition_tree, None, since, cx);
+                return Ok(Progress::Done(format!("SELECT {}", running.sent)));
+            };
+            let select = child_table.insert(partition_tree.child_table(next, &plan.catalog)?);
+            let read = select.read.as_ref().ok_or_else(without_read)?;
+            running.begin(read, &cx.node.statistics, view.clone(), &eval).await?;
+        }
+    })
 }
 
 async fn open(

@@ -52,6 +52,7 @@ use crate::resources::{RowStore, StoreReader};
 use crate::table::TableCodec;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use futures::future::BoxFuture;
 use pipe::PipedInsert;
 use row_lock::ChangedKeys;
 use rustc_hash::FxHashMap;
@@ -129,37 +130,39 @@ pub(super) struct ModifyExecutor<'e, 'c> {
     merge_source: Vec<Datum>,
 }
 
-pub async fn run(
-    state: &mut ModifyState,
-    plan: &Plan,
-    modify: &ModifyPlan,
-    params: &[Datum],
-    cx: &mut ExecContext<'_>,
+pub fn run<'a>(
+    state: &'a mut ModifyState,
+    plan: &'a Plan,
+    modify: &'a ModifyPlan,
+    params: &'a [Datum],
+    cx: &'a mut ExecContext<'_>,
     max_rows: Option<u64>,
-    sink: &mut dyn RowSink,
-) -> Result<Progress> {
-    if state.done.is_none() {
-        let all_params = prepare(plan, modify, params, cx).await?;
-        let params = all_params.as_deref().unwrap_or(params);
-        let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
-        let mut after = AfterQueue::new(&cx.txn.constraints);
-        let mut change = ModifyExecutor::new(plan, modify, eval, cx, &mut after);
-        if modify.partition_tree.as_ref().is_some_and(|partition_tree| partition_tree.pruning.is_some()) {
-            Box::pin(change.hold_searched()).await?;
+    sink: &'a mut dyn RowSink,
+) -> BoxFuture<'a, Result<Progress>> {
+    Box::pin(async move {
+        if state.done.is_none() {
+            let all_params = prepare(plan, modify, params, cx).await?;
+            let params = all_params.as_deref().unwrap_or(params);
+            let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
+            let mut after = AfterQueue::new(&cx.txn.constraints);
+            let mut change = ModifyExecutor::new(plan, modify, eval, cx, &mut after);
+            if modify.partition_tree.as_ref().is_some_and(|partition_tree| partition_tree.pruning.is_some()) {
+                Box::pin(change.hold_searched()).await?;
+            }
+            change.cx.txn.changing.push(modify.codec.table.oid);
+            let made = match change.execute().await {
+                Ok(()) => change.after.fire(plan, change.eval, change.cx).await,
+                failed => failed,
+            };
+            change.cx.txn.changing.pop();
+            made.map_err(|error| change.cx.txn.restart.passed_on(error))?;
+            let ModifyExecutor { affected, returning, .. } = change;
+            state.done = Some(affected);
+            state.returning = StoreReader::new(returning);
         }
-        change.cx.txn.changing.push(modify.codec.table.oid);
-        let made = match change.execute().await {
-            Ok(()) => change.after.fire(plan, change.eval, change.cx).await,
-            failed => failed,
-        };
-        change.cx.txn.changing.pop();
-        made.map_err(|error| change.cx.txn.restart.passed_on(error))?;
-        let ModifyExecutor { affected, returning, .. } = change;
-        state.done = Some(affected);
-        state.returning = StoreReader::new(returning);
-    }
-    let progress = send_stored(&mut state.returning, max_rows, sink)?;
-    Ok(progress.unwrap_or_else(|| Progress::Done(modify.tag(state.done.unwrap_or(0)))))
+        let progress = send_stored(&mut state.returning, max_rows, sink)?;
+        Ok(progress.unwrap_or_else(|| Progress::Done(modify.tag(state.done.unwrap_or(0)))))
+    })
 }
 
 /// Pins the table's schema and runs the subqueries that come first; if there are any, the parameters with their results.

@@ -10,6 +10,7 @@ use crate::query::{self, QueryState};
 use crate::resources::{RowStore, StoreReader};
 use crate::types::Datum;
 use crate::{Result, SqlError};
+use futures::future::BoxFuture;
 
 /// All parts run in the first call; the statement's rows then go out.
 #[derive(Default)]
@@ -18,19 +19,21 @@ pub struct PartsState {
     rows: StoreReader,
 }
 
-pub async fn run(
-    state: &mut PartsState,
-    plan: &Plan,
-    parts: &PartsPlan,
-    params: &[Datum],
-    cx: &mut ExecContext<'_>,
+pub fn run<'a>(
+    state: &'a mut PartsState,
+    plan: &'a Plan,
+    parts: &'a PartsPlan,
+    params: &'a [Datum],
+    cx: &'a mut ExecContext<'_>,
     max_rows: Option<u64>,
-    sink: &mut dyn RowSink,
-) -> Result<Progress> {
-    if !state.has_run() {
-        state.done = Some(run_parts(state, plan, parts, params, cx).await?);
-    }
-    state.drain(max_rows, sink)
+    sink: &'a mut dyn RowSink,
+) -> BoxFuture<'a, Result<Progress>> {
+    Box::pin(async move {
+        if !state.has_run() {
+            state.done = Some(run_parts(state, plan, parts, params, cx).await?);
+        }
+        state.drain(max_rows, sink)
+    })
 }
 
 impl PartsState {

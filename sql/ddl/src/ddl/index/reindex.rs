@@ -9,6 +9,7 @@ use crate::ddl::{change, online, rewrite, truncate};
 use crate::privilege::member::has_privileges_of;
 use crate::syntax::ddl::Reindexed;
 use crate::{Oid, Result, SqlError, SqlState};
+use futures::future::BoxFuture;
 use sqlparser::ast::ObjectName;
 
 pub(in crate::ddl) async fn run(
@@ -94,21 +95,23 @@ async fn move_all(
 }
 
 /// Rebuilds an index that has entries, under an exclusive lock on its table.
-pub async fn rebuild_index(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
-    let Some(index) = cx.txn.catalog().snapshot().index(oid).cloned() else { return Ok(()) };
-    let mut table = current(cx, index.table)?;
-    let mut index = for_build(cx, &table, index)?;
-    change::exclude_users(cx, &table).await?;
-    let old = rewrite::codec(cx, table.oid)?.index_spans(oid);
-    index.number = table.next_index_number;
-    table.next_index_number += 1;
-    change::replace(cx, Descriptor::Index(index)).await?;
-    change::replace(cx, Descriptor::Table(table.clone())).await?;
-    rewrite::fill_index(cx, &table, oid).await?;
-    for old in old {
-        truncate::drop_storage(cx, old).await?;
-    }
-    Ok(())
+pub fn rebuild_index<'a>(oid: Oid, cx: &'a mut ExecContext<'_>) -> BoxFuture<'a, Result<()>> {
+    Box::pin(async move {
+        let Some(index) = cx.txn.catalog().snapshot().index(oid).cloned() else { return Ok(()) };
+        let mut table = current(cx, index.table)?;
+        let mut index = for_build(cx, &table, index)?;
+        change::exclude_users(cx, &table).await?;
+        let old = rewrite::codec(cx, table.oid)?.index_spans(oid);
+        index.number = table.next_index_number;
+        table.next_index_number += 1;
+        change::replace(cx, Descriptor::Index(index)).await?;
+        change::replace(cx, Descriptor::Table(table.clone())).await?;
+        rewrite::fill_index(cx, &table, oid).await?;
+        for old in old {
+            truncate::drop_storage(cx, old).await?;
+        }
+        Ok(())
+    })
 }
 
 /// Rebuilds a vector index in place, which blocks neither readers nor writers.

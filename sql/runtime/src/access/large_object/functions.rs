@@ -9,6 +9,7 @@ use crate::registry::Registry;
 use crate::types::Datum;
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
+use futures::future::BoxFuture;
 use store::LargeObject;
 use txn::{LockMode, ReadView};
 
@@ -40,55 +41,63 @@ fn invalid(message: String) -> SqlError {
 }
 
 /// The result of one of them.
-pub async fn call(function: Oid, args: Vec<Datum>, cx: &mut ExecContext<'_>) -> Result<Datum> {
-    if args.iter().any(Datum::is_null) {
-        return Ok(Datum::Null);
-    }
-    let int = |at: usize| args::int4(&args[at]);
-    let oid = |at: usize| args::oid(&args[at]);
-    let name = Registry::get().proc(function).map_or("", |row| row.name);
-    Ok(match (name, args.len()) {
-        ("lo_creat", _) => Datum::Oid(create(Oid::NONE, cx).await?),
-        ("lo_create", _) => Datum::Oid(create(oid(0)?, cx).await?),
-        ("lo_from_bytea", _) => {
-            let object = create(oid(0)?, cx).await?;
-            bytes::write(cx, object, 0, args::bytes(&args[1])?).await?;
-            Datum::Oid(object)
+pub fn call<'a>(
+    function: Oid,
+    args: Vec<Datum>,
+    cx: &'a mut ExecContext<'_>,
+) -> BoxFuture<'a, Result<Datum>> {
+    Box::pin(async move {
+        if args.iter().any(Datum::is_null) {
+            return Ok(Datum::Null);
         }
-        ("lo_open", _) => Datum::Int4(open(oid(0)?, Mode::of(int(1)?)?, cx).await?),
-        ("lo_close", _) => {
-            cx.txn.large_objects.close(int(0)?)?;
-            Datum::Int4(0)
-        }
-        ("loread", _) => Datum::Bytes(read(int(0)?, int(1)?, cx).await?.into()),
-        ("lowrite", _) => Datum::Int4(write(int(0)?, args::bytes(&args[1])?, cx).await?),
-        ("lo_lseek", _) => {
-            let at = seek(int(0)?, i64::from(int(1)?), int(2)?, cx).await?;
-            narrow(at, "lo_lseek", int(0)?)?
-        }
-        ("lo_lseek64", _) => Datum::Int8(seek(int(0)?, args::int8(&args[1])?, int(2)?, cx).await?),
-        ("lo_tell", _) => narrow(tell(int(0)?, cx)?, "lo_tell", int(0)?)?,
-        ("lo_tell64", _) => Datum::Int8(tell(int(0)?, cx)?),
-        ("lo_truncate" | "lo_truncate64", _) => truncate(int(0)?, args::integer(&args[1])?, cx).await?,
-        ("has_largeobject_privilege", _) => has_privilege(&args, cx).await?,
-        ("lo_unlink", _) => unlink(oid(0)?, cx).await?,
-        ("lo_get", 1) => get(oid(0)?, 0, None, cx).await?,
-        ("lo_get", _) => {
-            let count = usize::try_from(int(2)?);
-            let count = count.map_err(|_| invalid("requested length cannot be negative".into()))?;
-            get(oid(0)?, args::int8(&args[1])?, Some(count), cx).await?
-        }
-        ("lo_put", _) => put(oid(0)?, args::int8(&args[1])?, args::bytes(&args[2])?, cx).await?,
-        ("lo_import" | "lo_export", _) => {
-            let error = SqlError::not_built(format!("{name} with a file of the server"));
-            return Err(error.with_hint(format!("Use \\{name} of psql, or {name} of the client's library.")));
-        }
-        _ if function == Oid::LARGE_OBJECT_DESCRIPTION => {
-            let view = cx.txn.view(cx.node);
-            let comment = store::comment(&view, cx.info.database, oid(0)?).await?;
-            comment.map_or(Datum::Null, Datum::text)
-        }
-        _ => return Err(SqlError::internal(format!("function {function} is none of large objects"))),
+        let int = |at: usize| args::int4(&args[at]);
+        let oid = |at: usize| args::oid(&args[at]);
+        let name = Registry::get().proc(function).map_or("", |row| row.name);
+        Ok(match (name, args.len()) {
+            ("lo_creat", _) => Datum::Oid(create(Oid::NONE, cx).await?),
+            ("lo_create", _) => Datum::Oid(create(oid(0)?, cx).await?),
+            ("lo_from_bytea", _) => {
+                let object = create(oid(0)?, cx).await?;
+                bytes::write(cx, object, 0, args::bytes(&args[1])?).await?;
+                Datum::Oid(object)
+            }
+            ("lo_open", _) => Datum::Int4(open(oid(0)?, Mode::of(int(1)?)?, cx).await?),
+            ("lo_close", _) => {
+                cx.txn.large_objects.close(int(0)?)?;
+                Datum::Int4(0)
+            }
+            ("loread", _) => Datum::Bytes(read(int(0)?, int(1)?, cx).await?.into()),
+            ("lowrite", _) => Datum::Int4(write(int(0)?, args::bytes(&args[1])?, cx).await?),
+            ("lo_lseek", _) => {
+                let at = seek(int(0)?, i64::from(int(1)?), int(2)?, cx).await?;
+                narrow(at, "lo_lseek", int(0)?)?
+            }
+            ("lo_lseek64", _) => Datum::Int8(seek(int(0)?, args::int8(&args[1])?, int(2)?, cx).await?),
+            ("lo_tell", _) => narrow(tell(int(0)?, cx)?, "lo_tell", int(0)?)?,
+            ("lo_tell64", _) => Datum::Int8(tell(int(0)?, cx)?),
+            ("lo_truncate" | "lo_truncate64", _) => truncate(int(0)?, args::integer(&args[1])?, cx).await?,
+            ("has_largeobject_privilege", _) => has_privilege(&args, cx).await?,
+            ("lo_unlink", _) => unlink(oid(0)?, cx).await?,
+            ("lo_get", 1) => get(oid(0)?, 0, None, cx).await?,
+            ("lo_get", _) => {
+                let count = usize::try_from(int(2)?);
+                let count = count.map_err(|_| invalid("requested length cannot be negative".into()))?;
+                get(oid(0)?, args::int8(&args[1])?, Some(count), cx).await?
+            }
+            ("lo_put", _) => put(oid(0)?, args::int8(&args[1])?, args::bytes(&args[2])?, cx).await?,
+            ("lo_import" | "lo_export", _) => {
+                let error = SqlError::not_built(format!("{name} with a file of the server"));
+                return Err(
+                    error.with_hint(format!("Use \\{name} of psql, or {name} of the client's library."))
+                );
+            }
+            _ if function == Oid::LARGE_OBJECT_DESCRIPTION => {
+                let view = cx.txn.view(cx.node);
+                let comment = store::comment(&view, cx.info.database, oid(0)?).await?;
+                comment.map_or(Datum::Null, Datum::text)
+            }
+            _ => return Err(SqlError::internal(format!("function {function} is none of large objects"))),
+        })
     })
 }
 
