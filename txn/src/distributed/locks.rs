@@ -18,10 +18,12 @@ use std::time::Duration;
 
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, AwaitHolders, ConfirmLock, Hold, Holds, Lock, Locked};
+use futures::future::BoxFuture;
 use futures::future::{Either, select, try_join_all};
 use futures::{FutureExt, pin_mut};
 
 use super::epoch::{Epoch, Phase};
+use super::peer::Peer;
 use super::routing::Lead;
 use super::{deadlock, unlock, wire};
 use crate::backend::QUEUE_PAUSE;
@@ -77,29 +79,31 @@ pub(crate) fn try_lock_row_here(db: &TxnDb, owner: TxnId, key: &Key, modes: Mode
 }
 
 /// At the session's node. `None`: it was skipped.
-pub(crate) async fn acquire(
-    db: &Arc<TxnDb>,
+pub(crate) fn acquire<'a>(
+    db: &'a Arc<TxnDb>,
     owner: TxnId,
-    key: &Key,
+    key: &'a Key,
     modes: Modes,
     wait: WaitPolicy,
-) -> Result<Option<Grant>> {
-    let (wait, timeout) = match wait {
-        WaitPolicy::Wait { timeout } => (WaitPolicy::Wait { timeout: None }, timeout),
-        other => (other, None),
-    };
-    let request = Request { db, owner, key, modes, wait };
-    within(timeout, key, async {
-        match deadlock::breakable(db, owner, request.acquire()).await {
-            // It may hold the key at one node only because it was there before another owner, for whom it waits at the next.
-            Err(Error::Deadlock { cycle }) if cycle.last().is_some_and(|edge| edge.key == *key) => {
-                db.backend.pause(QUEUE_PAUSE).await;
-                deadlock::breakable(db, owner, request.acquire()).await
+) -> BoxFuture<'a, Result<Option<Grant>>> {
+    Box::pin(async move {
+        let (wait, timeout) = match wait {
+            WaitPolicy::Wait { timeout } => (WaitPolicy::Wait { timeout: None }, timeout),
+            other => (other, None),
+        };
+        let request = Request { db, owner, key, modes, wait };
+        within(timeout, key, async {
+            match deadlock::breakable(db, owner, request.acquire()).await {
+                // It may hold the key at one node only because it was there before another owner, for whom it waits at the next.
+                Err(Error::Deadlock { cycle }) if cycle.last().is_some_and(|edge| edge.key == *key) => {
+                    db.backend.pause(QUEUE_PAUSE).await;
+                    deadlock::breakable(db, owner, request.acquire()).await
+                }
+                outcome => outcome,
             }
-            outcome => outcome,
-        }
+        })
+        .await?
     })
-    .await?
 }
 
 /// At the nodes behind it.
@@ -120,7 +124,7 @@ pub(super) async fn serve(db: &Arc<TxnDb>, lock: Lock) -> Result<Locked> {
     Ok(Locked { is_granted: true, newest: newest.map(wire::put_version) })
 }
 
-/// The meta leader's half of `Request::is_confirmed`.
+/// The meta leader's half of `Request::is_unopposed`.
 pub(super) fn confirm(db: &TxnDb, request: ConfirmLock) -> Result<Locked> {
     let (owner, key, modes) = read_hold(db, &request.hold.ok_or_else(wire::malformed)?);
     Ok(Locked { is_granted: !db.participant.locks.is_held(&key, modes, owner), newest: None })
@@ -131,9 +135,8 @@ impl<'r> Request<'r> {
         loop {
             let outcome = match LockObject::of_key(self.key) {
                 Some(object) => {
-                    let scope = Scope::of(object, self.modes);
-                    let _announced = self.announce(scope);
-                    self.lock_object(scope).await
+                    let _announced = self.announce(Scope::of(object, self.modes));
+                    self.lock_object(object).await
                 }
                 None => self.lock_row().await,
             };
@@ -204,14 +207,15 @@ impl<'r> Request<'r> {
         Ok(Some(Grant { before, newest: newest.map(|version| self.db.observed(version)) }))
     }
 
-    async fn lock_object(self, scope: Scope) -> Result<Option<Grant>> {
+    async fn lock_object(self, object: LockObject) -> Result<Option<Grant>> {
         let before = self.db.participant.locks.held(self.owner, self.key);
-        // Who holds the table already may pass the queue.
-        if scope == Scope::Local
-            && before.is_none()
+        let scope = Scope::of(object, self.modes);
+        // Every strong request waits for a holder of a strong mode, who therefore passes the queue.
+        if Scope::of(object, before.and(self.modes)) == Scope::Local
+            && !before.contains(self.modes)
             && let Some(meta_leader) = self.db.peers.meta_leader()
         {
-            return Ok(self.in_turn(meta_leader).await?.map(|before| Grant { before, newest: None }));
+            return Ok(self.in_turn(meta_leader, before).await?.map(|before| Grant { before, newest: None }));
         }
         if scope == Scope::Local || self.is_own() && before.contains(self.modes) {
             return Ok(self.here().await?.map(|before| Grant { before, newest: None }));
@@ -263,12 +267,15 @@ impl<'r> Request<'r> {
         match self.db.peers.meta_leader() {
             _ if !self.is_own() => Ok(true),
             None => Ok(!self.db.participant.locks.is_held(self.key, self.modes, self.owner)),
-            Some(meta_leader) => {
-                self.db.participant.metrics.remote_requests.add(1);
-                let hold = Some(hold(self.db, self.owner, self.key, self.modes));
-                Ok(meta_leader.call::<Locked>(Kind::ConfirmLock(ConfirmLock { hold })).await?.is_granted)
-            }
+            Some(meta_leader) => self.is_unopposed(meta_leader, self.modes).await,
         }
+    }
+
+    /// Whether no other holder at the meta leader conflicts with `modes`.
+    async fn is_unopposed(self, meta_leader: &Peer, modes: Modes) -> Result<bool> {
+        self.db.participant.metrics.remote_requests.add(1);
+        let hold = Some(hold(self.db, self.owner, self.key, modes));
+        Ok(meta_leader.call::<Locked>(Kind::ConfirmLock(ConfirmLock { hold })).await?.is_granted)
     }
 
     fn undo(self) -> Undo<'r> {

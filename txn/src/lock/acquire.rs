@@ -43,7 +43,7 @@ impl TxnDb {
         if let Some(before) = locks::try_lock_row_here(self, owner, key, modes) {
             return Ok(Some(Grant { before, newest: None }));
         }
-        Box::pin(locks::acquire(self, owner, key, modes, wait)).await
+        locks::acquire(self, owner, key, modes, wait).await
     }
 
     /// Locks an object without a wait or a message; returns what was held before. `None`: that cannot be done.
@@ -56,7 +56,8 @@ impl TxnDb {
     ) -> Option<Modes> {
         let before = self.participant.locks.try_acquire(owner, key, modes)?.before;
         let alone = if self.peers.is_gateway() { Scope::Local } else { Scope::MetaLeader };
-        let is_in_turn = || !before.is_none() || !locks::queue::is_announced(self, key);
+        let is_in_turn =
+            || Scope::of(object, before) != Scope::Local || !locks::queue::is_announced(self, key);
         if !self.peers.is_spread()
             || before.contains(modes)
             || Scope::of(object, modes) <= alone && is_in_turn()

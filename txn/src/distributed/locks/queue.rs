@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 
 use cluster::proto::txn::request::Kind;
-use cluster::proto::txn::{AnnounceLock, Kept, Locked, Unlock};
+use cluster::proto::txn::{AnnounceLock, Holds, Kept, Locked, Unlock};
 use parking_lot::Mutex;
 
-use super::{Request, Scope};
+use super::{Request, Scope, hold};
 use crate::distributed::peer::{Peer, Reply};
 use crate::distributed::wire;
 use crate::lock::Modes;
@@ -76,8 +76,8 @@ impl Request<'_> {
         db.peers.routing.table().gateways().map(announce).collect()
     }
 
-    /// The first lock of a table, a weak one, at a gateway.
-    pub(super) async fn in_turn(self, meta_leader: &Peer) -> Result<Option<Modes>> {
+    /// A weak lock at a gateway, whose owner holds at most other weak modes of the table.
+    pub(super) async fn in_turn(self, meta_leader: &Peer, held: Modes) -> Result<Option<Modes>> {
         if !is_announced(self.db, self.key) {
             if !self.may_wait() {
                 return self.here().await;
@@ -87,6 +87,14 @@ impl Request<'_> {
             }
         }
         let _turn = Turn { meta_leader, request: self };
+        // A request that waits for the owner must not hold it up. In the queue, the hold places it ahead of such a request. One that
+        // the meta leader has granted already is waiting at this gateway.
+        if !held.is_none() {
+            meta_leader.notify(Kind::Holds(Holds { holds: vec![hold(self.db, self.owner, self.key, held)] }));
+            if !self.is_unopposed(meta_leader, held).await? {
+                return self.here().await;
+            }
+        }
         match meta_leader.call::<Locked>(self.message()).await?.is_granted {
             true => self.here().await,
             false => Ok(None),
