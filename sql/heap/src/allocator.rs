@@ -1,9 +1,11 @@
 //! The C library's allocator, with one sample for each `INTERVAL` bytes that a statement allocates.
 //!
 //! An allocation costs a subtraction from a thread-local counter. A sampled block is aligned to `ALIGN`, so a deallocation costs a
-//! test of its address. On Unix, `System` calls `free` and `realloc`, which accept a block of any alignment.
+//! test of its address. Other small blocks pass through the `thread_cache`. On Unix, `System` calls `free` and `realloc`, which
+//! accept a block of any alignment.
 
 use crate::account::{Account, current};
+use crate::thread_cache::Class;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -157,33 +159,55 @@ unsafe fn reallocate_sampled(block: *mut u8, old: Layout, size: usize) -> *mut u
 
 struct Sampling;
 
-// SAFETY: every block comes from `System`, with at least the requested size and alignment, and goes back to it.
+// SAFETY: every block comes from `System`, with at least the requested size and alignment, and goes back to it. A block with a small
+// layout has the whole size of its class, unless it `may_be_sampled`.
 unsafe impl GlobalAlloc for Sampling {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        let allocate = |layout| unsafe { System.alloc(layout) };
+        let allocate =
+            |layout| Class::of(layout).map_or_else(|| unsafe { System.alloc(layout) }, Class::allocate);
         if count_down(layout.size()) { allocate(layout) } else { allocate_sampled(layout, allocate) }
     }
 
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        if Class::of(layout).is_some() {
+            let block = unsafe { self.alloc(layout) };
+            if !block.is_null() {
+                unsafe { block.write_bytes(0, layout.size()) };
+            }
+            return block;
+        }
         let allocate = |layout| unsafe { System.alloc_zeroed(layout) };
         if count_down(layout.size()) { allocate(layout) } else { allocate_sampled(layout, allocate) }
     }
 
     #[inline]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
-        match may_be_sampled(block) {
-            true => unsafe { free_sampled(block, layout) },
-            false => unsafe { System.dealloc(block, layout) },
+        match Class::of(layout) {
+            _ if may_be_sampled(block) => unsafe { free_sampled(block, layout) },
+            Some(class) => unsafe { class.free(block) },
+            None => unsafe { System.dealloc(block, layout) },
         }
     }
 
     #[inline]
-    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        match !may_be_sampled(block) && count_down(size) {
-            true => unsafe { System.realloc(block, layout, size) },
-            false => unsafe { reallocate_sampled(block, layout, size) },
+    unsafe fn realloc(&self, block: *mut u8, old: Layout, size: usize) -> *mut u8 {
+        let new = unsafe { Layout::from_size_align_unchecked(size, old.align()) };
+        match (Class::of(old), Class::of(new)) {
+            (None, None) if !may_be_sampled(block) && count_down(size) => unsafe {
+                System.realloc(block, old, size)
+            },
+            (None, None) => unsafe { reallocate_sampled(block, old, size) },
+            (from, to) if from == to && !may_be_sampled(block) => block,
+            _ => unsafe {
+                let moved = self.alloc(new);
+                if !moved.is_null() {
+                    moved.copy_from_nonoverlapping(block, size.min(old.size()));
+                    self.dealloc(block, old);
+                }
+                moved
+            },
         }
     }
 }

@@ -10,6 +10,7 @@
 mod account;
 mod allocator;
 mod limit;
+mod thread_cache;
 
 pub use account::{Account, Charged, current, is_cancelled};
 pub use limit::{LARGE, Limit, Reservation, enforce, reserve, trim_thread};

@@ -85,6 +85,7 @@ pub fn trim_thread() {
     if IS_NEAR.load(Relaxed)
         && let Some(limit) = LIMIT.get()
     {
+        crate::thread_cache::flush();
         (limit.trim_thread)();
     }
 }
