@@ -90,19 +90,16 @@ pub(crate) struct Buffer {
 
 impl Buffer {
     pub(crate) fn put(&mut self, key: Key, row: Bytes) {
-        let expect = self.expectation(&key);
-        self.write(key, Some(row), expect, None);
+        self.write(key, Some(row), None, inherited(Expect::Any));
     }
 
     /// Puts a row under a key that nobody else writes.
     pub(crate) fn put_own(&mut self, key: Key, row: Bytes) {
-        let expect = self.newest(&key).map_or(Expect::Own, |write| write.expect);
-        self.write(key, Some(row), expect, None);
+        self.write(key, Some(row), None, inherited(Expect::Own));
     }
 
     pub(crate) fn delete(&mut self, key: Key) {
-        let expect = self.expectation(&key);
-        self.write(key, None, expect, None);
+        self.write(key, None, None, inherited(Expect::Any));
     }
 
     /// The row under a key that the transaction has deleted just now went to another key.
@@ -110,24 +107,22 @@ impl Buffer {
         let Some(Write { row, expect, .. }) = self.newest(&key).cloned() else { return };
         let mut list = vec![];
         key_changes::push(&mut list, self.position(), &to);
-        self.write(key, row, expect, Some(Box::new(list.into())));
+        self.write(key, row, Some(Box::new(list.into())), |_| expect);
     }
 
     /// Deletes a key that nobody else writes.
     pub(crate) fn delete_own(&mut self, key: Key) {
-        let expect = self.newest(&key).map_or(Expect::Own, |write| write.expect);
-        self.write(key, None, expect, None);
+        self.write(key, None, None, inherited(Expect::Own));
     }
 
     /// Puts a row whose key must be new. Over an own delete it is an ordinary put: the delete has
     /// brought its own expectation.
     pub(crate) fn insert(&mut self, key: Key, row: Bytes, constraint: u32) {
-        let expect = match self.newest(&key) {
+        self.write(key, Some(row), None, |newest| match newest {
             None => Expect::Absent { constraint },
             Some(Write { row: None, expect, .. }) => *expect,
             Some(Write { row: Some(_), .. }) => Expect::Never { constraint },
-        };
-        self.write(key, Some(row), expect, None);
+        });
     }
 
     /// A write with the expectation that it had before.
@@ -138,7 +133,7 @@ impl Buffer {
         expect: Expect,
         key_changes: Option<Box<Key>>,
     ) {
-        self.write(key, row, expect, key_changes);
+        self.write(key, row, key_changes, |_| expect);
     }
 
     /// The limit of a view that sees everything written so far.
@@ -294,18 +289,21 @@ impl Buffer {
         self.bytes
     }
 
-    fn expectation(&self, key: &[u8]) -> Expect {
-        self.newest(key).map_or(Expect::Any, |write| write.expect)
-    }
-
-    fn write(&mut self, key: Key, row: Option<Bytes>, expect: Expect, key_changes: Option<Box<Key>>) {
-        let write = Write { at: Position(self.next), row, expect, key_changes };
+    /// `expect` gets the key's newest write.
+    fn write(
+        &mut self,
+        key: Key,
+        row: Option<Bytes>,
+        key_changes: Option<Box<Key>>,
+        expect: impl FnOnce(Option<&Write>) -> Expect,
+    ) {
+        let writes = self.keys.entry(key.clone()).or_default();
+        let write = Write { at: Position(self.next), row, expect: expect(writes.last()), key_changes };
         self.next += 1;
         if !self.savepoints.is_empty() {
             self.log.push((write.at, key.clone()));
         }
         self.bytes += cost(&key, &write);
-        let writes = self.keys.entry(key.clone()).or_default();
         let is_key_change = |last: &Write| {
             last.key_changes.is_some()
                 || last.row.is_some() != write.row.is_some() && last.expect != Expect::Own
@@ -326,6 +324,11 @@ impl Buffer {
             self.keys.remove(key);
         }
     }
+}
+
+/// The expectation of a key's newest write, or else `first`.
+fn inherited(first: Expect) -> impl FnOnce(Option<&Write>) -> Expect {
+    move |newest| newest.map_or(first, |write| write.expect)
 }
 
 /// `BTreeMap::range` panics on these.
