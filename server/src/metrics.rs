@@ -146,6 +146,11 @@ fn sessions_and_transactions(page: &mut Page, services: &Services) {
         "Rows that were not in the row cache and were read from the engine",
         total.cache_misses,
     );
+    page.counter(
+        "phantomdb_scan_cache_hits",
+        "Blocks of scans that came from the scan cache",
+        total.scan_cache_hits,
+    );
 }
 
 fn log_and_engine(page: &mut Page, node: &cluster::Node) {

@@ -244,7 +244,7 @@ pub(crate) fn open_storage(dir: &Path, engine: &HybridOptions) -> Result<(Arc<An
 /// The node's memory: the engine's part, and one that all others share. Nothing else of size is held: what does not fit spills
 /// to the disk or is rejected with 53200.
 pub(crate) struct Budget {
-    /// Running queries, the column cache, the row cache, and open transactions.
+    /// Running queries, the column, row and scan caches, and open transactions.
     pub(crate) shared: Arc<NodeMemory>,
     pub(crate) all: usize,
     pub(crate) txn: Limits,
@@ -256,7 +256,8 @@ impl Budget {
         let all = usize::try_from(config.memory).unwrap_or(usize::MAX);
         let part = |percent: usize| all / 100 * percent;
         let txn = Limits {
-            cache_bytes: part(20),
+            cache_bytes: part(15),
+            scan_cache_bytes: part(5),
             buffer_bytes: (part(15) / 2).min(MAX_OF_ONE_TRANSACTION),
             buffers_bytes: part(15),
             gc_ttl: config.gc_ttl,

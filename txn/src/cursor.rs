@@ -21,8 +21,9 @@ pub(crate) struct Cursor {
     valid: bool,
     /// This cursor is positioned at a key.
     here: bool,
-    /// Versions above the timestamp have been passed.
+    /// Versions above the timestamp have been passed: since `take_newer`, and since it was opened.
     newer: bool,
+    has_passed_newer: bool,
     /// Forward only: it has reached the span's lower bound.
     has_entered: bool,
     key: Vec<u8>,
@@ -52,6 +53,7 @@ impl Cursor {
             valid: false,
             here: false,
             newer: false,
+            has_passed_newer: false,
             has_entered: false,
             key: Vec::new(),
             key_ts: Ts::ZERO,
@@ -84,6 +86,11 @@ impl Cursor {
     /// Whether versions above the timestamp have been passed since the last call; it may say so in vain.
     pub(crate) fn take_newer(&mut self) -> bool {
         std::mem::take(&mut self.newer)
+    }
+
+    /// The same since it was opened.
+    pub(crate) fn has_passed_newer(&self) -> bool {
+        self.has_passed_newer
     }
 
     pub(crate) fn advance(&mut self) -> Result<()> {
@@ -159,7 +166,7 @@ impl Cursor {
                 self.key_ts = ts;
                 return Ok(true);
             }
-            self.newer = true;
+            (self.newer, self.has_passed_newer) = (true, true);
             steps += 1;
             if steps % STEPS == 0 {
                 self.seek.clear();
@@ -222,7 +229,7 @@ impl Cursor {
                 return Ok(found);
             }
             if ts > self.ts {
-                self.newer = true;
+                (self.newer, self.has_passed_newer) = (true, true);
                 self.valid = self.iter.seek_lt(&self.key)?;
                 return Ok(found);
             }
@@ -234,7 +241,7 @@ impl Cursor {
             }
         }
         // Whether there are any is not looked up.
-        self.newer = true;
+        (self.newer, self.has_passed_newer) = (true, true);
         self.seek.clear();
         self.seek.extend_from_slice(&self.key);
         mvcc::push_suffix(&mut self.seek, self.ts);

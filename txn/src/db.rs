@@ -182,9 +182,9 @@ impl TxnDb {
         self.participant.metrics.commit_times.read()
     }
 
-    /// Bytes of the row cache and of open transactions. It visits every part of the cache in turn.
+    /// Bytes of the caches and of open transactions. It visits every part of the row cache in turn.
     pub fn held_bytes(&self) -> usize {
-        self.participant.memory.held() + self.participant.cache.bytes()
+        self.participant.memory.held() + self.participant.cache.bytes() + self.participant.scan_cache.bytes()
     }
 
     /// Rows locked or waited for, transactions that wait, keys of commits in progress.
@@ -232,7 +232,7 @@ impl TxnDb {
     /// The version of `key` that a snapshot at `ts` sees; waits for commits and for the disk.
     pub(crate) async fn read(self: &Arc<Self>, key: &[u8], ts: Ts) -> Result<Newest> {
         if self.peers.has_remote_ranges() && get::is_preferred(self, key, ts) {
-            return Box::pin(get::row(self, key, ts)).await;
+            return get::row(self, key, ts).await;
         }
         let hash = key::hash(key);
         self.close_key(hash, key, ts, None).await?;
@@ -255,8 +255,7 @@ impl TxnDb {
                     self.await_commit(&commit, ts, &|held| held == key).await?;
                 }
                 _ if !self.is_closed(key, others) => {
-                    Box::pin(self.close_remote(&span_of(&Key::copy_from_slice(key)), others, &mut since))
-                        .await?
+                    self.close_remote(&span_of(&Key::copy_from_slice(key)), others, &mut since).await?
                 }
                 _ if !self.is_rerouted_since(generation) => return Ok(()),
                 _ => {}
@@ -276,7 +275,7 @@ impl TxnDb {
                 match self.is_span_closed(span, others) {
                     true if !self.is_rerouted_since(generation) => return Ok(()),
                     true => {}
-                    false => Box::pin(self.close_remote(span, others, &mut since)).await?,
+                    false => self.close_remote(span, others, &mut since).await?,
                 }
             }
             for commit in commits {

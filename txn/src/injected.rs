@@ -19,6 +19,10 @@ pub(crate) enum Bug {
     SnapshotStepsBack,
     /// The row cache keeps a row that a commit has replaced.
     StaleRows,
+    /// A scan fills its cache though it has passed versions above its snapshot.
+    OldRowsCached,
+    /// The same though a committed large transaction has yet to bring its rows.
+    UnresolvedRowsUncached,
     /// What came after a savepoint stays.
     SavepointsKeepWrites,
     /// What a transaction has read since a savepoint is forgotten with it.

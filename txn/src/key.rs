@@ -137,7 +137,10 @@ pub(crate) enum Coverage {
 /// An empty span (`lo >= hi`) may return either.
 pub(crate) fn coverage(span: &Span) -> Coverage {
     let prefix = index_prefix(&span.lo);
-    if prefix.len() < 3 || span.hi.is_empty() || span.hi > prefix_end(prefix) {
+    if prefix.len() < 3
+        || span.hi.is_empty()
+        || (!span.hi.starts_with(prefix) && span.hi > prefix_end(prefix))
+    {
         return Coverage::All;
     }
     Coverage::Index(hash(prefix))

@@ -35,6 +35,8 @@ pub(crate) struct Live {
     passed: bool,
     /// `None`: deleted keys are shown.
     run: Option<Run>,
+    /// Of the cursors that this one has replaced.
+    has_passed_newer: bool,
 }
 
 /// The deleted keys in a row that the cursor comes from.
@@ -66,7 +68,7 @@ impl Live {
             || !db.ranges().is_span_local(&place.span)
         {
             let cursor = place.cursor(snapshot, after)?;
-            return Ok(Live { cursor, db, place, passed, run: None });
+            return Ok(Live { cursor, db, place, passed, run: None, has_passed_newer: false });
         }
         let mut run = Run { prefix: key::index_prefix(&place.span.lo).to_vec(), ..Run::default() };
         run.from = match (place.direction, after) {
@@ -83,7 +85,7 @@ impl Live {
                 place.cursor_from(snapshot, &run.from)?
             }
         };
-        Ok(Live { cursor, db, place, passed, run: Some(run) })
+        Ok(Live { cursor, db, place, passed, run: Some(run), has_passed_newer: false })
     }
 
     /// Moves to the next row if the last one has been passed. Must be called before `current` and `key`.
@@ -145,6 +147,7 @@ impl Live {
         if unresolved.iter().any(|large| large.touches(&self.place.span)) {
             return Ok(false);
         }
+        self.has_passed_newer = self.has_passed_newer();
         self.cursor = self.place.cursor_from(&self.db.backend.snapshot(), &run.from)?;
         run.watch = Some(watch);
         run.keys = 0;
@@ -159,6 +162,11 @@ impl Live {
 
     pub(crate) fn key(&self) -> Option<&[u8]> {
         self.cursor.key()
+    }
+
+    /// Whether it may have passed a version above its snapshot.
+    pub(crate) fn has_passed_newer(&self) -> bool {
+        self.has_passed_newer || self.cursor.has_passed_newer()
     }
 
     /// The current position is done with.

@@ -62,6 +62,8 @@ counters! {
     deadlocks,
     /// Point reads that missed the row cache.
     cache_misses,
+    /// Blocks of scans that came from the scan cache.
+    scan_cache_hits,
     /// Deleted keys that scans stepped over.
     tombstones_skipped,
     /// Reads that waited for a commit in progress.

@@ -40,6 +40,8 @@ pub struct TxnOptions {
 pub struct Limits {
     /// Bytes of the hot row cache; 0 turns it off.
     pub cache_bytes: usize,
+    /// The same for the scan cache.
+    pub scan_cache_bytes: usize,
     /// Bytes that one transaction may hold before it spills to the range.
     pub buffer_bytes: usize,
     /// Bytes that all open transactions may hold together.
@@ -66,6 +68,7 @@ impl Default for Limits {
     fn default() -> Limits {
         Limits {
             cache_bytes: 64 << 20,
+            scan_cache_bytes: 16 << 20,
             buffer_bytes: 64 << 20,
             buffers_bytes: 256 << 20,
             few_locks: 10_000,

@@ -1,11 +1,11 @@
 //! The participant: the transaction state on the leader of a range, which its reads and commits share.
 //!
 //! Everything here is memory, rebuilt empty when the lease is gained with a floor above every read served before. Per key, in
-//! the order a reader goes: `highwater` (raise), `inflight` (look), `cache` (look), engine. `changes` reports which indexes
-//! changed at all, `tombstones` which spans hold only tombstones, `ends` how far temporary tables reach.
+//! the order a reader goes: `highwater` (raise), `inflight` (look), `cache` or `scan_cache` (look), engine. `changes` reports which
+//! indexes changed at all, `tombstones` which spans hold only tombstones, `ends` how far temporary tables reach.
 //!
 //! Locks of the read and commit path, all short, sharded by key and never held across a wait:
-//! 1. a shard of `inflight`, then under it (only in `applied`) a shard of `cache`;
+//! 1. a shard of `inflight`, then under it (only in `applied`) a shard of `cache` or `scan_cache`;
 //! 2. a shard of `crate::lock` (the graph of waits in front of it, only when somebody waits);
 //! 3. a transaction's own write buffer.
 //!
@@ -16,6 +16,7 @@ pub(crate) mod changes;
 pub(crate) mod ends;
 pub(crate) mod highwater;
 pub(crate) mod inflight;
+pub(crate) mod scan_cache;
 pub(crate) mod tombstones;
 
 use bytes::Buf;
@@ -41,6 +42,7 @@ use changes::Changes;
 use ends::Ends;
 use highwater::HighWater;
 use inflight::{CommitSlot, InFlight};
+use scan_cache::ScanCache;
 use tombstones::TombstoneSpans;
 
 /// Batches with more operations than this refresh the row cache but do not fill it.
@@ -55,6 +57,7 @@ pub struct Participant {
     pub(crate) highwater: HighWater,
     pub(crate) inflight: InFlight,
     pub(crate) cache: RowCache,
+    pub(crate) scan_cache: ScanCache,
     pub(crate) changes: Changes,
     pub(crate) tombstones: TombstoneSpans,
     pub(crate) ends: Ends,
@@ -83,6 +86,7 @@ impl Participant {
             highwater: HighWater::new(),
             inflight: InFlight::new(),
             cache: RowCache::new(limits.cache_bytes),
+            scan_cache: ScanCache::new(limits.scan_cache_bytes),
             changes: Changes::new(),
             tombstones: TombstoneSpans::new(),
             ends: Ends::default(),
@@ -176,13 +180,16 @@ impl Participant {
                     }
                     let publish = || match mvcc::read_version(value) {
                         _ if self.injected.has(Bug::StaleRows) => {}
-                        Ok(version) => self.cache.publish(key, (ts, version), small),
-                        Err(_) => self.cache.invalidate(key),
+                        Ok(version) => {
+                            self.cache.publish(key, (ts, version), small);
+                            self.scan_cache.publish(key, ts, version.row);
+                        }
+                        Err(_) => self.invalidate(key),
                     };
                     match self.inflight.finish(key, ts, publish) {
                         Some(slot) if ended.iter().any(|known| Arc::ptr_eq(known, &slot)) => {}
                         Some(slot) => ended.push(slot),
-                        None => self.cache.invalidate(key),
+                        None => self.invalidate(key),
                     }
                     newest = newest.max(ts);
                 }
@@ -196,7 +203,7 @@ impl Participant {
                 Op::Delete { space: Space::Data, key } | Op::Purge { key } => {
                     if let Ok((key, ts)) = mvcc::split(key) {
                         noted.add(&self.changes, key, ts);
-                        self.cache.invalidate(key);
+                        self.invalidate(key);
                     }
                 }
                 Op::DeleteRange { space: Space::Data, lo, hi } => {
@@ -207,9 +214,8 @@ impl Participant {
         }
         if !erased.is_empty() {
             // Nobody can read them: what others remember of their rows stays true.
-            self.tombstones.cut(&erased);
             self.ends.forget(&erased);
-            self.cache.forget(&erased);
+            self.uncache(&erased);
         }
         self.applied.fetch_max(newest.0, SeqCst);
         for slot in ended {
@@ -237,10 +243,22 @@ impl Participant {
     /// whatever is remembered of them goes.
     pub(crate) fn forget(&self, spans: &[Span], ts: Ts) {
         self.changes.note_all(ts);
-        self.tombstones.cut(spans);
         self.ends.forget(spans);
         self.breaks.note_all(ts);
+        self.uncache(spans);
+    }
+
+    /// A version of the key has changed that need not be its newest.
+    fn invalidate(&self, key: &[u8]) {
+        self.cache.invalidate(key);
+        self.scan_cache.invalidate(key);
+    }
+
+    fn uncache(&self, spans: &[Span]) {
+        // First: a scan that fills its cache afterwards must not have skipped a tombstone span.
+        self.tombstones.cut(spans);
         self.cache.forget(spans);
+        self.scan_cache.forget(spans);
     }
 
     /// A file has brought rows at `ts` into a span of one index.
@@ -248,8 +266,7 @@ impl Participant {
         let spans = std::slice::from_ref(span);
         self.taps.bypassed(spans, ts);
         self.changes.note(key::hash(key::index_prefix(&span.lo)), ts);
-        self.tombstones.cut(spans);
-        self.cache.forget(spans);
+        self.uncache(spans);
         self.observe(ts);
     }
 

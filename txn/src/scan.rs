@@ -5,7 +5,9 @@
 //! snapshot whenever it likes; it does so every few seconds, to let the engine drop files.
 //!
 //! The first blocks come from memory, on the calling thread, as far as memory has them: short scans hop nowhere. What would wait
-//! for the disk, and all later blocks with rows, are read on another thread.
+//! for the disk, and all later blocks with rows, are read on another thread, unless the scan cache has them (`cached`).
+
+mod cached;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -17,10 +19,12 @@ use storage::engine::{Direction, ReadMode, Span};
 
 use crate::buffer::Position;
 use crate::db::off_thread;
+use crate::key::{self, Coverage};
 use crate::large::Large;
 use crate::large::spill_area::SpillAreaCursor;
 use crate::live::{Live, ScanTarget};
 use crate::participant::RANGE;
+use crate::participant::scan_cache::Ticket;
 use crate::pins::Pin;
 use crate::reads::{ReadSet, SpanRead};
 use crate::view::Overlay;
@@ -58,6 +62,12 @@ struct Core {
     done: bool,
     /// Where a SERIALIZABLE transaction remembers how far the scan came.
     reads: Option<(Arc<ReadSet>, SpanRead)>,
+    /// The hash of its index. `None`: it spans several, or has own writes to lay over, and does without the scan cache.
+    index: Option<u64>,
+    /// Bytes that it may still add to that cache.
+    cache_room: usize,
+    /// Taken before the engine snapshot of `base`.
+    ticket: Option<Ticket>,
 }
 
 struct OwnWrites {
@@ -87,19 +97,25 @@ enum VersionSource {
 
 impl Scan {
     pub(crate) fn new(view: &ReadView, span: Span, direction: Direction) -> Scan {
-        let own = view.overlay().map(|overlay| OwnWrites {
-            overlay: overlay.clone(),
-            page: VecDeque::new(),
-            last: None,
-            done: false,
-            is_drained: false,
-            generation: 0,
-        });
+        let is_empty = !span.hi.is_empty() && span.lo >= span.hi;
+        let own =
+            view.overlay().filter(|overlay| !is_empty && overlay.touches(&span)).map(|overlay| OwnWrites {
+                overlay: overlay.clone(),
+                page: VecDeque::new(),
+                last: None,
+                done: false,
+                is_drained: false,
+                generation: 0,
+            });
+        let index = match key::coverage(&span) {
+            Coverage::Index(index) if own.is_none() => Some(index),
+            _ => None,
+        };
         let core = Core {
             db: view.db().clone(),
             pin: view.db().pins.pin(view.ts()),
             at_end: false,
-            done: !span.hi.is_empty() && span.lo >= span.hi,
+            done: is_empty,
             span,
             direction,
             base: None,
@@ -109,14 +125,34 @@ impl Scan {
             own,
             last: None,
             reads: view.reads().map(|reads| (reads.clone(), reads.begin_span())),
+            index,
+            cache_room: 0,
+            ticket: None,
         };
         Scan { core: Some(Box::new(core)), is_ts_closed: false, requested: 0 }
+    }
+
+    /// Leaves its first rows in the scan cache: for queries, which are repeated, and not for background work.
+    pub fn caching(mut self) -> Scan {
+        self.core.iter_mut().for_each(|core| core.cache_room = cached::MAX_BYTES);
+        self
+    }
+
+    /// Whether the last block is known to have been the last, so that no further call is needed.
+    pub fn is_at_end(&self) -> bool {
+        // The call that finds nothing tells a SERIALIZABLE transaction that the whole span was read.
+        self.core.as_ref().is_none_or(|core| core.done || (core.at_end && core.reads.is_none()))
     }
 
     /// Replaces `out` by the next pairs, up to `max_rows`, and as soon as they have `max_bytes`.
     /// `false`: the scan is over and `out` is empty. After an error the scan is over, too.
     pub async fn next_block(&mut self, max_rows: usize, max_bytes: usize, out: &mut KvBlock) -> Result<bool> {
         self.close_timestamp().await?;
+        if let Some(core) = &mut self.core
+            && core.read_cached(max_rows, max_bytes, out)
+        {
+            return core.end_block(out).map(|()| !out.is_empty()).inspect_err(|_| self.core = None);
+        }
         let is_short = self.requested == 0 || self.requested.saturating_add(max_rows) <= SHORT_SCAN;
         self.requested = self.requested.saturating_add(max_rows);
         if is_short || self.core.as_ref().is_some_and(|core| core.at_end) {
@@ -182,6 +218,8 @@ impl Core {
         if self.done {
             return Ok(());
         }
+        let after = self.last.as_deref().filter(|_| self.cache_room > 0).map(Key::copy_from_slice);
+        let has_read = !self.at_end;
         match self.read(mode, max_rows, max_bytes, out) {
             Err(Error::Storage(storage::Error::WouldBlock)) if !out.is_empty() => self.base = None,
             Err(error) => {
@@ -190,6 +228,16 @@ impl Core {
             }
             Ok(()) => {}
         }
+        let ticket = self.ticket.filter(|_| has_read && self.has_read_newest());
+        self.end_block(out)?;
+        if let Some(ticket) = ticket {
+            self.cache(ticket, after.as_deref(), out);
+        }
+        Ok(())
+    }
+
+    /// Checks that the snapshot is still whole, and notes how far the scan has come.
+    fn end_block(&mut self, out: &KvBlock) -> Result<()> {
         self.db.check_age(self.pin.ts())?;
         self.db.btree_gc.check(&self.span, self.pin.ts())?;
         if out.is_empty() {
@@ -233,10 +281,11 @@ impl Core {
     }
 
     fn reopen(&mut self) -> Result<()> {
-        let (ts, after) = (self.pin.ts(), self.last.as_deref());
         if let Some(own) = &mut self.own {
             own.generation = own.overlay.buffer.read().generation();
         }
+        self.ticket = self.take_ticket();
+        let (ts, after) = (self.pin.ts(), self.last.as_deref());
         // List the large transactions before taking the snapshot: one that is resolved in between is then in the data space.
         let mut sources: Vec<(Arc<Large>, VersionSource)> = Vec::new();
         for large in self.db.participant.large.unresolved(ts) {

@@ -2,6 +2,7 @@
 //! so, or lost; ranges split where the test says so. Every interleaving is the test's choice.
 
 mod btree_gc;
+mod caches;
 mod change_log;
 mod clock;
 mod crashes;

@@ -46,7 +46,10 @@ impl Following {
     pub(super) fn start(role: &Role) -> Arc<Following> {
         let (node, stopped) = (&role.node, CancellationToken::new());
         // Every batch would have to be looked up in a cache of rows, for the sake of statements that mostly scan.
-        let replica = Replica::of_node(&node.cluster, Limits { cache_bytes: 0, ..node.budget.txn.clone() });
+        let replica = Replica::of_node(
+            &node.cluster,
+            Limits { cache_bytes: 0, scan_cache_bytes: 0, ..node.budget.txn.clone() },
+        );
         node.cluster.set_handler(Arc::new(NoHandler));
         node.cluster.set_replica_handler(Arc::new(Handler(replica.clone())));
         tokio::spawn(stopped.clone().run_until_cancelled_owned(tidy(replica.clone())));

@@ -15,8 +15,8 @@
 //! A stamped commit may wait for another commit of a key that it depends on, only if that one is stamped
 //! below it: the waits run from larger to smaller timestamps, so they cannot form a cycle either.
 //!
-//! Locks: one short mutex a shard of keys; nothing else is locked while it is held, but the row cache's
-//! shard in `finish`.
+//! Locks: one short mutex a shard of keys; nothing else is locked while it is held, but a shard of the
+//! row cache or the scan cache in `finish`.
 
 use std::collections::VecDeque;
 use std::collections::hash_map::Entry as MapEntry;

@@ -30,7 +30,7 @@ fn write(db: &Arc<TxnDb>, row: Option<&'static str>) {
 }
 
 fn rows(view: &ReadView, sid: u64) -> Result<usize, Error> {
-    let mut scan = view.scan(prefix_span(&table_prefix(sid, 0)), Direction::Forward);
+    let mut scan = view.scan(prefix_span(&table_prefix(sid, 0)), Direction::Forward).caching();
     let (mut block, mut rows) = (KvBlock::new(), 0);
     while block_on(scan.next_block(64, 1 << 20, &mut block))? {
         rows += block.len();

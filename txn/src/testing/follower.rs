@@ -213,7 +213,7 @@ fn replica(engine: &MemEngine, limits: &Limits, bug: Option<Bug>) -> Arc<Replica
 }
 
 fn scan(view: &ReadView) -> Rows {
-    let mut scan = view.scan(table(), Direction::Forward);
+    let mut scan = view.scan(table(), Direction::Forward).caching();
     let (mut block, mut rows) = (KvBlock::new(), vec![]);
     while block_on(scan.next_block(64, 1 << 20, &mut block)).expect("memory does not fail") {
         rows.extend(block.iter().map(|(key, row)| (Key::copy_from_slice(key), Bytes::copy_from_slice(row))));

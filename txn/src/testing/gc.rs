@@ -45,7 +45,7 @@ fn versions(engine: &MemEngine) -> usize {
 }
 
 fn rows(view: &ReadView) -> Result<Vec<String>, Error> {
-    let mut scan = view.scan(table(), Direction::Forward);
+    let mut scan = view.scan(table(), Direction::Forward).caching();
     let (mut block, mut rows) = (KvBlock::new(), vec![]);
     while block_on(scan.next_block(64, 1 << 20, &mut block))? {
         rows.extend(block.iter().map(|(_, row)| String::from_utf8_lossy(row).into_owned()));

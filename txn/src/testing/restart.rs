@@ -33,7 +33,7 @@ fn write_all(db: &Arc<TxnDb>, row: &'static str) -> Transaction {
 }
 
 fn rows(db: &Arc<TxnDb>) -> Vec<String> {
-    let mut scan = db.view(db.snapshot_ts()).scan(table(), Direction::Forward);
+    let mut scan = db.view(db.snapshot_ts()).scan(table(), Direction::Forward).caching();
     let (mut block, mut rows) = (KvBlock::new(), vec![]);
     while block_on(scan.next_block(64, 1 << 20, &mut block)).unwrap() {
         rows.extend(block.iter().map(|(_, row)| String::from_utf8_lossy(row).into_owned()));
@@ -177,7 +177,7 @@ fn a_view_sees_earlier_writes_wherever_they_go() {
     (0..ROWS).for_each(|n| txn.put(key(n), "first".into()));
     txn.start_statement();
     let view = txn.view();
-    let mut scan = view.scan(table(), Direction::Forward);
+    let mut scan = view.scan(table(), Direction::Forward).caching();
     let (mut block, mut seen) = (KvBlock::new(), 0);
     while block_on(scan.next_block(50, 1 << 20, &mut block)).unwrap() {
         for (at, row) in block.iter() {

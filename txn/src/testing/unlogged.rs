@@ -17,7 +17,8 @@ fn key(sid: u64, n: u32) -> Key {
 const OWN: u64 = UNLOGGED_SIDS + 7;
 
 fn rows(db: &Arc<TxnDb>, sid: u64) -> usize {
-    let mut scan = db.view(db.snapshot_ts()).scan(prefix_span(&table_prefix(sid, 0)), Direction::Forward);
+    let mut scan =
+        db.view(db.snapshot_ts()).scan(prefix_span(&table_prefix(sid, 0)), Direction::Forward).caching();
     let (mut block, mut rows) = (KvBlock::new(), 0);
     while block_on(scan.next_block(64, 1 << 20, &mut block)).unwrap() {
         rows += block.len();

@@ -77,7 +77,7 @@ impl Cluster {
         let keys = self.on(node, async {
             db.refresh().await?;
             let (mut scan, mut block, mut keys) =
-                (db.view(db.snapshot_ts()).scan(table(), direction), KvBlock::new(), vec![]);
+                (db.view(db.snapshot_ts()).scan(table(), direction).caching(), KvBlock::new(), vec![]);
             while scan.next_block(100, usize::MAX, &mut block).await? {
                 keys.extend(block.iter().map(|(key, _)| Key::copy_from_slice(key)));
             }

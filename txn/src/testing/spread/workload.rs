@@ -313,7 +313,7 @@ impl Client<'_> {
         let snapshot = txn.start_statement();
         let mut rows: Rows = acknowledged.keys().map(|key| (key.clone(), Row::default())).collect();
         rows.remove(&cold_key());
-        let (mut scan, mut block) = (txn.view().scan(table(), Direction::Forward), KvBlock::new());
+        let (mut scan, mut block) = (txn.view().scan(table(), Direction::Forward).caching(), KvBlock::new());
         while scan.next_block(8, usize::MAX, &mut block).await? {
             rows.extend(block.iter().map(|(key, row)| (Key::copy_from_slice(key), Row::decode(Some(row)))));
         }
