@@ -20,6 +20,7 @@ use crate::table::{IndexCodec, IndexPart, InexactKey, is_out_of_line, push_key};
 use crate::types::{Datum, TypeRef};
 use crate::words::LockStrength;
 use crate::{Oid, Result, SqlError};
+use std::sync::{Arc, OnceLock};
 use storage::engine::Span;
 use storage::key::{ColumnOrder, KeyWriter, prefix_end};
 use txn::{Key, ReadView};
@@ -64,10 +65,11 @@ async fn has_children_in(
     let side = if period.is_some() { side.without_period() } else { side };
     let (child, key) = (side.codec, key.iter().copied().cloned().collect::<Vec<_>>());
     let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
-    let Some(read) = referring(side, &key, &catalog)? else { return Ok(false) };
+    let Some(params) = side.values(&key) else { return Ok(false) };
+    let read = referring(side, &params, &catalog)?;
     let view = keep_out_new(side, &key, cx).await?;
     let seen_at = view.ts();
-    let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
+    let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &params };
     let mut values = vec![Datum::Null; child.width()];
     let mut rows = Cursor::open(&read, view, &eval).await?;
     loop {
@@ -155,19 +157,22 @@ fn child_span(side: Side<'_>, key: &[&Datum], catalog: &CatalogSnapshot) -> Resu
     Ok(None)
 }
 
-/// How to reach the rows that refer to a key; `None`: no row can, its type does not hold the value.
+/// How to reach the rows that refer to a key. Its `Side::values` have to be the parameters of the read.
 pub(super) fn referring(
     side: Side<'_>,
-    key: &[Datum],
+    values: &[Datum],
     catalog: &CatalogSnapshot,
-) -> Result<Option<TableRead>> {
-    let child = side.codec;
+) -> Result<Arc<TableRead>> {
+    let (child, kept) = (side.codec, side.kept_read());
+    if let Some(read) = kept.and_then(OnceLock::get) {
+        return Ok(read.clone());
+    }
     let mut conjuncts = vec![];
-    for (at, (column, value)) in side.columns.iter().zip(key).enumerate() {
+    for (at, (column, value)) in side.columns.iter().zip(values).enumerate() {
         let ty = child.column_type(*column);
-        let Some(value) = side.value(at, value, ty.oid) else { return Ok(None) };
-        let column = Expr::column(FromIndex(0), *column as i16 + 1, ty);
-        let mut args = vec![column, Expr::constant(value, ty)];
+        let value =
+            if kept.is_some() { ExprKind::Param(at as u16 + 1) } else { ExprKind::Const(value.clone()) };
+        let mut args = vec![Expr::column(FromIndex(0), *column as i16 + 1, ty), Expr::new(value, ty)];
         if side.ignores_padding(at) {
             args = args.into_iter().map(trimmed).collect();
         }
@@ -175,7 +180,8 @@ pub(super) fn referring(
     }
     let filter = Expr::new(ExprKind::And(conjuncts), TypeRef::of(Oid::BOOL));
     let all = child.table.live_columns().map(|c| c.number as usize - 1).collect();
-    plan::choose(child, FromIndex(0), Some(&filter), &[], false, all).map(Some)
+    let read = Arc::new(plan::choose(child, FromIndex(0), Some(&filter), &[], false, all)?);
+    Ok(kept.map_or(&read, |kept| kept.get_or_init(|| read.clone())).clone())
 }
 
 /// Removes the trailing spaces of a text.

@@ -10,12 +10,12 @@ use crate::catalog::store::{descriptor_key, name_key};
 use crate::catalog::{CatalogSnapshot, TableDescriptor};
 use crate::expr::{CallContext, EvalContext};
 use crate::info::SessionInfo;
-use crate::plan::ForeignKeyPlan;
+use crate::plan::{ForeignKeyPlan, TableRead};
 use crate::table::{Partitions, TableCodec};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
 use smallvec::SmallVec;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use txn::{Key, LatestSource, LockObject, TableMode, WaitPolicy};
 
 /// A table that stores rows, and the positions of a foreign key's columns in it.
@@ -50,6 +50,24 @@ impl<'s> Side<'s> {
             }
             _ => as_key(value, ty),
         }
+    }
+
+    /// Converts a key to the types of the columns. Returns `None` if no row here can have it.
+    pub(super) fn values(&self, key: &[Datum]) -> Option<Vec<Datum>> {
+        let value = |(at, (column, value)): (usize, (&usize, &Datum))| {
+            self.value(at, value, self.codec.column_type(*column).oid)
+        };
+        self.columns.iter().zip(key).enumerate().map(value).collect()
+    }
+
+    /// Where the read of its rows by a key is kept, unless it is a leaf, lacks a column, or has a partial index, which may hold for
+    /// some keys only.
+    pub(super) fn kept_read(&self) -> Option<&'s OnceLock<Arc<TableRead>>> {
+        let is_whole = Arc::ptr_eq(self.codec, &self.key.child) && self.columns == self.key.child_columns;
+        let is_kept = is_whole
+            && !self.is_referenced
+            && self.codec.indexes.iter().all(|index| index.predicate.is_none());
+        is_kept.then_some(&self.key.referring)
     }
 
     /// Whether the cast from `character` to the referenced type would remove trailing spaces of the value. No row can refer to

@@ -89,9 +89,10 @@ async fn gaps_in(
 ) -> Result<(Period, Vec<Key>)> {
     let (mut gaps, mut covering) = (Period::of(side, key), vec![]);
     let equal: Vec<Datum> = key.iter().copied().cloned().collect();
-    let Some(read) = referring(side.without_period(), &equal, catalog)? else { return Ok((gaps, covering)) };
+    let Some(params) = side.without_period().values(&equal) else { return Ok((gaps, covering)) };
+    let read = referring(side.without_period(), &params, catalog)?;
     let session = SessionInfo::neutral();
-    let eval = EvalContext { call: CallContext::new(&session, catalog), params: &[] };
+    let eval = EvalContext { call: CallContext::new(&session, catalog), params: &params };
     let (mut values, last) = (vec![Datum::Null; side.codec.width()], side.columns[key.len() - 1]);
     let mut rows = Cursor::open(&read, view.clone(), &eval).await?;
     loop {

@@ -120,9 +120,12 @@ impl ModifyExecutor<'_, '_> {
         self.end_commands().await
     }
 
-    /// The same in the current table, which stores rows.
+    /// The same in the current table, which stores rows. The parameters are the key's values there, if it can have them.
     async fn change_side(&mut self, side: Side<'_>, key: &[Datum], set: Option<&Assignments>) -> Result<()> {
-        let Some(read) = referring(side, key, self.eval.call.catalog)? else { return Ok(()) };
+        if self.eval.params.is_empty() {
+            return Ok(());
+        }
+        let read = referring(side, self.eval.params, self.eval.call.catalog)?;
         keep_out_new(side, key, self.cx).await?;
         match set {
             None => self.delete(&TargetRows::Table(read)).await,
@@ -172,7 +175,8 @@ impl Firing<'_, '_> {
             .partition_tree
             .as_ref()
             .map_or(&self.plan.catalog, |partition_tree| &partition_tree.catalog);
-        let eval = EvalContext { call: CallContext::new(&rule.owner, catalog), ..self.eval };
+        let params = Side::referencing(reference).values(&changed.old).unwrap_or_default();
+        let eval = EvalContext { call: CallContext::new(&rule.owner, catalog), params: &params };
         let viewer = self.cx.info.viewer(catalog);
         let mut cx = self.cx.with_info(&rule.owner);
         // As a statement of its own, it may change rows that the statement or another action has changed.

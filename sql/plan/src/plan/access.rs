@@ -94,8 +94,20 @@ pub struct KeyList {
     pub items: KeyItems,
     /// What narrows each item by the columns behind it.
     pub after: Option<Box<RangeBound>>,
+    /// Or else arrays for these columns, one after the other. They narrow it only while the combinations are few, so the filter is
+    /// evaluated on each row.
+    pub further: Vec<Bound>,
     /// The index has all wanted columns, so no row is fetched.
     pub is_covering: bool,
+}
+
+impl KeyList {
+    pub const MAX_COMBINATIONS: usize = 10_000;
+
+    /// Whether the columns behind its items have predicates too.
+    pub(super) fn is_narrowed(&self) -> bool {
+        self.after.is_some() || !self.further.is_empty()
+    }
 }
 
 #[derive(Debug)]
@@ -173,6 +185,11 @@ impl Access {
             }
             _ => false,
         }
+    }
+
+    /// Whether it is a list with `further` arrays.
+    pub(super) fn combines_lists(&self) -> bool {
+        matches!(self, Access::List(list) if !list.further.is_empty())
     }
 
     /// Whether its rows are made of index entries.
@@ -262,6 +279,7 @@ impl TableRead {
             whole: true,
             items: KeyItems::Tids(tids),
             after: None,
+            further: vec![],
             is_covering: false,
         });
     }

@@ -31,7 +31,9 @@ pub(super) const BATCH_ROW: f64 = 0.3;
 const BATCH_SCAN: f64 = 0.005;
 const BATCH_VALUE: f64 = 0.0015;
 /// Planning for the batch executor, and starting it.
-pub(super) const BATCH_START: f64 = 8192.0;
+pub(super) const BATCH_START: f64 = 12_288.0;
+/// Rows or work up to which no other plan is worth looking for.
+pub(super) const SMALL_JOB: f64 = 8192.0;
 /// A row of a scan of columns, and what opening them costs.
 const IN_COLUMNS: f64 = 0.05;
 const OPEN_COLUMNS: f64 = 1000.0;
@@ -103,7 +105,7 @@ impl Contents<'_> {
         };
         // The rows of such a list do not stand for its seeks: most items may have none.
         let seeks = match access {
-            Access::List(list) if list.after.is_some() => self.items(list) * SEEK,
+            Access::List(list) if list.is_narrowed() => self.items(list) * SEEK,
             _ => 0.0,
         };
         (cost + seeks, named)

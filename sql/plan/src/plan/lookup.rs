@@ -67,7 +67,7 @@ impl Contents<'_> {
             let search = match &reached.read.access {
                 Access::Key(_) | Access::List(KeyList { whole: true, .. }) => FETCH,
                 // `cost` counts its seeks.
-                Access::List(KeyList { after: Some(_), .. }) => 0.0,
+                Access::List(list) if list.is_narrowed() => 0.0,
                 _ => SEEK,
             };
             let cost = self.cost(&reached.read.access, ReaderKind::Row).0 + searches as f64 * search;

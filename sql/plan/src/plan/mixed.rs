@@ -1,7 +1,7 @@
 //! Mixed plans: in a query that the batch executor runs, the row executor computes the joins that it is cheaper for. Their rows
 //! are handed over as those of a WITH query.
 
-use super::cost::BATCH_START;
+use super::cost::SMALL_JOB;
 use super::nested::{Sizes, all_of, has_call, is_computable};
 use super::pull_up::{enclose, expand_joins, rows_reached};
 use super::query::{QueryPlan, RowRun};
@@ -56,7 +56,7 @@ fn reads_many_rows(query: &Query, sizes: Sizes<'_>, eval: &EvalContext<'_>) -> R
             _ => {}
         }
     }
-    Ok(rows > BATCH_START)
+    Ok(rows > SMALL_JOB)
 }
 
 struct Mixer<'m> {
@@ -92,7 +92,7 @@ impl Mixer<'_> {
         self.tried += 1;
         let plan = QueryPlan::new(part);
         let run = plan.choose(self.sizes, self.eval, &|_| false)?;
-        let gains = |run: &RowRun| run.plan.query.cost.total() + BATCH_START < run.plan.query.batch_cost;
+        let gains = |run: &RowRun| run.plan.query.cost.total() + SMALL_JOB < run.plan.query.batch_cost;
         let (Some(run), Some(entry)) = (run.filter(gains), rest.ranges.last_mut()) else { return Ok(false) };
         let slot = GivenSlot::With(FIRST_MADE + self.parts.len() as u32);
         let name = format!("lookups_{}", self.parts.len() + 1);

@@ -120,9 +120,9 @@ pub struct Shows {
 /// How the rows of an UPDATE or DELETE are found.
 #[derive(Debug)]
 pub enum TargetRows {
-    Table(TableRead),
+    Table(Arc<TableRead>),
     /// In each child table by a read of its own. This is the one that the target would have if it stored them all.
-    ChildTables(TableRead),
+    ChildTables(Arc<TableRead>),
     Query(Box<TargetQuery>),
 }
 
@@ -592,9 +592,9 @@ impl RowCompiler<'_> {
             read.position_at(cursor);
         }
         Ok(if partition_tree::reaches_below(self.modify) {
-            TargetRows::ChildTables(read)
+            TargetRows::ChildTables(read.into())
         } else {
-            TargetRows::Table(read)
+            TargetRows::Table(read.into())
         })
     }
 

@@ -43,7 +43,7 @@ pub use subplans::{NestedSubPlan, PinnedFilter, Question, SubPlanKind};
 pub use window::WindowPlan;
 
 use super::access::TableRead;
-use super::cost::BATCH_START;
+use super::cost::{BATCH_START, SMALL_JOB};
 use super::order::{CallOrder, is_sortable};
 use super::pull_up::{merge_locked_tables, pull_up};
 use crate::bind::conjuncts_of;
@@ -169,15 +169,23 @@ pub(super) struct Rewritten {
     pub(super) params: usize,
 }
 
+impl Rewritten {
+    /// Each row of the plan begins with a copy of the parameters up to the last that is read.
+    pub(super) fn new(query: Query) -> Rewritten {
+        let mut reads = vec![];
+        from::add_reads(&query, &mut reads);
+        Rewritten { query, params: reads.last().map_or(0, |last| last + 1) }
+    }
+}
+
 /// `None`: its WITH queries need the batch executor.
 pub(super) fn rewritten(query: &Query, eval: &EvalContext<'_>) -> Result<Option<Rewritten>> {
-    let (mut query, mut reads) = (query.clone(), vec![]);
+    let mut query = query.clone();
     if !cte::inline_ctes(&mut query, eval.call.catalog)? {
         return Ok(None);
     }
     pull_up(&mut query, eval.call.catalog, eval.call.session)?;
-    from::add_reads(&query, &mut reads);
-    Ok(Some(Rewritten { query, params: reads.last().map_or(0, |last| last + 1) }))
+    Ok(Some(Rewritten::new(query)))
 }
 
 /// Plans a query; `None`: its shape needs the batch executor. The values of `eval` are not used.
@@ -200,7 +208,7 @@ pub(super) fn plan_nested(
     };
     // Calls may have to run again after a restart. That is worth risking only where an index can save much.
     let rows: f64 = planner.tables.borrow().iter().map(|(_, rows)| rows).sum();
-    Ok(planned.filter(|_| calls == Calls::None || rows > BATCH_START).map(|query| NestedPlan {
+    Ok(planned.filter(|_| calls == Calls::None || rows > SMALL_JOB).map(|query| NestedPlan {
         query,
         tables: planner.tables.take(),
         assumptions: planner.assumptions.take(),

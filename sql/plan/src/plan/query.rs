@@ -6,7 +6,7 @@
 //! to be cheaper, or if the row executor has spent as much as that estimate.
 
 use super::access::{Access, TableRead};
-use super::cost::{BATCH_START, FETCH, ROW, ReaderKind};
+use super::cost::{BATCH_START, FETCH, ROW, ReaderKind, SMALL_JOB};
 use super::custom::{fold, fold_once, is_open_document_filter};
 use super::nearest::distance_key;
 use super::nested::{Calls, NestedPlan, NestedQuery, NestedSource, Rewritten, Sizes, plan_nested, rewritten};
@@ -23,7 +23,7 @@ use std::sync::{Arc, OnceLock};
 /// What planning a query costs, in the unit of `cost`.
 const PLANNING: f64 = 2000.0;
 /// The work that the row executor may do beyond the estimates, and all that it may do against them.
-const ALLOWANCE: f64 = 2.0 * BATCH_START;
+const ALLOWANCE: f64 = 2.0 * SMALL_JOB;
 /// A generic plan is renewed when a table has grown or shrunk by this factor.
 const RESIZED: f64 = 2.0;
 /// It does not serve values that select more or fewer rows than it assumes by this factor.
@@ -203,14 +203,14 @@ impl QueryPlan {
         let Some(generic) = self.generic(query, sizes, eval)? else { return Ok(None) };
         let (cost, futile) = (generic.query.cost.total(), self.futile.load(Ordering::Relaxed));
         // Later values may allow a far better plan. The limit bounds what is lost then.
-        let max_cost = if futile < MAX_FUTILE { PLANNING } else { BATCH_START };
+        let max_cost = if futile < MAX_FUTILE { PLANNING } else { SMALL_JOB };
         let is_costly = cost > max_cost || self.needs_values.load(Ordering::Relaxed);
         if query.params == 0 || !(is_costly || is_misjudged(&generic, sizes, eval)?) {
             return Ok(Some(generic));
         }
-        let mut custom = Rewritten { query: query.query.clone(), params: query.params };
-        rewrite::query(&mut custom.query, 0, &mut |e, _| fold_once(e, eval))?;
-        let custom = plan_nested(&custom, eval, Some(sizes))?;
+        let mut custom = query.query.clone();
+        rewrite::query(&mut custom, 0, &mut |e, _| fold_once(e, eval))?;
+        let custom = plan_nested(&Rewritten::new(custom), eval, Some(sizes))?;
         let is_futile = custom.as_ref().is_some_and(|plan| {
             // The costs of two searches without a filter differ only by the assumed limit.
             let is_same_search = plan.query.is_approximate
@@ -328,7 +328,7 @@ fn doubtful_tables(plan: &NestedPlan, sizes: Sizes<'_>) -> Vec<Oid> {
         scanned.extend(reads.filter(|read| read.access.is_whole()).map(|read| &read.codec.table));
     });
     let is_large =
-        |table| sizes.store.of(table).is_some_and(|known| known.is_of(table) && known.rows >= BATCH_START);
+        |table| sizes.store.of(table).is_some_and(|known| known.is_of(table) && known.rows >= SMALL_JOB);
     if scanned.iter().any(|table| is_large(table)) {
         vec![]
     } else {

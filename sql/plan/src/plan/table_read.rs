@@ -232,7 +232,7 @@ pub fn reach_as(read: &TableRead, range: FromIndex, conjuncts: &[Expr]) -> Resul
     if matches!(read.access, Access::Distance(_)) {
         return Ok(Reached { rest: conjuncts.to_vec(), ..reach(&read.codec, range, &[], Indexes::Primary)? });
     }
-    let kind = |access: &Access| (discriminant(access), access.index());
+    let kind = |access: &Access| (discriminant(access), access.index(), access.combines_lists());
     reach_by(&read.codec, range, conjuncts, |_, others| {
         others.iter().position(|other| kind(&other.access) == kind(&read.access))
     })
@@ -297,8 +297,9 @@ impl Chooser<'_> {
     fn reach(&self, choice: Choice, first: &[usize], limited: bool, wanted: Vec<usize>) -> Reached {
         let Choice { access, mut consumed, .. } = choice;
         let (presorted, direction) = self.order(&access);
-        let has_candidates =
-            matches!(access, Access::Terms(_) | Access::Skip { .. }) || access.arms().is_some();
+        let has_candidates = matches!(access, Access::Terms(_) | Access::Skip { .. })
+            || access.arms().is_some()
+            || access.combines_lists();
         let rest = (0..self.conjuncts.len())
             .filter(|at| has_candidates || !consumed.contains(at) || self.is_lossy(self.conjuncts[*at]));
         let mut rest: Vec<usize> = rest.collect();
@@ -392,6 +393,7 @@ impl Chooser<'_> {
             all.push(Choice { score, access: Access::Index { index: i, range, is_covering }, consumed });
             all.extend(self.list(Some(i), &parts, &comparisons)?);
         }
+        self.add_combined_lists(&mut all, &comparisons)?;
         self.add_document_paths(&mut all)?;
         self.add_intersection(&mut all, &comparisons)?;
         self.add_unions(&mut all)?;

@@ -190,7 +190,7 @@ impl ByDistance {
         }
         let size = if cell.depth + axes >= unread.block_depth { NEAR_BLOCK } else { FAR_BLOCK };
         let (mut scan, mut block) =
-            (self.view.scan(unread.span.clone(), Direction::Forward), KvBlock::default());
+            (self.view.scan(unread.span.clone(), Direction::Forward).caching(), KvBlock::default());
         if !scan.next_block(size, MAX_BYTES, &mut block).await.map_err(txn_error)? {
             return Ok(());
         }
@@ -210,7 +210,7 @@ impl ByDistance {
     }
 
     async fn read_rows_of_all_terms(&mut self, codec: &TableCodec, span: Span) -> Result<()> {
-        let (mut scan, mut block) = (self.view.scan(span, Direction::Forward), KvBlock::default());
+        let (mut scan, mut block) = (self.view.scan(span, Direction::Forward).caching(), KvBlock::default());
         while self.bytes <= MAX_BYTES
             && scan.next_block(NEAR_BLOCK, MAX_BYTES, &mut block).await.map_err(txn_error)?
         {

@@ -10,7 +10,7 @@
 //! a new match would change.
 
 use super::AscendingSearch;
-use super::postings::Postings;
+use super::postings::{Place, Postings};
 use super::read::{lookup, missing_row};
 use super::term_spans::{CommonTerms, TermSpans};
 use crate::Result;
@@ -55,13 +55,25 @@ enum Formula {
 
 impl Formula {
     /// The first row that it may hold for, from where the terms are located.
-    fn earliest<'t>(&self, terms: &'t [Postings]) -> Option<&'t [u8]> {
+    #[inline]
+    fn earliest<'t>(&self, terms: &'t [Postings]) -> Option<Place<'t>> {
         match self {
-            Formula::Term(at) => terms[*at].row(),
-            Formula::AtMin(count, parts) => {
-                let mut rows: SmallVec<[&[u8]; 8]> =
-                    parts.iter().filter_map(|it| it.earliest(terms)).collect();
-                (rows.len() >= *count).then(|| *rows.select_nth_unstable(count - 1).1)
+            Formula::Term(at) => terms[*at].place(),
+            Formula::AtMin(count, parts) => Formula::earliest_of(*count, parts, terms),
+        }
+    }
+
+    /// The first row that `count` of the parts may hold for.
+    fn earliest_of<'t>(count: usize, parts: &[Formula], terms: &'t [Postings]) -> Option<Place<'t>> {
+        let mut places = parts.iter().map(|part| part.earliest(terms));
+        match count {
+            1 => places.flatten().min(),
+            _ if count == parts.len() => {
+                places.try_fold(Place::of(&[]), |last, place| Some(last.max(place?)))
+            }
+            _ => {
+                let mut places: SmallVec<[Place<'t>; 32]> = places.flatten().collect();
+                (places.len() >= count).then(|| *places.select_nth_unstable(count - 1).1)
             }
         }
     }
@@ -117,8 +129,8 @@ impl Candidates {
             }
             let key = Key::from(codec.key_from_suffix(&self.place));
             let row = match &mut self.beside {
-                Some(beside) => beside.find(&key).await?,
-                None => lookup(&self.view, &key).await?,
+                Some(beside) if !self.view.is_cached(&key) => beside.find(&key).await?,
+                _ => lookup(&self.view, &key).await?,
             };
             match row {
                 Some(row) => out.push(&key, &row),
@@ -168,16 +180,17 @@ impl Candidates {
     async fn advance_in_chunk(&mut self) -> Result<bool> {
         let max_bytes = MAX_BYTES / self.terms.len();
         loop {
+            let place = Place::of(&self.place);
             for term in &mut self.terms {
-                while !term.seek(&self.place) {
+                while !term.seek(place) {
                     term.read(&self.view, &self.place, max_bytes).await?;
                 }
             }
             let Some(earliest) = self.formula.earliest(&self.terms) else { return Ok(false) };
-            if earliest == &self.place[..] {
+            if earliest == place {
                 return Ok(true);
             }
-            earliest.clone_into(&mut self.place);
+            earliest.row.clone_into(&mut self.place);
             self.seeks += self.terms.len();
             if self.seeks >= YIELD_EVERY {
                 self.seeks = 0;

@@ -16,6 +16,21 @@ const SEEK_COST: usize = 16;
 /// A SERIALIZABLE transaction remembers every scan. After so many of one term, the last one goes on to the end.
 const MAX_REMEMBERED: usize = 256;
 
+/// A row in the order of all rows. Its first eight bytes decide most comparisons, without a call of `memcmp`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Place<'r> {
+    head: u64,
+    pub(super) row: &'r [u8],
+}
+
+impl Place<'_> {
+    #[inline]
+    pub(super) fn of(row: &[u8]) -> Place<'_> {
+        let padded = || (0..8).fold(0, |head, at| head << 8 | u64::from(row.get(at).copied().unwrap_or(0)));
+        Place { head: row.first_chunk().map_or_else(padded, |head| u64::from_be_bytes(*head)), row }
+    }
+}
+
 /// A row is the columns' part of its key.
 #[derive(Default)]
 pub(super) struct Postings {
@@ -50,14 +65,16 @@ impl Postings {
     }
 
     /// The row where the last seek has ended; `None`: there was none any more.
-    pub(super) fn row(&self) -> Option<&[u8]> {
-        (self.at < self.block.len()).then(|| &self.block.key(self.at)[self.prefix.len()..])
+    #[inline]
+    pub(super) fn place(&self) -> Option<Place<'_>> {
+        (self.at < self.block.len()).then(|| Place::of(&self.block.key(self.at)[self.prefix.len()..]))
     }
 
     /// Goes to the first row at or behind `target`, which never goes back. `false`: that needs `read` first.
-    pub(super) fn seek(&mut self, target: &[u8]) -> bool {
+    #[inline]
+    pub(super) fn seek(&mut self, target: Place<'_>) -> bool {
         let from = self.at;
-        while self.row().is_some_and(|row| row < target) {
+        while self.place().is_some_and(|place| place < target) {
             self.at += 1;
         }
         self.uses += usize::from(self.at > from);
@@ -71,9 +88,10 @@ impl Postings {
         (self.ahead, self.at, self.uses) = (ahead.clamp(FEWEST, MAX), 0, 0);
         let mut scan = self.last.take().unwrap_or_else(|| {
             let rest = Span { lo: [&self.prefix[..], target].concat(), hi: prefix_end(&self.prefix) };
-            view.scan(rest, Direction::Forward)
+            view.scan(rest, Direction::Forward).caching()
         });
-        self.ended = !scan.next_block(self.ahead, max_bytes, &mut self.block).await.map_err(txn_error)?;
+        self.ended = !scan.next_block(self.ahead, max_bytes, &mut self.block).await.map_err(txn_error)?
+            || scan.is_at_end();
         self.scans += 1;
         if self.scans >= MAX_REMEMBERED && view.remembers_reads() {
             self.last = Some(scan);

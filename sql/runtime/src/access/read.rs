@@ -1,12 +1,15 @@
 //! Rows of one table, in blocks: by key, by a list of keys, by spans of the rows or of an index, by terms, by several of
 //! these. `span` computes the keys and spans that an access path names; `skip`: those of a skip scan.
-//! `combined` finds the keys of a union or an intersection.
+//! `combined` finds the keys of a union or an intersection. `fetch` reads rows by their keys.
 
 mod combined;
+mod fetch;
 mod read_ahead;
 mod skip;
 mod span;
 
+pub use fetch::lookup;
+pub(super) use fetch::missing_row;
 pub(super) use skip::first_key;
 pub use span::{as_type, whole_key};
 pub(super) use span::{push_value, span_of};
@@ -14,22 +17,22 @@ pub(super) use span::{push_value, span_of};
 use super::by_distance::ByDistance;
 use super::candidates::Candidates;
 use super::multikey::{self, SeenRows};
-use super::orphan::Orphans;
 use super::out_of_line::{any_out_of_line, inline_rows};
-use crate::expr::{CallContext, EvalContext};
+use crate::expr::EvalContext;
 use crate::info::SessionInfo;
 use crate::plan::{Access, BlockSample, TableRead};
 use crate::resources::blocking_task::yield_on_network_thread;
-use crate::table::{IndexCodec, TableCodec, Through};
+use crate::table::{TableCodec, Through};
 use crate::types::Datum;
 use crate::{Result, SqlError, txn_error};
+use fetch::{fetch_rows, fill_by_keys};
 use read_ahead::ReadAhead;
 use span::listed;
 use std::ops::Range;
 use storage::engine::{Direction, Span};
 use storage::key::KeyWriter;
 use storage::row::has_pointers;
-use txn::{Key, KvBlock, Lookup, ReadView, Scan};
+use txn::{Key, KvBlock, ReadView, Scan};
 
 /// Rows and bytes that one block of a scan holds at most.
 pub(super) const BLOCK_ROWS: usize = 1024;
@@ -43,6 +46,9 @@ const YIELD_ROWS: usize = 256;
 const MIN_ROWS: usize = 32;
 /// Each block of such a scan has so many times the rows of the one before.
 const GROWTH: usize = 4;
+/// Rows that are fetched singly cost the same in blocks of any size, and those beyond a LIMIT are wasted. So such a block grows only
+/// by this part of its rows, and by this many at least.
+const FETCH_GROWTH: (usize, usize) = (4, 8);
 
 /// Walks the rows that a `TableRead` names, over one view.
 pub struct Cursor {
@@ -291,7 +297,7 @@ impl Cursor {
         }
         self.later = spans.into_iter();
         let Some(first) = self.later.next() else { return };
-        let scan = self.view.scan(first, self.direction);
+        let scan = self.view.scan(first, self.direction).caching();
         self.start(match index {
             None => ReadSource::Rows(scan),
             Some(index) => ReadSource::Index { scan, index, entries: KvBlock::default() },
@@ -304,13 +310,20 @@ impl Cursor {
             return false;
         };
         let Some(span) = self.later.next() else { return false };
-        *scan = self.view.scan(span, self.direction);
+        *scan = self.view.scan(span, self.direction).caching();
         true
     }
 
     /// The next row of the current block: key and row bytes.
+    #[inline]
     pub fn next_in_block(&mut self) -> Option<(&[u8], &[u8])> {
         self.next_with_view().map(|(stored, _)| stored)
+    }
+
+    /// As `next_in_block`, if the row's bytes meet a condition.
+    #[inline]
+    pub fn next_if(&mut self, holds: impl FnOnce(&[u8]) -> bool) -> Option<(&[u8], &[u8])> {
+        if self.at < self.block.len() && holds(self.block.row(self.at)) { self.next_in_block() } else { None }
     }
 
     /// As `next_in_block`, with the view that has the row's out-of-line values.
@@ -339,13 +352,18 @@ impl Cursor {
         &self.block
     }
 
-    /// Fetches the next block; `false` when there are no more rows.
-    pub async fn refill(&mut self, codec: &TableCodec) -> Result<bool> {
+    /// Counts the work of the current block, which may be an empty span.
+    async fn yield_if_due(&mut self) {
         self.unyielded += self.block.len().max(MIN_ROWS).max(self.block.bytes() / (BLOCK_BYTES / BLOCK_ROWS));
         if self.unyielded >= YIELD_ROWS {
             self.unyielded = 0;
             yield_on_network_thread().await;
         }
+    }
+
+    /// Fetches the next block; `false` when there are no more rows.
+    pub async fn refill(&mut self, codec: &TableCodec) -> Result<bool> {
+        self.yield_if_due().await;
         // A small table needs no other thread.
         if self.reads_all && self.unyielded == 0 && !self.block.is_empty() {
             self.source = match std::mem::replace(&mut self.source, ReadSource::Nothing) {
@@ -357,13 +375,19 @@ impl Cursor {
             self.block.clear();
             self.at = 0;
             let rows = self.ahead;
-            self.ahead = (rows * GROWTH).min(BLOCK_ROWS);
+            let is_scan = self.is_covering || matches!(self.source, ReadSource::Rows(_));
+            self.ahead = BLOCK_ROWS.min(if is_scan {
+                rows * GROWTH
+            } else {
+                rows + (rows / FETCH_GROWTH.0).max(FETCH_GROWTH.1)
+            });
             self.more = match &mut self.source {
                 ReadSource::Nothing => false,
                 ReadSource::ReadAhead(rows) => rows.next_block(&mut self.block).await?,
                 ReadSource::Keys(keys) => fill_by_keys(&self.view, keys, rows, &mut self.block).await?,
                 ReadSource::Rows(scan) => {
                     scan.next_block(rows, BLOCK_BYTES, &mut self.block).await.map_err(txn_error)?
+                        && !scan.is_at_end()
                 }
                 ReadSource::Index { scan, index, entries } => {
                     entries.clear();
@@ -379,7 +403,7 @@ impl Cursor {
                             fetch_rows(&self.view, codec, index, session, entries, &mut self.block).await?
                         }
                     }
-                    more
+                    more && !scan.is_at_end()
                 }
                 ReadSource::Sample(sample, rest) => {
                     Box::pin(fill_by_sample(&self.view, sample, rest, &mut self.block)).await?
@@ -399,6 +423,8 @@ impl Cursor {
                 if self.pending.is_none() {
                     return Ok(true);
                 }
+            } else if self.more {
+                self.yield_if_due().await;
             }
         }
         if self.pending.is_none() {
@@ -416,34 +442,6 @@ pub fn row_span(read: &TableRead, eval: &EvalContext<'_>) -> Result<Option<Span>
     }
 }
 
-/// A row by its key, without waiting when it is in the cache.
-pub async fn lookup(view: &ReadView, key: &Key) -> Result<Option<bytes::Bytes>> {
-    match view.get_cached(key).map_err(txn_error)? {
-        Lookup::Found(row) => Ok(Some(row)),
-        Lookup::Absent => Ok(None),
-        Lookup::Wait => view.get(key).await.map_err(txn_error),
-    }
-}
-
-async fn fill_by_keys(
-    view: &ReadView,
-    keys: &mut std::vec::IntoIter<Key>,
-    rows: usize,
-    out: &mut KvBlock,
-) -> Result<bool> {
-    for key in keys.by_ref().take(rows) {
-        if view.read_cached(&key, |row| out.push(&key, row)) == Lookup::Wait
-            && let Some(row) = view.get(&key).await.map_err(txn_error)?
-        {
-            out.push(&key, &row);
-        }
-        if out.bytes() >= BLOCK_BYTES {
-            break;
-        }
-    }
-    Ok(keys.len() > 0)
-}
-
 /// Reads as many rows as a block of the sample can have, and moves `rest` to the next block that is sampled.
 async fn fill_by_sample(
     view: &ReadView,
@@ -456,50 +454,6 @@ async fn fill_by_sample(
     let Some(last) = out.len().checked_sub(1) else { return Ok(false) };
     rest.lo = sample.next_block(out.key(last));
     Ok(rest.lo < rest.hi)
-}
-
-/// An entry and its row have the same snapshot, so a missing row means an orphan, or else corruption.
-pub(super) fn missing_row(index: &IndexCodec) -> Result<()> {
-    if index.may_have_orphans {
-        return Ok(());
-    }
-    let message = format!("index \"{}\" points at a row that does not exist", index.name);
-    Err(SqlError::new(crate::SqlState::INDEX_CORRUPTED, message))
-}
-
-fn row_keys(codec: &TableCodec, index: &IndexCodec, entries: &KvBlock) -> Result<Vec<Key>> {
-    entries
-        .iter()
-        .map(|(key, value)| Ok(Key::from(codec.key_from_suffix(index.row_suffix(key, value)?))))
-        .collect()
-}
-
-/// The rows that index entries point at.
-async fn fetch_rows(
-    view: &ReadView,
-    codec: &TableCodec,
-    index: &IndexCodec,
-    session: Option<&SessionInfo>,
-    entries: &KvBlock,
-    out: &mut KvBlock,
-) -> Result<()> {
-    let keys = row_keys(codec, index, entries)?;
-    let rows = view.get_many(&keys).await.map_err(txn_error)?;
-    for (at, (key, row)) in keys.iter().zip(rows).enumerate() {
-        let Some(row) = row else {
-            missing_row(index)?;
-            continue;
-        };
-        if let Some(session) = session {
-            let eval = EvalContext { call: CallContext::new(session, &session.catalog), params: &[] };
-            let orphans = Orphans { codec, index, eval };
-            if Box::pin(orphans.is_superseded(view, entries.key(at), key, &row)).await? {
-                continue;
-            }
-        }
-        out.push(key, &row);
-    }
-    Ok(())
 }
 
 /// Rows of a span of the primary index, for code that reads a whole table (backfills, checks). They have

@@ -92,7 +92,7 @@ impl TermSpans {
     ) -> Result<Option<Vec<u8>>> {
         let last = if view.remembers_reads() { 0 } else { self.spans.len() - 1 };
         let span = Span { lo: self.spans[0].lo.clone(), hi: self.spans[last].hi.clone() };
-        let mut scan = view.scan(span.clone(), Direction::Forward);
+        let mut scan = view.scan(span.clone(), Direction::Forward).caching();
         let may_skip = last > 0 || matches!(self.search, Search::Boxes(..));
         let (mut block, mut size) = (KvBlock::default(), if may_skip { FIRST_BLOCK } else { COMMON });
         while scan.next_block(size, max_bytes.max(1), &mut block).await.map_err(txn_error)? {

@@ -1,9 +1,10 @@
 //! The foreign keys of a table and those that lead to it, compiled for lookups.
 
 use crate::catalog::{CatalogSnapshot, ForeignKey, TableDescriptor};
+use crate::plan::TableRead;
 use crate::table::TableCodec;
 use crate::{Result, SqlError};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// One foreign key, compiled for lookups from either side.
 #[derive(Debug)]
@@ -15,6 +16,8 @@ pub struct ForeignKeyPlan {
     /// The referenced table; it may be partitioned. In `referenced_by` it is the changed one, perhaps a partition of that.
     pub parent: Arc<TableCodec>,
     pub parent_columns: Vec<usize>,
+    /// The read of the rows of `child` that refer to a key, whose values are its parameters. The first execution that needs it plans it.
+    pub referring: OnceLock<Arc<TableRead>>,
 }
 
 impl ForeignKeyPlan {
@@ -69,5 +72,6 @@ fn foreign_key(
         child_columns: positions(&key.columns),
         parent_columns: positions(&parent.table.numbers_of(target, &key.referenced_columns)),
         parent,
+        referring: OnceLock::new(),
     }))
 }

@@ -41,13 +41,15 @@ impl Contents<'_> {
         known.map_or(self.rows, |(_, column)| column.distinct_of(self.rows))
     }
 
-    /// The number of items in a list.
+    /// The number of items in a list, combined with its further arrays.
     pub(in crate::plan) fn items(&self, list: &KeyList) -> f64 {
-        match &list.items {
-            KeyItems::Array { array, .. } => length(self.value(&array.value).as_ref()),
+        let length = |array: &Bound| length(self.value(&array.value).as_ref());
+        let items = match &list.items {
+            KeyItems::Array { array, .. } => length(array),
             KeyItems::Each(items) => items.len() as f64,
             KeyItems::Tids(_) => 1.0,
-        }
+        };
+        items * list.further.iter().map(length).product::<f64>()
     }
 
     fn candidates(&self, search: &TermSearch) -> Named {
@@ -250,12 +252,19 @@ impl<'n> Naming<'n> {
     }
 
     fn list(&mut self, list: &KeyList) -> f64 {
-        let listed = match &list.items {
+        let mut listed = match &list.items {
             KeyItems::Array { before, array } => self.equal(before, Some(array)),
             KeyItems::Each(items) => items.iter().map(|bounds| self.equal(bounds, None)).sum(),
             KeyItems::Tids(_) => 1.0 / self.of.rows,
         };
         self.skipped = list.columns;
+        let is_combined = || self.of.items(list) <= KeyList::MAX_COMBINATIONS as f64;
+        if !list.further.is_empty() && is_combined() {
+            for array in &list.further {
+                listed *= self.equal(&[], Some(array));
+                self.skipped += 1;
+            }
+        }
         listed * list.after.as_ref().map_or(1.0, |after| self.range(after))
     }
 

@@ -152,6 +152,7 @@ impl<'a> Chooser<'a> {
                             whole: true,
                             items: KeyItems::Each(keys),
                             after: None,
+                            further: vec![],
                             is_covering: false,
                         };
                         (u32::MAX, Access::List(list))

@@ -33,7 +33,8 @@ impl Chooser<'_> {
             let after = (!used.is_empty()).then(|| Box::new(after));
             consumed.append(&mut used);
             let is_covering = index.is_some_and(|index| self.is_covering(index));
-            let access = Access::List(KeyList { index, columns, whole, items, after, is_covering });
+            let access =
+                Access::List(KeyList { index, columns, whole, items, after, further: vec![], is_covering });
             let choice = Choice { score, access, consumed };
             if best.as_ref().is_none_or(|best| choice.score > best.score) {
                 best = Some(choice);
@@ -42,27 +43,55 @@ impl Chooser<'_> {
         Ok(best)
     }
 
+    /// Adds a path for each list whose next columns have lists too. It takes a seek for each combination, so only estimates can make it
+    /// the chosen one.
+    pub(super) fn add_combined_lists(
+        &self,
+        all: &mut Vec<Choice>,
+        comparisons: &[Comparison<'_>],
+    ) -> Result<()> {
+        for at in 0..all.len() {
+            let Access::List(KeyList { index, columns, after: None, .. }) = all[at].access else { continue };
+            let parts = index.map_or_else(|| self.key_parts(), |index| self.index_parts(index));
+            let array_for =
+                |part| (0..self.conjuncts.len()).find_map(|at| Some((at, self.array_for(at, part)?, part)));
+            let arrays: Vec<_> = parts.iter().skip(columns).map_while(array_for).collect();
+            if !arrays.is_empty()
+                && let Some(Choice { score, access: Access::List(mut list), mut consumed }) =
+                    self.list(index, &parts, comparisons)?
+            {
+                for (conjunct, array, part) in arrays {
+                    list.further.push(bound(array, part)?);
+                    consumed.push(conjunct);
+                }
+                all.push(Choice { score, access: Access::List(list), consumed });
+            }
+        }
+        Ok(())
+    }
+
+    /// The array of a conjunct `part = ANY (array)`.
+    fn array_for(&self, conjunct: usize, part: &Part<'_>) -> Option<&Expr> {
+        let ExprKind::ArrayOp { operator, all: false, left, array, .. } = &self.conjuncts[conjunct].kind
+        else {
+            return None;
+        };
+        let element = match Registry::get().operator(*operator).filter(|row| row.name == "=")? {
+            row if row.left == Oid::ANYENUM => left.ty.oid,
+            _ => Registry::get().type_by_oid(array.ty.oid)?.elem,
+        };
+        (comparable(part.ty, element) && self.is(left, part) && !depends_on_rows(array)).then_some(array)
+    }
+
     fn array(
         &self,
         conjunct: usize,
         parts: &[Part<'_>],
         comparisons: &[Comparison<'_>],
     ) -> Result<Option<(KeyItems, usize, Vec<usize>)>> {
-        let ExprKind::ArrayOp { operator, all: false, left, array, .. } = &self.conjuncts[conjunct].kind
-        else {
-            return Ok(None);
-        };
         let (RangeBound { equal, .. }, mut consumed) = self.range(parts, comparisons)?;
         let Some(part) = parts.get(equal.len()) else { return Ok(None) };
-        let element = match Registry::get().operator(*operator).filter(|row| row.name == "=") {
-            Some(row) if row.left == Oid::ANYENUM => Some(left.ty.oid),
-            Some(_) => Registry::get().type_by_oid(array.ty.oid).map(|t| t.elem),
-            None => None,
-        };
-        let fits = element.is_some_and(|element| comparable(part.ty, element));
-        if !fits || !self.is(left, part) || depends_on_rows(array) {
-            return Ok(None);
-        }
+        let Some(array) = self.array_for(conjunct, part) else { return Ok(None) };
         consumed.truncate(equal.len());
         consumed.push(conjunct);
         let columns = equal.len() + 1;

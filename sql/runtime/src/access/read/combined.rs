@@ -1,6 +1,7 @@
 //! The keys of a union or an intersection of access paths, found without fetching the rows that indexes point at.
 
-use super::{BLOCK_BYTES, BLOCK_ROWS, Cursor, GROWTH, MIN_ROWS, ReadSource, row_keys};
+use super::fetch::row_keys;
+use super::{BLOCK_BYTES, BLOCK_ROWS, Cursor, GROWTH, MIN_ROWS, ReadSource};
 use crate::expr::EvalContext;
 use crate::plan::Access;
 use crate::plan::cost::{ENTRY, FETCH, SEEK};
@@ -101,7 +102,7 @@ impl Cursor {
                 ReadSource::Index { scan, index, entries } => {
                     entries.clear();
                     let more = scan.next_block(rows, BLOCK_BYTES, entries).await.map_err(txn_error)?;
-                    keys.extend(row_keys(codec, &codec.indexes[*index], entries)?);
+                    keys.extend(row_keys(codec, &codec.indexes[*index], entries.iter())?);
                     codec.count_rows(self.counted, keys.len() - before);
                     more || self.next_span()
                 }

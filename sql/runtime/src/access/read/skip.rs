@@ -63,7 +63,7 @@ pub(in crate::access) async fn first_key(view: &ReadView, span: Span) -> Result<
     if span.lo >= span.hi {
         return Ok(None);
     }
-    let (mut scan, mut block) = (view.scan(span, Direction::Forward), KvBlock::default());
+    let (mut scan, mut block) = (view.scan(span, Direction::Forward).caching(), KvBlock::default());
     while scan.next_block(1, usize::MAX, &mut block).await.map_err(txn_error)? && block.is_empty() {}
     Ok(block.iter().next().map(|(key, _)| key.to_vec()))
 }

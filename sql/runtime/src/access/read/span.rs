@@ -214,17 +214,9 @@ pub(super) fn listed(codec: &TableCodec, list: &KeyList, eval: &EvalContext<'_>)
     match &list.items {
         KeyItems::Array { before, array } => {
             let mut base = start();
-            let values = match array.value.eval(eval, &[])? {
-                Datum::Array(values) if push_equal(&mut base, before, eval)? => values,
-                _ => return Ok(keys),
-            };
-            let base = base.finish();
-            for item in &values.items {
-                if let Fit::Value(value) = fit(item.clone(), array.ty) {
-                    let mut key = KeyWriter::after(base.clone());
-                    push_key(&mut key, &value, array.ty, array.order)?;
-                    keys.push(key.finish());
-                }
+            let values = array.value.eval(eval, &[])?;
+            if !values.is_null() && push_equal(&mut base, before, eval)? {
+                keys = combined(&[base.finish()], array, items(&values))?;
             }
         }
         KeyItems::Tids(tids) => match tids.eval(eval, &[])? {
@@ -240,7 +232,33 @@ pub(super) fn listed(codec: &TableCodec, list: &KeyList, eval: &EvalContext<'_>)
             }
         }
     }
+    for array in &list.further {
+        // An error is due only if a row reaches the filter.
+        let Ok(values) = array.value.eval(eval, &[]) else { break };
+        if keys.len() * items(&values).len() > KeyList::MAX_COMBINATIONS {
+            break;
+        }
+        keys = combined(&keys, array, items(&values))?;
+    }
     keys.sort_unstable();
     keys.dedup();
+    Ok(keys)
+}
+
+fn items(array: &Datum) -> &[Datum] {
+    if let Datum::Array(array) = array { &array.items } else { &[] }
+}
+
+/// Each prefix with each value that the next column can have.
+fn combined(prefixes: &[Vec<u8>], column: &Bound, values: &[Datum]) -> Result<Vec<Vec<u8>>> {
+    let mut keys = Vec::with_capacity(prefixes.len() * values.len());
+    for value in values {
+        let Fit::Value(value) = fit(value.clone(), column.ty) else { continue };
+        for prefix in prefixes {
+            let mut key = KeyWriter::after(prefix.clone());
+            push_key(&mut key, &value, column.ty, column.order)?;
+            keys.push(key.finish());
+        }
+    }
     Ok(keys)
 }
