@@ -110,18 +110,30 @@ impl<'p> Written<'p> {
     }
 }
 
-/// Fills generated columns.
-pub(super) fn generate(modify: &ModifyPlan, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
-    for (column, expr) in &modify.generated {
-        values[*column] = expr.eval(eval, values)?;
+/// Fills a generated column if the write `may_change` it, or one of the columns that it reads.
+pub(super) fn generate(
+    modify: &ModifyPlan,
+    eval: &EvalContext<'_>,
+    values: &mut [Datum],
+    may_change: impl Fn(&[usize]) -> bool,
+) -> Result<()> {
+    for ((column, expr), inputs) in modify.generated.iter().zip(&modify.generated_from) {
+        if may_change(&[*column]) || may_change(inputs) {
+            values[*column] = expr.eval(eval, values)?;
+        }
     }
     Ok(())
 }
 
-/// Fills generated columns and checks NOT NULL and CHECK.
-pub(crate) fn complete_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
+/// Fills generated columns as `generate` does, and checks NOT NULL and CHECK.
+pub(crate) fn complete_row(
+    to: Written<'_>,
+    eval: &EvalContext<'_>,
+    values: &mut [Datum],
+    may_change: impl Fn(&[usize]) -> bool,
+) -> Result<()> {
     let modify = to.plan();
-    generate(modify, eval, values)?;
+    generate(modify, eval, values, may_change)?;
     for column in &modify.not_null {
         if values[*column].is_null() {
             return Err(not_null_violation(to, eval, *column, values));
@@ -137,7 +149,7 @@ pub(crate) fn complete_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut
 
 /// As `complete_row`, for a new row: it has to be within the bounds of its partition, too.
 pub fn complete_new_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
-    complete_row(to, eval, values)?;
+    complete_row(to, eval, values, |_| true)?;
     let modify = to.plan();
     let was_sent_here = to.child_table.is_some() && modify.triggers.is_empty() && modify.generated.is_empty();
     match was_sent_here || modify.partition_constraint.holds(eval, values)? {

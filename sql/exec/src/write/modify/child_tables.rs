@@ -124,7 +124,7 @@ impl<'e> ModifyExecutor<'e, '_> {
             return Ok(false);
         }
         // A partition may generate a column of the key.
-        constraint::generate(self.modify, &self.eval, values)?;
+        constraint::generate(self.modify, &self.eval, values, |_| true)?;
         Ok(!self.modify.partition_constraint.holds(&self.eval, values)?)
     }
 

@@ -18,7 +18,7 @@ impl ModifyExecutor<'_, '_> {
         if self.statement.row_checks.is_empty() {
             return Ok(());
         }
-        generate(self.modify, &self.eval, values)?;
+        generate(self.modify, &self.eval, values, |_| true)?;
         self.check_row(row, values).await
     }
 

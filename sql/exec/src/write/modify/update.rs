@@ -121,7 +121,8 @@ impl ModifyExecutor<'_, '_> {
             return Box::pin(self.move_row(key, old, values, elsewhere)).await;
         }
         self.check_new_row(CheckedRow::Updated, &mut values).await?;
-        if let Err(error) = constraint::complete_row(self.written(), &self.eval, &mut values) {
+        let may_change = |columns: &[usize]| !self.modify.triggers.is_empty() || self.sets_any(columns);
+        if let Err(error) = constraint::complete_row(self.written(), &self.eval, &mut values, may_change) {
             return Box::pin(self.fail_with_whole_row(error, key, values)).await;
         }
         self.run_calling_checks(&values).await?;
