@@ -6,6 +6,7 @@ use crate::{Result, SqlError, SqlState};
 pub use sql_heap::{Account, Charged, Reservation, trim_thread};
 
 /// Estimates what a value takes, with what it points at.
+#[inline]
 pub fn bytes_of(value: &Datum) -> usize {
     let behind = match value {
         Datum::Text(text) if text.is_heap_allocated() => text.len(),

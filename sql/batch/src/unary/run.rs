@@ -206,9 +206,11 @@ impl Running {
 
     fn sample(&self, batch: &RecordBatch, block_keys: u16) -> Result<RecordBatch> {
         let readers = self.readers(batch)?;
-        let mut selected = vec![];
+        let (mut selected, mut values) = (vec![], vec![Datum::Null; readers.len()]);
         for row in 0..batch.num_rows() {
-            let values = readers.iter().map(|r| r.get(row)).collect::<Result<Vec<_>>>()?;
+            for (value, reader) in values.iter_mut().zip(&readers) {
+                *value = reader.get(row)?;
+            }
             if let [_, Datum::Float4(_), Datum::Null] = &values[..] {
                 let message = "TABLESAMPLE REPEATABLE parameter cannot be null";
                 return Err(SqlError::new(SqlState::INVALID_TABLESAMPLE_REPEAT, message));

@@ -151,8 +151,8 @@ fn cased(text: &str, word: &str) -> String {
 impl Fields {
     fn print(&self, template: &str) -> Result<Datum> {
         let mut out = String::new();
-        for node in date_template(template) {
-            match node {
+        for node in &*date_template(template) {
+            match *node {
                 Node::Key { word, fill, localized, ordinal } => {
                     self.key(word, fill || localized, fill, ordinal, &mut out)?;
                 }

@@ -1,5 +1,8 @@
 //! A template's text as nodes: keywords with their prefixes and suffixes, and everything else.
 
+use std::cell::RefCell;
+use std::rc::Rc;
+
 /// How an ordinal suffix is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ordinal {
@@ -38,9 +41,21 @@ const NUMBER_WORDS: &[&str] = &[
     "V", "b", "c", "d", "eeee", "fm", "g", "l", "mi", "pl", "pr", "rn", "sg", "sp", "s", "th", "v",
 ];
 
-/// A template of `to_char(timestamp)`, `to_date` and their like.
-pub(super) fn date_template(text: &str) -> Vec<Node> {
-    template(text, DATE_WORDS, true)
+/// Longer templates are parsed for each call.
+const MAX_KEPT_BYTES: usize = 256;
+
+/// A template of `to_char(timestamp)`, `to_date` and their like. A thread keeps its last one for the next row.
+pub(super) fn date_template(text: &str) -> Rc<[Node]> {
+    thread_local!(static LAST: RefCell<(String, Rc<[Node]>)> = RefCell::default());
+    if text.len() > MAX_KEPT_BYTES {
+        return template(text, DATE_WORDS, true).into();
+    }
+    LAST.with_borrow_mut(|last| {
+        if last.0 != text {
+            *last = (text.to_owned(), template(text, DATE_WORDS, true).into());
+        }
+        last.1.clone()
+    })
 }
 
 /// A template of `to_char(numeric)` and `to_number`.

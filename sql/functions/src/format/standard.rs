@@ -37,14 +37,14 @@ impl Template {
                 c => bare.push(c),
             }
         }
-        for node in date_template(&bare) {
+        for node in date_template(&bare).iter().cloned() {
             if let Node::Separator(c) | Node::Space(c) | Node::Literal(c) = node
                 && !"-./,':; ".contains(c)
             {
                 return Err(invalid(format!("invalid datetime format separator: \"{c}\"")));
             }
         }
-        Ok(Template(date_template(text)))
+        Ok(Template(date_template(text).to_vec()))
     }
 
     pub(crate) fn read(&self, text: &str) -> Result<DateTimeValue> {

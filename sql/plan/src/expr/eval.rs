@@ -392,7 +392,10 @@ impl Evaluation<'_, '_> {
                 let left = self.node(left, operand)?;
                 self.array_op(callee, *all, left, self.node(array, operand)?)
             }
-            Node::Among { left, list } => Ok(list.test(&self.node(left, operand)?)),
+            Node::Among { left, list } => match self.in_place(left) {
+                Some(value) => Ok(list.test(value)),
+                None => Ok(list.test(&self.node(left, operand)?)),
+            },
             Node::Subscript { arg, indexes } => {
                 let array = self.node(arg, operand)?;
                 special::subscript(&array, &self.all(indexes, operand)?)

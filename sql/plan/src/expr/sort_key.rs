@@ -20,6 +20,7 @@ impl CallOrder {
 }
 
 /// The order of two rows by their sort keys.
+#[inline]
 pub fn compare_keys(order: &[CallOrder], a: &[Datum], b: &[Datum]) -> Ordering {
     order
         .iter()
@@ -29,6 +30,7 @@ pub fn compare_keys(order: &[CallOrder], a: &[Datum], b: &[Datum]) -> Ordering {
         .unwrap_or(Ordering::Equal)
 }
 
+#[inline]
 fn compare_key(by: CallOrder, a: &Datum, b: &Datum) -> Ordering {
     let nulls = |first: bool| if first { Ordering::Less } else { Ordering::Greater };
     match (a.is_null(), b.is_null()) {

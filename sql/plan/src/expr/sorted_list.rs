@@ -1,12 +1,10 @@
-//! `IN` and `NOT IN` with a long list of constants: a binary search in place of a comparison with each.
+//! `IN` and `NOT IN` with a list of constants: a binary search in place of a call for each.
 
 use super::eval::Node;
 use crate::Oid;
 use crate::registry::Registry;
 use crate::types::{Datum, compare};
-
-/// Shorter lists are compared item by item.
-const MIN_ITEMS: usize = 8;
+use std::borrow::Cow;
 
 #[derive(Clone, Debug)]
 pub(super) struct SortedList {
@@ -26,14 +24,10 @@ impl SortedList {
         let is_integer = |ty| matches!(ty, Oid::INT2 | Oid::INT4 | Oid::INT8);
         let is_alike =
             operator.left == operator.right || (is_integer(operator.left) && is_integer(operator.right));
-        if list.items.len() < MIN_ITEMS
-            || !is_key
-            || !is_alike
-            || operator.name != if all { "<>" } else { "=" }
-        {
+        if list.items.is_empty() || !is_key || !is_alike || operator.name != if all { "<>" } else { "=" } {
             return None;
         }
-        let mut items: Vec<Datum> = list.items.iter().map(widened).collect();
+        let mut items: Vec<Datum> = list.items.iter().map(|item| widened(item).into_owned()).collect();
         let (ty, has_null) = (
             if is_integer(operator.left) { Oid::INT8 } else { operator.left },
             items.iter().any(Datum::is_null),
@@ -55,10 +49,10 @@ impl SortedList {
     }
 }
 
-fn widened(value: &Datum) -> Datum {
+fn widened(value: &Datum) -> Cow<'_, Datum> {
     match value {
-        Datum::Int2(value) => Datum::Int8(i64::from(*value)),
-        Datum::Int4(value) => Datum::Int8(i64::from(*value)),
-        value => value.clone(),
+        Datum::Int2(value) => Cow::Owned(Datum::Int8(i64::from(*value))),
+        Datum::Int4(value) => Cow::Owned(Datum::Int8(i64::from(*value))),
+        value => Cow::Borrowed(value),
     }
 }

@@ -429,6 +429,7 @@ impl TableCodec {
     }
 
     /// The value of a column, which is in slot `i` of a row.
+    #[inline]
     pub fn value(&self, row: &RowReader<'_>, i: usize, column: usize) -> Result<Datum> {
         let ty = self.types[column];
         let stored = from_row(row, i, ty)?;

@@ -233,6 +233,7 @@ pub(crate) fn from_row(row: &RowReader<'_>, i: usize, ty: TypeRef) -> Result<Dat
             stored_text(row.bytes(i))?
         }
         Oid::MONEY | Oid::XID8 => Datum::Int8(row.i64(i)),
+        Oid::NUMERIC => Datum::Numeric(Numeric::recv(row.bytes(i))?),
         oid if is_textual(oid) || oid == Oid::PG_NODE_TREE => stored_text(row.bytes(i))?,
         oid if is_binary(oid) => Datum::Bytes(bytes::Bytes::copy_from_slice(row.bytes(i))),
         Oid::BYTEA | Oid::JSONB => Datum::Bytes(bytes::Bytes::copy_from_slice(row.bytes(i))),
@@ -242,6 +243,10 @@ pub(crate) fn from_row(row: &RowReader<'_>, i: usize, ty: TypeRef) -> Result<Dat
 }
 
 fn stored_text(bytes: &[u8]) -> Result<Datum> {
+    if bytes.is_ascii() {
+        // SAFETY: ASCII is UTF-8. For short texts, this check takes a fraction of the general one.
+        return Ok(Datum::text(unsafe { std::str::from_utf8_unchecked(bytes) }));
+    }
     match std::str::from_utf8(bytes) {
         Ok(text) => Ok(Datum::text(text)),
         Err(_) => Err(SqlError::new(crate::SqlState::DATA_CORRUPTED, "invalid text in a stored row")),

@@ -100,7 +100,7 @@ pub enum NumericSign {
 
 /// PostgreSQL's `numeric`: base-10000 digits, most significant first, no leading or trailing zero
 /// digits; the value is Σ digit[i] · 10000^(weight − i). Zero has no digits and weight 0.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct Numeric {
     pub sign: NumericSign,
     /// Exponent (base 10000) of the first digit.
@@ -108,6 +108,14 @@ pub struct Numeric {
     /// Decimal digits shown after the point.
     pub scale: u16,
     pub digits: smallvec::SmallVec<[u16; 8]>,
+}
+
+impl Clone for Numeric {
+    /// `SmallVec::clone` would push the digits one by one.
+    #[inline]
+    fn clone(&self) -> Numeric {
+        Numeric { digits: smallvec::SmallVec::from_slice(&self.digits), ..*self }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

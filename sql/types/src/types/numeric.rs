@@ -112,15 +112,7 @@ impl Numeric {
 
     /// The exact value of an integer, scale 0.
     pub fn from_i128(value: i128) -> Numeric {
-        let mut rest = value.unsigned_abs();
-        let mut digits = Digits::new();
-        while rest > 0 {
-            digits.push((rest % u128::from(BASE)) as u16);
-            rest /= u128::from(BASE);
-        }
-        digits.reverse();
-        let weight = digits.len() as i32 - 1;
-        Numeric::build_unchecked(value < 0, weight, 0, digits)
+        Numeric::from_units(value, 0)
     }
 
     pub fn from_i64(value: i64) -> Numeric {

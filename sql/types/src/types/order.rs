@@ -12,14 +12,21 @@ use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
 
 /// btree order of two values of a type; nulls last.
+#[inline]
 pub fn compare(ty: Oid, a: &Datum, b: &Datum) -> Ordering {
+    match (a, b) {
+        (Datum::Int4(a), Datum::Int4(b)) => a.cmp(b),
+        (Datum::Int8(a), Datum::Int8(b)) if ty != Oid::XID8 => a.cmp(b),
+        _ => compare_others(ty, a, b),
+    }
+}
+
+fn compare_others(ty: Oid, a: &Datum, b: &Datum) -> Ordering {
     match (a, b) {
         (Datum::Null, Datum::Null) => Ordering::Equal,
         (Datum::Null, _) => Ordering::Greater,
         (_, Datum::Null) => Ordering::Less,
-        (Datum::Int4(a), Datum::Int4(b)) => a.cmp(b),
         (Datum::Int8(a), Datum::Int8(b)) if ty == Oid::XID8 => (*a as u64).cmp(&(*b as u64)),
-        (Datum::Int8(a), Datum::Int8(b)) => a.cmp(b),
         (Datum::Text(a), Datum::Text(b)) => compare_text(ty, a, b),
         (Datum::Enum(a), Datum::Enum(b)) => a.order.total_cmp(&b.order),
         (Datum::Bool(a), Datum::Bool(b)) => a.cmp(b),

@@ -148,6 +148,9 @@ impl Search<'_, '_> {
             }
             self.hold(&block)?;
             run.pending.append(&mut block);
+            if sorted.is_empty() {
+                continue;
+            }
             let (order, last) = (orders(sorted), self.keys(sorted, &run.pending[run.pending.len() - 1])?);
             let differs = |row: &Row| {
                 Ok::<_, super::Stop>(compare_keys(&order, &self.keys(sorted, row)?, &last).is_ne())
@@ -198,7 +201,7 @@ impl Search<'_, '_> {
         first: &Row,
         max_read: usize,
     ) -> Found<Vec<Row>> {
-        if !query.defers_inner {
+        if !query.defers_inner && !query.inner.is_empty() {
             self.eval_subplans(&query.inner, &mut rows).await?;
         }
         if query.is_plain() {

@@ -110,12 +110,15 @@ impl Search<'_, '_> {
                 continue;
             };
             let since = self.measurements.now();
-            let tuple = self.next_tuple(&mut probe.scan, &step.table, &mut probe.row).await?;
-            let matches = tuple.map(|tuple| {
+            let mut has_row = self.put_buffered(&mut probe.scan, &step.table, &mut probe.row)?;
+            if !has_row
+                && !probe.scan.is_at_end()
+                && let Some(tuple) = self.next_tuple(&mut probe.scan, &step.table, &mut probe.row).await?
+            {
                 put(&step.table, tuple, &mut probe.row);
-                self.passes(probe.filter, &probe.row)
-            });
-            let matches = matches.transpose()?;
+                has_row = true;
+            }
+            let matches = has_row.then(|| self.passes(probe.filter, &probe.row)).transpose()?;
             if probe.is_lookup {
                 self.count_read(&step.table, since, &probe.row, matches);
             }

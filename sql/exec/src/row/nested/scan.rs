@@ -6,6 +6,7 @@ mod nearest;
 mod recursion;
 
 use super::clauses::Run;
+use super::join::put;
 use super::{Found, Row, Search, Stage};
 use crate::access::CatalogSource;
 use crate::access::child_tables::read_of;
@@ -254,6 +255,42 @@ impl Search<'_, '_> {
         cursor.read_ahead(if read.get().filter.is_some() { wanted.saturating_mul(2) } else { wanted });
         let values = vec![Datum::Null; read.get().codec.width()];
         Ok(Feed::Cursor(Box::new(Reading { cursor, read, values })))
+    }
+
+    /// Puts the next row of an item into `row` if it is at hand, which spares the futures and the tuple of `next_tuple`. Returns
+    /// whether it has.
+    pub(super) fn put_buffered(
+        &mut self,
+        scan: &mut Scan<'_>,
+        table: &NestedTable,
+        row: &mut Row,
+    ) -> Found<bool> {
+        match &mut scan.feed {
+            Feed::One(tuple) => Ok(tuple.take().map(|tuple| put(table, tuple, row)).is_some()),
+            Feed::Bucket(tuples, at) if *at < tuples.len() => {
+                row[table.at..]
+                    .iter_mut()
+                    .zip(&tuples[*at])
+                    .for_each(|(place, value)| *place = value.clone());
+                *at += 1;
+                self.spend(1.0).map(|()| true)
+            }
+            Feed::Cursor(reading) if table.system.is_empty() && self.measurements.now().is_none() => {
+                let Reading { cursor, read, values } = &mut **reading;
+                let read = read.get();
+                while let Some(found) = cursor.next_if(|stored| !is_out_of_line(stored, &read.wanted)) {
+                    if decode_and_test(read, found, &self.over(row), values)? {
+                        let places = row[table.at..].iter_mut().zip(&read.wanted);
+                        places.for_each(|(place, at)| {
+                            *place = std::mem::replace(&mut values[*at], Datum::Null)
+                        });
+                        return Ok(true);
+                    }
+                }
+                Ok(false)
+            }
+            _ => Ok(false),
+        }
     }
 
     /// The next row of an item. The item's places in `row` may change.

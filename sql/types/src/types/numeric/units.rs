@@ -104,23 +104,27 @@ impl Numeric {
         let mut rest = count.unsigned_abs();
         let mut digits = Digits::new();
         if fill > 0 {
-            let step = 10u128.pow(DIGIT_WIDTH as u32 - fill);
-            digits.push((rest % step * 10u128.pow(fill)) as u16);
-            rest /= step;
+            let (higher, last) = div_rem(rest, 10u64.pow(DIGIT_WIDTH as u32 - fill));
+            digits.push((last * 10u64.pow(fill)) as u16);
+            rest = higher;
         }
-        while rest > u128::from(u64::MAX) {
-            digits.push((rest % u128::from(BASE)) as u16);
-            rest /= u128::from(BASE);
-        }
-        // Dividing 64 bits is several times faster.
-        let mut rest = rest as u64;
         while rest > 0 || digits.len() < usize::from(fraction) {
-            digits.push((rest % u64::from(BASE)) as u16);
-            rest /= u64::from(BASE);
+            let (higher, last) = div_rem(rest, BASE.into());
+            digits.push(last as u16);
+            rest = higher;
         }
         digits.reverse();
         let weight = digits.len() as i32 - 1 - i32::from(fraction);
         Numeric::build_unchecked(count < 0, weight, i32::from(scale), digits)
+    }
+}
+
+/// Dividing 64 bits is several times faster than dividing 128.
+#[inline]
+fn div_rem(value: u128, by: u64) -> (u128, u64) {
+    match u64::try_from(value) {
+        Ok(value) => ((value / by).into(), value % by),
+        Err(_) => (value / u128::from(by), (value % u128::from(by)) as u64),
     }
 }
 
@@ -141,11 +145,9 @@ fn count_of(
         Ok(power) => count.checked_mul(*POWERS.get(power)?)?,
         // Digits of the last one that the scale does not show are zero.
         Err(_) => {
-            let by = *POWERS.get(power.unsigned_abs() as usize)?;
-            if count % by != 0 {
-                return None;
-            }
-            count / by
+            let by = u64::try_from(*POWERS.get(power.unsigned_abs() as usize)?).ok()?;
+            let (count, 0) = div_rem(count.unsigned_abs(), by) else { return None };
+            count as i128
         }
     };
     Some(if negative { -count } else { count })
