@@ -62,10 +62,10 @@ async fn one_plan_takes_the_index_that_its_values_make_narrow(client: &Client) {
 }
 
 async fn a_wide_range_of_an_index_loses_against_a_scan(client: &Client) {
-    // Two rows in a hundred: too few to lose against a scan of rows, but not against one of columns.
-    let wide = "select count(*) from (select id from t where day >= '2021-01-01' and day < '2021-03-02' union select 0) s";
-    assert_eq!(through(client, wide).await, (vec!["1201".to_owned()], String::new()));
-    let narrow = wide.replace("2021-03-02", "2021-01-03");
+    // Three rows in a hundred: too few to lose against a scan of rows, but not against one of columns.
+    let wide = "select count(*) from (select id from t where day >= '2021-01-01' and day < '2021-04-01' union select 0) s";
+    assert_eq!(through(client, wide).await, (vec!["1801".to_owned()], String::new()));
+    let narrow = wide.replace("2021-04-01", "2021-01-03");
     assert_eq!(through(client, &narrow).await, (vec!["41".to_owned()], "by_day|40".to_owned()));
     // No nested loop begins with the index either.
     let sum = through(client, "select count(*), min(id) from t where day >= '2022-01-01'").await;
