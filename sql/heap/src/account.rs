@@ -144,6 +144,8 @@ impl<F> Charged<F> {
 impl<F: Future> Future for Charged<F> {
     type Output = F::Output;
 
+    // `bench/guard.py` finds the work of sessions by this function's symbol.
+    #[inline(never)]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
         // SAFETY: `work` is pinned with the whole, which never moves it and has no destructor of its own.
         let (account, work) = unsafe {
