@@ -157,7 +157,7 @@ impl Descriptor {
         }
     }
 
-    /// The keys of the engine that a replica has, in both spaces.
+    /// The keys of the engine that a replica has in both spaces, beside those in `spill` areas.
     pub(crate) fn engine_spans(&self) -> SpanSet {
         self.spans.iter().cloned().chain([keys::all_local(self.range)]).collect()
     }

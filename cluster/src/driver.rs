@@ -51,7 +51,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use raft::eraftpb::Entry;
-use storage::engine::{AnyEngine, ApplyState, RangeId, Span, WriteBatch};
+use storage::engine::{AnyEngine, ApplyState, RangeId, Space, Span, WriteBatch};
 use storage::log::RaftLog;
 
 use crate::command::{Command, Split};
@@ -304,7 +304,7 @@ pub struct Shared {
     /// The meta leader has found that no placed range waits for this node.
     has_replicas: AtomicBool,
     /// Of removed replicas. Their disk space can be given back after the next checkpoint.
-    pub(crate) removed_spans: Mutex<Vec<Span>>,
+    pub(crate) removed_spans: Mutex<Vec<(Space, Span)>>,
 }
 
 impl Shared {

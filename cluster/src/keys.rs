@@ -2,6 +2,7 @@
 //!
 //! | key | holds |
 //! |---|---|
+//! | `0x02 · 0 u64 BE · ..` | nothing here; see `spill` for the intent space |
 //! | `0x02 · range u64 BE · 0x00` | the range's descriptor |
 //! | `0x02 · range u64 BE · 0x01` | the fence of a placed range: lease term and assignment, u64 BE ×2 |
 //! | `0x02 · range u64 BE · 0x80..` | left to the layer above (transaction records) |

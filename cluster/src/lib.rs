@@ -23,7 +23,8 @@
 //! the first range of tables. What belongs to a range itself is replicated under `keys`; its `descriptor` holds its `spans` and
 //! replicas. `ranges` finds the range of a key; ranges of tables split (`driver::split`, at a key that `split` chooses). `env`
 //! is the clock, `limits` every bound. `metrics` and `latency` count what has happened.
-//! `removal` deletes the keys of a replica that leaves. `version` identifies the build.
+//! A range also has what large transactions `spill` of its keys. `removal` deletes the keys of a replica that leaves.
+//! `version` identifies the build.
 //! `os` has the calls that differ between operating systems.
 //!
 //! Locks, in order: the liveness, the log (loop thread only), mailbox and queues of `net`. None is held across a wait.
@@ -51,6 +52,7 @@ pub mod remote;
 pub mod rotation;
 pub mod rpc;
 pub mod snapshot;
+pub mod spill;
 pub mod split;
 pub mod transport;
 pub mod tso;

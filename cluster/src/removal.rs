@@ -6,7 +6,7 @@ use storage::engine::{
     AnyEngine, Engine as _, Iter as _, RangeId, ReadMode, Snapshot as _, Space, WriteBatch,
 };
 
-use crate::{Descriptor, Result, SpanSet};
+use crate::{Descriptor, Result, SpanSet, spill};
 
 /// The batch that deletes the keys in `spans` that belong to no replica except `leaving`. It skips spans without keys, since every
 /// later read of the engine pays for a deleted span. Reads the descriptors of all replicas.
@@ -20,8 +20,9 @@ pub(crate) fn removal(engine: &AnyEngine, leaving: Option<RangeId>, spans: &Span
         }
     }
     let mut batch = WriteBatch::new();
-    for space in [Space::Data, Space::Intent] {
-        for span in unowned.iter() {
+    for (space, spans) in [(Space::Intent, spill::with_images(&snapshot, &unowned)?), (Space::Data, unowned)]
+    {
+        for span in spans.iter() {
             if snapshot.iter(space, span, ReadMode::Block)?.seek_ge(&span.lo)? {
                 batch.delete_range(space, &span.lo, &span.hi);
             }

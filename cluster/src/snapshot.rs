@@ -57,7 +57,7 @@ impl Export {
         applied_indexes: AppliedIndexes,
         spans: SpanSet,
     ) -> storage::Result<Export> {
-        let mut cursors = vec![];
+        let (spans, mut cursors) = (crate::spill::with_images(engine, &spans)?, vec![]);
         for (space, _) in SPACES {
             // A snapshot alone does not keep versions from being collected; a cursor does.
             let mut cursor = engine.iter(space, &Span { lo: vec![], hi: vec![] }, ReadMode::Block)?;
@@ -191,8 +191,8 @@ impl Inbox {
         };
         let gone = engine.ranges()?.into_iter().map(|(range, _)| range).filter(is_gone);
         engine.apply(&Vec::from_iter(gone.map(|range| (range, &nothing, ApplyState::ABSENT))))?;
-        let replaced =
-            SpanSet::from_iter(kept.iter().flat_map(|kept| kept.engine_spans().to_vec())).complement();
+        let kept = SpanSet::from_iter(kept.iter().flat_map(|kept| kept.engine_spans().to_vec()));
+        let replaced = crate::spill::with_images(&engine.snapshot(), &kept)?.complement();
         for (space, name) in SPACES {
             let file = KvfReader::open(&*self.vfs, &self.dir.join(name))?;
             let (mut entries, mut chunk) = (file.cursor(), WriteBatch::new());

@@ -3,8 +3,10 @@
 //! The engine estimates the bytes of any span, so the middle is found by halving the key space between the
 //! bounds, read as fractions, until the two sides weigh about the same; the first real key there is the cut.
 
-use storage::engine::{AnyEngine, Engine as _, Iter as _, ReadMode, Snapshot as _, Space, Span};
+use storage::engine::{AnyEngine, Span};
 use storage::{Result, mvcc};
+
+use crate::spill::Layer;
 
 /// Bytes of a bound that are looked at behind what both have in common.
 const DIGITS: usize = 8;
@@ -13,9 +15,16 @@ const ROUNDS: usize = 4;
 /// Neither side may be lighter than this part of the whole: a quarter.
 const LIGHTEST: u64 = 4;
 
-/// The key to split a range's spans at, if they have one.
+/// The key to split a range's spans at, if they have one. It goes by the rows or by one spill area, whichever has the most bytes.
 pub fn choose(engine: &AnyEngine, spans: &[Span]) -> Result<Option<Vec<u8>>> {
-    let sizes = spans.iter().map(|span| engine.approx_bytes(span)).collect::<Result<Vec<u64>>>()?;
+    let mut weighed = vec![];
+    for layer in Layer::all(engine)? {
+        weighed
+            .push((spans.iter().map(|span| layer.approx_bytes(span)).collect::<Result<Vec<u64>>>()?, layer));
+    }
+    let Some((sizes, layer)) = weighed.into_iter().max_by_key(|(sizes, _)| sizes.iter().sum::<u64>()) else {
+        return Ok(None);
+    };
     let (whole, mut before) = (sizes.iter().sum::<u64>(), 0);
     let lightest = (whole / LIGHTEST).max(1);
     for (span, bytes) in spans.iter().zip(sizes) {
@@ -25,22 +34,22 @@ pub fn choose(engine: &AnyEngine, spans: &[Span]) -> Result<Option<Vec<u8>>> {
         before += bytes;
         // No bound between two spans is near enough to the middle.
         if before > whole.saturating_sub(lightest) {
-            return middle(engine, span, bytes);
+            return middle(&layer, span, bytes);
         }
     }
     Ok(None)
 }
 
 /// The key that halves a span of `whole` bytes.
-fn middle(engine: &AnyEngine, span: &Span, whole: u64) -> Result<Option<Vec<u8>>> {
-    let Some(span) = occupied(engine, span)? else { return Ok(None) };
-    let (mut window, mut search) = (span.clone(), Search { engine, span, half: whole / 2, best: None });
+fn middle(layer: &Layer<'_>, span: &Span, whole: u64) -> Result<Option<Vec<u8>>> {
+    let Some(span) = occupied(layer, span)? else { return Ok(None) };
+    let (mut window, mut search) = (span.clone(), Search { layer, span, half: whole / 2, best: None });
     for _ in 0..ROUNDS {
         let rest = search.halve(&window)?;
         if let Some((_, key)) = search.best.take_if(|(off, _)| *off <= whole / 2 - whole / LIGHTEST) {
             return Ok(Some(key));
         }
-        let Some(narrower) = occupied(engine, &rest)? else { break };
+        let Some(narrower) = occupied(layer, &rest)? else { break };
         window = narrower;
     }
     Ok(None)
@@ -48,7 +57,7 @@ fn middle(engine: &AnyEngine, span: &Span, whole: u64) -> Result<Option<Vec<u8>>
 
 /// Looks for the key of `span` that has `half` its bytes before it.
 struct Search<'e> {
-    engine: &'e AnyEngine,
+    layer: &'e Layer<'e>,
     span: Span,
     half: u64,
     /// The nearest so far, and by how many bytes it misses.
@@ -62,12 +71,12 @@ impl Search<'_> {
         while high - low > 1 {
             let middle = low + (high - low) / 2;
             let from = [&window.lo[..common], &middle.to_be_bytes()].concat();
-            let Some(key) = first_key(self.engine, &Span { lo: from.clone(), hi: self.span.hi.clone() })?
+            let Some(key) = first_key(self.layer, &Span { lo: from.clone(), hi: self.span.hi.clone() })?
             else {
                 (high, rest.hi) = (middle, from);
                 continue;
             };
-            let left = self.engine.approx_bytes(&Span { lo: self.span.lo.clone(), hi: key.clone() })?;
+            let left = self.layer.approx_bytes(&Span { lo: self.span.lo.clone(), hi: key.clone() })?;
             let off = left.abs_diff(self.half);
             if key > self.span.lo && self.best.as_ref().is_none_or(|(min, _)| off < *min) {
                 self.best = Some((off, key.clone()));
@@ -83,18 +92,17 @@ impl Search<'_> {
 }
 
 /// The span from its first key to behind its last one.
-fn occupied(engine: &AnyEngine, span: &Span) -> Result<Option<Span>> {
-    let Some(lo) = first_key(engine, span)? else { return Ok(None) };
-    let mut iter = engine.snapshot().iter(Space::Data, span, ReadMode::Block)?;
+fn occupied(layer: &Layer<'_>, span: &Span) -> Result<Option<Span>> {
+    let Some(lo) = first_key(layer, span)? else { return Ok(None) };
     let end = if span.hi.is_empty() { vec![0xFF; DIGITS] } else { span.hi.clone() };
-    let hi = if iter.seek_lt(&end)? { [iter.key(), &[0]].concat() } else { end };
+    let last = layer.last(&Span { lo: lo.clone(), hi: end.clone() })?;
+    let hi = last.map_or(end, |last| [&last[..], &[0]].concat());
     Ok(Some(Span { lo, hi }))
 }
 
 /// The first key of a span, without its version.
-fn first_key(engine: &AnyEngine, span: &Span) -> Result<Option<Vec<u8>>> {
-    let mut iter = engine.snapshot().iter(Space::Data, span, ReadMode::Block)?;
-    Ok(if iter.seek_ge(&span.lo)? { Some(mvcc::split(iter.key())?.0.to_vec()) } else { None })
+fn first_key(layer: &Layer<'_>, span: &Span) -> Result<Option<Vec<u8>>> {
+    layer.first(span)?.map(|key| Ok(mvcc::split(&key)?.0.to_vec())).transpose()
 }
 
 /// How many bytes both bounds begin with, and the digits behind them.
@@ -115,7 +123,7 @@ mod tests {
     use super::*;
     use storage::Ts;
     use storage::engine::mem::MemEngine;
-    use storage::engine::{ApplyState, RangeId, WriteBatch};
+    use storage::engine::{ApplyState, Engine as _, RangeId, Space, WriteBatch};
 
     fn engine(keys: impl Iterator<Item = (Vec<u8>, usize)>) -> AnyEngine {
         let engine = AnyEngine::from(MemEngine::new());

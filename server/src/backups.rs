@@ -43,6 +43,7 @@ impl Features for StoredFeatures {
                     store::CLUSTER,
                     store::RANGE_LEADERS,
                     store::DIRECT_COMMITS,
+                    store::RANGE_SPILLS,
                     cluster::rotation::CREDENTIAL_ROTATION,
                 ]
                 .contains(&name.as_str())

@@ -27,8 +27,12 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub(crate) const CLUSTER: &str = "cluster";
 /// Nodes other than the meta leader may run sessions and lead ranges. Like `CLUSTER`, it says nothing about the rows.
 pub(crate) const RANGE_LEADERS: &str = "range-leaders";
-/// Gateways coordinate commits, and their records and intents name their epochs. A cluster spreads only with this protocol.
+/// Gateways coordinate commits, and their records and intents name their epochs.
 pub(crate) const DIRECT_COMMITS: &str = "direct-commits";
+/// The spill area of a large transaction lies in the ranges of its rows. Gateways know no other.
+pub(crate) const RANGE_SPILLS: &str = "range-spills";
+/// What a cluster needs before it spreads, the newest first.
+pub(crate) const GATEWAY_FEATURES: [&str; 2] = [RANGE_SPILLS, DIRECT_COMMITS];
 /// The files are encrypted. This concerns neither other nodes nor backups.
 pub(crate) const ENCRYPTION: &str = "encryption";
 pub(crate) const RESTORING: &str = "RESTORING";
@@ -40,9 +44,15 @@ pub(crate) fn known() -> impl Iterator<Item = &'static str> {
         CLUSTER,
         RANGE_LEADERS,
         DIRECT_COMMITS,
+        RANGE_SPILLS,
         PARTIAL_REPLICAS,
         CREDENTIAL_ROTATION,
     ])
+}
+
+/// Whether a node that knows these features has this build's transaction protocol.
+pub(crate) fn knows_gateways(known: &[String]) -> bool {
+    GATEWAY_FEATURES.iter().all(|feature| known.iter().any(|name| name == feature))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -132,6 +132,10 @@ pub trait Engine: Send + Sync + 'static {
     fn unstage(&self, only: Option<&str>) -> Result<()>;
     /// Estimated bytes in a span of the data space.
     fn approx_bytes(&self, span: &Span) -> Result<u64>;
+    /// The same in the intent space.
+    fn approx_intent_bytes(&self, span: &Span) -> Result<u64> {
+        count_bytes(self.snapshot().iter(Space::Intent, span, ReadMode::Block)?, span, usize::MAX)
+    }
     /// From now on versions that no reader at or above `safe_point` can see may go, when the engine rewrites its files. A
     /// tombstone goes only together with all older versions of its key: by the log (`Op::Purge`), or in an engine that has them
     /// side by side.
@@ -183,6 +187,19 @@ pub trait Iter: Send {
     fn prev(&mut self) -> Result<bool>;
     fn key(&self) -> &[u8];
     fn value(&self) -> &[u8];
+}
+
+/// The bytes of at most so many entries of a span.
+fn count_bytes(mut iter: impl Iter, span: &Span, max_entries: usize) -> Result<u64> {
+    let (mut bytes, mut more) = (0, iter.seek_ge(&span.lo)?);
+    for _ in 0..max_entries {
+        if !more {
+            break;
+        }
+        bytes += (iter.key().len() + iter.value().len()) as u64;
+        more = iter.next()?;
+    }
+    Ok(bytes)
 }
 
 /// Splits an engine key that carries a version: a key of a table. Store-local and range-local keys

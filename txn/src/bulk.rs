@@ -5,8 +5,8 @@
 //! Others may want the same keys: `Load::bulk_lock` keeps them off before the look for duplicates. For everybody, the transaction
 //! itself included, these are the same spilled writes as those of a buffer that ran over (`large`).
 //!
-//! A transaction that is aborted while a run is being written: the run checks under `Large::loading` whether its spill area
-//! still counts, and proposes its files before it lets go. The removal of the spill area is proposed after that.
+//! A transaction that is aborted while a run is being written: the run checks whether its spill area
+//! still counts, and proposes its files in the same step (`Large::unless_ended`). The removal of the spill area is proposed after that.
 
 mod sort;
 
@@ -15,7 +15,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::cpu;
 
-use storage::engine::Space;
 use tokio::task::JoinHandle;
 
 use crate::buffer::{Expect, Position};
@@ -23,11 +22,10 @@ use crate::db::off_thread;
 use crate::key::{check_prefix_free, index_prefix};
 use crate::large::bulk_locks::BulkLock;
 use crate::large::files::Files;
-use crate::large::spill_area::SpillAreaKeys;
+use crate::large::spill_area::{Kind, Layout};
 use crate::large::{Large, spill, spill_area};
 use crate::memory::Share;
-use crate::participant::RANGE;
-use crate::{Error, Key, LockMode, Result, Transaction, TxnDb, WaitPolicy, distributed};
+use crate::{Error, Key, LockMode, Result, Transaction, TxnDb, WaitPolicy};
 
 /// Bytes of a run that goes through the write buffer if it is the only one.
 const FEW_BYTES: usize = 4 << 20;
@@ -264,12 +262,13 @@ impl Load {
         }
         let large = spill::spill_area_of(txn).await?;
         let run = Arc::new(std::mem::take(&mut self.run));
-        self.bulk_lock.insert(BulkLock::publish(&txn.db, &large, run)).settle(&txn.db, timeout).await
+        self.bulk_lock = Some(BulkLock::acquire(&txn.db, &large, run, timeout).await?);
+        Ok(())
     }
 
     /// What has been pushed since the last write.
     pub fn run(&self) -> &Run {
-        self.bulk_lock.as_ref().map_or(&self.run, BulkLock::run)
+        self.bulk_lock.as_ref().map_or(&self.run, |lock| &lock.run)
     }
 
     /// Whether all there is goes through the transaction's buffer.
@@ -302,17 +301,21 @@ impl Load {
                 // What lies between the ends of two indexes would not be committed.
                 assert_eq!(index_prefix(first), index_prefix(last), "each index of a run has its own number");
             }
-            large.include(ends.into_iter().flatten());
+            match large.layout {
+                Layout::Global => large.include(&txn.db, Kind::Writes, ends.into_iter().flatten()),
+                Layout::InRanges => {
+                    large.include(&txn.db, Kind::Writes, run.get().index(index).map(|write| write.key))
+                }
+            }
         }
         let end = txn.buffer.read().position();
         large.reaches(end);
-        large.spilled_up_to(end);
-        distributed::large::update(&txn.db, &large);
+        large.contents.write().spills.push(end);
+        spill::announce(&txn.db, &large).await?;
         let db = txn.db.clone();
         self.running = Some(tokio::spawn(async move {
-            let spill_area = large.clone();
-            let (files, run) = off_thread(move || Ok((stage(&db, &spill_area, run.get(), at)?, run))).await?;
-            files.load(RANGE.into(), Some(&large)).await?;
+            let (files, run) = off_thread(move || Ok((stage(&db, &large, run.get(), at)?, run))).await?;
+            files.spill().await?;
             Ok(run.end())
         }));
         Ok(())
@@ -346,7 +349,7 @@ struct Sorted {
 
 impl Sorted {
     fn get(&self) -> &Run {
-        self.bulk_lock.as_ref().map_or(&self.run, BulkLock::run)
+        self.bulk_lock.as_ref().map_or(&self.run, |lock| &lock.run)
     }
 
     /// The spill area has it; its memory, if that is free.
@@ -383,10 +386,10 @@ impl Transaction {
 }
 
 /// Writes the files of a run.
-fn stage(db: &Arc<TxnDb>, large: &Large, run: &Run, at: Position) -> Result<Files> {
+fn stage(db: &Arc<TxnDb>, large: &Arc<Large>, run: &Run, at: Position) -> Result<Files> {
     run.indexes().try_for_each(|index| check_prefix_free(run.index(index).map(|write| write.key)))?;
-    let mut files = Files::new(db, Space::Intent);
-    let mut keys = SpillAreaKeys::new(RANGE, large.id);
+    let mut files = Files::for_spill_area(db, large);
+    let mut keys = large.writes().keys();
     let mut value = vec![];
     for indexes in run.files() {
         files.write(&mut |file| {

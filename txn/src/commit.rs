@@ -33,11 +33,11 @@ use crate::db::off_thread;
 use crate::detach::detach;
 use crate::distributed::Coordinator;
 use crate::injected::Bug;
-use crate::large::commit::net_write;
-use crate::large::{self, spill_area::SpillAreaCursor};
+use crate::large;
+use crate::large::validate::net_write;
+use crate::participant::KeyHash;
 use crate::participant::cache::Newest;
 use crate::participant::inflight::{CommitSlot, Latches};
-use crate::participant::{KeyHash, RANGE};
 use crate::transaction::{MayChange, Require, RequiredSpan};
 use crate::{
     Access, Error, Isolation, Key, Result, Transaction, TxnDb, distributed, key, key_changes,
@@ -132,7 +132,9 @@ async fn commit_locally(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Atte
             db.unless_unavailable(&|ranges| db.range_among(ranges, latched), acquire).await?
         };
         // Latch first, then check for fences: a large transaction fences first, then checks for latches.
-        if let Some(large) = large::commit::fenced(db, &work.keys)? {
+        if db.participant.large.len() > 0
+            && let Some(large) = Box::pin(large::commit::fenced(db, &work.keys)).await?
+        {
             drop(latches);
             large.slot.ended().await;
             continue;
@@ -149,11 +151,8 @@ async fn commit_locally(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Atte
     }
     let ts = match db.peers.is_gateway() {
         true => Box::pin(fetch_stamp(db, &slot, &work)).await?,
-        false => stamp(db, &slot, &work)?,
+        false => db.reserved.admit(work.isolation, || work.spans_written(), || stamp(db, &slot, &work))?,
     };
-    if work.isolation == Isolation::Serializable {
-        db.reserved.admit(|| work.keys.iter().map(span_of).collect())?;
-    }
     let is_own = |key: &Key| -> Result<bool> { Ok(work.keys.binary_search(key).is_ok()) };
     validate_reads(db, &slot, &work.required, &work.spans, ts, &is_own).await?;
     let ts = if injected.has(Bug::TimestampMoves) { stamp(db, &slot, &work)? } else { ts };
@@ -211,6 +210,10 @@ impl Work {
             spans: vec![],
             ..*self
         })
+    }
+
+    pub(crate) fn spans_written(&self) -> Vec<Span> {
+        self.keys.iter().map(span_of).collect()
     }
 
     /// Whether a write depends on nothing that the range could tell.
@@ -372,8 +375,7 @@ fn first_change(db: &TxnDb, required: &RequiredSpan, upto: Ts) -> Result<Option<
     let unresolved = db.participant.large.unresolved(upto);
     let snapshot = db.backend.snapshot();
     for large in unresolved.iter().filter(|large| large.committed() > Some(after)) {
-        let mut spill_area =
-            SpillAreaCursor::open(&snapshot, RANGE, large.id, span, Direction::Forward, None)?;
+        let mut spill_area = large.writes().cursor(&snapshot, span, Direction::Forward, None)?;
         while let Some((key, writes)) = spill_area.current() {
             if net_write(large, writes).is_some_and(|(write, _)| matters(write.row.is_some())) {
                 return Ok(Some(Key::copy_from_slice(key)));

@@ -18,7 +18,7 @@ use crate::distributed::{Peers, Role, RoutedBackend, get};
 use crate::gc::{BtreeGc, History};
 use crate::injected::Bug;
 use crate::key::{self, Coverage};
-use crate::large::{self, resolve};
+use crate::large;
 use crate::lock::TxnId;
 use crate::metrics::TxnMetrics;
 use crate::parallel_commit::{self, Resolver};
@@ -85,7 +85,7 @@ impl TxnDb {
         db.backend.engine().unstage(None)?;
         db.restore_safe_point()?;
         // In this order: a commit that is rolled back leaves what was there before, also what a large one wrote.
-        resolve::recover(&db)?;
+        large::recover::recover(&db)?;
         parallel_commit::recover(&db).await?;
         db.close_gaps().await?;
         Ok(db)
@@ -410,7 +410,7 @@ impl TxnDb {
                 Some((ts, value)) => decode(ts, value)?,
                 None => Newest::NEVER,
             };
-            large::newest(&unresolved, &snapshot, key, at, newest)
+            large::newest(&unresolved, &snapshot, (key, at), mode, newest)
         };
         let newest = read(Ts::MAX)?;
         self.participant.cache.fill(hash, key, ticket, &newest);

@@ -10,7 +10,8 @@
 //!    waits (`lock_report`) and finds the cycles that no node sees alone (`deadlock`).
 //! 4. The gateway is the `coordinator` of the `commit`. The leaders latch and validate their keys (`latches`), the `oracle` issues
 //!    the timestamp, and the leaders write their parts (`propose`). If the gateway dies, the meta leader decides (`recovery`).
-//! 5. A transaction that spills has a stand-in at the meta leader, which gathers all ranges for it (`large`, `export`).
+//! 5. A transaction that spills writes to the leaders too, and all nodes know of it (`large`). It commits at the meta leader, which
+//!    also takes over one that is prepared (`export`).
 //!
 //! Three promises hold for those who follow commits by their timestamps:
 //! - A commit is known at the leaders of all its keys before it takes its timestamp.
@@ -21,6 +22,7 @@
 //! None is held across a wait.
 
 mod assign;
+mod catch_up;
 mod closed;
 pub(crate) mod commit;
 mod coordinator;
@@ -58,7 +60,7 @@ pub(crate) use member::{GatewayNode, LeaderNode, Member};
 use peer::Peer;
 pub(crate) use propose::RoutedBackend;
 use routing::{Lead, Routing};
-pub use transfer::Gathered;
+
 #[cfg(test)]
 pub(crate) use transfer::MAX_CONCURRENT_RECALLS;
 
@@ -66,7 +68,7 @@ use crate::outage::RangeSet;
 use crate::{Error, Result};
 
 /// The version of the messages between a gateway and the other nodes. A node joins only a meta leader with the same one.
-const PROTOCOL: u32 = 1;
+const PROTOCOL: u32 = 2;
 
 /// What a node is to the others.
 pub(crate) enum Role {

@@ -125,8 +125,8 @@ pub enum MoveRefusal {
     NoSuchRange,
     #[error("the meta leader always leads this range")]
     SystemRange,
-    #[error("a large or prepared transaction keeps all ranges at the meta leader")]
-    Gathered,
+    #[error("a large transaction from before the cluster spread keeps all ranges at the meta leader")]
+    GlobalSpillArea,
     #[error("the node runs no sessions")]
     NotGateway,
     #[error("the node is not a healthy voter")]
@@ -145,8 +145,9 @@ impl MoveRefusal {
     /// Whether a healthy cluster refuses like this for a moment, as after its start, a split or an election.
     pub fn is_transient(self) -> bool {
         match self {
-            Self::NotMetaLeader | Self::NoSuchRange | Self::SystemRange | Self::Gathered => false,
-            Self::NotGateway
+            Self::NotMetaLeader | Self::NoSuchRange | Self::SystemRange => false,
+            Self::GlobalSpillArea
+            | Self::NotGateway
             | Self::UnhealthyNode
             | Self::Replicating
             | Self::Unavailable

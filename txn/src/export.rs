@@ -65,7 +65,7 @@ impl TxnDb {
         let (route, _) = self.backend.first_part(&lasting())?;
         let mut file = Files::new(self, Space::Data);
         file.write(fill)?;
-        match block_on(file.load(route, None))? {
+        match block_on(file.load(route))? {
             true => Ok(()),
             false => Err(Error::Cluster(Box::new(cluster::ProposeError::RangeChanged))),
         }

@@ -5,18 +5,15 @@
 //! It follows the key-change chain only if the row has changed since its snapshot, and something of the kind has happened in
 //! the index (`Participant::breaks`).
 
-use std::sync::Arc;
-
 use storage::Ts;
 use storage::engine::{AnySnapshot, Iter, ReadMode, Snapshot, Space, Span};
 use storage::mvcc;
 
 use crate::db::off_thread;
 use crate::key::{self, Coverage};
-use crate::large::Large;
-use crate::large::commit::net_write;
-use crate::large::spill_area::SpillAreaCursor;
-use crate::participant::RANGE;
+use crate::large::Unresolved;
+use crate::large::validate::net_write;
+
 use crate::{Direction, Key, Result, Transaction, TxnDb, key_changes};
 
 /// What a version says of the row before it, and whether it has one itself.
@@ -79,7 +76,7 @@ fn follow(db: &TxnDb, mut key: Key, mut since: Ts) -> Result<Option<Key>> {
 }
 
 /// The versions of a key above a timestamp.
-fn steps_after(unresolved: &[Arc<Large>], snapshot: &AnySnapshot, key: &Key, since: Ts) -> Result<Vec<Step>> {
+fn steps_after(unresolved: &[Unresolved], snapshot: &AnySnapshot, key: &Key, since: Ts) -> Result<Vec<Step>> {
     let mut steps = vec![];
     let (mut lo, mut hi) = (key.to_vec(), key.to_vec());
     mvcc::push_suffix(&mut lo, Ts::MAX);
@@ -98,7 +95,7 @@ fn steps_after(unresolved: &[Arc<Large>], snapshot: &AnySnapshot, key: &Key, sin
         if !large.covers(key) || steps.iter().any(|step| step.ts == ts) {
             continue;
         }
-        let spill_area = SpillAreaCursor::open(snapshot, RANGE, large.id, &only, Direction::Forward, None)?;
+        let spill_area = large.writes().cursor(snapshot, &only, Direction::Forward, None)?;
         if let Some((write, _)) = spill_area.current().and_then(|(_, writes)| net_write(large, writes)) {
             let key_changes = write.key_changes.as_deref().cloned();
             steps.push(Step { ts, key_changes, has_row: write.row.is_some() });

@@ -5,8 +5,9 @@
 //! right by itself, and a crash may leave any part of them.
 //!
 //! These versions arrive after their timestamp has been closed. Until then an `Ingest` holds back garbage collection, which
-//! could remove that tombstone, and exports, which would miss them.
+//! could remove that tombstone, and exports, which would miss them. Gateways may have closed it too, so they catch up after each run.
 
+use futures::future::join_all;
 use std::sync::Arc;
 use storage::Ts;
 
@@ -18,9 +19,10 @@ use crate::db::off_thread;
 use crate::key::check_prefix_free;
 use crate::large::files::Files;
 use crate::memory::Share;
+use crate::outage::RangeSet;
 use crate::participant::tombstones::behind;
 use crate::pins::Pin;
-use crate::{Gathered, ReadView, Result, Run, TxnDb};
+use crate::{ReadView, Result, Run, TxnDb, Uncancellable};
 
 /// Bytes of a run that goes through the log: less is not worth a file, and more would take long there.
 const LOGGED_BYTES: usize = 1 << 20;
@@ -31,21 +33,15 @@ pub struct Ingest {
     memory: Share,
     staged: Vec<(Route, Span, Files)>,
     _exports_wait: Pin,
-    _gathered: Gathered,
 }
 
 impl TxnDb {
-    /// `None`: other nodes lead ranges or export their own, and they would not know of it.
-    pub async fn begin_ingest(self: &Arc<Self>) -> Result<Option<Ingest>> {
-        if self.peers.is_gateway() || self.peers.is_spread() || self.ranges().has_placed() {
-            return Ok(None);
-        }
-        let _gathered = self.gather().await?;
+    /// At the meta leader, which alone begins exports and moves the safe point.
+    pub fn begin_ingest(self: &Arc<Self>) -> Result<Ingest> {
         // Before the timestamp is issued, so that an export at a later one finds the pin.
         let _exports_wait = self.ingests.pin(self.snapshot_ts());
         let view = self.view(self.backend.next_ts()?).pinned();
-        let memory = self.participant.memory.share();
-        Ok(Some(Ingest { view, memory, staged: vec![], _exports_wait, _gathered }))
+        Ok(Ingest { view, memory: self.participant.memory.share(), staged: vec![], _exports_wait })
     }
 }
 
@@ -63,8 +59,7 @@ impl Ingest {
     /// Whether the index that `span` is of has had no commit after a timestamp. `false` says nothing.
     pub async fn is_unchanged(&self, span: &Span, since: Ts) -> Result<bool> {
         let db = self.view.db();
-        db.close_span(span, db.backend.next_ts()?, None).await?;
-        Ok(db.stamp(&db.participant.changes, span, since).is_some())
+        Ok(db.last_change_up_to(span, db.backend.next_ts()?).await? <= since)
     }
 
     /// Writes the files of a run, which is sorted and holds no key twice.
@@ -112,16 +107,29 @@ impl Ingest {
 
     /// Stores what was staged; the future must not be dropped early. `false`: a range has split, and some entries are missing.
     pub async fn load(mut self) -> Result<bool> {
-        let (participant, ts) = (&self.view.db().participant, self.view.ts());
-        for (route, part, files) in std::mem::take(&mut self.staged) {
-            let (bypasses_log, loaded) = (files.has_files(), files.load(route, None).await);
-            if bypasses_log {
-                participant.on_ingested(&part, ts);
-            }
-            if !loaded? {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+        let (db, staged) = (self.view.db().clone(), std::mem::take(&mut self.staged));
+        let (ranges, parts): (RangeSet, Vec<Span>) =
+            staged.iter().map(|(route, part, _)| (route.range, part.clone())).unzip();
+        // A batch for an unavailable range may arrive at any later time. The view holds garbage collection back until then.
+        let loads = Uncancellable::new(load_all(self.view.clone(), staged));
+        let is_whole = db
+            .unless_unavailable(&|unavailable| ranges.intersection(unavailable).next().copied(), loads)
+            .await??;
+        db.catch_up_everywhere(&parts).await?;
+        Ok(is_whole)
     }
+}
+
+async fn load_all(view: ReadView, staged: Vec<(Route, Span, Files)>) -> Result<bool> {
+    let (view, mut loads) = (&view, vec![]);
+    for (route, part, files) in staged {
+        loads.push(async move {
+            let (bypasses_log, loaded) = (files.has_files(), files.load(route).await);
+            if bypasses_log {
+                view.db().participant.on_ingested(&part, view.ts());
+            }
+            loaded
+        });
+    }
+    join_all(loads).await.into_iter().try_fold(true, |is_whole, loaded| Ok(loaded? && is_whole))
 }

@@ -113,8 +113,22 @@ pub(crate) enum Bug {
     LatchesStayBehind,
     /// A reader does not look for latches again when a range has arrived.
     ArrivingLatchesMissed,
-    /// A gateway coordinates a commit whose ranges have all gone to the meta leader.
-    RecalledCommitsNotForwarded,
+    /// A gateway's SERIALIZABLE commit passes the reads that prepared transactions have reserved.
+    ReservedReadsUnchecked,
+    /// A prepared transaction has its row locks only at the meta leader.
+    PreparedLocksStayHome,
+    /// A gateway lets small commits write the keys of a large one.
+    GatewaysUnfenced,
+    /// A large transaction takes its timestamp before the gateways make their readers wait.
+    LargeUnrequested,
+    /// A replica keeps its cached rows when it gets spilled writes after their commit.
+    LateSpillsKeepCache,
+    /// A gateway stops reading a spill area before it has the moved writes.
+    RetiredUnreached,
+    /// A leader takes entries for a spill area that has been removed.
+    LateSpillsTaken,
+    /// A gateway may read an index before it has the entries of its backfill.
+    IngestsUnreached,
     /// A coordinator queues at all participants at once.
     LatchesAwaitedAtOnce,
     /// A participant shows its part as soon as it is applied.

@@ -14,7 +14,7 @@
 //! 5. `commit` (`commit`) latches the keys, validates all that the transaction depends on, takes a
 //!    timestamp, proposes one batch (`backend`), and returns when it is applied. When its keys lie in several
 //!    ranges each gets its part, and all parts count at once (`parallel_commit`). Temporary tables need no log (`unlogged`).
-//! 6. A transaction that outgrows its buffer spills to the range and commits by one record (`large`).
+//! 6. A transaction that outgrows its buffer spills to the ranges and commits by one record (`large`).
 //! 7. When no snapshot can see the versions that it covered, they are collected (`gc`).
 //!
 //! Sessions and range leaders may be on several nodes (`distributed`). The `placer` moves replicas between them.
@@ -86,7 +86,7 @@ pub use cluster::{Route, SpanSet, SplitAt, placement};
 pub use commit::Commit;
 pub use db::{Gauges, Lookup, TxnDb};
 pub use detach::Uncancellable;
-pub use distributed::{Dial, Gathered};
+pub use distributed::Dial;
 pub use error::{DeadlockEdge, Error, MoveRefusal, Result};
 pub use export::{Export, lasting};
 pub use feed::{Feed, Window};

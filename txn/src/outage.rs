@@ -19,6 +19,7 @@ use storage::Ts;
 use storage::engine::{RangeId, Span};
 
 use crate::key::{index_prefix, prefix_end};
+use crate::large::Unresolved;
 use crate::participant::inflight::CommitSlot;
 use crate::{Error, Key, Result, TxnDb};
 
@@ -156,10 +157,9 @@ impl TxnDb {
         Ok(())
     }
 
-    /// Where in a span large transactions up to `ts` have rows that they cannot move into their ranges, since those are unavailable.
-    /// Exports and other nodes see only rows that have been moved. `None`: some other rows are still on their way.
-    pub(crate) fn stuck_large_writes(&self, span: &Span, ts: Ts) -> Option<SpanSet> {
-        let unresolved = self.participant.large.unresolved(ts);
+    /// Where in a span some large transactions have rows that they cannot move into their ranges, since those are unavailable.
+    /// Exports see only rows that have been moved. `None`: some other rows are still on their way.
+    pub(crate) fn stuck_large_writes(&self, span: &Span, unresolved: &[Unresolved]) -> Option<SpanSet> {
         if unresolved.is_empty() {
             return Some(SpanSet::default());
         }
@@ -170,7 +170,9 @@ impl TxnDb {
 
     /// Whether a large transaction up to `ts` has yet to move rows of a span. Fails if they all wait for unavailable ranges.
     pub(crate) fn has_unresolved(&self, span: &Span, ts: Ts) -> Result<bool> {
-        let Some(stuck) = self.stuck_large_writes(span, ts) else { return Ok(true) };
+        let Some(stuck) = self.stuck_large_writes(span, &self.participant.large.unresolved(ts)) else {
+            return Ok(true);
+        };
         match stuck.first() {
             Some(first) => Err(unavailable(self.backend.first_part(first)?.0.range)),
             None => Ok(false),

@@ -301,7 +301,7 @@ impl Undone {
         }
         let found = snapshot.get_le_ts(&key, ts.prev(), ReadMode::Block)?;
         let found = found.map_or(Ok(Newest::NEVER), |(ts, value)| decode(ts, value))?;
-        let before = large::newest(&unresolved, &snapshot, &key, ts.prev(), found)?;
+        let before = large::newest(&unresolved, &snapshot, (&key, ts.prev()), ReadMode::Block, found)?;
         Ok(Undone { key, before })
     }
 

@@ -32,6 +32,7 @@ use crate::feed::Taps;
 use crate::gc::CoveredKeys;
 use crate::injected::{Bug, InjectedBug};
 use crate::key::{self, Coverage, LOCAL_BYTE};
+use crate::large::{Large, spill_area};
 use crate::large::{LargeTxns, record};
 use crate::lock::LockTable;
 use crate::memory::Memory;
@@ -48,8 +49,8 @@ use tombstones::TombstoneSpans;
 /// Batches with more operations than this refresh the row cache but do not fill it.
 const CACHED_BATCH: usize = 256;
 
-/// The range under whose own keys a node keeps what belongs to no single range: spill areas and records of large transactions,
-/// the safe point.
+/// The range under whose own keys a node keeps what belongs to no single range: the records of large transactions,
+/// global spill areas, the safe point.
 pub(crate) const RANGE: RangeId = cluster::keys::FIRST_DATA;
 
 /// What the range's transactions share; see the module header. It is the node's handler.
@@ -158,6 +159,9 @@ impl Participant {
     pub(crate) fn on_applied(&self, batch: &WriteBatch) {
         // First: whoever has waited for a commit finds it in the feed.
         self.taps.applied(batch);
+        if self.large.len() > 0 {
+            self.on_spilled(batch);
+        }
         let small = batch.len() <= CACHED_BATCH;
         let mut ended: Vec<Arc<CommitSlot>> = Vec::new();
         let (mut newest, mut may_have_logged) = (Ts::ZERO, false);
@@ -194,10 +198,8 @@ impl Participant {
                     newest = newest.max(ts);
                 }
                 Op::Put { space: Space::Data, key, value } => {
-                    if let Some((slot, ts)) = self.record_applied(key, value) {
-                        may_have_logged = true;
-                        ended.push(slot);
-                        newest = newest.max(ts);
+                    if let Some((large, ts)) = self.committed_by(key, value) {
+                        self.on_large_committed(&large, ts);
                     }
                 }
                 Op::Delete { space: Space::Data, key } | Op::Purge { key } => {
@@ -276,22 +278,44 @@ impl Participant {
         self.forget(spans, Ts::ZERO);
     }
 
-    /// A range-local key was written: if it is the record of a large transaction of this node, its
-    /// writes are committed.
-    fn record_applied(&self, key: &[u8], value: &[u8]) -> Option<(Arc<CommitSlot>, Ts)> {
-        let (key, _) = mvcc::split(key).ok()?;
-        let large = self.large.find(record::owner(RANGE, key)?)?;
-        let record = record::read(mvcc::read_version(value).ok()?.row?).ok()?;
-        self.taps.bypassed(&large.spans(), record.ts);
-        self.large.commit_applied(large.id, record.ts, |spans| {
-            match self.injected.has(Bug::LargeKeepsCache) {
-                true => {
-                    [&self.changes, &self.breaks].into_iter().for_each(|changes| changes.note_all(record.ts))
-                }
-                false => self.forget(spans, record.ts),
-            }
-        });
-        Some((large.slot.clone(), record.ts))
+    /// The large transaction that a range-local entry commits, if this node has it in its list.
+    fn committed_by(&self, key: &[u8], value: &[u8]) -> Option<(Arc<Large>, Ts)> {
+        if self.large.len() == 0 {
+            return None;
+        }
+        let large = self
+            .large
+            .find(record::owner(mvcc::split(key).ok()?.0)?)
+            .filter(|large| !large.slot.is_done())?;
+        Some((large, record::read(mvcc::read_version(value).ok()?.row?).ok()?.committed?))
+    }
+
+    /// The record of a large transaction has been applied, here or at the meta leader.
+    pub(crate) fn on_large_committed(&self, large: &Large, ts: Ts) {
+        let spans = large.spans();
+        self.taps.bypassed(&spans, ts);
+        // First the timestamp: a reader that fills the cache after `forget` has read the spill area.
+        large.set_committed(ts);
+        match self.injected.has(Bug::LargeKeepsCache) {
+            true => [&self.changes, &self.breaks].into_iter().for_each(|changes| changes.note_all(ts)),
+            false => self.forget(&spans, ts),
+        }
+        // Not before: the collector would look for this garbage while there is none.
+        self.covered.add_all(&large.covered);
+        self.observe(ts);
+        large.slot.end();
+        self.log_appended.send_replace(());
+    }
+
+    /// A replica that lags gets spilled writes after their commit. What it has taken for the newest versions is stale then.
+    #[cold]
+    fn on_spilled(&self, batch: &WriteBatch) {
+        let large = spill_area::written_by(batch).and_then(|id| self.large.find(id));
+        if let Some(large) =
+            large.filter(|large| large.committed().is_some() && !self.injected.has(Bug::LateSpillsKeepCache))
+        {
+            self.uncache(&large.spans());
+        }
     }
 
     /// The lease begins: no commit may land at or below `floor`, and every snapshot lies at or above it.

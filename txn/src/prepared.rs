@@ -1,9 +1,11 @@
 //! Transactions that outlive their session, for two-phase commit from outside.
 //!
-//! `Transaction::detach` takes a transaction away from its session: it keeps its writes, its locks and what
+//! `Transaction::prepare` takes a transaction away from its session: it keeps its writes, its locks and what
 //! it requires, and nobody waits for it. `serialized` is all of that as bytes; whoever stores them can bring the
 //! transaction back after a restart with `TxnDb::restore`, before sessions begin. It rolls back as any other, and
 //! commits by `commit_detached`: when that fails nothing has changed.
+//!
+//! In a cluster it belongs to the meta leader, as a session there does: that node restores its row locks at each next leader.
 //!
 //! The serialized state; numbers are little endian, `bytes` are a length u32 and so many bytes:
 //!
@@ -23,16 +25,19 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cluster::proto::txn::GetKind;
 use storage::Ts;
 use storage::engine::Span;
 
 use crate::buffer::{Expect, Position, Write};
 use crate::commit::{check_required, check_span, check_write, validate_reads};
-use crate::distributed::{self, Gathered};
+use crate::distributed::{self, get};
 use crate::injected::Bug;
 use crate::lock::Modes;
+use crate::participant::cache::Newest;
 use crate::participant::inflight::CommitSlot;
 use crate::reserved::{Footprint, SpanSet, span_of};
+use crate::session::SessionState;
 use crate::transaction::{MayChange, Require, RequiredSpan};
 use crate::{Commit, Error, Key, Result, Transaction, TxnDb, TxnOptions, key_changes};
 
@@ -40,9 +45,19 @@ const VERSION: u8 = 1;
 const VERSION_WITH_READS: u8 = 2;
 
 impl Transaction {
-    /// Takes the transaction away from its session, whose next one may begin. Its savepoints are gone, and
-    /// it reads no more. Must come after `verify`.
-    pub fn detach(&mut self) {
+    /// Takes the transaction away from its session, whose next one may begin. Its savepoints are gone, and it reads no more. It
+    /// fails as its commit would, and can only be dropped then. Otherwise its locks keep all that it depends on as it is.
+    pub async fn prepare(&mut self) -> Result<()> {
+        self.end_prefetch();
+        self.end_changes().await?;
+        self.take_over_locks().await?;
+        self.verify().await?;
+        (self.session, self.keeps_locks, self.options) = (None, true, TxnOptions::default());
+        self.forget_reading();
+        Ok(())
+    }
+
+    async fn take_over_locks(&mut self) -> Result<()> {
         let owner = self.db.next_id();
         let locks = &self.db.participant.locks;
         self.locks.iter().for_each(|held| locks.hand_over(&held.key, self.id, owner));
@@ -50,11 +65,16 @@ impl Transaction {
         for (key, modes, require) in self.exported.take().map(|exported| exported.locks).unwrap_or_default() {
             self.adopt_lock(key, modes, require);
         }
-        distributed::locks::hand_over(&self.db, session, owner, self.locks.iter().map(|held| &held.key));
-        self.session = None;
-        self.keeps_locks = true;
-        self.forget_reading();
-        self.options = TxnOptions::default();
+        let handed_over =
+            distributed::locks::hand_over(&self.db, session, owner, self.locks.iter().map(|held| &held.key))?;
+        handed_over.await
+    }
+
+    /// Drops a prepared transaction, and returns when no node holds its locks any more.
+    pub async fn release_detached(mut self) {
+        let state = self.session.insert(Arc::<SessionState>::default()).clone();
+        drop(self);
+        state.await_unlocks().await;
     }
 
     /// Whether the transaction can have a serialized state: its writes are in memory.
@@ -62,11 +82,8 @@ impl Transaction {
         self.large.get().is_none()
     }
 
-    /// Whether everything that the transaction depends on is still so: fails as its commit would. What it
-    /// has locked stays so, and all ranges stay with the meta leader, which alone will know of that.
-    pub async fn verify(&mut self) -> Result<()> {
-        self.end_changes().await?;
-        self.gathered = Some(self.db.gather().await?);
+    /// Whether everything that the transaction depends on is still so.
+    async fn verify(&mut self) -> Result<()> {
         let required = self.take_required();
         let find =
             |key: &Key| required.binary_search_by(|(other, _)| other.cmp(key)).map(|at| required[at].1).ok();
@@ -75,16 +92,20 @@ impl Transaction {
             let buffer = self.buffer.read();
             buffer.iter().filter_map(|(key, writes)| Some((key.clone(), writes.last()?.clone()))).collect()
         };
-        for (key, write) in &writes {
-            check_write(key, &self.db.read_newest(key).await?, write, find(key), snapshot)?;
+        let keys = Vec::from_iter(writes.iter().map(|(key, _)| key.clone()));
+        for ((key, write), newest) in writes.iter().zip(newest(&self.db, &keys).await?) {
+            check_write(key, &newest, write, find(key), snapshot)?;
         }
-        for (key, require) in &required {
-            check_required(key, &self.db.read_newest(key).await?, *require)?;
+        let keys = Vec::from_iter(required.iter().map(|(key, _)| key.clone()));
+        for ((key, require), newest) in required.iter().zip(newest(&self.db, &keys).await?) {
+            check_required(key, &newest, *require)?;
         }
         let is_own =
             |key: &Key| -> Result<bool> { Ok(writes.binary_search_by(|(own, _)| own.cmp(key)).is_ok()) };
         for required in &self.required_spans {
-            check_span(&self.db, required, Ts::MAX, &is_own).await?;
+            let now = self.db.backend.next_ts()?;
+            self.db.close_span(&required.span, now, None).await?;
+            check_span(&self.db, required, now, &is_own).await?;
         }
         // From here on locks keep new rows out.
         self.required_spans.retain(|required| required.may_change == MayChange::Nothing);
@@ -217,13 +238,26 @@ impl Transaction {
     }
 }
 
+/// The newest versions of some keys, with an empty row in place of each row.
+async fn newest(db: &Arc<TxnDb>, keys: &[Key]) -> Result<Vec<Newest>> {
+    if db.peers.has_remote_ranges() {
+        return get::at_leaders(db, keys, db.backend.next_ts()?, GetKind::Presence).await;
+    }
+    let mut versions = vec![];
+    for key in keys {
+        let newest = db.read_newest(key).await?;
+        versions.push(Newest { row: newest.row.as_ref().map(|_| Bytes::new()), ..newest });
+    }
+    Ok(versions)
+}
+
 impl TxnDb {
     /// Brings a detached transaction back from its serialized state. Must be called before sessions begin: its locks are taken
     /// without waiting.
     pub fn restore(self: &Arc<Self>, serialized: &[u8]) -> Result<Transaction> {
         let mut serialized = SerializedState::read(serialized)?;
         let mut txn = self.begin(TxnOptions::default());
-        (txn.keeps_locks, txn.gathered) = (true, Some(Gathered::new(&self.peers)));
+        txn.keeps_locks = true;
         // What it requires was seen before the restart; nothing that happened since has been collected.
         txn.gc_pin_at(self.gc_safe_point());
         for (key, modes, require) in std::mem::take(&mut serialized.locks) {
@@ -404,8 +438,7 @@ mod tests {
         txn.put(key("a"), Bytes::from_static(b"2"));
         txn.delete(key("c"));
         txn.insert(key("d"), Bytes::from_static(b"2"), 9);
-        block_on(txn.verify()).unwrap();
-        txn.detach();
+        block_on(txn.prepare()).unwrap();
         let serialized = txn.serialize();
         drop(txn);
 
@@ -438,12 +471,11 @@ mod tests {
         write(&db, &[("a", "1"), ("b", "1")]);
         let mut late = reads_and_writes(&db, "a", "b");
         write(&db, &[("a", "3")]);
-        assert!(matches!(block_on(late.verify()), Err(Error::ReadConflict { .. })));
+        assert!(matches!(block_on(late.prepare()), Err(Error::ReadConflict { .. })));
         drop(late);
 
         let mut txn = reads_and_writes(&db, "a", "b");
-        block_on(txn.verify()).unwrap();
-        txn.detach();
+        block_on(txn.prepare()).unwrap();
         let serialized = txn.serialize();
         assert!(
             serialized[0] == 2 && serialized.ends_with(&[1, 0, 0, 0, 1, 0, 0, 0, b'a', 2, 0, 0, 0, b'a', 0])
@@ -457,7 +489,7 @@ mod tests {
             Err(Error::ReadConflict { .. })
         ));
         for (read, written) in [("c", "a"), ("b", "c")] {
-            let rejected = block_on(reads_and_writes(&db, read, written).verify());
+            let rejected = block_on(reads_and_writes(&db, read, written).prepare());
             assert!(matches!(rejected, Err(Error::ReadConflict { .. })));
         }
         block_on(reads_and_writes(&db, "b", "c").commit()).unwrap();

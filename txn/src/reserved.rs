@@ -1,15 +1,15 @@
 //! The read sets of prepared SERIALIZABLE transactions. Such a transaction must be able to commit, and takes its place in the
 //! serial order only then: until it ends, another SERIALIZABLE transaction that would change what it read fails.
 //!
-//! A commit takes its timestamp and then looks here; a transaction that prepares enters here and then validates its reads
-//! at a new timestamp. So one of the two sees the other.
+//! Only the meta leader has them. A commit looks here and takes its timestamp in one step; a transaction that prepares enters here
+//! and then validates its reads at a new timestamp. So one of the two sees the other.
 
 use std::sync::Arc;
 
 use parking_lot::RwLock;
 use storage::engine::Span;
 
-use crate::{Error, Key, Result};
+use crate::{Error, Isolation, Key, Result};
 
 /// Spans in key order that do not overlap.
 #[derive(Debug, Default)]
@@ -79,14 +79,21 @@ impl ReservedReads {
         self.0.write().retain(|other| !Arc::ptr_eq(other, footprint));
     }
 
-    /// Fails if a commit, which has its timestamp, writes what a prepared transaction has read.
-    pub(crate) fn admit(&self, writes: impl FnOnce() -> Vec<Span>) -> Result<()> {
-        let all = self.0.read();
-        if all.is_empty() {
-            return Ok(());
+    /// Runs `stamp` for a commit, unless that is SERIALIZABLE and writes what a prepared transaction has read. It asks for the
+    /// `writes` only if there are such reads.
+    #[inline]
+    pub(crate) fn admit<T>(
+        &self,
+        isolation: Isolation,
+        writes: impl FnOnce() -> Vec<Span>,
+        stamp: impl FnOnce() -> Result<T>,
+    ) -> Result<T> {
+        let all = (isolation == Isolation::Serializable).then(|| self.0.read());
+        if let Some(all) = all.as_ref().filter(|all| !all.is_empty()) {
+            let writes = writes();
+            all.iter().try_for_each(|prepared| prepared.reads.reject(&writes))?;
         }
-        let writes = writes();
-        all.iter().try_for_each(|prepared| prepared.reads.reject(&writes))
+        stamp()
     }
 }
 

@@ -21,9 +21,9 @@ use crate::buffer::Position;
 use crate::db::off_thread;
 use crate::key::{self, Coverage};
 use crate::large::Large;
+use crate::large::Unresolved;
 use crate::large::spill_area::SpillAreaCursor;
 use crate::live::{Live, ScanTarget};
-use crate::participant::RANGE;
 use crate::participant::scan_cache::Ticket;
 use crate::pins::Pin;
 use crate::reads::{ReadSet, SpanRead};
@@ -255,7 +255,8 @@ impl Core {
         if self.at_end {
             return Ok(());
         }
-        self.open(mode)?;
+        let unresolved = self.db.participant.large.unresolved(self.pin.ts());
+        self.open(mode, &unresolved)?;
         while !self.at_end && out.len() < rows && out.bytes() < max_bytes {
             if self.spill_areas.is_empty() && self.own.as_ref().is_none_or(|own| own.is_drained) {
                 let (merged, read) = (out.len(), self.read_base(rows, max_bytes, out));
@@ -269,11 +270,16 @@ impl Core {
         Ok(())
     }
 
-    /// Opens the cursors, again if they are old, of another mode, or if own writes have moved to a spill area.
-    fn open(&mut self, mode: ReadMode) -> Result<()> {
+    /// Opens the cursors, again if they are old or of another mode, or if writes have moved into or out of a spill area.
+    fn open(&mut self, mode: ReadMode, unresolved: &[Unresolved]) -> Result<()> {
         let fresh =
             self.base.is_some() && self.mode == mode && self.opened.elapsed() < self.db.limits.scan_reopen;
-        if fresh && !self.own.as_ref().is_some_and(OwnWrites::moved) {
+        let is_gone = |it: &SpillArea| {
+            matches!(it.source, VersionSource::Committed(_))
+                && unresolved.iter().all(|large| large.id != it.large.id)
+        };
+        if fresh && !self.spill_areas.iter().any(is_gone) && !self.own.as_ref().is_some_and(OwnWrites::moved)
+        {
             return Ok(());
         }
         self.mode = mode;
@@ -290,7 +296,7 @@ impl Core {
         let mut sources: Vec<(Arc<Large>, VersionSource)> = Vec::new();
         for large in self.db.participant.large.unresolved(ts) {
             let at = large.committed().expect("unresolved ones are committed");
-            sources.push((large, VersionSource::Committed(at)));
+            sources.push((Arc::clone(&large), VersionSource::Committed(at)));
         }
         if let Some(OwnWrites { overlay: Overlay { large, limit, .. }, .. }) = &self.own
             && let Some(large) = large.get()
@@ -303,8 +309,7 @@ impl Core {
             if self.mode == ReadMode::CacheOnly {
                 return Err(storage::Error::WouldBlock.into());
             }
-            let cursor =
-                SpillAreaCursor::open(&snapshot, RANGE, large.id, &self.span, self.direction, after)?;
+            let cursor = large.writes().cursor(&snapshot, &self.span, self.direction, after)?;
             self.spill_areas.push(SpillArea { cursor, large, source });
         }
         let place = ScanTarget { span: self.span.clone(), direction: self.direction, ts, mode: self.mode };

@@ -84,6 +84,13 @@ impl SessionState {
         unlocks.push_back(unlock);
         self.has_unlocks.store(true, Relaxed);
     }
+
+    pub(crate) async fn await_unlocks(&self) {
+        self.has_unlocks.store(false, Relaxed);
+        let unlocks = std::mem::take(&mut *self.unlocks.lock());
+        // A node that has gone holds nothing.
+        futures::future::join_all(unlocks).await;
+    }
 }
 
 /// A session as transactions and locks know it. Ends with its drop.
@@ -128,10 +135,7 @@ impl LockSession {
 
     /// Must be awaited before a client hears that its locks are free: it may tell a client of another node.
     pub async fn await_unlocks(&self) {
-        self.state.has_unlocks.store(false, Relaxed);
-        let unlocks = std::mem::take(&mut *self.state.unlocks.lock());
-        // A node that has gone holds nothing.
-        futures::future::join_all(unlocks).await;
+        self.state.await_unlocks().await;
     }
 
     /// Takes an advisory lock; `false`: it was skipped, or is held by somebody else under

@@ -130,6 +130,11 @@ impl TestNode {
         (node, db)
     }
 
+    /// For odd seeds the spill areas lie in the ranges.
+    pub(crate) fn choose_layout(db: &TxnDb, seed: u64) {
+        db.spill_into_ranges_if(move || std::future::ready(seed % 2 == 1).boxed());
+    }
+
     /// From `key` on the keys belong to a new range, if they do not begin one already.
     pub(crate) fn split(&self, key: &[u8]) {
         self.split_at(key, &SplitAt::Key(key.to_vec()));
@@ -327,6 +332,9 @@ fn assert_in_range(range: &Descriptor, batch: &WriteBatch) {
             Op::DeleteRange { lo, hi, .. } => (lo, Some(hi)),
             Op::Load { .. } => continue,
         };
+        // An entry of a spill area counts as its user key, which is followed by as many bytes as a version has.
+        let unspilled = |key| cluster::spill::split(key).map_or(key, |(_, rest)| rest);
+        let (first, end) = (unspilled(first), end.map(unspilled));
         let is_here = match (cluster::keys::owner(first), end) {
             (Some(owner), _) => owner == range.range,
             (None, None) => range.contains(storage::mvcc::split(first).expect("it has a version").0),

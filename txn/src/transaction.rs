@@ -29,9 +29,9 @@ use crate::buffer::{Buffer, Position, Write};
 use crate::change_log::{ChangeList, ListSavepoint};
 use crate::commit::{self, Commit};
 use crate::db::off_thread;
-use crate::distributed::{self, Exported, Gathered};
+use crate::distributed::{self, Exported};
 use crate::injected::Bug;
-use crate::large::{Large, resolve, spill};
+use crate::large::{Large, spill};
 use crate::lock::TxnId;
 use crate::memory::Share;
 use crate::pins::Pin;
@@ -115,8 +115,7 @@ pub struct Transaction {
     pub(crate) reads: Option<Arc<ReadSet>>,
     /// The same, once it is prepared.
     pub(crate) footprint: Option<Arc<Footprint>>,
-    /// A prepared transaction's locks are the meta leader's alone.
-    pub(crate) gathered: Option<Gathered>,
+
     /// Of a transaction that goes from a gateway to the meta leader.
     pub(crate) exported: Option<Box<Exported>>,
     pub(crate) session: Option<Arc<SessionState>>,
@@ -150,7 +149,7 @@ impl Transaction {
             decided: false,
             reads: None,
             footprint: None,
-            gathered: None,
+
             exported: None,
             session: None,
             statement: None,
@@ -366,7 +365,10 @@ impl Transaction {
             return Ok(at >= limit);
         }
         let end = Position(u64::MAX);
-        let large = self.large.get().filter(|large| large.covers(key) && large.spilled_between(limit, end));
+        let large = self
+            .large
+            .get()
+            .filter(|large| large.covers(key) && large.contents.read().spilled_between(limit, end));
         let Some(large) = large else { return Ok(false) };
         let (db, large, key) = (self.db.clone(), large.clone(), key.to_vec());
         let spilled = off_thread(move || large.read(&db, &key, end)).await?;
@@ -396,9 +398,10 @@ impl Transaction {
             if !self.injected(Bug::SavepointsKeepWrites) {
                 buffer.rollback_to(at);
             }
-            if let Some(large) = self.large.get().filter(|_| !self.injected(Bug::LargeRollsNothingBack)) {
-                large.roll_back(at, buffer.position());
-                distributed::large::update(&self.db, large);
+            if let Some(large) = self.large.get().filter(|_| !self.injected(Bug::LargeRollsNothingBack))
+                && large.roll_back(at, buffer.position())
+            {
+                distributed::large::release_some(&self.db, large, self.session.as_deref());
             }
         }
         if self.injected(Bug::RollbackForgetsReads) {
@@ -571,11 +574,7 @@ impl Transaction {
 
     fn give_up_spill_area(&self) {
         if let Some(large) = self.large.get().filter(|_| !self.decided) {
-            resolve::give_up(&self.db, large);
-            match self.db.peers.is_gateway() {
-                true => distributed::large::end(&self.db, large),
-                false => resolve::finish_later(&self.db, large),
-            }
+            distributed::large::release_all(&self.db, large, self.session.as_deref());
         }
     }
 

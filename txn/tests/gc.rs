@@ -133,7 +133,7 @@ async fn collection_and_the_feed_wait_for_entries_that_are_ingested_below_a_tomb
     let dir = tempfile::tempdir().unwrap();
     let (node, db) = start(dir.path(), 16 << 20, &Limits { gc_ttl: Duration::ZERO, ..Limits::default() });
     let mut feed = db.feed(vec![txn::lasting()], None).await.unwrap();
-    let ingest = db.begin_ingest().await.unwrap().unwrap();
+    let ingest = db.begin_ingest().unwrap();
     let mut txn = db.begin(TxnOptions::default());
     txn.delete_own(key(1));
     let deleted = txn.commit().await.unwrap().ts.unwrap();

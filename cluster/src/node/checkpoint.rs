@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::{Condvar, Mutex};
-use storage::engine::{AnyEngine, Engine as _, RangeId, Space};
+use storage::engine::{AnyEngine, Engine as _, RangeId};
 
 use super::mailbox::Mailbox;
 use crate::Result;
@@ -74,7 +74,7 @@ impl Checkpointer {
         let removed = std::mem::take(&mut *self.shared.removed_spans.lock());
         self.engine.checkpoint().inspect_err(|_| self.shared.removed_spans.lock().extend(removed.clone()))?;
         Counters::add(&self.shared.counters.checkpoints, 1);
-        removed.iter().try_for_each(|span| self.engine.reclaim(Space::Data, span))?;
+        removed.iter().try_for_each(|(space, span)| self.engine.reclaim(*space, span))?;
         durable_indexes(&self.engine)
     }
 

@@ -57,8 +57,11 @@ impl Node {
 
     /// Estimated bytes of a span, without the ranges that no node answers for.
     pub fn approx_bytes(&self, span: &Span) -> storage::Result<u64> {
-        if !self.ranges().has_placed() {
+        if !self.has_network && !self.ranges().has_placed() {
             return self.engine.approx_bytes(span);
+        }
+        if !self.ranges().has_placed() {
+            return crate::spill::approx_bytes(&self.engine, std::slice::from_ref(span));
         }
         let spans = span.clone().into();
         let bytes = |range: Arc<Descriptor>| match self.reads.bytes_in(&range, &spans) {

@@ -151,7 +151,7 @@ impl Reads {
     pub(crate) fn bytes_in(&self, range: &Descriptor, spans: &SpanSet) -> Result<u64> {
         let spans = range.spans.intersection(spans);
         if self.shared.ranges.table().is_local(range) {
-            return spans.iter().map(|span| self.engine.approx_bytes(span)).sum();
+            return crate::spill::approx_bytes(&self.engine, &spans);
         }
         let answer = self.ask_replicas(range, Kind::Size(put_spans(&spans)))?;
         answer.map(|(_, response)| response.number).ok_or(Error::Unavailable { range: range.range.0 })

@@ -18,7 +18,7 @@ use crate::proto::placement::request::{self, Kind, Scan, Spans};
 use crate::proto::placement::response::Entry;
 use crate::proto::placement::{self as proto, Request, Response};
 use crate::snapshot::Export;
-use crate::{Descriptor, NodeId, SpanSet, keys};
+use crate::{Descriptor, NodeId, SpanSet, keys, spill};
 
 /// A snapshot that its receiver has not asked for in so long is given up: it holds the engine's files.
 const EXPORT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -68,11 +68,10 @@ impl Reads {
                 None => Response::default(),
             },
             Kind::Scan(scan) => page(&engine, scan)?,
-            Kind::Size(spans) => {
-                let bytes =
-                    spans_of(spans).iter().map(|span| self.engine.approx_bytes(span)).sum::<Result<_>>();
-                Response { number: bytes?, ..Response::default() }
-            }
+            Kind::Size(spans) => Response {
+                number: spill::approx_bytes(&self.engine, &spans_of(spans))?,
+                ..Response::default()
+            },
             Kind::Middle(spans) => {
                 let key = crate::split::choose(&self.engine, &spans_of(spans))?;
                 let entries = Vec::from_iter(key.map(|key| Entry { key: key.into(), value: Bytes::new() }));
@@ -150,7 +149,7 @@ fn is_within(kind: &Kind, own: &Descriptor) -> bool {
             held.contains(key)
         }
         Kind::Scan(Scan { span: Some(span), .. }) => {
-            SpanSet::from(span_of(span)).difference(&held).is_empty()
+            SpanSet::from(spill::original(&span_of(span)).1).difference(&held).is_empty()
         }
         Kind::Size(spans) | Kind::Middle(spans) => spans_of(spans).difference(&held).is_empty(),
         Kind::Scan(_) | Kind::Intents(_) | Kind::Export(_) | Kind::Chunk(_) => false,

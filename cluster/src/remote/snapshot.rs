@@ -18,7 +18,7 @@ use crate::proto::placement::request::{Get, GetVersion, Kind, Scan};
 use crate::proto::placement::response::Entry;
 use crate::ranges::Table;
 use crate::spans::ends_before;
-use crate::{Descriptor, keys};
+use crate::{Descriptor, keys, spill};
 
 /// A scan that goes on gets ever larger pages, up to [`SNAPSHOT_CHUNK_BYTES`].
 const FIRST_PAGE_BYTES: usize = 4 << 10;
@@ -115,17 +115,27 @@ impl DynSnapshot for RoutedSnapshot {
         Ok(response.entries.pop().map(|entry| (Ts(response.number), entry.value)))
     }
 
-    /// Of the keys that belong to ranges themselves it shows those that this node stores.
-    fn iter(self: Arc<Self>, space: Space, span: &Span, mode: ReadMode) -> Result<AnyIter> {
+    /// Of the keys that belong to ranges themselves it shows those that this node stores. A span within one `spill` area follows
+    /// its user keys.
+    fn iter(self: Arc<Self>, space: Space, whole: &Span, mode: ReadMode) -> Result<AnyIter> {
+        let (prefix, span) = spill::original(whole);
         let holds_all =
-            |(own, range): (&Span, &Arc<Descriptor>)| !ends_before(own, span) && self.table.is_local(range);
-        if !is_of_table(end_of(span))
+            |(own, range): (&Span, &Arc<Descriptor>)| !ends_before(own, &span) && self.table.is_local(range);
+        if !is_of_table(end_of(&span))
             || is_of_table(&span.lo) && self.table.find(&span.lo).is_some_and(holds_all)
         {
-            return self.engine.iter(space, span, mode);
+            return self.engine.iter(space, whole, mode);
         }
-        let (span, page_bytes) = (span.clone(), FIRST_PAGE_BYTES);
-        Ok(AnyIter::Dyn(Box::new(RoutedIter { snapshot: self, space, span, mode, page_bytes, window: None })))
+        let (prefix, page_bytes) = (prefix.to_vec(), FIRST_PAGE_BYTES);
+        Ok(AnyIter::Dyn(Box::new(RoutedIter {
+            snapshot: self,
+            space,
+            prefix,
+            span,
+            mode,
+            page_bytes,
+            window: None,
+        })))
     }
 
     fn state(&self, range: RangeId) -> Result<Option<ApplyState>> {
@@ -136,6 +146,8 @@ impl DynSnapshot for RoutedSnapshot {
 struct RoutedIter {
     snapshot: Arc<RoutedSnapshot>,
     space: Space,
+    /// Of a spill area, or empty. The spans here, and the keys of `seek`, are without it.
+    prefix: Vec<u8>,
     span: Span,
     mode: ReadMode,
     page_bytes: usize,
@@ -192,7 +204,7 @@ impl RoutedIter {
                     self.window.insert(opened)
                 }
             };
-            if window.seek(&key, direction)? {
+            if window.seek(&[&self.prefix[..], &key].concat(), direction)? {
                 return Ok(true);
             }
             key = far_end(span, direction);
@@ -218,7 +230,9 @@ impl RoutedIter {
             found => found.filter(|(_, range)| table.is_local(range)).map(|(span, _)| span),
         };
         match local.map(|span| self.clip(span)) {
-            Some(span) => engine.iter(self.space, &span, self.mode).map(|iter| (span, Window::Local(iter))),
+            Some(span) => engine
+                .iter(self.space, &spill::image(&self.prefix, &span), self.mode)
+                .map(|iter| (span, Window::Local(iter))),
             None if self.mode == ReadMode::CacheOnly => Err(Error::WouldBlock),
             None => self.read_page(key, direction),
         }
@@ -231,18 +245,27 @@ impl RoutedIter {
             let mut span = self.clip(part);
             *(if is_reverse { &mut span.hi } else { &mut span.lo }) = key.to_vec();
             let (is_intent, bytes) = (self.space == Space::Intent, self.page_bytes as u64);
-            let scan = Scan { is_intent, span: Some(put_span(&span)), is_reverse, bytes };
+            let scan = Scan {
+                is_intent,
+                span: Some(put_span(&spill::image(&self.prefix, &span))),
+                is_reverse,
+                bytes,
+            };
             Some((range.clone(), Kind::Scan(scan), span))
         };
         let (Response { entries, has_more, .. }, mut span) =
             self.snapshot.reads.request(self.snapshot.access, build)?;
         match &entries[..] {
-            [first, ..] if has_more && is_reverse => span.lo = first.key.to_vec(),
-            [.., last] if has_more => span.hi = [&last.key[..], &[0]].concat(),
+            [first, ..] if has_more && is_reverse => span.lo = self.without_prefix(&first.key).to_vec(),
+            [.., last] if has_more => span.hi = [self.without_prefix(&last.key), &[0]].concat(),
             _ => {}
         }
         self.page_bytes = SNAPSHOT_CHUNK_BYTES.min(self.page_bytes * PAGE_GROWTH);
         Ok((span, Window::Page { entries, at: 0 }))
+    }
+
+    fn without_prefix<'k>(&self, key: &'k [u8]) -> &'k [u8] {
+        key.strip_prefix(&self.prefix[..]).unwrap_or(if key < &self.prefix[..] { &[] } else { &BEHIND_ALL })
     }
 
     fn clip(&self, span: &Span) -> Span {
@@ -275,11 +298,11 @@ fn far_end(span: &Span, direction: Direction) -> Vec<u8> {
 
 impl Iter for RoutedIter {
     fn seek_ge(&mut self, key: &[u8]) -> Result<bool> {
-        self.seek(key, Direction::Forward)
+        self.seek(self.without_prefix(key), Direction::Forward)
     }
 
     fn seek_lt(&mut self, key: &[u8]) -> Result<bool> {
-        self.seek(key, Direction::Reverse)
+        self.seek(self.without_prefix(key), Direction::Reverse)
     }
 
     fn next(&mut self) -> Result<bool> {

@@ -7,7 +7,7 @@ use super::Role;
 use super::services::{Admission, DRAIN, MetaLeader, Services, until};
 use super::view::{Source, sql_options};
 use crate::spread::{self, MetaLeaderClient};
-use crate::store::{DIRECT_COMMITS, RANGE_LEADERS};
+use crate::store::{GATEWAY_FEATURES, RANGE_LEADERS, knows_gateways};
 use backup::ShareWriter;
 use bytes::Bytes;
 use cluster::net::Net;
@@ -148,7 +148,7 @@ impl Role {
         // An older meta leader has another transaction protocol, and runs all sessions itself.
         let has_protocol = || {
             let leader = self.node.cluster.members().get(channel.peer());
-            leader.is_some_and(|leader| leader.profile.knows.iter().any(|name| name == DIRECT_COMMITS))
+            leader.is_some_and(|leader| knows_gateways(&leader.profile.knows))
         };
         while !(*orders.borrow() == Order::Join && has_protocol() && self.is_available() && self.is_healthy())
         {
@@ -171,7 +171,7 @@ impl Role {
     }
 
     async fn join(&self, gateway: Gateway, channel: &Arc<Channel>) -> Result<Arc<Services>, String> {
-        self.node.store.name(DIRECT_COMMITS).map_err(|e| e.to_string())?;
+        GATEWAY_FEATURES.iter().try_for_each(|name| self.node.store.name(name)).map_err(|e| e.to_string())?;
         let (lease, client) = (gateway.lease().clone(), MetaLeaderClient::new(channel.clone()));
         let lease_start = client.lease_start().await.map_err(|e| e.to_string())?;
         let dial = dial(self.node.net.clone().ok_or("this node has no network")?, lease.term());

@@ -5,14 +5,14 @@ use super::placement::PolicyCache;
 use super::planner::{Action, Candidates, Decision, NodeLoad, Picture, Planner};
 use super::{CpuMeter, Directory};
 use crate::role::{Role, node_rows, until};
-use crate::store::{DIRECT_COMMITS, Store};
+use crate::store::{GATEWAY_FEATURES, RANGE_SPILLS, Store, knows_gateways};
 use cluster::keys::{FIRST_DATA, META};
 use cluster::net::Net;
 use cluster::placement::Replicas;
 use cluster::proto::server::{Directive, Gateway, Report, Status, directive::Order};
 use cluster::rpc::{Channel, Service};
 use cluster::{Leader, NodeId};
-use futures::StreamExt;
+use futures::{FutureExt, StreamExt};
 use parking_lot::Mutex;
 use sql::catalog::{SPAN_MOVES, SPAN_SETS};
 use sql::node::SqlNode;
@@ -103,7 +103,18 @@ impl Balancer {
             stopped: CancellationToken::new(),
         });
         balancer.publish();
+        let weak = Arc::downgrade(&balancer);
+        balancer.db.spill_into_ranges_if(move || Balancer::wants_range_spills(weak.clone()).boxed());
         balancer
+    }
+
+    /// Where all nodes store all rows, they may as well store the spill areas, and the cluster stays open to older nodes.
+    async fn wants_range_spills(balancer: Weak<Balancer>) -> bool {
+        let Some(balancer) = balancer.upgrade().filter(|it| it.net.is_some()) else { return false };
+        let is_sharded =
+            balancer.db.ranges().has_placed() || super::placement::has_spare_nodes(&balancer.leader);
+        let warn = |error: &String| tracing::warn!(error, "all nodes store the rows of a large transaction");
+        is_sharded && balancer.require(RANGE_SPILLS).await.inspect_err(warn).is_ok()
     }
 
     /// Ranges split when they have grown beyond `range_size` bytes.
@@ -240,7 +251,7 @@ impl Balancer {
         if !is_voter || is_draining || !self.leader.followers().get(&node).is_some_and(|it| it.is_sound()) {
             return Err(refuse("the node is not a healthy voter"));
         }
-        self.require(DIRECT_COMMITS).await.map_err(|error| refuse(&error))
+        self.allow_gateways().await.map_err(|error| refuse(&error))
     }
 
     /// Sends directives to one follower and keeps its reports, until the channel closes.
@@ -332,7 +343,7 @@ impl Balancer {
             let mut planner = self.planner.lock().await;
             let plan = planner.plan(&self.picture(&sql), || self.sampled_commits());
             plan.decisions.into_iter().for_each(|decision| self.record(decision));
-            self.set_wants_gateways(plan.wants_gateways && self.require(DIRECT_COMMITS).await.is_ok());
+            self.set_wants_gateways(plan.wants_gateways && self.allow_gateways().await.is_ok());
             let moves = futures::stream::iter(
                 plan.moves.into_iter().filter(|_| !self.is_stepping_down.load(Relaxed)),
             );
@@ -373,9 +384,8 @@ impl Balancer {
             nodes.insert(*node, NodeLoad { cpu: report.cpu, is_open: report.is_open, can_lead });
         }
         let ranges = self.leader.ranges().all().into_keys().filter(|range| *range != META);
-        let is_older = |it: &cluster::members::Member| {
-            it.id != meta_leader && !it.profile.knows.iter().any(|name| name == DIRECT_COMMITS)
-        };
+        let is_older =
+            |it: &cluster::members::Member| it.id != meta_leader && !knows_gateways(&it.profile.knows);
         Picture {
             now: self.began.elapsed(),
             settings: settings(sql),
@@ -395,6 +405,13 @@ impl Balancer {
         let written =
             |keys: txn::CommitSample| keys.iter().filter_map(|key| Some(ranges.find(key)?.range)).collect();
         commit_mark::samples_without_marks(&self.db).into_iter().map(written).collect()
+    }
+
+    async fn allow_gateways(&self) -> Result<(), String> {
+        for feature in GATEWAY_FEATURES {
+            self.require(feature).await?;
+        }
+        Ok(())
     }
 
     /// From now on the cluster rejects older nodes.

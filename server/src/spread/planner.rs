@@ -1,7 +1,7 @@
 //! Decides where ranges are led: a picture of the cluster goes in, and moves come out. It reads no clock and does no I/O.
 //!
 //! The planner keeps an *assignment* of ranges to nodes, and each plan has the moves that lead from the picture to it. So leaders
-//! return to their nodes after a split or a large transaction has gathered them, and sessions need not move.
+//! return to their nodes after a split has gathered them, and sessions need not move.
 //!
 //! `even_out` chooses the assignment. With `auto`, this module decides when:
 //! - It spreads when the meta leader has been busy and another node idle for `spread_delay`, if the sampled commits predict a gain.

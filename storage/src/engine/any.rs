@@ -120,6 +120,10 @@ impl Engine for AnyEngine {
         each!(self, engine => engine.approx_bytes(span))
     }
 
+    fn approx_intent_bytes(&self, span: &Span) -> Result<u64> {
+        each!(self, engine => engine.approx_intent_bytes(span))
+    }
+
     fn apply_unlogged(&self, batch: &WriteBatch, mode: ReadMode) -> Result<()> {
         each!(self, engine => engine.apply_unlogged(batch, mode))
     }

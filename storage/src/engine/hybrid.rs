@@ -297,6 +297,10 @@ impl Engine for HybridEngine {
         Self::sum(span, |part| self.lsm.approx_bytes(part), |part| self.btree.approx_bytes(part))
     }
 
+    fn approx_intent_bytes(&self, span: &Span) -> Result<u64> {
+        self.lsm.approx_intent_bytes(span)
+    }
+
     /// Not for the tree, which would drop tombstones too.
     fn set_gc_safe_point(&self, safe_point: Ts) {
         self.lsm.set_gc_safe_point(safe_point);

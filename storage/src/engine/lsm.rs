@@ -39,9 +39,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
-use super::{
-    ApplyState, Collected, Engine, Fill, Iter, Op, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch,
-};
+use super::{ApplyState, Collected, Engine, Fill, Op, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch};
 use crate::{Error, Result, Ts};
 use copies::Directory;
 pub use copies::{Copies, CopyTotals, Delta, Segment, SegmentBuilder, Settled};
@@ -171,19 +169,17 @@ impl LsmEngine {
         Ok(())
     }
 
-    /// The bytes of at most `COUNT_AT_MAX` entries of a span.
-    fn count_bytes(&self, span: &Span) -> Result<u64> {
-        let mut iter = self.snapshot().iter(Space::Data, span, ReadMode::Block)?;
-        let mut bytes = 0;
-        let mut more = iter.seek_ge(&span.lo)?;
-        for _ in 0..COUNT_AT_MAX {
-            if !more {
-                break;
-            }
-            bytes += (iter.key().len() + iter.value().len()) as u64;
-            more = iter.next()?;
+    /// Estimated bytes of a span.
+    fn estimate(&self, space: Space, span: &Span) -> Result<u64> {
+        let files = self.store.approx_file_bytes(space, span)?;
+        if files >= ESTIMATE_TRUSTED_FROM {
+            return Ok(files);
         }
-        Ok(bytes)
+        Ok(files.max(super::count_bytes(
+            self.snapshot().iter(space, span, ReadMode::Block)?,
+            span,
+            COUNT_AT_MAX,
+        )?))
     }
 }
 
@@ -260,11 +256,11 @@ impl Engine for LsmEngine {
 
     /// From file sizes; spans below 1 MiB by counting at most 10,000 entries.
     fn approx_bytes(&self, span: &Span) -> Result<u64> {
-        let files = self.store.approx_file_bytes(Space::Data, span)?;
-        if files >= ESTIMATE_TRUSTED_FROM {
-            return Ok(files);
-        }
-        Ok(files.max(self.count_bytes(span)?))
+        self.estimate(Space::Data, span)
+    }
+
+    fn approx_intent_bytes(&self, span: &Span) -> Result<u64> {
+        self.estimate(Space::Intent, span)
     }
 
     fn set_gc_safe_point(&self, safe_point: Ts) {

@@ -175,14 +175,7 @@ impl Engine for MemEngine {
     }
 
     fn approx_bytes(&self, span: &Span) -> Result<u64> {
-        let mut iter = self.snapshot().iter(Space::Data, span, ReadMode::Block)?;
-        let mut bytes = 0;
-        let mut more = iter.seek_ge(&span.lo)?;
-        while more {
-            bytes += (iter.key().len() + iter.value().len()) as u64;
-            more = iter.next()?;
-        }
-        Ok(bytes)
+        super::count_bytes(self.snapshot().iter(Space::Data, span, ReadMode::Block)?, span, usize::MAX)
     }
 
     fn apply_unlogged(&self, batch: &WriteBatch, _mode: ReadMode) -> Result<()> {

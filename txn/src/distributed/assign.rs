@@ -15,6 +15,7 @@ use futures::{FutureExt, TryFutureExt};
 use storage::engine::RangeId;
 
 use super::epoch::{Epoch, Phase};
+use super::large::bulk_locks;
 use super::peer::{Peer, Reply};
 use super::routing::{Lead, RoutingTable};
 use super::{links, locks, wire};
@@ -60,7 +61,7 @@ pub(super) async fn to_meta_leader(db: &TxnDb, range: &Descriptor) {
 }
 
 /// Sends a request at once. It also succeeds when the epoch has expired.
-fn ask(epoch: Arc<Epoch>, request: Kind) -> BoxFuture<'static, Result<()>> {
+pub(super) fn ask(epoch: Arc<Epoch>, request: Kind) -> BoxFuture<'static, Result<()>> {
     let reply = epoch.peer.call::<()>(request);
     Box::pin(async move {
         match reply.await {
@@ -126,7 +127,14 @@ fn leave_to(
     // This grants waiting requests, which start again. So it comes behind the look at the locks.
     db.participant.locks.release_where(|key, owner| owner.epoch() != own && is_row(spans, key));
     db.peers.latches.release_where(db, |_, key| spans.contains(key));
-    leader.call(Kind::Restore(Restore { range: range.0, spans: wire::put_spans(spans), holds, commits }))
+    let bulk_locks = bulk_locks::held_in(db, spans);
+    leader.call(Kind::Restore(Restore {
+        range: range.0,
+        spans: wire::put_spans(spans),
+        holds,
+        commits,
+        bulk_locks,
+    }))
 }
 
 /// At the next leader. The locks replace those of an attempt that has failed.
@@ -137,6 +145,7 @@ pub(super) fn restore(db: &TxnDb, from: u32, restore: Restore) -> Result<()> {
     }
     db.participant.locks.release_where(|key, owner| owner.epoch() == from && is_row(&spans, key));
     locks::install(db, restore.holds);
+    bulk_locks::restore(db, restore.bulk_locks);
     db.peers.latches.restore(db, from, restore.commits);
     Ok(())
 }

@@ -72,6 +72,7 @@ async fn commit_logged(
                 latching = Latching::InOrder;
                 work
             }
+            Outcome::Fenced(work) => Box::pin(await_fences(db, &work.keys)).await.map(|()| work)?,
             Outcome::Moving(work) => db.await_leader().await.map(|()| work)?,
         };
     };
@@ -80,9 +81,21 @@ async fn commit_logged(
     Ok(ts)
 }
 
+/// This node may hear of a fence and of its end earlier or later than the participant.
+async fn await_fences(db: &TxnDb, keys: &[Key]) -> Result<()> {
+    for large in db.participant.large.fenced() {
+        if keys.iter().any(|key| large.covers(key)) {
+            large.slot.ended().await;
+        }
+    }
+    db.await_leader().await
+}
+
 /// Commits a gateway's large transaction.
 pub(crate) fn commit_large<'a>(txn: &'a mut Transaction) -> BoxFuture<'a, Result<Commit>> {
     Box::pin(async move {
+        // So the meta leader gets no rows.
+        crate::large::spill::spill_area_of(txn).await?;
         let (db, state) = (txn.db.clone(), txn.export_state().await?);
         let commit = Commit { ts: forward(&db, state).await?.ts.map(Ts) };
         txn.finish_export(commit).await.map(|()| commit)

@@ -38,8 +38,8 @@ use crate::commit::{Stamped, Work, validate_reads};
 use crate::injected::Bug;
 use crate::participant::inflight::CommitSlot;
 use crate::pins::Pin;
-use crate::reserved::span_of;
-use crate::{Error, Isolation, Key, Result, TxnDb};
+
+use crate::{Error, Key, Result, TxnDb};
 
 /// The attempts that this node coordinates.
 #[derive(Default)]
@@ -143,6 +143,8 @@ pub(super) enum Outcome {
     Committed(Ts),
     /// Another commit has one of the keys.
     Busy(Work),
+    /// A large transaction is committing one of them.
+    Fenced(Work),
     /// A range is between two leaders.
     Moving(Work),
 }
@@ -164,6 +166,9 @@ pub(super) async fn attempt(db: &Arc<TxnDb>, work: Work, tag: TxnTag, latching: 
     };
     if let Some(ts) = answers.iter().find_map(|latched| latched.committed_at) {
         return Ok(Outcome::Committed(Ts(ts)));
+    }
+    if answers.iter().any(|latched| latched.is_fenced) {
+        return Ok(Outcome::Fenced(work));
     }
     if answers.iter().any(|latched| latched.is_busy) {
         return Ok(Outcome::Busy(work));
@@ -208,13 +213,6 @@ impl Coordinator {
             share.ranges.push(RangeVersion { range: route.range.0, version, is_placed });
             share.positions.extend(positions);
         }
-        // The last range has just been recalled. The commit has to be forwarded, since only the meta leader knows the reserved reads.
-        if db.peers.is_gateway()
-            && shares.keys().all(|epoch| *epoch == 0)
-            && !db.participant.injected.has(Bug::RecalledCommitsNotForwarded)
-        {
-            return Ok(None);
-        }
         shares.values_mut().for_each(|share| share.positions.sort_unstable());
         let (shares, keys) = (shares.into_values().collect(), keys.to_vec());
         let commit = db.peers.commits.0.lock().begin(keys);
@@ -251,10 +249,12 @@ impl Coordinator {
             return answers.into_iter().collect();
         }
         let mut answers = vec![];
-        for share in earlier {
-            answers.push(self.latch(share, request(share, true, true), work).await?);
+        for share in &self.shares {
+            answers.push(self.latch(share, request(share, true, !std::ptr::eq(share, last)), work).await?);
+            if answers.last().is_some_and(|latched: &Latched| latched.is_fenced) {
+                return Ok(answers);
+            }
         }
-        answers.push(self.latch(last, request(last, true, false), work).await?);
         try_join_all(Vec::from_iter(earlier.iter().map(|share| self.request_stamp(share)))).await?;
         Ok(answers)
     }
@@ -281,10 +281,6 @@ impl Coordinator {
     /// All participants get the timestamp before this waits. Otherwise they get it with their parts.
     async fn check_reads(&self, work: &Work, slot: &Arc<CommitSlot>, ts: Ts) -> Result<()> {
         let db = &self.db;
-        // A gateway has no reserved reads. They gather all ranges first, and so its attempt is older, or lost.
-        if work.isolation == Isolation::Serializable {
-            db.reserved.admit(|| work.keys.iter().map(span_of).collect())?;
-        }
         let mut checked = pin!(async {
             let rest = get::check_remote(db, &work.required, ts.prev()).await?;
             let is_own = |key: &Key| -> Result<bool> { Ok(work.keys.binary_search(key).is_ok()) };
@@ -338,6 +334,7 @@ impl Drop for Coordinator {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::reserved::span_of;
 
     #[test]
     fn a_move_restarts_an_attempt_until_it_writes_and_restores_it_afterwards() {

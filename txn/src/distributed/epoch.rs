@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::NodeId;
+use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{Join, Joined, Renew, Renewed, SafePoints};
 use cluster::rpc::{Channel, Service};
 use futures::future::{BoxFuture, join_all, select};
@@ -17,7 +18,7 @@ use parking_lot::Mutex;
 use storage::Ts;
 use tokio::sync::Notify;
 
-use super::large::StandIns;
+use super::large::{self, StandIns};
 use super::peer::Peer;
 use super::recovery::{Progress, Recovery};
 use super::service::LeaderService;
@@ -175,13 +176,13 @@ pub(super) fn join(
     }
     let floor = db.backend.next_ts()?;
     let state = Mutex::new(EpochState { oldest_snapshots: [floor; 2], ..EpochState::default() });
-    let (epoch, holds, assignments) = db.peers.routing.change(|table| {
+    let (epoch, holds, assignments, large_transactions) = db.peers.routing.change(|table| {
         table.last_epoch += 1;
         let (peer, phase) = (Peer { epoch: table.last_epoch, channel }, Mutex::new(Phase::Live));
         let epoch =
             Arc::new(Epoch { peer, stand_ins: StandIns::default(), state, phase, advanced: Notify::new() });
         table.epochs.insert(epoch.peer.epoch, epoch.clone());
-        (epoch, locks::held_everywhere(db), assign::current(db, table))
+        (epoch, locks::held_everywhere(db), assign::current(db, table), large::current(db))
     });
     let Peer { epoch: number, channel } = &joined.get_or_init(|| epoch.clone()).peer;
     tracing::info!(node = channel.peer().0, epoch = number, "a gateway has joined");
@@ -190,7 +191,7 @@ pub(super) fn join(
         channel.spawn(monitor(Arc::downgrade(db)));
         channel.spawn(deadlock::search(Arc::downgrade(db)));
     }
-    Ok(Joined { epoch: *number, floor: floor.0, holds, assignments })
+    Ok(Joined { epoch: *number, floor: floor.0, holds, assignments, large_transactions })
 }
 
 /// From an epoch's beginning to its end.
@@ -231,6 +232,30 @@ async fn run(db: Arc<TxnDb>, epoch: Arc<Epoch>, floor: Ts) {
     tracing::info!(node = channel.peer().0, epoch = number, "a gateway has left");
     if progress != Progress::Done {
         recovery.run_until(&db, Progress::Done).await;
+    }
+}
+
+/// At the meta leader: has every gateway answer a request. If an epoch expires instead, the others are asked again: they have fenced
+/// it then, and take no further word from it.
+pub(super) async fn ask_all(db: &TxnDb, request: impl Fn() -> Kind) -> Result<()> {
+    let is_lost = |answer: &Result<()>| matches!(answer, Err(Error::Disconnected | Error::LeadershipLost));
+    let ask = |epoch: Arc<Epoch>| {
+        let reply = epoch.peer.call::<()>(request());
+        async move {
+            let answer = reply.await;
+            if is_lost(&answer) {
+                epoch.reaches(Phase::Expired).await;
+            }
+            answer
+        }
+    };
+    loop {
+        let live = db.epochs().into_iter().filter(|epoch| *epoch.phase.lock() == Phase::Live);
+        let asked = Vec::from_iter(live.map(&ask));
+        let answers = join_all(asked).await;
+        if !answers.iter().any(is_lost) {
+            return answers.into_iter().collect();
+        }
     }
 }
 
@@ -295,6 +320,11 @@ impl TxnDb {
         };
         let calls = join_all(self.epochs().into_iter().map(call).collect::<Vec<_>>());
         calls.map(|responses| responses.into_iter().flatten().collect()).boxed()
+    }
+
+    /// At the meta leader: whether any epoch has yet to end.
+    pub(crate) fn has_gateways(&self) -> bool {
+        !self.peers.routing.table().epochs.is_empty()
     }
 
     pub(super) fn epochs(&self) -> Vec<Arc<Epoch>> {

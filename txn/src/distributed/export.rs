@@ -71,6 +71,7 @@ impl Transaction {
                 head.put_back(self);
             }
             large::commit::validate_temporary(self).await?;
+            spill::announce(&self.db, &*spill::spill_area_of(self).await?).await?;
         }
         let (tag, mut work) = (self.tag(), Work::of(self));
         let temporary = take_temporary(&self.db, &mut work, tag).await?;
@@ -96,18 +97,12 @@ impl Transaction {
         if let Some(temporary) = temporary {
             apply_temporary(&db, temporary, ts, self.tag()).await?;
         }
-        for span in self.large.get().map(|large| large.spans()).unwrap_or_default() {
-            // It fails only when the epoch ends, and the temporary tables with it.
-            if is_unlogged(&span.lo) && db.await_logged(&span, ts).await.is_err() {
-                break;
-            }
-        }
         Ok(())
     }
 }
 
 impl TxnDb {
-    /// At the meta leader: the transaction that a gateway has exported. It can be committed, or verified and detached.
+    /// At the meta leader: the transaction that a gateway has exported. It can be committed or prepared.
     pub fn adopt(self: &Arc<Self>, state: Bytes) -> Result<Transaction> {
         adopt(self, wire::decode(state)?)
     }

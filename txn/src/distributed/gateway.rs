@@ -14,7 +14,8 @@ use storage::engine::RangeId;
 use super::epoch::RENEW_INTERVAL;
 use super::peer::Peer;
 use super::service::GatewayService;
-use super::{Dial, GatewayNode, PROTOCOL, Role, assign, links, locks};
+use super::{Dial, GatewayNode, PROTOCOL, Role, assign, large, links, locks};
+use crate::large::resolve;
 use crate::outage::RangeSet;
 use crate::{Limits, Participant, Result, TxnDb};
 
@@ -34,12 +35,13 @@ impl TxnDb {
         node.set_handler(participant.clone());
         let node = Arc::new(node);
         let meta_leader = Peer { epoch: 0, channel: channel.clone() };
-        let Joined { epoch, floor, holds, assignments } =
+        let Joined { epoch, floor, holds, assignments, large_transactions } =
             meta_leader.call(Kind::Join(Join { protocol: PROTOCOL })).await?;
         participant.on_lease_gained(Ts(floor));
         let role = Role::Gateway { node: node.clone(), epoch, meta_leader: meta_leader.clone(), dial };
         let db = TxnDb::unrecovered(node.clone(), role, participant, limits);
         locks::install(&db, holds);
+        large_transactions.into_iter().for_each(|state| large::receive(&db, state));
         assign::learn(&db, assignments).await?;
         channel.serve(Service::Txn, Arc::new(GatewayService(db.clone())));
         let renewed = renew(&db, &*node, &meta_leader).await;
@@ -82,6 +84,7 @@ async fn run(db: Arc<TxnDb>, node: Arc<dyn GatewayNode>, meta_leader: Peer) {
     // The epoch ends before the latches go: they hide parts of commits that are not decided.
     node.end();
     db.peers.latches.release_where(&db, |_, _| true);
+    db.participant.large.all().iter().for_each(|large| resolve::forget(&db, large));
     select(meta_leader.call::<()>(Kind::Leave(Leave {})), db.backend.pause(LEAVE_TIMEOUT)).await;
     meta_leader.channel.close();
 }

@@ -1,107 +1,217 @@
-//! A gateway's large transaction. The gateway writes its spill area through the meta leader, and reads it from its own replica.
+//! Large transactions in a spread cluster. Their rows go from the session's node straight to the leaders of their ranges, and stay
+//! there (`Layout::InRanges`).
 //!
-//! The meta leader has a *stand-in* for it: a transaction with the same owner and spill area, which makes others wait for its
-//! rows, and later commits or is rolled back like one of its own. The gateway tells it what the spill area may hold before it
-//! writes there.
+//! Every node has each such transaction in its list, so a range can get any leader at any time. The owner sends each change of its
+//! `Large` to the meta leader, and that passes the whole state on to all gateways; one that joins later gets it with `Joined`. The
+//! state names spans and positions, and no row.
+//!
+//! - The owner writes to a span only when all nodes know of it. So the leader of a row finds the spilled lock, and the fence.
+//! - A load takes its `bulk_locks` at the leaders, and restores them like row locks.
+//! - For a gateway's transaction the meta leader has a *stand-in*: a transaction with the same owner and spill area, which
+//!   commits or is rolled back like one of its own. The leaders validate and move the writes, in `steps`.
+//! - A leader takes no entry of a transaction that it does not know, so none comes after the removal of the spill area.
+//! - Each node reads the spill area of a committed transaction until it has caught up with the moved writes.
+
+pub(crate) mod bulk_locks;
+mod steps;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cluster::proto::txn::request::Kind;
-use cluster::proto::txn::{self as proto, BeginLarge, EndBulkLock, EndLarge, LargeBegun, UpdateLarge};
+use cluster::proto::txn::{BeginLarge, EndLarge, LargeBegun, LargePhase, LargeState, MovedLarge, Ping};
 use parking_lot::Mutex;
+use storage::Ts;
+use storage::mvcc::TxnTag;
 
-use super::epoch::Epoch;
-use super::peer::Peer;
+use super::epoch::{self, Epoch};
 use super::wire;
 use crate::buffer::Position;
-use crate::large::bulk_locks::BulkLock;
-use crate::large::{Contents, Extent, Large, spill};
+use crate::injected::Bug;
+use crate::large::contents::Contents;
+use crate::large::spill_area::Layout;
+use crate::large::{Large, Phase, resolve, spill};
 use crate::lock::TxnId;
-use crate::{Error, Result, Run, RunWrite, Transaction, TxnDb, TxnOptions};
+use crate::session::SessionState;
+use crate::{Error, Result, Transaction, TxnDb, TxnOptions};
+pub(crate) use steps::Step;
+pub(super) use steps::serve as serve_step;
 
-/// Keys in one request for a bulk lock.
-const BULK_LOCK_KEYS: usize = 65_536;
-
-/// At a gateway: makes the stand-in, and returns the id of the spill area.
-pub(crate) async fn begin(txn: &Transaction) -> Result<u64> {
+/// At a gateway: makes the stand-in.
+pub(crate) async fn begin(txn: &Transaction) -> Result<Arc<Large>> {
     let meta_leader = txn.db.peers.meta_leader().ok_or(Error::NotLeader)?;
     let begun: LargeBegun =
         meta_leader.call(Kind::BeginLarge(BeginLarge { owner: txn.id.0, tag: txn.tag().0 })).await?;
-    Ok(begun.id)
+    txn.db.participant.large.find(begun.id).ok_or(Error::LeadershipLost)
 }
 
-/// At a gateway: tells the stand-in what the spill area holds.
-pub(crate) fn update(db: &TxnDb, large: &Large) {
-    let Some(meta_leader) = db.peers.meta_leader() else { return };
-    let Contents { extent, spills, read_indexes, lock_indexes, mixed_indexes } = large.contents();
-    let bounds = extent.bounds.into_values().map(|(lo, hi)| proto::Span { lo: lo.into(), hi: hi.into() });
-    meta_leader.notify(Kind::UpdateLarge(UpdateLarge {
+/// At the owner's gateway: `spill::announce`.
+pub(crate) async fn announce(db: &TxnDb, large: &Large) -> Result<()> {
+    db.peers.meta_leader().ok_or(Error::NotLeader)?.call(Kind::UpdateLarge(state(large, Phase::Open))).await
+}
+
+/// At the owner's node: the transaction has given rows back, by a rollback to a savepoint.
+pub(crate) fn release_some(db: &TxnDb, large: &Large, session: Option<&SessionState>) {
+    notify(db, large);
+    release(db, Kind::UpdateLarge(state(large, Phase::Open)), session);
+}
+
+/// At the owner's node: the transaction is rolled back, unless the meta leader has got its commit.
+pub(crate) fn release_all(db: &Arc<TxnDb>, large: &Arc<Large>, session: Option<&SessionState>) {
+    if !db.peers.is_gateway() {
+        resolve::give_up(db, large);
+        resolve::finish_later(db, large);
+    }
+    release(db, Kind::EndLarge(EndLarge { id: large.id }), session);
+}
+
+/// A gateway sends the request, and the meta leader has done its work. The session's client waits until all nodes know.
+fn release(db: &TxnDb, request: Kind, session: Option<&SessionState>) {
+    match (db.peers.meta_leader(), session) {
+        (Some(meta_leader), Some(session)) => session.add_unlock(meta_leader.call(request)),
+        (Some(meta_leader), None) => meta_leader.notify(request),
+        (None, Some(session)) => db
+            .peers
+            .routing
+            .table()
+            .gateways()
+            .for_each(|peer| session.add_unlock(peer.call(Kind::Ping(Ping {})))),
+        (None, None) => {}
+    }
+}
+
+/// At the meta leader: sends the state to all gateways. None is sent after the end, which a gateway would take for a beginning.
+pub(crate) fn notify(db: &TxnDb, large: &Large) {
+    let (table, phase) = (db.peers.routing.table(), large.phase.lock());
+    if large.layout == Layout::InRanges
+        && !table.epochs.is_empty()
+        && db.participant.large.find(large.id).is_some()
+    {
+        let state = state(large, *phase);
+        table.gateways().for_each(|peer| peer.notify(Kind::UpdateLarge(state.clone())));
+    }
+}
+
+/// The same, and waits until they have it.
+pub(crate) async fn share(db: &TxnDb, large: &Large) {
+    notify(db, large);
+    if large.layout == Layout::InRanges {
+        flush(db).await;
+    }
+}
+
+/// At the meta leader, which has taken the transaction from its list.
+pub(crate) fn notify_end(db: &TxnDb, large: &Large) {
+    let (table, _phase) = (db.peers.routing.table(), large.phase.lock());
+    table.gateways().for_each(|peer| peer.notify(Kind::EndLarge(EndLarge { id: large.id })));
+}
+
+/// At the meta leader: waits until the gateways have handled all that it has sent.
+pub(crate) async fn flush(db: &TxnDb) {
+    // A gateway can only fail to answer, and then its epoch has expired.
+    drop(epoch::ask_all(db, || Kind::Ping(Ping {})).await);
+}
+
+/// At the meta leader, which has taken the transaction from its list: the gateways do the same.
+pub(crate) async fn retire(db: &TxnDb, large: &Large) -> Result<()> {
+    epoch::ask_all(db, || Kind::MovedLarge(MovedLarge { id: large.id })).await
+}
+
+/// A gateway's half of `retire`.
+pub(super) async fn serve_retirement(db: &TxnDb, moved: MovedLarge) -> Result<()> {
+    let Some(large) = db.participant.large.find(moved.id) else { return Ok(()) };
+    if !db.participant.injected.has(Bug::RetiredUnreached) {
+        db.catch_up(&large.spans()).await?;
+    }
+    resolve::retire(db, &large).await;
+    Ok(())
+}
+
+/// What a new gateway has to know. The routing table is locked.
+pub(super) fn current(db: &TxnDb) -> Vec<LargeState> {
+    let shared = db.participant.large.all().into_iter().filter(|large| large.layout == Layout::InRanges);
+    shared.map(|large| state(&large, *large.phase.lock())).collect()
+}
+
+/// A gateway's half of `notify`.
+pub(super) fn receive(db: &TxnDb, state: LargeState) {
+    let (participant, ts) = (&db.participant, Ts(state.ts));
+    let large = participant.large.find(state.id).unwrap_or_else(|| {
+        let large = Large::new(state.id, TxnId(state.owner), TxnTag(state.tag), Layout::InRanges);
+        participant.large.add(large.clone());
+        large
+    });
+    let phase = state.phase();
+    // Until the commit, the owner's own contents may be newer.
+    if phase != LargePhase::Open || large.owner.epoch() != db.peers.epoch() {
+        large.set_contents(contents(state));
+    }
+    match phase {
+        LargePhase::Open => return,
+        LargePhase::Fenced => {}
+        LargePhase::Requested => large.slot.request_stamp(ts),
+        LargePhase::Stamped => large.slot.stamp_requested(ts),
+        LargePhase::Committed if large.slot.is_done() => {}
+        LargePhase::Committed => participant.on_large_committed(&large, ts),
+    }
+    if !participant.injected.has(Bug::GatewaysUnfenced) {
+        large.set_phase(Phase::Fenced);
+    }
+}
+
+/// A gateway's half of `notify_end`.
+pub(super) fn receive_end(db: &TxnDb, end: EndLarge) {
+    db.participant.large.find(end.id).inspect(|large| resolve::forget(db, large));
+}
+
+fn state(large: &Large, phase: Phase) -> LargeState {
+    let (phase, ts) = match (large.committed(), phase) {
+        (Some(ts), _) => (LargePhase::Committed, ts),
+        (None, Phase::Open) => (LargePhase::Open, Ts::ZERO),
+        (None, Phase::Fenced) => (LargePhase::Fenced, Ts::ZERO),
+        (None, Phase::Requested(above)) => (LargePhase::Requested, above),
+        (None, Phase::Stamped(ts)) => (LargePhase::Stamped, ts),
+    };
+    let contents = large.contents.read();
+    let [writes, reads, locks] = contents.extents.each_ref().map(|extent| wire::put_spans(&extent.spans()));
+    LargeState {
         id: large.id,
-        bounds: bounds.collect(),
-        rolled_back: extent.rolled_back.into_iter().flat_map(|(from, to)| [from, to]).collect(),
-        spills: spills.into_iter().map(|position| position.0).collect(),
-        read_indexes: read_indexes.into_iter().map(Into::into).collect(),
-        lock_indexes: lock_indexes.into_iter().map(Into::into).collect(),
-        mixed_indexes: mixed_indexes.into_iter().map(Into::into).collect(),
-    }));
-}
-
-/// At a gateway: the transaction has ended.
-pub(crate) fn end(db: &TxnDb, large: &Large) {
-    db.peers.meta_leader().inspect(|peer| peer.notify(Kind::EndLarge(EndLarge { id: large.id })));
-}
-
-/// A gateway's bulk lock at the meta leader, until it is dropped.
-pub(crate) struct RemoteBulkLock(Peer, EndBulkLock);
-
-impl RemoteBulkLock {
-    /// `None`: this node is no gateway.
-    pub(crate) fn new(db: &TxnDb, large: &Large, run: u64) -> Option<RemoteBulkLock> {
-        db.peers.meta_leader().map(|peer| RemoteBulkLock(peer.clone(), EndBulkLock { id: large.id, run }))
-    }
-
-    /// Locks the new keys of a sorted run, and waits for their holders.
-    pub(crate) async fn settle(&self, run: &Run) -> Result<()> {
-        let RemoteBulkLock(meta_leader, EndBulkLock { id, run: number }) = self;
-        for index in run.indexes() {
-            let keys: Vec<&[u8]> =
-                run.new_keys(index).filter(|key| !storage::key::is_unlogged(key)).collect();
-            for some in keys.chunks(BULK_LOCK_KEYS) {
-                let keys = some.iter().map(|key| wire::bytes(key)).collect();
-                meta_leader
-                    .call::<()>(Kind::BulkLock(proto::BulkLock { id: *id, run: *number, keys }))
-                    .await?;
-            }
-        }
-        Ok(())
+        owner: large.owner.0,
+        tag: large.tag.0,
+        writes,
+        reads,
+        locks,
+        rolled_back: contents.rolled_back.iter().flat_map(|(from, to)| [*from, *to]).collect(),
+        spills: contents.spills.iter().map(|position| position.0).collect(),
+        mixed_indexes: contents.mixed_indexes.iter().map(|index| wire::bytes(index)).collect(),
+        phase: phase.into(),
+        ts: ts.0,
     }
 }
 
-impl Drop for RemoteBulkLock {
-    fn drop(&mut self) {
-        self.0.notify(Kind::EndBulkLock(self.1));
+fn contents(state: LargeState) -> Contents {
+    Contents {
+        extents: [state.writes, state.reads, state.locks]
+            .map(|spans| spans.into_iter().map(wire::span).collect()),
+        rolled_back: state.rolled_back.as_chunks().0.iter().map(|[from, to]| (*from, *to)).collect(),
+        spills: state.spills.into_iter().map(Position).collect(),
+        mixed_indexes: state.mixed_indexes.into_iter().map(Into::into).collect(),
     }
 }
 
 /// The stand-ins of one epoch, by the id of the spill area.
 #[derive(Default)]
-pub(super) struct StandIns(Mutex<BTreeMap<u64, StandIn>>);
+pub(super) struct StandIns(Mutex<BTreeMap<u64, Transaction>>);
 
-struct StandIn {
-    txn: Transaction,
-    /// With the gateway's number of the run.
-    bulk_locks: Vec<(u64, Arc<BulkLock>)>,
-}
-
+/// The meta leader's half of `begin`. The gateway gets the state before the response.
 pub(super) async fn begin_stand_in(db: &Arc<TxnDb>, from: &Epoch, begin: BeginLarge) -> Result<LargeBegun> {
     let mut txn = Transaction::new(db.clone(), TxnId(begin.owner), TxnOptions::default());
     txn.set_tag(begin.tag);
     let id = spill::spill_area_of(&txn).await?.id;
     // An owner has one transaction at a time: an older stand-in is of a request that was cancelled too late.
     let mut stand_ins = from.stand_ins.0.lock();
-    let older: Vec<_> = stand_ins.extract_if(.., |_, older| older.txn.id == txn.id).collect();
-    stand_ins.insert(id, StandIn { txn, bulk_locks: vec![] });
+    let older: Vec<_> = stand_ins.extract_if(.., |_, older| older.id == txn.id).collect();
+    stand_ins.insert(id, txn);
     drop((stand_ins, older));
     Ok(LargeBegun { id })
 }
@@ -109,7 +219,7 @@ pub(super) async fn begin_stand_in(db: &Arc<TxnDb>, from: &Epoch, begin: BeginLa
 impl StandIns {
     /// Dropping the result rolls the transaction back.
     pub(super) fn take(&self, id: u64) -> Option<Transaction> {
-        let mut txn = self.0.lock().remove(&id)?.txn;
+        let mut txn = self.0.lock().remove(&id)?;
         txn.note_write();
         Some(txn)
     }
@@ -119,38 +229,22 @@ impl StandIns {
         drop(all);
     }
 
-    pub(super) fn update(&self, update: UpdateLarge) -> Result<()> {
-        let mut extent = Extent::default();
-        update.bounds.iter().flat_map(|bounds| [&bounds.lo, &bounds.hi]).for_each(|key| extent.include(key));
-        extent.rolled_back = update.rolled_back.as_chunks().0.iter().map(|[from, to]| (*from, *to)).collect();
-        self.large(update.id)?.set_contents(Contents {
-            extent,
-            spills: update.spills.into_iter().map(Position).collect(),
-            read_indexes: update.read_indexes.into_iter().map(Into::into).collect(),
-            lock_indexes: update.lock_indexes.into_iter().map(Into::into).collect(),
-            mixed_indexes: update.mixed_indexes.into_iter().map(Into::into).collect(),
-        });
-        Ok(())
+    /// The meta leader's half of `announce` and `release_some`.
+    pub(super) async fn update(&self, db: &TxnDb, state: LargeState) -> Result<()> {
+        let large = self
+            .0
+            .lock()
+            .get(&state.id)
+            .and_then(|txn| txn.large.get().cloned())
+            .ok_or(Error::LeadershipLost)?;
+        large.set_contents(contents(state));
+        spill::announce(db, &large).await
     }
 
-    pub(super) async fn bulk_lock(&self, db: &Arc<TxnDb>, lock: proto::BulkLock) -> Result<()> {
-        let (large, mut run) = (self.large(lock.id)?, Run::new(1));
-        lock.keys.iter().for_each(|key| run.push(0, RunWrite { key, row: &[], unique: Some(0), mark: 0 }));
-        let bulk_lock = Arc::new(BulkLock::publish(db, &large, Arc::new(run)));
-        if let Some(stand_in) = self.0.lock().get_mut(&lock.id) {
-            stand_in.bulk_locks.push((lock.run, bulk_lock.clone()));
+    /// Its half of `release_all`.
+    pub(super) async fn end(&self, db: &TxnDb, end: EndLarge) {
+        if self.take(end.id).map(drop).is_some() {
+            flush(db).await;
         }
-        bulk_lock.settle(db, None).await
-    }
-
-    pub(super) fn end_bulk_lock(&self, end: EndBulkLock) {
-        if let Some(stand_in) = self.0.lock().get_mut(&end.id) {
-            stand_in.bulk_locks.retain(|(run, _)| *run != end.run);
-        }
-    }
-
-    fn large(&self, id: u64) -> Result<Arc<Large>> {
-        let stand_ins = self.0.lock();
-        stand_ins.get(&id).and_then(|stand_in| stand_in.txn.large.get().cloned()).ok_or(Error::LeadershipLost)
     }
 }

@@ -153,8 +153,8 @@ impl Drop for Proposing {
 /// Latches and validates for this node's own coordinator. The request needs no writes.
 pub(super) async fn latch_here(db: &Arc<TxnDb>, request: &Latch, work: &Work) -> Result<Latched> {
     match acquire(db, db.peers.epoch(), request, &work.keys).await? {
-        true => validate(db, db.peers.epoch(), request, work).await,
-        false => Ok(Latched { is_busy: true, committed_at: None }),
+        None => validate(db, db.peers.epoch(), request, work).await,
+        Some(refusal) => Ok(refusal),
     }
 }
 
@@ -166,8 +166,8 @@ pub(super) async fn serve(
     mut request: Latch,
 ) -> Result<Latched> {
     let work = wire::checked_writes(std::mem::take(&mut request.writes), request.snapshot)?;
-    if !acquire(db, from, &request, &work.keys).await? {
-        return Ok(Latched { is_busy: true, committed_at: None });
+    if let Some(refusal) = acquire(db, from, &request, &work.keys).await? {
+        return Ok(refusal);
     }
     if db.participant.injected.has(Bug::LeadersNotLatched) {
         db.peers.latches.release_where(db, |epoch, _| epoch == from);
@@ -184,8 +184,8 @@ pub(super) async fn serve(
     channel.offload(Box::pin(validated)).await
 }
 
-/// `false`: another commit has one of the keys, and the request may not wait.
-async fn acquire(db: &TxnDb, from: u32, request: &Latch, keys: &[Key]) -> Result<bool> {
+/// Returns the answer if it has latched nothing. It never waits for a fence: the commit may hold latches on other nodes.
+async fn acquire(db: &TxnDb, from: u32, request: &Latch, keys: &[Key]) -> Result<Option<Latched>> {
     loop {
         let generation = db.peers.routing.generation();
         check_ranges(db, &db.peers.routing.table(), &request.ranges)?;
@@ -196,16 +196,11 @@ async fn acquire(db: &TxnDb, from: u32, request: &Latch, keys: &[Key]) -> Result
                 slot = CommitSlot::divided();
                 Box::pin(queue(db, slot.clone(), keys)).await?
             }
-            None => return Ok(false),
+            None => return Ok(Some(Latched { is_busy: true, ..Latched::default() })),
         };
         // A large transaction and a drain both announce themselves first, and look for latches second.
-        if let Some(large) = large::commit::fenced(db, keys)? {
-            drop(latches);
-            if !request.waits {
-                return Ok(false);
-            }
-            large.slot.ended().await;
-            continue;
+        if db.participant.large.len() > 0 && Box::pin(large::commit::fenced(db, keys)).await?.is_some() {
+            return Ok(Some(Latched { is_fenced: true, ..Latched::default() }));
         }
         let (_table, mut state) = (db.peers.routing.table(), db.peers.latches.0.lock());
         if state.fenced.contains(&from) || db.backend.is_over() {
@@ -214,7 +209,7 @@ async fn acquire(db: &TxnDb, from: u32, request: &Latch, keys: &[Key]) -> Result
         if db.peers.routing.generation() == generation {
             latches.keep();
             state.commits.insert((from, request.commit), Held { slot, keys: keys.to_vec() });
-            return Ok(true);
+            return Ok(None);
         }
     }
 }
@@ -250,5 +245,5 @@ async fn validate(db: &Arc<TxnDb>, from: u32, request: &Latch, work: &Work) -> R
     if !request.defers_stamp {
         db.peers.latches.request_stamp(db, (from, request.commit))?;
     }
-    Ok(Latched { is_busy: false, committed_at })
+    Ok(Latched { committed_at, ..Latched::default() })
 }

@@ -45,6 +45,10 @@ impl Links {
         self.outgoing.lock().get(&epoch).filter(|peer| !peer.channel.is_closed()).cloned()
     }
 
+    pub(super) fn all(&self) -> Vec<Peer> {
+        self.outgoing.lock().values().cloned().collect()
+    }
+
     /// Closes both links with an epoch, and returns when none of its requests runs any more.
     pub(super) async fn close(&self, epoch: u32) {
         self.outgoing.lock().remove(&epoch).inspect(|peer| peer.channel.close());

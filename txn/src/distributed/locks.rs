@@ -13,6 +13,7 @@
 
 pub(crate) mod queue;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,8 +26,9 @@ use futures::{FutureExt, pin_mut};
 use super::epoch::{Epoch, Phase};
 use super::peer::Peer;
 use super::routing::Lead;
-use super::{deadlock, unlock, wire};
+use super::{assign, deadlock, unlock, wire};
 use crate::backend::QUEUE_PAUSE;
+use crate::injected::Bug;
 use crate::lock::acquire::Grant;
 use crate::lock::object::LockObject;
 use crate::lock::wait::within;
@@ -384,22 +386,40 @@ pub(super) fn install(db: &TxnDb, holds: Vec<Hold>) {
     }
 }
 
-/// At the meta leader: a prepared transaction, `to`, has taken over these keys from a session.
-pub(crate) fn hand_over<'k>(db: &TxnDb, from: TxnId, to: TxnId, keys: impl Iterator<Item = &'k Key>) {
-    let table = db.peers.routing.table();
-    let held = keys.map(|key| (key, db.participant.locks.held(to, key)));
-    let holds: Vec<Hold> = held
-        .filter(|(key, modes)| is_everywhere(key, *modes))
-        .map(|(key, modes)| hold(db, to, key, modes))
-        .collect();
-    for peer in table.gateways().filter(|_| !holds.is_empty()) {
-        peer.notify(Kind::Holds(Holds { holds: holds.clone() }));
-        // A gateway releases its own when it has the answer.
-        if from.epoch() == 0 {
-            let keys = holds.iter().map(|hold| proto::Kept { key: hold.key.clone(), modes: 0 }).collect();
-            peer.notify(Kind::Unlock(proto::Unlock { owner: from.0, keys }));
+/// At the meta leader: a prepared transaction, `to`, has taken over these keys from a session. The future ends when it holds them
+/// on all nodes.
+pub(crate) fn hand_over<'k, K: Iterator<Item = &'k Key>>(
+    db: &TxnDb,
+    from: TxnId,
+    to: TxnId,
+    keys: K,
+) -> Result<BoxFuture<'static, Result<()>>> {
+    let (table, mut by_epoch) = (db.peers.routing.table(), BTreeMap::<u32, Vec<Hold>>::new());
+    // The end of an epoch releases its locks, and others may have taken them since.
+    if db.peers.latches.is_fenced(from.epoch()) {
+        return Err(Error::LeadershipLost);
+    }
+    for key in keys.filter(|_| !table.epochs.is_empty()) {
+        let modes = db.participant.locks.held(to, key);
+        let is_row =
+            LockObject::of_key(key).is_none() && !db.participant.injected.has(Bug::PreparedLocksStayHome);
+        let leader = is_row.then(|| table.of_key(db, key).peer()).flatten();
+        for peer in leader.into_iter().chain(table.gateways().filter(|_| is_everywhere(key, modes))) {
+            by_epoch.entry(peer.epoch).or_default().push(hold(db, to, key, modes));
         }
     }
+    let mut replies = vec![];
+    for (epoch, holds) in
+        by_epoch.into_iter().filter_map(|(epoch, holds)| Some((table.epochs.get(&epoch)?, holds)))
+    {
+        let keys = holds.iter().map(|hold| proto::Kept { key: hold.key.clone(), modes: 0 }).collect();
+        replies.push(assign::ask(epoch.clone(), Kind::Holds(Holds { holds })));
+        // A gateway releases its own when it has the answer.
+        if from.epoch() == 0 {
+            epoch.peer.notify(Kind::Unlock(proto::Unlock { owner: from.0, keys }));
+        }
+    }
+    Ok(try_join_all(replies).map(|replies| replies.map(drop)).boxed())
 }
 
 /// Waits for those on other nodes who hold an object now. Must come before the wait for this node's own holders: a transaction

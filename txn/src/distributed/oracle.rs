@@ -16,7 +16,8 @@ use tokio::sync::oneshot;
 use super::{reads, wire};
 use crate::commit::Work;
 use crate::injected::Bug;
-use crate::{Error, Result, TxnDb, key};
+use crate::reserved::span_of;
+use crate::{Error, Isolation, Result, TxnDb, key};
 
 const MAX_BATCH: usize = 1024;
 /// Each commit of a batch gets as many LSNs as the largest. One that needs more than this asks alone.
@@ -31,6 +32,8 @@ pub(super) struct OracleClient(Mutex<State>);
 struct State {
     is_near: bool,
     is_in_flight: bool,
+    /// The newest timestamp that was issued while a prepared transaction had reserved its reads.
+    reserved_at: Ts,
     queue: Vec<Queued>,
 }
 
@@ -62,8 +65,24 @@ impl TxnDb {
     pub(crate) async fn commit_timestamp(self: &Arc<Self>, work: &Work) -> Result<Ts> {
         let reserved = work.reserved_lsns()?;
         if !self.peers.is_gateway() {
-            return self.backend.next_ts_reserving(reserved);
+            return self.reserved.admit(
+                work.isolation,
+                || work.spans_written(),
+                || self.backend.next_ts_reserving(reserved),
+            );
         }
+        let ts = self.batched_timestamp(work, reserved).await?;
+        let is_admitted =
+            work.isolation != Isolation::Serializable || ts > self.peers.oracle.0.lock().reserved_at;
+        if is_admitted || self.participant.injected.has(Bug::ReservedReadsUnchecked) {
+            return Ok(ts);
+        }
+        let serializable_writes = work.keys.iter().map(|key| wire::bytes(key)).collect();
+        let request = Timestamp { serializable_writes, ..request(&[], 1, reserved) };
+        Box::pin(fetch(self, request)).await?.pop().ok_or_else(wire::malformed)
+    }
+
+    async fn batched_timestamp(self: &Arc<Self>, work: &Work, reserved: u64) -> Result<Ts> {
         let spans = self.unleased_at_meta_leader(work.required.iter().map(|(key, _)| key));
         let (queued, _turn) = {
             let mut state = self.peers.oracle.0.lock();
@@ -94,7 +113,7 @@ impl TxnDb {
 
     /// At a gateway: a new timestamp. The spans are closed below it if that needs no wait.
     pub(crate) async fn fetch_timestamp(&self, spans: &[Span], reserved: u64) -> Result<Ts> {
-        fetch(self, spans, 1, reserved).await?.pop().ok_or_else(wire::malformed)
+        fetch(self, request(spans, 1, reserved)).await?.pop().ok_or_else(wire::malformed)
     }
 }
 
@@ -108,7 +127,7 @@ async fn send_batches(db: Arc<TxnDb>, first: Vec<Queued>) {
         spans.sort_unstable_by(|a, b| a.lo.cmp(&b.lo));
         spans.dedup_by(|a, b| key::index_prefix(&a.lo) == key::index_prefix(&b.lo));
         for (ts, sender) in
-            fetch(&db, &spans, senders.len(), reserved).await.into_iter().flatten().zip(senders)
+            fetch(&db, request(&spans, senders.len(), reserved)).await.into_iter().flatten().zip(senders)
         {
             // The commit may have been cancelled.
             let _ = sender.send(ts);
@@ -117,17 +136,28 @@ async fn send_batches(db: Arc<TxnDb>, first: Vec<Queued>) {
     }
 }
 
-async fn fetch(db: &TxnDb, spans: &[Span], count: usize, reserved_lsns: u64) -> Result<Vec<Ts>> {
-    let (meta_leader, member) = (db.peers.meta_leader().ok_or(Error::NotLeader)?, db.peers.member()?);
-    let request = Timestamp {
+fn request(spans: &[Span], count: usize, reserved_lsns: u64) -> Timestamp {
+    Timestamp {
         is_for_commit: true,
         close: wire::put_spans(spans),
         more: count as u32 - 1,
         reserved_lsns,
-    };
+        serializable_writes: vec![],
+    }
+}
+
+async fn fetch(db: &TxnDb, request: Timestamp) -> Result<Vec<Ts>> {
+    let (meta_leader, member) = (db.peers.meta_leader().ok_or(Error::NotLeader)?, db.peers.member()?);
+
     let sent = member.mono();
     let closed: Closed = meta_leader.call(Kind::Timestamp(request)).await?;
-    db.peers.oracle.0.lock().is_near |= member.mono() <= sent + MAX_ROUND_TRIP;
+    {
+        let mut state = db.peers.oracle.0.lock();
+        state.is_near |= member.mono() <= sent + MAX_ROUND_TRIP;
+        if closed.has_reserved_reads {
+            state.reserved_at = state.reserved_at.max(Ts(closed.ts));
+        }
+    }
     if closed.has_feed {
         db.begin_relay();
     }
@@ -142,8 +172,14 @@ pub(super) async fn serve(db: &TxnDb, request: Timestamp) -> Result<Closed> {
     }
     db.keep_time().await;
     let next = || db.backend.next_ts_reserving(request.reserved_lsns);
-    let earlier = (0..request.more).map(|_| Ok(next()?.0)).collect::<Result<_>>()?;
-    let (ts, spans) = (next()?, request.close.into_iter().map(wire::span));
+    let issue = || Ok(((0..request.more).map(|_| Ok(next()?.0)).collect::<Result<_>>()?, next()?));
+    let mut has_reserved_reads = false;
+    let writes = || {
+        has_reserved_reads = true;
+        request.serializable_writes.iter().map(|key| span_of(&wire::key(key))).collect()
+    };
+    let (earlier, ts) = db.reserved.admit(Isolation::Serializable, writes, issue)?;
+    let spans = request.close.into_iter().map(wire::span);
     let indexes = spans.filter_map(|span| reads::try_close_here(db, &span, ts.prev())).collect();
-    Ok(Closed { ts: ts.0, earlier, indexes, has_feed: db.participant.taps.is_open() })
+    Ok(Closed { ts: ts.0, earlier, indexes, has_feed: db.participant.taps.is_open(), has_reserved_reads })
 }

@@ -21,8 +21,9 @@ use super::{Peers, export, wire};
 use crate::backend::{Backend, Job, Proposed, QUEUE_PAUSE, Rejected};
 use crate::db::off_thread;
 use crate::injected::Bug;
+use crate::large::spill_area;
 use crate::outage::{OUTAGE_POLL, unavailable};
-use crate::participant::RANGE;
+
 use crate::{Error, Participant, Result, TxnDb, Uncancellable};
 
 /// The backend of a cluster's member: it proposes wherever the range is led.
@@ -98,12 +99,7 @@ impl RoutedBackend {
             Err(error) if error.passes() || matches!(error, Error::Cluster(_)) => Err(Rejected::Not(error)),
             Err(_) if leader.epoch == 0 => {
                 self.peers.end_own_epoch();
-                // A spill area means nothing without its commit.
-                Err(if route == RANGE.into() {
-                    Rejected::Not(Error::LeadershipLost)
-                } else {
-                    Rejected::Unknown(Error::OutcomeUnknown)
-                })
+                Err(Rejected::Unknown(Error::OutcomeUnknown))
             }
             Err(_) if self.participant.injected.has(Bug::LostPartsCount) => {
                 Ok(proto::Proposed { is_applied: true, ..proto::Proposed::default() })
@@ -274,11 +270,20 @@ pub(super) async fn serve(db: &TxnDb, from: u32, request: Propose) -> Result<pro
         }
     }
     let proposing = Proposing::begin(db, from, route.range)?;
-    let proposed = match db.peers.routing.table().of_range(route.range).is_here() {
+    let spill_area =
+        spill_area::written_by(&batch).filter(|_| !db.participant.injected.has(Bug::LateSpillsTaken));
+    let propose = || match db.peers.routing.table().of_range(route.range).is_here() {
         // The sender has not seen a merge yet.
         true if db.ranges().get(route.range).is_none() => std::future::ready(Err(Rejected::Moved)).boxed(),
         true => db.local_backend.propose(route, batch),
         false => RoutedBackend::of(db).refuse(route.range),
+    };
+    let proposed = match spill_area {
+        None => propose(),
+        Some(id) => {
+            let proposed = db.participant.large.find(id).and_then(|large| large.unless_ended(propose));
+            proposed.ok_or_else(|| Error::Cluster("the large transaction has ended".into()))?
+        }
     };
     match Uncancellable::new(proposed.inspect(|_| drop(proposing))).await {
         Ok(()) => {

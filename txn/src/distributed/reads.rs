@@ -16,12 +16,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::Descriptor;
 use cluster::keys::META;
 use cluster::limits::UNAVAILABLE_TIMEOUT;
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Close, Closed, ClosedIndex, Read, SafePoints, Seal, Timestamp};
 use cluster::snapshot::AppliedIndexes;
+use cluster::{Descriptor, SpanSet};
 use futures::future::BoxFuture;
 use storage::Ts;
 use storage::engine::{ApplyState, RangeId, Span, WriteBatch};
@@ -34,6 +34,7 @@ use super::routing::Lead;
 use super::wire;
 use crate::injected::Bug;
 use crate::key::{self, Coverage};
+use crate::large::spill_area::{self, Layout};
 use crate::outage::{RangeSet, unavailable};
 use crate::participant::cache::Newest;
 use crate::participant::inflight::CommitSlot;
@@ -119,6 +120,7 @@ impl TxnDb {
         let relay = move |range: RangeId, batch: &WriteBatch| {
             let Some((peers, backend)) = peers.upgrade().zip(backend.upgrade()) else { return };
             if backend.ranges().is_placed(range)
+                && spill_area::written_by(batch).is_none()
                 && matches!(peers.routing.of_range(range), Lead::Here | Lead::Leaving)
             {
                 peers.meta_leader().inspect(|peer| peer.notify(Kind::Relay(wire::bytes(batch.as_bytes()))));
@@ -184,21 +186,18 @@ impl TxnDb {
             let Some(open) = self.backend.ranges().overlapping(span).into_iter().find(is_open) else {
                 return Ok(());
             };
-            let member = self.peers.member()?;
-            let now = member.mono();
-            if open.is_placed() && *since.get_or_insert(now) + member.scale(UNAVAILABLE_TIMEOUT) <= now {
-                return Err(unavailable(open.range));
-            }
-            self.await_leader().await
+            self.await_closing(&open, since).await
         })
     }
 
-    /// Waits until a large transaction's rows of a temporary table have come through the log.
-    pub(super) async fn await_logged(&self, span: &Span, ts: Ts) -> Result<()> {
-        while !self.is_complete(span, ts) {
-            self.close_remote(span, ts, &mut None).await?;
+    /// Waits before the next attempt to close a range. Fails if the first one has failed too long ago.
+    pub(super) async fn await_closing(&self, range: &Descriptor, since: &mut Option<Duration>) -> Result<()> {
+        let member = self.peers.member()?;
+        let now = member.mono();
+        if range.is_placed() && *since.get_or_insert(now) + member.scale(UNAVAILABLE_TIMEOUT) <= now {
+            return Err(unavailable(range.range));
         }
-        Ok(())
+        self.await_leader().await
     }
 
     /// Applies what the leaders have closed. A range needs nothing if the index has not changed since it was last closed.
@@ -226,7 +225,7 @@ impl TxnDb {
         }
     }
 
-    async fn reach(&self, applied_indexes: AppliedIndexes) -> Result<()> {
+    pub(super) async fn reach(&self, applied_indexes: AppliedIndexes) -> Result<()> {
         while !applied_indexes.is_empty()
             && self.peers.member()?.reach(applied_indexes.clone()).await.is_err()
         {
@@ -355,7 +354,7 @@ async fn close_here(db: &TxnDb, span: &Span, ts: Ts) -> Result<ClosedIndex> {
         }
         let (_, index) = index_of(span);
         let (commits, _) = blockers(db, &index, ts);
-        if commits.is_empty() && db.stuck_large_writes(&index, ts).is_none() {
+        if commits.is_empty() && unreadable_writes(db, &index, ts).is_none() {
             db.await_leader().await?;
         }
         for commit in commits {
@@ -365,6 +364,13 @@ async fn close_here(db: &TxnDb, span: &Span, ts: Ts) -> Result<ClosedIndex> {
             }
         }
     }
+}
+
+/// As `stuck_large_writes`, for the global spill areas, which other nodes do not know of.
+fn unreadable_writes(db: &TxnDb, index: &Span, ts: Ts) -> Option<SpanSet> {
+    let mut unresolved = db.participant.large.unresolved(ts);
+    unresolved.retain(|large| large.layout == Layout::Global);
+    db.stuck_large_writes(index, &unresolved)
 }
 
 /// The commits that a reader of an index has to wait for, and the unavailable ranges in which the others are stuck.
@@ -394,7 +400,7 @@ pub(crate) fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIn
     if !commits.is_empty() {
         return None;
     }
-    let unmoved = db.stuck_large_writes(&index, ts)?;
+    let unmoved = unreadable_writes(db, &index, ts)?;
     let is_stuck = |range: &Descriptor| {
         stuck.contains(&range.range) || unmoved.iter().any(|span| range.spans.meets(span))
     };

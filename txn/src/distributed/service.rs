@@ -11,7 +11,7 @@ use prost::Message;
 use storage::engine::{RangeId, WriteBatch};
 
 use super::epoch::Epoch;
-use super::wire::{decode, malformed};
+use super::wire::{self, decode, malformed};
 use super::{
     assign, commit, deadlock, epoch, get, large, latches, links, lock_batch, lock_report, locks, oracle,
     propose, reads, recovery, transfer, unlock,
@@ -63,7 +63,7 @@ impl Handler for LinkService {
                     Box::pin(links::accept(&db, channel, hello)).await?;
                     from.set(hello.from).map(encode).map_err(|_| malformed())
                 }
-                (Kind::Ping(_), Some(_)) => Ok(Bytes::new()),
+
                 (kind, Some(from)) => {
                     within_lease(&db, kind, |kind| anywhere(&db, &channel, *from, kind)).await
                 }
@@ -79,7 +79,7 @@ async fn within_lease<F>(db: &TxnDb, kind: Kind, serve: impl FnOnce(Kind) -> F) 
 where
     F: Future<Output = Result<Bytes>>,
 {
-    use Kind::{BulkLock, Close, Get, Latch, Lock, LockBatch, Read, ReadIntents, Seal, Timestamp};
+    use Kind::{BulkLock, Close, Get, LargeStep, Latch, Lock, LockBatch, Read, ReadIntents, Seal, Timestamp};
     let reads_rows = matches!(
         kind,
         Timestamp(_)
@@ -92,6 +92,7 @@ where
             | Latch(_)
             | Get(_)
             | ReadIntents(_)
+            | LargeStep(_)
     );
     let response = serve(kind).await;
     if reads_rows && db.backend.is_over() { Err(Error::LeadershipLost) } else { response }
@@ -107,10 +108,11 @@ async fn at_meta_leader(db: &Arc<TxnDb>, from: &Arc<Epoch>, kind: Kind) -> Resul
         Kind::Seal(seal) => Box::pin(reads::seal(db, from, seal)).await.map(encode),
         Kind::Commit(request) => Box::pin(commit::serve(db, &from.peer.channel, request)).await.map(encode),
         Kind::BeginLarge(begin) => Box::pin(large::begin_stand_in(db, from, begin)).await.map(encode),
-        Kind::UpdateLarge(update) => from.stand_ins.update(update).map(encode),
-        Kind::EndLarge(end) => at_once(|| drop(from.stand_ins.take(end.id))),
-        Kind::BulkLock(lock) => Box::pin(from.stand_ins.bulk_lock(db, lock)).await.map(encode),
-        Kind::EndBulkLock(end) => at_once(|| from.stand_ins.end_bulk_lock(end)),
+        Kind::UpdateLarge(state) => Box::pin(from.stand_ins.update(db, state)).await.map(encode),
+        Kind::EndLarge(end) => {
+            Box::pin(from.stand_ins.end(db, end)).await;
+            Ok(Bytes::new())
+        }
         Kind::ConfirmLock(request) => locks::confirm(db, request).map(encode),
         Kind::RequestLogShard(range) => at_once(|| db.request_shard(RangeId(range))),
         Kind::Relay(batch) => {
@@ -139,6 +141,11 @@ async fn at_gateway(db: &Arc<TxnDb>, channel: &Channel, kind: Kind) -> Result<By
             locks::queue::serve_announcement(db, request).await;
             Ok(Bytes::new())
         }
+        Kind::UpdateLarge(state) => at_once(|| large::receive(db, state)),
+        Kind::EndLarge(end) => at_once(|| large::receive_end(db, end)),
+        Kind::LargeStep(step) => Box::pin(large::serve_step(db, channel, step)).await.map(encode),
+        Kind::MovedLarge(moved) => Box::pin(large::serve_retirement(db, moved)).await.map(encode),
+        Kind::CatchUp(request) => Box::pin(db.catch_up(&wire::spans(request.spans))).await.map(encode),
         Kind::BreakWait(wait) => at_once(|| deadlock::break_wait(db, wait)),
         other => anywhere(db, channel, 0, other).await,
     }
@@ -162,6 +169,9 @@ async fn anywhere(db: &Arc<TxnDb>, channel: &Channel, from: u32, kind: Kind) -> 
             unlock::serve(db, request).await;
             Ok(Bytes::new())
         }
+        Kind::BulkLock(lock) => Box::pin(large::bulk_locks::serve(db, lock)).await.map(encode),
+        Kind::EndBulkLock(end) => at_once(|| large::bulk_locks::serve_release(db, end)),
+        Kind::Ping(_) => Ok(Bytes::new()),
         Kind::Holds(holds) => at_once(|| locks::install(db, holds.holds)),
         Kind::EndSession(end) => at_once(|| unlock::end_session(db, end)),
         Kind::AwaitHolders(request) => Box::pin(locks::serve_holders(db, request)).await.map(encode),

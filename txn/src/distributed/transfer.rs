@@ -18,7 +18,7 @@ use cluster::limits::UNAVAILABLE_TIMEOUT;
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Recall, Resolve};
 use cluster::{Descriptor, NodeId, ProposeError};
-use futures::future::BoxFuture;
+
 use futures::future::{Either, pending, select, try_join_all};
 use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
@@ -28,9 +28,10 @@ use tokio::sync::Notify;
 
 use super::epoch::{Epoch, Phase};
 use super::routing::Lead;
-use super::{Peers, assign, recovery};
+use super::{assign, recovery};
 use crate::detach::detach;
 use crate::injected::Bug;
+use crate::large::spill_area::Layout;
 use crate::outage::OUTAGE_POLL;
 use crate::{Error, MoveRefusal, Result, TxnDb, Uncancellable};
 
@@ -49,8 +50,7 @@ const MOVE_DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) struct Moves {
     claimed: Mutex<BTreeSet<RangeId>>,
     released: Notify,
-    /// How many `Gathered` there are.
-    gatherers: AtomicUsize,
+
     /// How many calls of `with_ranges_drained` there are.
     drainers: AtomicUsize,
 }
@@ -77,23 +77,6 @@ impl Drop for Claim<'_> {
     fn drop(&mut self) {
         self.0.claimed.lock().remove(&self.1);
         self.0.released.notify_waiters();
-    }
-}
-
-/// While it lives, no range leaves the meta leader.
-#[must_use = "ranges may leave again when it is dropped"]
-pub struct Gathered(Arc<Peers>);
-
-impl Gathered {
-    pub(crate) fn new(peers: &Arc<Peers>) -> Gathered {
-        peers.moves.gatherers.fetch_add(1, SeqCst);
-        Gathered(peers.clone())
-    }
-}
-
-impl Drop for Gathered {
-    fn drop(&mut self) {
-        self.0.moves.gatherers.fetch_sub(1, SeqCst);
     }
 }
 
@@ -166,15 +149,9 @@ impl TxnDb {
     }
 
     /// At the meta leader: brings all ranges here.
-    pub fn gather<'a>(self: &'a Arc<Self>) -> BoxFuture<'a, Result<Gathered>> {
-        Box::pin(async move {
-            if self.peers.is_gateway() {
-                return Err(Error::NotLeader);
-            }
-            // A move claims its range and then looks for gatherers, so one of the two sees the other.
-            let gathered = Gathered::new(&self.peers);
-            recall_where(self, |_, _| true).await.map(|()| gathered)
-        })
+    #[cfg(test)]
+    pub(crate) async fn recall_all(self: &Arc<Self>) -> Result<()> {
+        recall_where(self, |_, _| true).await
     }
 }
 
@@ -190,8 +167,8 @@ fn target(db: &TxnDb, range: RangeId, to: NodeId) -> Result<Option<Arc<Epoch>>> 
         None => refuse(MoveRefusal::NotGateway),
         _ if !node.can_lead(to, &known) => refuse(MoveRefusal::UnhealthyNode),
         _ if node.needs_all_ranges() && !known.is_placed() => refuse(MoveRefusal::Replicating),
-        _ if db.peers.moves.gatherers.load(SeqCst) > 0 || db.participant.large.len() > 0 => {
-            refuse(MoveRefusal::Gathered)
+        _ if db.participant.large.all().iter().any(|large| large.layout == Layout::Global) => {
+            refuse(MoveRefusal::GlobalSpillArea)
         }
         epoch => Ok(epoch),
     }

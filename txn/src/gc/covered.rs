@@ -54,7 +54,7 @@ impl CoveredKeys {
     }
 
     /// Takes over the notes of one commit.
-    pub(crate) fn add_all(&self, noted: CoveredKeys) {
+    pub(crate) fn add_all(&self, noted: &CoveredKeys) {
         noted.take(|_| true).into_iter().for_each(|(index, covered)| self.add(index, covered));
     }
 

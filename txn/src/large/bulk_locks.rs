@@ -11,36 +11,58 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Large, spill_area};
+use storage::engine::Span;
+
+use super::Large;
 use crate::bulk::Run;
 use crate::db::off_thread;
-use crate::distributed::large::RemoteBulkLock;
+use crate::distributed::large::bulk_locks as remote;
 use crate::lock::wait::{await_end, within};
 use crate::lock::{LockMode, Modes};
-use crate::participant::RANGE;
-use crate::{Key, Result, TxnDb, key};
+use crate::{Error, Key, Result, TxnDb, key};
 
-/// A published run; taken back when dropped.
+/// A run that is locked on all nodes that have to know, until this is dropped.
 pub(crate) struct BulkLock {
-    large: Arc<Large>,
+    db: Arc<TxnDb>,
+    pub(crate) large: Arc<Large>,
+    /// Names it among those of its owner's node.
+    pub(crate) id: u64,
+    pub(crate) run: Arc<Run>,
+}
+
+/// The keys of a bulk lock that one node knows of.
+pub(super) struct Published {
+    id: u64,
+    /// Orders the bulk locks of this node.
     number: u64,
     run: Arc<Run>,
-    /// At a gateway: the one that others meet.
-    remote: Option<RemoteBulkLock>,
 }
 
 impl BulkLock {
-    pub(crate) fn publish(db: &TxnDb, large: &Arc<Large>, run: Arc<Run>) -> BulkLock {
-        // Under the lock: whoever gets a higher number sees this one.
-        let mut last_bulk_lock = db.participant.large.last_bulk_lock.lock();
-        *last_bulk_lock += 1;
-        large.bulk_locks.write().push((*last_bulk_lock, run.clone()));
-        let remote = RemoteBulkLock::new(db, large, *last_bulk_lock);
-        BulkLock { large: large.clone(), number: *last_bulk_lock, run, remote }
-    }
-
-    pub(crate) fn run(&self) -> &Run {
-        &self.run
+    /// Waits for everybody who holds one of the new keys of a sorted run.
+    pub(crate) async fn acquire(
+        db: &Arc<TxnDb>,
+        large: &Arc<Large>,
+        run: Arc<Run>,
+        timeout: Option<Duration>,
+    ) -> Result<BulkLock> {
+        loop {
+            let generation = db.peers.generation();
+            let id = next_number(&mut db.participant.large.last_bulk_lock.lock());
+            let lock = BulkLock { db: db.clone(), large: large.clone(), id, run: run.clone() };
+            let settled = match db.peers.is_spread() {
+                true => {
+                    within(timeout, &Key::default(), Box::pin(remote::settle(db, &lock, generation))).await?
+                }
+                false => settle(db, large, id, &run, timeout).await,
+            };
+            match settled {
+                Ok(()) if db.peers.generation() == generation => return Ok(lock),
+                Ok(()) | Err(Error::NotLeader) => drop(lock),
+                Err(error) => return Err(error),
+            }
+            db.await_leader().await?;
+        }
     }
 
     /// Releases the bulk lock; the run's memory, if nobody is looking at it.
@@ -49,74 +71,92 @@ impl BulkLock {
         drop(self);
         Arc::into_inner(run)
     }
-
-    /// Waits for everybody who held one of the keys before the bulk lock.
-    pub(crate) async fn settle(&self, db: &Arc<TxnDb>, timeout: Option<Duration>) -> Result<()> {
-        if let Some(remote) = &self.remote {
-            return within(timeout, &Key::default(), remote.settle(&self.run)).await?;
-        }
-        let (locks, owner) = (&db.participant.locks, self.large.owner);
-        let update = Modes::from(LockMode::Update);
-        for key in locks.held_by_others(owner, |key| self.run.makes(key)) {
-            for watched in locks.watch(&key, update, owner) {
-                await_end(locks, owner, &key, watched, timeout).await?;
-            }
-        }
-        for other in db.participant.large.open_but(owner) {
-            while let Some(key) = self.shared_with(db, &other).await? {
-                db.await_large(owner, &other, &key, update, timeout).await?;
-            }
-        }
-        Ok(())
-    }
-
-    /// A key that another transaction has in its spill area, or has bulk-locked before.
-    async fn shared_with(&self, db: &Arc<TxnDb>, other: &Arc<Large>) -> Result<Option<Key>> {
-        if other.slot.is_done() {
-            return Ok(None);
-        }
-        let bulk_locks: Vec<Arc<Run>> = {
-            let bulk_locks = other.bulk_locks.read();
-            bulk_locks
-                .iter()
-                .filter(|(number, _)| *number < self.number)
-                .map(|(_, run)| run.clone())
-                .collect()
-        };
-        let (db, other, run) = (db.clone(), other.clone(), self.run.clone());
-        off_thread(move || {
-            for index in run.indexes() {
-                let is_locked = |key: &&[u8]| bulk_locks.iter().any(|bulk_lock| bulk_lock.makes(key));
-                if let Some(key) = run.new_keys(index).find(is_locked) {
-                    return Ok(Some(Key::copy_from_slice(key)));
-                }
-                if let Some(key) = first_in_spill_area(&db, &other, &run, index)? {
-                    return Ok(Some(key));
-                }
-            }
-            Ok(None)
-        })
-        .await
-    }
 }
 
 impl Drop for BulkLock {
     fn drop(&mut self) {
-        self.large.bulk_locks.write().retain(|(number, _)| *number != self.number);
-        self.large.note_release();
+        self.large.end_bulk_lock(self.id);
+        remote::release(&self.db, &self.large, self.id);
     }
 }
 
-/// The first new key of an index that another transaction has written.
+fn next_number(last: &mut u64) -> u64 {
+    *last += 1;
+    *last
+}
+
+/// Publishes a run on this node, and waits for everybody who has held one of its keys here before.
+pub(crate) async fn settle(
+    db: &Arc<TxnDb>,
+    large: &Large,
+    id: u64,
+    run: &Arc<Run>,
+    timeout: Option<Duration>,
+) -> Result<()> {
+    let number = {
+        // Under the lock: whoever gets a higher number sees this one.
+        let mut last = db.participant.large.last_bulk_lock.lock();
+        let number = next_number(&mut last);
+        large.bulk_locks.write().push(Published { id, number, run: run.clone() });
+        number
+    };
+    let (locks, update) = (&db.participant.locks, Modes::from(LockMode::Update));
+    for key in locks.held_by_others(large.owner, |key| run.makes(key)) {
+        for watched in locks.watch(&key, update, large.owner) {
+            await_end(locks, large.owner, &key, watched, timeout).await?;
+        }
+    }
+    for other in db.participant.large.open_but(large.owner) {
+        while let Some(key) = shared_with(db, &other, run, number).await? {
+            db.await_large(large.owner, &other, &key, update, timeout).await?;
+        }
+    }
+    Ok(())
+}
+
+/// A key that another transaction has in its spill area, or has bulk-locked before.
+async fn shared_with(
+    db: &Arc<TxnDb>,
+    other: &Arc<Large>,
+    run: &Arc<Run>,
+    number: u64,
+) -> Result<Option<Key>> {
+    if other.slot.is_done() {
+        return Ok(None);
+    }
+    let earlier = Vec::from_iter(
+        other.bulk_locks.read().iter().filter(|it| it.number < number).map(|it| it.run.clone()),
+    );
+    let (db, other, run) = (db.clone(), other.clone(), run.clone());
+    off_thread(move || {
+        for index in run.indexes() {
+            if let Some(key) = run.new_keys(index).find(|key| earlier.iter().any(|locked| locked.makes(key)))
+            {
+                return Ok(Some(Key::copy_from_slice(key)));
+            }
+            if let Some(key) = first_in_spill_area(&db, &other, &run, index)? {
+                return Ok(Some(key));
+            }
+        }
+        Ok(None)
+    })
+    .await
+}
+
+/// The first new key of an index that this node leads, and that another transaction has written.
 fn first_in_spill_area(db: &TxnDb, other: &Large, run: &Run, index: usize) -> Result<Option<Key>> {
     let Some(first) = run.new_keys(index).next() else { return Ok(None) };
-    let spans = other.spans();
-    let Some(span) = spans.iter().find(|span| key::index_prefix(&span.lo) == key::index_prefix(first)) else {
+    let index_span = key::span_of_prefix(key::index_prefix(first));
+    let mut written: Vec<Span> = other.spans();
+    written.retain(|span| span.meets(&index_span));
+    let written = cluster::SpanSet::from_iter(written);
+    if written.is_empty() {
         return Ok(None);
-    };
-    let mut entries = spill_area::Search::open(&db.backend.snapshot(), RANGE, other.id)?;
-    for key in run.new_keys(index).filter(|key| span.contains(key)) {
-        if entries.has(key)? && !other.held(db, key)?.is_none() {
+    }
+    let snapshot = db.backend.snapshot();
+    let mut entries = other.writes().search(&snapshot)?;
+    for key in run.new_keys(index).filter(|key| written.contains(key) && db.leads_key(key)) {
+        if entries.has(key)? && !other.spilled_locks(&snapshot, key)?.is_none() {
             return Ok(Some(Key::copy_from_slice(key)));
         }
     }
@@ -126,6 +166,20 @@ fn first_in_spill_area(db: &TxnDb, other: &Large, run: &Run, index: usize) -> Re
 impl Large {
     /// Whether a run in transit to the spill area makes the key.
     pub(super) fn bulk_locks(&self, key: &[u8]) -> bool {
-        self.bulk_locks.read().iter().any(|(_, run)| run.makes(key))
+        self.bulk_locks.read().iter().any(|it| it.run.makes(key))
+    }
+
+    pub(crate) fn bulk_locked_runs(&self) -> Vec<(u64, Arc<Run>)> {
+        self.bulk_locks.read().iter().map(|it| (it.id, it.run.clone())).collect()
+    }
+
+    /// It was granted by an earlier leader, and so before all that this node publishes.
+    pub(crate) fn restore_bulk_lock(&self, id: u64, run: Arc<Run>) {
+        self.bulk_locks.write().push(Published { id, number: 0, run });
+    }
+
+    pub(crate) fn end_bulk_lock(&self, id: u64) {
+        self.bulk_locks.write().retain(|it| it.id != id);
+        self.note_release();
     }
 }

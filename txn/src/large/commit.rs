@@ -1,89 +1,63 @@
-//! Commit of a large transaction: one record makes all spilled writes visible at one timestamp.
+//! Commit of a large transaction, at the meta leader: one record makes all spilled writes visible at one timestamp.
 //!
 //! 1. Spill what is left in the buffer.
-//! 2. Fence the keys: a commit that latches one of them from now on finds the fence and steps back. Then
-//!    wait for those that latched before. (Writer: latch, then look for fences. Here: fence, then look
-//!    for latches. All SeqCst, so one of the two sees the other.)
-//! 3. Validate every write: nothing about these keys can change any more. Readers go on: the slot has
-//!    no timestamp yet.
-//! 4. Take the timestamp above every read served so far, validate the required reads of other keys at
-//!    it, propose the record. Readers at or above the timestamp wait from here, for one raft round.
+//! 2. Fence the keys on all nodes: a commit that latches one of them from now on finds the fence and steps back.
+//! 3. The leader of each range waits for the commits that latched before, and validates the writes (`validate`). A writer latches
+//!    and then looks for fences, so one of the two sees the other. Readers go on: the slot has no timestamp yet.
+//! 4. Take the timestamp above every read served so far, validate the required reads of other keys at it, propose the record.
+//!    Readers at or above the timestamp wait from here, for one raft round.
 //!
-//! Waits: small commits wait for a fence only without latches, so step 2 ends; step 4 waits only for
-//! commits with smaller timestamps.
+//! Waits: small commits wait for a fence only without latches on any node, so step 3 ends; step 4 waits only for commits with
+//! smaller timestamps.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use cluster::SpanSet;
 use futures::future::BoxFuture;
 use storage::Ts;
 use storage::engine::{Direction, Span, WriteBatch};
+use storage::key::is_unlogged;
 
-use super::record::Record;
-use super::{Large, record, resolve, spill, spill_area};
-use crate::buffer::{Expect, Write};
+use super::spill::Pipeline;
+use super::spill_area::{Kind, Layout};
+use super::{Large, Phase, record, resolve, spill, validate};
 use crate::change_log::PendingHead;
-use crate::commit::{check_required, check_write, validate_reads};
-use crate::db::off_thread;
+use crate::commit::validate_reads;
+use crate::distributed::large::{self as gateways, Step};
 use crate::distributed::read_lease;
-use crate::gc::CoveredKeys;
 use crate::injected::Bug;
-use crate::key;
-use crate::large::spill::Pipeline;
-use crate::large::spill_area::{SpillAreaCursor, Spilled};
-use crate::ordered::OrderedReads;
 use crate::outage::unavailable;
-use crate::participant::RANGE;
-use crate::transaction::Require;
-use crate::{Isolation, Key, Result, Transaction, TxnDb, key_changes};
+use crate::{Key, Result, Transaction, TxnDb};
 
 pub(crate) fn commit<'a>(txn: &'a mut Transaction) -> BoxFuture<'a, Result<Ts>> {
     Box::pin(async move {
         let head = PendingHead::take(txn);
         spill::spill(txn).await?;
-        let db = txn.db.clone();
-        let large = spill::spill_area_of(txn).await?;
-        // Readers of the change log have to wait from the timestamp on, as those of the rows do.
-        large.include(head.iter().map(|head| &head.key));
+        let (db, large) = (txn.db.clone(), spill::spill_area_of(txn).await?);
+        if let Some(head) = &head {
+            // Readers of the change log have to wait from the timestamp on, as those of the rows do.
+            large.include(&db, Kind::Writes, [&head.key].into_iter());
+            spill::announce(&db, &large).await?;
+        }
         let _one_at_a_time = db.participant.large_commit.lock().await;
-        // An unavailable range may hold undecided parts that are not latched yet.
-        check_available(&db, &large)?;
-        if !db.participant.injected.has(Bug::LargeUnfenced) {
-            fence(&db, &large).await?;
-        }
-        let snapshot = txn.options.isolation.keeps_snapshot().then(|| txn.statement_ts());
-        let (validated, checked) = (db.clone(), large.clone());
-        let covered = off_thread(move || validate(&validated, &checked, snapshot)).await?;
-        check_available(&db, &large)?;
-        read_lease::recall_all(&db).await;
-        db.keep_time().await;
-        let ts = stamp(&db, &large, head.as_ref().map_or(Ok(0), PendingHead::reserved_lsns)?)?;
-        let required = txn.take_required();
-        let spans = std::mem::take(&mut txn.required_spans);
-        let is_own = |key: &Key| -> Result<bool> {
-            Ok(spill_area::holds(&db.backend.snapshot(), RANGE, large.id, key)?)
-        };
-        if txn.options.isolation == Isolation::Serializable {
-            db.reserved.admit(|| large.spans())?;
-        }
-        validate_reads(&db, &large.slot, &required, &spans, ts, &is_own).await?;
-        validate_spilled_reads(&db, &large, ts).await?;
+        validate_writes(txn, &large).await?;
+
+        let ts = stamp(txn, &large, head.as_ref().map_or(Ok(0), PendingHead::reserved_lsns)?).await?;
+        validate_required(txn, &large, ts).await?;
         if let Some(head) = head {
             head.stamp(txn, ts)?;
             spill::spill(txn).await?;
         }
+
         let mut batch = WriteBatch::new();
-        record::put(&mut batch, RANGE, large.id, &Record { ts, tag: large.tag, extent: large.extent() });
+        record::put(&mut batch, &large, Some(ts));
         // From here the transaction is not aborted by dropping it: the record decides.
         txn.decided = true;
-        let deciding = Deciding { db: db.clone(), large: large.clone() };
+        let _deciding = Deciding { db: db.clone(), large: large.clone() };
         let mut pipeline = Pipeline::new(db.clone());
         pipeline.send(batch).await?;
         pipeline.drain().await?;
-        // Not before: the collector would look for this garbage while there is none.
-        db.participant.covered.add_all(covered);
-        drop(deciding);
+        gateways::share(&db, &large).await;
         db.participant.metrics.large_commits.add(1);
         Ok(ts)
     })
@@ -102,23 +76,53 @@ impl Drop for Deciding {
     }
 }
 
-async fn fence(db: &Arc<TxnDb>, large: &Large) -> Result<()> {
-    large.fence();
+/// Steps 2 and 3.
+async fn validate_writes(txn: &Transaction, large: &Arc<Large>) -> Result<()> {
+    let (db, snapshot) = (&txn.db, txn.options.isolation.keeps_snapshot().then(|| txn.statement_ts()));
+    // An unavailable range may hold undecided parts that are not latched yet.
+    check_available(db, large)?;
+    if !db.participant.injected.has(Bug::LargeUnfenced) {
+        large.set_phase(Phase::Fenced);
+    }
+    gateways::share(db, large).await;
     for span in large.spans() {
-        for commit in db.participant.inflight.slots_in(&span, key::coverage(&span)) {
-            db.await_release(&commit, &|| !commit.is_done(), &|key| span.contains(key)).await?;
+        match is_unlogged(&span.lo) {
+            false => at_leaders(db, large, Step::ValidateWrites(snapshot), span).await?,
+            true if is_own(db, large) => validate::writes(db, large, span, snapshot).await?,
+            true => {}
         }
+    }
+    check_available(db, large)
+}
+
+/// Step 3 at a gateway, for the writes to temporary tables.
+pub(crate) async fn validate_temporary(txn: &Transaction) -> Result<()> {
+    let large = spill::spill_area_of(txn).await?;
+    for span in large.spans().into_iter().filter(|span| is_unlogged(&span.lo)) {
+        validate::writes(&txn.db, &large, span, None).await?;
     }
     Ok(())
 }
 
-/// Rows for an unavailable range could not be resolved, which would hold up garbage collection and leader transfers.
+/// Only a session's own node has the rows of its temporary tables.
+fn is_own(db: &TxnDb, large: &Large) -> bool {
+    large.owner.epoch() == db.peers.epoch()
+}
+
+async fn at_leaders(db: &Arc<TxnDb>, large: &Arc<Large>, step: Step, span: Span) -> Result<()> {
+    let mut rest = Some(span);
+    while let Some(span) = rest {
+        rest = step.run(db, large, span).await?;
+    }
+    Ok(())
+}
+
+/// Rows for an unavailable range could not be resolved, which would hold up garbage collection.
 fn check_available(db: &TxnDb, large: &Large) -> Result<()> {
     for range in db.unavailable_ranges().into_iter().filter_map(|range| db.ranges().get(range)) {
-        let (snapshot, written) = (db.backend.snapshot(), SpanSet::from_iter(large.spans()));
-        for span in written.intersection(&range.spans).iter() {
-            let writes = SpillAreaCursor::open(&snapshot, RANGE, large.id, span, Direction::Forward, None)?;
-            if writes.current().is_some() {
+        for span in SpanSet::from_iter(large.spans()).intersection(&range.spans).iter() {
+            let writes = || large.writes().cursor(&db.backend.snapshot(), span, Direction::Forward, None);
+            if large.layout == Layout::InRanges || writes()?.current().is_some() {
                 return Err(unavailable(range.range));
             }
         }
@@ -126,128 +130,53 @@ fn check_available(db: &TxnDb, large: &Large) -> Result<()> {
     Ok(())
 }
 
-/// Step 3 at a gateway, for the writes to temporary tables.
-pub(crate) async fn validate_temporary(txn: &Transaction) -> Result<()> {
-    let (db, large) = (txn.db.clone(), spill::spill_area_of(txn).await?);
-    off_thread(move || validate(&db, &large, None).map(drop)).await
+/// The gateways make their readers wait before the timestamp is taken, and get it before this commit waits for any other.
+async fn stamp(txn: &Transaction, large: &Large, reserved_lsns: u64) -> Result<Ts> {
+    let db = &txn.db;
+    read_lease::recall_all(db).await;
+    db.keep_time().await;
+    if !db.participant.injected.has(Bug::LargeUnrequested) {
+        large.set_phase(Phase::Requested(db.snapshot_ts()));
+        gateways::share(db, large).await;
+    }
+    let next = || db.backend.next_ts_reserving(reserved_lsns);
+    let stamp = || large.slot.stamp_above(|| db.participant.highwater.highest(), next);
+    let ts = db.reserved.admit(txn.options.isolation, || large.spans(), stamp)?;
+    large.set_phase(Phase::Stamped(ts));
+    gateways::notify(db, large);
+    Ok(ts)
 }
 
-/// Only a session's own node has the rows of its temporary tables.
-fn is_validated_here(db: &TxnDb, large: &Large, span: &Span) -> bool {
-    match storage::key::is_unlogged(&span.lo) {
-        true => large.owner.epoch() == db.peers.epoch(),
-        false => !db.peers.is_gateway(),
-    }
-}
-
-/// Step 3. Returns what the writes will cover.
-fn validate(db: &TxnDb, large: &Large, isolation: Option<Ts>) -> Result<CoveredKeys> {
-    let covered = CoveredKeys::default();
-    if db.participant.injected.has(Bug::LargeUnchecked) {
-        return Ok(covered);
-    }
-    let unresolved = db.participant.large.unresolved(Ts::MAX);
-    let snapshot = db.backend.snapshot();
-    for span in large.spans().into_iter().filter(|span| is_validated_here(db, large, span)) {
-        let mut committed = OrderedReads::open(&snapshot, &span, Ts::MAX)?;
-        // New rows where nothing ever was: each key came once, and nothing can conflict with it.
-        if large.only_loads(&span) && committed.is_empty() && !unresolved.iter().any(|l| l.touches(&span)) {
-            continue;
-        }
-        let mut spill_area =
-            SpillAreaCursor::open(&snapshot, RANGE, large.id, &span, Direction::Forward, None)?;
-        while let Some((key, writes)) = spill_area.current() {
-            if let Some((write, require)) = net_write(large, writes) {
-                let newest = committed.newest(key)?;
-                let newest = super::newest(&unresolved, &snapshot, key, Ts::MAX, newest)?;
-                check_write(&Key::copy_from_slice(key), &newest, &write, require, isolation)?;
-                covered.note(key, &newest, write.row.is_none());
+/// Step 4, of what is in memory and of what is in the spill area.
+async fn validate_required(txn: &mut Transaction, large: &Arc<Large>, ts: Ts) -> Result<()> {
+    let (db, required, spans) =
+        (txn.db.clone(), txn.take_required(), std::mem::take(&mut txn.required_spans));
+    let mut written = large.spans();
+    written.retain(|span| spans.iter().any(|required| required.span.meets(span)));
+    db.catch_up(&written).await?;
+    let is_written = |key: &Key| Ok(large.covers(key) && large.writes().has(&db.backend.snapshot(), key)?);
+    validate_reads(&db, &large.slot, &required, &spans, ts, &is_written).await?;
+    for kind in [Kind::Reads, Kind::Locks] {
+        for span in large.spans_of(kind) {
+            match is_unlogged(&span.lo) {
+                false => at_leaders(&db, large, Step::ValidateReads(kind, ts), span).await?,
+                true if is_own(&db, large) => validate::reads(&db, large, kind, span, ts).await?,
+                true => {}
             }
-            spill_area.advance()?;
         }
-    }
-    Ok(covered)
-}
-
-/// Step 4 for what the spill area holds of keys that are not written: nobody may commit into the indexes below `ts` any more,
-/// then one walk over the keys and the data compares.
-async fn validate_spilled_reads(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<()> {
-    let reads = large.read_spans().into_iter().map(|span| (spill_area::READS, span));
-    let locks = large.lock_spans().into_iter().map(|span| (spill_area::LOCKS, span));
-    for (under, span) in reads.chain(locks).filter(|(_, span)| is_validated_here(db, large, span)) {
-        db.close_span(&span, ts, Some(&large.slot)).await?;
-        let (db, large) = (db.clone(), large.clone());
-        off_thread(move || check_spilled_reads(&db, &large, under, &span, ts)).await?;
     }
     Ok(())
 }
 
-fn check_spilled_reads(db: &TxnDb, large: &Large, under: u8, span: &Span, ts: Ts) -> Result<()> {
-    let unresolved = db.participant.large.unresolved(ts);
-    let snapshot = db.backend.snapshot();
-    let beside = |bound: &[u8]| [&[under], bound].concat();
-    let all = Span { lo: beside(&span.lo), hi: beside(&span.hi) };
-    let mut spill_area = SpillAreaCursor::open(&snapshot, RANGE, large.id, &all, Direction::Forward, None)?;
-    let mut committed = OrderedReads::open(&snapshot, span, ts)?;
-    // The client has seen what was read, also before a rollback to a savepoint. Locks go with it.
-    let counts = |spilled: &&Spilled| under == spill_area::READS || large.keeps(spilled.write.at);
-    while let Some((key, spilled)) = spill_area.current() {
-        let key = &key[1..];
-        let newest = super::newest(&unresolved, &snapshot, key, ts, committed.newest(key)?)?;
-        let required = spilled.iter().filter(counts).filter_map(|spilled| spilled.require);
-        if let Some(require) = required.reduce(Require::and) {
-            check_required(&Key::copy_from_slice(key), &newest, require)?;
-        }
-        spill_area.advance()?;
-    }
-    Ok(())
-}
-
-/// What several spilled writes of a key come to: the newest row, the expectation that the first one
-/// brought, and all required reads together. A second spill did not see what the first one held.
-pub(crate) fn net_write<'w>(
-    large: &Large,
-    writes: &'w [Spilled],
-) -> Option<(Cow<'w, Write>, Option<Require>)> {
-    if let [only] = writes {
-        return large.keeps(only.write.at).then_some((Cow::Borrowed(&only.write), only.require));
-    }
-    let retained = || writes.iter().filter(|spilled| large.keeps(spilled.write.at));
-    let newest = retained().next()?;
-    let mut write = newest.write.clone();
-    let mut oldest_first: Vec<&Spilled> = retained().collect();
-    oldest_first.reverse();
-    write.expect = oldest_first[0].write.expect;
-    for pair in oldest_first.windows(2) {
-        let (before, after) = (&pair[0].write, &pair[1].write);
-        let unaware = large.spilled_between(before.at, after.at);
-        match after.expect {
-            Expect::Never { .. } => write.expect = after.expect,
-            Expect::Absent { constraint } if before.row.is_some() && unaware => {
-                write.expect = Expect::Never { constraint };
-            }
-            _ => {}
-        }
-    }
-    write.key_changes = key_changes::of(oldest_first.iter().map(|spilled| &spilled.write));
-    let require = retained().filter_map(|spilled| spilled.require).reduce(Require::and);
-    Some((Cow::Owned(write), require))
-}
-
-fn stamp(db: &TxnDb, large: &Large, reserved: u64) -> Result<Ts> {
-    large.slot.stamp_above(|| db.participant.highwater.highest(), || db.backend.next_ts_reserving(reserved))
-}
-
-/// Whether a fence covers one of these keys exactly: the returned commit has to end first.
-pub(crate) fn fenced(db: &TxnDb, keys: &[Key]) -> Result<Option<Arc<Large>>> {
+/// Whether a fence covers one of these keys exactly: the returned commit has to end first. This node leads the keys.
+pub(crate) async fn fenced(db: &TxnDb, keys: &[Key]) -> Result<Option<Arc<Large>>> {
     for large in db.participant.large.fenced() {
-        let mut covered = keys.iter().filter(|key| large.covers(key)).peekable();
-        if covered.peek().is_none() {
-            continue;
-        }
-        let snapshot = db.backend.snapshot();
-        for key in covered {
-            if spill_area::holds(&snapshot, RANGE, large.id, key)? {
+        for key in keys {
+            if large.covers(key)
+                && large
+                    .look_up(db, key, |large, snapshot, key| Ok(large.writes().has(snapshot, key)?))
+                    .await?
+            {
                 return Ok(Some(large));
             }
         }

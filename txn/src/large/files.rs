@@ -5,11 +5,13 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use cluster::Route;
-use storage::engine::{Engine as _, Fill, Sorted, Space, WriteBatch};
+use storage::engine::{Engine as _, Fill, Op, Sorted, Space, Span, WriteBatch};
 
 use super::Large;
+use super::spill_area::Layout;
 use crate::backend::{Proposed, QUEUE_PAUSE, Rejected};
-use crate::{Result, TxnDb};
+use crate::participant::RANGE;
+use crate::{Error, Result, TxnDb};
 
 /// Bytes of a chunk: commits of others wait behind one or two of them.
 const CHUNK_BYTES: usize = 512 << 10;
@@ -20,6 +22,8 @@ const CHUNKS_AT_ONCE: usize = 4;
 pub(crate) struct Files {
     db: Arc<TxnDb>,
     space: Space,
+    /// The transaction whose spill area gets the entries, unless it is aborted.
+    owner: Option<Arc<Large>>,
     names: Vec<String>,
     chunks: VecDeque<WriteBatch>,
 }
@@ -37,7 +41,17 @@ impl Sorted for Files {
 
 impl Files {
     pub(crate) fn new(db: &Arc<TxnDb>, space: Space) -> Files {
-        Files { db: db.clone(), space, names: vec![], chunks: VecDeque::new() }
+        Files { db: db.clone(), space, owner: None, names: vec![], chunks: VecDeque::new() }
+    }
+
+    pub(crate) fn for_spill_area(db: &Arc<TxnDb>, owner: &Arc<Large>) -> Files {
+        let mut files = Files::new(db, Space::Intent);
+        files.owner = Some(owner.clone());
+        files
+    }
+
+    fn follows_rows(&self) -> bool {
+        self.owner.as_ref().is_some_and(|large| large.layout == Layout::InRanges)
     }
 
     pub(crate) fn has_files(&self) -> bool {
@@ -46,25 +60,33 @@ impl Files {
 
     /// Writes one file; waits for the disk.
     pub(crate) fn write(&mut self, fill: Fill<'_>) -> Result<()> {
-        if !self.db.backend.loads_files() {
+        if !self.db.backend.loads_files() || self.follows_rows() {
             return Ok(fill(self)?);
         }
         self.names.extend(self.db.backend.engine().stage(self.space, fill)?);
         Ok(())
     }
 
-    /// Puts the entries into a range; into the spill area of `owner`, if there is one, only while that is not aborted. `false`:
-    /// the range has split, and the entries may not all be its own; some may be there.
-    pub(crate) async fn load(mut self, route: Route, owner: Option<&Large>) -> Result<bool> {
+    /// Puts the entries into their spill area.
+    pub(crate) async fn spill(self) -> Result<()> {
+        match self.load(RANGE.into()).await {
+            // A spill area means nothing without its commit.
+            Err(Error::OutcomeUnknown) => Err(Error::LeadershipLost),
+            loaded => loaded.map(drop),
+        }
+    }
+
+    /// Puts the entries into a range. `false`: it has split, and the entries may not all be its own; some may be there.
+    pub(crate) async fn load(mut self, route: Route) -> Result<bool> {
         if self.names.is_empty() {
-            return self.send_chunks(route, owner).await;
+            return self.send_chunks(route).await;
         }
         let mut batch = WriteBatch::new();
         self.names.iter().for_each(|name| batch.load(self.space, name));
         loop {
             // Once the proposal is in flight the files are the engine's, even if nobody waits for the result: an entry of the
             // log whose file is missing cannot be applied.
-            let Some(proposed) = self.propose(route, owner, &batch) else { return Ok(true) };
+            let Some(proposed) = self.propose(route, &batch) else { return Ok(true) };
             let names = std::mem::take(&mut self.names);
             match proposed.await {
                 Ok(()) => return Ok(true),
@@ -84,33 +106,64 @@ impl Files {
     }
 
     /// In any order: each key comes once.
-    async fn send_chunks(&mut self, route: Route, owner: Option<&Large>) -> Result<bool> {
+    async fn send_chunks(&mut self, route: Route) -> Result<bool> {
         let mut sent = VecDeque::new();
         loop {
             while sent.len() < CHUNKS_AT_ONCE
                 && let Some(chunk) = self.chunks.pop_front()
             {
-                let Some(proposed) = self.propose(route, owner, &chunk) else { return Ok(true) };
-                sent.push_back((chunk, proposed));
+                let parts =
+                    if self.follows_rows() { by_range(&self.db, &chunk)? } else { vec![(route, chunk)] };
+                for (route, part) in parts {
+                    let Some(proposed) = self.propose(route, &part) else { return Ok(true) };
+                    sent.push_back((route.range, part, proposed));
+                }
             }
-            let Some((chunk, proposed)) = sent.pop_front() else { return Ok(true) };
-            match proposed.await {
+            let Some((range, chunk, proposed)) = sent.pop_front() else { return Ok(true) };
+            // An entry of a spill area may arrive late, since its removal takes the same log. A version may not.
+            let outcome = match self.owner {
+                Some(_) => {
+                    self.db.unless_unavailable(&|ranges| ranges.get(&range).copied(), proposed).await?
+                }
+                None => proposed.await,
+            };
+            match outcome {
                 Ok(()) => {}
-                Err(Rejected::Busy) => {
+                Err(Rejected::Moved) if !self.follows_rows() => return Ok(false),
+                Err(Rejected::Busy | Rejected::Moved) => {
                     self.chunks.push_back(chunk);
                     self.db.backend.pause(QUEUE_PAUSE).await;
                 }
-                Err(Rejected::Moved) => return Ok(false),
                 Err(Rejected::Not(error) | Rejected::Unknown(error)) => return Err(error),
             }
         }
     }
 
     /// `None`: the owner is aborted.
-    fn propose(&self, route: Route, owner: Option<&Large>, batch: &WriteBatch) -> Option<Proposed> {
-        let _loading = owner.map(|large| large.loading.lock());
-        owner.is_none_or(|large| !large.slot.is_done()).then(|| self.db.backend.propose(route, batch.clone()))
+    fn propose(&self, route: Route, batch: &WriteBatch) -> Option<Proposed> {
+        let propose = || self.db.backend.propose(route, batch.clone());
+        self.owner.as_ref().map_or_else(|| Some(propose()), |large| large.unless_ended(propose))
     }
+}
+
+/// Divides the entries of a spill area by the ranges of their user keys.
+fn by_range(db: &TxnDb, chunk: &WriteBatch) -> Result<Vec<(Route, WriteBatch)>> {
+    let (mut parts, mut last) = (Vec::<(Route, WriteBatch)>::new(), None::<(usize, Span)>);
+    for op in chunk.iter() {
+        let Op::Put { space, key, value } = op else { unreachable!("a chunk has only entries") };
+        let user_key = super::spill_area::user_key(key)?;
+        let (at, _) = match last.take().filter(|(_, span)| span.contains(user_key)) {
+            Some(same) => last.insert(same),
+            None => {
+                let (route, span) = db.backend.first_part(&Span { lo: user_key.to_vec(), hi: vec![] })?;
+                let at = parts.iter().position(|(known, _)| *known == route).unwrap_or(parts.len());
+                parts.resize_with(parts.len().max(at + 1), || (route, WriteBatch::new()));
+                last.insert((at, span))
+            }
+        };
+        parts[*at].1.put(space, key, value);
+    }
+    Ok(parts)
 }
 
 impl Drop for Files {

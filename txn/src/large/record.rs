@@ -1,80 +1,105 @@
-//! The record of a committed large transaction.
+//! The record of a large transaction, in the data space at `Ts::ZERO`. It is written for the commit. That of a spill area in the
+//! ranges is there from before the first entry until after the last, without a timestamp unless the entries count: it tells the next
+//! lease where to look.
 //!
-//! Bytes, integers little-endian u64: commit timestamp · tag · number of rolled back intervals · from, to of each · then the
-//! first and the last key of each index that it wrote, each as length and bytes.
+//! | layout | key | its pairs of keys |
+//! |---|---|---|
+//! | global | `0x02 · 2 u64 BE · 0x80 · id u64 BE` | the first and the last key of each index that it wrote |
+//! | in ranges | `0x02 · 2 u64 BE · 0x84 · id u64 BE` | the prefix of each index with entries and an empty key, so that no row's value is in a global range |
+//!
+//! Value, integers little-endian u64: commit timestamp or 0 · tag · number of rolled back intervals · from, to of each · then the
+//! pairs of keys, each key as length and bytes.
 
-use storage::engine::{AnySnapshot, Direction, RangeId, ReadMode, Space, Span, WriteBatch};
+use storage::engine::{AnySnapshot, Direction, ReadMode, Space, Span, WriteBatch};
 use storage::mvcc::{TxnTag, Version, push_suffix, push_version};
 use storage::{Error, Result, Ts};
 
-use super::Extent;
+use super::Large;
+use super::contents::{Contents, Extent};
+use super::spill_area::Layout;
 use crate::cursor::Cursor;
-use crate::key::{index_prefix, prefix_end};
-
-const RECORDS: u8 = cluster::keys::UPPER_TAGS;
+use crate::key::span_of_prefix;
+use crate::participant::RANGE;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Record {
-    pub(crate) ts: Ts,
+    pub(crate) committed: Option<Ts>,
     pub(crate) tag: TxnTag,
-    pub(crate) extent: Extent,
+    pub(crate) contents: Contents,
 }
 
-/// The engine key of a record: its one version lies at `Ts::ZERO`.
-pub(crate) fn engine_key(range: RangeId, id: u64) -> Vec<u8> {
-    let mut key = cluster::keys::range_local(range, RECORDS);
-    key.extend_from_slice(&id.to_be_bytes());
+fn prefix(layout: Layout) -> Vec<u8> {
+    cluster::keys::range_local(
+        RANGE,
+        cluster::keys::UPPER_TAGS + if layout == Layout::Global { 0 } else { 4 },
+    )
+}
+
+fn engine_key(layout: Layout, id: u64) -> Vec<u8> {
+    let mut key = [&prefix(layout)[..], &id.to_be_bytes()].concat();
     push_suffix(&mut key, Ts::ZERO);
     key
 }
 
 /// The transaction whose record a user key names.
-pub(crate) fn owner(range: RangeId, user_key: &[u8]) -> Option<u64> {
-    let rest = user_key.strip_prefix(&cluster::keys::range_local(range, RECORDS)[..])?;
+pub(crate) fn owner(user_key: &[u8]) -> Option<u64> {
+    let rest = [Layout::Global, Layout::InRanges]
+        .into_iter()
+        .find_map(|layout| user_key.strip_prefix(&prefix(layout)[..]))?;
     Some(u64::from_be_bytes(rest.try_into().ok()?))
 }
 
-pub(crate) fn put(batch: &mut WriteBatch, range: RangeId, id: u64, record: &Record) {
-    let mut bytes = Vec::new();
-    bytes.extend_from_slice(&record.ts.0.to_le_bytes());
-    bytes.extend_from_slice(&record.tag.0.to_le_bytes());
-    bytes.extend_from_slice(&(record.extent.rolled_back.len() as u64).to_le_bytes());
-    for (from, to) in &record.extent.rolled_back {
-        bytes.extend_from_slice(&from.to_le_bytes());
-        bytes.extend_from_slice(&to.to_le_bytes());
-    }
-    for (first, last) in record.extent.bounds.values() {
-        for key in [first, last] {
-            bytes.extend_from_slice(&(key.len() as u64).to_le_bytes());
-            bytes.extend_from_slice(key);
+pub(crate) fn put(batch: &mut WriteBatch, large: &Large, committed: Option<Ts>) {
+    let keys: Vec<Vec<u8>> = match large.layout {
+        Layout::Global => {
+            large.spans().into_iter().flat_map(|Span { lo, hi }| [lo, hi[..hi.len() - 1].to_vec()]).collect()
         }
+        Layout::InRanges => {
+            large.contents.read().indexes().into_iter().flat_map(|index| [index, vec![]]).collect()
+        }
+    };
+    let rolled_back = large.contents.read().rolled_back.clone();
+    let head = [committed.unwrap_or_default().0, large.tag.0, rolled_back.len() as u64];
+    let numbers = head.into_iter().chain(rolled_back.into_iter().flat_map(|(from, to)| [from, to]));
+    let mut bytes = Vec::from_iter(numbers.flat_map(u64::to_le_bytes));
+    for key in keys {
+        bytes.extend_from_slice(&(key.len() as u64).to_le_bytes());
+        bytes.extend_from_slice(&key);
     }
     let mut value = Vec::new();
-    push_version(&mut value, Version { tag: record.tag, row: Some(&bytes) });
-    batch.put(Space::Data, &engine_key(range, id), &value);
+    push_version(&mut value, Version { tag: large.tag, row: Some(&bytes) });
+    batch.put(Space::Data, &engine_key(large.layout, large.id), &value);
+}
+
+pub(super) fn delete(batch: &mut WriteBatch, layout: Layout, id: u64) {
+    batch.delete(Space::Data, &engine_key(layout, id));
 }
 
 pub(crate) fn read(bytes: &[u8]) -> Result<Record> {
     parse(bytes).ok_or(Error::Malformed { what: "record of a large transaction" })
 }
 
-fn parse(bytes: &[u8]) -> Option<Record> {
-    let mut rest = bytes;
+fn parse(mut rest: &[u8]) -> Option<Record> {
     let mut number = || {
         let (head, tail) = rest.split_first_chunk::<8>()?;
         rest = tail;
         Some(u64::from_le_bytes(*head))
     };
     let (ts, tag, intervals) = (number()?, number()?, number()?);
-    let mut extent = Extent::default();
+    let (mut contents, mut spans) = (Contents::default(), vec![]);
     for _ in 0..intervals {
-        extent.roll_back(number()?, number()?);
+        contents.roll_back(number()?, number()?);
     }
     while !rest.is_empty() {
         let (first, last) = (take_key(&mut rest)?, take_key(&mut rest)?);
-        extent.bounds.insert(index_prefix(&first).to_vec(), (first, last));
+        spans.push(if last.is_empty() {
+            span_of_prefix(&first)
+        } else {
+            Span { lo: first, hi: [&last[..], &[0]].concat() }
+        });
     }
-    Some(Record { ts: Ts(ts), tag: TxnTag(tag), extent })
+    contents.extents.fill(Extent::from_iter(spans));
+    Some(Record { committed: Some(Ts(ts)).filter(|ts| *ts != Ts::ZERO), tag: TxnTag(tag), contents })
 }
 
 fn take_key(rest: &mut &[u8]) -> Option<Vec<u8>> {
@@ -84,14 +109,12 @@ fn take_key(rest: &mut &[u8]) -> Option<Vec<u8>> {
     Some(key.to_vec())
 }
 
-/// All records of a range.
-pub(crate) fn all(snapshot: &AnySnapshot, range: RangeId) -> Result<Vec<(u64, Record)>> {
-    let lo = cluster::keys::range_local(range, RECORDS);
-    let span = Span { hi: prefix_end(&lo), lo };
+pub(crate) fn all(snapshot: &AnySnapshot, layout: Layout) -> Result<Vec<(u64, Record)>> {
+    let span = span_of_prefix(&prefix(layout));
     let mut cursor = Cursor::open(snapshot, &span, Direction::Forward, Ts::MAX, None, ReadMode::Block)?;
     let mut records = Vec::new();
     while let Some((key, _, row)) = cursor.current()? {
-        if let (Some(id), Some(row)) = (owner(range, key), row) {
+        if let (Some(id), Some(row)) = (owner(key), row) {
             records.push((id, read(row)?));
         }
         cursor.advance()?;
@@ -102,22 +125,47 @@ pub(crate) fn all(snapshot: &AnySnapshot, range: RangeId) -> Result<Vec<(u64, Re
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::large::spill_area::Kind;
+    use crate::lock::TxnId;
+
+    fn stored(layout: Layout, committed: Option<Ts>) -> Vec<u8> {
+        let (large, mut batch) = (Large::new(42, TxnId(1), TxnTag(5), layout), WriteBatch::new());
+        large.contents.write().roll_back(3, 9);
+        large.contents.write().include(Kind::Writes, ["ab", "acd"].iter(), |_| span_of_prefix(b"a"));
+        put(&mut batch, &large, committed);
+        let storage::engine::Op::Put { key, value, .. } = batch.iter().next().unwrap() else { panic!() };
+        assert_eq!(owner(storage::mvcc::split(key).unwrap().0), Some(42));
+        storage::mvcc::read_version(value).unwrap().row.unwrap().to_vec()
+    }
+
+    fn numbers(numbers: &[u64]) -> Vec<u8> {
+        numbers.iter().flat_map(|number| number.to_le_bytes()).collect()
+    }
 
     #[test]
     fn a_record_reads_back_and_cut_bytes_do_not() {
-        let mut extent = Extent { rolled_back: vec![(3, 9)], ..Extent::default() };
-        extent.include(b"a");
-        extent.include(b"abc");
-        let record = Record { ts: Ts(77), tag: TxnTag(5), extent };
-        let mut batch = WriteBatch::new();
-        put(&mut batch, RangeId(2), 42, &record);
-        let storage::engine::Op::Put { key, value, .. } = batch.iter().next().unwrap() else { panic!() };
-        assert_eq!(owner(RangeId(2), storage::mvcc::split(key).unwrap().0), Some(42));
-        let row = storage::mvcc::read_version(value).unwrap().row.unwrap();
-        assert_eq!(read(row).unwrap(), record);
+        let row = stored(Layout::Global, Some(Ts(77)));
+        assert_eq!(row, [&numbers(&[77, 5, 1, 3, 9, 2])[..], b"ab", &numbers(&[3]), b"acd"].concat());
+        let record = read(&row).unwrap();
+        assert_eq!(
+            (record.committed, record.tag, &record.contents.rolled_back[..]),
+            (Some(Ts(77)), TxnTag(5), &[(3, 9)][..])
+        );
+        assert_eq!(record.contents.of(Kind::Writes).spans(), [Span { lo: "ab".into(), hi: "acd\0".into() }]);
         for cut in 1..row.len() {
             let short = read(&row[..row.len() - cut]);
             assert!(short.is_err() || short.unwrap() != record);
         }
+    }
+
+    #[test]
+    fn the_record_of_a_spill_area_in_the_ranges_names_only_indexes() {
+        let row = stored(Layout::InRanges, None);
+        assert_eq!(row, [&numbers(&[0, 5, 1, 3, 9, 1])[..], b"a", &numbers(&[0])].concat());
+        let record = read(&row).unwrap();
+        assert_eq!(
+            (record.committed, record.contents.of(Kind::Locks).spans()),
+            (None, vec![span_of_prefix(b"a")])
+        );
     }
 }

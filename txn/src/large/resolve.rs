@@ -1,25 +1,24 @@
-//! Ends large transactions in the background: moves what is committed to the data space, removes what
-//! is not. Each step waits for room on the disk: garbage collection and backups cannot pass a transaction that is not resolved.
-//! The writes for an unavailable range are moved last, so that gateways and backups can read all others meanwhile.
+//! Ends large transactions in the background, at the meta leader: has what is committed moved to the data space, and removes the
+//! spill area. Each step waits for room on the disk: garbage collection and backups cannot pass a transaction that is not resolved.
+//! The writes for an unavailable range are moved last, so that backups can read all others meanwhile.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+
+use cluster::{Route, SpanSet};
 use storage::cpu::Background;
+use storage::engine::{Direction, Engine as _, RangeId, Space, Span, WriteBatch};
+use storage::{Ts, mvcc};
 
-use cluster::SpanSet;
-use storage::Ts;
-use storage::engine::{
-    AnySnapshot, Direction, Engine as _, Iter, ReadMode, Snapshot, Space, Span, WriteBatch,
-};
-use storage::mvcc;
-
-use super::commit::net_write;
 use super::files::Files;
 use super::spill::Pipeline;
-use super::spill_area::SpillAreaCursor;
-use super::{Large, record, spill_area};
-use crate::injected::Bug;
+use super::spill_area::{self, Kind, Layout};
+use super::validate::net_write;
+use super::{Large, record};
+use crate::backend::QUEUE_PAUSE;
+use crate::db::off_thread;
+use crate::distributed::large::{self as gateways, Step};
 use crate::outage::RangeSet;
-use crate::participant::RANGE;
 use crate::{Error, Result, TxnDb, key};
 
 /// Puts the end of a transaction onto the background: called when its record has been decided, or when it is aborted.
@@ -30,7 +29,7 @@ pub(crate) fn finish_later(db: &Arc<TxnDb>, large: &Arc<Large>) {
         if let Err(error) = finish(&db, &large).await {
             tracing::warn!(%error, id = large.id, "a large transaction will be resolved by the next leader");
             if db.backend.is_over() {
-                give_up(&db, &large);
+                forget(&db, &large);
             }
         }
     }));
@@ -40,26 +39,37 @@ async fn finish(db: &Arc<TxnDb>, large: &Arc<Large>) -> Result<()> {
     // A barrier: proposals are applied in order, so behind this one the record is there, or never.
     let mut barrier = WriteBatch::new();
     // No transaction has this id. A tombstone among the spill areas would draw them into a compaction.
-    barrier.delete(Space::Data, &record::engine_key(RANGE, 0));
+    record::delete(&mut barrier, Layout::Global, 0);
     send(db, &barrier).await?;
-    match large.committed() {
-        Some(ts) => resolve(db, large, ts).await,
-        None => {
-            give_up(db, large);
-            remove_spill_area(db, large.id).await
-        }
+    let committed = large.committed();
+    match committed {
+        Some(ts) => move_all(db, large, ts).await?,
+        None => give_up(db, large),
     }
+    if large.layout == Layout::Global {
+        return remove_global(db, large.id).await;
+    }
+    match committed {
+        Some(ts) => retire_everywhere(db, large, ts).await?,
+        None => gateways::flush(db).await,
+    }
+    remove_in_ranges(db, large).await
 }
 
-/// Nobody waits for the transaction any more; its spill area means nothing.
+/// At the meta leader: the transaction is aborted. Nobody waits for it any more; its spill area means nothing.
 pub(crate) fn give_up(db: &TxnDb, large: &Large) {
-    db.participant.large.remove(large.id);
-    // Files in transit to the spill area are proposed before this, or never.
-    let _loading = large.loading.lock();
-    large.slot.end();
+    forget(db, large);
+    gateways::notify_end(db, large);
 }
 
-async fn resolve(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<()> {
+/// The same on this node alone.
+pub(crate) fn forget(db: &TxnDb, large: &Large) {
+    db.participant.large.remove(large.id);
+    large.unless_ended(|| large.slot.end());
+}
+
+async fn move_all(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<()> {
+    gateways::share(db, large).await;
     let mut skipped = move_available(db, large, ts).await?;
     while !skipped.is_empty() {
         *large.skipped.write() = Some(skipped.clone());
@@ -72,69 +82,51 @@ async fn resolve(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<()> {
         }
         skipped = move_available(db, large, ts).await?;
     }
-    let mut batch = removal(large.id);
-    batch.delete(Space::Data, &record::engine_key(RANGE, large.id));
-    send(db, &batch).await?;
-    db.participant.large.remove(large.id);
-    reclaim(db, large.id)
+    Ok(())
 }
 
 /// Moves the remaining writes to the data space. Returns the spans that it has skipped, because their ranges are unavailable.
-async fn move_available(db: &Arc<TxnDb>, large: &Large, ts: Ts) -> Result<Vec<Span>> {
+async fn move_available(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<Vec<Span>> {
     let mut skipped = vec![];
     for span in large.unmoved_spans() {
         let mut rest = Some(span);
         while let Some(span) = rest {
             let needed =
                 |ranges: &RangeSet| db.ranges().id_of(&span.lo).filter(|range| ranges.contains(range));
-            let step = Box::pin(db.backend.with_retries(|| move_some(db, large, span.clone(), ts)));
-            rest = match db.unless_unavailable(&needed, step).await {
+            let step = Box::pin(db.backend.with_retries(|| Step::Move(ts).run(db, large, span.clone())));
+            let (moved, (_, part)) =
+                (db.unless_unavailable(&needed, step).await, db.backend.first_part(&span)?);
+            rest = match moved {
                 Ok(moved) => moved?,
                 Err(_) => {
-                    let (_, part) = db.backend.first_part(&span)?;
                     skipped.push(part.clone());
-                    key::rest(span.clone(), part.hi)
+                    key::rest(span.clone(), part.hi.clone())
                 }
             };
+            if rest.as_ref().is_some_and(|rest| span.lo < rest.lo && part.contains(&rest.lo)) {
+                // A range has more than a file, and the job has its thread to itself.
+                Background::Steady.enter();
+            }
         }
     }
     Ok(skipped)
 }
 
-/// Removes a spill area that means nothing.
-async fn remove_spill_area(db: &Arc<TxnDb>, id: u64) -> Result<()> {
-    send(db, &removal(id)).await?;
-    reclaim(db, id)
-}
-
-/// Gives the disk space of a removed spill area back.
-fn reclaim(db: &TxnDb, id: u64) -> Result<()> {
-    Ok(db.backend.engine().reclaim(Space::Intent, &spill_area::span(RANGE, id))?)
-}
-
-/// Moves the first writes of a span to the range that holds them, as one file; returns what is left. It reads from a snapshot
-/// of its own: holding one for the whole walk would pin files.
-async fn move_some(db: &Arc<TxnDb>, large: &Large, span: Span, ts: Ts) -> Result<Option<Span>> {
-    let (route, part) = db.backend.first_part(&span)?;
-    let mut file = Files::new(db, Space::Data);
-    let next = match fill(&mut file, db, large, &part, ts)? {
-        Some(next) => {
-            // More than a file is left to do, and the job has its thread to itself.
-            Background::Steady.enter();
-            next
-        }
-        None => part.hi,
-    };
-    if !file.load(route, None).await? {
-        return Ok(Some(span));
-    }
-    Ok(key::rest(span, next))
+/// Moves the first writes of a span to the range that holds them, as one file; returns the key to go on at. It reads from a
+/// snapshot of its own: holding one for the whole walk would pin files.
+pub(crate) async fn move_some(db: &Arc<TxnDb>, large: &Arc<Large>, span: Span, ts: Ts) -> Result<Vec<u8>> {
+    let ((route, part), mut files) = (db.backend.first_part(&span)?, Files::new(db, Space::Data));
+    let (at, large) = (db.clone(), large.clone());
+    let filled =
+        off_thread(move || Ok((fill(&mut files, &at, &large, &part, ts)?.unwrap_or(part.hi), files)));
+    let (next, files) = filled.await?;
+    Ok(if files.load(route).await? { next } else { span.lo })
 }
 
 /// Writes a file of the first versions of a span; returns the key to go on at, if there is one.
 fn fill(files: &mut Files, db: &TxnDb, large: &Large, span: &Span, ts: Ts) -> Result<Option<Vec<u8>>> {
     let snapshot = db.backend.snapshot();
-    let mut spill_area = SpillAreaCursor::open(&snapshot, RANGE, large.id, span, Direction::Forward, None)?;
+    let mut spill_area = large.writes().cursor(&snapshot, span, Direction::Forward, None)?;
     let (mut version_key, mut value, mut bytes) = (Vec::new(), Vec::new(), 0);
     files.write(&mut |file| {
         while bytes < db.limits.file_bytes
@@ -157,11 +149,77 @@ fn fill(files: &mut Files, db: &TxnDb, large: &Large, span: &Span, ts: Ts) -> Re
     Ok(spill_area.current().map(|(key, _)| key.to_vec()))
 }
 
-fn removal(id: u64) -> WriteBatch {
-    let span = spill_area::span(RANGE, id);
-    let mut batch = WriteBatch::new();
+/// Removes a global spill area and its record at once. Readers have both in one snapshot.
+pub(super) async fn remove_global(db: &Arc<TxnDb>, id: u64) -> Result<()> {
+    let (span, mut batch) = (spill_area::whole(Layout::Global, id), WriteBatch::new());
     batch.delete_range(Space::Intent, &span.lo, &span.hi);
-    batch
+    record::delete(&mut batch, Layout::Global, id);
+    send(db, &batch).await?;
+    db.participant.large.remove(id);
+    Ok(db.backend.engine().reclaim(Space::Intent, &span)?)
+}
+
+/// All writes are moved. Returns when no reader looks into the spill area any more, on any node or under a later lease.
+async fn retire_everywhere(db: &Arc<TxnDb>, large: &Large, ts: Ts) -> Result<()> {
+    // Until then a later tombstone has to stay, or the spilled write would show again.
+    let _pin = db.pins.pin(ts.prev());
+    let mut batch = WriteBatch::new();
+    record::put(&mut batch, large, None);
+    send(db, &batch).await?;
+    retire(db, large).await;
+    db.backend.with_retries(|| gateways::retire(db, large)).await
+}
+
+/// This node's reads find all writes in the data space.
+pub(crate) async fn retire(db: &TxnDb, large: &Large) {
+    db.participant.large.remove(large.id);
+    while large.has_readers() {
+        db.backend.pause(QUEUE_PAUSE).await;
+    }
+}
+
+/// Removes the entries range by range, and then the record that names their indexes.
+async fn remove_in_ranges(db: &Arc<TxnDb>, large: &Large) -> Result<()> {
+    let spans = |kind| large.spans_of(kind).into_iter().map(move |span| (kind, span));
+    let mut rest = remove_available(db, large, Kind::ALL.into_iter().flat_map(spans).collect()).await?;
+    while !rest.is_empty() {
+        db.pause_for(&db.unavailable_ranges()).await;
+        rest = remove_available(db, large, rest).await?;
+    }
+    let mut batch = WriteBatch::new();
+    record::delete(&mut batch, Layout::InRanges, large.id);
+    send(db, &batch).await?;
+    Ok(db.backend.engine().reclaim(Space::Intent, &spill_area::whole(Layout::InRanges, large.id))?)
+}
+
+/// Returns what is left, in ranges that have split or take no writes now.
+async fn remove_available(db: &TxnDb, large: &Large, spans: Vec<(Kind, Span)>) -> Result<Vec<(Kind, Span)>> {
+    let (mut by_range, mut left) = (BTreeMap::<(RangeId, Option<u64>), Vec<(Kind, Span)>>::new(), vec![]);
+    for (kind, span) in spans {
+        let mut rest = Some(span);
+        while let Some(span) = rest {
+            let (route, part) = db.backend.first_part(&span)?;
+            rest = key::rest(span, part.hi.clone());
+            by_range.entry((route.range, route.version)).or_default().push((kind, part));
+        }
+    }
+    for ((range, version), parts) in by_range {
+        let mut batch = WriteBatch::new();
+        for entries in parts.iter().map(|(kind, part)| large.area(*kind).entries_of(part)) {
+            batch.delete_range(Space::Intent, &entries.lo, &entries.hi);
+        }
+        if db.unavailable_ranges().contains(&range) && !db.backend.is_over() {
+            left.extend(parts);
+            continue;
+        }
+        let removed = Box::pin(db.backend.replicate(Route { range, version }, || batch.clone()));
+        match db.unless_unavailable(&|ranges| ranges.get(&range).copied(), removed).await.flatten() {
+            Ok(true) => {}
+            Err(error) if !error.passes() || db.backend.is_over() => return Err(error),
+            Ok(false) | Err(_) => left.extend(parts),
+        }
+    }
+    Ok(left)
 }
 
 async fn send(db: &Arc<TxnDb>, batch: &WriteBatch) -> Result<()> {
@@ -172,44 +230,4 @@ async fn send(db: &Arc<TxnDb>, batch: &WriteBatch) -> Result<()> {
             pipeline.drain().await
         })
         .await
-}
-
-/// What large transactions left behind when the node stopped: committed ones are resolved, the spill areas of others are
-/// removed. Returns when reads are right; the work goes on in the background.
-pub(crate) fn recover(db: &Arc<TxnDb>) -> Result<()> {
-    let snapshot = db.backend.snapshot();
-    for (id, record) in record::all(&snapshot, RANGE)? {
-        let large = Large::restored(id, record.tag, record.ts, record.extent);
-        db.participant.large.add(large.clone());
-        finish_later(db, &large);
-    }
-    if db.participant.injected.has(Bug::LeftoversSoughtLate) {
-        let late = db.clone();
-        db.backend.spawn(Box::pin(async move { drop(remove_lost(&late, &late.backend.snapshot())) }));
-        return Ok(());
-    }
-    remove_lost(db, &snapshot)
-}
-
-/// Removes the spill areas that have no record in `snapshot`. It has to be from before this lease's first transaction: an open
-/// one has no record either.
-fn remove_lost(db: &Arc<TxnDb>, snapshot: &AnySnapshot) -> Result<()> {
-    let committed: Vec<u64> = record::all(snapshot, RANGE)?.into_iter().map(|(id, _)| id).collect();
-    let span = spill_area::all(RANGE);
-    let mut iter = snapshot.iter(Space::Intent, &span, ReadMode::Block)?;
-    let mut valid = iter.seek_ge(&span.lo)?;
-    while valid {
-        let Some(id) = spill_area::owner(RANGE, iter.key()) else { break };
-        if !committed.contains(&id) {
-            let db = db.clone();
-            let backend = db.backend.clone();
-            backend.spawn(Box::pin(async move {
-                if let Err(error) = remove_spill_area(&db, id).await {
-                    tracing::warn!(%error, id, "the spilled intents of a lost transaction stay until the next start");
-                }
-            }));
-        }
-        valid = iter.seek_ge(&spill_area::span(RANGE, id).hi)?;
-    }
-    Ok(())
 }

@@ -8,17 +8,17 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use rustc_hash::FxHashMap;
-use storage::engine::{Space, WriteBatch};
+use storage::engine::WriteBatch;
 
 use super::files::Files;
-use super::spill_area::SpillAreaKeys;
-use super::{Large, spill_area};
+use super::spill_area::{Kind, Layout};
+use super::{Large, Phase, record, spill_area};
 use crate::backend::{QUEUE_PAUSE, Rejected};
 use crate::buffer::{Buffer, Expect, Position, Write};
 use crate::db::off_thread;
 use crate::participant::RANGE;
 use crate::transaction::Hold;
-use crate::{Key, Result, Transaction, TxnDb, distributed, key};
+use crate::{Error, Key, Result, Transaction, TxnDb, distributed, key};
 
 /// Proposals in flight at once.
 const PIPELINE: usize = 4;
@@ -33,45 +33,108 @@ pub(crate) fn spill<'a>(txn: &'a mut Transaction) -> BoxFuture<'a, Result<()>> {
         let at = {
             let buffer = txn.buffer.read();
             db.participant.metrics.spilled_bytes.add(buffer.bytes() as u64);
-            large.include(buffer.iter().map(|(key, _)| key));
-            large.include_changes(buffer.iter().map(|(key, _)| key));
-            large.include_reads(spilled_locks.reads.iter().map(|(key, _)| key));
-            large.include_locks(spilled_locks.locks.iter().map(|(key, _)| key));
+            large.include(&db, Kind::Writes, buffer.iter().map(|(key, _)| key));
+            large.contents.write().include_changes(buffer.iter().map(|(key, _)| &key[..]));
+            large.include(&db, Kind::Reads, spilled_locks.reads.iter().map(|(key, _)| key));
+            large.include(&db, Kind::Locks, spilled_locks.locks.iter().map(|(key, _)| key));
             buffer.position()
         };
         large.reaches(Position(at.0 + 1));
-        distributed::large::update(&db, &large);
+        announce(&db, &large).await?;
         let (buffer, moved, own) = (txn.buffer.clone(), spilled_locks.clone(), large.clone());
-        let mut files = Files::new(&db, Space::Intent);
+        let mut files = Files::for_spill_area(&db, &large);
         let files = off_thread(move || {
-            write_beside(&mut files, &own, at, spill_area::READS, &moved.reads)?;
-            write_beside(&mut files, &own, at, spill_area::LOCKS, &moved.locks)?;
+            write_beside(&mut files, &own, at, Kind::Reads, &moved.reads)?;
+            write_beside(&mut files, &own, at, Kind::Locks, &moved.locks)?;
             write_buffer(&mut files, &own, &buffer.read(), &moved.of_writes)?;
             Ok(files)
         });
-        files.await?.load(RANGE.into(), Some(&large)).await?;
-        large.spilled_up_to(txn.buffer.write().spilled());
-        distributed::large::update(&db, &large);
+        files.await?.spill().await?;
+        let end = txn.buffer.write().spilled();
+        large.contents.write().spills.push(end);
         txn.have_moved(&spilled_locks);
         Ok(())
     })
 }
 
-/// The transaction's spill area, made when it is requested first. Only the meta leader knows of it as locks, and as rows that
-/// are committed and not resolved: so it gathers all ranges, and gives none away until the spill area is gone.
+/// The transaction's spill area, made when it is requested first.
 pub(crate) async fn spill_area_of(txn: &Transaction) -> Result<Arc<Large>> {
     if let Some(large) = txn.large.get() {
         return Ok(large.clone());
     }
-    let large = if txn.db.peers.is_gateway() {
-        Large::new(Box::pin(distributed::large::begin(txn)).await?, txn.id, txn.tag())
-    } else {
-        let _gathered = txn.db.gather().await?;
-        let large = Large::new(txn.db.backend.next_ts()?.0, txn.id, txn.tag());
-        txn.db.participant.large.add(large.clone());
-        large
+    let large = match txn.db.peers.is_gateway() {
+        true => Box::pin(distributed::large::begin(txn)).await?,
+        false => Box::pin(begin(txn)).await?,
     };
     Ok(txn.large.get_or_init(|| large).clone())
+}
+
+async fn begin(txn: &Transaction) -> Result<Arc<Large>> {
+    let (db, list) = (&txn.db, &txn.db.participant.large);
+    let wants_ranges = match list.wants_ranges.get() {
+        _ if db.has_gateways() => true,
+        Some(wants_ranges) => wants_ranges().await,
+        None => false,
+    };
+    let id = db.backend.next_ts()?.0;
+    if !wants_ranges {
+        let large = Large::new(id, txn.id, txn.tag(), Layout::Global);
+        list.add(large.clone());
+        // A gateway joins, and then a move to it looks at the list. So one of the two sees the other.
+        if !db.has_gateways() {
+            return Ok(large);
+        }
+        list.remove(id);
+    }
+    let large = Large::new(id, txn.id, txn.tag(), Layout::InRanges);
+    list.add(large.clone());
+    distributed::large::notify(db, &large);
+    Ok(large)
+}
+
+impl TxnDb {
+    /// At the meta leader. A transaction that begins to spill while there is no gateway asks `wanted` whether its spill area is to
+    /// lie in the ranges of its rows. That needs the format feature `range-spills`, as gateways do. Otherwise all nodes store it.
+    pub fn spill_into_ranges_if(
+        &self,
+        wanted: impl Fn() -> BoxFuture<'static, bool> + Send + Sync + 'static,
+    ) {
+        self.participant.large.wants_ranges.get_or_init(|| Box::new(wanted));
+    }
+}
+
+/// Must come between a change of the contents and the entries that it names: all nodes know of them then, and so does the next lease.
+pub(crate) async fn announce(db: &TxnDb, large: &Large) -> Result<()> {
+    if db.peers.is_gateway() {
+        return distributed::large::announce(db, large).await;
+    }
+    if large.layout == Layout::InRanges {
+        distributed::large::notify(db, large);
+        record_indexes(db, large).await?;
+        distributed::large::flush(db).await;
+    }
+    Ok(())
+}
+
+async fn record_indexes(db: &TxnDb, large: &Large) -> Result<()> {
+    loop {
+        let indexes = large.contents.read().indexes();
+        // From the fence on, this could overwrite the record of the commit. No index is added then.
+        let propose = || {
+            let mut batch = WriteBatch::new();
+            let is_due = *large.phase.lock() == Phase::Open && *large.recorded.lock() != indexes;
+            is_due
+                .then(|| record::put(&mut batch, large, None))
+                .map(|()| db.backend.propose(RANGE.into(), batch))
+        };
+        let Some(proposed) = large.unless_ended(propose).flatten() else { return Ok(()) };
+        match proposed.await {
+            Ok(()) => large.recorded.lock().extend(indexes),
+            Err(Rejected::Busy | Rejected::Moved) => db.backend.pause(QUEUE_PAUSE).await,
+            Err(Rejected::Not(error)) => return Err(error),
+            Err(Rejected::Unknown(_)) => return Err(Error::LeadershipLost),
+        }
+    }
 }
 
 fn write_buffer(
@@ -81,7 +144,7 @@ fn write_buffer(
     held: &FxHashMap<Key, Hold>,
 ) -> Result<()> {
     let mut keys = buffer.iter().peekable();
-    let mut spill_area_keys = SpillAreaKeys::new(RANGE, large.id);
+    let mut spill_area_keys = large.writes().keys();
     let mut value = Vec::new();
     while let Some((first, _)) = keys.peek() {
         let index = key::index_prefix(first).to_vec();
@@ -100,21 +163,21 @@ fn write_buffer(
     Ok(())
 }
 
-/// What is held of keys that are not written lies in the spill area as well, under a byte that no user's key begins with.
+/// What is held of keys that are not written lies in the spill area as well.
 fn write_beside(
     files: &mut Files,
     large: &Large,
     at: Position,
-    under: u8,
+    kind: Kind,
     held: &[(Key, Hold)],
 ) -> Result<()> {
-    let mut value = Vec::new();
+    let (mut keys, mut value) = (large.area(kind).keys(), Vec::new());
     let nothing = Write { at, row: None, expect: Expect::Own, key_changes: None };
     files.write(&mut |file| {
         held.iter().try_for_each(|(key, hold)| {
             value.clear();
             spill_area::push_value(&mut value, &nothing, Some(*hold));
-            file.add(&spill_area::key(RANGE, large.id, &[&[under], &key[..]].concat(), at), &value)
+            file.add(keys.key(key, at), &value)
         })
     })
 }

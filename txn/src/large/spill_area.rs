@@ -1,4 +1,9 @@
-//! The spill area of a large transaction: its spilled writes, in key order, newest first, and its locks.
+//! The spill area of a large transaction: its writes, required reads and locks, each in key order and newest first.
+//!
+//! | layout | key in the intent space |
+//! |---|---|
+//! | global | `0x02 · 2 u64 BE · 0x81 · id u64 BE`, then nothing for a write, `0x01` for a read, `0x02` for a lock · user key · `!position` u64 BE |
+//! | in ranges | the prefix of `cluster::spill` with the kind 0, 1 or 2 · user key · `!position` u64 BE |
 //!
 //! Value of a write:
 //!
@@ -14,19 +19,17 @@
 use std::cmp::Ordering;
 
 use bytes::Bytes;
-use storage::engine::{AnyIter, AnySnapshot, Direction, Iter, RangeId, ReadMode, Snapshot, Space, Span};
+use storage::engine::{
+    AnyIter, AnySnapshot, Direction, Iter, Op, ReadMode, Snapshot, Space, Span, WriteBatch,
+};
 use storage::{Error, Result, Ts};
 
 use crate::Key;
 use crate::buffer::{Expect, Position, Write};
-use crate::key::prefix_end;
+use crate::key::{prefix_end, span_of_prefix};
 use crate::lock::{LockMode, Modes};
+use crate::participant::RANGE;
 use crate::transaction::{Hold, Require};
-
-/// In a spill area, the prefix of the keys of required reads: users' keys begin above it.
-pub(crate) const READS: u8 = 0x01;
-/// The same before the keys of rows that are locked and not written.
-pub(crate) const LOCKS: u8 = 0x02;
 
 const SPILL_AREAS: u8 = cluster::keys::UPPER_TAGS + 1;
 const HEADER: usize = 14;
@@ -37,34 +40,60 @@ const PUTS: u8 = 1;
 const MOVED: u8 = 2;
 const MODES_AT: u32 = 4;
 
-/// The span of all spill areas of a range.
-pub(crate) fn all(range: RangeId) -> Span {
-    let lo = cluster::keys::range_local(range, SPILL_AREAS);
-    Span { hi: prefix_end(&lo), lo }
+/// Which logs and nodes have the entries of a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Layout {
+    /// Those of the first range, and so all nodes. Every version reads it, and a node that is alone stages it as files. Only the
+    /// meta leader knows of such a transaction, and so it keeps all ranges meanwhile.
+    Global,
+    /// Those of each entry's row.
+    InRanges,
 }
 
-/// The span of one spill area.
-pub(crate) fn span(range: RangeId, id: u64) -> Span {
-    let lo = prefix(range, id);
-    Span { hi: prefix_end(&lo), lo }
+/// What an entry is of its key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Writes = 0,
+    Reads = 1,
+    /// Of rows that are not written.
+    Locks = 2,
 }
 
-fn prefix(range: RangeId, id: u64) -> Vec<u8> {
-    let mut key = cluster::keys::range_local(range, SPILL_AREAS);
-    key.extend_from_slice(&id.to_be_bytes());
-    key
+impl Kind {
+    pub(crate) const ALL: [Kind; 3] = [Kind::Writes, Kind::Reads, Kind::Locks];
 }
 
-/// The transaction that a key of some spill area belongs to.
-pub(crate) fn owner(range: RangeId, key: &[u8]) -> Option<u64> {
-    let rest = key.strip_prefix(&all(range).lo[..])?;
-    Some(u64::from_be_bytes(rest.get(..8)?.try_into().ok()?))
+/// The entries of one kind of one transaction.
+pub(crate) struct SpillArea {
+    prefix: Vec<u8>,
 }
 
-pub(crate) fn key(range: RangeId, id: u64, user_key: &[u8], at: Position) -> Vec<u8> {
-    let mut key = prefix(range, id);
-    push_rest(&mut key, user_key, at);
-    key
+pub(super) fn all_global() -> Span {
+    span_of_prefix(&cluster::keys::range_local(RANGE, SPILL_AREAS))
+}
+
+/// The transaction that a key of a global spill area belongs to.
+pub(super) fn global_id(key: &[u8]) -> Option<u64> {
+    Some(u64::from_be_bytes(*key.strip_prefix(&all_global().lo[..])?.first_chunk()?))
+}
+
+/// The entries of all kinds of one transaction.
+pub(super) fn whole(layout: Layout, id: u64) -> Span {
+    let all = if layout == Layout::Global { all_global() } else { cluster::spill::all() };
+    span_of_prefix(&[&all.lo[..], &id.to_be_bytes()].concat())
+}
+
+/// The transaction whose spill area in the ranges a batch adds to.
+pub(crate) fn written_by(batch: &WriteBatch) -> Option<u64> {
+    let Op::Put { space: Space::Intent, key, .. } = batch.iter().next()? else { return None };
+    cluster::spill::id_of(key)
+}
+
+/// Of an entry in the ranges.
+pub(crate) fn user_key(key: &[u8]) -> Result<&[u8]> {
+    let (prefix, _) =
+        cluster::spill::split(key).ok_or(Error::Malformed { what: "key of a spilled write" })?;
+    Ok(split(key, prefix.len())?.0)
 }
 
 /// What follows the spill area's prefix.
@@ -80,11 +109,6 @@ pub(crate) struct SpillAreaKeys {
 }
 
 impl SpillAreaKeys {
-    pub(crate) fn new(range: RangeId, id: u64) -> SpillAreaKeys {
-        let key = prefix(range, id);
-        SpillAreaKeys { prefix: key.len(), key }
-    }
-
     pub(crate) fn key(&mut self, user_key: &[u8], at: Position) -> &[u8] {
         self.key.truncate(self.prefix);
         push_rest(&mut self.key, user_key, at);
@@ -175,69 +199,130 @@ fn read(at: Position, value: &[u8]) -> Result<Spilled> {
     Ok(Spilled { write: Write { at, row, expect, key_changes }, require, modes })
 }
 
-/// The newest write of a key below `limit` that `keeps` accepts.
-pub(crate) fn get(
-    snapshot: &AnySnapshot,
-    range: RangeId,
-    id: u64,
-    user_key: &[u8],
-    limit: Position,
-    keeps: impl Fn(Position) -> bool,
-) -> Result<Option<Write>> {
-    let mut found = None;
-    each(snapshot, range, id, user_key, limit, keeps, |spilled| {
-        found = Some(spilled.write);
-        false
-    })?;
-    Ok(found)
-}
-
-/// The locks that the entries of a key represent together, if `keeps` accepts them.
-pub(crate) fn held(
-    snapshot: &AnySnapshot,
-    range: RangeId,
-    id: u64,
-    user_key: &[u8],
-    keeps: impl Fn(Position) -> bool,
-) -> Result<Modes> {
-    let mut modes = Modes::NONE;
-    each(snapshot, range, id, user_key, Position(u64::MAX), keeps, |spilled| {
-        modes = modes.and(spilled.modes);
-        true
-    })?;
-    Ok(modes)
-}
-
-/// Shows the entries of a key below `limit` that `keeps` accepts, newest first, for as long as `look` requests more.
-fn each(
-    snapshot: &AnySnapshot,
-    range: RangeId,
-    id: u64,
-    user_key: &[u8],
-    limit: Position,
-    keeps: impl Fn(Position) -> bool,
-    mut look: impl FnMut(Spilled) -> bool,
-) -> Result<()> {
-    let lo = key(range, id, user_key, Position(limit.0.saturating_sub(1)));
-    let mut hi = prefix(range, id);
-    hi.extend_from_slice(user_key);
-    hi.extend_from_slice(&[0xFF; POSITION + 1]);
-    let mut iter = snapshot.iter(Space::Intent, &Span { lo: lo.clone(), hi }, ReadMode::Block)?;
-    let mut valid = iter.seek_ge(&lo)?;
-    let skip = prefix(range, id).len();
-    while valid {
-        let (found, at) = split(iter.key(), skip)?;
-        if found != user_key || keeps(at) && !look(read(at, iter.value())?) {
-            break;
-        }
-        valid = iter.next()?;
+impl SpillArea {
+    pub(super) fn new(layout: Layout, id: u64, kind: Kind) -> SpillArea {
+        let prefix = match (layout, kind) {
+            (Layout::InRanges, _) => cluster::spill::prefix(id, kind as u8),
+            // The other kinds begin with a byte that no user key has.
+            (Layout::Global, Kind::Writes) => whole(layout, id).lo,
+            (Layout::Global, _) => [whole(layout, id).lo, vec![kind as u8]].concat(),
+        };
+        SpillArea { prefix }
     }
-    Ok(())
-}
 
-/// Whether the spill area has any write of a key.
-pub(crate) fn holds(snapshot: &AnySnapshot, range: RangeId, id: u64, user_key: &[u8]) -> Result<bool> {
-    Ok(get(snapshot, range, id, user_key, Position(u64::MAX), |_| true)?.is_some())
+    pub(crate) fn keys(&self) -> SpillAreaKeys {
+        SpillAreaKeys { key: self.prefix.clone(), prefix: self.prefix.len() }
+    }
+
+    fn before(&self, user_key: &[u8]) -> Vec<u8> {
+        [&self.prefix[..], user_key].concat()
+    }
+
+    fn behind(&self, user_key: &[u8]) -> Vec<u8> {
+        [&self.prefix[..], user_key, &[0xFF; POSITION + 1]].concat()
+    }
+
+    /// The entries of the keys of a span, and perhaps of some behind it.
+    pub(super) fn entries_of(&self, span: &Span) -> Span {
+        let hi = match span.hi.split_last() {
+            None => prefix_end(&self.prefix),
+            // A key that is the bound less its zero byte has its entries above the bound: see `cursor`.
+            Some((0, key)) => self.behind(key),
+            Some(_) => self.before(&span.hi),
+        };
+        Span { lo: self.before(&span.lo), hi }
+    }
+
+    /// The newest write of a key below `limit` that `keeps` accepts.
+    pub(crate) fn get(
+        &self,
+        snapshot: &AnySnapshot,
+        user_key: &[u8],
+        limit: Position,
+        mode: ReadMode,
+        keeps: impl Fn(Position) -> bool,
+    ) -> Result<Option<Write>> {
+        let mut found = None;
+        self.each(snapshot, (user_key, limit), mode, keeps, |spilled| {
+            found = Some(spilled.write);
+            false
+        })?;
+        Ok(found)
+    }
+
+    /// The locks that the entries of a key represent together, if `keeps` accepts them.
+    pub(super) fn held(
+        &self,
+        snapshot: &AnySnapshot,
+        user_key: &[u8],
+        keeps: impl Fn(Position) -> bool,
+    ) -> Result<Modes> {
+        let mut modes = Modes::NONE;
+        self.each(snapshot, (user_key, Position(u64::MAX)), ReadMode::Block, keeps, |spilled| {
+            modes = modes.and(spilled.modes);
+            true
+        })?;
+        Ok(modes)
+    }
+
+    /// Whether it has any entry of a key.
+    pub(super) fn has(&self, snapshot: &AnySnapshot, user_key: &[u8]) -> Result<bool> {
+        Ok(self.get(snapshot, user_key, Position(u64::MAX), ReadMode::Block, |_| true)?.is_some())
+    }
+
+    /// Shows the entries of a key below a limit that `keeps` accepts, newest first, for as long as `look` requests more.
+    fn each(
+        &self,
+        snapshot: &AnySnapshot,
+        (user_key, limit): (&[u8], Position),
+        mode: ReadMode,
+        keeps: impl Fn(Position) -> bool,
+        mut look: impl FnMut(Spilled) -> bool,
+    ) -> Result<()> {
+        let mut span = Span { lo: self.prefix.clone(), hi: self.behind(user_key) };
+        push_rest(&mut span.lo, user_key, Position(limit.0.saturating_sub(1)));
+        let mut iter = snapshot.iter(Space::Intent, &span, mode)?;
+        let mut valid = iter.seek_ge(&span.lo)?;
+        while valid {
+            let (found, at) = split(iter.key(), self.prefix.len())?;
+            if found != user_key || keeps(at) && !look(read(at, iter.value())?) {
+                break;
+            }
+            valid = iter.next()?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn search(&self, snapshot: &AnySnapshot) -> Result<Search> {
+        let iter = snapshot.iter(Space::Intent, &span_of_prefix(&self.prefix), ReadMode::Block)?;
+        Ok(Search { iter, valid: None, prefix: self.prefix.clone() })
+    }
+
+    /// Positions at the first key of `span` (of user keys) in `direction`, or behind `after`.
+    pub(crate) fn cursor(
+        &self,
+        snapshot: &AnySnapshot,
+        span: &Span,
+        direction: Direction,
+        after: Option<&[u8]>,
+    ) -> Result<SpillAreaCursor> {
+        let mut entries = self.entries_of(span);
+        match (after, direction) {
+            (Some(after), Direction::Forward) => entries.lo = self.behind(after),
+            (Some(after), Direction::Reverse) => entries.hi = self.before(after),
+            (None, _) => {}
+        }
+        let mut iter = snapshot.iter(Space::Intent, &entries, ReadMode::Block)?;
+        let valid = match direction {
+            _ if entries.lo >= entries.hi => false,
+            Direction::Forward => iter.seek_ge(&entries.lo)?,
+            Direction::Reverse => iter.seek_lt(&entries.hi)?,
+        };
+        let (skip, key, writes) = (self.prefix.len(), vec![], vec![]);
+        let mut cursor = SpillAreaCursor { iter, span: span.clone(), direction, valid, skip, key, writes };
+        cursor.advance()?;
+        Ok(cursor)
+    }
 }
 
 /// Entries that are stepped over before searching: a search costs as much as these.
@@ -246,31 +331,26 @@ const STEPS: usize = 16;
 /// Checks whether a spill area has keys, which must be probed in ascending order.
 pub(crate) struct Search {
     iter: AnyIter,
-    valid: bool,
+    /// `None` before the first key, so that no other range is read.
+    valid: Option<bool>,
     prefix: Vec<u8>,
 }
 
 impl Search {
-    pub(crate) fn open(snapshot: &AnySnapshot, range: RangeId, id: u64) -> Result<Search> {
-        let mut iter = snapshot.iter(Space::Intent, &span(range, id), ReadMode::Block)?;
-        let prefix = prefix(range, id);
-        Ok(Search { valid: iter.seek_ge(&prefix)?, iter, prefix })
-    }
-
     pub(crate) fn has(&mut self, user_key: &[u8]) -> Result<bool> {
-        for _ in 0..STEPS {
+        for _ in 0..self.valid.map_or(0, |_| STEPS) {
             match self.compare(user_key)? {
-                Ordering::Less => self.valid = self.iter.next()?,
+                Ordering::Less => self.valid = Some(self.iter.next()?),
                 order => return Ok(order.is_eq()),
             }
         }
-        self.valid = self.iter.seek_ge(&[&self.prefix[..], user_key].concat())?;
+        self.valid = Some(self.iter.seek_ge(&[&self.prefix[..], user_key].concat())?);
         Ok(self.compare(user_key)?.is_eq())
     }
 
     /// The position of the iterator.
     fn compare(&self, user_key: &[u8]) -> Result<Ordering> {
-        match self.valid {
+        match self.valid == Some(true) {
             true => Ok(split(self.iter.key(), self.prefix.len())?.0.cmp(user_key)),
             false => Ok(Ordering::Greater),
         }
@@ -298,45 +378,6 @@ pub(crate) struct SpillAreaCursor {
 }
 
 impl SpillAreaCursor {
-    /// Positions at the first key of `span` (of user keys) in `direction`, or behind `after`.
-    pub(crate) fn open(
-        snapshot: &AnySnapshot,
-        range: RangeId,
-        id: u64,
-        span: &Span,
-        direction: Direction,
-        after: Option<&[u8]>,
-    ) -> Result<SpillAreaCursor> {
-        let prefix = prefix(range, id);
-        let under = |bound: &[u8]| [&prefix[..], bound].concat();
-        // A key that is the bound less its zero byte has its writes above the bound: see `cursor`.
-        let inside = |bound: &[u8]| match bound.split_last() {
-            Some((0, key)) => [&prefix[..], key, &[0xFF; POSITION + 1]].concat(),
-            _ => under(bound),
-        };
-        let lo = match (after, direction) {
-            (Some(after), Direction::Forward) => [&prefix[..], after, &[0xFF; POSITION + 1]].concat(),
-            _ => under(&span.lo),
-        };
-        let hi = match (after, direction) {
-            (Some(after), Direction::Reverse) => under(after),
-            _ if span.hi.is_empty() => prefix_end(&prefix),
-            _ => inside(&span.hi),
-        };
-        let mut iter =
-            snapshot.iter(Space::Intent, &Span { lo: lo.clone(), hi: hi.clone() }, ReadMode::Block)?;
-        let valid = match direction {
-            _ if lo >= hi => false,
-            Direction::Forward => iter.seek_ge(&lo)?,
-            Direction::Reverse => iter.seek_lt(&hi)?,
-        };
-        let skip = prefix.len();
-        let (key, writes) = (vec![], vec![]);
-        let mut cursor = SpillAreaCursor { iter, span: span.clone(), direction, valid, skip, key, writes };
-        cursor.advance()?;
-        Ok(cursor)
-    }
-
     /// The current key and its writes, newest first.
     pub(crate) fn current(&self) -> Option<(&[u8], &[Spilled])> {
         (!self.writes.is_empty()).then_some((&self.key[..], &self.writes[..]))

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::LockTable;
 use super::object::LockObject;
 use super::wait::{Request, Waiting, await_end, within};
 use super::{Modes, TxnId, WaitPolicy};
@@ -107,19 +108,18 @@ impl TxnDb {
         loop {
             let request = Request { table, metrics, txn: owner, key, mode };
             let Some(before) = request.acquire(wait).await? else { return Ok(None) };
-            let holder = match self.large_holder(owner, key, mode) {
-                Ok(None) => return Ok(Some(before)),
-                found => {
-                    table.release(owner, key, before);
-                    found?.expect("not free")
-                }
+            if mode.of_row() == 0 || self.participant.large.len() == 0 {
+                return Ok(Some(before));
+            }
+            let Some(holder) = Box::pin(self.large_holder(owner, key, mode, before)).await? else {
+                return Ok(Some(before));
             };
             match wait {
                 WaitPolicy::Skip => return Ok(None),
                 WaitPolicy::NoWait => return Err(Error::LockNotAvailable { key: key.clone() }),
                 WaitPolicy::Wait { timeout } => {
                     metrics.lock_waits.add(1);
-                    self.await_large(owner, &holder, key, mode, timeout).await?;
+                    Box::pin(self.await_large(owner, &holder, key, mode, timeout)).await?;
                 }
             }
         }
@@ -137,19 +137,28 @@ impl TxnDb {
         let still_holds = large.still_holds();
         let _waiting =
             Waiting::begin(&self.participant.locks, owner, large.owner, Box::new(still_holds.clone()))?;
-        let blocking = || -> Result<bool> { Ok(still_holds() && large.held(self, key)?.conflicts(modes)) };
-        within(timeout, key, large.let_go(blocking)).await?
+        let is_blocking = async { Ok(still_holds() && large.held(self, key).await?.conflicts(modes)) };
+        within(timeout, key, large.let_go(is_blocking)).await?
     }
 
-    fn large_holder(&self, owner: TxnId, key: &Key, modes: Modes) -> Result<Option<Arc<Large>>> {
-        if modes.of_row() == 0 {
-            return Ok(None);
-        }
-        for large in self.participant.large.open_but(owner) {
-            if large.held(self, key)?.conflicts(modes) {
-                return Ok(Some(large));
+    /// The large transaction that holds a row which was just locked here. Unless there is none, the lock goes back to `before`.
+    async fn large_holder(
+        &self,
+        owner: TxnId,
+        key: &Key,
+        modes: Modes,
+        before: Modes,
+    ) -> Result<Option<Arc<Large>>> {
+        let mut undo = Undo { table: &self.participant.locks, owner, key, before: Some(before) };
+        // Only the row's leader has all spilled locks, and every request passes it.
+        if self.leads_key(key) {
+            for large in self.participant.large.open_but(owner) {
+                if large.held(self, key).await?.conflicts(modes) {
+                    return Ok(Some(large));
+                }
             }
         }
+        undo.before = None;
         Ok(None)
     }
 
@@ -172,5 +181,19 @@ impl TxnDb {
         }
         on_progress(Holders { total, done: total, current: None });
         Ok(())
+    }
+}
+
+/// Takes a lock in this node's table back, also when the future that holds it is dropped.
+struct Undo<'a> {
+    table: &'a LockTable,
+    owner: TxnId,
+    key: &'a Key,
+    before: Option<Modes>,
+}
+
+impl Drop for Undo<'_> {
+    fn drop(&mut self) {
+        self.before.inspect(|before| self.table.release(self.owner, self.key, *before));
     }
 }

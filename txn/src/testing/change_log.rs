@@ -76,8 +76,7 @@ fn a_prepared_transaction_is_logged_at_its_commit() {
     let (node, db) = TestNode::start(&Limits::default());
     let mut txn = db.begin(TxnOptions::default());
     txn.log_change(1, None, b"prepared");
-    block_on(txn.verify()).unwrap();
-    txn.detach();
+    block_on(txn.prepare()).unwrap();
     let (state, first) = (txn.serialize(), commit(&db, b"first"));
 
     let (_node, db) = TestNode::restart(node.engine.clone(), &Limits::default(), node.last_ts());

@@ -72,6 +72,7 @@ fn run(seed: u64, bug: Option<Bug>, seen: &mut Seen) -> Result<(), String> {
         ..Limits::default()
     };
     let (node, db) = TestNode::start(&limits);
+    TestNode::choose_layout(&db, seed);
     let mut follower = Follower::new(limits, bug);
     follower.receive(&node);
     node.hold(true);

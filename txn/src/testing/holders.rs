@@ -119,12 +119,12 @@ fn handled_errors_leave_nothing_behind() {
         txn.rollback_to(savepoint).unwrap();
         txn.release(savepoint).unwrap();
     }
-    assert_eq!(txn.large.get().unwrap().extent().rolled_back, []);
+    assert_eq!(txn.large.get().unwrap().contents.read().rolled_back, []);
     let savepoint = txn.savepoint();
     txn.put(key(1), "undone".into());
     spill(&mut txn);
     txn.rollback_to(savepoint).unwrap();
-    assert_eq!(txn.large.get().unwrap().extent().rolled_back.len(), 1);
+    assert_eq!(txn.large.get().unwrap().contents.read().rolled_back.len(), 1);
     block_on(txn.commit()).unwrap();
     let rows = [0, 1].map(|n| block_on(db.view(db.snapshot_ts()).get(&key(n))).unwrap().unwrap());
     assert_eq!(rows.map(|row| row.to_vec()), [b"kept".to_vec(), b"row".to_vec()]);
@@ -141,8 +141,7 @@ fn a_failed_commit_of_a_detached_transaction_changes_nothing() {
         txn.start_statement();
         lock(&mut txn, 0, LockMode::Update, WAIT).unwrap();
         txn.put(key(0), "prepared".into());
-        block_on(txn.verify()).unwrap();
-        txn.detach();
+        block_on(txn.prepare()).unwrap();
         let serialized = txn.serialize();
         let mut other = begin(&db);
         let wanted = key(0);

@@ -122,8 +122,7 @@ async fn writer(db: Arc<TxnDb>, mut rng: StdRng, prepared: Prepared) -> Result<(
         txn.put(key(n), row.into());
         pause().await;
         if rng.random_bool(0.3) {
-            txn.verify().await?;
-            txn.detach();
+            txn.prepare().await?;
             let serialized = txn.serialize();
             prepared.lock().push((txn, serialized));
         } else {

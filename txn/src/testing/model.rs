@@ -163,6 +163,7 @@ pub(super) fn run(seed: u64, bug: Option<Bug>) -> Result<(History, usize), Strin
     let loses_locks = rng.random_bool(0.3);
     let splits = [0, 0, 3][rng.random_range(0..3)];
     let (node, db) = TestNode::start(&limits);
+    TestNode::choose_layout(&db, seed);
     // An odd key leaves its range alone, which then has a span on either side of it.
     let split = |at: usize| match at % 2 {
         0 => node.split(format!("k{at}").as_bytes()),

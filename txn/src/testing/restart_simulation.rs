@@ -139,6 +139,8 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<Report, String> {
     while world.durable_state.clock.now() < TIME {
         let (machine, db) = world.start()?;
         world.report.add("unacknowledged commits", history.lock().settle(&db) as u64);
+        // The injected bugs are those of global spill areas.
+        super::TestNode::choose_layout(&db, if bug.is_some() { 0 } else { seed });
         check(&history.lock(), &db)?;
         world.live(&machine, &db, &history);
         world.report.add("restarts", 1);

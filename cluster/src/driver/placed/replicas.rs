@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use raft::eraftpb::Entry;
 use storage::engine::{ApplyState, Engine as _, RangeId, ReadMode, Snapshot as _};
+use storage::engine::{Op, Space, Span};
 use storage::log::LogBatch;
 
 use crate::command::{merge_source, split_child};
@@ -20,6 +21,7 @@ use crate::metrics::Counters;
 use crate::ranges::Table;
 use crate::remote::Fetch;
 use crate::removal::removal;
+use crate::spill;
 use crate::{Descriptor, Result, SpanSet};
 
 /// The pause after a failed fetch doubles so often, from one heartbeat interval on.
@@ -161,7 +163,17 @@ impl<W> Driver<W> {
     fn remove_data(&mut self, range: RangeId, spans: SpanSet) -> Result<()> {
         let batch = removal(&self.engine, Some(range), &spans)?;
         self.engine.apply(&[(range, &batch, ApplyState::ABSENT)])?;
-        self.shared.removed_spans.lock().extend(spans.intersection(&keys::tables().into()).iter().cloned());
+        let rows = spans.intersection(&keys::tables().into());
+        let spilled = batch.iter().filter_map(|op| match op {
+            Op::DeleteRange { space, lo, hi } if spill::split(lo).is_some() => {
+                Some((space, Span { lo: lo.to_vec(), hi: hi.to_vec() }))
+            }
+            _ => None,
+        });
+        self.shared
+            .removed_spans
+            .lock()
+            .extend(rows.iter().map(|span| (Space::Data, span.clone())).chain(spilled));
         self.disk.request_checkpoint(self.env.mono());
         Ok(())
     }

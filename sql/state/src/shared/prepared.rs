@@ -125,8 +125,7 @@ impl PreparedTransactions {
     ) -> Result<()> {
         let gid = info.gid.clone();
         let stored = async {
-            txn.verify().await.map_err(txn_error)?;
-            txn.detach();
+            txn.prepare().await.map_err(txn_error)?;
             store(db, &info, &txn.serialize()).await
         };
         let stored = stored.await;
@@ -202,22 +201,18 @@ impl PreparedTransactions {
             (Ok(true), Ending::Commit) => commit(&mut txn, gid).await,
             (Ok(true), Ending::Rollback) => forget(db, &txn, gid).await,
         };
-        let mut all = self.all.lock();
-        match outcome {
-            Ok(()) => {
-                all.remove(gid);
-                if let (Some(xid), Ending::Commit) = (xid, ending) {
-                    xid.ends(XidStatus::Committed);
-                }
-                Ok(())
+        if let Err(error) = outcome {
+            if let Some(entry) = self.all.lock().get_mut(gid) {
+                (entry.txn, entry.xid) = (Some(txn), xid);
             }
-            Err(error) => {
-                if let Some(entry) = all.get_mut(gid) {
-                    (entry.txn, entry.xid) = (Some(txn), xid);
-                }
-                Err(txn_error(error))
-            }
+            return Err(txn_error(error));
         }
+        self.all.lock().remove(gid);
+        if let (Some(xid), Ending::Commit) = (xid, ending) {
+            xid.ends(XidStatus::Committed);
+        }
+        txn.release_detached().await;
+        Ok(())
     }
 
     fn take(&self, gid: &str, may: Finisher) -> Result<(Transaction, Option<RunningXid>)> {

@@ -1,5 +1,6 @@
 //! A test's handle on the simulated nodes. Whatever does not go as a method says is a panic.
 
+use std::collections::BTreeSet;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 
@@ -11,12 +12,15 @@ use cluster::{NodeId, SplitAt};
 use futures::FutureExt;
 use prost::Message as _;
 use simulator::channels::Message;
+use simulator::host::Process;
 use simulator::world::{MS, SECOND, Verdict, World};
-use storage::engine::RangeId;
+use storage::engine::{Engine as _, Iter as _, RangeId, ReadMode, Snapshot as _, Space};
 
 use super::role::{self, Service, Services};
 use super::{WAIT, key};
 use crate::injected::Bug;
+use crate::large::record;
+use crate::large::spill_area::{self, Layout};
 use crate::parallel_commit::steps::left_behind;
 use crate::{Key, LockMode, Result, Transaction, TxnDb, TxnOptions};
 
@@ -28,6 +32,8 @@ pub(super) struct Cluster {
     pub(super) services: Arc<Services>,
     /// The workload writes and follows the change log.
     pub(super) logs_changes: bool,
+    /// Many of its transactions spill or are prepared.
+    pub(super) takes_rare_paths: bool,
     last_tag: u64,
 }
 
@@ -54,6 +60,40 @@ pub(super) async fn split(db: &Arc<TxnDb>, key: &Key) -> Result<RangeId> {
     }
 }
 
+fn spilled_keys(world: &World, node: NodeId) -> BTreeSet<Key> {
+    let (all, mut keys) = (cluster::spill::all(), BTreeSet::new());
+    let read = world.hosts[&node].engine.snapshot().iter(Space::Intent, &all, ReadMode::Block).and_then(
+        |mut iter| {
+            let mut is_valid = iter.seek_ge(&all.lo)?;
+            while is_valid {
+                keys.insert(Key::copy_from_slice(spill_area::user_key(iter.key())?));
+                is_valid = iter.next()?;
+            }
+            Ok(())
+        },
+    );
+    read.map(|()| keys).expect("memory does not fail")
+}
+
+/// A follower that has restarted may not know that its last entries are committed, until it reads them.
+fn lags(world: &World, node: NodeId, key: &Key) -> bool {
+    let applied =
+        |process: &Process| Some(process.node.apply_state(process.node.ranges().id_of(key)?)?.applied);
+    let own = world.hosts[&node].process.as_ref().and_then(applied);
+    own.is_some() && world.processes().any(|process| applied(process) > own)
+}
+
+/// Of a spill area in the ranges: an entry on a node that runs, or its record.
+pub(super) fn spill_area_left(world: &World) -> Option<String> {
+    world.processes().map(|process| process.pid.node).find_map(|node| {
+        let records = record::all(&world.hosts[&node].engine.snapshot(), Layout::InRanges);
+        let (records, mut keys) = (records.expect("memory does not fail"), spilled_keys(world, node));
+        keys.retain(|key| !lags(world, node, key));
+        (records.len() + keys.len() > 0)
+            .then(|| format!("node {} is left with a spill area: {records:?}, {keys:?}", node.0))
+    })
+}
+
 impl Cluster {
     pub(super) fn new(seed: u64, nodes: usize, bug: Option<Bug>) -> Cluster {
         let (mut world, services) =
@@ -61,7 +101,12 @@ impl Cluster {
         let shared = services.clone();
         world.program = Some(Box::new(move |node| role::run(node, shared.clone()).boxed()));
         (world.load.is_quiet, world.task_delays) = (true, 5);
-        Cluster { world, services, logs_changes: false, last_tag: 0 }
+        Cluster { world, services, logs_changes: false, takes_rare_paths: false, last_tag: 0 }
+    }
+
+    pub(super) fn with_rare_paths(&mut self) -> &mut Cluster {
+        self.takes_rare_paths = true;
+        self
     }
 
     /// Gives each node one range of the table. Returns the meta leader and the two gateways, which lead them in this order.
@@ -118,6 +163,12 @@ impl Cluster {
             })
         };
         holds(self.world.wait(TIMEOUT, lacking));
+        holds(self.world.wait(TIMEOUT, spill_area_left));
+    }
+
+    /// The user keys that a node has spilled entries of.
+    pub(super) fn spilled_keys(&self, node: NodeId) -> BTreeSet<Key> {
+        spilled_keys(&self.world, node)
     }
 
     pub(super) fn meta_leader(&self) -> NodeId {

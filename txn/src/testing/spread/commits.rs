@@ -4,7 +4,7 @@ use cluster::NodeId;
 use simulator::host::Ending;
 use simulator::world::SECOND;
 
-use super::cluster::{Cluster, TIMEOUT, holds};
+use super::cluster::{Cluster, TIMEOUT, holds, spill_area_left};
 use super::{key, passes, seeds};
 use crate::{Error, Key};
 
@@ -13,6 +13,13 @@ pub(super) enum Fault {
     Kill,
     Pause,
     Partition,
+}
+
+/// A large commit goes on until its spill area is removed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Size {
+    Small,
+    Large,
 }
 
 /// Sendings and arrivals of envelopes, and packets of the Raft groups.
@@ -31,15 +38,15 @@ pub(super) fn fault_at_each_message(
     let mut is_committing = |n: &u32| {
         let nodes = cluster.spread();
         let keys = Vec::from_iter(ranges.iter().map(|range| key(*range, *n)));
-        fault_at(cluster, &keys, (nodes[1], nodes[victim]), (*n).into(), fault)
+        fault_at(cluster, (&keys, Size::Small), (nodes[1], nodes[victim]), (*n).into(), fault)
     };
     (0..).find(|n| !is_committing(n)).expect("a commit ends")
 }
 
 /// `false`: the commit had ended before that message.
-fn fault_at(
+pub(super) fn fault_at(
     cluster: &mut Cluster,
-    keys: &[Key],
+    (keys, size): (&[Key], Size),
     (gateway, victim): (NodeId, NodeId),
     message: u64,
     fault: Fault,
@@ -47,14 +54,16 @@ fn fault_at(
     let txn = cluster.update(gateway, keys, "old");
     cluster.on(gateway, txn.commit()).expect("a commit without faults");
     cluster.await_cleanup();
-    let (txn, first) = (cluster.update(gateway, keys, "new"), messages(cluster));
+    let update = if size == Size::Large { Cluster::update_large } else { Cluster::update };
+    let (txn, first) = (update(cluster, gateway, keys, "new"), messages(cluster));
     let (commit, mut outcome) = (cluster.spawn(gateway, txn.commit()), None);
     let until = cluster.world.now + TIMEOUT;
-    while messages(cluster) < first + message && outcome.is_none() {
+    let is_resolving = |cluster: &Cluster| size == Size::Large && spill_area_left(&cluster.world).is_some();
+    while messages(cluster) < first + message && (outcome.is_none() || is_resolving(cluster)) {
         assert!(holds(cluster.world.step(until)), "a commit hangs without a fault");
-        outcome = commit.try_recv().ok();
+        outcome = outcome.or(commit.try_recv().ok());
     }
-    let is_committing = outcome.is_none();
+    let is_committing = outcome.is_none() || is_resolving(cluster);
     match fault {
         Fault::Kill => holds(cluster.world.end(victim, Ending::Kill, 2 * SECOND)),
         Fault::Pause => cluster.world.pause(victim, 3 * SECOND),

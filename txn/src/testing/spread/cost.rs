@@ -101,7 +101,7 @@ fn commit(cluster: &mut Cluster, node: NodeId, keys: &[Key]) -> (Cost, u64) {
 fn a_cluster_that_is_gathered_sends_no_call_for_the_sessions_of_its_meta_leader() {
     passes(seeds(12), |cluster| {
         let ([leader, ..], keys) = (spread(cluster), [key(0, 0), key(1, 0), key(2, 0)]);
-        let _gathered = cluster.on(leader, cluster.db(leader).gather()).unwrap();
+        cluster.on(leader, cluster.db(leader).recall_all()).unwrap();
         assert_eq!([read(cluster, leader, &keys), lock(cluster, leader, &keys[1])], [(0, 0); 2]);
         assert_eq!(commit(cluster, leader, &keys[..1]), ((0, 0), 1));
         assert_eq!(commit(cluster, leader, &keys), ((0, 0), 3));

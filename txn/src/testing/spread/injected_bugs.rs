@@ -4,7 +4,7 @@ use super::cluster::Cluster;
 use super::commits::{Fault, fault_at_each_message};
 use super::leases::{Change, read_after};
 use super::workload::Mix;
-use super::{direct, locks, marks, moves, races, recalls, run, storms};
+use super::{direct, large, locks, marks, moves, races, recalls, run, storms};
 use crate::Isolation;
 use crate::injected::Bug;
 
@@ -68,6 +68,7 @@ fn lost_parts_count() {
 #[test]
 fn locks_stay_behind() {
     caught(Bug::LocksStayBehind, &["two holders"], moves::locks_follow_their_range);
+    caught(Bug::LocksStayBehind, &["two holders"], large::bulk_locks_follow_their_range);
 }
 
 #[test]
@@ -131,11 +132,6 @@ fn arriving_latches_missed() {
 }
 
 #[test]
-fn recalled_commits_not_forwarded() {
-    caught(Bug::RecalledCommitsNotForwarded, &["a reserved read"], recalls::preempted_coordinator);
-}
-
-#[test]
 fn marks_commit_after_their_resolution() {
     for (bug, fault) in [
         (Bug::OtherLocksBelieved, marks::Fault::Delay),
@@ -146,4 +142,44 @@ fn marks_commit_after_their_resolution() {
             marks::resolve_at_each_message(cluster, &[2], marks::Form::Local(2), fault);
         });
     }
+}
+
+#[test]
+fn reserved_reads_unchecked() {
+    caught(Bug::ReservedReadsUnchecked, &["not serializable"], locks::reserved_reads);
+}
+
+#[test]
+fn prepared_locks_stay_home() {
+    caught(Bug::PreparedLocksStayHome, &["two holders"], locks::prepared_locks_at_leaders);
+}
+
+#[test]
+fn gateways_unfenced() {
+    caught(Bug::GatewaysUnfenced, ANOMALIES, |cluster| counters(cluster.with_rare_paths()));
+}
+
+#[test]
+fn large_unrequested() {
+    caught(Bug::LargeUnrequested, &["wrong read"], large::late_timestamp);
+}
+
+#[test]
+fn late_spills_keep_cache() {
+    caught(Bug::LateSpillsKeepCache, &["stale read"], large::late_spilled_writes);
+}
+
+#[test]
+fn retired_unreached() {
+    caught(Bug::RetiredUnreached, &["stale read"], large::late_moved_writes);
+}
+
+#[test]
+fn late_spills_taken() {
+    caught(Bug::LateSpillsTaken, &["is left with a spill area"], large::late_spill);
+}
+
+#[test]
+fn ingests_unreached() {
+    caught(Bug::IngestsUnreached, &["stale read"], large::late_ingest);
 }

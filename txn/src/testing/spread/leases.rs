@@ -35,7 +35,7 @@ pub(super) fn select(cluster: &mut Cluster, node: NodeId, key: &Key) -> Bytes {
 /// Returns the meta leader, a gateway that holds the table's lease, and the other one.
 pub(super) fn lease_table(cluster: &mut Cluster) -> [NodeId; 3] {
     let ([leader, reader, other], row) = (cluster.spread(), key(0, 0));
-    drop(cluster.on(leader, cluster.db(leader).gather()).expect("a move without faults"));
+    cluster.on(leader, cluster.db(leader).recall_all()).expect("a move without faults");
     let txn = cluster.update(leader, std::slice::from_ref(&row), "old");
     commit(cluster, leader, txn);
     cluster.run_for(LEASE_DELAY);

@@ -11,6 +11,7 @@ use super::cluster::{Cluster, holds};
 use super::role::prepared_key;
 use super::{ADVISORY, TABLE, WAIT, key, passes, run, seeds};
 use crate::{Error, Key, LockMode, LockScope, LockSession, TableMode, Transaction, WaitPolicy};
+use crate::{Isolation, TxnOptions};
 
 pub(super) fn is_row_locked(cluster: &mut Cluster, node: NodeId, key: &Key) -> bool {
     let mut txn = cluster.begin(node);
@@ -37,8 +38,7 @@ fn prepare(cluster: &mut Cluster, gateway: NodeId, mut txn: Transaction) -> Tran
     let leader = cluster.meta_leader();
     let state = cluster.on(gateway, txn.export()).expect("an export without faults");
     let mut prepared = cluster.db(leader).adopt(state).expect("it was just exported");
-    cluster.on(leader, prepared.verify()).expect("nothing has changed");
-    prepared.detach();
+    cluster.on(leader, prepared.prepare()).expect("nothing has changed");
     let mut record = cluster.begin(leader);
     record.put(prepared_key(), prepared.serialize().into());
     cluster.on(leader, record.commit()).expect("a commit without faults");
@@ -153,6 +153,62 @@ pub(super) fn advisory_lock_of_a_lost_gateway(cluster: &mut Cluster) {
 #[test]
 fn an_advisory_lock_passes_on_when_its_gateway_can_answer_no_more() {
     passes(seeds(3), advisory_lock_of_a_lost_gateway);
+}
+
+/// No leader moves for it, and its locks go to each next one.
+pub(super) fn prepared_locks_at_leaders(cluster: &mut Cluster) {
+    let (nodes, keys) = (cluster.spread(), [key(0, 0), key(1, 0), key(2, 0)]);
+    let (db, txn) = (cluster.db(nodes[0]), cluster.update(nodes[1], &keys, "new"));
+    let (leaders, mut prepared) = (db.leaders(), prepare(cluster, nodes[1], txn));
+    assert_eq!(db.leaders(), leaders);
+    for to in [2, 0, 1] {
+        for node in nodes {
+            assert!(
+                keys.iter().all(|key| is_row_locked(cluster, node, key)),
+                "two holders, one on node {}",
+                node.0
+            );
+        }
+        cluster.move_leader(&keys[1], nodes[to]);
+    }
+    let state = prepared.serialize();
+    prepared.set_tag(u32::MAX.into());
+    cluster.on(nodes[0], prepared.commit_detached(&state)).unwrap();
+    cluster.on(nodes[0], prepared.release_detached());
+    assert_eq!(db.leaders(), leaders);
+    assert!(!keys.iter().any(|key| is_row_locked(cluster, nodes[2], key)));
+    assert_eq!(cluster.read(nodes[2], &keys), ["new"; 3]);
+}
+
+#[test]
+fn a_prepared_transaction_holds_its_rows_at_their_leaders() {
+    passes(seeds(3), prepared_locks_at_leaders);
+}
+
+/// Write skew between a prepared transaction and one of each node.
+pub(super) fn reserved_reads(cluster: &mut Cluster) {
+    let (nodes, [read, written]) = (cluster.spread(), [key(1, 0), key(2, 0)]);
+    let reads_and_writes = |cluster: &mut Cluster, node, read: &Key, written: &Key| {
+        let mut txn = cluster
+            .begin_with(node, TxnOptions { isolation: Isolation::Serializable, ..TxnOptions::default() });
+        cluster.on(node, txn.view().get(read)).unwrap();
+        txn.put(written.clone(), Bytes::from("new"));
+        txn
+    };
+    let txn = reads_and_writes(cluster, nodes[1], &read, &written);
+    let _prepared = prepare(cluster, nodes[1], txn);
+    for node in nodes {
+        let txn = reads_and_writes(cluster, node, &written, &read);
+        let outcome = cluster.on(node, txn.commit());
+        assert!(matches!(outcome, Err(Error::ReadConflict { .. })), "not serializable: {outcome:?}");
+        let txn = reads_and_writes(cluster, node, &written, &key(1, 1 + node.0 as u32));
+        cluster.on(node, txn.commit()).unwrap();
+    }
+}
+
+#[test]
+fn the_reads_of_a_prepared_transaction_are_reserved_against_all_nodes() {
+    passes(seeds(3), reserved_reads);
 }
 
 #[test]

@@ -96,7 +96,7 @@ fn many_ranges_are_recalled_some_at_a_time() {
             cluster.await_gateways();
             cluster.move_leader(&key, a);
         }
-        let messages = cluster.record(|cluster| drop(cluster.on(leader, db.gather()).unwrap()));
+        let messages = cluster.record(|cluster| cluster.on(leader, db.recall_all()).unwrap());
         let (mut open, mut max) = (BTreeSet::new(), 0);
         for message in messages {
             match request(&message) {

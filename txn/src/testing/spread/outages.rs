@@ -275,8 +275,7 @@ fn a_prepared_transaction_commits_after_an_outage_has_failed_it() {
         let (Rows { global, healthy, lost, victim }, leader) = (rows(cluster), cluster.meta_leader());
         let keys = sorted(&[&global, &healthy, &lost]);
         let mut txn = cluster.update(leader, &keys, "new");
-        cluster.on(leader, txn.verify()).unwrap();
-        cluster.on(leader, async { txn.detach() });
+        cluster.on(leader, txn.prepare()).unwrap();
         let state = txn.serialize();
         cluster.world.pause(victim, OUTAGE);
         assert_unavailable(cluster.on(leader, txn.commit_detached(&state)));
@@ -292,8 +291,7 @@ fn a_prepared_transaction_commits_after_a_failover_has_rolled_it_back() {
         let (Rows { global, healthy, lost, victim }, leader) = (rows(cluster), cluster.meta_leader());
         let keys = sorted(&[&global, &healthy, &lost]);
         let mut txn = cluster.update(leader, &keys, "new");
-        cluster.on(leader, txn.verify()).unwrap();
-        cluster.on(leader, async { txn.detach() });
+        cluster.on(leader, txn.prepare()).unwrap();
         let (state, stored) = (txn.serialize(), txn.serialize());
         cluster.world.pause(victim, OUTAGE);
         cluster.spawn(leader, async move { txn.commit_detached(&state).await });

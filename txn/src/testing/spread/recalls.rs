@@ -1,19 +1,16 @@
-//! A range is recalled between two steps of a reader or a coordinator, with no message in between.
+//! A range is recalled between two steps of a reader, with no message in between.
 
-use std::pin::pin;
 use std::sync::Arc;
 
 use futures::FutureExt;
-use simulator::world::MS;
 use storage::Ts;
 
 use super::cluster::Cluster;
-use super::placed::remote_row;
 use super::races::is_proposal;
 use super::{key, passes, seeds};
 use crate::distributed::reads::try_close_here;
 use crate::reserved::span_of;
-use crate::{Error, Isolation, Key, Lookup, TxnDb, TxnOptions};
+use crate::{Key, Lookup, TxnDb};
 
 /// Returns whether it may read a key without a wait.
 pub(super) type Reader = fn(&Arc<TxnDb>, &Key, Ts) -> bool;
@@ -44,32 +41,4 @@ fn a_reader_finds_the_latches_of_a_range_that_arrives_meanwhile() {
     for reader in READERS {
         passes(seeds(12), |cluster| preempted_reader(cluster, reader));
     }
-}
-
-/// A gateway has chosen to coordinate a commit. Before it latches, a transaction that has read the key is prepared.
-pub(super) fn preempted_coordinator(cluster: &mut Cluster) {
-    let ((row, a), leader) = (remote_row(cluster), cluster.meta_leader());
-    cluster.move_leader(&row, a);
-    let options = TxnOptions { isolation: Isolation::Serializable, ..TxnOptions::default() };
-    let [mut prepared, mut writer] = [leader, a].map(|node| cluster.begin_with(node, options));
-    cluster.on(leader, prepared.view().get(&row)).unwrap();
-    prepared.put(key(0, 0), "new".into());
-    writer.put(row.clone(), "new".into());
-
-    // The commit stops at that point while its range counts as unavailable.
-    let (db, mut commit) = (cluster.db(a), pin!(writer.commit()));
-    db.peers.unavailable.send_replace([cluster.range_of(&row)].into());
-    assert!(cluster.try_for(a, MS, commit.as_mut()).is_none());
-    db.peers.unavailable.send_replace([].into());
-    cluster.on(leader, prepared.verify()).unwrap();
-    let outcome = cluster.on(a, commit);
-    assert!(
-        matches!(outcome, Err(Error::ReadConflict { .. })),
-        "a reserved read is overwritten: {outcome:?}"
-    );
-}
-
-#[test]
-fn a_commit_whose_range_was_just_recalled_respects_reserved_reads() {
-    passes(seeds(12), preempted_coordinator);
 }

@@ -82,7 +82,7 @@ pub(super) fn start(
     let seed = cluster.world.random(0..u64::MAX);
     cluster.run_for(LEASE_DELAY);
     let mut workload = Workload::new(cluster.services.clone(), seed, mix, isolation, has_faults);
-    workload.logs_changes = cluster.logs_changes;
+    (workload.logs_changes, workload.takes_rare_paths) = (cluster.logs_changes, cluster.takes_rare_paths);
     let workload = Arc::new(workload);
     for node in nodes {
         cluster.spawn(node, workload.clone().run(node));

@@ -47,6 +47,7 @@ pub(super) struct Workload {
     /// Without them only conflicts may fail a statement. With them clients also cancel statements, and cause deadlocks.
     has_faults: bool,
     pub(super) logs_changes: bool,
+    pub(super) takes_rare_paths: bool,
     pub(super) state: Mutex<WorkloadState>,
 }
 
@@ -98,7 +99,15 @@ impl Workload {
             is_stopped: false,
             ranges: 0,
         };
-        Workload { services, mix, isolation, has_faults, logs_changes: false, state: Mutex::new(state) }
+        Workload {
+            services,
+            mix,
+            isolation,
+            has_faults,
+            logs_changes: false,
+            takes_rare_paths: false,
+            state: Mutex::new(state),
+        }
     }
 
     /// All that one process does.
@@ -204,9 +213,7 @@ impl Workload {
             };
             match moved.await {
                 Ok(()) => self.count("moves"),
-                Err(Error::CannotMove {
-                    reason: MoveRefusal::SystemRange | MoveRefusal::Replicating | MoveRefusal::Gathered,
-                }) => {}
+                Err(Error::CannotMove { reason: MoveRefusal::SystemRange | MoveRefusal::Replicating }) => {}
                 Err(error) => assert!(self.has_faults, "a move has failed without a fault: {error}"),
             }
         }
@@ -367,7 +374,8 @@ impl Client<'_> {
         let keys = if workload.random(0..300) == 0 { vec![cold_key()] } else { workload.some_keys() };
         let others = if workload.chance(30) { workload.some_keys() } else { vec![] };
         let mut reads = self.select(&mut txn, &[&keys[..], &others].concat()).await?;
-        let mut writes = match workload.mix == Mix::Counters && workload.chance(50) {
+        let is_optimistic = workload.mix == Mix::Counters && workload.chance(50);
+        let mut writes = match is_optimistic {
             true if workload.isolation.keeps_snapshot() => {
                 keys.iter().map(|key| (key.clone(), reads[key])).collect()
             }
@@ -383,9 +391,17 @@ impl Client<'_> {
                 change_log::log(&mut txn, key, *row);
             }
         }
-        if workload.random(0..300) == 0 {
+        if workload.random(0..300) < if workload.takes_rare_paths { 45 } else { 1 } {
             spill::spill(&mut txn).await?;
             workload.count("spills");
+        } else if workload.takes_rare_paths
+            && !is_optimistic
+            && self.service.db.epoch() == 0
+            && workload.chance(40)
+        {
+            txn.prepare().await?;
+            workload.count("prepares");
+            sleep(workload.random(0..50 * MS)).await;
         }
         reads.retain(|_, _| workload.isolation == Isolation::Serializable);
         self.commit(txn, Writer { writes, reads, outcome: Outcome::Unknown }).await

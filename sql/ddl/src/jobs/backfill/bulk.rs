@@ -64,20 +64,17 @@ impl Bulk {
             self.backoff -= 1;
             return Ok(None);
         }
-        if self.ahead.is_none() {
-            let max_rows = if self.has_failed { BLOCK as u64 } else { u64::MAX };
-            self.ahead = filler.read(db, record.clone(), max_rows).await?;
-        }
-        let Some(Batch { ingest, run, rows, record, step }) = self.ahead.take() else {
-            self.known = None;
-            return Ok(None);
+        let max_rows = if self.has_failed { BLOCK as u64 } else { u64::MAX };
+        let Batch { ingest, run, rows, record, step } = match self.ahead.take() {
+            Some(batch) => batch,
+            None => filler.read(db, record.clone(), max_rows).await?,
         };
         if step == Step::More && record.rows == rows {
             self.known = filler.no_keys(db, &ingest).await?;
         }
         let next = async {
             match step {
-                Step::More => filler.read(db, record.clone(), rows * GROWTH).await,
+                Step::More => filler.read(db, record.clone(), rows * GROWTH).await.map(Some),
                 Step::Last => Ok(None),
             }
         };
@@ -103,9 +100,9 @@ impl Bulk {
 }
 
 impl Filler<'_> {
-    /// About `max_rows` of the rows that are not done. `None`: this node cannot ingest.
-    async fn read(&self, db: &Arc<TxnDb>, mut record: JobRecord, max_rows: u64) -> Result<Option<Batch>> {
-        let Some(mut ingest) = db.begin_ingest().await.map_err(txn_error)? else { return Ok(None) };
+    /// About `max_rows` of the rows that are not done.
+    async fn read(&self, db: &Arc<TxnDb>, mut record: JobRecord, max_rows: u64) -> Result<Batch> {
+        let mut ingest = db.begin_ingest().map_err(txn_error)?;
         let (codec, began) = (self.codec, Instant::now());
         let eval = EvalContext { call: CallContext::new(self.info, self.catalog), params: &[] };
         let (inputs, mut values) =
@@ -142,7 +139,7 @@ impl Filler<'_> {
             Arc::new(run)
         })
         .await?;
-        Ok(Some(Batch { ingest, run, rows, record, step }))
+        Ok(Batch { ingest, run, rows, record, step })
     }
 
     fn is_unique(&self) -> bool {
@@ -206,6 +203,7 @@ impl Filler<'_> {
             return Ok(false);
         }
         if !is_untouched {
+            db.refresh().await.map_err(txn_error)?;
             self.repair(&db.view(db.snapshot_ts().max(since)).pinned(), run).await?;
         }
         Ok(true)
