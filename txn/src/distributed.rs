@@ -40,6 +40,7 @@ pub(crate) mod locks;
 mod member;
 mod oracle;
 mod peer;
+pub(crate) mod placement;
 mod propose;
 pub(crate) mod read_lease;
 pub(crate) mod reads;

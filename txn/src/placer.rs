@@ -1,7 +1,7 @@
 //! Carries out the placement planner's decisions (`cluster::placement`), at the meta leader and for one lease.
 //!
 //! Its caller runs one round after the other, and no round waits for a range. A round
-//! 1. gives user tables ranges that are placed, and that have one `policy` each (`divide`);
+//! 1. gives user tables ranges that are placed, and that have one `policy` each (`divide`), also new ones (`reservations`);
 //! 2. plans, and takes the next steps of the `moves` that are under way;
 //! 3. `merge`s ranges: small neighbours, empty ones without a table, and new storage into the range of its table group.
 //!
@@ -11,6 +11,7 @@ mod divide;
 mod merge;
 mod moves;
 mod policy;
+mod reservations;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,6 +25,7 @@ use storage::engine::RangeId;
 
 use crate::db::off_thread;
 use crate::{Error, Result, TxnDb};
+pub(crate) use reservations::Reservation;
 
 /// How often the size of a range is measured while it is written to.
 const SIZE_INTERVAL: Duration = Duration::from_secs(5);
@@ -80,6 +82,7 @@ impl RangeStatus {
 pub(crate) struct Placer {
     ranges: Mutex<BTreeMap<RangeId, RangeStatus>>,
     merges: merge::Merges,
+    reservations: reservations::Reservations,
     moves_begin_at: Mutex<Duration>,
 }
 
@@ -96,7 +99,8 @@ impl TxnDb {
     /// whether something is under way, so that the next round should come soon.
     pub async fn place_ranges(self: &Arc<Self>, placements: &Placements) -> Result<bool> {
         let leader = self.backend.leader().ok_or(Error::NotLeader)?;
-        let round = Round { db: self, leader, placements, nodes: leader.node_views() };
+        let placements = self.with_reservations(placements);
+        let round = Round { db: self, leader, placements: &placements, nodes: leader.node_views() };
         self.close_gaps().await?;
         let has_global_tables = round.has_global_tables();
         let is_dividing = round.divide().await?;

@@ -174,7 +174,7 @@ impl Planner<'_> {
         nodes.into_iter().filter_map(|node| self.nodes.get(&node).copied()).collect()
     }
 
-    /// A dead voter is replaced by any live one, also outside the policy's regions: losing rows is worse.
+    /// A dead voter is replaced by any live one, also outside the regions of a policy that is not strict: losing rows is worse.
     fn unfitness(policy: &Policy, node: &NodeView) -> usize {
         const STEP: usize = 16;
         let condition = match node.condition {
@@ -185,7 +185,7 @@ impl Planner<'_> {
         };
         condition
             + usize::from(!is_in(voter_regions(policy), node))
-            + STEP * usize::from(!is_in(&policy.regions, node))
+            + STEP * usize::from(!policy.covers(&node.locality))
     }
 
     fn score(policy: &Policy, voters: &[&NodeView]) -> Score {
@@ -201,12 +201,10 @@ impl Planner<'_> {
     fn best(&self, range: &RangeView) -> Target {
         let (now, policy) = (Target::of(&range.descriptor), &*range.policy);
         let staying = self.nodes.values().filter(|node| node.condition != Condition::Decommissioning).count();
-        let usable = Vec::from_iter(
-            self.nodes
-                .values()
-                .copied()
-                .filter(|node| node.condition == Condition::Live || now.contains(node.id)),
-        );
+        let is_usable = |node: &&NodeView| {
+            node.condition == Condition::Live && policy.may_add(&node.locality) || now.contains(node.id)
+        };
+        let usable = Vec::from_iter(self.nodes.values().copied().filter(is_usable));
         let count = odd(wanted_voters(policy).min(staying).min(usable.len()));
         let (present, mut chosen) = (self.views(now.voters.iter().copied()), vec![]);
         let is_ideal = |score: Score| {
@@ -261,7 +259,7 @@ impl Planner<'_> {
         };
         let mut usable = Vec::from_iter(self.nodes.values().copied().filter(is_usable));
         usable.sort_by_key(|node| (!now.contains(node.id), self.bytes[&node.id]));
-        usable.retain(|node| is_in(&policy.regions, node));
+        usable.retain(|node| policy.covers(&node.locality));
         if policy.replicas == Replicas::All {
             return usable.iter().map(|node| node.id).collect();
         }
@@ -300,6 +298,9 @@ impl Planner<'_> {
         if let Some(region) = policy.regions.iter().find(|region| nodes_in(region) == 0) {
             return Some(format!("region {region} has no live node"));
         }
+        if let Some(node) = voters.iter().find(|node| policy.is_strict && node.condition > Condition::Away) {
+            return Some(format!("no node in {} can replace node {}", policy.regions.join(", "), node.id.0));
+        }
         if voters.iter().any(|node| !is_in(voter_regions(policy), node)) {
             let (count, regions) = (wanted_voters(policy), voter_regions(policy).join(", "));
             return Some(format!("{count} voters need as many nodes in {regions}; the others are elsewhere"));
@@ -332,6 +333,7 @@ impl Planner<'_> {
     /// Whether the policy is met as well with a replica on `to` instead of `from`.
     fn is_as_good(&self, policy: &Policy, now: &Target, from: &NodeView, to: &NodeView) -> bool {
         match now.voters.contains(&from.id) {
+            _ if !policy.may_add(&to.locality) => false,
             _ if to.locality == from.locality => true,
             true => {
                 let voters = self.views(now.voters.iter().copied());

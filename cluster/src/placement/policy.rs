@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::members::Locality;
+
 pub const DEFAULT_REPLICAS: u8 = 3;
 /// More would slow every commit, for failures that no cluster has at once.
 pub const MAX_VOTERS: u8 = 9;
@@ -12,9 +14,20 @@ pub struct Policy {
     /// The regions that may store the rows; empty: all. Leaders are in the first.
     pub regions: Vec<String>,
     pub survive: Survive,
+    /// No replica is added outside the regions, not even in place of a dead one.
+    pub is_strict: bool,
 }
 
 impl Policy {
+    /// Whether a node is in its regions.
+    pub fn covers(&self, node: &Locality) -> bool {
+        self.regions.is_empty() || self.regions.contains(&node.region)
+    }
+
+    pub(super) fn may_add(&self, node: &Locality) -> bool {
+        !self.is_strict || self.covers(node)
+    }
+
     /// How many voters it asks for.
     pub fn voters(&self) -> u8 {
         match self.replicas {
@@ -58,6 +71,7 @@ impl fmt::Display for Policy {
         if !self.regions.is_empty() {
             write!(f, " regions={}", self.regions.join(","))?;
         }
-        f.write_str(if self.survive == Survive::Region { " survive=region" } else { "" })
+        f.write_str(if self.survive == Survive::Region { " survive=region" } else { "" })?;
+        f.write_str(if self.is_strict { " strict=on" } else { "" })
     }
 }

@@ -17,7 +17,7 @@ use storage::engine::RangeId;
 use txn::{Placements, RangeStatus, TxnDb};
 
 /// Between two rounds, while something is under way and otherwise. A change of the catalog, of a node or of the number of ranges
-/// is noticed after the first.
+/// is noticed after the first, and so is a reservation of new storage.
 const BUSY_INTERVAL: Duration = Duration::from_millis(100);
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -47,10 +47,12 @@ impl Balancer {
     /// `max_bytes`: at which ranges split.
     pub(super) async fn place(self: Arc<Self>, sql: Arc<SqlNode>, max_bytes: u64) {
         let (mut placements, mut catalog, mut next_round) = (Placements::default(), None, Instant::now());
-        let mut seen = (vec![], 0);
+        let mut seen = (vec![], 0, 0);
         loop {
             let now = Vec::from_iter(self.leader().node_views().into_iter().map(|node| node.condition));
-            if std::mem::replace(&mut seen, (now, sql.db.ranges().count())) != seen {
+            if std::mem::replace(&mut seen, (now, sql.db.ranges().count(), sql.db.storage_reservations()))
+                != seen
+            {
                 next_round = Instant::now();
             }
             let published = sql.catalog.last_published();
@@ -75,6 +77,7 @@ impl Balancer {
         let is_split = || ranges.overlapping(&user_tables()).iter().any(|range| range.range != FIRST_DATA);
         let is_due = ranges.has_placed()
             || leader.members().present().len() > 1 && !placements.policies.is_empty()
+            || sql.db.storage_reservations() > 0
             || has_spare_nodes(leader) && is_split();
         // Otherwise a member has an older version.
         is_due && self.require(SPAN_SETS.name).await.is_ok() && self.require(PARTIAL_REPLICAS).await.is_ok()

@@ -13,6 +13,7 @@ mod nodes;
 mod older;
 mod placement;
 mod remote_rows;
+mod residency;
 mod sessions;
 mod spread;
 mod strangers;

@@ -14,7 +14,7 @@ use super::epoch::Epoch;
 use super::wire::{self, decode, malformed};
 use super::{
     assign, commit, deadlock, epoch, get, large, latches, links, lock_batch, lock_report, locks, oracle,
-    propose, reads, recovery, transfer, unlock,
+    placement, propose, reads, recovery, transfer, unlock,
 };
 use crate::{Error, Result, TxnDb};
 
@@ -115,6 +115,7 @@ async fn at_meta_leader(db: &Arc<TxnDb>, from: &Arc<Epoch>, kind: Kind) -> Resul
         }
         Kind::ConfirmLock(request) => locks::confirm(db, request).map(encode),
         Kind::RequestLogShard(range) => at_once(|| db.request_shard(RangeId(range))),
+        Kind::ReserveStorage(request) => Box::pin(placement::serve(db, request)).await.map(encode),
         Kind::Relay(batch) => {
             db.participant.taps.applied(&WriteBatch::from_bytes(batch.into())?);
             Ok(Bytes::new())

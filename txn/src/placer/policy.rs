@@ -31,8 +31,8 @@ impl Round<'_> {
         }
     }
 
-    /// What the planner goes by. A table that is created, truncated or rewritten commits before it has a range of its own. So the
-    /// range where it begins has as many voters as any table has asked for, and as the nodes allow.
+    /// What the planner goes by. A table without regions that is created, truncated or rewritten commits before it has a range of its
+    /// own. So the range where it begins has as many voters as any table has asked for, and as the nodes allow.
     pub(super) fn planned_policy(&self, range: &Descriptor, status: &RangeStatus) -> Arc<Policy> {
         if !is_shared(range) {
             return status.policy.clone();
@@ -54,6 +54,11 @@ impl Round<'_> {
             return Policy { replicas: Replicas::Count(count.max(DEFAULT_REPLICAS)), ..Policy::default() };
         }
         let survive = if regions.len() > 1 { Survive::Region } else { Survive::Zone };
-        Policy { replicas: Replicas::Count(count), regions: regions.into_iter().collect(), survive }
+        Policy {
+            replicas: Replicas::Count(count),
+            regions: regions.into_iter().collect(),
+            survive,
+            is_strict: false,
+        }
     }
 }

@@ -196,6 +196,30 @@ fn a_policy_that_cannot_be_met_says_why_and_keeps_its_copies() {
 }
 
 #[test]
+fn a_strict_policy_waits_for_a_node_in_its_regions() {
+    for condition in [Condition::DiskFull, Condition::Dead, Condition::Decommissioning] {
+        let mut world = World::new("aa ab ac ba bb");
+        world.add(MIB, Policy { is_strict: true, ..policy("a", Survive::Zone) }, &[1, 2, 3]);
+        world.add(MIB, policy("a", Survive::Zone), &[1, 2, 3]);
+        world.set(3, condition);
+        let (plan, _) = world.settle();
+        assert_eq!((world.replicas(0).0, world.replicas(1).0), (vec![1, 2, 3], vec![1, 2, 4]));
+        assert_eq!(plan.unmet[&RangeId(3)], "no node in a can replace node 3");
+        world.join("ac");
+        assert!(world.settle().0.unmet.is_empty());
+        assert_eq!(world.replicas(0), (vec![1, 2, 6], vec![]));
+    }
+}
+
+#[test]
+fn replicas_outside_strict_regions_are_not_balanced() {
+    let mut world = World::new("aa ba ba ba");
+    (0..20)
+        .for_each(|_| world.add(MIB, Policy { is_strict: true, ..policy("a", Survive::Zone) }, &[1, 2, 3]));
+    assert_eq!(world.settle().1, 0);
+}
+
+#[test]
 fn sizes_that_drift_move_nothing_back() {
     for seed in 0..20 {
         let (mut rng, mut world) = (StdRng::seed_from_u64(seed), World::new("aa ab ac"));

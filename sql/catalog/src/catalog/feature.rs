@@ -6,7 +6,7 @@
 //! (`Requirements`), and a build opens no directory that names one it does not know.
 
 use super::keys::has_nested_key;
-use super::placement::{REPLICAS, option};
+use super::placement::{REPLICAS, option, policy};
 use super::sagas::{SAGA_SCHEMA, is_upgraded};
 use super::{AccessMethod, Bindings, CatalogSnapshot, Column, Descriptor, TableDescriptor, Trigger};
 use crate::Oid;
@@ -294,6 +294,11 @@ pub const FEATURES: &[Feature] = &[
                 || object.tablespace().is_some()
                 || table_of(object).is_some_and(|table| option(&table.options, REPLICAS).is_some())
         },
+    },
+    Feature {
+        // A dead replica would be replaced in another region.
+        name: "strict-regions",
+        is_in: |object, _| matches!(object, Descriptor::Tablespace(it) if policy(&it.options).is_strict),
     },
     Feature { name: "postgres-18", is_in: Descriptor::needs_postgres_18 },
     // These are not catalog records, so the code that first writes one registers the feature.

@@ -14,6 +14,7 @@ use txn::placement::{MAX_VOTERS, Policy, Replicas, Survive};
 pub const REGIONS: &str = "regions";
 pub const REPLICAS: &str = "replicas";
 pub const SURVIVE: &str = "survive";
+pub const STRICT: &str = "strict";
 
 /// The fewest replicas, and regions, of which a majority is left when a region fails.
 pub const MIN_TO_SURVIVE_REGION: u8 = 3;
@@ -34,10 +35,12 @@ impl CatalogSnapshot {
             Descriptor::ShadowTable(shadow_table) => Some(&shadow_table.table),
             _ => None,
         });
-        tables
-            .filter(|table| self.is_placed(table))
-            .flat_map(|table| self.storage_by_tablespace(table))
-            .collect()
+        tables.flat_map(|table| self.placed_storage_of(table)).collect()
+    }
+
+    /// The same of one table or shadow table.
+    pub fn placed_storage_of(&self, table: &TableDescriptor) -> Vec<PlacedStorage> {
+        if self.is_placed(table) { self.storage_by_tablespace(table) } else { vec![] }
     }
 
     /// The policy of a tablespace. The built-in ones have the default.
@@ -84,6 +87,7 @@ pub fn policy(options: &[(String, String)]) -> Policy {
         replicas: option(options, REPLICAS).and_then(replicas).unwrap_or_default(),
         regions: option(options, REGIONS).map(regions).unwrap_or_default(),
         survive: option(options, SURVIVE).and_then(survive).unwrap_or_default(),
+        is_strict: option(options, STRICT) == Some("on"),
     }
 }
 
@@ -165,12 +169,12 @@ mod tests {
     }
 
     fn eu(replicas: u8) -> Policy {
-        Policy { replicas: Replicas::Count(replicas), regions: vec!["eu".into()], survive: Survive::Zone }
+        Policy { replicas: Replicas::Count(replicas), regions: vec!["eu".into()], ..Policy::default() }
     }
 
     fn world() -> Policy {
         let regions = vec!["us".into(), "eu".into(), "ap".into()];
-        Policy { replicas: Replicas::Count(5), regions, survive: Survive::Region }
+        Policy { replicas: Replicas::Count(5), regions, survive: Survive::Region, is_strict: false }
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Writing descriptors: the row, the name's row, the transaction's own catalog.
 
 use super::renamed_type::Renamed;
+use super::tablespace::regions;
 use super::{enum_literal, index, names, partition_tree};
 use crate::access::{ExecContext, sequence};
 use crate::catalog::store::{descriptor_key, encode, name_key, relation_name_key};
@@ -41,6 +42,7 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Res
     let oid = descriptor.oid();
     cx.txn.catalog_mut().put(descriptor);
     super::extension::member::note_created(oid, cx);
+    Box::pin(regions::place_object(cx, oid)).await?;
     Box::pin(enum_literal::pin(cx, oid, None)).await
 }
 
@@ -139,6 +141,7 @@ async fn write_under(cx: &mut ExecContext<'_>, descriptor: Descriptor, mode: Tab
     cx.txn.write(cx.node, "ALTER")?.put(key, encode(&descriptor)?.into());
     let oid = descriptor.oid();
     cx.txn.catalog_mut().put(descriptor);
+    Box::pin(regions::place_object(cx, oid)).await?;
     Box::pin(enum_literal::pin(cx, oid, old.as_deref())).await
 }
 

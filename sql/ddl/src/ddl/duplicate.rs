@@ -33,6 +33,12 @@ pub(super) fn lasting(catalog: &CatalogSnapshot) -> Vec<&Descriptor> {
     objects
 }
 
+/// Of a database that this transaction has made: only the shared objects.
+pub(super) fn empty_catalog(database: Oid, cx: &ExecContext<'_>) -> CatalogSnapshot {
+    let shared = cx.txn.catalog().snapshot().objects().filter(|object| object.database() == Oid::NONE);
+    CatalogSnapshot::of(database, shared.map(|object| Descriptor::clone(object)))
+}
+
 /// Adds an object to a database that this transaction has made.
 pub(super) fn add_elsewhere(object: Descriptor, cx: &mut ExecContext<'_>) -> Result<()> {
     insert(cx.txn.write(cx.node, "CREATE DATABASE")?, &object)?;

@@ -1,11 +1,13 @@
 //! CREATE, ALTER and DROP TABLESPACE. A tablespace names a placement policy (`catalog::placement`).
 //!
-//! `options`: what `WITH (…)` may say. `assign`: how tables, indexes and databases get a tablespace.
+//! `options`: what `WITH (…)` may say. `assign`: how tables, indexes and databases get a tablespace. `regions`: where their
+//! new storage begins.
 //!
 //! Whoever puts an object into a tablespace locks its row against deletion, so DROP sees all users once it has the row.
 
 pub(super) mod assign;
 pub(super) mod options;
+pub(super) mod regions;
 
 use super::hint::{reset_options, set_options};
 use super::names::{self, fold, parts};

@@ -1,8 +1,9 @@
 //! CREATE DATABASE … TEMPLATE: what is in one database, recreated in another. The objects keep their OIDs, as in PostgreSQL:
 //! texts and descriptors name each other by them.
 
-use super::duplicate::{add_elsewhere, copy_rows, copy_span, count_from, lasting};
+use super::duplicate::{add_elsewhere, copy_rows, copy_span, count_from, empty_catalog, lasting};
 use super::table::fresh_storage;
+use super::tablespace::regions;
 use crate::access::ExecContext;
 use crate::access::large_object::store::spans as large_objects;
 use crate::catalog::{CatalogSnapshot, DatabaseDescriptor, Descriptor};
@@ -30,13 +31,14 @@ pub(super) async fn copy(template: Oid, to: Oid, cx: &mut ExecContext<'_>) -> Re
     let view = cx.node.db.view(cx.node.db.snapshot_ts()).pinned();
     let inside = cx.node.catalog.as_of(template, view.ts());
     let inside = inside.ok_or_else(|| SqlError::internal("a template without its catalog"))?;
+    let (mut here, mut tables) = (empty_catalog(to, cx), vec![]);
     for object in lasting(&inside) {
         let mut copied = object.clone().in_database(to);
         match (object, &mut copied) {
             (Descriptor::Table(old), Descriptor::Table(new)) => {
                 inside.reject_unmigrated(old)?;
                 new.storage_id = fresh_storage(cx, new).await?;
-                copy_rows(&view, (&inside, old), new, cx).await?;
+                tables.push((old, new.clone()));
             }
             (Descriptor::Sequence(old), Descriptor::Sequence(new)) => {
                 let count = cx.node.sequences.state(&view, old).await?;
@@ -48,7 +50,12 @@ pub(super) async fn copy(template: Oid, to: Oid, cx: &mut ExecContext<'_>) -> Re
         if let Some(tablespace) = copied.tablespace() {
             super::change::pin_tablespace(cx, tablespace).await?;
         }
+        here.put(copied.clone());
         add_elsewhere(copied, cx)?;
+    }
+    regions::place_database(cx, &here).await?;
+    for (old, new) in tables {
+        copy_rows(&view, (&inside, old), &new, cx).await?;
     }
     for (from, to) in large_objects(template).iter().zip(large_objects(to)) {
         copy_span(&view, from, std::slice::from_ref(&from.lo), &to, cx).await?;

@@ -10,8 +10,9 @@ use crate::access::large_object::store::{LargeObject, spans as large_objects};
 use crate::catalog::feature::LARGE_OBJECTS_FEATURE;
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::catalog::{CatalogSnapshot, DatabaseDescriptor, Descriptor, TableDescriptor};
-use crate::ddl::duplicate::{add_elsewhere, copy_span, count_from, lasting};
+use crate::ddl::duplicate::{add_elsewhere, copy_span, count_from, empty_catalog, lasting};
 use crate::ddl::fill::Filler;
+use crate::ddl::tablespace::regions;
 use crate::ddl::{change, table};
 use crate::{Oid, Result, SqlError, SqlState};
 use storage::engine::Span;
@@ -31,8 +32,7 @@ pub(super) async fn restore(source: &RestoreSource, name: &str, cx: &mut ExecCon
     }
     let mut roles = Roles::new(then, cx);
     let database = add_database(then, name, &oids, &mut roles, cx).await?;
-    let shared = cx.txn.catalog().snapshot().objects().filter(|object| object.database() == Oid::NONE);
-    let mut here = CatalogSnapshot::of(database, shared.map(|object| Descriptor::clone(object)));
+    let mut here = empty_catalog(database, cx);
     let (sagas, keeps_sagas) = (then.schema(SAGA_SCHEMA), oids.is_empty() && roles.keep_their_oids());
     for object in objects.iter().filter(|object| keeps_sagas || !matches!(object, Descriptor::Saga(_))) {
         let mut object = Descriptor::clone(object).in_database(database);
@@ -50,6 +50,7 @@ pub(super) async fn restore(source: &RestoreSource, name: &str, cx: &mut ExecCon
         here.put(object.clone());
         add_elsewhere(object, cx)?;
     }
+    regions::place_database(cx, &here).await?;
     let filled = objects.iter().filter(|object| keeps_sagas || object.schema() != sagas);
     let tables: Vec<_> = filled.filter_map(|object| then.table(object.oid())).collect();
     let translation = Translation { source, here: &here, oids: &oids };

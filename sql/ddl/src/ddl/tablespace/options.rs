@@ -1,9 +1,11 @@
 //! Checks the options of tablespaces, and the `replicas` of tables. Every error is 22023.
 
-use crate::catalog::placement::{self, MIN_TO_SURVIVE_REGION, REGIONS, REPLICAS, SURVIVE, are_enough};
+use crate::catalog::placement::{
+    self, MIN_TO_SURVIVE_REGION, REGIONS, REPLICAS, STRICT, SURVIVE, are_enough,
+};
 use crate::catalog::{CatalogSnapshot, TableDescriptor};
 use crate::ddl::storage_parameter::{check_values, invalid};
-use crate::{Result, SqlError};
+use crate::{Result, SqlError, settings};
 use cluster::members::Locality;
 use txn::placement::{Replicas, Survive};
 
@@ -20,6 +22,10 @@ pub(super) fn checked(options: &[(String, String)]) -> Result<Vec<(String, Strin
                 .with_detail("Valid values are \"zone\" and \"region\"."))
         }
         SURVIVE | REPLICAS => Ok(value.to_ascii_lowercase()),
+        STRICT => match settings::boolean(value) {
+            Some(is_on) => Ok(if is_on { "on" } else { "off" }.to_owned()),
+            None => Err(invalid(format!("invalid value for boolean option \"{name}\": {value}"))),
+        },
         _ if WITHOUT_EFFECT.contains(&name) => Ok(value.trim().trim_start_matches('+').to_owned()),
         _ => Err(invalid(format!("unrecognized parameter \"{name}\""))),
     };
@@ -51,6 +57,9 @@ pub(super) fn check_together(options: &[(String, String)]) -> Result<()> {
     if policy.survive == Survive::Region && (1..MIN_TO_SURVIVE_REGION.into()).contains(&policy.regions.len())
     {
         return Err(too_few(REGIONS));
+    }
+    if policy.is_strict && policy.regions.is_empty() {
+        return Err(invalid(format!("{STRICT} requires {REGIONS}")));
     }
     require_enough(policy.replicas, policy.survive)
 }

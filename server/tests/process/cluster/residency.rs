@@ -1,0 +1,113 @@
+//! The rows of a regional table are in no file of another region, and large work moves no leader.
+
+use super::nodes::Nodes;
+use super::spread::{becomes, error, local_client};
+use crate::process::harness::value;
+use std::path::Path;
+use tokio_postgres::Client;
+
+const OPTIONS: &[&str] = &["--insecure", "--spread=always", "--replace-after=2s"];
+/// Statistics would hold some of the values.
+const UNSAMPLED: &str = "WITH (autovacuum_enabled = off)";
+const LARGE_ROWS: u32 = 30_000;
+
+/// Nodes 1 and 2 in `eu`, and node 3 in `us`. All of them run sessions.
+async fn two_regions() -> (Nodes, Client) {
+    let mut nodes = Nodes::new(OPTIONS);
+    for (id, region) in (1..).zip(["eu", "eu", "us"]) {
+        nodes.start_with(id, &[&format!("--locality=region={region}")]);
+    }
+    nodes.have_voters(&[1, 2, 3]).await;
+    let client = local_client(&nodes, 1).await;
+    becomes(&client, "SELECT count(*) FROM pg_nodes WHERE gateway", 2).await;
+    value(&client, "CREATE TABLESPACE us WITH (regions = 'us', replicas = 1, strict = on)").await;
+    (nodes, client)
+}
+
+/// A file may go at any time.
+fn has_text(path: &Path, text: &str) -> bool {
+    match std::fs::read_dir(path) {
+        Ok(entries) => entries.flatten().any(|entry| has_text(&entry.path(), text)),
+        Err(_) => {
+            path.is_file() && std::fs::read(path).is_ok_and(|it| String::from_utf8_lossy(&it).contains(text))
+        }
+    }
+}
+
+/// Runs statements in which `$marker` stands for a new value, and returns the nodes that store it.
+async fn holders(nodes: &Nodes, client: &Client, statements: &str) -> Vec<u64> {
+    let seed = value(client, "SELECT gen_random_uuid()").await;
+    let marker = format!("md5('{seed}')");
+    value(client, &statements.replace("$marker", &marker)).await;
+    let text = value(client, &format!("SELECT {marker}")).await;
+    nodes.have_voters(&[1, 2, 3]).await;
+    (1..=3).filter(|id| has_text(&nodes.dir(*id), &text)).collect()
+}
+
+fn large_insert(table: &str) -> String {
+    format!(
+        "INSERT INTO {table} SELECT n, $marker || repeat('.', 300) FROM generate_series(10, {LARGE_ROWS}) n"
+    )
+}
+
+#[tokio::test]
+async fn new_storage_begins_in_its_regions() {
+    let (nodes, client) = two_regions().await;
+    let anywhere = format!("CREATE TABLE anywhere {UNSAMPLED} AS SELECT $marker");
+    assert_eq!(holders(&nodes, &client, &anywhere).await, [1, 2, 3]);
+    let create = format!("CREATE TABLE t (k int PRIMARY KEY, v text) {UNSAMPLED} TABLESPACE us");
+    for node in [1, 2] {
+        let client = local_client(&nodes, node).await;
+        for statements in [
+            format!("{create}; INSERT INTO t VALUES (1, $marker)"),
+            "TRUNCATE t; INSERT INTO t VALUES (1, $marker)".to_owned(),
+            "ALTER TABLE t ALTER v TYPE varchar USING $marker".to_owned(),
+            "BEGIN; ALTER TABLE t ALTER v TYPE text USING $marker; COMMIT".to_owned(),
+            format!("TRUNCATE t; {}", large_insert("t")),
+            format!("DROP TABLE t; CREATE TABLE t {UNSAMPLED} TABLESPACE us AS SELECT $marker"),
+            format!(
+                "DROP TABLE t; CREATE TABLE t (v text) {UNSAMPLED}; ALTER TABLE t SET TABLESPACE us; INSERT INTO t VALUES ($marker)"
+            ),
+        ] {
+            assert_eq!(holders(&nodes, &client, &statements).await, [3], "at node {node}: {statements}");
+        }
+        value(&client, "DROP TABLE t").await;
+    }
+}
+
+#[tokio::test]
+async fn a_strict_tablespace_refuses_storage_that_its_regions_cannot_hold() {
+    let (_nodes, client) = two_regions().await;
+    value(&client, "ALTER TABLESPACE us SET (replicas = 3)").await;
+    assert_eq!(error(&client, "CREATE TABLE t (k int) TABLESPACE us").await, "55000");
+    value(&client, "ALTER TABLESPACE us RESET (strict)").await;
+    value(&client, "CREATE TABLE t (k int) TABLESPACE us").await;
+}
+
+#[tokio::test]
+async fn large_and_prepared_transactions_and_index_builds_move_no_leader() {
+    let (nodes, client) = two_regions().await;
+    value(&client, &format!("CREATE TABLE t (k int PRIMARY KEY, v text) {UNSAMPLED} TABLESPACE us")).await;
+    let leader = "SELECT leader FROM pg_ranges WHERE 't' = ANY (tables::text[])";
+    becomes(&client, leader, 3).await;
+    for node in [1, 2, 3] {
+        let writer = local_client(&nodes, node).await;
+        // Only a spill stores rows before the commit.
+        let load = format!("BEGIN; DELETE FROM t; {}", large_insert("t"));
+        assert_eq!(holders(&nodes, &writer, &load).await, [3], "at node {node}");
+        assert_eq!(value(&client, leader).await, "3");
+        assert_eq!(error(&client, "SET lock_timeout = 50; INSERT INTO t VALUES (10)").await, "55P03");
+        value(&writer, "COMMIT").await;
+
+        value(&writer, "BEGIN; UPDATE t SET v = 'prepared' WHERE k = 10; PREPARE TRANSACTION 'p'").await;
+        assert_eq!(value(&client, leader).await, "3");
+        assert_eq!(error(&client, "SELECT FROM t WHERE k = 10 FOR SHARE NOWAIT").await, "55P03");
+        value(&client, "COMMIT PREPARED 'p'").await;
+
+        value(&writer, "CREATE UNIQUE INDEX CONCURRENTLY i ON t (v, k)").await;
+        let found = "SELECT (SELECT k FROM t WHERE v = 'prepared') || ' ' || count(*) FROM t";
+        assert_eq!(value(&client, found).await, format!("10 {}", LARGE_ROWS - 9));
+        value(&writer, "DROP INDEX i").await;
+    }
+    assert!(std::fs::read_to_string(nodes.dir(2).join("FEATURES")).unwrap().contains("range-spills"));
+}

@@ -1,0 +1,169 @@
+//! Gives new storage a range in its regions before the first row is written, although the catalog does not have it yet.
+//!
+//! A transaction reserves spans for a policy, and holds a lock at the meta leader as long as it needs them. So a reservation ends
+//! with its transaction, savepoint or epoch. It counts for one round more, after which the caller has read the new catalog.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+use cluster::placement::{Condition, NodeView, Policy};
+use cluster::{Leader, NodeId, SpanSet};
+use parking_lot::Mutex;
+use storage::engine::Span;
+
+use super::Placements;
+use crate::lock::TxnId;
+use crate::{Error, Key, LockObject, Result, TableMode, Transaction, TxnDb, WaitPolicy, distributed};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Reservation {
+    pub(crate) owner: TxnId,
+    pub(crate) lock: Key,
+    pub(crate) spans: SpanSet,
+    pub(crate) policy: Arc<Policy>,
+}
+
+#[derive(Default)]
+pub(super) struct Reservations {
+    /// By their first keys.
+    all: Mutex<BTreeMap<Vec<u8>, Reservation>>,
+    made: AtomicU64,
+}
+
+impl Transaction {
+    /// Waits until only nodes of the policy's regions store some spans, which have no rows yet. They stay there until the
+    /// transaction ends. It locks `object`, which nobody else may know. `Some`: why they are stored elsewhere too.
+    pub async fn place_new_storage(
+        &mut self,
+        object: LockObject,
+        spans: SpanSet,
+        policy: Policy,
+    ) -> Result<Option<String>> {
+        let is_at_home = |leader: &Leader| is_all_within(&leader.node_views(), &policy);
+        if !self.db.peers.is_gateway() && self.db.backend.leader().is_none_or(is_at_home) {
+            return Ok(None);
+        }
+        self.lock_table(object, TableMode::ShareUpdateExclusive, WaitPolicy::Wait { timeout: None }).await?;
+        let reservation = Reservation { owner: self.id, lock: object.key(), spans, policy: Arc::new(policy) };
+        match self.db.peers.is_gateway() {
+            true => distributed::placement::reserve(&self.db, &reservation).await,
+            false => self.db.reserve_storage(reservation).await,
+        }
+    }
+}
+
+impl TxnDb {
+    /// At the meta leader: how many reservations there have been. Each needs a round of `place_ranges`.
+    pub fn storage_reservations(&self) -> u64 {
+        self.placer.reservations.made.load(Relaxed)
+    }
+
+    /// The meta leader's half of `place_new_storage`. A repeated request has had its answer.
+    pub(crate) async fn reserve_storage(&self, reservation: Reservation) -> Result<Option<String>> {
+        let leader = self.backend.leader().ok_or(Error::NotLeader)?;
+        let Some(first) = reservation.spans.first() else { return Ok(None) };
+        let reservations = &self.placer.reservations;
+        if is_all_within(&leader.node_views(), &reservation.policy)
+            || reservations.all.lock().insert(first.lo.clone(), reservation.clone()).as_ref()
+                == Some(&reservation)
+        {
+            return Ok(None);
+        }
+        reservations.made.fetch_add(1, Relaxed);
+        let deadline = leader.env().mono() + TIMEOUT;
+        loop {
+            let nodes = leader.node_views();
+            if self.is_in_place(&reservation, &nodes) {
+                return Ok(None);
+            }
+            if let Some(why) = lack_of_nodes(&nodes, &reservation.policy) {
+                return Ok(Some(why));
+            }
+            if leader.env().mono() >= deadline {
+                return Ok(Some(format!("its range has not moved there within {} s", TIMEOUT.as_secs())));
+            }
+            if self.backend.is_over() {
+                return Err(Error::LeadershipLost);
+            }
+            self.backend.pause(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Whether its ranges have its policy, and neither have nor get a replica outside the regions.
+    fn is_in_place(&self, Reservation { spans, policy, .. }: &Reservation, nodes: &[NodeView]) -> bool {
+        let is_within = |id: NodeId| nodes.iter().any(|node| node.id == id && policy.covers(&node.locality));
+        let statuses = self.placer.ranges.lock();
+        spans.iter().flat_map(|span| self.ranges().overlapping(span)).all(|range| {
+            statuses.get(&range.range).is_some_and(|status| {
+                status.policy == *policy
+                    && range.replicas.iter().all(|replica| is_within(replica.node))
+                    && status.moving.as_ref().is_none_or(|it| it.target.nodes().all(is_within))
+            })
+        })
+    }
+
+    /// What the catalog says, overridden by the reservations.
+    pub(super) fn with_reservations<'p>(&self, placements: &'p Placements) -> Cow<'p, Placements> {
+        let (mut placements, mut all) = (Cow::Borrowed(placements), self.placer.reservations.all.lock());
+        let mut by_policy = BTreeMap::<&Arc<Policy>, Vec<Span>>::new();
+        for Reservation { spans, policy, .. } in all.values() {
+            by_policy.entry(policy).or_default().extend_from_slice(spans);
+        }
+        for (policy, spans) in by_policy {
+            override_policy(&mut placements.to_mut().policies, spans.into_iter().collect(), policy);
+        }
+        all.retain(|_, it| !self.participant.locks.held(it.owner, &it.lock).is_none());
+        placements
+    }
+}
+
+fn override_policy(policies: &mut Vec<(SpanSet, Arc<Policy>)>, spans: SpanSet, policy: &Arc<Policy>) {
+    policies.iter_mut().for_each(|(others, _)| *others = others.difference(&spans));
+    match policies.iter_mut().find(|(_, other)| other == policy) {
+        Some((same, _)) => *same = same.iter().chain(spans.iter()).cloned().collect(),
+        None => policies.push((spans, policy.clone())),
+    }
+}
+
+/// A single node stores everything, wherever it is.
+fn is_all_within(nodes: &[NodeView], policy: &Policy) -> bool {
+    nodes.len() == 1 || nodes.iter().all(|node| policy.covers(&node.locality))
+}
+
+fn lack_of_nodes(nodes: &[NodeView], policy: &Policy) -> Option<String> {
+    let is_usable = |node: &&NodeView| node.condition == Condition::Live && policy.covers(&node.locality);
+    let (usable, wanted) = (nodes.iter().filter(is_usable).count(), usize::from(policy.voters()));
+    (usable < wanted).then(|| format!("they have {usable} live nodes with room, and it needs {wanted}"))
+}
+
+#[cfg(test)]
+mod tests {
+
+    use super::*;
+
+    fn spans(bounds: &[(&str, &str)]) -> SpanSet {
+        bounds
+            .iter()
+            .map(|(lo, hi)| Span { lo: lo.as_bytes().to_vec(), hi: hi.as_bytes().to_vec() })
+            .collect()
+    }
+
+    #[test]
+    fn a_reservation_takes_its_spans_from_other_policies_and_joins_its_own() {
+        let [eu, us] =
+            ["eu", "us"].map(|name| Arc::new(Policy { regions: vec![name.into()], ..Policy::default() }));
+        let mut policies = vec![(spans(&[("a", "f")]), eu.clone())];
+        override_policy(&mut policies, spans(&[("b", "c")]), &us);
+        override_policy(&mut policies, spans(&[("x", "y")]), &eu);
+        assert_eq!(
+            policies,
+            [(spans(&[("a", "b"), ("c", "f"), ("x", "y")]), eu), (spans(&[("b", "c")]), us)]
+        );
+    }
+}
