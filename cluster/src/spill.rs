@@ -112,9 +112,21 @@ impl<'e> Layer<'e> {
     }
 }
 
-/// Estimated bytes of some spans, with what has been spilled there.
-pub(crate) fn approx_bytes(engine: &AnyEngine, spans: &[Span]) -> Result<u64> {
-    Layer::all(engine)?.iter().flat_map(|layer| spans.iter().map(|span| layer.approx_bytes(span))).sum()
+/// What a size counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Count {
+    Rows,
+    /// All that takes room in a range.
+    RowsAndSpills,
+}
+
+/// Estimated bytes of some spans.
+pub(crate) fn approx_bytes(engine: &AnyEngine, spans: &[Span], count: Count) -> Result<u64> {
+    let layers = match count {
+        Count::Rows => vec![Layer { engine, prefix: vec![] }],
+        Count::RowsAndSpills => Layer::all(engine)?,
+    };
+    layers.iter().flat_map(|layer| spans.iter().map(|span| layer.approx_bytes(span))).sum()
 }
 
 #[cfg(test)]
@@ -162,7 +174,9 @@ mod tests {
     #[test]
     fn spilled_rows_count_for_the_size_and_the_middle_of_a_range() {
         let (engine, entry_bytes) = (engine(), PREFIX_BYTES as u64 + 4 + 8 + 3);
-        assert_eq!(approx_bytes(&engine, &[rows(10, 20)]).unwrap(), 2 * 10 * entry_bytes);
+        let sizes = [Count::Rows, Count::RowsAndSpills]
+            .map(|count| approx_bytes(&engine, &[rows(10, 20)], count).unwrap());
+        assert_eq!(sizes, [0, 2 * 10 * entry_bytes]);
         assert_eq!(crate::split::choose(&engine, &[rows(20, 60)]).unwrap(), Some(row(40)));
     }
 }

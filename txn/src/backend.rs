@@ -10,6 +10,7 @@ pub(crate) use node::result;
 use std::time::Duration;
 
 use cluster::snapshot::AppliedIndexes;
+use cluster::spill::Count;
 use cluster::{Access, Descriptor, Leader, Node, ProposeError, Ranges, Route, SpanSet, SplitAt, Spread};
 use futures::future::{BoxFuture, join_all};
 use storage::Ts;
@@ -117,8 +118,10 @@ pub(crate) trait Backend: Send + Sync + 'static {
 }
 
 impl dyn Backend {
-    pub(crate) fn approx_bytes(&self, span: &Span) -> Result<u64> {
-        Ok(self.node().map_or_else(|| self.engine().approx_bytes(span), |node| node.approx_bytes(span))?)
+    pub(crate) fn approx_bytes(&self, span: &Span, count: Count) -> Result<u64> {
+        Ok(self
+            .node()
+            .map_or_else(|| self.engine().approx_bytes(span), |node| node.approx_bytes(span, count))?)
     }
 
     /// See [`Node::intents`].

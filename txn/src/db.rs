@@ -149,7 +149,7 @@ impl TxnDb {
     /// About how many bytes the keys of a span take on disk, old versions included. Costs up to a
     /// millisecond, and a round trip for each range that is not local.
     pub fn approx_bytes(&self, span: &Span) -> Result<u64> {
-        self.backend.approx_bytes(span)
+        self.backend.approx_bytes(span, cluster::spill::Count::Rows)
     }
 
     /// From which snapshot on a span holds what it holds now, as far as the safe point lets anybody look back. For a caller

@@ -50,3 +50,16 @@ impl<T: Send + 'static> Drop for Uncancellable<T> {
         }
     }
 }
+
+/// Lets the caller poll its other futures, and a handler go on as a task of its own.
+pub(crate) async fn yield_once() {
+    let mut has_yielded = false;
+    std::future::poll_fn(|context| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}

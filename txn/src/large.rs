@@ -66,7 +66,7 @@ pub(crate) struct Large {
     committed: AtomicU64,
     pub(crate) contents: RwLock<Contents>,
     /// The indexes that its record names.
-    recorded: Mutex<BTreeSet<Vec<u8>>>,
+    recorded: Mutex<BTreeSet<(Vec<u8>, bool)>>,
     /// What its writes will cover, as far as this node has validated them.
     pub(crate) covered: CoveredKeys,
     /// Once the resolver has had to skip unavailable ranges, all writes outside these spans are in the data space.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cluster::spill::Count;
 use cluster::{Descriptor, Ranges, Route, SpanSet, SplitAt};
 use storage::engine::{RangeId, Span};
 
@@ -89,10 +90,11 @@ impl TxnDb {
         }
     }
 
-    /// As `approx_bytes` for several spans, on a thread that may wait for the disk.
+    /// The room that some spans take, with what is spilled there. It runs on a thread that may wait for the disk.
     pub async fn approx_bytes_of(self: &Arc<Self>, spans: SpanSet) -> Result<u64> {
         let db = self.clone();
-        off_thread(move || spans.iter().map(|span| db.approx_bytes(span)).sum()).await
+        off_thread(move || spans.iter().map(|span| db.backend.approx_bytes(span, Count::RowsAndSpills)).sum())
+            .await
     }
 
     /// A key with about as many bytes of the spans below it as above; `None` if no key divides them well enough.

@@ -11,6 +11,7 @@ use crate::driver::Event;
 use crate::proto::placement::{Request, Response};
 use crate::remote::{Access, Reads};
 use crate::snapshot::AppliedIndexes;
+use crate::spill::{self, Count};
 use crate::{Applied, Descriptor, SpanSet};
 
 impl Node {
@@ -56,15 +57,12 @@ impl Node {
     }
 
     /// Estimated bytes of a span, without the ranges that no node answers for.
-    pub fn approx_bytes(&self, span: &Span) -> storage::Result<u64> {
-        if !self.has_network && !self.ranges().has_placed() {
-            return self.engine.approx_bytes(span);
-        }
+    pub fn approx_bytes(&self, span: &Span, count: Count) -> storage::Result<u64> {
         if !self.ranges().has_placed() {
-            return crate::spill::approx_bytes(&self.engine, std::slice::from_ref(span));
+            return spill::approx_bytes(&self.engine, std::slice::from_ref(span), count);
         }
         let spans = span.clone().into();
-        let bytes = |range: Arc<Descriptor>| match self.reads.bytes_in(&range, &spans) {
+        let bytes = |range: Arc<Descriptor>| match self.reads.bytes_in(&range, &spans, count) {
             Err(storage::Error::Unavailable { .. }) => Ok(0),
             bytes => bytes,
         };
@@ -73,7 +71,7 @@ impl Node {
 
     /// Estimated bytes of a range.
     pub fn range_bytes(&self, range: &Descriptor) -> storage::Result<u64> {
-        self.reads.bytes_in(range, &range.spans)
+        self.reads.bytes_in(range, &range.spans, Count::RowsAndSpills)
     }
 
     /// The key to split some spans of one range at, if they have one.

@@ -18,6 +18,7 @@ use crate::metrics::Counters;
 use crate::proto::placement::request::{Kind, Spans};
 use crate::proto::placement::{self as proto, Request, Response};
 use crate::ranges::Table;
+use crate::spill::{self, Count};
 use crate::transport::Transport;
 use crate::{Descriptor, Env, NodeId, SpanSet};
 
@@ -148,12 +149,13 @@ impl Reads {
     }
 
     /// Estimated bytes of the part of some spans that lies in one range. It does not wait for the range.
-    pub(crate) fn bytes_in(&self, range: &Descriptor, spans: &SpanSet) -> Result<u64> {
+    pub(crate) fn bytes_in(&self, range: &Descriptor, spans: &SpanSet, count: Count) -> Result<u64> {
         let spans = range.spans.intersection(spans);
         if self.shared.ranges.table().is_local(range) {
-            return crate::spill::approx_bytes(&self.engine, &spans);
+            return spill::approx_bytes(&self.engine, &spans, count);
         }
-        let answer = self.ask_replicas(range, Kind::Size(put_spans(&spans)))?;
+        let spans = Spans { with_spills: count == Count::RowsAndSpills, ..put_spans(&spans) };
+        let answer = self.ask_replicas(range, Kind::Size(spans))?;
         answer.map(|(_, response)| response.number).ok_or(Error::Unavailable { range: range.range.0 })
     }
 
@@ -182,5 +184,5 @@ pub(super) fn put_span(span: &Span) -> proto::Span {
 }
 
 fn put_spans(spans: &SpanSet) -> Spans {
-    Spans { spans: spans.iter().map(put_span).collect() }
+    Spans { spans: spans.iter().map(put_span).collect(), with_spills: false }
 }

@@ -68,10 +68,13 @@ impl Reads {
                 None => Response::default(),
             },
             Kind::Scan(scan) => page(&engine, scan)?,
-            Kind::Size(spans) => Response {
-                number: spill::approx_bytes(&self.engine, &spans_of(spans))?,
-                ..Response::default()
-            },
+            Kind::Size(spans) => {
+                let count = if spans.with_spills { spill::Count::RowsAndSpills } else { spill::Count::Rows };
+                Response {
+                    number: spill::approx_bytes(&self.engine, &spans_of(spans), count)?,
+                    ..Response::default()
+                }
+            }
             Kind::Middle(spans) => {
                 let key = crate::split::choose(&self.engine, &spans_of(spans))?;
                 let entries = Vec::from_iter(key.map(|key| Entry { key: key.into(), value: Bytes::new() }));

@@ -13,6 +13,7 @@ use storage::Ts;
 use storage::engine::{AnyEngine, RangeId, Span, WriteBatch};
 
 use super::{Backend, Job, Proposed, Rejected};
+use crate::detach::yield_once;
 use crate::distributed::Role;
 use crate::{Error, Limits, Participant, Result, TxnDb};
 
@@ -157,7 +158,11 @@ fn pause(time: Duration) -> BoxFuture<'static, ()> {
         }
         match tokio::runtime::Handle::try_current() {
             Ok(_) => tokio::time::sleep(time).await,
-            Err(_) => std::thread::sleep(time),
+            Err(_) => {
+                std::thread::sleep(time);
+                // Otherwise a loop of retries could not be given up.
+                yield_once().await;
+            }
         }
     }
     .boxed()
@@ -244,5 +249,21 @@ impl TxnDb {
     /// What `new` has made the node's handler: another one that takes its place has to pass everything on to it.
     pub fn handler(&self) -> Arc<dyn RangeHandler> {
         self.participant.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retries_without_a_runtime_can_be_given_up() {
+        let retries = async {
+            for _ in 0..100 {
+                pause(Duration::ZERO).await;
+            }
+        };
+        let first = cluster::rpc::block_on(select(retries.boxed(), std::future::ready(())));
+        assert!(matches!(first, Either::Right(_)));
     }
 }

@@ -15,6 +15,7 @@ use cluster::NodeId;
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Committed};
 use cluster::rpc::Channel;
+use futures::FutureExt;
 use futures::future::BoxFuture;
 use storage::Ts;
 use storage::mvcc::TxnTag;
@@ -22,6 +23,7 @@ use storage::mvcc::TxnTag;
 use super::coordinator::{self, Latching, Outcome};
 use super::{export, wire};
 use crate::commit::{Commit, Stamped, Work, validate_writes};
+use crate::detach::yield_once;
 use crate::participant::inflight::CommitSlot;
 use crate::session::SessionState;
 use crate::{Error, Key, Result, Transaction, TxnDb, Uncancellable, unlogged};
@@ -118,20 +120,25 @@ async fn forward(db: &TxnDb, transaction: proto::Transaction) -> Result<Committe
 /// The meta leader's half of `forward`.
 pub(super) async fn serve(db: &Arc<TxnDb>, from: &Channel, request: proto::Commit) -> Result<Committed> {
     let state = request.transaction.ok_or_else(wire::malformed)?;
-    // A stand-in has to be taken before the request behind this one ends it. Anything else leaves the connection's thread first.
-    if state.large.is_some() || state.writes.len() <= export::FEW_WRITES {
-        return commit_copy(db, state).await;
-    }
-    let db = db.clone();
-    let commit = async move {
-        export::yield_once().await;
-        commit_copy(&db, state).await
+    let commit = match state.large {
+        None if state.writes.len() <= export::FEW_WRITES => {
+            return commit_copy(export::adopt(db, state)).await;
+        }
+        None => {
+            let db = db.clone();
+            yield_once().then(move |()| commit_copy(export::adopt(&db, state))).boxed()
+        }
+        // A stand-in has to be taken before the request behind this one ends it.
+        Some(_) => {
+            let txn = export::adopt(db, state);
+            yield_once().then(|()| commit_copy(txn)).boxed()
+        }
     };
-    from.offload(Box::pin(commit)).await
+    from.offload(commit).await
 }
 
-async fn commit_copy(db: &Arc<TxnDb>, state: proto::Transaction) -> Result<Committed> {
-    let mut txn = export::adopt(db, state)?;
+async fn commit_copy(adopted: Result<Transaction>) -> Result<Committed> {
+    let mut txn = adopted?;
     let commit = crate::commit::commit(&mut txn).await;
     txn.forget_outcome();
     Ok(Committed { ts: commit?.ts.map(|ts| ts.0) })

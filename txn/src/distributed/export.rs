@@ -3,7 +3,6 @@
 //! The copy holds no locks: the gateway keeps them until it has the answer. Only a copy that is prepared takes them over.
 
 use std::sync::Arc;
-use std::task::Poll;
 
 use bytes::Bytes;
 use cluster::proto::txn as proto;
@@ -173,17 +172,4 @@ pub(super) fn adopt(db: &Arc<TxnDb>, state: proto::Transaction) -> Result<Transa
     txn.exported =
         Some(Box::new(Exported { temporary: None, locks: state.locks.into_iter().map(lock).collect() }));
     Ok(txn)
-}
-
-/// Lets a handler go on as a task of its own.
-pub(super) async fn yield_once() {
-    let mut has_yielded = false;
-    std::future::poll_fn(|context| {
-        if std::mem::replace(&mut has_yielded, true) {
-            return Poll::Ready(());
-        }
-        context.waker().wake_by_ref();
-        Poll::Pending
-    })
-    .await;
 }

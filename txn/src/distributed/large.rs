@@ -25,6 +25,7 @@ use storage::Ts;
 use storage::mvcc::TxnTag;
 
 use super::epoch::{self, Epoch};
+use super::peer::Peer;
 use super::wire;
 use crate::buffer::Position;
 use crate::injected::Bug;
@@ -33,16 +34,35 @@ use crate::large::spill_area::Layout;
 use crate::large::{Large, Phase, resolve, spill};
 use crate::lock::TxnId;
 use crate::session::SessionState;
-use crate::{Error, Result, Transaction, TxnDb, TxnOptions};
+use crate::{Error, Result, Transaction, TxnDb, TxnOptions, Uncancellable};
 pub(crate) use steps::Step;
 pub(super) use steps::serve as serve_step;
 
 /// At a gateway: makes the stand-in.
 pub(crate) async fn begin(txn: &Transaction) -> Result<Arc<Large>> {
-    let meta_leader = txn.db.peers.meta_leader().ok_or(Error::NotLeader)?;
-    let begun: LargeBegun =
-        meta_leader.call(Kind::BeginLarge(BeginLarge { owner: txn.id.0, tag: txn.tag().0 })).await?;
-    txn.db.participant.large.find(begun.id).ok_or(Error::LeadershipLost)
+    let meta_leader = txn.db.peers.meta_leader().ok_or(Error::NotLeader)?.clone();
+    let reply =
+        meta_leader.call::<LargeBegun>(Kind::BeginLarge(BeginLarge { owner: txn.id.0, tag: txn.tag().0 }));
+    let begun =
+        Uncancellable::new(
+            async move { reply.await.map(|begun| Unclaimed { meta_leader, id: Some(begun.id) }) },
+        );
+    let id = begun.await?.id.take();
+    id.and_then(|id| txn.db.participant.large.find(id)).ok_or(Error::LeadershipLost)
+}
+
+/// Ends a stand-in whose statement was cancelled while it began.
+struct Unclaimed {
+    meta_leader: Peer,
+    id: Option<u64>,
+}
+
+impl Drop for Unclaimed {
+    fn drop(&mut self) {
+        if let Some(id) = self.id {
+            self.meta_leader.notify(Kind::EndLarge(EndLarge { id }));
+        }
+    }
 }
 
 /// At the owner's gateway: `spill::announce`.
@@ -208,7 +228,7 @@ pub(super) async fn begin_stand_in(db: &Arc<TxnDb>, from: &Epoch, begin: BeginLa
     let mut txn = Transaction::new(db.clone(), TxnId(begin.owner), TxnOptions::default());
     txn.set_tag(begin.tag);
     let id = spill::spill_area_of(&txn).await?.id;
-    // An owner has one transaction at a time: an older stand-in is of a request that was cancelled too late.
+    // An owner has one transaction at a time: an older stand-in is of a cancelled request, whose end is on its way.
     let mut stand_ins = from.stand_ins.0.lock();
     let older: Vec<_> = stand_ins.extract_if(.., |_, older| older.id == txn.id).collect();
     stand_ins.insert(id, txn);

@@ -18,6 +18,7 @@ use storage::mvcc::TxnTag;
 use super::routing::{Lead, RoutingTable};
 use super::{Peers, export, read_lease, wire};
 use crate::commit::{Work, validate_writes};
+use crate::detach::yield_once;
 use crate::injected::Bug;
 use crate::outage::{OUTAGE_POLL, unavailable};
 use crate::participant::inflight::{CommitSlot, Latches};
@@ -178,7 +179,7 @@ pub(super) async fn serve(
     }
     let db = db.clone();
     let validated = async move {
-        export::yield_once().await;
+        yield_once().await;
         validate(&db, from, &request, &work).await
     };
     channel.offload(Box::pin(validated)).await

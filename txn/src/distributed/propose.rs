@@ -17,9 +17,10 @@ use storage::engine::{AnyEngine, Op, RangeId, ReadMode, Snapshot as _, WriteBatc
 use super::latches::Proposing;
 use super::peer::{Peer, Reply};
 use super::routing::Lead;
-use super::{Peers, export, wire};
+use super::{Peers, wire};
 use crate::backend::{Backend, Job, Proposed, QUEUE_PAUSE, Rejected};
 use crate::db::off_thread;
+use crate::detach::yield_once;
 use crate::injected::Bug;
 use crate::large::spill_area;
 use crate::outage::{OUTAGE_POLL, unavailable};
@@ -70,7 +71,7 @@ impl RoutedBackend {
             true => Rejected::Not(unavailable(range)),
             false => Rejected::Busy,
         };
-        export::yield_once().map(|()| Err(rejected)).boxed()
+        yield_once().map(|()| Err(rejected)).boxed()
     }
 
     fn forward(&self, to: Peer, route: Route, batch: WriteBatch, stamp: Option<Stamp>) -> Proposed {
@@ -82,6 +83,10 @@ impl RoutedBackend {
                 proto::Proposed { has_split: true, .. } => Err(Rejected::Moved),
                 proto::Proposed { is_applied: false, .. } => Err(Rejected::Busy),
                 proto::Proposed { applied: Some(applied), .. } => backend.reach(&applied, &batch).await,
+                // Its owner reads a spill without asking the leader first, so this node has to know the entry. A repetition does no harm.
+                proto::Proposed { applied: None, .. } if spill_area::written_by(&batch).is_some() => {
+                    Err(Rejected::Busy)
+                }
                 proto::Proposed { applied: None, .. } => Ok(()),
             }
         })
@@ -157,8 +162,6 @@ impl RoutedBackend {
             return Err(Rejected::Unknown(Error::OutcomeUnknown));
         }
         self.local.pause(time).await;
-        // Without a runtime the pause blocks, and the proposer could never stop waiting for an unavailable range.
-        export::yield_once().await;
         Ok(())
     }
 }

@@ -96,7 +96,7 @@ impl TxnDb {
         // Others' rows lie in the same files.
         let bytes = match self.ranges().is_span_local(index) {
             true => self.backend.engine().compacted_with(index)?,
-            false => self.backend.approx_bytes(index)?,
+            false => self.approx_bytes(index)?,
         };
         let mut history = self.gc.lock();
         let is_due = history.due.get(&index.lo).is_some_and(|due| due.bytes >= bytes / WORTH_PART);

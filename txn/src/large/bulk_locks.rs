@@ -11,8 +11,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use storage::engine::Span;
-
 use super::Large;
 use crate::bulk::Run;
 use crate::db::off_thread;
@@ -147,17 +145,17 @@ async fn shared_with(
 fn first_in_spill_area(db: &TxnDb, other: &Large, run: &Run, index: usize) -> Result<Option<Key>> {
     let Some(first) = run.new_keys(index).next() else { return Ok(None) };
     let index_span = key::span_of_prefix(key::index_prefix(first));
-    let mut written: Vec<Span> = other.spans();
-    written.retain(|span| span.meets(&index_span));
-    let written = cluster::SpanSet::from_iter(written);
-    if written.is_empty() {
-        return Ok(None);
-    }
-    let snapshot = db.backend.snapshot();
-    let mut entries = other.writes().search(&snapshot)?;
-    for key in run.new_keys(index).filter(|key| written.contains(key) && db.leads_key(key)) {
-        if entries.has(key)? && !other.spilled_locks(&snapshot, key)?.is_none() {
-            return Ok(Some(Key::copy_from_slice(key)));
+    let (snapshot, mut keys) = (db.backend.snapshot(), run.new_keys(index).peekable());
+    for span in other.spans().iter().filter(|span| span.meets(&index_span)) {
+        let mut entries = other.writes().search(&snapshot, span)?;
+        while let Some(key) = keys.next_if(|key| **key < span.hi[..]) {
+            if span.contains(key)
+                && db.leads_key(key)
+                && entries.has(key)?
+                && !other.spilled_locks(&snapshot, key)?.is_none()
+            {
+                return Ok(Some(Key::copy_from_slice(key)));
+            }
         }
     }
     Ok(None)

@@ -57,13 +57,12 @@ impl Contents {
         }
     }
 
-    /// The prefixes of all indexes that it has entries of.
-    pub(super) fn indexes(&self) -> BTreeSet<Vec<u8>> {
-        self.extents
-            .iter()
-            .flat_map(|extent| extent.0.keys())
-            .map(|lo| key::index_prefix(lo).to_vec())
-            .collect()
+    /// The prefixes of all indexes that it has entries of, and whether those are writes.
+    pub(super) fn indexes(&self) -> BTreeSet<(Vec<u8>, bool)> {
+        let of_kind = |kind: Kind| {
+            self.of(kind).0.keys().map(move |lo| (key::index_prefix(lo).to_vec(), kind == Kind::Writes))
+        };
+        Kind::ALL.into_iter().flat_map(of_kind).collect()
     }
 
     /// Savepoints inside of this one are gone with it.

@@ -5,7 +5,7 @@
 //! | layout | key | its pairs of keys |
 //! |---|---|---|
 //! | global | `0x02 · 2 u64 BE · 0x80 · id u64 BE` | the first and the last key of each index that it wrote |
-//! | in ranges | `0x02 · 2 u64 BE · 0x84 · id u64 BE` | the prefix of each index with entries and an empty key, so that no row's value is in a global range |
+//! | in ranges | `0x02 · 2 u64 BE · 0x84 · id u64 BE` | the prefix of each index with writes and an empty key, or the reverse for one with reads or locks: no row's value is in a global range |
 //!
 //! Value, integers little-endian u64: commit timestamp or 0 · tag · number of rolled back intervals · from, to of each · then the
 //! pairs of keys, each key as length and bytes.
@@ -16,7 +16,7 @@ use storage::{Error, Result, Ts};
 
 use super::Large;
 use super::contents::{Contents, Extent};
-use super::spill_area::Layout;
+use super::spill_area::{Kind, Layout};
 use crate::cursor::Cursor;
 use crate::key::span_of_prefix;
 use crate::participant::RANGE;
@@ -55,7 +55,8 @@ pub(crate) fn put(batch: &mut WriteBatch, large: &Large, committed: Option<Ts>) 
             large.spans().into_iter().flat_map(|Span { lo, hi }| [lo, hi[..hi.len() - 1].to_vec()]).collect()
         }
         Layout::InRanges => {
-            large.contents.read().indexes().into_iter().flat_map(|index| [index, vec![]]).collect()
+            let pair = |(index, is_written)| if is_written { [index, vec![]] } else { [vec![], index] };
+            large.contents.read().indexes().into_iter().flat_map(pair).collect()
         }
     };
     let rolled_back = large.contents.read().rolled_back.clone();
@@ -86,19 +87,20 @@ fn parse(mut rest: &[u8]) -> Option<Record> {
         Some(u64::from_le_bytes(*head))
     };
     let (ts, tag, intervals) = (number()?, number()?, number()?);
-    let (mut contents, mut spans) = (Contents::default(), vec![]);
+    let (mut contents, mut written, mut others) = (Contents::default(), vec![], vec![]);
     for _ in 0..intervals {
         contents.roll_back(number()?, number()?);
     }
     while !rest.is_empty() {
         let (first, last) = (take_key(&mut rest)?, take_key(&mut rest)?);
-        spans.push(if last.is_empty() {
-            span_of_prefix(&first)
-        } else {
-            Span { lo: first, hi: [&last[..], &[0]].concat() }
-        });
+        match (first.is_empty(), last.is_empty()) {
+            (_, true) => written.push(span_of_prefix(&first)),
+            (true, false) => others.push(span_of_prefix(&last)),
+            (false, false) => written.push(Span { lo: first, hi: [&last[..], &[0]].concat() }),
+        }
     }
-    contents.extents.fill(Extent::from_iter(spans));
+    contents.extents.fill(Extent::from_iter(others));
+    contents.extents[Kind::Writes as usize] = Extent::from_iter(written);
     Some(Record { committed: Some(Ts(ts)).filter(|ts| *ts != Ts::ZERO), tag: TxnTag(tag), contents })
 }
 
@@ -125,13 +127,13 @@ pub(crate) fn all(snapshot: &AnySnapshot, layout: Layout) -> Result<Vec<(u64, Re
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::large::spill_area::Kind;
     use crate::lock::TxnId;
 
     fn stored(layout: Layout, committed: Option<Ts>) -> Vec<u8> {
         let (large, mut batch) = (Large::new(42, TxnId(1), TxnTag(5), layout), WriteBatch::new());
         large.contents.write().roll_back(3, 9);
         large.contents.write().include(Kind::Writes, ["ab", "acd"].iter(), |_| span_of_prefix(b"a"));
+        large.contents.write().include(Kind::Locks, ["xy"].iter(), |_| span_of_prefix(b"x"));
         put(&mut batch, &large, committed);
         let storage::engine::Op::Put { key, value, .. } = batch.iter().next().unwrap() else { panic!() };
         assert_eq!(owner(storage::mvcc::split(key).unwrap().0), Some(42));
@@ -161,11 +163,11 @@ mod tests {
     #[test]
     fn the_record_of_a_spill_area_in_the_ranges_names_only_indexes() {
         let row = stored(Layout::InRanges, None);
-        assert_eq!(row, [&numbers(&[0, 5, 1, 3, 9, 1])[..], b"a", &numbers(&[0])].concat());
+        assert_eq!(row, [&numbers(&[0, 5, 1, 3, 9, 1])[..], b"a", &numbers(&[0, 0, 1]), b"x"].concat());
         let record = read(&row).unwrap();
         assert_eq!(
-            (record.committed, record.contents.of(Kind::Locks).spans()),
-            (None, vec![span_of_prefix(b"a")])
+            (record.committed, [Kind::Writes, Kind::Locks].map(|kind| record.contents.of(kind).spans())),
+            (None, [vec![span_of_prefix(b"a")], vec![span_of_prefix(b"x")]])
         );
     }
 }

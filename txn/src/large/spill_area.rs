@@ -293,8 +293,8 @@ impl SpillArea {
         Ok(())
     }
 
-    pub(super) fn search(&self, snapshot: &AnySnapshot) -> Result<Search> {
-        let iter = snapshot.iter(Space::Intent, &span_of_prefix(&self.prefix), ReadMode::Block)?;
+    pub(super) fn search(&self, snapshot: &AnySnapshot, span: &Span) -> Result<Search> {
+        let iter = snapshot.iter(Space::Intent, &self.entries_of(span), ReadMode::Block)?;
         Ok(Search { iter, valid: None, prefix: self.prefix.clone() })
     }
 

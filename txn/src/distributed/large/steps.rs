@@ -11,7 +11,8 @@ use cluster::rpc::Channel;
 use storage::Ts;
 use storage::engine::Span;
 
-use crate::distributed::{export, wire};
+use crate::detach::yield_once;
+use crate::distributed::wire;
 use crate::large::spill_area::Kind;
 use crate::large::{Large, resolve, validate};
 use crate::{Error, Result, TxnDb, key};
@@ -109,7 +110,7 @@ pub(in crate::distributed) async fn serve(
     let (db, large) = (db.clone(), db.participant.large.find(request.id).ok_or(Error::LeadershipLost)?);
     let span = wire::span(request.span.ok_or_else(wire::malformed)?);
     let work = async move {
-        export::yield_once().await;
+        yield_once().await;
         step.here(&db, &large, span).await
     };
     Ok(LargeStepDone { next: channel.offload(Box::pin(work)).await?.into() })
