@@ -83,14 +83,17 @@ fn transactions_survive_node_restarts() {
     }
 }
 
-/// Among the seeds that pass without it. A transaction misses its own writes, or the reference a committed one's.
+/// Among the seeds with global spill areas that pass without it. A transaction misses its own writes, or a committed one's.
 #[test]
 fn a_start_that_takes_open_transactions_for_lost_ones_is_caught() {
     let fails = |seed: &u64| match catch_unwind(|| run(*seed, Some(Bug::LeftoversSoughtLate))) {
         Ok(ended) => ended.inspect_err(|violation| eprintln!("{violation}")).is_err(),
-        Err(panic) => panic.downcast_ref::<String>().is_some_and(|text| text.contains("own write of")),
+        Err(panic) => {
+            panic.downcast_ref::<String>().is_some_and(|text| text.contains("own write of"))
+                || panic.downcast_ref::<&str>() == Some(&"an acknowledged commit is seen")
+        }
     };
-    eprintln!("seed {}", (0..SEEDS).find(fails).expect("no seed shows it"));
+    eprintln!("seed {}", (0..SEEDS).step_by(2).find(fails).expect("no seed shows it"));
 }
 
 /// Runs a seed, some twice, and sees to it that it shows something.
@@ -139,8 +142,7 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<Report, String> {
     while world.durable_state.clock.now() < TIME {
         let (machine, db) = world.start()?;
         world.report.add("unacknowledged commits", history.lock().settle(&db) as u64);
-        // The injected bugs are those of global spill areas.
-        super::TestNode::choose_layout(&db, if bug.is_some() { 0 } else { seed });
+        super::TestNode::choose_layout(&db, seed);
         check(&history.lock(), &db)?;
         world.live(&machine, &db, &history);
         world.report.add("restarts", 1);

@@ -76,9 +76,8 @@ fn spilled_keys(world: &World, node: NodeId) -> BTreeSet<Key> {
 }
 
 /// A follower that has restarted may not know that its last entries are committed, until it reads them.
-fn lags(world: &World, node: NodeId, key: &Key) -> bool {
-    let applied =
-        |process: &Process| Some(process.node.apply_state(process.node.ranges().id_of(key)?)?.applied);
+fn lags(world: &World, node: NodeId, range: impl Fn(&Process) -> Option<RangeId>) -> bool {
+    let applied = |process: &Process| Some(process.node.apply_state(range(process)?)?.applied);
     let own = world.hosts[&node].process.as_ref().and_then(applied);
     own.is_some() && world.processes().any(|process| applied(process) > own)
 }
@@ -87,8 +86,9 @@ fn lags(world: &World, node: NodeId, key: &Key) -> bool {
 pub(super) fn spill_area_left(world: &World) -> Option<String> {
     world.processes().map(|process| process.pid.node).find_map(|node| {
         let records = record::all(&world.hosts[&node].engine.snapshot(), Layout::InRanges);
-        let (records, mut keys) = (records.expect("memory does not fail"), spilled_keys(world, node));
-        keys.retain(|key| !lags(world, node, key));
+        let (mut records, mut keys) = (records.expect("memory does not fail"), spilled_keys(world, node));
+        records.retain(|_| !lags(world, node, |_| Some(crate::participant::RANGE)));
+        keys.retain(|key| !lags(world, node, |process| process.node.ranges().id_of(key)));
         (records.len() + keys.len() > 0)
             .then(|| format!("node {} is left with a spill area: {records:?}, {keys:?}", node.0))
     })

@@ -63,6 +63,14 @@ impl Cluster {
         }
     }
 
+    /// Returns a fresh snapshot, at which the node reads the key's index without asking its leader.
+    fn close_index(&mut self, node: NodeId, key: &Key) -> Ts {
+        let db = self.db(node);
+        let ts = self.on(node, db.now()).expect("the oracle answers");
+        self.on(node, db.close_span(&span_of(key), ts, None)).expect("a read without faults");
+        ts
+    }
+
     /// Without a message to the meta leader.
     fn assert_read(&mut self, node: NodeId, (key, ts): (&Key, Ts), row: &'static str) {
         assert!(self.reads_or_waits(node, (key, ts), row), "a read waits");
@@ -261,17 +269,17 @@ pub(super) fn late_moved_writes(cluster: &mut Cluster) {
 pub(super) fn late_spilled_writes(cluster: &mut Cluster) {
     let ([leader, _, b], keys) = (cluster.spread(), [key(1, 0), key(1, 1)]);
     cluster.write(leader, &keys, "old");
-    cluster.read(b, &keys[1..]);
-    let before = cluster.db(b).snapshot_ts();
+    let before = cluster.close_index(b, &keys[0]);
     let _pinned = cluster.db(b).view(before).pinned();
     cluster.world.net.skewed.insert((b, cluster.range_of(&keys[0])));
     let txn = cluster.update_large(leader, &keys, "new");
     let ts = cluster.on(leader, txn.commit()).unwrap().ts.unwrap();
-    cluster.world.pause(leader, 500 * MS);
-    cluster.reads_or_waits(b, (&keys[0], before), "old");
+    cluster.world.pause(leader, 250 * MS);
+    cluster.assert_read(b, (&keys[0], before), "old");
     cluster.world.net.skewed.clear();
-    cluster.assert_read(b, (&keys[0], ts), "new");
+    cluster.reads_or_waits(b, (&keys[0], ts), "new");
     cluster.await_cleanup();
+    cluster.assert_everywhere(&keys, "new");
 }
 
 #[test]
@@ -380,8 +388,7 @@ pub(super) fn late_ingest(cluster: &mut Cluster) {
     let ([leader, _, b], keys) = (cluster.spread(), one_key_a_range());
     let ingest = cluster.db(leader).begin_ingest().unwrap();
     cluster.write(leader, &[key(0, 0)], "later");
-    cluster.read(b, &[key(1, 0)]);
-    let closed = cluster.db(b).snapshot_ts();
+    let closed = cluster.close_index(b, &keys[1]);
     cluster.world.net.skewed.insert((b, cluster.range_of(&keys[1])));
     let run = run_of(&keys);
     let loaded = cluster.spawn(leader, async move { ingest.stage(run).await?.load().await });
