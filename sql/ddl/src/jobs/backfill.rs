@@ -136,17 +136,15 @@ impl Filler<'_> {
             self.built.iter().map(|index| if index.inverted.is_some() { TERMS } else { 1 }).sum();
         let mut rows =
             TableReader::over(txn.view(), rest.clone(), self.codec.live_columns(), (BLOCK / each).max(1));
-        let (mut keys, mut unsettled) = (vec![], vec![]);
+        let (mut keys, mut entries) = (vec![], vec![]);
         if rows.refill(self.codec).await? {
             while let Some((key, values)) = rows.next_row(self.codec)? {
-                let entries = self.entries(&key, &values)?;
-                if self.first_taken(&mut txn, entries).await?.is_some() {
-                    unsettled.push(key.clone());
-                }
+                entries.push(self.entries(&key, &values)?);
                 keys.push(key);
             }
         }
         drop(rows);
+        let mut unsettled = self.write_free(&mut txn, &keys, entries).await?;
         let Some(last) = keys.last() else { return Ok(None) };
         let seen = txn.statement_ts();
         txn.require_span(Span { lo: rest.lo, hi: behind(last) }, seen);
@@ -189,14 +187,16 @@ impl Filler<'_> {
     /// free.
     async fn retry(&self, keys: &[Key]) -> Result<Vec<Key>> {
         loop {
-            let (mut txn, mut unsettled) = (begin(self.locks), vec![]);
+            let (mut txn, mut entries, mut unsettled) = (begin(self.locks), vec![], vec![]);
+            prefetch(&mut txn, keys.to_vec(), LockMode::Share).await?;
             for key in keys {
                 let row = txn.lock_row(key, LockMode::Share, WaitPolicy::Skip).await.map_err(txn_error)?;
-                let entries = self.entries_of(&txn, key, &row).await?;
-                if row.skipped || self.first_taken(&mut txn, entries).await?.is_some() {
+                entries.push(self.entries_of(&txn, key, &row).await?);
+                if row.skipped {
                     unsettled.push(key.clone());
                 }
             }
+            unsettled.extend(self.write_free(&mut txn, keys, entries).await?);
             if unless_conflict(txn.commit().await.map(drop))? {
                 return Ok(unsettled);
             }
@@ -226,6 +226,26 @@ impl Filler<'_> {
                 return Ok(());
             }
         }
+    }
+
+    /// Buffers the entries of some rows; returns the rows with a unique key that is not free.
+    async fn write_free(
+        &self,
+        txn: &mut Transaction,
+        rows: &[Key],
+        entries: Vec<Entries>,
+    ) -> Result<Vec<Key>> {
+        let unique = entries.iter().flatten().filter(|(_, entry)| entry.exclusive);
+        let unique = Vec::from_iter(unique.map(|(_, entry)| Key::copy_from_slice(&entry.key)));
+        prefetch(txn, unique, LockMode::Update).await?;
+        let mut unsettled = vec![];
+        for (row, entries) in rows.iter().zip(entries) {
+            if self.first_taken(txn, entries).await?.is_some() {
+                unsettled.push(row.clone());
+            }
+        }
+        txn.end_prefetch();
+        Ok(unsettled)
     }
 
     /// Buffers entries, each with its index, as far as the first unique key that somebody holds or has: that one.
@@ -267,6 +287,14 @@ impl Filler<'_> {
         }
         Ok(entries)
     }
+}
+
+/// Takes the free locks of some keys in one round trip to each of their leaders, instead of one for each key.
+async fn prefetch(txn: &mut Transaction, keys: Vec<Key>, mode: LockMode) -> Result<()> {
+    if keys.iter().all(|key| txn.prefetch_window(key).is_none()) {
+        return Ok(());
+    }
+    txn.prefetch_locks(keys, &[mode]).await.map_err(txn_error)
 }
 
 /// The first place behind a key.
