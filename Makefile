@@ -35,8 +35,8 @@ PROTOCOL   := extended
 JOBS       := 2
 # The share of the SQL suites that test-placed runs. It rotates with the commit; 0/1 is all of them.
 SHARE      ?= $(shell printf %d 0x0$$(test -e .git && git rev-parse --short=7 HEAD))/12
-# These files take too long on a placed cluster.
-NOT_PLACED := locks/bulk.sessions batch/analytics.slt
+# It takes too long on a placed cluster.
+NOT_PLACED := batch/analytics.slt
 
 # The directory of the programs: the release build's, unless a target sets another.
 BIN         = $(CARGO_TARGET_DIR)/release

@@ -1,8 +1,8 @@
 """Placed ranges on real nodes of one machine: rebalancing under load, latency across regions, the cost of idle ranges, a
-database that is larger than a disk, and a rolling upgrade.
+database and a COPY that are larger than a disk, and a rolling upgrade.
 
-Needs Linux, psql and pgbench. Usage: placement.py BINARY [rebalance] [regions] [idle] [--ranges N] [large] [upgrade --old BINARY]
-`large` mounts small file systems, and so needs root.
+Needs Linux, psql and pgbench. Usage: placement.py BINARY [rebalance] [regions] [idle] [--ranges N] [large] [copy] [upgrade --old BINARY]
+`large` and `copy` mount small file systems, and so need root.
 """
 
 import argparse
@@ -12,15 +12,17 @@ import shutil
 import statistics
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from itertools import count, takewhile
+from pathlib import Path
 
 from cluster import PLACED, Cluster, temporary_cluster, wait_until
 
 RATE = 100
 DISK_MIB = 700
+COPY_DISK_MIB = 1000
 BALANCES = """SELECT (SELECT sum(abalance) FROM pgbench_accounts) = sum(delta)
                  AND (SELECT sum(tbalance) FROM pgbench_tellers) = sum(delta) FROM pgbench_history"""
 CHECKSUM = "SELECT count(*), sum(hashtext(aid || ' ' || bid)) FROM pgbench_accounts"
@@ -143,23 +145,34 @@ def idle(cluster: Cluster, ranges: int) -> None:
     print(f"the meta leader dies: a commit after {first:.1f} s, a scan of all ranges after {first + rest:.1f} s")
 
 
-def large(cluster: Cluster) -> None:
-    """The rows do not compress, and have three replicas."""
+@contextmanager
+def nine_small_disks(cluster: Cluster, mib: int, *options: str) -> Iterator[list[Path]]:
+    """Starts a node on each."""
     disks = [cluster.directory / str(node) for node in range(1, 10)]
-    checksum = "SELECT count(*), sum(hashtext(md5(v))), sum(length(v)) >> 20 FROM t"
     # Memtables, and the files of their compactions, have to be small beside such a disk.
     cluster.memory = "256MiB"
     with ExitStack() as mounts:
         for disk in disks:
             disk.mkdir()
-            subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_MIB}M", "tmpfs", disk], check=True)
+            subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mib}M", "tmpfs", disk], check=True)
             mounts.callback(subprocess.check_call, ["umount", "--lazy", str(disk)])
-            cluster.add("--range-size=32MiB", "--gc-ttl=5s")
+            cluster.add(*options)
+        yield disks
+
+
+def random_rows(first: int, count: int) -> str:
+    """They do not compress."""
+    return "".join(f"{k}\t\\\\x{os.urandom(1024).hex()}\n" for k in range(first, first + count))
+
+
+def large(cluster: Cluster) -> None:
+    """The rows have three replicas."""
+    checksum = "SELECT count(*), sum(hashtext(md5(v))), sum(length(v)) >> 20 FROM t"
+    with nine_small_disks(cluster, DISK_MIB, "--range-size=32MiB", "--gc-ttl=5s") as disks:
         in_large, began = "\\c large\n", time.monotonic()
         cluster.sql(f"CREATE DATABASE large;{in_large}CREATE TABLE t (k int PRIMARY KEY, v bytea)")
         for first in range(0, 1100 * DISK_MIB, 2000):
-            rows = "".join(f"{k}\t\\\\x{os.urandom(1024).hex()}\n" for k in range(first, first + 2000))
-            cluster.run(1, "psql", "large", "-Xc", "COPY t FROM STDIN", text=rows)
+            cluster.run(1, "psql", "large", "-Xc", "COPY t FROM STDIN", text=random_rows(first, 2000))
         loaded, expected = time.monotonic(), cluster.sql(in_large + checksum)
         cluster.sql(f"BACKUP DATABASE large TO '{cluster.directory}/backups'; DROP DATABASE large")
         backed_up = time.monotonic()
@@ -170,6 +183,28 @@ def large(cluster: Cluster) -> None:
         if cluster.sql(in_large + checksum) != expected:
             raise AssertionError("the table has changed")
         print(f"{expected.split('|')[2]} MiB of rows on nine disks of {DISK_MIB} MiB: {times}; the checksums agree")
+
+
+def copy(cluster: Cluster) -> None:
+    """One statement on a gateway loads rows with one replica, while three other gateways are killed and started again."""
+    total = COPY_DISK_MIB * 11 // 10
+    options = "--range-size=16MiB", "--spread=always", "--election-timeout=3s", "--set=phantom.follow_data=off"
+    with nine_small_disks(cluster, COPY_DISK_MIB, *options) as disks:
+        cluster.sql("CREATE TABLE t (k int PRIMARY KEY, v bytea) WITH (replicas = 1)")
+        wait_until(lambda: cluster.is_settled() and cluster.sql("SELECT pg_backend_node()", 2) == "2")
+        psql = ["psql", f"host=127.0.0.1 port={cluster.ports[2]} user=postgres", "-Xqc", "COPY t FROM STDIN"]
+        began, fullest, victims = time.monotonic(), 0, {total * quarter // 4: 3 + quarter for quarter in (1, 2, 3)}
+        with subprocess.Popen(psql, stdin=subprocess.PIPE, text=True) as load:
+            for mib in range(total):
+                print(random_rows(mib * 1024, 1024), end="", file=load.stdin)
+                fullest = max(fullest, *(shutil.disk_usage(disk).used >> 20 for disk in disks))
+                if mib in victims:
+                    cluster.kill(victims[mib])
+                    cluster.start(victims[mib])
+        seconds = time.monotonic() - began
+        if load.returncode or cluster.sql("SELECT count(*) >> 10, sum(length(v)) >> 20 FROM t") != f"{total}|{total}":
+            raise AssertionError("the COPY has failed")
+        print(f"one COPY of {total} MiB on nine disks of {COPY_DISK_MIB} MiB: {seconds:.0f} s, at most {fullest} MiB of a disk")
 
 
 def upgrade(cluster: Cluster, old: str) -> None:
@@ -215,6 +250,7 @@ def main() -> None:
         "regions": regions,
         "idle": lambda cluster: idle(cluster, arguments.ranges),
         "large": large,
+        "copy": copy,
         "upgrade": lambda cluster: upgrade(cluster, arguments.old),
     }
     for part in [parts[name] for name in arguments.parts]:
