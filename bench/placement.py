@@ -1,7 +1,8 @@
 """Placed ranges on real nodes of one machine: rebalancing under load, latency across regions, the cost of idle ranges, a
 database and a COPY that are larger than a disk, and a rolling upgrade.
 
-Needs Linux, psql and pgbench. Usage: placement.py BINARY [rebalance] [regions] [idle] [--ranges N] [large] [copy] [upgrade --old BINARY]
+Needs Linux, psql and pgbench.
+Usage: placement.py BINARY [rebalance] [regions] [idle] [--ranges N] [large] [copy] [upgrade --old BINARY]
 `large` and `copy` mount small file systems, and so need root.
 """
 

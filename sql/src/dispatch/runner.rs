@@ -23,7 +23,7 @@ pub fn context<'a>(
     cancel: &'a CancelToken,
     notices: &'a mut Vec<Notice>,
 ) -> ExecContext<'a> {
-    ExecContext { node, txn, info, cancel, notices, depth: 0, runner: &Dispatcher }
+    ExecContext { node, txn, info, cancel, notices, depth: 0, runner: &Dispatcher, unplaced: None }
 }
 
 struct Dispatcher;

@@ -72,8 +72,13 @@ impl Round<'_> {
         let knows_sizes = all.values().all(|status| status.measured.is_some());
         for planned in plan.moves.into_iter().filter(|it| knows_sizes || it.reason < Reason::Policy) {
             let newcomers = self.newcomers(&planned);
+            // A statement may be waiting for it, and there is nothing to copy.
+            let is_new = all
+                .get(&planned.range)
+                .is_some_and(|it| it.bytes == Some(0) && !it.policy.regions.is_empty());
             let has_room = count < MAX_MOVES
-                && newcomers.iter().all(|node| incoming.get(node).is_none_or(|n| *n < MAX_INCOMING));
+                && (is_new
+                    || newcomers.iter().all(|node| incoming.get(node).is_none_or(|n| *n < MAX_INCOMING)));
             if let Some(status) = all.get_mut(&planned.range).filter(|_| has_room) {
                 newcomers.into_iter().for_each(|node| *incoming.entry(node).or_default() += 1);
                 log(&planned);

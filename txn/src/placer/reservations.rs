@@ -4,7 +4,6 @@
 //! with its transaction, savepoint or epoch. It counts for one round more, after which the caller has read the new catalog.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -12,7 +11,6 @@ use std::time::Duration;
 use cluster::placement::{Condition, NodeView, Policy};
 use cluster::{Leader, NodeId, SpanSet};
 use parking_lot::Mutex;
-use storage::engine::Span;
 
 use super::Placements;
 use crate::lock::TxnId;
@@ -21,7 +19,7 @@ use crate::{Error, Key, LockObject, Result, TableMode, Transaction, TxnDb, WaitP
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub(crate) struct Reservation {
     pub(crate) owner: TxnId,
     pub(crate) lock: Key,
@@ -31,14 +29,14 @@ pub(crate) struct Reservation {
 
 #[derive(Default)]
 pub(super) struct Reservations {
-    /// By their first keys.
-    all: Mutex<BTreeMap<Vec<u8>, Reservation>>,
+    /// A later one overrides an earlier one.
+    all: Mutex<Vec<Reservation>>,
     made: AtomicU64,
 }
 
 impl Transaction {
     /// Waits until only nodes of the policy's regions store some spans, which have no rows yet. They stay there until the
-    /// transaction ends. It locks `object`, which nobody else may know. `Some`: why they are stored elsewhere too.
+    /// transaction ends. It locks `object`, which is new. `Some`: why they are stored elsewhere too.
     pub async fn place_new_storage(
         &mut self,
         object: LockObject,
@@ -64,17 +62,17 @@ impl TxnDb {
         self.placer.reservations.made.load(Relaxed)
     }
 
-    /// The meta leader's half of `place_new_storage`. A repeated request has had its answer.
+    /// The meta leader's half of `place_new_storage`.
     pub(crate) async fn reserve_storage(&self, reservation: Reservation) -> Result<Option<String>> {
         let leader = self.backend.leader().ok_or(Error::NotLeader)?;
-        let Some(first) = reservation.spans.first() else { return Ok(None) };
-        let reservations = &self.placer.reservations;
-        if is_all_within(&leader.node_views(), &reservation.policy)
-            || reservations.all.lock().insert(first.lo.clone(), reservation.clone()).as_ref()
-                == Some(&reservation)
-        {
+        let (nodes, reservations) = (leader.node_views(), &self.placer.reservations);
+        if is_all_within(&nodes, &reservation.policy) {
             return Ok(None);
         }
+        if let Some(why) = lack_of_nodes(&nodes, &reservation.policy) {
+            return Ok(Some(why));
+        }
+        reservations.all.lock().push(reservation.clone());
         reservations.made.fetch_add(1, Relaxed);
         let deadline = leader.env().mono() + TIMEOUT;
         loop {
@@ -111,14 +109,11 @@ impl TxnDb {
     /// What the catalog says, overridden by the reservations.
     pub(super) fn with_reservations<'p>(&self, placements: &'p Placements) -> Cow<'p, Placements> {
         let (mut placements, mut all) = (Cow::Borrowed(placements), self.placer.reservations.all.lock());
-        let mut by_policy = BTreeMap::<&Arc<Policy>, Vec<Span>>::new();
-        for Reservation { spans, policy, .. } in all.values() {
-            by_policy.entry(policy).or_default().extend_from_slice(spans);
+        for run in all.chunk_by(|a, b| a.policy == b.policy) {
+            let spans = run.iter().flat_map(|it| it.spans.iter().cloned()).collect();
+            override_policy(&mut placements.to_mut().policies, spans, &run[0].policy);
         }
-        for (policy, spans) in by_policy {
-            override_policy(&mut placements.to_mut().policies, spans.into_iter().collect(), policy);
-        }
-        all.retain(|_, it| !self.participant.locks.held(it.owner, &it.lock).is_none());
+        all.retain(|it| !self.participant.locks.held(it.owner, &it.lock).is_none());
         placements
     }
 }
@@ -144,6 +139,7 @@ fn lack_of_nodes(nodes: &[NodeView], policy: &Policy) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use storage::engine::Span;
 
     use super::*;
 

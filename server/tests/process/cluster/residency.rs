@@ -76,10 +76,37 @@ async fn new_storage_begins_in_its_regions() {
 }
 
 #[tokio::test]
+async fn the_partitions_of_one_statement_share_a_range_and_an_index_has_its_own() {
+    let (nodes, client) = two_regions().await;
+    value(&client, "CREATE TABLESPACE eu WITH (regions = 'eu', replicas = 1, strict = on)").await;
+    value(&client, "CREATE TABLE p (k int PRIMARY KEY, v text) PARTITION BY LIST (k) TABLESPACE us").await;
+    for k in 1..=3 {
+        value(&client, &format!("CREATE TABLE p{k} PARTITION OF p FOR VALUES IN ({k}) {UNSAMPLED}")).await;
+    }
+    let refill = "TRUNCATE p; INSERT INTO p SELECT generate_series(1, 3), $marker";
+    assert_eq!(holders(&nodes, &client, refill).await, [3]);
+    assert_eq!(
+        value(&client, "SELECT count(*) FROM pg_ranges WHERE tables::text[] && '{p1,p2,p3}'").await,
+        "1"
+    );
+
+    let indexed = format!(
+        "CREATE TABLE t (v text) {UNSAMPLED} TABLESPACE eu; CREATE INDEX ON t (reverse(v)) TABLESPACE us;
+         INSERT INTO t VALUES (reverse($marker))"
+    );
+    assert_eq!(holders(&nodes, &client, &indexed).await, [3]);
+}
+
+#[tokio::test]
 async fn a_strict_tablespace_refuses_storage_that_its_regions_cannot_hold() {
     let (_nodes, client) = two_regions().await;
     value(&client, "ALTER TABLESPACE us SET (replicas = 3)").await;
     assert_eq!(error(&client, "CREATE TABLE t (k int) TABLESPACE us").await, "55000");
+    value(&client, "BEGIN; CREATE TABLE t (k int); INSERT INTO t VALUES (1); SAVEPOINT s").await;
+    for _ in 0..2 {
+        assert_eq!(error(&client, "ROLLBACK TO s; ALTER TABLE t SET TABLESPACE us").await, "55000");
+    }
+    value(&client, "ROLLBACK").await;
     value(&client, "ALTER TABLESPACE us RESET (strict)").await;
     value(&client, "CREATE TABLE t (k int) TABLESPACE us").await;
 }

@@ -20,7 +20,7 @@ pub const STRICT: &str = "strict";
 pub const MIN_TO_SURVIVE_REGION: u8 = 3;
 
 /// Storage of one table that is in one tablespace.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub struct PlacedStorage {
     pub tablespace: Oid,
     pub policy: Policy,

@@ -40,9 +40,8 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Res
     txn.insert(name, descriptor.oid().0.to_le_bytes().to_vec().into(), 0);
     txn.insert(key, encode(&descriptor)?.into(), 0);
     let oid = descriptor.oid();
-    cx.txn.catalog_mut().put(descriptor);
+    Box::pin(regions::put(cx, descriptor)).await?;
     super::extension::member::note_created(oid, cx);
-    Box::pin(regions::place_object(cx, oid)).await?;
     Box::pin(enum_literal::pin(cx, oid, None)).await
 }
 
@@ -140,8 +139,7 @@ async fn write_under(cx: &mut ExecContext<'_>, descriptor: Descriptor, mode: Tab
     }
     cx.txn.write(cx.node, "ALTER")?.put(key, encode(&descriptor)?.into());
     let oid = descriptor.oid();
-    cx.txn.catalog_mut().put(descriptor);
-    Box::pin(regions::place_object(cx, oid)).await?;
+    Box::pin(regions::put(cx, descriptor)).await?;
     Box::pin(enum_literal::pin(cx, oid, old.as_deref())).await
 }
 

@@ -112,7 +112,9 @@ async fn read_by_us(definition: &DdlStatement, cx: &mut ExecContext<'_>) -> Resu
         DdlStatement::Restore(what) => Box::pin(restore::run(what, cx)).await?,
         DdlStatement::CreateView(create) => view::create(create, cx).await.map(|()| "CREATE VIEW")?,
         DdlStatement::CreateTable(create) => {
-            Box::pin(table::create(create, cx)).await.map(|()| create.tag())?
+            super::tablespace::regions::defer(cx);
+            let created = Box::pin(table::create(create, cx)).await;
+            Box::pin(super::tablespace::regions::resume(cx, created)).await.map(|()| create.tag())?
         }
         DdlStatement::CreateForeign(create) => {
             Box::pin(foreign_data::create(create, cx)).await.map(|()| create.tag())?

@@ -1,5 +1,6 @@
 //! TRUNCATE: the table takes fresh storage; the old one is deleted with the same commit.
 
+use super::tablespace::regions;
 use super::{change, index, names, partition_tree, table};
 use crate::access::ExecContext;
 use crate::catalog::{Descriptor, SequencePosition, TableDescriptor};
@@ -65,9 +66,15 @@ async fn empty_all(
     }
     let restart_identity = matches!(identity, Some(TruncateIdentityOption::Restart));
     crate::capture::log_truncate(cx, &all.in_order, cascade, restart_identity)?;
-    for table in &all.in_order {
-        empty(cx, *table).await?;
-    }
+    regions::defer(cx);
+    let emptied = async {
+        for table in &all.in_order {
+            empty(cx, *table).await?;
+        }
+        Ok(())
+    };
+    let emptied = emptied.await;
+    regions::resume(cx, emptied).await?;
     if restart_identity {
         restart_sequences(cx, &all.known).await?;
     }

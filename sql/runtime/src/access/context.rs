@@ -20,6 +20,8 @@ pub struct ExecContext<'a> {
     /// How many user-defined functions are running inside each other.
     pub depth: u16,
     pub runner: &'static dyn Runner,
+    /// While DDL defers it: the objects whose new storage has yet to go to its regions.
+    pub unplaced: Option<Vec<crate::Oid>>,
 }
 
 impl ExecContext<'_> {

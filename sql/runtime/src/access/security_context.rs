@@ -14,6 +14,7 @@ impl ExecContext<'_> {
     /// The same for statements of another view of the session.
     pub fn with_info<'c>(&'c mut self, info: &'c Arc<SessionInfo>) -> ExecContext<'c> {
         ExecContext {
+            unplaced: None,
             node: self.node,
             txn: &mut *self.txn,
             info,

@@ -11,6 +11,7 @@ use crate::access::ExecContext;
 use crate::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor, schema_name};
 use crate::ddl::duplicate::{count_from, lasting};
 use crate::ddl::table::fresh_storage;
+use crate::ddl::tablespace::regions;
 use crate::ddl::{change, index, names};
 use crate::syntax::backup::TableName;
 use crate::types::TypeRef;
@@ -32,25 +33,31 @@ pub(super) async fn restore(
     let parts = parts(then, old.oid, &own);
     let oids = renumbering(then, &parts, (schema, old.owner), cx).await?;
     let mut roles = Roles::new(then, cx);
-    for mut part in parts {
-        match &mut part {
-            Descriptor::Table(table) => {
-                texts::follow_columns(table, &own, (then, cx.txn.catalog().snapshot()), &oids)?;
-                table.storage_id = fresh_storage(cx, table).await?;
+    regions::defer(cx);
+    let added = async {
+        for mut part in parts {
+            match &mut part {
+                Descriptor::Table(table) => {
+                    texts::follow_columns(table, &own, (then, cx.txn.catalog().snapshot()), &oids)?;
+                    table.storage_id = fresh_storage(cx, table).await?;
+                }
+                Descriptor::Sequence(sequence) => {
+                    let count = source.count(sequence);
+                    count_from(sequence, count, cx).await?;
+                }
+                _ => {}
             }
-            Descriptor::Sequence(sequence) => {
-                let count = source.count(sequence);
-                count_from(sequence, count, cx).await?;
-            }
-            _ => {}
+            let is_the_table = part.oid() == old.oid;
+            oids.apply(&mut part);
+            roles.apply(&mut part)?;
+            tablespaces::follow(&mut part, then, cx).await?;
+            give_names(&mut part, is_the_table, (&old.name, &name), cx.txn.catalog().snapshot());
+            change::add(cx, part.in_database(cx.info.database)).await?;
         }
-        let is_the_table = part.oid() == old.oid;
-        oids.apply(&mut part);
-        roles.apply(&mut part)?;
-        tablespaces::follow(&mut part, then, cx).await?;
-        give_names(&mut part, is_the_table, (&old.name, &name), cx.txn.catalog().snapshot());
-        change::add(cx, part.in_database(cx.info.database)).await?;
-    }
+        Ok(())
+    };
+    let added = added.await;
+    regions::resume(cx, added).await?;
     crate::ddl::column::identity::follow_parents(cx, oids.of(old.oid)).await?;
     let here = cx.txn.catalog().shared().clone();
     for table in &tables {

@@ -5,17 +5,37 @@ use crate::catalog::keys::index_prefixes;
 use crate::catalog::placement::PlacedStorage;
 use crate::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use storage::engine::Span;
-use txn::LockObject;
+use storage::key::prefix_span;
 use txn::placement::Policy;
+use txn::{LockObject, SpanSet};
 
-/// After an object's descriptor was written.
-pub(in crate::ddl) async fn place_object(cx: &mut ExecContext<'_>, oid: Oid) -> Result<()> {
-    match new_storage(cx, oid) {
-        Some((lock, storage)) => place(cx, lock, storage).await,
-        None => Ok(()),
+/// Puts a descriptor into the transaction's catalog, and places the storage that is new or has another policy with it.
+pub(in crate::ddl) async fn put(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Result<()> {
+    let oid = descriptor.oid();
+    let before = new_storage(cx, oid);
+    cx.txn.catalog_mut().put(descriptor);
+    let storage = new_storage(cx, oid);
+    match &mut cx.unplaced {
+        _ if storage == before => {}
+        Some(unplaced) => unplaced.push(oid),
+        None => place(cx, storage).await?,
     }
+    Ok(())
+}
+
+/// Until `resume`, no rows are written to new storage. So all of it can share one range, and one wait.
+pub(in crate::ddl) fn defer(cx: &mut ExecContext<'_>) {
+    cx.unplaced = Some(vec![]);
+}
+
+/// Takes the outcome of the work since `defer`.
+pub(in crate::ddl) async fn resume(cx: &mut ExecContext<'_>, outcome: Result<()>) -> Result<()> {
+    let unplaced = BTreeSet::from_iter(cx.unplaced.take().unwrap_or_default());
+    outcome?;
+    let storage = Vec::from_iter(unplaced.into_iter().flat_map(|oid| new_storage(cx, oid)));
+    place(cx, storage).await
 }
 
 /// For a database that this transaction has made.
@@ -23,52 +43,53 @@ pub(in crate::ddl) async fn place_database(
     cx: &mut ExecContext<'_>,
     catalog: &CatalogSnapshot,
 ) -> Result<()> {
-    place(cx, catalog.database, catalog.placed_storage()).await
+    place(cx, catalog.placed_storage()).await
 }
 
-/// What no committed descriptor names, and an OID that only this transaction locks.
-fn new_storage(cx: &ExecContext<'_>, oid: Oid) -> Option<(Oid, Vec<PlacedStorage>)> {
+/// The storage of an object that no committed descriptor names.
+fn new_storage(cx: &ExecContext<'_>, oid: Oid) -> Vec<PlacedStorage> {
     let catalog = cx.txn.catalog().snapshot();
-    let (table, index) = match &**catalog.get(oid)? {
-        Descriptor::Table(table) => (table, None),
-        Descriptor::ShadowTable(shadow_table) => (&shadow_table.table, None),
-        Descriptor::Index(index) => (catalog.table(index.table)?, Some(index)),
-        _ => return None,
+    let (table, index) = match catalog.get(oid).map(|object| &**object) {
+        Some(Descriptor::Table(table)) => (Some(table), None),
+        Some(Descriptor::ShadowTable(shadow_table)) => (Some(&shadow_table.table), None),
+        Some(Descriptor::Index(index)) => (catalog.table(index.table), Some(index)),
+        _ => return vec![],
     };
-    let committed = cx.node.catalog.snapshot(catalog.database)?;
-    if !has_storage(&committed, table) {
-        return Some((table.storage_oid(), catalog.placed_storage_of(table)));
-    }
+    let Some((table, committed)) = table.zip(cx.node.catalog.snapshot(catalog.database)) else {
+        return vec![];
+    };
+    let is_committed = has_storage(&committed, table);
+    let Some(index) = index else {
+        return if is_committed { vec![] } else { catalog.placed_storage_of(table) };
+    };
     // An index in its table's tablespace is in that table's range.
-    let is_apart =
-        |index: &&IndexDescriptor| index.tablespace.is_some_and(|own| own != catalog.tablespace_of(table));
-    let index = index.filter(is_apart).filter(|index| index.has_entries())?;
+    let own = index.tablespace.filter(|own| *own != catalog.tablespace_of(table) && index.has_entries());
+    let Some(tablespace) = own else { return vec![] };
     let prefixes = index_prefixes(table, index);
     let is_same = |old: &IndexDescriptor| index_prefixes(table, old) == prefixes;
-    if committed.indexes_of(table.oid).any(is_same) {
-        return None;
+    if is_committed && committed.indexes_of(table.oid).any(is_same) {
+        return vec![];
     }
+    let spans: SpanSet = prefixes.iter().map(|prefix| prefix_span(prefix)).collect();
     let mut storage = catalog.placed_storage_of(table);
-    storage.retain(|placed| prefixes.iter().any(|prefix| placed.spans.contains(prefix)));
-    Some((oid, storage))
+    storage.retain(|placed| placed.tablespace == tablespace && placed.spans == spans);
+    storage
 }
 
 fn has_storage(catalog: &CatalogSnapshot, table: &TableDescriptor) -> bool {
-    let shadow = || catalog.shadow_table_of(table.oid).map(|it| it.table.storage_id);
-    catalog
-        .table(table.oid)
-        .is_some_and(|it| it.storage_id == table.storage_id || shadow() == Some(table.storage_id))
+    let shadow = catalog.shadow_table_of(table.oid).map(|it| &it.table);
+    catalog.table(table.oid).into_iter().chain(shadow).any(|it| it.storage_id == table.storage_id)
 }
 
-async fn place(cx: &mut ExecContext<'_>, lock: Oid, storage: Vec<PlacedStorage>) -> Result<()> {
+async fn place(cx: &mut ExecContext<'_>, storage: Vec<PlacedStorage>) -> Result<()> {
     let mut regional = BTreeMap::<(Oid, Policy), Vec<Span>>::new();
     for PlacedStorage { tablespace, policy, spans } in storage {
         if !policy.regions.is_empty() {
             regional.entry((tablespace, policy)).or_default().extend_from_slice(&spans);
         }
     }
-    let lock = LockObject::Table { database: cx.info.database.0, table: lock.0 };
     for ((tablespace, policy), spans) in regional {
+        let lock = LockObject::Table { database: cx.info.database.0, table: cx.node.next_oid().await?.0 };
         let (txn, is_strict) = (cx.txn.write(cx.node, "DDL")?, policy.is_strict);
         let placed = txn.place_new_storage(lock, spans.into_iter().collect(), policy).await;
         let Some(why) = placed.map_err(txn_error)? else { continue };
