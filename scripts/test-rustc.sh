@@ -18,7 +18,7 @@ fi
 
 case $CARGO_PKG_NAME in
     # Their tests are simulations and model checks, which need the speed.
-    storage | cluster | txn | schedules | backup | sql-saga) exec "$@" ;;
+    storage | cluster | txn | txn-caches | schedules | backup | sql-saga) exec "$@" ;;
 esac
 case " $* " in
     # Optimizing a test program takes far longer than running it. The libraries that it links keep their settings.

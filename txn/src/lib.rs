@@ -30,7 +30,6 @@
 //! takes a timestamp above the mark.
 
 mod backend;
-mod block;
 mod buffer;
 mod bulk;
 mod change_log;
@@ -48,7 +47,6 @@ mod follow_row;
 mod gc;
 mod ingest;
 mod injected;
-mod key;
 mod key_changes;
 mod key_ranges;
 mod large;
@@ -78,7 +76,8 @@ mod transaction;
 mod unlogged;
 mod view;
 
-pub use block::KvBlock;
+use txn_keys as key;
+
 pub use bulk::{Load, Run, RunWrite};
 pub use change_log::{ChangeEvent, ChangeReader, LoggedCommit, Lsn};
 pub use cluster::keys::{ARCHIVE_SID, change_log as change_log_spans, data_outside_tables};
@@ -91,7 +90,7 @@ pub use error::{DeadlockEdge, Error, MoveRefusal, Result};
 pub use export::{Export, lasting};
 pub use feed::{Feed, Window};
 pub use ingest::Ingest;
-pub use key::Key;
+pub use key::{Key, KvBlock};
 pub use lock::object::LockObject;
 pub use lock::observed::{LockWait, LockWaits};
 pub use lock::table::{LockEntry, LockedThing};

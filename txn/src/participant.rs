@@ -11,12 +11,8 @@
 //!
 //! There is no lock that all transactions share; the one queue they meet in is the range's proposals.
 
-pub(crate) mod cache;
-pub(crate) mod changes;
-pub(crate) mod ends;
 pub(crate) mod highwater;
 pub(crate) mod inflight;
-pub(crate) mod scan_cache;
 pub(crate) mod tombstones;
 
 use bytes::Buf;
@@ -45,6 +41,7 @@ use highwater::HighWater;
 use inflight::{CommitSlot, InFlight};
 use scan_cache::ScanCache;
 use tombstones::TombstoneSpans;
+pub(crate) use txn_caches::{cache, changes, ends, scan_cache};
 
 /// Batches with more operations than this refresh the row cache but do not fill it.
 const CACHED_BATCH: usize = 256;
@@ -88,10 +85,10 @@ impl Participant {
             inflight: InFlight::new(),
             cache: RowCache::new(limits.cache_bytes),
             scan_cache: ScanCache::new(limits.scan_cache_bytes),
-            changes: Changes::new(),
+            changes: Changes::default(),
             tombstones: TombstoneSpans::new(),
             ends: Ends::default(),
-            breaks: Changes::new(),
+            breaks: Changes::default(),
             locks: LockTable::new(),
             large: LargeTxns::default(),
             covered: CoveredKeys::default(),

@@ -18,8 +18,6 @@ mod sync;
 mod highwater;
 #[path = "../../src/participant/inflight.rs"]
 mod inflight;
-#[path = "../../src/key.rs"]
-mod key;
 
 use highwater::HighWater;
 use inflight::{CommitSlot, InFlight};
@@ -28,6 +26,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use storage::Ts;
 use sync::{AtomicU64, Mutex, SeqCst, yield_now};
+use txn_keys as key;
 
 const COMMITS: usize = 2;
 const READS: usize = 2;

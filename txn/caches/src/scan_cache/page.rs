@@ -7,7 +7,7 @@ use storage::Ts;
 use storage::engine::Direction;
 
 use super::Interval;
-use crate::{Key, KvBlock};
+use txn_keys::{Key, KvBlock};
 
 /// A new page has at most this many bytes of keys and rows. A write moves half of them.
 pub(super) const PAGE_BYTES: usize = 4 << 10;

@@ -1,5 +1,5 @@
 use super::*;
-use crate::Key;
+use txn_keys::Key;
 
 fn version(ts: u64) -> Newest {
     Newest { ts: Ts(ts), tag: TxnTag(ts), row: Some(Value::from(ts.to_string())) }

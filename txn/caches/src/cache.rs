@@ -29,36 +29,37 @@ use storage::engine::Span;
 use storage::engine::Value;
 use storage::mvcc::{TxnTag, Version};
 
-use crate::key::{self, Padded};
 use invalidations::Invalidations;
 use shard::Shard;
+use txn_keys::{self as key, Padded};
 
 const SHARDS: usize = 256;
 const GENERATIONS: usize = 4096;
 
 /// The newest committed version of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Newest {
+pub struct Newest {
     /// `Ts::ZERO` if the key never had a version.
-    pub(crate) ts: Ts,
-    pub(crate) tag: TxnTag,
+    pub ts: Ts,
+    pub tag: TxnTag,
     /// `None`: deleted, or never there.
-    pub(crate) row: Option<Value>,
+    pub row: Option<Value>,
 }
 
 impl Newest {
-    pub(crate) const NEVER: Newest = Newest { ts: Ts::ZERO, tag: TxnTag(0), row: None };
+    pub const NEVER: Newest = Newest { ts: Ts::ZERO, tag: TxnTag(0), row: None };
 
-    pub(crate) fn version(&self) -> (Ts, Version<'_>) {
+    #[inline]
+    pub fn version(&self) -> (Ts, Version<'_>) {
         (self.ts, Version { tag: self.tag, row: self.row.as_deref() })
     }
 }
 
 /// Proves, when it is handed back with a fill, that the key did not change in between.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Ticket(u64);
+pub struct Ticket(u64);
 
-pub(crate) struct RowCache {
+pub struct RowCache {
     shards: Box<[Padded<Mutex<Shard>>]>,
     generations: Box<[AtomicU64]>,
     invalidations: Invalidations,
@@ -67,7 +68,7 @@ pub(crate) struct RowCache {
 }
 
 impl RowCache {
-    pub(crate) fn new(bytes: usize) -> RowCache {
+    pub fn new(bytes: usize) -> RowCache {
         RowCache {
             shards: key::shards(SHARDS),
             generations: (0..GENERATIONS).map(|_| AtomicU64::new(0)).collect(),
@@ -76,7 +77,7 @@ impl RowCache {
         }
     }
 
-    pub(crate) fn get(&self, hash: u64, key: &[u8]) -> Option<Newest> {
+    pub fn get(&self, hash: u64, key: &[u8]) -> Option<Newest> {
         self.look(hash, key, |ts, Version { tag, row }| Newest {
             ts,
             tag,
@@ -85,12 +86,7 @@ impl RowCache {
     }
 
     /// Looks at a key's entry in place, under the lock of its shard: keep it short.
-    pub(crate) fn look<R>(
-        &self,
-        hash: u64,
-        key: &[u8],
-        look: impl FnOnce(Ts, Version<'_>) -> R,
-    ) -> Option<R> {
+    pub fn look<R>(&self, hash: u64, key: &[u8], look: impl FnOnce(Ts, Version<'_>) -> R) -> Option<R> {
         let mut shard = self.shard(hash).lock();
         let (epoch, entry) = (self.invalidations.epoch(), shard.touch(hash, key)?);
         if entry.epoch != epoch {
@@ -105,16 +101,17 @@ impl RowCache {
     }
 
     /// About what all entries take.
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.shards.iter().map(|Padded(shard)| shard.lock().bytes()).sum()
     }
 
-    pub(crate) fn ticket(&self, hash: u64) -> Ticket {
+    #[inline]
+    pub fn ticket(&self, hash: u64) -> Ticket {
         Ticket(self.generation(hash).load(SeqCst))
     }
 
     /// Remembers what a reader found, unless the key may have changed since its ticket.
-    pub(crate) fn fill(&self, hash: u64, key: &[u8], ticket: Ticket, newest: &Newest) {
+    pub fn fill(&self, hash: u64, key: &[u8], ticket: Ticket, newest: &Newest) {
         let mut shard = self.shard(hash).lock();
         // Before the generation, which `forget` advances first.
         let epoch = self.invalidations.epoch();
@@ -125,7 +122,7 @@ impl RowCache {
     }
 
     /// The newest version of a key has been applied by a commit of the in-flight map.
-    pub(crate) fn publish(&self, key: &[u8], newest: (Ts, Version<'_>), add: bool) {
+    pub fn publish(&self, key: &[u8], newest: (Ts, Version<'_>), add: bool) {
         let hash = key::hash(key);
         self.generation(hash).fetch_add(1, SeqCst);
         let mut shard = self.shard(hash).lock();
@@ -143,24 +140,26 @@ impl RowCache {
     }
 
     /// A version of the key has been applied that need not be the newest one: forget the key.
-    pub(crate) fn invalidate(&self, key: &[u8]) {
+    pub fn invalidate(&self, key: &[u8]) {
         let hash = key::hash(key);
         self.generation(hash).fetch_add(1, SeqCst);
         self.shard(hash).lock().remove(hash, key);
     }
 
     /// Forgets every key of the spans. Its cost does not depend on the size of the cache.
-    pub(crate) fn forget(&self, spans: &[Span]) {
+    pub fn forget(&self, spans: &[Span]) {
         for generation in &self.generations {
             generation.fetch_add(1, SeqCst);
         }
         self.invalidations.add(spans);
     }
 
+    #[inline]
     fn shard(&self, hash: u64) -> &Mutex<Shard> {
         &self.shards[key::shard_of(hash, SHARDS)].0
     }
 
+    #[inline]
     fn generation(&self, hash: u64) -> &AtomicU64 {
         &self.generations[key::shard_of(hash, GENERATIONS)]
     }

@@ -21,9 +21,8 @@ use parking_lot::{Mutex, RwLock};
 use storage::Ts;
 use storage::engine::{Direction, Span};
 
-use crate::key::{self, Padded};
-use crate::{Key, KvBlock};
 use pages::Pages;
+use txn_keys::{self as key, Key, KvBlock, Padded};
 
 /// An index has all its pages in one shard.
 const SHARDS: usize = 256;
@@ -39,18 +38,18 @@ struct Shard {
 
 /// Proves, when it is handed back with a fill, that the index did not change in between.
 #[derive(Clone, Copy)]
-pub(crate) struct Ticket {
+pub struct Ticket {
     index: u64,
     generation: u64,
 }
 
 /// The keys from `lo` up to `hi`, all of one index.
-pub(crate) struct Interval {
-    pub(crate) lo: Key,
-    pub(crate) hi: Key,
+pub struct Interval {
+    pub lo: Key,
+    pub hi: Key,
 }
 
-pub(crate) struct ScanCache {
+pub struct ScanCache {
     shards: Box<[Padded<Shard>]>,
     budget: usize,
     bytes: AtomicUsize,
@@ -60,23 +59,24 @@ pub(crate) struct ScanCache {
 }
 
 impl ScanCache {
-    pub(crate) fn new(budget: usize) -> ScanCache {
+    pub fn new(budget: usize) -> ScanCache {
         let (bytes, fills_while_full, hand) = Default::default();
         ScanCache { shards: key::shards(SHARDS), budget, bytes, fills_while_full, hand }
     }
 
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.bytes.load(Relaxed)
     }
 
     /// `index`: the hash of its prefix, here and below.
-    pub(crate) fn has_pages(&self, index: u64) -> bool {
+    #[inline]
+    pub fn has_pages(&self, index: u64) -> bool {
         self.shard(index).has_pages.load(SeqCst)
     }
 
     /// Appends the rows of `rest` from its near end on, up to the first key that no page covers or until `is_full`. Returns whether
     /// these were all.
-    pub(crate) fn read(
+    pub fn read(
         &self,
         index: u64,
         (mut rest, direction): (Interval, Direction),
@@ -92,18 +92,13 @@ impl ScanCache {
         true
     }
 
-    pub(crate) fn ticket(&self, index: u64) -> Ticket {
+    #[inline]
+    pub fn ticket(&self, index: u64) -> Ticket {
         Ticket { index, generation: self.shard(index).generation.load(SeqCst) }
     }
 
     /// Remembers all rows of an interval, which a scan at `ts` has found in `direction`.
-    pub(crate) fn fill(
-        &self,
-        ticket: Ticket,
-        (interval, direction): (Interval, Direction),
-        ts: Ts,
-        rows: &KvBlock,
-    ) {
+    pub fn fill(&self, ticket: Ticket, (interval, direction): (Interval, Direction), ts: Ts, rows: &KvBlock) {
         let shard = self.shard(ticket.index);
         let is_current = || shard.generation.load(SeqCst) == ticket.generation;
         if interval.lo >= interval.hi || !is_current() || !self.admits(rows.bytes()) {
@@ -120,7 +115,7 @@ impl ScanCache {
     }
 
     /// The newest version of a key has been applied by a commit of the in-flight map.
-    pub(crate) fn publish(&self, key: &[u8], ts: Ts, row: Option<&[u8]>) {
+    pub fn publish(&self, key: &[u8], ts: Ts, row: Option<&[u8]>) {
         // Only fills run the clock hand, which may take long.
         self.on_change(key, |pages| {
             if self.bytes() > self.budget { pages.remove_at(key) } else { pages.set(key, ts, row) }
@@ -128,12 +123,12 @@ impl ScanCache {
     }
 
     /// Any other version of the key has been applied or removed.
-    pub(crate) fn invalidate(&self, key: &[u8]) {
+    pub fn invalidate(&self, key: &[u8]) {
         self.on_change(key, |pages| pages.remove_at(key));
     }
 
     /// Anything may have changed in these spans.
-    pub(crate) fn forget(&self, spans: &[Span]) {
+    pub fn forget(&self, spans: &[Span]) {
         for Padded(shard) in &self.shards {
             shard.generation.fetch_add(1, SeqCst);
             if shard.has_pages.load(SeqCst) {
@@ -181,6 +176,7 @@ impl ScanCache {
         }
     }
 
+    #[inline]
     fn shard(&self, index: u64) -> &Shard {
         &self.shards[key::shard_of(index, SHARDS)].0
     }

@@ -15,10 +15,10 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use storage::engine::Span;
 
-use crate::key;
+use txn_keys as key;
 
 #[derive(Default)]
-pub(crate) struct Ends(Mutex<Known>);
+pub struct Ends(Mutex<Known>);
 
 #[derive(Default)]
 struct Known {
@@ -30,20 +30,20 @@ struct Known {
 
 /// The generation before the engine was read.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Generation(u64);
+pub struct Generation(u64);
 
 impl Ends {
     /// Whether a key lies behind the end of its index; `None`: the end is not known.
-    pub(crate) fn is_behind(&self, key: &[u8]) -> Option<bool> {
+    pub fn is_behind(&self, key: &[u8]) -> Option<bool> {
         self.0.lock().ends.get(key::index_prefix(key)).map(|end| key > &end[..])
     }
 
-    pub(crate) fn now(&self) -> Generation {
+    pub fn now(&self) -> Generation {
         Generation(self.0.lock().noted)
     }
 
     /// The engine was read after `since`: the last key of the index was `end`.
-    pub(crate) fn learn(&self, since: Generation, index: &[u8], end: &[u8]) {
+    pub fn learn(&self, since: Generation, index: &[u8], end: &[u8]) {
         let mut known = self.0.lock();
         if known.noted == since.0 {
             known.ends.insert(index.to_vec(), end.to_vec());
@@ -51,7 +51,7 @@ impl Ends {
     }
 
     /// A version of `key` has been applied; the caller has the engine's change behind it.
-    pub(crate) fn note(&self, key: &[u8]) {
+    pub fn note(&self, key: &[u8]) {
         let mut known = self.0.lock();
         known.noted += 1;
         if let Some(end) = known.ends.get_mut(key::index_prefix(key))
@@ -63,7 +63,7 @@ impl Ends {
     }
 
     /// Anything may have come in these spans.
-    pub(crate) fn forget(&self, spans: &[Span]) {
+    pub fn forget(&self, spans: &[Span]) {
         let mut known = self.0.lock();
         known.noted += 1;
         known.ends.retain(|index, _| {

@@ -1,8 +1,10 @@
-//! User keys as this crate sees them: ordered bytes, a hash, and the index they belong to.
+//! User keys as transactions see them: ordered bytes, a hash, and the index they belong to.
 //!
 //! A key of an index begins with the first byte of its engine (0x03, 0x04), the table's storage id and
 //! the index number, both as order-preserving varints. Nothing else of a key is looked at here. No key
 //! is a proper prefix of another one.
+
+mod block;
 
 use std::borrow::Borrow;
 use std::fmt;
@@ -12,6 +14,8 @@ use std::ops::Deref;
 use rustc_hash::FxHasher;
 use smallvec::SmallVec;
 use storage::engine::Span;
+
+pub use block::KvBlock;
 
 /// A user key without version suffix. A short one lies in the value itself: to copy it allocates nothing
 /// and touches no counter that other threads use.
@@ -35,6 +39,7 @@ impl From<Vec<u8>> for Key {
 }
 
 impl Clone for Key {
+    #[inline]
     fn clone(&self) -> Key {
         Key::copy_from_slice(self)
     }
@@ -50,12 +55,14 @@ impl Deref for Key {
 }
 
 impl Borrow<[u8]> for Key {
+    #[inline]
     fn borrow(&self) -> &[u8] {
         self
     }
 }
 
 impl AsRef<[u8]> for Key {
+    #[inline]
     fn as_ref(&self) -> &[u8] {
         self
     }
@@ -68,22 +75,24 @@ impl fmt::Debug for Key {
 }
 
 /// The first key byte of range-local state; users' keys lie above.
-pub(crate) const LOCAL_BYTE: u8 = 0x02;
+pub const LOCAL_BYTE: u8 = 0x02;
 
 #[inline]
-pub(crate) fn hash(key: &[u8]) -> u64 {
+pub fn hash(key: &[u8]) -> u64 {
     let mut hasher = FxHasher::default();
     hasher.write(key);
     hasher.finish()
 }
 
 /// The part of a hash that chooses a shard: bits that a hash map inside of the shard does not use.
-pub(crate) fn shard_of(hash: u64, shards: usize) -> usize {
+#[inline]
+pub fn shard_of(hash: u64, shards: usize) -> usize {
     (hash >> 44) as usize & (shards - 1)
 }
 
 /// The prefix that all keys of one index share; the first byte alone for keys of another shape.
-pub(crate) fn index_prefix(key: &[u8]) -> &[u8] {
+#[inline]
+pub fn index_prefix(key: &[u8]) -> &[u8] {
     let varint = |at: usize| {
         let first = *key.get(at)?;
         let end = at + 1 + usize::from(first.saturating_sub(0xEF));
@@ -97,12 +106,12 @@ pub(crate) fn index_prefix(key: &[u8]) -> &[u8] {
 }
 
 /// All keys that begin with `prefix`.
-pub(crate) fn span_of_prefix(prefix: &[u8]) -> Span {
+pub fn span_of_prefix(prefix: &[u8]) -> Span {
     Span { lo: prefix.to_vec(), hi: prefix_end(prefix) }
 }
 
 /// The smallest key above every key that begins with `prefix`; empty when there is none.
-pub(crate) fn prefix_end(prefix: &[u8]) -> Vec<u8> {
+pub fn prefix_end(prefix: &[u8]) -> Vec<u8> {
     let keep = prefix.iter().rposition(|&b| b != 0xFF).map_or(0, |at| at + 1);
     let mut end = prefix[..keep].to_vec();
     if let Some(last) = end.last_mut() {
@@ -112,7 +121,7 @@ pub(crate) fn prefix_end(prefix: &[u8]) -> Vec<u8> {
 }
 
 /// Fails if one of these ascending keys is a proper prefix of another: their versions would sort in the opposite order.
-pub(crate) fn check_prefix_free<'k>(keys: impl IntoIterator<Item = &'k [u8]>) -> storage::Result<()> {
+pub fn check_prefix_free<'k>(keys: impl IntoIterator<Item = &'k [u8]>) -> storage::Result<()> {
     match keys.into_iter().is_sorted_by(|key, next| next.len() <= key.len() || !next.starts_with(key)) {
         true => Ok(()),
         false => Err(storage::Error::Malformed { what: "write: one key is a prefix of another" }),
@@ -120,14 +129,14 @@ pub(crate) fn check_prefix_free<'k>(keys: impl IntoIterator<Item = &'k [u8]>) ->
 }
 
 /// What is left of a span from a key on; an empty key lies behind all others.
-pub(crate) fn rest(span: Span, from: Vec<u8>) -> Option<Span> {
+pub fn rest(span: Span, from: Vec<u8>) -> Option<Span> {
     let some = !from.is_empty() && (span.hi.is_empty() || from < span.hi);
     some.then_some(Span { lo: from, hi: span.hi })
 }
 
 /// What part of the key space a span touches, as coarse as the read checks need it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Coverage {
+pub enum Coverage {
     /// Keys of one index only: the hash of its prefix.
     Index(u64),
     /// Anything.
@@ -135,7 +144,7 @@ pub(crate) enum Coverage {
 }
 
 /// An empty span (`lo >= hi`) may return either.
-pub(crate) fn coverage(span: &Span) -> Coverage {
+pub fn coverage(span: &Span) -> Coverage {
     let prefix = index_prefix(&span.lo);
     if prefix.len() < 3
         || span.hi.is_empty()
@@ -149,10 +158,10 @@ pub(crate) fn coverage(span: &Span) -> Coverage {
 /// Keeps neighbours in an array out of each other's cache line.
 #[repr(align(128))]
 #[derive(Default)]
-pub(crate) struct Padded<T>(pub(crate) T);
+pub struct Padded<T>(pub T);
 
 /// An array of padded shards; `n` is a power of two.
-pub(crate) fn shards<T: Default>(n: usize) -> Box<[Padded<T>]> {
+pub fn shards<T: Default>(n: usize) -> Box<[Padded<T>]> {
     assert!(n.is_power_of_two(), "a shard is chosen by masking");
     (0..n).map(|_| Padded::default()).collect()
 }

@@ -9,7 +9,7 @@ use storage::engine::{Direction, Span};
 
 use super::Interval;
 use super::page::Page;
-use crate::{Key, KvBlock};
+use txn_keys::{Key, KvBlock};
 
 /// The clock hand passes at most this many pages under one lock.
 const SWEEP_PAGES: usize = 64;

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 
 use storage::Ts;
 
-use crate::key::{self, Coverage, Padded};
+use txn_keys::{self as key, Coverage, Padded};
 
 /// Indexes share marks: a neighbour's change only makes a stamp new that need not be.
 const INDEXES: usize = 1024;
@@ -23,7 +23,7 @@ struct ChangeCounter {
     newest: AtomicU64,
 }
 
-pub(crate) struct Changes {
+pub struct Changes {
     indexes: Box<[Padded<ChangeCounter>]>,
     /// Changes that may touch any index.
     all: Padded<ChangeCounter>,
@@ -38,43 +38,48 @@ pub struct Stamp {
     all: u64,
 }
 
-impl Changes {
-    pub(crate) fn new() -> Changes {
+impl Default for Changes {
+    fn default() -> Changes {
         Changes { indexes: key::shards(INDEXES), all: Padded::default(), gaps: AtomicU64::new(0) }
     }
+}
 
+impl Changes {
     /// A change at `ts` of the index whose prefix has this hash has been applied.
-    pub(crate) fn note(&self, prefix: u64, ts: Ts) {
+    #[inline]
+    pub fn note(&self, prefix: u64, ts: Ts) {
         self.indexes[key::shard_of(prefix, INDEXES)].0.note(ts);
     }
 
-    pub(crate) fn note_all(&self, ts: Ts) {
+    pub fn note_all(&self, ts: Ts) {
         self.all.0.note(ts);
     }
 
-    pub(crate) fn open_gap(&self) {
+    pub fn open_gap(&self) {
         self.gaps.fetch_add(1, SeqCst);
     }
 
-    pub(crate) fn gaps(&self) -> u64 {
+    pub fn gaps(&self) -> u64 {
         self.gaps.load(SeqCst)
     }
 
     /// `ts` was issued after so many gaps had been opened.
-    pub(crate) fn close_gaps(&self, gaps: u64, ts: Ts) {
+    pub fn close_gaps(&self, gaps: u64, ts: Ts) {
         self.note_all(ts);
         self.gaps.fetch_sub(gaps, SeqCst);
     }
 
     /// At or above every version of an index that has been applied.
-    pub(crate) fn newest(&self, coverage: Coverage) -> Ts {
+    #[inline]
+    pub fn newest(&self, coverage: Coverage) -> Ts {
         let (Coverage::Index(prefix), 0) = (coverage, self.gaps()) else { return Ts::MAX };
         let index = &self.indexes[key::shard_of(prefix, INDEXES)].0;
         Ts(index.newest.load(SeqCst).max(self.all.0.newest.load(SeqCst)))
     }
 
     /// The stamp of a view at `ts`; `None` when something newer has been applied.
-    pub(crate) fn stamp(&self, coverage: Coverage, ts: Ts) -> Option<Stamp> {
+    #[inline]
+    pub fn stamp(&self, coverage: Coverage, ts: Ts) -> Option<Stamp> {
         let (Coverage::Index(prefix), 0) = (coverage, self.gaps()) else { return None };
         let index = self.indexes[key::shard_of(prefix, INDEXES)].0.seen_by(ts)?;
         Some(Stamp { index, all: self.all.0.seen_by(ts)? })
@@ -82,11 +87,13 @@ impl Changes {
 }
 
 impl ChangeCounter {
+    #[inline]
     fn note(&self, ts: Ts) {
         self.newest.fetch_max(ts.0, SeqCst);
         self.count.fetch_add(1, SeqCst);
     }
 
+    #[inline]
     fn seen_by(&self, ts: Ts) -> Option<u64> {
         let count = self.count.load(SeqCst);
         (self.newest.load(SeqCst) <= ts.0).then_some(count)
@@ -99,7 +106,7 @@ mod tests {
 
     #[test]
     fn a_stamp_is_for_views_of_the_newest_state_and_ends_with_a_change() {
-        let changes = Changes::new();
+        let changes = Changes::default();
         let (mine, other) = (Coverage::Index(1 << 44), Coverage::Index(2 << 44));
         changes.note(1 << 44, Ts(5));
         assert_eq!(changes.stamp(mine, Ts(4)), None);
