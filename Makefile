@@ -53,6 +53,7 @@ FILE       ?= sqllogic/suites
 # Sizes of the long targets; the short ones that `make test` runs are given in its recipe.
 ROUNDS     ?= 200
 CANCELS    ?= 2000
+KILLS      ?= 100
 CUTS       ?= 1000
 SEEDS      ?= 500
 CLUSTERS   ?= 1000
@@ -499,6 +500,9 @@ histories: build
 
 failover: build
 	$(BIN)/system-tests failover --binary $(PHANTOMDB) $(FAILOVER_ARGS)
+
+survivors: setup
+	PHANTOM_KILLS=$(KILLS) $(TEST_ENV) $(call RUN_CARGO,test) --test server -- --nocapture kills_of_the_meta_leader
 
 partitions: build
 	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 $(PARTITION_ARGS)

@@ -14,6 +14,7 @@
 //! | `0x02 · 1 u64 BE · 0x18` | timestamp of the last recovery that may have lost commits, u64 BE |
 //! | `0x02 · 1 u64 BE · 0x19` | timestamp of the last recovery from one node, even to a consistent earlier state, u64 BE |
 //! | `0x02 · 1 u64 BE · 0x1a` | the progress of a `rotation` |
+//! | `0x02 · 1 u64 BE · 0x1b` | the epochs of gateways that may resume: `StoredEpochs` of `txn.proto` |
 //!
 //! Each is stored as the one version at `Ts::ZERO` (`storage::mvcc`), written in place: replicated
 //! state that is not multi-version, under a key that engines can treat like any other.
@@ -58,6 +59,7 @@ const DIRECTORY: u8 = 0x14;
 const DATA_LOSS: u8 = 0x18;
 const RECOVERED_ALONE: u8 = 0x19;
 const ROTATION: u8 = 0x1a;
+const EPOCHS: u8 = 0x1b;
 /// First tag byte of range-local keys that the layer above names.
 pub const UPPER_TAGS: u8 = 0x80;
 
@@ -214,6 +216,17 @@ pub(crate) fn features() -> Vec<u8> {
 
 pub(crate) fn rotation() -> Vec<u8> {
     range_local(META, ROTATION)
+}
+
+/// The batch of the meta group that replaces the record of the gateways' epochs.
+pub fn store_epochs(record: &[u8]) -> WriteBatch {
+    let mut batch = WriteBatch::new();
+    put(&mut batch, range_local(META, EPOCHS), record);
+    batch
+}
+
+pub fn stored_epochs(snapshot: &AnySnapshot) -> Result<Option<Vec<u8>>> {
+    get(snapshot, &range_local(META, EPOCHS))
 }
 
 /// Whether `Members` has a copy of what a key of the engine holds.

@@ -1,6 +1,7 @@
 //! The lease, which is the right to serve or delegate all ranges for one term, and the leaseholder as each node knows it.
 //!
 //! A gateway's *epoch* is a lease too. It lives on grants of the leaseholder, and is never valid for longer than that one's.
+//! It lapses between two leaseholders.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
@@ -30,7 +31,7 @@ impl Leaseholder {
     pub fn term(&self) -> Option<Term> {
         match self {
             Leaseholder::Vacant => None,
-            Leaseholder::Here(lease) => Some(lease.term),
+            Leaseholder::Here(lease) => Some(lease.term()),
             Leaseholder::At(_, term) => Some(*term),
         }
     }
@@ -39,7 +40,7 @@ impl Leaseholder {
 /// A term of this node. It is *valid* while a majority's acknowledgements have not expired: no other node has served since it
 /// began. It may lapse and be valid again, which proves the same. Once it is *over* it stays so.
 pub struct Lease {
-    term: Term,
+    term: AtomicU64,
     floor: Ts,
     /// No grant is longer: after a restart the node waits for its election timeout only.
     max_grant: Duration,
@@ -59,7 +60,7 @@ const FOREVER: u64 = u64::MAX;
 impl Lease {
     pub(crate) fn new(term: Term, floor: Ts, election_timeout: Duration, env: Arc<dyn Env>) -> Arc<Lease> {
         Arc::new(Lease {
-            term,
+            term: AtomicU64::new(term.0),
             floor,
             max_grant: reliable_part(election_timeout),
             env,
@@ -77,7 +78,17 @@ impl Lease {
     }
 
     pub fn term(&self) -> Term {
-        self.term
+        Term(self.term.load(SeqCst))
+    }
+
+    /// For the owner of an epoch, which goes on under a later leaseholder.
+    pub fn set_term(&self, term: Term) {
+        self.term.store(term.0, SeqCst);
+    }
+
+    /// For the owner of an epoch: it is not valid until the next [`Lease::renew`].
+    pub fn lapse(&self) {
+        self.until.store(0, SeqCst);
     }
 
     /// Reads may have been served up to here in earlier terms: no commit may take a timestamp at or below it.
@@ -167,7 +178,7 @@ impl Lease {
 
 impl std::fmt::Debug for Lease {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "lease of term {}", self.term.0)
+        write!(f, "lease of term {}", self.term().0)
     }
 }
 

@@ -84,8 +84,8 @@ pub struct Node {
     threads: Mutex<Option<threads::Threads>>,
 }
 
-/// The current handlers, of transactions and of follower reads: the layer above is recreated when the node's role changes.
-struct Switch([ArcSwap<Arc<dyn RangeHandler>>; 2]);
+/// The current handlers, of the leaseholder, a gateway and follower reads: the layer above is recreated when the node's role changes.
+struct Switch([ArcSwap<Arc<dyn RangeHandler>>; 3]);
 
 impl RangeHandler for Switch {
     fn applied(&self, range: RangeId, index: u64, batch: &WriteBatch) {
@@ -139,9 +139,12 @@ impl Node {
     }
 
     /// Begins an epoch under the leaseholder of `term`, and ends the one before. It is not valid before its first renewal.
+    /// On the leaseholder's own node it can lead no range.
     pub fn gateway(self: &Arc<Self>, term: Term) -> Gateway {
         let lease = Lease::epoch(term, self.env.clone());
-        self.mailbox.post(Event::BeginEpoch(lease.clone()));
+        if self.leader().is_none_or(|leader| leader.lease().term() != term) {
+            self.mailbox.post(Event::BeginEpoch(lease.clone()));
+        }
         Gateway { node: self.clone(), lease }
     }
 
@@ -155,9 +158,14 @@ impl Node {
         self.handler.0[0].store(Arc::new(handler));
     }
 
-    /// Replaces a second handler, which is notified after the first: a gateway also serves follower reads.
-    pub fn set_replica_handler(&self, handler: Arc<dyn RangeHandler>) {
+    /// Replaces a second handler: a gateway's sessions go on when its node gets the lease.
+    pub fn set_gateway_handler(&self, handler: Arc<dyn RangeHandler>) {
         self.handler.0[1].store(Arc::new(handler));
+    }
+
+    /// Replaces a third handler, which is notified last: a gateway also serves follower reads.
+    pub fn set_replica_handler(&self, handler: Arc<dyn RangeHandler>) {
+        self.handler.0[2].store(Arc::new(handler));
     }
 
     /// Ends the lease, if this node has it and another one can take it.

@@ -44,6 +44,7 @@ impl Features for StoredFeatures {
                     store::RANGE_LEADERS,
                     store::DIRECT_COMMITS,
                     store::RANGE_SPILLS,
+                    store::STORED_EPOCHS,
                     cluster::rotation::CREDENTIAL_ROTATION,
                 ]
                 .contains(&name.as_str())

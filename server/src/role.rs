@@ -1,11 +1,13 @@
 //! A node runs sessions (`services`) as the meta leader (`leading`) while it holds the lease. Otherwise it serves follower reads
 //! (`following`), and runs sessions as a `gateway` if the meta leader wants that. One task watches the leaseholder, switches
-//! between them, and publishes where the meta leader is. `view` exposes the cluster to SQL, and `tasks` to
+//! between them, and publishes where the meta leader is. A gateway has a task of its own, because its sessions go on when the node
+//! is elected. `channels` accepts those of other nodes. `view` exposes the cluster to SQL, and `tasks` to
 //! distributed queries.
 //!
 //! A leader that steps down, because it drains or its process ends, first lets all sessions become idle and migrate, and then
 //! transfers the lease (`drain`). `resumption` decides which sessions the next leader accepts.
 
+mod channels;
 mod drain;
 mod following;
 mod gateway;
@@ -19,23 +21,27 @@ mod view;
 use crate::config::Config;
 use crate::http_client::{SagaHttpClient, SagaTargets};
 use crate::node::Node;
-use crate::spread::{self, CpuMeter, Directory};
+use crate::spread::{CpuMeter, Directory};
+use channels::Channels;
 use cluster::members::MemberState;
-use cluster::net::Link;
+
 use cluster::{Leader, Leaseholder, NodeId, Term};
 pub(crate) use following::Following;
+use futures::FutureExt;
 use parking_lot::{Mutex, RwLock};
 pub(crate) use resumption::LeaseStart;
 use services::Admission;
 pub(crate) use services::{DRAIN, Services, until};
 use sql::batch::TaskService;
+use sql::node::ColumnarBuilds;
 use sql::shared::{Configured, Sessions};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tokio::runtime::Handle;
+
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
+use tokio_util::task::AbortOnDropHandle;
 pub(crate) use view::node_rows;
 
 /// How often a leader checks whether it has been instructed to step down.
@@ -64,6 +70,8 @@ pub(crate) struct Role {
     /// What sessions show of the configuration.
     configured: RwLock<Configured>,
     serving: watch::Sender<Serving>,
+    channels: watch::Sender<Channels>,
+    columnar_builds: Arc<ColumnarBuilds>,
     following: RwLock<Option<Arc<Following>>>,
     gateway: RwLock<Option<Arc<Services>>>,
     /// The services of past leases and epochs that are still stopping.
@@ -122,6 +130,8 @@ impl Role {
             saga_client: Arc::new(SagaHttpClient::new(saga_targets)),
             configured: RwLock::new(configured),
             serving: watch::Sender::new(Serving::Nobody),
+            channels: watch::Sender::new(Channels::Nothing),
+            columnar_builds: Arc::default(),
             following: RwLock::default(),
             gateway: RwLock::default(),
             ending: Ending::default(),
@@ -160,22 +170,16 @@ impl Role {
         sessions.find(pid).inspect(|_| sessions.cancel(pid, secret)).is_some()
     }
 
-    /// Takes a follower's channel, if this node is the meta leader of `term` or a gateway. The follower tries again otherwise.
-    pub(crate) fn accept_channel(&self, link: Link, from: NodeId, term: Term, runtime: Handle) {
-        if let Some(services) = self.services().filter(|services| services.lease.term() == term)
-            && let Some(net) = &self.node.net
-        {
-            spread::serve_follower(&services, net.open_channel(link, from, runtime));
-        }
-    }
-
     pub(crate) fn follower_reads(&self) -> u64 {
         self.earlier_reads.load(Relaxed) + self.following().map_or(0, |following| following.statements())
     }
 
     pub(crate) fn configure(&self, configured: Configured) {
         self.configured.write().clone_from(&configured);
-        self.services().inspect(|services| services.configure(&configured));
+        self.leading()
+            .iter()
+            .chain(&*self.gateway.read())
+            .for_each(|services| services.configure(&configured));
     }
 
     /// Makes `run` return, when the sessions of this node have ended or moved.
@@ -199,27 +203,38 @@ impl Role {
 
     /// Watches the leaseholder until the process is to end. The error says why the node cannot continue.
     pub(crate) async fn run(self: Arc<Role>) -> Result<(), String> {
+        let gateway = AbortOnDropHandle::new(tokio::spawn(self.clone().serve_meta_leaders()));
+        let gateway = gateway.map(|ended| ended.map_err(|error| error.to_string())).shared();
         while !self.is_closing() {
             match self.node.cluster.leader() {
-                Some(leader) => self.lead(leader).await?,
-                None => self.follow().await,
+                Some(leader) => {
+                    let led = self.lead(leader).await;
+                    self.channels.send_replace(Channels::Nothing);
+                    led?;
+                }
+                None => self.follow(gateway.clone()).await?,
             }
         }
+        gateway.await?;
         // The next lease need not wait for statements that take their time to notice their end; the end of the process does.
         self.ending.wait().await
     }
 
-    /// Until this node gets the lease.
-    async fn follow(self: &Arc<Role>) {
+    /// Until this node gets the lease, or the task of its gateway ends.
+    async fn follow(
+        self: &Arc<Role>,
+        gateway: impl Future<Output = Result<(), String>>,
+    ) -> Result<(), String> {
         let following = Following::start(self);
         *self.following.write() = Some(following.clone());
-        tokio::select! {
-            () = self.publish_leaseholder() => {}
-            () = self.serve_meta_leaders() => {}
-        }
+        let ended = tokio::select! {
+            () = self.publish_leaseholder() => Ok(()),
+            ended = gateway => ended,
+        };
         *self.following.write() = None;
         self.earlier_reads.fetch_add(following.statements(), Relaxed);
         self.ending.spawn(following.stop());
+        ended
     }
 
     /// Reports where the leader is, until it is here.
@@ -257,6 +272,7 @@ impl Role {
             Err(error) => return Err(error),
         };
         *self.sessions.write() = Arc::downgrade(&leading.sessions);
+        self.channels.send_replace(Channels::Serving(leading.clone()));
         self.serve(&leading, &leader).await;
         self.serving.send_replace(Serving::Nobody);
         self.ending.spawn(leading.end());
@@ -270,7 +286,7 @@ impl Role {
             leading.of_leader().inspect(|own| own.balancer.set_stepping_down(false));
             self.wait_for_reason_to_go(leading, leader).await;
             if self.drain(leading, leader).await {
-                hand_over(leader).await;
+                leading.sql.db.without_grants(hand_over(leader)).await;
             }
             if self.is_closing() {
                 return;

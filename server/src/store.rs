@@ -31,8 +31,10 @@ pub(crate) const RANGE_LEADERS: &str = "range-leaders";
 pub(crate) const DIRECT_COMMITS: &str = "direct-commits";
 /// The spill area of a large transaction lies in the ranges of its rows. Gateways know no other.
 pub(crate) const RANGE_SPILLS: &str = "range-spills";
+/// The meta group stores the epochs of gateways. A meta leader that ignored them would give their locks away.
+pub(crate) const STORED_EPOCHS: &str = "stored-epochs";
 /// What a cluster needs before it spreads, the newest first.
-pub(crate) const GATEWAY_FEATURES: [&str; 2] = [RANGE_SPILLS, DIRECT_COMMITS];
+pub(crate) const GATEWAY_FEATURES: [&str; 3] = [STORED_EPOCHS, RANGE_SPILLS, DIRECT_COMMITS];
 /// The files are encrypted. This concerns neither other nodes nor backups.
 pub(crate) const ENCRYPTION: &str = "encryption";
 pub(crate) const RESTORING: &str = "RESTORING";
@@ -45,6 +47,7 @@ pub(crate) fn known() -> impl Iterator<Item = &'static str> {
         RANGE_LEADERS,
         DIRECT_COMMITS,
         RANGE_SPILLS,
+        STORED_EPOCHS,
         PARTIAL_REPLICAS,
         CREDENTIAL_ROTATION,
     ])

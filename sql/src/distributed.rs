@@ -10,7 +10,7 @@
 //! | `catalog` | DDL commits, their publication, and the temporary schemas of a gateway that has gone |
 //! | `jobs` | online schema changes |
 //! | `numbers` | OIDs, row ids, sequences, transaction ids and exported snapshots |
-//! | `sessions` | activity, signals and notifications |
+//! | `sessions`, `notifications` | activity and signals; NOTIFY |
 //! | `settings` | ALTER SYSTEM and reloads |
 //! | `statistics` | planner statistics and counters |
 //! | `pending_rows` | new rows under exclusion constraints |
@@ -19,6 +19,9 @@
 //!
 //! `wire` has the envelopes. A gateway answers every request at its first poll, so a thread that blocks for an answer never waits
 //! for another thread of the same kind.
+//!
+//! A gateway's SQL layer outlives the meta leader. A request that has no answer then goes to the next one, unless it commits
+//! something.
 
 mod backups;
 mod catalog;
@@ -26,6 +29,7 @@ mod client;
 mod gateway;
 mod jobs;
 mod meta_leader;
+mod notifications;
 mod numbers;
 mod pending_rows;
 mod prepared;
@@ -35,7 +39,9 @@ mod settings;
 mod statistics;
 mod wire;
 
-pub use gateway::start_gateway;
+pub use catalog::drop_temporary_leftovers;
+pub use gateway::{resume_gateway, start_gateway};
+pub(crate) use meta_leader::resume_gateways;
 pub use meta_leader::serve_gateway;
 
 use crate::node::SqlNode;

@@ -8,7 +8,7 @@ mod upgrades;
 use crate::batch;
 use crate::node::{SqlNode, SqlOptions};
 use crate::resources::Engine;
-use crate::{Result, analyze, commit_mark, jobs, replication};
+use crate::{Result, analyze, commit_mark, distributed, jobs, replication};
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use txn::TxnDb;
@@ -18,6 +18,7 @@ pub fn start(db: Arc<TxnDb>, options: SqlOptions) -> BoxFuture<'static, Result<A
     Box::pin(async move {
         let engine = Engine::new(&options.memory, batch::with_planner)?;
         let node = SqlNode::load(db, options, engine).await?;
+        distributed::resume_gateways(&node).await?;
         migration::run(&node).await;
         upgrades::run(&node).await;
         replication::retention::start(&node).await?;

@@ -41,6 +41,7 @@ pub(crate) fn store_with(disk: SimVfs, engine: Arc<AnyEngine>) -> cluster::Leade
 pub(crate) fn options(cluster: Arc<dyn Cluster>) -> SqlOptions {
     SqlOptions {
         memory: NodeMemory::new(1 << 30),
+        columnar_builds: Arc::default(),
         limit_bytes: 2 << 30,
         release_memory: || (),
         requirements: Arc::new(()),

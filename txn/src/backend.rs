@@ -107,9 +107,13 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn loads_files(&self) -> bool {
         true
     }
-    /// Whether the lease has ended under which all of this runs: nothing is proposed or acknowledged any more.
+    /// Whether the term has ended under which all of this runs: nothing is proposed or acknowledged in it any more.
     fn is_over(&self) -> bool {
         false
+    }
+    /// Whether no later term can follow, as it can for a gateway.
+    fn has_ended(&self) -> bool {
+        self.is_over()
     }
     /// Runs work that takes long and may wait for the disk and for proposals, later and elsewhere.
     fn spawn(&self, job: Job);

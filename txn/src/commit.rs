@@ -26,7 +26,7 @@ use storage::Ts;
 use storage::engine::{Direction, ReadMode, Space, Span, WriteBatch};
 use storage::mvcc::{self, TxnTag};
 
-use crate::backend::{self, QUEUE_PAUSE, Rejected};
+use crate::backend::{self, Backend, QUEUE_PAUSE, Rejected};
 use crate::buffer::{Expect, Write};
 use crate::cursor::Cursor;
 use crate::db::off_thread;
@@ -57,7 +57,7 @@ pub struct Commit {
 }
 
 /// What one commit writes and depends on, in key order, each key once.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Work {
     pub(crate) keys: Vec<Key>,
     pub(crate) writes: Vec<Write>,
@@ -426,6 +426,11 @@ impl Stamped {
             Spread::Many(parts) => return parallel_commit::commit(self, parts).await,
         };
         Proposed::new(self, route).finish().await
+    }
+
+    /// It takes no batch once the commit's term is over.
+    pub(crate) fn backend(&self) -> &dyn Backend {
+        self.coordinator.as_ref().map_or(&*self.db.backend, |coordinator| coordinator.backend())
     }
 
     pub(crate) fn propose(&self, route: Route, batch: WriteBatch) -> backend::Proposed {

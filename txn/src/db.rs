@@ -14,7 +14,7 @@ use storage::mvcc;
 use crate::backend::Backend;
 use crate::change_log::ShardRequests;
 use crate::cursor::Cursor;
-use crate::distributed::{Peers, Role, RoutedBackend, get};
+use crate::distributed::{Peers, Role, RoutedBackend, get, resumption};
 use crate::gc::{BtreeGc, History};
 use crate::injected::Bug;
 use crate::key::{self, Coverage};
@@ -84,6 +84,7 @@ impl TxnDb {
         // Every batch of the log is applied: files that none has named are nobody's.
         db.backend.engine().unstage(None)?;
         db.restore_safe_point()?;
+        resumption::load(&db)?;
         // In this order: a commit that is rolled back leaves what was there before, also what a large one wrote.
         large::recover::recover(&db)?;
         parallel_commit::recover(&db).await?;
@@ -124,6 +125,11 @@ impl TxnDb {
             placer: Placer::default(),
             shard_requests: ShardRequests::default(),
         })
+    }
+
+    /// Whether the meta leader's lease is over, or a gateway's epoch.
+    pub fn has_ended(&self) -> bool {
+        self.backend.has_ended()
     }
 
     /// The snapshot of a statement that begins now: at or above every acknowledged commit of the ranges that this node
@@ -297,7 +303,7 @@ impl TxnDb {
             }
             if self.leads_key(key) {
                 let newest = self.read_closed(key::hash(key), key, Ts::MAX).await?;
-                if !self.peers.is_spread() || self.is_decided(key, newest.ts) {
+                if !self.peers.is_spread() || self.is_decided(key, newest.ts) && self.leads_key(key) {
                     return Ok(newest);
                 }
             } else if let Some(newest) = Box::pin(self.read_remote(key)).await? {
@@ -307,6 +313,7 @@ impl TxnDb {
     }
 
     /// Whether a version that was just read counts. Its range may have arrived meanwhile, with the latch of an undecided part.
+    /// The caller checks afterwards that it has not left, without that latch.
     fn is_decided(&self, key: &[u8], ts: Ts) -> bool {
         self.participant.inflight.holder(key).is_none_or(|commit| commit.ts() != Some(ts) || commit.is_done())
     }
@@ -422,7 +429,7 @@ impl TxnDb {
     /// Fails if versions that a snapshot at `ts` needs may have been removed before now, or if the engine has become
     /// another leader's.
     pub(crate) fn check_age(&self, ts: Ts) -> Result<()> {
-        if self.backend.is_over() {
+        if self.backend.has_ended() {
             return Err(Error::LeadershipLost);
         }
         if ts < self.participant.gc_floor() { Err(Error::SnapshotTooOld) } else { Ok(()) }

@@ -12,6 +12,8 @@
 //!    the timestamp, and the leaders write their parts (`propose`). If the gateway dies, the meta leader decides (`recovery`).
 //! 5. A transaction that spills writes to the leaders too, and all nodes know of it (`large`). It commits at the meta leader, which
 //!    also takes over one that is prepared (`export`).
+//! 6. If the meta leader dies, the gateway's epoch lapses (`own_epoch`) until the next one has taken over its locks (`resumption`).
+//!    A commit that was in flight is `in_doubt` until then, and is sent again unless it has happened.
 //!
 //! Three promises hold for those who follow commits by their timestamps:
 //! - A commit is known at the leaders of all its keys before it takes its timestamp.
@@ -31,6 +33,7 @@ mod epoch;
 mod export;
 mod gateway;
 pub(crate) mod get;
+mod in_doubt;
 pub(crate) mod large;
 mod latches;
 mod links;
@@ -39,12 +42,14 @@ mod lock_report;
 pub(crate) mod locks;
 mod member;
 mod oracle;
+mod own_epoch;
 mod peer;
 pub(crate) mod placement;
 mod propose;
 pub(crate) mod read_lease;
 pub(crate) mod reads;
 mod recovery;
+pub(crate) mod resumption;
 mod routing;
 mod service;
 mod stale;
@@ -53,11 +58,13 @@ pub(crate) mod unlock;
 mod wire;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 pub(crate) use coordinator::Coordinator;
 pub(crate) use export::Exported;
 pub use links::Dial;
-pub(crate) use member::{GatewayNode, LeaderNode, Member};
+pub(crate) use member::{LeaderNode, Member};
+use own_epoch::{GatewayTerm, OwnEpoch};
 use peer::Peer;
 pub(crate) use propose::RoutedBackend;
 use routing::{Lead, Routing};
@@ -69,19 +76,14 @@ use crate::outage::RangeSet;
 use crate::{Error, Result};
 
 /// The version of the messages between a gateway and the other nodes. A node joins only a meta leader with the same one.
-const PROTOCOL: u32 = 2;
+const PROTOCOL: u32 = 3;
 
 /// What a node is to the others.
 pub(crate) enum Role {
     /// It has no network, or only reads as a replica.
     Alone,
     MetaLeader(Arc<dyn LeaderNode>),
-    Gateway {
-        node: Arc<dyn GatewayNode>,
-        epoch: u32,
-        meta_leader: Peer,
-        dial: Dial,
-    },
+    Gateway(Arc<OwnEpoch>),
 }
 
 /// What the transactions of one node know of the other nodes.
@@ -99,6 +101,9 @@ pub(crate) struct Peers {
     moves: transfer::Moves,
     commits: coordinator::Commits,
     latches: latches::HeldLatches,
+    stored_epochs: resumption::StoredEpochs,
+    /// The meta leader is about to hand over its lease.
+    withholds_grants: AtomicBool,
     /// At the meta leader: the ranges that it has recalled and cannot open. At a gateway: all unavailable ones, as of its renewal.
     pub(crate) unavailable: tokio::sync::watch::Sender<RangeSet>,
 }
@@ -106,11 +111,11 @@ pub(crate) struct Peers {
 impl Peers {
     pub(crate) fn new(role: Role) -> Arc<Peers> {
         let routing = Routing::new(match &role {
-            Role::Gateway { meta_leader, .. } => Lead::At(meta_leader.clone()),
+            Role::Gateway(epoch) => Lead::At(epoch.meta_leader()),
             Role::Alone | Role::MetaLeader(_) => Lead::Here,
         });
         let (closed, read_leases, links, recent_reads, oracle, stale) = Default::default();
-        let (waiters, announced, moves, commits, latches, unavailable) = Default::default();
+        let (waiters, announced, moves, commits, latches, stored_epochs, unavailable) = Default::default();
         Arc::new(Peers {
             role,
             routing,
@@ -125,15 +130,10 @@ impl Peers {
             moves,
             commits,
             latches,
+            stored_epochs,
+            withholds_grants: AtomicBool::new(false),
             unavailable,
         })
-    }
-
-    /// Ends a gateway's epoch, so that the meta leader decides its commits.
-    pub(crate) fn end_own_epoch(&self) {
-        if let Role::Gateway { node, .. } = &self.role {
-            node.end();
-        }
     }
 
     /// Counts the changes of the routing table.
@@ -157,7 +157,7 @@ impl Peers {
     }
 
     pub(crate) fn is_gateway(&self) -> bool {
-        matches!(self.role, Role::Gateway { .. })
+        matches!(self.role, Role::Gateway(_))
     }
 
     /// Of a cluster.
@@ -167,18 +167,20 @@ impl Peers {
 
     /// Zero at the meta leader.
     pub(crate) fn epoch(&self) -> u32 {
-        match self.role {
-            Role::Gateway { epoch, .. } => epoch,
+        match &self.role {
+            Role::Gateway(epoch) => epoch.number,
             Role::Alone | Role::MetaLeader(_) => 0,
         }
     }
 
     /// Of a gateway.
-    fn meta_leader(&self) -> Option<&Peer> {
-        match &self.role {
-            Role::Gateway { meta_leader, .. } => Some(meta_leader),
-            Role::Alone | Role::MetaLeader(_) => None,
-        }
+    fn meta_leader(&self) -> Option<Peer> {
+        self.own_epoch().ok().map(|epoch| epoch.meta_leader())
+    }
+
+    /// Of a gateway. It may be over.
+    fn term(&self) -> Option<Arc<GatewayTerm>> {
+        self.own_epoch().ok().map(|epoch| epoch.term())
     }
 
     /// Sends a request that is not answered, if this node is a gateway.
@@ -189,7 +191,7 @@ impl Peers {
     fn member(&self) -> Result<&dyn Member> {
         match &self.role {
             Role::MetaLeader(node) => Ok(&**node),
-            Role::Gateway { node, .. } => Ok(&**node),
+            Role::Gateway(epoch) => Ok(&*epoch.node),
             Role::Alone => Err(Error::NotLeader),
         }
     }
@@ -197,13 +199,13 @@ impl Peers {
     fn leader_node(&self) -> Result<&dyn LeaderNode> {
         match &self.role {
             Role::MetaLeader(node) => Ok(&**node),
-            Role::Alone | Role::Gateway { .. } => Err(Error::NotLeader),
+            Role::Alone | Role::Gateway(_) => Err(Error::NotLeader),
         }
     }
 
-    fn gateway_node(&self) -> Result<&dyn GatewayNode> {
+    fn own_epoch(&self) -> Result<&Arc<OwnEpoch>> {
         match &self.role {
-            Role::Gateway { node, .. } => Ok(&**node),
+            Role::Gateway(epoch) => Ok(epoch),
             Role::Alone | Role::MetaLeader(_) => Err(Error::NotLeader),
         }
     }

@@ -147,6 +147,18 @@ pub(crate) enum Bug {
     EpochNotWaitedOut,
     /// Nobody looks for deadlocks over several nodes.
     DeadlocksStayLocal,
+    /// A gateway resumes its epoch without the locks of its sessions.
+    LocksEndWithTheirTerm,
+    /// A new meta leader serves before the gateways have resumed.
+    EpochsNotAwaited,
+    /// An epoch whose locks have gone to others can resume under the next meta leader.
+    EndOfEpochUnstored,
+    /// A gateway keeps read leases that the next meta leader does not know of.
+    ReadLeasesOutliveTheirTerm,
+    /// A new meta leader removes the spill areas of transactions that go on.
+    OpenSpillAreasRemoved,
+    /// A commit that a failover has interrupted is sent again, whether or not it has happened.
+    CommitsInDoubtRepeated,
 }
 
 /// The injected bug of a node, if there is one.

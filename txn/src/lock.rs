@@ -7,7 +7,7 @@
 //! advisory keys, in PostgreSQL's eight modes.
 //!
 //! Locks of tables and advisory locks protect what no validation sees. They are not replicated: they live in the memory of the
-//! meta leader and of the sessions that hold them, which all end with its term. `acquire` is where transactions and sessions come in.
+//! meta leader and of their sessions' nodes, which restore them at the next one. `acquire` is where transactions and sessions come in.
 
 pub(crate) mod acquire;
 pub(crate) mod object;
@@ -38,6 +38,9 @@ pub(crate) struct TxnId(pub(crate) u64);
 
 impl TxnId {
     const EPOCH_SHIFT: u32 = 40;
+
+    /// At a gateway: holds the table locks that other nodes had when the last term ended. No epoch has its number.
+    pub(crate) const EARLIER_TERM: TxnId = TxnId(u64::MAX);
 
     /// Clients see the low 32 bits, so the epochs begin apart there too.
     pub(crate) fn first_of(epoch: u32) -> TxnId {

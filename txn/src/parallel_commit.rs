@@ -48,7 +48,7 @@ use futures::future::ready;
 use storage::Ts;
 use storage::engine::{RangeId, ReadMode, Snapshot as _, WriteBatch};
 
-use crate::backend::{Parts, Proposed, QUEUE_PAUSE, Rejected};
+use crate::backend::{Backend, Parts, Proposed, QUEUE_PAUSE, Rejected};
 use crate::buffer::Write;
 use crate::commit::Stamped;
 use crate::db::off_thread;
@@ -104,7 +104,7 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
             Err(Rejected::Busy | Rejected::Moved) => {
                 // A range has split: its keys want another part, which the record does not name.
                 let keys = &commit.work.keys;
-                let undo = Box::pin(take_back(&db, &metadata, keys));
+                let undo = Box::pin(take_back(&db, commit.backend(), &metadata, keys));
                 let undone = db.unless_unavailable(&|ranges| db.range_among(ranges, keys), undo).await;
                 let Err(error) = undone.flatten() else {
                     db.backend.pause(QUEUE_PAUSE).await;
@@ -127,18 +127,20 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
         }
         return Err(error);
     };
-    match db.participant.injected.has(Bug::CommittedLocksBlock) {
-        true => db.backend.spawn(Box::pin(async move { publish(&commit) })),
-        false => publish(&commit),
+    if db.participant.injected.has(Bug::CommittedLocksBlock) {
+        db.backend.spawn(Box::pin(async move { publish(&commit) }));
+        db.resolver.add(&db, &*db.backend, metadata);
+        return Ok(());
     }
-    db.resolver.add(&db, metadata);
+    publish(&commit);
+    db.resolver.add(&db, commit.backend(), metadata);
     Ok(())
 }
 
 /// Parts of the commit may be in the engine. Those who wait for it may go on only when their reads fail anyway.
 fn abandon(commit: &Stamped) {
-    commit.db.peers.end_own_epoch();
-    if commit.db.backend.is_over() {
+    commit.coordinator.iter().for_each(|coordinator| coordinator.end_term());
+    if commit.backend().is_over() {
         commit.release();
     }
 }
@@ -234,23 +236,34 @@ fn publish(commit: &Stamped) {
 }
 
 /// Undoes what a commit that has not happened has written. Idempotent.
-async fn take_back(db: &Arc<TxnDb>, metadata: &CommitMetadata, keys: &[Key]) -> Result<()> {
+async fn take_back(
+    db: &Arc<TxnDb>,
+    backend: &dyn Backend,
+    metadata: &CommitMetadata,
+    keys: &[Key],
+) -> Result<()> {
     if db.participant.injected.has(Bug::RecordGoesFirst) {
-        remove_record(db, metadata).await?;
+        remove_record(backend, metadata).await?;
     }
-    undo_writes(db, metadata.ts, &metadata.intents, keys).await?;
-    remove_record(db, metadata).await
+    undo_writes(db, backend, metadata.ts, &metadata.intents, keys).await?;
+    remove_record(backend, metadata).await
 }
 
 /// Undoes the versions of some keys, and then removes the locks that name them. Both lists ascend.
-async fn undo_writes(db: &Arc<TxnDb>, ts: Ts, intents: &[Key], keys: &[Key]) -> Result<()> {
+async fn undo_writes(
+    db: &Arc<TxnDb>,
+    backend: &dyn Backend,
+    ts: Ts,
+    intents: &[Key],
+    keys: &[Key],
+) -> Result<()> {
     let undone = Undone::read_all(db, keys, ts).await?;
-    let versions = db.backend.replicate_by_key(&undone, |undone| {
+    let versions = backend.replicate_by_key(&undone, |undone| {
         let mut batch = WriteBatch::new();
         undone.iter().for_each(|write| write.put(&mut batch, ts));
         batch
     });
-    let locks = db.backend.replicate_by_key(intents, |intents| {
+    let locks = backend.replicate_by_key(intents, |intents| {
         let mut batch = WriteBatch::new();
         intents.iter().for_each(|intent| record::delete_lock(&mut batch, intent, ts));
         batch
@@ -325,9 +338,9 @@ impl AsRef<[u8]> for Undone {
     }
 }
 
-async fn remove_record(db: &TxnDb, metadata: &CommitMetadata) -> Result<()> {
+async fn remove_record(backend: &dyn Backend, metadata: &CommitMetadata) -> Result<()> {
     let removal = || record::removal(&[metadata.ts], metadata.primary);
-    db.backend.replicate(metadata.primary.into(), removal).await.map(drop)
+    backend.replicate(metadata.primary.into(), removal).await.map(drop)
 }
 
 /// The client need not wait for it; whoever wants the same keys has to.
@@ -336,10 +349,10 @@ fn take_back_later(commit: Stamped, metadata: CommitMetadata, pin: crate::pins::
     backend.spawn(Box::pin(async move {
         let _pin = pin;
         loop {
-            match take_back(&commit.db, &metadata, &commit.work.keys).await {
+            match take_back(&commit.db, commit.backend(), &metadata, &commit.work.keys).await {
                 Ok(()) => break,
                 // What has not happened must not be read.
-                Err(error) if error.passes() && !commit.db.backend.is_over() => {
+                Err(error) if error.passes() && !commit.backend().is_over() => {
                     commit.db.backend.pause(TAKE_BACK_PAUSE).await
                 }
                 Err(error) => {

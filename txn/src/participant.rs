@@ -260,6 +260,12 @@ impl Participant {
         self.scan_cache.forget(spans);
     }
 
+    /// Leaves the memory of the caches to another participant of this node.
+    pub(crate) fn disable_caches(&self) {
+        self.cache.disable();
+        self.scan_cache.disable();
+    }
+
     /// A file has brought rows at `ts` into a span of one index.
     pub(crate) fn on_ingested(&self, span: &Span, ts: Ts) {
         let spans = std::slice::from_ref(span);

@@ -57,6 +57,25 @@ impl Net {
         self.carry_channel(&self.rpc, link, peer, runtime)
     }
 
+    /// Both ends of a channel from this node to itself, which needs no connection.
+    pub fn local_channel(&self, node: NodeId, runtime: &Handle) -> [Arc<Channel>; 2] {
+        let [(first, from_first), (second, from_second)] = [(); 2].map(|()| {
+            let (outgoing, queue) = mpsc::unbounded_channel();
+            (Channel::new(node, Arc::new(Socket { outgoing, runtime: runtime.clone() })), queue)
+        });
+        let ends = [&first, &second].map(|channel| ClosesOnDrop(channel.clone()));
+        self.rpc.spawn(async move {
+            let [ClosesOnDrop(first), ClosesOnDrop(second)] = &ends;
+            tokio::select! {
+                () = pass_on(from_first, second) => {}
+                () = pass_on(from_second, first) => {}
+                () = first.closed() => {}
+                () = second.closed() => {}
+            }
+        });
+        [first, second]
+    }
+
     /// Opens a channel for distributed queries. The caller's runtime needs no I/O driver.
     pub async fn task_channel(self: &Arc<Net>, node: NodeId) -> Result<Arc<Channel>, NetError> {
         let net = self.clone();
@@ -126,6 +145,12 @@ struct ClosesOnDrop(Arc<Channel>);
 impl Drop for ClosesOnDrop {
     fn drop(&mut self) {
         self.0.close();
+    }
+}
+
+async fn pass_on(mut queue: mpsc::UnboundedReceiver<Envelope>, to: &Arc<Channel>) {
+    while let Some(envelope) = queue.recv().await {
+        to.receive(envelope);
     }
 }
 

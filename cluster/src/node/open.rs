@@ -26,7 +26,7 @@ impl Node {
         let transport = network.as_ref().map(|network| network.transport.clone());
         let bell = Arc::clone(&mailbox);
         let tso = Arc::new(Tso::new(Arc::clone(&env), Box::new(move || bell.post(Event::RaiseTsoLimit))));
-        let handler = Arc::new(Switch([(); 2].map(|()| ArcSwap::from_pointee(Arc::new(NoHandler) as _))));
+        let handler = Arc::new(Switch([(); 3].map(|()| ArcSwap::from_pointee(Arc::new(NoHandler) as _))));
         let driver = Driver::open(Parts {
             node: id,
             engine: Arc::clone(&engine),

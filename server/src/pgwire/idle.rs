@@ -66,7 +66,8 @@ impl Connection {
         }
         if handle.is_terminated() {
             self.fatal(&terminated());
-        } else if self.session.txn().phase() == Phase::Idle && handle.has_mail() {
+        } else if self.session.txn().phase() == Phase::Idle && handle.has_mail() || self.has_outdated_relay()
+        {
             self.push_notifications();
             if self.idle_state.is_idle {
                 self.note_idle();

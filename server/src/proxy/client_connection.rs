@@ -239,7 +239,7 @@ impl ClientConnection {
     }
 }
 
-/// Ends when the host's epoch has ended, another term has begun, or no leader has been reachable for too long.
+/// Ends when a gateway's epoch or the meta leader's term has ended, or no leader has been reachable for too long.
 async fn replaced(shared: &Shared, host: SessionHost) {
     let mut serving = shared.role.serving();
     loop {
@@ -250,6 +250,7 @@ async fn replaced(shared: &Shared, host: SessionHost) {
                 false
             }
             Serving::Nobody => true,
+            _ if host.epoch != 0 => false,
             _ => return,
         };
         tokio::select! {

@@ -11,6 +11,7 @@ use crate::pgwire::auth::{flush, reject};
 use crate::pgwire::connection::Connection;
 use crate::pgwire::kind;
 use crate::pgwire::socket::Socket;
+use crate::role::LeaseStart;
 use cluster::NodeId;
 use sql::cancel::CancelReason;
 use sql::shared::{Phase, SessionHandle};
@@ -35,8 +36,8 @@ pub(crate) struct IdleState {
     pub(crate) is_idle: bool,
     /// The client has prepared the unnamed statement and has not run it yet: no serialized state holds that.
     awaits_execute: bool,
-    /// The version of the serialized state that the relay has.
-    reported: Option<u64>,
+    /// The version of the serialized state that the relay has, and the lease that it names.
+    reported: Option<(u64, LeaseStart)>,
     /// The statement that has come with the session was cancelled during the migration.
     is_cancelled: bool,
     /// The node that its client is connected to, if that is known and another one.
@@ -88,19 +89,25 @@ impl Connection {
             self.session.txn().phase() == Phase::Idle && !self.idle_state.awaits_execute;
         self.plan_migration();
         let Some(encoding) = self.socket.relay_encoding().filter(|_| self.idle_state.is_idle) else { return };
-        let version = self.session.state_version();
+        let version = (self.session.state_version(), self.services.lease_start());
         if self.idle_state.reported.replace(version) != Some(version) {
             ControlMessage::SessionState(self.serialized_state()).put(encoding, &mut self.out);
         }
         ControlMessage::IdleState(self.input.taken()).put(encoding, &mut self.out);
     }
 
+    /// Whether the relay has the state of this idle session under an earlier lease, and so could soon not resume it elsewhere.
+    pub(crate) fn has_outdated_relay(&self) -> bool {
+        self.idle_state.is_idle
+            && self.idle_state.reported.is_some_and(|(_, lease)| lease != self.services.lease_start())
+    }
+
     fn serialized_state(&mut self) -> Option<String> {
-        session_state_json(&self.session.serialized_state()?, self.services.lease_start)
+        session_state_json(&self.session.serialized_state()?, self.services.lease_start())
     }
 
     fn complete_state(&mut self) -> Option<String> {
-        session_state_json(&self.session.complete_state()?, self.services.lease_start)
+        session_state_json(&self.session.complete_state()?, self.services.lease_start())
     }
 
     /// Decides whether the session migrates of its own accord. Costs two loads while one node runs all sessions.

@@ -1,7 +1,7 @@
 //! Drains the sessions of a leader before a planned leadership transfer, without making all clients wait for the slowest one.
 //!
-//! The gateways leave first, so that their sessions come here. While one remains or a long transaction is open,
-//! the leader serves everybody as usual. Then it *pauses*: a session migrates at the end of
+//! The gateways give back their ranges first, and keep their sessions; only one on this node leaves. Until then, and while a long
+//! transaction is open, the leader serves everybody as usual. Then it *pauses*: a session migrates at the end of
 //! its transaction, and waits for the next leader. If a session outlasts the pause, the leader takes the others back and retries.
 //! After `DRAIN` it terminates the long transactions, and then the sessions that outlast the pause.
 
@@ -31,9 +31,7 @@ impl Role {
         while self.should_hand_over(leader) {
             own.balancer.set_stepping_down(true);
             let (now, long) = (Instant::now(), long_transactions(leading));
-            if now < deadline
-                && (now < next_pause || !long.is_empty() || !leading.sql.db.gateways().is_empty())
-            {
+            if now < deadline && (now < next_pause || !long.is_empty() || needs_gateways(leading)) {
                 sleep_until(now + POLL_INTERVAL).await;
                 continue;
             }
@@ -64,6 +62,12 @@ impl Role {
     fn should_hand_over(&self, leader: &Leader) -> bool {
         (self.is_closing() || self.is_draining()) && !leader.lease().is_over() && super::has_successor(leader)
     }
+}
+
+/// Whether another node still leads a range, or this one still has a gateway.
+fn needs_gateways(leading: &Services) -> bool {
+    let db = &leading.sql.db;
+    !db.leaders().is_empty() || db.gateways().iter().any(|(_, channel)| channel.peer() == leading.node)
 }
 
 /// The process ids of the clients that are in one.

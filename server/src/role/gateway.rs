@@ -1,7 +1,8 @@
 //! A follower keeps a channel to the meta leader, reports its load over it, and becomes a gateway when it is told to.
 //!
-//! An epoch ends with its channel. After a failure its sessions end or migrate as after a lost lease. Otherwise the gateway
-//! stops admitting sessions, waits until all have migrated, and leaves. Either way the node opens the next channel.
+//! When its channel closes, the epoch lapses, and the node asks the next meta leader to resume it. If the node is elected itself,
+//! the gateway goes on beside its meta leader, and retires. The sessions of an epoch that is refused, or finds no meta leader, end
+//! or migrate as after a lost lease. A gateway that is told to leave stops admitting sessions, and waits until all have migrated.
 
 use super::Role;
 use super::services::{Admission, DRAIN, MetaLeader, Services, until};
@@ -10,7 +11,7 @@ use crate::spread::{self, MetaLeaderClient};
 use crate::store::{GATEWAY_FEATURES, RANGE_LEADERS, knows_gateways};
 use backup::ShareWriter;
 use bytes::Bytes;
-use cluster::net::Net;
+
 use cluster::proto::server::{CommitSample, Directive, Report, directive::Order};
 use cluster::rpc::{Channel, Handler, Service};
 use cluster::{Gateway, Leaseholder, NoHandler, NodeId, Term};
@@ -26,6 +27,8 @@ use txn::TxnDb;
 
 /// Pause before the next channel.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+/// The same while sessions wait for it.
+const LAPSED_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 /// How often a gateway looks at its orders and its sessions.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// A channel is closed when no directive has come for so long. The meta leader sends one every second at least.
@@ -33,22 +36,33 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the ranges may take to go back. The meta leader takes them after that.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Ends an epoch's lease and its channel, also when the future that serves it is dropped.
-struct EpochGuard<'r> {
-    role: &'r Role,
-    gateway: Gateway,
-    services: Option<Arc<Services>>,
+/// The services of an epoch. Dropping it ends both.
+struct Epoch {
+    role: Arc<Role>,
+    services: Arc<Services>,
+    client: MetaLeaderClient,
 }
 
-impl Drop for EpochGuard<'_> {
+impl Drop for Epoch {
     fn drop(&mut self) {
-        self.gateway.end();
-        self.gateway.set_handler(Arc::new(NoHandler));
-        *self.role.gateway.write() = None;
-        if let Some(services) = self.services.take() {
-            tracing::info!(epoch = services.sql.db.epoch(), "this node is no longer a gateway");
-            // The next epoch or lease need not wait for statements that take their time to notice their end.
-            self.role.ending.spawn(services.end());
+        let Epoch { role, services, .. } = self;
+        services.sql.db.end_epoch();
+        role.node.cluster.set_gateway_handler(Arc::new(NoHandler));
+        *role.gateway.write() = None;
+        tracing::info!(epoch = services.sql.db.epoch(), "this node is no longer a gateway");
+        // The next epoch or lease need not wait for statements that take their time to notice their end.
+        role.ending.spawn(services.clone().end());
+    }
+}
+
+/// Ends an epoch's first term if it does not get its services, also when the future that starts them is dropped.
+struct Joining(Option<Gateway>);
+
+impl Drop for Joining {
+    fn drop(&mut self) {
+        if let Some(gateway) = &self.0 {
+            gateway.end();
+            gateway.set_gateway_handler(Arc::new(NoHandler));
         }
     }
 }
@@ -73,7 +87,13 @@ impl Handler for Directives {
         match spread::decode::<Directive>(body) {
             Some(directive) => {
                 self.order.send_replace(directive.order());
-                self.role.directory.publish(self.meta_leader, &directive.gateways, directive.other_sessions);
+                if !self.role.is_own(from) {
+                    self.role.directory.publish(
+                        self.meta_leader,
+                        &directive.gateways,
+                        directive.other_sessions,
+                    );
+                }
             }
             None => from.close(),
         }
@@ -81,69 +101,154 @@ impl Handler for Directives {
     }
 }
 
-fn dial(net: Arc<Net>, term: Term) -> txn::Dial {
-    let runtime = Handle::current();
-    Box::new(move |node| {
-        let (net, runtime) = (net.clone(), runtime.clone());
-        async move { net.rpc_channel(node, term, runtime).await.ok() }.boxed()
-    })
+/// Never ends without an epoch.
+async fn ended(epoch: Option<&Epoch>) {
+    match epoch {
+        Some(epoch) => epoch.services.lease.ended().await,
+        None => std::future::pending().await,
+    }
 }
 
 impl Role {
     /// Until the process is to end and this node runs no sessions.
-    pub(super) async fn serve_meta_leaders(self: &Arc<Role>) {
+    pub(super) async fn serve_meta_leaders(self: Arc<Role>) {
+        let mut epoch: Option<Epoch> = None;
         while !self.is_closing() {
+            let is_lapsed = epoch.is_some();
             let opened = tokio::select! {
-                opened = timeout(self.node.cluster.scale(SILENCE_TIMEOUT), self.open_channel()) => opened.ok().flatten(),
+                opened = self.await_channel(is_lapsed) => opened,
+                () = ended(epoch.as_ref()) => None,
                 () = self.closes() => return,
             };
-            if let Some((channel, term)) = opened {
-                self.serve_channel(ClosesOnDrop(channel), term).await;
+            match opened {
+                Some((channel, term)) => self.serve_channel(ClosesOnDrop(channel), term, &mut epoch).await,
+                None => epoch = None,
             }
+            epoch.take_if(|epoch| epoch.services.lease.is_over());
             tokio::select! {
-                () = sleep(RETRY_INTERVAL) => {}
+                () = sleep(if epoch.is_some() { LAPSED_RETRY_INTERVAL } else { RETRY_INTERVAL }) => {}
                 () = self.closes() => {}
             }
         }
     }
 
-    async fn open_channel(&self) -> Option<(Arc<Channel>, Term)> {
-        let Leaseholder::At(leader, term) = self.node.cluster.leaseholder().borrow().clone() else {
-            return None;
+    /// `None`: the epoch has lapsed, and there is no meta leader within the time that clients wait for one.
+    async fn await_channel(&self, is_lapsed: bool) -> Option<(Arc<Channel>, Term)> {
+        let (mut leaseholder, silence) =
+            (self.node.cluster.leaseholder(), self.node.cluster.scale(SILENCE_TIMEOUT));
+        let opened = async {
+            loop {
+                let holder = leaseholder.borrow_and_update().clone();
+                let attempt = async {
+                    let opened = timeout(silence, self.open_channel(holder, is_lapsed)).await.ok().flatten();
+                    if opened.is_none() {
+                        sleep(if is_lapsed { LAPSED_RETRY_INTERVAL } else { RETRY_INTERVAL }).await;
+                    }
+                    opened
+                };
+                tokio::select! {
+                    opened = attempt => if let Some(opened) = opened { return opened },
+                    Ok(()) = leaseholder.changed() => {}
+                }
+            }
+        };
+        if is_lapsed { timeout(silence, opened).await.ok() } else { Some(opened.await) }
+    }
+
+    async fn open_channel(&self, holder: Leaseholder, is_lapsed: bool) -> Option<(Arc<Channel>, Term)> {
+        let Some(net) = &self.node.net else { return std::future::pending().await };
+        let (leader, term) = match holder {
+            Leaseholder::At(leader, term) => (leader, term),
+            Leaseholder::Here(lease) if is_lapsed && !lease.is_over() => {
+                let ([own, other], term) =
+                    (net.local_channel(self.node.cluster.id(), &Handle::current()), lease.term());
+                self.serve_follower(other, lease);
+                return Some((own, term));
+            }
+            Leaseholder::Here(_) | Leaseholder::Vacant => return std::future::pending().await,
         };
         // An older node would take the connection for an error.
         self.node.cluster.members().get(leader)?.profile.knows.iter().find(|name| *name == RANGE_LEADERS)?;
-        let channel = self.node.net.as_ref()?.rpc_channel(leader, term, Handle::current()).await;
+        let channel = net.rpc_channel(leader, term, Handle::current()).await;
         channel
             .inspect_err(|error| tracing::debug!(%error, "no channel to the meta leader"))
             .ok()
             .zip(Some(term))
     }
 
-    async fn serve_channel(self: &Arc<Role>, channel: ClosesOnDrop, term: Term) {
-        let (channel, (order, orders)) = (&channel.0, watch::channel(Order::Retire));
+    async fn serve_channel(self: &Arc<Role>, channel: ClosesOnDrop, term: Term, epoch: &mut Option<Epoch>) {
+        let (channel, is_lapsed) = (&channel.0, epoch.is_some());
+        let (order, orders) = watch::channel(if is_lapsed { Order::Join } else { Order::Retire });
         let directives = Directives { role: self.clone(), meta_leader: (channel.peer(), term), order };
         channel.serve(Service::Server, Arc::new(directives));
-        if let Some(following) = self.following() {
+        if let Some(following) = self.following().filter(|_| !self.is_own(channel)) {
             let features = crate::backups::features_of(&self.node.store);
             let writer = ShareWriter::new(self.node.cluster.clone(), following.replica.clone(), features);
             channel.serve(Service::Backup, Arc::new(writer));
         }
         let (mut heard, mut leaseholder) = (orders.clone(), self.node.cluster.leaseholder());
         let silence = self.node.cluster.scale(SILENCE_TIMEOUT);
-        let is_silent = async { while let Ok(Ok(())) = timeout(silence, heard.changed()).await {} };
+        let is_silent = async {
+            // A new meta leader directs nobody while it starts. A lapse has a timeout of its own.
+            if is_lapsed {
+                drop(heard.changed().await);
+            }
+            while let Ok(Ok(())) = timeout(silence, heard.changed()).await {}
+        };
         let is_replaced = async {
             drop(leaseholder.wait_for(|holder| holder.term().is_some_and(|now| now != term)).await);
         };
         tokio::select! {
-            () = self.serve_epoch(channel, term, &orders) => {}
+            () = self.serve_epoch(channel, term, &orders, epoch) => {}
             () = channel.closed() => {}
             () = is_silent => {}
             () = is_replaced => {}
         }
     }
 
-    async fn serve_epoch(&self, channel: &Arc<Channel>, term: Term, orders: &watch::Receiver<Order>) {
+    async fn serve_epoch(
+        self: &Arc<Role>,
+        channel: &Arc<Channel>,
+        term: Term,
+        orders: &watch::Receiver<Order>,
+        epoch: &mut Option<Epoch>,
+    ) {
+        let is_beside = self.is_own(channel);
+        let services = match epoch {
+            Some(epoch) => {
+                tokio::select! {
+                    resumed = self.resume(epoch, channel, term) => if let Err(error) = resumed {
+                        // Otherwise the next meta leader may do better.
+                        if !channel.is_closed() {
+                            epoch.services.sql.db.end_epoch();
+                        }
+                        return tracing::info!(%error, "the gateway has not resumed its epoch");
+                    },
+                    () = ended(Some(epoch)) => return,
+                }
+                &epoch.services
+            }
+            None if !self.await_order_to_join(channel, orders).await => return,
+            None => match self.join(channel, term).await {
+                Ok(joined) => &epoch.insert(joined).services,
+                Err(error) => return tracing::warn!(%error, "this node did not become a gateway"),
+            },
+        };
+        if !is_beside {
+            self.open_gateway(services);
+        }
+        tokio::select! {
+            () = self.serve_sessions(services, orders) => {
+                drop(timeout(LEAVE_TIMEOUT, services.sql.db.leave()).await);
+                services.sql.db.end_epoch();
+            }
+            () = services.lease.ended() => {}
+            () = self.forward_reloads(services) => {}
+        }
+    }
+
+    /// `false`: the process is to end.
+    async fn await_order_to_join(&self, channel: &Channel, orders: &watch::Receiver<Order>) -> bool {
         let mut directives = orders.clone();
         // An older meta leader has another transaction protocol, and runs all sessions itself.
         let has_protocol = || {
@@ -154,41 +259,52 @@ impl Role {
         {
             tokio::select! {
                 Ok(()) = directives.changed() => {}
-                () = self.closes() => return,
+                () = self.closes() => return false,
             }
         }
-        let mut epoch = EpochGuard { role: self, gateway: self.node.cluster.gateway(term), services: None };
-        let services = match self.join(epoch.gateway.clone(), channel).await {
-            Ok(services) => epoch.services.insert(services),
-            Err(error) => return tracing::warn!(%error, "this node did not become a gateway"),
-        };
-        self.open_gateway(services);
-        tokio::select! {
-            () = self.serve_sessions(services, orders) => drop(timeout(LEAVE_TIMEOUT, services.sql.db.leave()).await),
-            () = services.lease.ended() => {}
-            () = self.forward_reloads(services) => {}
-        }
+        true
     }
 
-    async fn join(&self, gateway: Gateway, channel: &Arc<Channel>) -> Result<Arc<Services>, String> {
+    async fn join(self: &Arc<Role>, channel: &Arc<Channel>, term: Term) -> Result<Epoch, String> {
         GATEWAY_FEATURES.iter().try_for_each(|name| self.node.store.name(name)).map_err(|e| e.to_string())?;
-        let (lease, client) = (gateway.lease().clone(), MetaLeaderClient::new(channel.clone()));
-        let lease_start = client.lease_start().await.map_err(|e| e.to_string())?;
-        let dial = dial(self.node.net.clone().ok_or("this node has no network")?, lease.term());
-        let db = TxnDb::join(gateway, channel.clone(), dial, self.node.budget.txn.clone()).await;
+        let gateway = self.node.cluster.gateway(term);
+        let mut joining = Joining(Some(gateway.clone()));
+        let db = TxnDb::join(gateway, channel.clone(), self.dial(term)?, self.node.budget.txn.clone()).await;
         let db = db.map_err(|e| format!("transactions: {e}"))?;
+        let (lease, client) = (db.epoch_lease().ok_or("it has no epoch")?, MetaLeaderClient::new(db.clone()));
+        let lease_start = client.lease_start().await.map_err(|e| e.to_string())?;
         let mock_secret =
             sql::shared::mock_secret(&db).await.map_err(|e| format!("the login secret: {e}"))?;
         let (options, sessions) = (sql_options(self, Source::Gateway(client.clone())), self.new_sessions());
         let sql =
             sql::start_gateway(db, options, &sessions).await.map_err(|e| format!("the catalog: {e}"))?;
-        Ok(Services::new(
-            self,
-            (sql, sessions),
-            (lease, lease_start),
-            mock_secret,
-            MetaLeader::Remote(client),
-        ))
+        let meta_leader = MetaLeader::Remote(client.clone());
+        let services = Services::new(self, (sql, sessions), (lease, lease_start), mock_secret, meta_leader);
+        joining.0 = None;
+        Ok(Epoch { role: self.clone(), services, client })
+    }
+
+    async fn resume(&self, epoch: &Epoch, channel: &Arc<Channel>, term: Term) -> Result<(), String> {
+        let Services { sql, sessions, .. } = &*epoch.services;
+        let resumed = sql.db.resume(self.node.cluster.gateway(term), channel.clone(), self.dial(term)?).await;
+        resumed.map_err(|e| format!("transactions: {e}"))?;
+        sql::resume_gateway(sql, sessions, channel).await.map_err(|e| format!("the catalog: {e}"))?;
+        epoch.services.set_lease_start(epoch.client.lease_start().await.map_err(|e| e.to_string())?);
+        tracing::info!(epoch = sql.db.epoch(), term = term.0, "the gateway has resumed its epoch");
+        Ok(())
+    }
+
+    fn dial(&self, term: Term) -> Result<txn::Dial, String> {
+        let (net, runtime) = (self.node.net.clone().ok_or("this node has no network")?, Handle::current());
+        Ok(Box::new(move |node| {
+            let (net, runtime) = (net.clone(), runtime.clone());
+            async move { net.rpc_channel(node, term, runtime).await.ok() }.boxed()
+        }))
+    }
+
+    /// Whether a channel leads to this node's own meta leader.
+    fn is_own(&self, channel: &Channel) -> bool {
+        channel.peer() == self.node.cluster.id()
     }
 
     /// Lets clients in. A reload comes before this, or finds the gateway.
@@ -196,8 +312,9 @@ impl Role {
         let configured = self.configured.read();
         services.configure(&configured);
         *self.sessions.write() = Arc::downgrade(&services.sessions);
-        *self.gateway.write() = Some(services.clone());
-        tracing::info!(epoch = services.sql.db.epoch(), "this node is a gateway");
+        if self.gateway.write().replace(services.clone()).is_none() {
+            tracing::info!(epoch = services.sql.db.epoch(), "this node is a gateway");
+        }
     }
 
     /// Until the gateway is to leave, and has no sessions.
@@ -208,7 +325,9 @@ impl Role {
             let admission = match order {
                 _ if self.is_closing() => Admission::Leaving,
                 Order::Leave => Admission::Leaving,
-                Order::Join if self.is_available() => Admission::Open,
+                Order::Join if self.is_available() && !services.sql.db.is_beside_meta_leader() => {
+                    Admission::Open
+                }
                 Order::Join | Order::Retire => Admission::Retiring,
             };
             services.set_admission(admission);
@@ -251,7 +370,7 @@ impl Role {
             samples: samples.map(sample).collect(),
             cpu: self.cpu.share(),
             sessions: u32::try_from(sessions).unwrap_or(u32::MAX),
-            is_available: self.is_available(),
+            is_available: self.is_available() && self.node.cluster.leader().is_none(),
             is_open: gateway.is_some_and(|services| services.is_open()),
         }
     }

@@ -1,6 +1,7 @@
 //! Starts the `services` of the meta leader, which alone has jobs, sagas, backups and the balancer.
 
 use super::Role;
+use super::channels::Channels;
 use super::resumption::Resumption;
 use super::services::{MetaLeader, Services};
 use super::view::{Source, sql_options};
@@ -27,6 +28,7 @@ pub(super) async fn start(role: &Arc<Role>, leader: Leader) -> Result<Arc<Servic
     let (own, limits) = (leader.clone(), role.node.budget.txn.clone());
     let db = tokio::task::spawn_blocking(move || TxnDb::new(own, limits)).await.map_err(|e| e.to_string())?;
     let db = db.map_err(|e| format!("transactions: {e}"))?;
+    role.channels.send_replace(Channels::Starting(db.clone()));
     let backups = LeaderBackups::open(&db, &role.node.store, &config.data_dir).await;
     let backups = backups.map_err(|e| format!("backups: {e}"))?;
     let sessions = role.new_sessions();
@@ -58,6 +60,7 @@ pub(super) async fn start(role: &Arc<Role>, leader: Leader) -> Result<Arc<Servic
         services.end().await;
         return Err(error);
     }
+    sql::drop_temporary_leftovers(&services.sql, &services.sessions);
     backups.service.start();
     sql::subscriber::start(&services.sql, &services.sessions);
     super::low_disk::start(role, &db);

@@ -1,5 +1,5 @@
 //! The services that run sessions, for one lease of the meta leader or one epoch of a gateway. They are built from the replicated
-//! state alone, as after a restart, and nothing of them outlives the lease.
+//! state alone, as after a restart, and nothing of them outlives the lease or the epoch.
 
 use super::Role;
 use super::leading::LeaderServices;
@@ -12,7 +12,7 @@ use sql::node::SqlNode;
 use sql::shared::session_registry::ConnectionSlots;
 use sql::shared::{Configured, Sessions};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::{AtomicU8, AtomicU64, AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
 /// Time that open transactions get before the lease is handed over, and that sessions get to end after they were instructed to.
@@ -25,8 +25,7 @@ pub(crate) struct Services {
     pub(crate) sql: Arc<SqlNode>,
     pub(crate) sessions: Arc<Sessions>,
     pub(crate) lease: Arc<Lease>,
-    /// Of the meta leader's lease.
-    pub(crate) lease_start: LeaseStart,
+    lease_start: AtomicU64,
     pub(crate) directory: Arc<Directory>,
     /// The key of the mock verifiers for unknown roles.
     pub(crate) mock_secret: [u8; 32],
@@ -90,7 +89,7 @@ impl Services {
             sql,
             sessions,
             lease,
-            lease_start,
+            lease_start: AtomicU64::new(lease_start.0),
             directory: role.directory.clone(),
             mock_secret,
             mock_verifiers: MockVerifiers::default(),
@@ -98,6 +97,17 @@ impl Services {
             admission: AtomicU8::new(Admission::Open as u8),
             logins: AtomicUsize::new(0),
         })
+    }
+
+    /// Of the meta leader's lease.
+    pub(crate) fn lease_start(&self) -> LeaseStart {
+        LeaseStart(self.lease_start.load(SeqCst))
+    }
+
+    /// A gateway has resumed under another meta leader. Its idle sessions tell their relays.
+    pub(super) fn set_lease_start(&self, start: LeaseStart) {
+        self.lease_start.store(start.0, SeqCst);
+        self.sessions.wake_all();
     }
 
     /// `None` on a gateway.

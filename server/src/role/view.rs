@@ -51,6 +51,7 @@ pub(super) fn sql_options(role: &super::Role, source: Source) -> SqlOptions {
     });
     SqlOptions {
         memory: node.budget.shared.clone(),
+        columnar_builds: role.columnar_builds.clone(),
         limit_bytes: node.budget.all,
         release_memory: crate::allocator::release_free_pages,
         requirements: view.clone(),

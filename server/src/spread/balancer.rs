@@ -102,7 +102,6 @@ impl Balancer {
             decisions: Default::default(),
             stopped: CancellationToken::new(),
         });
-        balancer.publish();
         let weak = Arc::downgrade(&balancer);
         balancer.db.spill_into_ranges_if(move || Balancer::wants_range_spills(weak.clone()).boxed());
         balancer
@@ -120,6 +119,9 @@ impl Balancer {
     /// Ranges split when they have grown beyond `range_size` bytes.
     pub(crate) fn start(self: &Arc<Self>, sql: &Arc<SqlNode>, range_size: Option<u64>) {
         *self.sql.lock() = Arc::downgrade(sql);
+        // Those that have resumed stay until the first plan.
+        self.set_wants_gateways(!self.db.gateways().is_empty());
+        self.publish();
         if self.net.is_some() {
             tokio::spawn(self.stopped.clone().run_until_cancelled_owned(self.clone().balance(sql.clone())));
         }
@@ -139,7 +141,7 @@ impl Balancer {
         self.stopped.cancel();
     }
 
-    /// While the meta leader steps down, its gateways leave.
+    /// While the meta leader steps down, it recalls all ranges, and no gateway joins.
     pub(crate) fn set_stepping_down(&self, is_stepping_down: bool) {
         if self.is_stepping_down.swap(is_stepping_down, Relaxed) != is_stepping_down {
             self.order_changed.notify_waiters();
@@ -193,7 +195,7 @@ impl Balancer {
             let (node, is_leader) = (NodeId(row.id), row.role == NodeRole::Leader);
             let leads = |range: &&RangeId| leaders.get(range).map_or(is_leader, |leader| *leader == node);
             row.led_ranges = ranges.keys().filter(leads).count() as u64;
-            row.is_gateway = gateways.iter().any(|gateway| gateway.node == row.id);
+            row.is_gateway = !is_leader && gateways.iter().any(|gateway| gateway.node == row.id);
             row.sessions = self.sessions_where(|other| other == node).into();
         }
         rows
@@ -297,18 +299,22 @@ impl Balancer {
     }
 
     fn directive(&self, to: NodeId) -> Directive {
+        let (is_stepping_down, gateways) = (self.is_stepping_down.load(Relaxed), self.gateways());
         let order = match () {
-            () if self.is_stepping_down.load(Relaxed) => Order::Leave,
+            () if is_stepping_down && to == self.leader.id() => Order::Leave,
+            () if is_stepping_down && gateways.iter().all(|gateway| gateway.node != to.0) => Order::Retire,
             () if self.wants_gateways.load(Relaxed) => Order::Join,
             () => Order::Retire,
         };
         let other_sessions = self.sessions_where(|node| node != to);
-        Directive { order: order.into(), gateways: self.gateways(), other_sessions }
+        Directive { order: order.into(), gateways, other_sessions }
     }
 
     fn publish(&self) {
         let (own, term) = (self.leader.id(), self.leader.lease().term());
-        self.directory.publish((own, term), &self.gateways(), self.sessions_where(|node| node != own));
+        let others =
+            self.followers.lock().values().map(|(_, report)| report.sessions).fold(0, u32::saturating_add);
+        self.directory.publish((own, term), &self.gateways(), others);
     }
 
     fn gateways(&self) -> Vec<Gateway> {
@@ -357,6 +363,10 @@ impl Balancer {
                 })
                 .await;
             drop(planner);
+            if self.is_stepping_down.load(Relaxed) {
+                // It fails only when the lease ends.
+                drop(self.db.recall_all().await);
+            }
             if let Some(parts) = plan.split_into
                 && let Err(error) =
                     sql.split_by_load(&commit_mark::samples_without_marks(&self.db), parts).await

@@ -1,28 +1,36 @@
-//! A gateway's requests to the meta leader's `service`. When one fails, the epoch is over.
+//! A gateway's requests to the meta leader's `service`. Each may be repeated, so one fails only when the epoch is over.
 
 use crate::role::LeaseStart;
 use cluster::proto::server::request::Kind;
 use cluster::proto::server::required::Refusal;
 use cluster::proto::server::{self as proto, Empty, Outcome, Request, Required, Resumable, Status};
-use cluster::rpc::{Channel, Closed, Service, block_on};
+use cluster::rpc::{Closed, Service};
 use cluster::{NodeId, Route, SpanSet};
+use futures::FutureExt;
 use sql::catalog::Feature;
+use sql::shared::peers::block_on;
 use sql::shared::{NodeRole, NodeRow};
 use sql::{SqlError, SqlState};
 use std::sync::Arc;
 use storage::engine::{ApplyState, RangeId};
+use txn::{TxnDb, Uncancellable};
 
 #[derive(Clone)]
-pub(crate) struct MetaLeaderClient(Arc<Channel>);
+pub(crate) struct MetaLeaderClient(Arc<TxnDb>);
 
 impl MetaLeaderClient {
-    pub(crate) fn new(channel: Arc<Channel>) -> MetaLeaderClient {
-        MetaLeaderClient(channel)
+    pub(crate) fn new(db: Arc<TxnDb>) -> MetaLeaderClient {
+        MetaLeaderClient(db)
     }
 
     async fn call<M: prost::Message + Default>(&self, kind: Kind) -> Result<M, Closed> {
-        let response = self.0.call(Service::Server, &Request { kind: Some(kind) }).await?;
-        super::decode(response).ok_or(Closed).inspect_err(|_| self.0.close())
+        let request = Request { kind: Some(kind) };
+        loop {
+            let channel = self.0.await_meta_leader().await.map_err(|_| Closed)?;
+            if let Ok(response) = channel.call(Service::Server, &request).await {
+                return super::decode(response).ok_or(Closed).inspect_err(|_| self.0.end_epoch());
+            }
+        }
     }
 
     pub(crate) async fn lease_start(&self) -> Result<LeaseStart, Closed> {
@@ -39,7 +47,10 @@ impl MetaLeaderClient {
     }
 
     pub(crate) fn revoke(&self, pid: i32) {
-        self.0.notify(Service::Server, &Request { kind: Some(Kind::Revoke(pid)) });
+        let client = self.clone();
+        // Its first poll sends it, ahead of the session's end. A lapse must not lose it.
+        let revoked = Uncancellable::new(async move { client.call::<()>(Kind::Revoke(pid)).await });
+        revoked.now_or_never();
     }
 
     /// Blocks for a round trip. Empty after a failure: no rows of an epoch that is over reach a client.

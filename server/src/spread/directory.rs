@@ -71,10 +71,12 @@ impl Directory {
         meta_leader.is_some_and(|(leader, term)| leader == node || self.open_gateway(node, term).is_some())
     }
 
-    /// A gateway that hangs or is cut off cannot tell its relays.
+    /// A gateway that hangs or is cut off cannot tell its relays. A later meta leader lists the epochs that have resumed.
     pub(crate) async fn epoch_ended(&self, host: SessionHost) {
-        let has_ended =
-            |listing: &Listing| listing.gateway(host.node, host.term).is_none_or(|it| it.epoch != host.epoch);
+        let has_ended = |listing: &Listing| {
+            listing.meta_leader.is_some_and(|(_, term)| term >= host.term)
+                && !listing.gateways.iter().any(|it| (it.node, it.epoch) == (host.node.0, host.epoch))
+        };
         drop(self.listing.subscribe().wait_for(has_ended).await);
     }
 

@@ -17,13 +17,15 @@ use std::sync::Arc;
 use storage::engine::{RangeId, Span};
 use txn::SplitAt;
 
-/// Serves all layers on a new channel, until it closes or the lease ends. A gateway serves only transactions.
+/// Serves all layers on a new channel, until it closes or the lease ends.
 pub(crate) fn serve_follower(services: &Arc<Services>, channel: Arc<Channel>) {
-    let Some(leader) = services.of_leader() else { return services.sql.db.serve_link(&channel) };
+    let Some(leader) = services.of_leader() else { return channel.close() };
     services.sql.db.serve_gateway(&channel);
     sql::serve_gateway(&services.sql, &services.sessions, &channel);
     channel.serve(Service::Server, Arc::new(Requests(services.clone())));
-    leader.backups.service.add_follower(channel.clone());
+    if channel.peer() != services.node {
+        leader.backups.service.add_follower(channel.clone());
+    }
     channel.spawn(leader.balancer.clone().direct(channel.clone()));
 }
 
@@ -38,6 +40,10 @@ impl Handler for Requests {
                 tracing::warn!(node = from.peer().0, "a node has sent a malformed request");
                 from.close();
             }
+            // The gateway asks the next meta leader then.
+            if services.lease.is_over() {
+                from.close();
+            }
             response.unwrap_or_default().into()
         }
         .boxed()
@@ -47,7 +53,7 @@ impl Handler for Requests {
 async fn respond(services: &Services, body: Bytes) -> Option<Vec<u8>> {
     let leader = services.of_leader()?;
     Some(match super::decode::<Request>(body)?.kind? {
-        Kind::LeaseStart(_) => proto::LeaseStart { ts: services.lease_start.0 }.encode_to_vec(),
+        Kind::LeaseStart(_) => proto::LeaseStart { ts: services.lease_start().0 }.encode_to_vec(),
         Kind::Resume(resume) => {
             let refusal = leader.resumption.check(resume.pid, resume.lease_start.map(LeaseStart)).err();
             Resumable { refusal: refusal.map(str::to_owned) }.encode_to_vec()

@@ -5,6 +5,7 @@ mod alter_system;
 mod backups;
 mod data;
 mod distributed;
+mod failovers;
 mod gateways;
 mod history;
 mod log;

@@ -34,14 +34,14 @@ const UNUSED: Duration = Duration::from_secs(8 * 24 * 3600);
 /// Segments that are worth a flush of the engine, so that a crash does not take them.
 const WORTH_FLUSH: usize = 8;
 
-/// Runs rounds until the node stops.
+/// Runs rounds until the node stops, or a meta leader's own SQL layer runs them.
 pub fn start(node: &Arc<SqlNode>) -> Result<()> {
     let weak = Arc::downgrade(node);
     let rounds = async move {
         let mut looked = Instant::now();
         loop {
             tokio::time::sleep(ROUND_INTERVAL).await;
-            let Some(node) = weak.upgrade() else { return };
+            let Some(node) = weak.upgrade().filter(|node| !node.db.is_beside_meta_leader()) else { return };
             let mut done = round(&node);
             if looked.elapsed() >= UNUSED {
                 (done, looked) = (done.and(node.drop_unused_copies()), Instant::now());

@@ -21,7 +21,7 @@ mod split;
 mod temporary;
 
 pub use balance::resident;
-pub use columnar::ColumnarWork;
+pub use columnar::{ColumnarBuilds, ColumnarWork};
 pub use followers::Followers;
 pub use followers::{ClosedSnapshot, FollowerConnection};
 pub use placement::contents_of;
@@ -63,6 +63,7 @@ const PLANS_SHARE: usize = 32;
 pub struct SqlOptions {
     /// All SQL layers of a node share this.
     pub memory: Arc<NodeMemory>,
+    pub columnar_builds: Arc<ColumnarBuilds>,
     /// Bytes that the process should not go beyond.
     pub limit_bytes: usize,
     /// Makes the allocator return its free pages to the system.
@@ -142,7 +143,9 @@ impl SqlNode {
             restore_id: restore_id::read(&db.view(db.snapshot_ts())).await?,
             ..SqlNode::empty(&db, options, engine)
         });
-        node.drop_leftovers().await?;
+        if !db.awaits_epochs() {
+            node.drop_leftovers().await?;
+        }
         collector::start(&node);
         balance::start(&node);
 
@@ -195,7 +198,7 @@ impl SqlNode {
             slot_usage: Default::default(),
             sequences: Sequences::default(),
             prepared: Arc::default(),
-            columnar: ColumnarWork::default(),
+            columnar: ColumnarWork::new(options.columnar_builds.clone()),
             jobs: Arc::default(),
             sagas: Arc::default(),
             system: Arc::default(),

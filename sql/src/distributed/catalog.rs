@@ -10,8 +10,8 @@ use crate::catalog::store::{Subscribers, decode, descriptor_key, encode};
 use crate::catalog::{Change, Descriptor};
 use crate::info::temporary_schema_of;
 use crate::node::SqlNode;
-use crate::shared::JobRecord;
 use crate::shared::peers::SessionJobs;
+use crate::shared::{JobRecord, Sessions};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -39,15 +39,25 @@ pub(super) async fn commit_at_leader(
     };
     let request =
         proto::CommitCatalog { transaction, changes, jobs: records, pid: jobs.map_or(0, |jobs| jobs.pid) };
-    match leader.commit(ToLeader::CommitCatalog(request)).await {
-        Ok(proto::CatalogCommitted { error: Some(error), .. }) => Ok(Err(txn::Error::from_proto(error))),
-        Ok(proto::CatalogCommitted { ts, .. }) => {
-            Ok(txn.committed_elsewhere(Commit { ts: ts.map(Ts) }).await)
-        }
-        Err(error) if error.code() == SqlState::STATEMENT_COMPLETION_UNKNOWN => {
-            Ok(Err(txn::Error::OutcomeUnknown))
-        }
-        Err(error) => Err(error),
+    loop {
+        let commit = match leader.commit(ToLeader::CommitCatalog(request.clone())).await {
+            Ok(proto::CatalogCommitted { error: Some(error), .. }) => {
+                return Ok(Err(txn::Error::from_proto(error)));
+            }
+            Ok(proto::CatalogCommitted { ts, .. }) => Commit { ts: ts.map(Ts) },
+            Err(error) if error.code() == SqlState::STATEMENT_COMPLETION_UNKNOWN => {
+                match txn.outcome_of_export().await {
+                    // A gateway serves the ping only when it has the change.
+                    Ok(Some(commit)) => {
+                        leader.ask::<()>(ToLeader::PingGateways(proto::Empty {})).await.map(|()| commit)?
+                    }
+                    Ok(None) => continue,
+                    Err(error) => return Ok(Err(error)),
+                }
+            }
+            Err(error) => return Err(error),
+        };
+        return Ok(txn.committed_elsewhere(commit).await);
     }
 }
 
@@ -70,8 +80,10 @@ pub(super) async fn commit(
                 gateway.jobs.begin(&node, pid, records);
                 Ok(proto::CatalogCommitted { ts: ts.map(|ts| ts.0), error: None })
             }
-            // It has no form of its own between nodes.
-            Err(error @ txn::Error::Storage(_)) => Err(txn_error(error)),
+            // The first has no form of its own between nodes. The others close the channel.
+            Err(
+                error @ (txn::Error::Storage(_) | txn::Error::OutcomeUnknown | txn::Error::LeadershipLost),
+            ) => Err(txn_error(error)),
             Err(error) => Ok(proto::CatalogCommitted { ts: None, error: Some(error.to_proto()) }),
         }
     };
@@ -145,6 +157,14 @@ fn changes(sent: &[proto::Change]) -> Result<Vec<Change>> {
 pub(super) struct TemporarySchemas(Arc<Mutex<BTreeSet<(Oid, Oid)>>>);
 
 impl TemporarySchemas {
+    fn all(node: &SqlNode) -> TemporarySchemas {
+        let mut all = BTreeSet::new();
+        for catalog in node.catalog.all() {
+            let temporary = catalog.schemas().filter(|(_, schema)| catalog.is_temporary(*schema));
+            all.extend(temporary.map(|(_, schema)| (catalog.database, schema)));
+        }
+        TemporarySchemas(Arc::new(Mutex::new(all)))
+    }
     /// Called before the commit, which may outlast the epoch.
     fn note(&self, node: &SqlNode, changes: &[Change]) {
         let mut schemas = self.0.lock();
@@ -168,6 +188,19 @@ impl TemporarySchemas {
             if let Change::Remove { database, oid } = change {
                 schemas.remove(&(*database, *oid));
             }
+        }
+    }
+}
+
+/// At a new meta leader, before it has sessions: drops the temporary objects of the last term in the background, except those of
+/// gateways that have resumed. They go when those epochs end.
+pub fn drop_temporary_leftovers(node: &Arc<SqlNode>, sessions: &Arc<Sessions>) {
+    let local = Local { node: node.clone(), sessions: sessions.clone() };
+    // The meta leader's own number stands for no epoch, so that task does not wait.
+    for epoch in node.db.gateways().into_iter().map(|(epoch, _)| epoch).chain([node.db.epoch()]) {
+        let schemas = TemporarySchemas::all(node);
+        if !schemas.0.lock().is_empty() {
+            tokio::spawn(drop_temporary_at_end(local.clone(), schemas, epoch));
         }
     }
 }

@@ -2,9 +2,10 @@
 
 use super::proto::leader_request::Kind;
 use super::proto::{self, Empty};
-use super::wire::{self, call_leader, notify_leader};
+use super::wire::{self, ask_leader, ask_leader_once, notify_leader};
 use super::{
-    Local, catalog, jobs, meta_leader, numbers, pending_rows, prepared, sessions, settings, statistics,
+    Local, catalog, jobs, meta_leader, notifications, numbers, pending_rows, prepared, sessions, settings,
+    statistics,
 };
 use crate::catalog::{Change, SequenceDescriptor};
 use crate::node::SqlNode;
@@ -24,7 +25,7 @@ use crate::statistics::{TableId, TableStatistics};
 use crate::words::Ending;
 use crate::{Oid, Result, txn_error};
 use bytes::Bytes;
-use cluster::rpc::Channel;
+
 use futures::future::ready;
 use futures::{FutureExt, TryFutureExt};
 use prost::Message;
@@ -38,22 +39,21 @@ use txn::{Transaction, TxnDb};
 #[derive(Clone)]
 pub(super) struct LeaderClient {
     pub(super) db: Arc<TxnDb>,
-    pub(super) channel: Arc<Channel>,
 }
 
 impl LeaderClient {
     /// Sends the request at once.
     pub(super) fn ask<M: Message + Default + 'static>(&self, kind: Kind) -> Pending<M> {
-        call_leader(&self.channel, kind, txn::Error::LeadershipLost)
+        ask_leader(&self.db, kind)
     }
 
     /// The same for a request that commits something.
     pub(super) fn commit<M: Message + Default + 'static>(&self, kind: Kind) -> Pending<M> {
-        call_leader(&self.channel, kind, txn::Error::OutcomeUnknown)
+        ask_leader_once(&self.db, kind)
     }
 
     pub(super) fn notify(&self, kind: Kind) {
-        notify_leader(&self.channel, kind);
+        notify_leader(&self.db, kind);
     }
 }
 
@@ -179,10 +179,14 @@ impl ClusterClient {
         Ok(Local { node, sessions })
     }
 
-    fn call<M: Message + Default + 'static>(&self, kind: Kind, lost: txn::Error) -> Pending<M> {
+    fn call<M: Message + Default + 'static>(
+        &self,
+        kind: Kind,
+        send: fn(&Arc<TxnDb>, Kind) -> Pending<M>,
+    ) -> Pending<M> {
         match self.local() {
             Ok(local) => match local.node.db.meta_leader() {
-                Some(channel) => call_leader(channel, kind, lost),
+                Some(_) => send(&local.node.db, kind),
                 None => meta_leader::serve(local, kind).map(|body| wire::decode(body?)).boxed(),
             },
             Err(error) => ready(Err(error)).boxed(),
@@ -190,7 +194,7 @@ impl ClusterClient {
     }
 
     fn ask<M: Message + Default + 'static>(&self, kind: Kind) -> Pending<M> {
-        self.call(kind, txn::Error::LeadershipLost)
+        self.call(kind, ask_leader)
     }
 }
 
@@ -216,15 +220,16 @@ impl AllNodes for ClusterClient {
     }
 
     fn notify(&self, database: u32, notifications: Vec<Notification>) -> Pending<()> {
-        self.ask(Kind::Notify(sessions::put_notify(database, &notifications)))
+        match self.local() {
+            Ok(local) => notifications::send(local, database, &notifications),
+            Err(error) => ready(Err(error)).boxed(),
+        }
     }
 
-    fn intend_notify(&self, database: u32, channels: &[String]) -> Pending<()> {
-        self.ask(Kind::Notify(proto::Notify {
-            database,
-            committing: channels.to_vec(),
-            ..Default::default()
-        }))
+    fn intend_notify(&self, database: u32, channels: &[String]) -> Pending<Box<dyn Send + Sync>> {
+        let (local, intent) =
+            (self.local(), proto::Notify { database, committing: channels.to_vec(), ..Default::default() });
+        Box::pin(async move { notifications::intend(&local?.node.db, intent).await })
     }
 
     fn end_listeners(&self, database: u32, channels: &[String]) {
@@ -259,7 +264,7 @@ impl AllNodes for ClusterClient {
     }
 
     fn alter_system(&self, alteration: Alteration) -> Pending<()> {
-        self.call(Kind::AlterSystem(settings::put_alteration(alteration)), txn::Error::OutcomeUnknown)
+        self.call(Kind::AlterSystem(settings::put_alteration(alteration)), ask_leader_once)
     }
 
     fn reload_settings(&self) -> Result<()> {

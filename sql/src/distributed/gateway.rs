@@ -4,13 +4,13 @@ use super::backups::RemoteBackups;
 use super::client::{ClusterClient, LeaderClient};
 use super::proto::gateway_request::Kind;
 use super::proto::leader_request::Kind as ToLeader;
-use super::wire::{self, Reply, replied};
-use super::{Local, catalog, numbers, proto, sessions, settings, statistics};
+use super::wire::{self, Reply, replied, reply};
+use super::{Local, catalog, notifications, numbers, proto, sessions, settings, statistics};
 use crate::batch;
 use crate::node::{SqlNode, SqlOptions};
 use crate::resources::Engine;
 use crate::shared::Sessions;
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result, SqlError, txn_error};
 use bytes::Bytes;
 use cluster::rpc::{Channel, Handler, Service};
 use futures::future::BoxFuture;
@@ -30,17 +30,38 @@ pub fn start_gateway(
 ) -> BoxFuture<'static, Result<Arc<SqlNode>>> {
     let sessions = sessions.clone();
     Box::pin(async move {
-        let channel =
-            db.meta_leader().cloned().ok_or_else(|| SqlError::internal("this node is no gateway"))?;
-        let leader = LeaderClient { db, channel: channel.clone() };
+        let channel = db.meta_leader().ok_or_else(|| SqlError::internal("this node is no gateway"))?;
+        let leader = LeaderClient { db };
         // The meta leader's commits wait for an epoch that does not answer.
-        start(leader, options, sessions).await.inspect_err(|_| channel.close())
+        start(leader, &channel, options, sessions).await.inspect_err(|_| channel.close())
     })
+}
+
+/// After `TxnDb::resume` on this channel: takes up what the last meta leader has not told, and serves the new one.
+pub async fn resume_gateway(
+    node: &Arc<SqlNode>,
+    sessions: &Arc<Sessions>,
+    channel: &Arc<Channel>,
+) -> Result<()> {
+    let leader = LeaderClient { db: node.db.clone() };
+    // The meta leader may need this service before it begins its own.
+    let settings = leader.ask(ToLeader::Join(proto::Join { epoch: node.db.epoch() }));
+    node.catalog.catch_up(&node.db).await?;
+    node.system.forget_revision();
+    let local = Local { node: node.clone(), sessions: sessions.clone() };
+    channel.serve(Service::Sql, Arc::new(GatewayService { local, leader }));
+    node.db.open().map_err(txn_error)?;
+    settings.await.map(|settings| settings::follow(node, settings))
 }
 
 /// From `Join` on the meta leader sends every change, and those wait until they are served. What is loaded in between may have
 /// some of them already.
-async fn start(leader: LeaderClient, options: SqlOptions, sessions: Arc<Sessions>) -> Result<Arc<SqlNode>> {
+async fn start(
+    leader: LeaderClient,
+    channel: &Arc<Channel>,
+    options: SqlOptions,
+    sessions: Arc<Sessions>,
+) -> Result<Arc<SqlNode>> {
     let settings = leader.ask(ToLeader::Join(proto::Join { epoch: leader.db.epoch() })).await?;
     let engine = Engine::new(&options.memory, batch::with_planner)?;
     let options = SqlOptions { backups: Some(Arc::new(RemoteBackups::new(leader.clone()))), ..options };
@@ -48,15 +69,16 @@ async fn start(leader: LeaderClient, options: SqlOptions, sessions: Arc<Sessions
     settings::follow(&node, settings);
     let local = Local { node: node.clone(), sessions };
     ClusterClient::connect(&local);
-    leader.channel.serve(Service::Sql, Arc::new(GatewayService { local, leader: leader.clone() }));
+    channel.serve(Service::Sql, Arc::new(GatewayService { local, leader: leader.clone() }));
     // A commit that began before this epoch has not announced itself here.
     leader.ask::<()>(ToLeader::AwaitCatalog(proto::Empty {})).await?;
     batch::columnar::start(&node)?;
+    node.db.open().map_err(txn_error)?;
     tokio::spawn(report(node.clone(), leader));
     Ok(node)
 }
 
-/// Tells the meta leader of new sagas and of what has been counted, until the node stops or the epoch ends.
+/// Tells the meta leader of new sagas and of what has been counted, until the node stops.
 async fn report(node: Arc<SqlNode>, leader: LeaderClient) {
     let mut flushes = tokio::time::interval(FLUSH_INTERVAL);
     loop {
@@ -64,7 +86,7 @@ async fn report(node: Arc<SqlNode>, leader: LeaderClient) {
             () = node.sagas.bell.notified() => leader.notify(ToLeader::WakeSagas(proto::Empty {})),
             _ = flushes.tick() => statistics::flush(&node, &leader),
             () = node.stops() => return statistics::flush(&node, &leader),
-            () = leader.channel.closed() => return,
+
         }
     }
 }
@@ -76,9 +98,10 @@ struct GatewayService {
 
 impl Handler for GatewayService {
     fn handle(&self, from: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
-        let served = wire::decode(body).and_then(|request| self.serve(request));
+        let served = wire::decode(body).and_then(|request| self.serve(from, request));
         wire::respond(served.unwrap_or_else(|error| {
             tracing::error!(%error, "a gateway cannot follow the meta leader, and ends its epoch");
+            self.leader.db.end_epoch();
             from.close();
             replied::<()>(Err(error))
         }))
@@ -87,7 +110,7 @@ impl Handler for GatewayService {
 
 impl GatewayService {
     /// After an error this node's copies are wrong.
-    fn serve(&self, request: proto::GatewayRequest) -> Result<Reply> {
+    fn serve(&self, from: &Arc<Channel>, request: proto::GatewayRequest) -> Result<Reply> {
         let Local { node, sessions } = &self.local;
         match request.kind.ok_or_else(wire::malformed)? {
             Kind::BeginCatalogCommit(_) => node.catalog.begin_remote_commit(),
@@ -104,7 +127,11 @@ impl GatewayService {
             Kind::FindSnapshot(id) => return Ok(replied(Ok(numbers::exported(node, &id)))),
             Kind::Activity(_) => return Ok(replied(Ok(sessions::list(sessions)))),
             Kind::Signal(signal) => sessions::signal(sessions, &signal),
-            Kind::Notify(notify) => sessions::deliver(sessions, &notify),
+            Kind::Notify(intent) if !intent.committing.is_empty() => {
+                return Ok(reply(notifications::hold_at_gateway(sessions.clone(), from.clone(), intent)));
+            }
+            Kind::Notify(notify) => notifications::deliver(sessions, &notify),
+            Kind::Ping(_) => {}
             Kind::Settings(copy) => settings::follow(node, copy),
             Kind::ReloadFiles(_) => sessions.request_reload(),
             Kind::Statistics(list) => statistics::follow(node, &list)?,

@@ -7,7 +7,7 @@ use crate::cancel::CancelReason;
 use crate::node::SqlNode;
 use crate::shared::jobs::{Driver, Job, Phase, Progress};
 use crate::shared::{JobRecord, SessionHandle, Sessions};
-use crate::{Result, jobs};
+use crate::{Result, SqlError, SqlState, jobs};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
@@ -25,7 +25,8 @@ pub(super) struct AwaitedJobs {
 
 impl AwaitedJobs {
     pub(super) fn begin(&self, node: &SqlNode, pid: i32, records: Vec<JobRecord>) {
-        if !records.is_empty() {
+        // A commit without jobs names no session.
+        if pid != 0 {
             let drivers = records.into_iter().map(|record| node.jobs.begin(record, pid)).collect();
             self.begun.lock().insert(pid, drivers);
         }
@@ -39,7 +40,8 @@ impl AwaitedJobs {
 }
 
 pub(super) async fn run(node: Arc<SqlNode>, gateway: Arc<GatewayState>, run: proto::RunJobs) -> Result<()> {
-    let drivers = gateway.jobs.begun.lock().remove(&run.pid).unwrap_or_default();
+    // An earlier meta leader has begun them, and they go on without the session.
+    let drivers = gateway.jobs.begun.lock().remove(&run.pid).ok_or_else(left_running)?;
     let session = Arc::new(Sessions::default()).enter(None)?;
     session.handle.cancel.begin();
     {
@@ -52,6 +54,14 @@ pub(super) async fn run(node: Arc<SqlNode>, gateway: Arc<GatewayState>, run: pro
     let locks = LockSession::new(node.db.clone(), u64::try_from(run.pid).unwrap_or_default());
     let lock_timeout = run.lock_timeout_micros.map(Duration::from_micros);
     jobs::run_for_session(&node, drivers, &session.handle, &locks, lock_timeout).await
+}
+
+fn left_running() -> SqlError {
+    SqlError::new(
+        SqlState::STATEMENT_COMPLETION_UNKNOWN,
+        "the meta leader has changed while the schema change was running",
+    )
+    .with_hint("It goes on as a job. See pg_jobs.")
 }
 
 pub(super) fn list(node: &SqlNode) -> Result<proto::Jobs> {

@@ -1,18 +1,21 @@
 //! The meta leader's service: one for each gateway's channel.
 
 use super::client::ClusterClient;
+use super::proto::gateway_request::Kind as ToGateway;
 use super::proto::leader_request::Kind;
 use super::wire::{self, Reply, replied, reply};
 use super::{
-    Local, backups, catalog, jobs, numbers, pending_rows, prepared, proto, restore, sessions, settings,
-    statistics,
+    Local, backups, catalog, jobs, notifications, numbers, pending_rows, prepared, proto, restore, sessions,
+    settings, statistics,
 };
 use crate::node::SqlNode;
 use crate::shared::Sessions;
+use crate::{Result, SqlState, txn_error};
 use bytes::Bytes;
 use cluster::rpc::{Channel, Handler, Service};
 use futures::future::BoxFuture;
-use std::sync::{Arc, OnceLock};
+use futures::{FutureExt, TryFutureExt};
+use std::sync::Arc;
 
 /// At the meta leader: serves the SQL layer of the gateway at the other end of a channel, until that closes.
 pub fn serve_gateway(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, channel: &Arc<Channel>) {
@@ -22,10 +25,18 @@ pub fn serve_gateway(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, channel: &Ar
     channel.serve(Service::Sql, Arc::new(LeaderService { local, gateway: Arc::default() }));
 }
 
+/// At a new meta leader, before it changes the catalog or takes a lock: waits for the gateways of the last term.
+pub(crate) async fn resume_gateways(node: &SqlNode) -> Result<()> {
+    if node.db.awaits_epochs() {
+        node.catalog.subscribe(Box::new(catalog::Gateways(node.db.clone())));
+        node.db.resume_epochs().await.map_err(txn_error)?;
+    }
+    Ok(())
+}
+
 /// What the meta leader keeps for one gateway.
 #[derive(Default)]
 pub(super) struct GatewayState {
-    epoch: OnceLock<u32>,
     pub(super) temporary: catalog::TemporarySchemas,
     pub(super) jobs: jobs::AwaitedJobs,
     pub(super) restores: restore::OpenBackups,
@@ -39,13 +50,21 @@ struct LeaderService {
 
 impl Handler for LeaderService {
     fn handle(&self, from: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
-        wire::respond(match wire::decode(body) {
+        let reply = match wire::decode(body) {
             Ok(proto::LeaderRequest { kind: Some(kind) }) if may_block(&kind) => {
                 from.offload(self.serve(from, kind))
             }
             Ok(proto::LeaderRequest { kind: Some(kind) }) => self.serve(from, kind),
             _ => replied::<()>(Err(wire::malformed())),
-        })
+        };
+        let (db, from) = (self.local.node.db.clone(), from.clone());
+        // The gateway's session may go on under the next meta leader, which can tell more.
+        let close_if_over = move |error: &crate::SqlError| {
+            if db.has_ended() || error.code() == SqlState::STATEMENT_COMPLETION_UNKNOWN {
+                from.close();
+            }
+        };
+        wire::respond(reply.inspect_err(close_if_over).boxed())
     }
 }
 
@@ -64,7 +83,6 @@ impl LeaderService {
         let node = local.node.clone();
         match kind {
             Kind::Join(join) => {
-                gateway.epoch.get_or_init(|| join.epoch);
                 from.spawn(catalog::drop_temporary_at_end(local, gateway.temporary.clone(), join.epoch));
                 replied(Ok(settings::copy(&node)))
             }
@@ -102,10 +120,9 @@ impl LeaderService {
             Kind::Prepare(prepare) => reply(prepared::prepare(node, prepare)),
             Kind::FinishPrepared(finish) => reply(prepared::finish(node, finish)),
             Kind::ListPrepared(_) => replied(prepared::list(&node)),
-            Kind::Notify(notify) if !notify.committing.is_empty() => match gateway.epoch.get() {
-                Some(&epoch) => {
-                    reply(sessions::GatewayIntent { local, from: from.clone(), epoch, notify }.hold())
-                }
+            Kind::PingGateways(empty) => reply(wire::tell_gateways(&node.db, ToGateway::Ping(empty)).map(Ok)),
+            Kind::Notify(notify) if !notify.committing.is_empty() => match node.db.epoch_number_on(from) {
+                Some(epoch) => reply(notifications::hold_for_gateway(local, from.clone(), epoch, notify)),
                 None => replied::<()>(Err(wire::malformed())),
             },
             Kind::WakeSagas(_) => {
@@ -128,7 +145,7 @@ pub(super) fn serve(local: Local, kind: Kind) -> Reply {
         Kind::FindSnapshot(id) => reply(numbers::find_snapshot(node, id)),
         Kind::Activity(_) => reply(sessions::list_all(local)),
         Kind::Signal(signal) => reply(sessions::signal_any(local, signal)),
-        Kind::Notify(notify) => reply(sessions::notify_all(&local, notify)),
+        Kind::Notify(notify) => reply(notifications::notify_all(&local, notify)),
         Kind::AlterSystem(alter) => reply(txn::Uncancellable::new(settings::alter(node, alter))),
         Kind::ReloadSettings(_) => reply(settings::reload(local)),
         Kind::PutStatistics(put) => reply(txn::Uncancellable::new(statistics::store(node, put))),

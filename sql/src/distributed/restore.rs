@@ -133,6 +133,11 @@ impl OpenBackups {
     }
 }
 
+/// An earlier meta leader has opened the backup.
+fn not_open() -> crate::SqlError {
+    crate::txn_error(txn::Error::LeadershipLost)
+}
+
 pub(super) async fn open(
     backups: Arc<dyn Backups>,
     gateway: Arc<GatewayState>,
@@ -147,7 +152,7 @@ pub(super) async fn check(
     gateway: Arc<GatewayState>,
     sent: proto::CheckBackup,
 ) -> Result<proto::BackupOpened> {
-    let mut backup = gateway.restores.backups.lock().remove(&sent.backup).ok_or_else(wire::malformed)?;
+    let mut backup = gateway.restores.backups.lock().remove(&sent.backup).ok_or_else(not_open)?;
     let checked = backup.check(sent.spans.into_iter().map(span).collect()).await;
     Ok(gateway.restores.keep(sent.backup, backup, checked))
 }
@@ -156,7 +161,7 @@ pub(super) async fn read(gateway: Arc<GatewayState>, sent: proto::ReadBackup) ->
     let open = &gateway.restores;
     let begin = || Some(open.backups.lock().get(&sent.backup)?.scan(span(sent.span?)));
     let begun = open.scans.lock().remove(&sent.scan);
-    let (mut scan, mut block) = (begun.or_else(begin).ok_or_else(wire::malformed)?, KvBlock::default());
+    let (mut scan, mut block) = (begun.or_else(begin).ok_or_else(not_open)?, KvBlock::default());
     let has_rows = scan.next_block(&mut block).await?;
     open.scans.lock().insert(sent.scan, scan);
     let (keys, rows) =

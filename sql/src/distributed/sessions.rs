@@ -1,14 +1,11 @@
-//! The sessions of all nodes: what they do, signals to one of them, and notifications.
+//! The sessions of all nodes: what they do, and signals to one of them.
 
 use super::proto::gateway_request::Kind as ToGateway;
 use super::{Local, proto, wire};
 use crate::shared::activity::{Activity, BackendState};
 use crate::shared::admission::PoolStats;
-use crate::shared::{Notification, Peer, Sessions, Signal, WaitEvent};
+use crate::shared::{Peer, Sessions, Signal, WaitEvent};
 use crate::{Oid, Result};
-use cluster::rpc::Channel;
-use futures::TryFutureExt;
-use std::sync::Arc;
 
 pub(super) async fn list_all(local: Local) -> Result<proto::Sessions> {
     let others: Vec<proto::Sessions> =
@@ -123,7 +120,9 @@ pub(super) fn activity(sent: proto::Session) -> Result<(i32, Activity)> {
 
 pub(super) async fn signal_any(local: Local, sent: proto::Signal) -> Result<()> {
     signal(&local.sessions, &sent);
-    wire::ask_gateways::<()>(&local.node.db, ToGateway::Signal(sent)).await.map(drop)
+    // A gateway that does not answer must not resume with the session.
+    wire::tell_gateways(&local.node.db, ToGateway::Signal(sent)).await;
+    Ok(())
 }
 
 /// Nothing happens unless the session is on this node.
@@ -132,64 +131,5 @@ pub(super) fn signal(sessions: &Sessions, sent: &proto::Signal) {
         && sent.secret.as_ref().is_none_or(|secret| handle.secret == secret[..])
     {
         if sent.terminates { Signal::Terminate } else { Signal::Cancel }.send(&handle);
-    }
-}
-
-pub(super) fn put_notify(database: u32, notifications: &[Notification]) -> proto::Notify {
-    let put = |notification: &Notification| proto::Notification {
-        pid: notification.pid,
-        channel: notification.channel.to_string(),
-        payload: notification.payload.to_string(),
-    };
-    proto::Notify { database, notifications: notifications.iter().map(put).collect(), ..Default::default() }
-}
-
-/// They are on their way to all nodes when this returns, the sender's included.
-pub(super) fn notify_all(local: &Local, notify: proto::Notify) -> impl Future<Output = Result<()>> + use<> {
-    let sent = local.sessions.in_notify_order(|| {
-        deliver(&local.sessions, &notify);
-        wire::ask_gateways::<()>(&local.node.db, ToGateway::Notify(notify))
-    });
-    sent.map_ok(drop)
-}
-
-/// To the listeners of this node.
-pub(super) fn deliver(sessions: &Sessions, notify: &proto::Notify) {
-    for proto::Notification { pid, channel, payload } in &notify.notifications {
-        let notification =
-            Notification { pid: *pid, channel: channel.as_str().into(), payload: payload.as_str().into() };
-        sessions.deliver(notify.database, &notification);
-    }
-    sessions.end_listeners(notify.database, &notify.lost);
-}
-
-/// The meta leader's end of a gateway's `NotifyIntent`.
-pub(super) struct GatewayIntent {
-    pub(super) local: Local,
-    pub(super) from: Arc<Channel>,
-    pub(super) epoch: u32,
-    pub(super) notify: proto::Notify,
-}
-
-impl GatewayIntent {
-    /// Never returns: the future is dropped when the gateway cancels its call, or the channel closes.
-    pub(super) async fn hold(self) -> Result<()> {
-        std::future::pending().await
-    }
-}
-
-impl Drop for GatewayIntent {
-    fn drop(&mut self) {
-        if !self.from.is_closed() {
-            return;
-        }
-        let proto::Notify { database, committing: lost, .. } = std::mem::take(&mut self.notify);
-        let (local, epoch) = (self.local.clone(), self.epoch);
-        self.from.spawn(async move {
-            // A listener that connects again must find the commit decided.
-            local.node.db.epoch_ended(epoch).await;
-            // A gateway that fails this request ends all its sessions.
-            let _ = notify_all(&local, proto::Notify { database, lost, ..Default::default() }).await;
-        });
     }
 }

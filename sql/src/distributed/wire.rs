@@ -7,9 +7,9 @@ use crate::shared::backups::ScheduleAction;
 use crate::shared::peers::Pending;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
-use cluster::rpc::{Channel, Service};
+use cluster::rpc::{Call, Channel, Service};
 use futures::FutureExt;
-use futures::future::{BoxFuture, join_all, ready};
+use futures::future::{BoxFuture, OptionFuture, join_all, ready};
 use prost::Message;
 use std::ops::Range;
 use std::sync::Arc;
@@ -51,19 +51,46 @@ pub(super) fn malformed() -> SqlError {
     SqlError::internal("another node has sent a malformed message")
 }
 
-/// Sends a request at once. If the channel closes, it fails as `lost` says.
-pub(super) fn call_leader<M: Message + Default + 'static>(
-    channel: &Arc<Channel>,
-    kind: ToLeader,
-    lost: txn::Error,
-) -> Pending<M> {
-    let lost = if channel.is_closed() { txn::Error::LeadershipLost } else { lost };
-    let call = channel.call(Service::Sql, &proto::LeaderRequest { kind: Some(kind) });
-    call.map(|body| response(body.map_err(|_| txn_error(lost))?)).boxed()
+fn send(channel: &Arc<Channel>, request: &proto::LeaderRequest) -> Call {
+    channel.call(Service::Sql, request)
 }
 
-pub(super) fn notify_leader(channel: &Channel, kind: ToLeader) {
-    channel.notify(Service::Sql, &proto::LeaderRequest { kind: Some(kind) });
+/// At a gateway: sends a request at once, and again to each next meta leader until one answers.
+pub(super) fn ask_leader<M: Message + Default + 'static>(db: &Arc<TxnDb>, kind: ToLeader) -> Pending<M> {
+    let (db, request) = (db.clone(), proto::LeaderRequest { kind: Some(kind) });
+    let mut call = db.meta_leader().map(|channel| send(&channel, &request));
+    Box::pin(async move {
+        loop {
+            if let Some(Ok(body)) = OptionFuture::from(call).await {
+                return response(body);
+            }
+            call = Some(send(&db.await_meta_leader().await.map_err(txn_error)?, &request));
+        }
+    })
+}
+
+/// The same for a request that only one meta leader may get. Without its answer this fails with 40003, once the node has caught up.
+pub(super) fn ask_leader_once<M: Message + Default + 'static>(db: &Arc<TxnDb>, kind: ToLeader) -> Pending<M> {
+    let (db, request) = (db.clone(), proto::LeaderRequest { kind: Some(kind) });
+    let sent =
+        db.meta_leader().filter(|channel| !channel.is_closed()).map(|channel| send(&channel, &request));
+    Box::pin(async move {
+        let call = match sent {
+            Some(call) => call,
+            None => send(&db.await_meta_leader().await.map_err(txn_error)?, &request),
+        };
+        if let Ok(body) = call.await {
+            return response(body);
+        }
+        // The outcome stays unknown, whether or not the epoch goes on.
+        let _ = db.await_resumption().await;
+        Err(txn_error(txn::Error::OutcomeUnknown))
+    })
+}
+
+pub(super) fn notify_leader(db: &TxnDb, kind: ToLeader) {
+    db.meta_leader()
+        .inspect(|channel| channel.notify(Service::Sql, &proto::LeaderRequest { kind: Some(kind) }));
 }
 
 /// Sends a question to all gateways at once. One whose channel closes is left out: its sessions end.

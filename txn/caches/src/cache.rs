@@ -21,7 +21,7 @@
 mod invalidations;
 mod shard;
 
-use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed, Ordering::SeqCst};
 
 use parking_lot::Mutex;
 use storage::Ts;
@@ -64,7 +64,7 @@ pub struct RowCache {
     generations: Box<[AtomicU64]>,
     invalidations: Invalidations,
     /// Bytes of one shard; 0 turns the cache off.
-    budget: usize,
+    budget: AtomicUsize,
 }
 
 impl RowCache {
@@ -73,7 +73,7 @@ impl RowCache {
             shards: key::shards(SHARDS),
             generations: (0..GENERATIONS).map(|_| AtomicU64::new(0)).collect(),
             invalidations: Invalidations::default(),
-            budget: bytes / SHARDS,
+            budget: AtomicUsize::new(bytes / SHARDS),
         }
     }
 
@@ -100,6 +100,12 @@ impl RowCache {
         Some(look(ts, version))
     }
 
+    /// Frees all entries, and takes no further one.
+    pub fn disable(&self) {
+        self.budget.store(0, Relaxed);
+        self.shards.iter().for_each(|Padded(shard)| *shard.lock() = Shard::default());
+    }
+
     /// About what all entries take.
     pub fn bytes(&self) -> usize {
         self.shards.iter().map(|Padded(shard)| shard.lock().bytes()).sum()
@@ -117,7 +123,7 @@ impl RowCache {
         let epoch = self.invalidations.epoch();
         // Under the shard's lock: a publication advances the generation before it takes this lock.
         if self.generation(hash).load(SeqCst) == ticket.0 && shard.touch(hash, key).is_none() {
-            shard.insert(hash, key, newest.version(), epoch, self.budget);
+            shard.insert(hash, key, newest.version(), epoch, self.budget.load(Relaxed));
         }
     }
 
@@ -136,7 +142,7 @@ impl RowCache {
         } else if !add {
             return;
         }
-        shard.insert(hash, key, newest, epoch, self.budget);
+        shard.insert(hash, key, newest, epoch, self.budget.load(Relaxed));
     }
 
     /// A version of the key has been applied that need not be the newest one: forget the key.

@@ -51,7 +51,7 @@ pub struct Interval {
 
 pub struct ScanCache {
     shards: Box<[Padded<Shard>]>,
-    budget: usize,
+    budget: AtomicUsize,
     bytes: AtomicUsize,
     fills_while_full: AtomicUsize,
     /// Of CLOCK eviction: a shard, and a key in it.
@@ -61,11 +61,27 @@ pub struct ScanCache {
 impl ScanCache {
     pub fn new(budget: usize) -> ScanCache {
         let (bytes, fills_while_full, hand) = Default::default();
-        ScanCache { shards: key::shards(SHARDS), budget, bytes, fills_while_full, hand }
+        ScanCache {
+            shards: key::shards(SHARDS),
+            budget: AtomicUsize::new(budget),
+            bytes,
+            fills_while_full,
+            hand,
+        }
     }
 
     pub fn bytes(&self) -> usize {
         self.bytes.load(Relaxed)
+    }
+
+    fn budget(&self) -> usize {
+        self.budget.load(Relaxed)
+    }
+
+    /// Frees all pages, and takes no further one.
+    pub fn disable(&self) {
+        self.budget.store(0, Relaxed);
+        self.forget(&[Span { lo: vec![], hi: vec![] }]);
     }
 
     /// `index`: the hash of its prefix, here and below.
@@ -118,7 +134,7 @@ impl ScanCache {
     pub fn publish(&self, key: &[u8], ts: Ts, row: Option<&[u8]>) {
         // Only fills run the clock hand, which may take long.
         self.on_change(key, |pages| {
-            if self.bytes() > self.budget { pages.remove_at(key) } else { pages.set(key, ts, row) }
+            if self.bytes() > self.budget() { pages.remove_at(key) } else { pages.set(key, ts, row) }
         });
     }
 
@@ -159,17 +175,17 @@ impl ScanCache {
     }
 
     fn admits(&self, bytes: usize) -> bool {
-        let is_full = self.bytes() + bytes + page::PAGE_BYTES > self.budget;
-        bytes < self.budget / 4
+        let is_full = self.bytes() + bytes + page::PAGE_BYTES > self.budget();
+        bytes < self.budget() / 4
             && (!is_full || self.fills_while_full.fetch_add(1, Relaxed).is_multiple_of(ADMIT_EVERY))
     }
 
     fn evict(&self) {
-        while self.bytes() > self.budget
+        while self.bytes() > self.budget()
             && let Some(mut hand) = self.hand.try_lock()
         {
             let (at, from) = &*hand;
-            let (shard, excess) = (&self.shards[*at].0, self.bytes().saturating_sub(self.budget));
+            let (shard, excess) = (&self.shards[*at].0, self.bytes().saturating_sub(self.budget()));
             let next =
                 shard.has_pages.load(SeqCst).then(|| self.change(shard, |pages| pages.sweep(from, excess)));
             *hand = next.flatten().map_or_else(|| ((at + 1) % SHARDS, Key::default()), |next| (*at, next));

@@ -107,7 +107,7 @@ impl Backend for Gateway {
         Some(self)
     }
 
-    /// The epoch ends before the proposer hears of an unknown outcome, and lets go of its latches.
+    /// The gateway's term ends before the proposer hears of an unknown outcome.
     fn propose(&self, route: Route, batch: WriteBatch) -> Proposed {
         let (gateway, proposal) = (self.clone(), Gateway::propose(self, route, batch));
         result(async move {
@@ -233,12 +233,15 @@ impl RangeHandler for Participant {
 impl TxnDb {
     /// The transactions of one lease. Takes up what those of the lease before have left behind; waits for the log.
     pub fn new(leader: Leader, limits: Limits) -> Result<Arc<TxnDb>> {
-        cluster::rpc::block_on(TxnDb::lead(leader, limits))
+        cluster::rpc::block_on(TxnDb::lead(leader, Participant::new(&limits), limits))
     }
 
     /// As `new`. It blocks only on the disk.
-    pub(crate) async fn lead(leader: Leader, limits: Limits) -> Result<Arc<TxnDb>> {
-        let participant = Participant::new(&limits);
+    pub(crate) async fn lead(
+        leader: Leader,
+        participant: Arc<Participant>,
+        limits: Limits,
+    ) -> Result<Arc<TxnDb>> {
         participant.on_lease_gained(leader.lease().floor());
         leader.set_handler(participant.clone());
         let leader = Arc::new(leader);

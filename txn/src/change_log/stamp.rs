@@ -16,6 +16,11 @@ fn reserved_by(head: &[u8]) -> Result<u64> {
 }
 
 impl Work {
+    /// The position of the key that `stamp_head` replaces.
+    pub(crate) fn pending_head(&self) -> Option<usize> {
+        find_pending(self.keys.iter())
+    }
+
     /// How many timestamps right below the commit's own must go to nobody else.
     #[inline]
     pub(crate) fn reserved_lsns(&self) -> Result<u64> {

@@ -99,7 +99,7 @@ pub(super) async fn learn(db: &Arc<TxnDb>, assignments: Vec<Assign>) -> Result<(
 pub(super) async fn serve(db: &TxnDb, assign: Assign) -> Result<()> {
     let (range, spans) = (RangeId(assign.range), wire::spans(assign.spans));
     let leader = match assign.leader {
-        None => db.peers.meta_leader().cloned(),
+        None => db.peers.meta_leader(),
         Some(leader) if leader.epoch == db.peers.epoch() => {
             db.peers.routing.change(|table| table.assign(range, &spans, Lead::Arriving));
             return Ok(());

@@ -6,7 +6,7 @@
 //! | all led by the session's gateway | it runs there; the timestamp is fetched | 1 |
 //! | any other | the session's node is the `coordinator` | up to 3, and 1 to validate reads elsewhere |
 //!
-//! `Commit` is sent once and never again: when its answer is lost, so is the epoch, and the outcome is unknown. Writes to
+//! When the answer to `Commit` is lost, so is the term, and the commit is `in_doubt`. Writes to
 //! temporary tables stay on the session's node, and are applied when the others have committed.
 
 use std::sync::Arc;
@@ -21,6 +21,7 @@ use storage::Ts;
 use storage::mvcc::TxnTag;
 
 use super::coordinator::{self, Latching, Outcome};
+use super::in_doubt::{self, Probe};
 use super::{export, wire};
 use crate::commit::{Commit, Stamped, Work, validate_writes};
 use crate::detach::yield_once;
@@ -61,15 +62,38 @@ async fn commit_logged(
     tag: TxnTag,
     session: Option<&SessionState>,
 ) -> Result<Ts> {
-    let mut latching = Latching::AtOnce;
     let (ts, leader) = loop {
+        let Some(term) = db.peers.term() else { break commit_in_term(db, work, tag).await? };
+        let probe = Probe::new(db, &work, tag);
+        match commit_in_term(db, work.clone(), tag).await {
+            // Not even a conflict counts: it may be with a part of a commit that is rolled back.
+            Err(error) if term.is_over() => match Box::pin(probe.outcome(db)).await {
+                Ok(Some(ts)) => break (ts, None),
+                Ok(None) => Box::pin(in_doubt::accept_rollback(db, &mut work)).await,
+                Err(cause) => {
+                    tracing::info!(%cause, "a commit that a failover has interrupted is not taken up again");
+                    return Err(error);
+                }
+            },
+            committed => break committed?,
+        }
+    };
+    db.observe(ts);
+    session.inspect(|session| session.note_commit(leader));
+    Ok(ts)
+}
+
+/// Returns the timestamp, and the node that has led all keys if one has.
+async fn commit_in_term(db: &Arc<TxnDb>, mut work: Work, tag: TxnTag) -> Result<(Ts, Option<NodeId>)> {
+    let mut latching = Latching::AtOnce;
+    loop {
         let leader = sole_leader(db, &work.keys);
         if db.meta_leader().is_some_and(|channel| Some(channel.peer()) == leader) {
             let committed = Box::pin(forward(db, export::of_work(work, tag))).await?;
-            break (Ts(committed.ts.ok_or_else(wire::malformed)?), leader);
+            return Ok((Ts(committed.ts.ok_or_else(wire::malformed)?), leader));
         }
         work = match coordinator::attempt(db, work, tag, latching).await? {
-            Outcome::Committed(ts) => break (ts, leader),
+            Outcome::Committed(ts) => return Ok((ts, leader)),
             Outcome::Busy(work) => {
                 latching = Latching::InOrder;
                 work
@@ -77,10 +101,7 @@ async fn commit_logged(
             Outcome::Fenced(work) => Box::pin(await_fences(db, &work.keys)).await.map(|()| work)?,
             Outcome::Moving(work) => db.await_leader().await.map(|()| work)?,
         };
-    };
-    db.observe(ts);
-    session.inspect(|session| session.note_commit(leader));
-    Ok(ts)
+    }
 }
 
 /// This node may hear of a fence and of its end earlier or later than the participant.
@@ -99,7 +120,10 @@ pub(crate) fn commit_large<'a>(txn: &'a mut Transaction) -> BoxFuture<'a, Result
         // So the meta leader gets no rows.
         crate::large::spill::spill_area_of(txn).await?;
         let (db, state) = (txn.db.clone(), txn.export_state().await?);
-        let commit = Commit { ts: forward(&db, state).await?.ts.map(Ts) };
+        let commit = match forward(&db, state).await {
+            Err(Error::OutcomeUnknown) => txn.outcome_of_export().await?.ok_or(Error::LeadershipLost)?,
+            committed => Commit { ts: committed?.ts.map(Ts) },
+        };
         txn.finish_export(commit).await.map(|()| commit)
     })
 }
@@ -112,7 +136,10 @@ async fn forward(db: &TxnDb, transaction: proto::Transaction) -> Result<Committe
     db.participant.metrics.forwarded_commits.add(1);
     match meta_leader.call::<Committed>(Kind::Commit(proto::Commit { transaction: Some(transaction) })).await
     {
-        Err(Error::Disconnected) => Err(Error::OutcomeUnknown),
+        Err(Error::Disconnected | Error::OutcomeUnknown) => {
+            meta_leader.channel.close();
+            Err(Error::OutcomeUnknown)
+        }
         committed => committed.inspect(|committed| db.observe(Ts(committed.ts.unwrap_or_default()))),
     }
 }

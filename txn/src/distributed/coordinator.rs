@@ -9,7 +9,8 @@
 //! | `Unlatch`, one way | The parts become visible. |
 //!
 //! An attempt starts again if one of its ranges loses its leader before it writes. Once it writes, its latches are restored at the
-//! next leader instead (`assign`). So a coordinator always learns its outcome, unless its own epoch ends (`recovery`).
+//! next leader instead (`assign`). So a coordinator always learns its outcome, unless its own epoch ends (`recovery`), or
+//! the term (`in_doubt`).
 //!
 //! Waits cannot form a cycle. Readers wait for a commit whose timestamp is requested, and a reader may be a commit that holds
 //! latches. So an attempt that tries all participants at once waits for no latch. If one is busy, the next attempt queues at one
@@ -29,10 +30,11 @@ use storage::Ts;
 use storage::engine::WriteBatch;
 use storage::mvcc::TxnTag;
 
+use super::own_epoch::GatewayTerm;
 use super::peer::Peer;
 use super::routing::Lead;
 use super::{RoutedBackend, get, latches, wire};
-use crate::backend::Proposed;
+use crate::backend::{Backend, Proposed};
 use crate::buffer::Write;
 use crate::commit::{Stamped, Work, validate_reads};
 use crate::injected::Bug;
@@ -107,6 +109,11 @@ impl Attempts {
 }
 
 impl Commits {
+    /// The term is over, in a change of the routing table. No attempt begins to write any more, and none is restored.
+    pub(super) fn clear(&self) {
+        self.0.lock().open.clear();
+    }
+
     /// These spans go to the meta leader, in a change of the routing table. Returns the latches that it has to take over.
     pub(super) fn reassign(&self, db: &TxnDb, spans: &SpanSet) -> Vec<RestoredCommit> {
         if db.participant.injected.has(Bug::LatchesStayBehind) {
@@ -130,6 +137,9 @@ struct Share {
 /// One attempt. Until it writes, dropping it releases its latches; after that only `release` does.
 pub(crate) struct Coordinator {
     db: Arc<TxnDb>,
+    backend: RoutedBackend,
+    /// Of a gateway.
+    term: Option<Arc<GatewayTerm>>,
     commit: u64,
     /// In the order of their epochs.
     shares: Vec<Share>,
@@ -197,9 +207,13 @@ pub(super) async fn attempt(db: &Arc<TxnDb>, work: Work, tag: TxnTag, latching: 
 }
 
 impl Coordinator {
-    /// `None`: a range is between two leaders.
+    /// `None`: a range is between two leaders, or the epoch has lapsed.
     fn begin(db: &Arc<TxnDb>, keys: &[Key]) -> Result<Option<Coordinator>> {
         let (table, mut shares) = (db.peers.routing.table(), BTreeMap::<u32, Share>::new());
+        let (backend, term) = (RoutedBackend::of(db), db.peers.term());
+        if term.as_ref().is_some_and(|term| term.is_over()) {
+            return Ok(None);
+        }
         for (route, positions) in db.backend.parts(keys)? {
             let peer = match table.of_range(route.range) {
                 Lead::Here => None,
@@ -218,6 +232,8 @@ impl Coordinator {
         let commit = db.peers.commits.0.lock().begin(keys);
         Ok(Some(Coordinator {
             db: db.clone(),
+            backend,
+            term,
             commit,
             shares,
             is_writing: false,
@@ -298,7 +314,16 @@ impl Coordinator {
     }
 
     pub(crate) fn propose(&self, ts: Ts, parts: Vec<(Route, WriteBatch)>) -> Vec<Proposed> {
-        RoutedBackend::of(&self.db).submit(parts, Some(Stamp { commit: self.commit, ts: ts.0 }))
+        self.backend.submit(parts, Some(Stamp { commit: self.commit, ts: ts.0 }))
+    }
+
+    pub(crate) fn backend(&self) -> &dyn Backend {
+        &self.backend
+    }
+
+    /// At a gateway: leaves the decision of the commit to this meta leader or the next one.
+    pub(crate) fn end_term(&self) {
+        self.term.iter().for_each(|term| term.node.end());
     }
 
     /// Releases the latches of some ascending keys, or without any all of them. Their parts count, or have been withdrawn.
@@ -306,15 +331,18 @@ impl Coordinator {
         let (db, keys_sent) = (&self.db, keys.iter().map(|key| wire::bytes(key)).collect());
         let unlatch = Unlatch { commit: self.commit, keys: keys_sent };
         // The guard orders this behind a `Restore` of the same latches.
-        let _table = db.peers.routing.table();
-        db.peers.latches.unlatch(db, db.peers.epoch(), &unlatch);
-        // The outcome may be unknown, so the other nodes keep their latches for the recovery.
-        if self.is_writing && db.backend.is_over() {
+        let table = db.peers.routing.table();
+        // The outcome may be unknown, so the other nodes keep their latches for the recovery. So does a gateway, whose readers go on.
+        let is_in_doubt = self.is_writing && self.backend.is_over();
+        if !is_in_doubt || self.term.is_none() {
+            db.peers.latches.unlatch(db, db.peers.epoch(), &unlatch);
+        }
+        if is_in_doubt {
             return;
         }
         let Some(phase) = db.peers.commits.0.lock().release(self.commit, keys) else { return };
         let next_leader =
-            db.peers.meta_leader().filter(|_| matches!(phase, Phase::Writing { is_restored: true, .. }));
+            table.meta_leader().filter(|_| matches!(phase, Phase::Writing { is_restored: true, .. }));
         self.peers().chain(next_leader).for_each(|peer| peer.notify(Kind::Unlatch(unlatch.clone())));
     }
 

@@ -1,16 +1,18 @@
-//! The meta leader's side of epochs. An epoch lasts as long as its channel.
+//! The meta leader's side of epochs. An epoch lasts as long as its channel, unless the term ends first (`resumption`).
 //!
 //! A gateway answers clients only for the time that its last renewal has granted. So when the channel closes, the meta leader
-//! waits that time out: then the epoch has *expired*, and its locks go. It has *ended* when its ranges are led here again,
+//! waits that time out, and stores that it cannot resume: then the epoch has *expired*, and its locks go.
+//! It has *ended* when its ranges are led here again,
 //! and its commits are decided as far as their ranges are available (`recovery`).
 
+use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::NodeId;
 use cluster::proto::txn::request::Kind;
-use cluster::proto::txn::{Join, Joined, Renew, Renewed, SafePoints};
+use cluster::proto::txn::{Join, Joined, Leave, Ping, Renew, Renewed, SafePoints};
 use cluster::rpc::{Channel, Service};
 use futures::future::{BoxFuture, join_all, select};
 use futures::{FutureExt, pin_mut};
@@ -22,7 +24,8 @@ use super::large::{self, StandIns};
 use super::peer::Peer;
 use super::recovery::{Progress, Recovery};
 use super::service::LeaderService;
-use super::{PROTOCOL, assign, deadlock, locks, transfer};
+use super::{PROTOCOL, assign, deadlock, locks, resumption, transfer};
+use crate::backend::QUEUE_PAUSE;
 use crate::gc::Covered;
 use crate::injected::Bug;
 use crate::{Error, Result, TxnDb};
@@ -59,11 +62,23 @@ struct EpochState {
     oldest_snapshots: [Ts; 2],
     waiting: u32,
     is_leaving: bool,
+    /// The gateway has ended it for good.
+    has_left: bool,
     /// Its ranges are being recalled, because another gateway cannot reach it.
     is_unreachable: bool,
 }
 
 impl Epoch {
+    pub(super) fn new(number: u32, channel: Arc<Channel>, oldest_snapshot: Ts) -> Arc<Epoch> {
+        Arc::new(Epoch {
+            peer: Peer { epoch: number, channel },
+            stand_ins: StandIns::default(),
+            state: Mutex::new(EpochState { oldest_snapshots: [oldest_snapshot; 2], ..EpochState::default() }),
+            phase: Mutex::new(Phase::Live),
+            advanced: Notify::new(),
+        })
+    }
+
     pub(super) fn renew(&self, db: &Arc<TxnDb>, renew: Renew) -> Result<Renewed> {
         renew
             .unreachable
@@ -75,7 +90,11 @@ impl Epoch {
         if self.peer.channel.is_closed() {
             return Err(Error::LeadershipLost);
         }
-        let granted = node.lease().grant();
+        if renew.is_suspended {
+            state.granted_until = Duration::ZERO;
+        }
+        let granted =
+            if db.peers.withholds_grants.load(SeqCst) { Duration::ZERO } else { node.lease().grant() };
         state.granted_until = state.granted_until.max(node.mono() + granted);
         state.oldest_snapshots = [Ts(renew.oldest_snapshot), state.oldest_snapshots[0]];
         (state.missed_renewals, state.waiting) = (0, renew.waiting);
@@ -108,11 +127,11 @@ impl Epoch {
         });
     }
 
-    /// The gateway has ended the epoch itself: there is nothing to wait out.
-    pub(super) fn leave(&self) {
+    /// The gateway has given up its grant: there is nothing to wait out.
+    pub(super) fn leave(&self, leave: Leave) {
         let mut state = self.state.lock();
         self.peer.channel.close();
-        state.granted_until = Duration::ZERO;
+        (state.granted_until, state.has_left) = (Duration::ZERO, leave.is_final);
     }
 
     /// Holds garbage collection back until the gateway's renewals do.
@@ -161,7 +180,7 @@ pub(super) fn safe_points(db: &TxnDb) -> SafePoints {
     SafePoints { lsm: db.gc_safe_point().0, btree: db.btree_safe_point().0 }
 }
 
-pub(super) fn join(
+pub(super) async fn join(
     db: &Arc<TxnDb>,
     channel: Arc<Channel>,
     request: Join,
@@ -175,23 +194,35 @@ pub(super) fn join(
         return Err(Error::Cluster(reason.into()));
     }
     let floor = db.backend.next_ts()?;
-    let state = Mutex::new(EpochState { oldest_snapshots: [floor; 2], ..EpochState::default() });
-    let (epoch, holds, assignments, large_transactions) = db.peers.routing.change(|table| {
-        table.last_epoch += 1;
-        let (peer, phase) = (Peer { epoch: table.last_epoch, channel }, Mutex::new(Phase::Live));
-        let epoch =
-            Arc::new(Epoch { peer, stand_ins: StandIns::default(), state, phase, advanced: Notify::new() });
-        table.epochs.insert(epoch.peer.epoch, epoch.clone());
-        (epoch, locks::held_everywhere(db), assign::current(db, table), large::current(db))
+    let epoch = Epoch::new(db.peers.stored_epochs.add(channel.peer()), channel, floor);
+    let response = begin(db, joined.get_or_init(|| epoch).clone(), floor);
+    resumption::store(db).await.map(|()| response)
+}
+
+/// Of a new epoch, or one that resumes. Its commits in this term lie above `floor`.
+pub(super) fn begin(db: &Arc<TxnDb>, epoch: Arc<Epoch>, floor: Ts) -> Joined {
+    let Peer { epoch: number, channel } = epoch.peer.clone();
+    let (had_epochs, holds, assignments, large_transactions) = db.peers.routing.change(|table| {
+        table.epochs.insert(number, epoch.clone());
+        let had_epochs = std::mem::replace(&mut table.had_epochs, true);
+        (had_epochs, locks::held_everywhere(db, number), assign::current(db, table), large::current(db))
     });
-    let Peer { epoch: number, channel } = &joined.get_or_init(|| epoch.clone()).peer;
     tracing::info!(node = channel.peer().0, epoch = number, "a gateway has joined");
     channel.spawn(run(db.clone(), epoch, floor));
-    if *number == 1 {
+    if !had_epochs {
         channel.spawn(monitor(Arc::downgrade(db)));
         channel.spawn(deadlock::search(Arc::downgrade(db)));
     }
-    Ok(Joined { epoch: *number, floor: floor.0, holds, assignments, large_transactions })
+    Joined { epoch: number, floor: floor.0, holds, assignments, large_transactions }
+}
+
+/// Serves the requests of a gateway that has resumed, first those that have waited.
+pub(super) fn serve_resumed(db: &Arc<TxnDb>, channel: &Arc<Channel>) {
+    match db.epoch_on(channel) {
+        Some(epoch) => channel
+            .serve(Service::Txn, Arc::new(LeaderService { db: db.clone(), epoch: Arc::new(epoch.into()) })),
+        None => channel.close(),
+    }
 }
 
 /// From an epoch's beginning to its end.
@@ -208,6 +239,12 @@ async fn run(db: Arc<TxnDb>, epoch: Arc<Epoch>, floor: Ts) {
     }
     channel.close();
     channel.closed().await;
+    let has_left = epoch.state.lock().has_left;
+    resumption::remove(&db, *number, has_left).await;
+    // The epoch may resume then, so no other gateway may hear of its end.
+    if db.backend.is_over() {
+        db.gateways().iter().for_each(|(_, channel)| channel.close());
+    }
     let granted_until = epoch.state.lock().granted_until;
     if !db.participant.injected.has(Bug::EpochNotWaitedOut) {
         db.backend.pause(granted_until.saturating_sub(node.mono())).await;
@@ -277,12 +314,29 @@ async fn monitor(db: Weak<TxnDb>) {
 }
 
 impl TxnDb {
-    /// At the meta leader: lets the other end of a channel join as a gateway.
+    /// At the meta leader: lets the other end of a channel join as a gateway, unless it has resumed.
     pub fn serve_gateway(self: &Arc<Self>, channel: &Arc<Channel>) {
-        channel.serve(Service::Txn, Arc::new(LeaderService { db: self.clone(), epoch: Arc::default() }));
+        if self.epoch_on(channel).is_none() {
+            channel.serve(Service::Txn, Arc::new(LeaderService { db: self.clone(), epoch: Arc::default() }));
+        }
     }
 
-    /// Numbers the gateways of one term from 1 on. Zero at the meta leader.
+    /// At the meta leader: runs the handover of its lease while no gateway relies on a grant, which the successor would have to wait
+    /// out. If the lease stays, the gateways go on afterwards.
+    pub async fn without_grants<T>(&self, hand_over: impl Future<Output = T>) -> T {
+        let Ok(node) = self.peers.leader_node() else { return hand_over.await };
+        self.peers.withholds_grants.store(true, SeqCst);
+        self.peers.routing.table().gateways().for_each(|peer| peer.notify(Kind::RenewNow(Ping {})));
+        while self.epochs().iter().any(|epoch| epoch.state.lock().granted_until > node.mono()) {
+            self.backend.pause(QUEUE_PAUSE).await;
+        }
+        node.lease().forget_grants();
+        let outcome = hand_over.await;
+        self.peers.withholds_grants.store(false, SeqCst);
+        outcome
+    }
+
+    /// Numbers the gateways of a cluster from 1 on. Zero at the meta leader.
     pub fn epoch(&self) -> u32 {
         self.peers.epoch()
     }
@@ -333,6 +387,15 @@ impl TxnDb {
 
     pub(super) fn epoch_of(&self, epoch: u32) -> Option<Arc<Epoch>> {
         self.peers.routing.table().epochs.get(&epoch).cloned()
+    }
+
+    /// At the meta leader: the epoch at the other end of a channel.
+    pub fn epoch_number_on(&self, channel: &Arc<Channel>) -> Option<u32> {
+        self.epoch_on(channel).map(|epoch| epoch.peer.epoch)
+    }
+
+    fn epoch_on(&self, channel: &Arc<Channel>) -> Option<Arc<Epoch>> {
+        self.epochs().into_iter().find(|epoch| Arc::ptr_eq(&epoch.peer.channel, channel))
     }
 
     /// The oldest snapshot that a gateway may be reading.

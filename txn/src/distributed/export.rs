@@ -13,6 +13,7 @@ use storage::key::is_unlogged;
 use storage::mvcc::TxnTag;
 
 use super::commit::{apply_temporary, take_temporary};
+use super::in_doubt::Probe;
 use super::wire;
 use crate::buffer::Position;
 use crate::change_log::PendingHead;
@@ -33,6 +34,8 @@ const MAX_EXPORT_BYTES: usize = 128 << 20;
 pub(crate) struct Exported {
     /// At the gateway: writes to temporary tables.
     temporary: Option<Work>,
+    /// At the gateway, unless the transaction is large.
+    probe: Option<Probe>,
     /// At the meta leader: the gateway's locks.
     pub(crate) locks: Vec<(Key, Modes, Option<Require>)>,
 }
@@ -51,6 +54,19 @@ impl Transaction {
         // The meta leader counts its end.
         self.forget_outcome();
         Ok(state.encode_to_vec().into())
+    }
+
+    /// The meta leader has not answered the commit of an export: this waits for the next one. `None`: it has not committed, and the
+    /// export may be sent again. A large transaction has been rolled back instead.
+    pub async fn outcome_of_export(&self) -> Result<Option<Commit>> {
+        let unknown = |_| Error::OutcomeUnknown;
+        if let Some(probe) = self.exported.as_ref().and_then(|exported| exported.probe.as_ref()) {
+            return Ok(probe.outcome(&self.db).await.map_err(unknown)?.map(|ts| Commit { ts: Some(ts) }));
+        }
+        // Its answer to the resumption names the large transactions that have committed.
+        self.db.await_resumption().await.map_err(unknown)?;
+        let ts = self.large.get().and_then(|large| large.committed()).ok_or(Error::LeadershipLost)?;
+        Ok(Some(Commit { ts: Some(ts) }))
     }
 
     /// The exported transaction has committed.
@@ -74,7 +90,11 @@ impl Transaction {
         }
         let (tag, mut work) = (self.tag(), Work::of(self));
         let temporary = take_temporary(&self.db, &mut work, tag).await?;
-        self.exported = Some(Box::new(Exported { temporary, locks: vec![] }));
+        let probe = match self.large.get() {
+            Some(large) => super::large::hand_over(&self.db, large).await.map(|()| None)?,
+            None => Some(Probe::new(&self.db, &work, tag)),
+        };
+        self.exported = Some(Box::new(Exported { temporary, probe, locks: vec![] }));
         Ok(proto::Transaction {
             owner: self.id.0,
             snapshot: self.statement_ts().0,
@@ -169,7 +189,10 @@ pub(super) fn adopt(db: &Arc<TxnDb>, state: proto::Transaction) -> Result<Transa
     let lock = |held: proto::HeldLock| {
         (wire::key(&held.key), wire::modes(held.modes), held.require.map(wire::require))
     };
-    txn.exported =
-        Some(Box::new(Exported { temporary: None, locks: state.locks.into_iter().map(lock).collect() }));
+    txn.exported = Some(Box::new(Exported {
+        temporary: None,
+        probe: None,
+        locks: state.locks.into_iter().map(lock).collect(),
+    }));
     Ok(txn)
 }

@@ -1,66 +1,148 @@
-//! A gateway's side of its epoch: it joins, renews, and leaves. The epoch and the channel end together.
+//! A gateway's side of its epoch: it joins, renews, lapses, resumes and leaves.
+//!
+//! When a term is over, the gateway forgets what it held as a leader of ranges, and keeps what its own sessions hold. It sends
+//! that to the next meta leader (`resumption`), ahead of all other requests. It answers clients again only when the layer above
+//! has caught up (`open`). Until then the table locks of other nodes stay in force, because their DDL may have committed.
 
+use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
 use cluster::proto::txn::request::Kind;
-use cluster::proto::txn::{Garbage, GiveBack, Join, Joined, Leave, Renew, Renewed, SafePoints};
+use cluster::proto::txn::{
+    EpochRequest, Garbage, GiveBack, Join, Joined, Leave, Renew, Renewed, Resume, Resumed, SafePoints,
+};
 use cluster::rpc::{Channel, Service};
-use futures::future::select;
-use futures::pin_mut;
+use cluster::{Gateway, Lease, RangeHandler};
+use futures::future::{Either, select};
 use storage::Ts;
-use storage::engine::RangeId;
+use storage::engine::{RangeId, Span, WriteBatch};
 
 use super::epoch::RENEW_INTERVAL;
-use super::peer::Peer;
+use super::own_epoch::{GatewayTerm, OwnEpoch};
+use super::routing::Lead;
 use super::service::GatewayService;
-use super::{Dial, GatewayNode, PROTOCOL, Role, assign, large, links, locks};
+use super::{Dial, PROTOCOL, Role, assign, large, links, locks, placement, wire};
+use crate::injected::Bug;
 use crate::large::resolve;
+use crate::lock::TxnId;
 use crate::outage::RangeSet;
-use crate::{Limits, Participant, Result, TxnDb};
+use crate::{Error, Limits, Participant, Result, TxnDb};
 
 /// How long a gateway waits for the meta leader to hear that it has left.
 const LEAVE_TIMEOUT: Duration = Duration::from_millis(200);
 
+struct Handler {
+    participant: Arc<Participant>,
+    epoch: Arc<Lease>,
+}
+
+impl RangeHandler for Handler {
+    fn applied(&self, range: RangeId, index: u64, batch: &WriteBatch) {
+        self.participant.applied(range, index, batch);
+    }
+
+    /// The temporary tables go with the engine.
+    fn replaced(&self) {
+        self.epoch.end();
+    }
+
+    fn gained(&self, spans: &[Span]) {
+        self.participant.gained(spans);
+    }
+}
+
 impl TxnDb {
-    /// The transactions of one epoch. They become the node's handler, and end when the channel closes or the epoch's lease ends.
+    /// The transactions of a new epoch. They become the node's gateway handler. `open` has to follow.
     pub async fn join(
-        node: cluster::Gateway,
+        node: Gateway,
         channel: Arc<Channel>,
         dial: Dial,
         limits: Limits,
     ) -> Result<Arc<TxnDb>> {
         let participant = Participant::new(&limits);
+        let lease = Lease::epoch(node.lease().term(), node.env().clone());
         // The participant hears of every batch from here on, and the floor lies above all that it has missed.
-        node.set_handler(participant.clone());
-        let node = Arc::new(node);
-        let meta_leader = Peer { epoch: 0, channel: channel.clone() };
-        let Joined { epoch, floor, holds, assignments, large_transactions } =
-            meta_leader.call(Kind::Join(Join { protocol: PROTOCOL })).await?;
-        participant.on_lease_gained(Ts(floor));
-        let role = Role::Gateway { node: node.clone(), epoch, meta_leader: meta_leader.clone(), dial };
-        let db = TxnDb::unrecovered(node.clone(), role, participant, limits);
-        locks::install(&db, holds);
-        large_transactions.into_iter().for_each(|state| large::receive(&db, state));
-        assign::learn(&db, assignments).await?;
-        channel.serve(Service::Txn, Arc::new(GatewayService(db.clone())));
-        let renewed = renew(&db, &*node, &meta_leader).await;
-        channel.spawn(run(db.clone(), node, meta_leader));
-        renewed.map(|()| db)
+        node.set_gateway_handler(Arc::new(Handler {
+            participant: participant.clone(),
+            epoch: lease.clone(),
+        }));
+        let term = GatewayTerm::new(node, channel, dial);
+        let joined: Joined = term.meta_leader.call(Kind::Join(Join { protocol: PROTOCOL })).await?;
+        participant.on_lease_gained(Ts(joined.floor));
+        let epoch = OwnEpoch::new(joined.epoch, lease, term.clone());
+        let db = TxnDb::unrecovered(epoch.clone(), Role::Gateway(epoch.clone()), participant, limits);
+        follow(&db, &term, joined).await?;
+        term.has_caught_up.store(true, SeqCst);
+        start(&db, &epoch, &term).await;
+        match select(pin!(epoch.lease.confirmed()), pin!(term.ended())).await {
+            Either::Left((true, _)) => Ok(db),
+            _ => Err(Error::LeadershipLost).inspect_err(|_| epoch.end()),
+        }
+    }
+
+    /// At a gateway: goes on under the meta leader at the other end of a channel. The epoch ends if that one refuses it, and
+    /// lapses again if the channel closes. `open` has to follow.
+    pub async fn resume(self: &Arc<Self>, node: Gateway, channel: Arc<Channel>, dial: Dial) -> Result<()> {
+        let epoch = self.peers.own_epoch()?;
+        let earlier = epoch.term();
+        earlier.end();
+        drop(earlier.running.lock().await);
+        let term = GatewayTerm::new(node, channel.clone(), dial);
+        let reply = self.peers.routing.change(|table| {
+            table.reset(Lead::At(term.meta_leader.clone()));
+            // First: what a session gives up from here on, it reports to the new meta leader.
+            epoch.begin_term(term.clone());
+            channel.call(Service::Epoch, &EpochRequest { resume: Some(held(self, epoch)) })
+        });
+        start(self, epoch, &term).await;
+        let Resumed { joined } = wire::decode(reply.await.map_err(|_| Error::Disconnected)?)?;
+        let Some(joined) = joined else {
+            epoch.end();
+            return Err(Error::LeadershipLost);
+        };
+        self.participant.highwater.raise_floor(Ts(joined.floor));
+        self.observe(Ts(joined.floor));
+        if self.is_beside_meta_leader() {
+            self.participant.disable_caches();
+        }
+        follow(self, &term, joined).await?;
+        channel.notify(Service::Epoch, &EpochRequest { resume: None });
+        Ok(())
+    }
+
+    /// After `join` and each `resume`: the layer above has the catalog as it is now.
+    pub fn open(&self) -> Result<()> {
+        let epoch = self.peers.own_epoch()?;
+        // A meta leader that could not store the epoch's end has waited for this long instead.
+        if epoch.time_left().is_zero() {
+            epoch.end();
+        }
+        // Under this guard no lapse leaves further locks behind.
+        let (_table, term) = (self.peers.routing.table(), epoch.term());
+        if term.is_over() {
+            return Err(Error::LeadershipLost);
+        }
+        self.participant.locks.end_epoch(TxnId::EARLIER_TERM.epoch());
+        term.has_caught_up.store(true, SeqCst);
+        term.renew_now.notify_one();
+        epoch.is_resumable.store(true, SeqCst);
+        Ok(())
     }
 
     /// At a gateway whose sessions have gone: gives its ranges back and ends the epoch, so that nobody waits for it to expire.
     pub async fn leave(&self) {
-        let Role::Gateway { node, meta_leader, .. } = &self.peers.role else { return };
+        let Some(meta_leader) = self.peers.meta_leader() else { return };
         // If this fails, the meta leader takes the ranges.
         let _ = meta_leader.call::<()>(Kind::GiveBack(GiveBack {})).await;
-        node.end();
+        self.end_epoch();
         meta_leader.channel.closed().await;
     }
 
-    /// The channel of a gateway.
-    pub fn meta_leader(&self) -> Option<&Arc<Channel>> {
-        self.peers.meta_leader().map(|peer| &peer.channel)
+    /// At a gateway: ends the epoch for good.
+    pub fn end_epoch(&self) {
+        self.peers.own_epoch().iter().for_each(|epoch| epoch.end());
     }
 
     pub(super) fn raise_safe_points(&self, safe_points: SafePoints) {
@@ -69,31 +151,93 @@ impl TxnDb {
     }
 }
 
-async fn run(db: Arc<TxnDb>, node: Arc<dyn GatewayNode>, meta_leader: Peer) {
-    let renewals = async {
-        loop {
-            db.backend.pause(RENEW_INTERVAL).await;
-            if renew(&db, &*node, &meta_leader).await.is_err() {
-                break;
-            }
-        }
-    };
-    let (ended, closed) = (node.lease().ended(), meta_leader.channel.closed());
-    pin_mut!(renewals, ended, closed);
-    select(renewals, select(ended, closed)).await;
-    // The epoch ends before the latches go: they hide parts of commits that are not decided.
-    node.end();
-    db.peers.latches.release_where(&db, |_, _| true);
-    db.participant.large.all().iter().for_each(|large| resolve::forget(&db, large));
-    select(meta_leader.call::<()>(Kind::Leave(Leave {})), db.backend.pause(LEAVE_TIMEOUT)).await;
-    meta_leader.channel.close();
+/// All that the next meta leader has to know of this node's sessions.
+fn held(db: &TxnDb, epoch: &OwnEpoch) -> Resume {
+    let forgets = db.participant.injected.has(Bug::LocksEndWithTheirTerm);
+    Resume {
+        epoch: epoch.number,
+        oldest_snapshot: oldest_snapshot(db).0,
+        holds: if forgets { vec![] } else { locks::held_beyond_this_node(db) },
+        large_transactions: large::open_here(db, epoch),
+        reservations: placement::held(db, epoch),
+        bulk_locks: large::bulk_locks::held_in(db, &Span { lo: vec![], hi: vec![] }.into()),
+    }
 }
 
-async fn renew(db: &TxnDb, node: &dyn GatewayNode, meta_leader: &Peer) -> Result<()> {
-    db.peers.stale.expire(node.mono());
+/// Takes over the meta leader's state, and serves its requests from then on.
+async fn follow(db: &Arc<TxnDb>, term: &GatewayTerm, joined: Joined) -> Result<()> {
+    let Joined { holds, assignments, large_transactions, .. } = joined;
+    locks::install(db, holds);
+    large::replace_all(db, large_transactions);
+    assign::learn(db, assignments).await?;
+    term.meta_leader.channel.serve(Service::Txn, Arc::new(GatewayService(db.clone())));
+    Ok(())
+}
+
+async fn start(db: &Arc<TxnDb>, epoch: &Arc<OwnEpoch>, term: &Arc<GatewayTerm>) {
+    let running = term.running.clone().lock_owned().await;
+    let (db, epoch, own) = (db.clone(), epoch.clone(), term.clone());
+    term.meta_leader.channel.spawn(async move {
+        select(pin!(keep_renewing(&db, &epoch, &own)), select(pin!(own.ended()), pin!(epoch.lease.ended())))
+            .await;
+        own.node.end();
+        if !epoch.is_resumable.load(SeqCst) {
+            epoch.end();
+        }
+        let renewed_at = epoch.lapse();
+        forget_term(&db, &epoch, &own).await;
+        drop(running);
+        select(db.backend.pause(epoch.time_left()), pin!(epoch.lease.ended())).await;
+        if !epoch.is_renewed_since(renewed_at) {
+            epoch.end();
+            db.participant.large.all().iter().for_each(|large| resolve::forget(&db, large));
+        }
+    });
+}
+
+async fn forget_term(db: &TxnDb, epoch: &OwnEpoch, term: &GatewayTerm) {
+    let leave = term.meta_leader.call::<()>(Kind::Leave(Leave { is_final: epoch.lease.is_over() }));
+    select(leave, db.backend.pause(LEAVE_TIMEOUT)).await;
+    term.end();
+    term.meta_leader.channel.closed().await;
+    db.peers.links.close_all().await;
+    // The routing table changes first. The latches hide parts of commits that are not decided, from readers who trust it.
+    db.peers.routing.change(|table| {
+        table.reset(Lead::At(term.meta_leader.clone()));
+        if !db.participant.injected.has(Bug::ReadLeasesOutliveTheirTerm) {
+            db.peers.read_leases.give_back_all();
+        }
+        db.peers.commits.clear();
+        db.peers.latches.release_where(db, |_, _| true);
+        db.participant.locks.end_other_epochs(epoch.number, TxnId::EARLIER_TERM);
+    });
+    db.resolver.clear();
+    db.peers.oracle.forget_distance();
+}
+
+async fn keep_renewing(db: &TxnDb, epoch: &OwnEpoch, term: &GatewayTerm) {
+    loop {
+        let is_suspended = !term.node.lease().is_valid() && !epoch.lease.is_valid();
+        if renew(db, epoch, term, is_suspended).await.is_err() {
+            return;
+        }
+        // A meta leader that has withdrawn its grants waits to hear of that.
+        if is_suspended || term.node.lease().is_valid() {
+            select(db.backend.pause(RENEW_INTERVAL), pin!(term.renew_now.notified())).await;
+        }
+    }
+}
+
+fn oldest_snapshot(db: &TxnDb) -> Ts {
     // First: a snapshot that is taken after the look at the pins is not older.
     let snapshot = db.snapshot_ts();
-    let oldest = db.pins.oldest().into_iter().chain(db.btree_gc.oldest_view()).fold(snapshot, Ts::min);
+    db.pins.oldest().into_iter().chain(db.btree_gc.oldest_view()).fold(snapshot, Ts::min)
+}
+
+async fn renew(db: &TxnDb, epoch: &OwnEpoch, term: &GatewayTerm, is_suspended: bool) -> Result<()> {
+    let now = || term.node.env().mono();
+    db.peers.stale.expire(now());
+    let oldest = oldest_snapshot(db);
     let covered = db.participant.covered.take(|_| true).into_iter();
     let garbage =
         covered.map(|(index, of)| Garbage { index: index.into(), bytes: of.bytes, deletes: of.deletes });
@@ -103,13 +247,14 @@ async fn renew(db: &TxnDb, node: &dyn GatewayNode, meta_leader: &Peer) -> Result
         waiting,
         garbage: garbage.collect(),
         unreachable: links::unreachable(db),
+        is_suspended,
     };
-    let sent = node.mono();
-    let renewed: Renewed = meta_leader.call(Kind::Renew(renew)).await?;
+    let sent = now();
+    let renewed: Renewed = term.meta_leader.call(Kind::Renew(renew)).await?;
     db.observe(Ts(renewed.snapshot));
     db.raise_safe_points(renewed.safe_points.unwrap_or_default());
     let unavailable = RangeSet::from_iter(renewed.unavailable_ranges.into_iter().map(RangeId));
     db.peers.unavailable.send_if_modified(|known| std::mem::replace(known, unavailable) != *known);
-    node.renew(sent, Duration::from_micros(renewed.granted_micros));
+    epoch.renew(term, sent, Duration::from_micros(renewed.granted_micros));
     db.close_gaps().await
 }

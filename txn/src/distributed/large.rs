@@ -11,6 +11,8 @@
 //!   commits or is rolled back like one of its own. The leaders validate and move the writes, in `steps`.
 //! - A leader takes no entry of a transaction that it does not know, so none comes after the removal of the spill area.
 //! - Each node reads the spill area of a committed transaction until it has caught up with the moved writes.
+//! - An open transaction outlives the term: its gateway brings the state to the next meta leader. One that has sent its commit
+//!   is decided by its record.
 
 pub(crate) mod bulk_locks;
 mod steps;
@@ -25,6 +27,7 @@ use storage::Ts;
 use storage::mvcc::TxnTag;
 
 use super::epoch::{self, Epoch};
+use super::own_epoch::OwnEpoch;
 use super::peer::Peer;
 use super::wire;
 use crate::buffer::Position;
@@ -40,15 +43,41 @@ pub(super) use steps::serve as serve_step;
 
 /// At a gateway: makes the stand-in.
 pub(crate) async fn begin(txn: &Transaction) -> Result<Arc<Large>> {
-    let meta_leader = txn.db.peers.meta_leader().ok_or(Error::NotLeader)?.clone();
-    let reply =
-        meta_leader.call::<LargeBegun>(Kind::BeginLarge(BeginLarge { owner: txn.id.0, tag: txn.tag().0 }));
-    let begun =
-        Uncancellable::new(
-            async move { reply.await.map(|begun| Unclaimed { meta_leader, id: Some(begun.id) }) },
-        );
-    let id = begun.await?.id.take();
-    id.and_then(|id| txn.db.participant.large.find(id)).ok_or(Error::LeadershipLost)
+    let epoch = txn.db.peers.own_epoch()?;
+    loop {
+        let term = epoch.await_term().await?;
+        let (meta_leader, request) =
+            (term.meta_leader.clone(), BeginLarge { owner: txn.id.0, tag: txn.tag().0 });
+        let reply = meta_leader.call::<LargeBegun>(Kind::BeginLarge(request));
+        let begun = Uncancellable::new(async move {
+            reply.await.map(|begun| Unclaimed { meta_leader, id: Some(begun.id) })
+        });
+        let begun = begun
+            .await
+            .map(|mut unclaimed| unclaimed.id.take().and_then(|id| txn.db.participant.large.find(id)));
+        let mut open = epoch.open_large.lock();
+        // Otherwise the next meta leader might not hear of it.
+        if !term.is_over() {
+            return begun?.inspect(|large| _ = open.insert(large.id)).ok_or(Error::LeadershipLost);
+        }
+    }
+}
+
+/// At the owner's gateway, before it sends the commit. If the term ends from here on, the transaction does not resume.
+pub(super) async fn hand_over(db: &TxnDb, large: &Large) -> Result<()> {
+    let epoch = db.peers.own_epoch()?;
+    epoch.await_term().await?;
+    epoch.open_large.lock().remove(&large.id);
+    Ok(())
+}
+
+/// What the next meta leader needs to make the stand-ins again.
+pub(super) fn open_here(db: &TxnDb, epoch: &OwnEpoch) -> Vec<LargeState> {
+    let open = epoch.open_large.lock();
+    open.iter()
+        .filter_map(|id| db.participant.large.find(*id))
+        .map(|large| state(&large, Phase::Open))
+        .collect()
 }
 
 /// Ends a stand-in whose statement was cancelled while it began.
@@ -67,7 +96,7 @@ impl Drop for Unclaimed {
 
 /// At the owner's gateway: `spill::announce`.
 pub(crate) async fn announce(db: &TxnDb, large: &Large) -> Result<()> {
-    db.peers.meta_leader().ok_or(Error::NotLeader)?.call(Kind::UpdateLarge(state(large, Phase::Open))).await
+    db.ask_meta_leader(|| Kind::UpdateLarge(state(large, Phase::Open))).await
 }
 
 /// At the owner's node: the transaction has given rows back, by a rollback to a savepoint.
@@ -78,7 +107,9 @@ pub(crate) fn release_some(db: &TxnDb, large: &Large, session: Option<&SessionSt
 
 /// At the owner's node: the transaction is rolled back, unless the meta leader has got its commit.
 pub(crate) fn release_all(db: &Arc<TxnDb>, large: &Arc<Large>, session: Option<&SessionState>) {
-    if !db.peers.is_gateway() {
+    if let Ok(epoch) = db.peers.own_epoch() {
+        epoch.open_large.lock().remove(&large.id);
+    } else {
         resolve::give_up(db, large);
         resolve::finish_later(db, large);
     }
@@ -151,6 +182,14 @@ pub(super) async fn serve_retirement(db: &TxnDb, moved: MovedLarge) -> Result<()
 pub(super) fn current(db: &TxnDb) -> Vec<LargeState> {
     let shared = db.participant.large.all().into_iter().filter(|large| large.layout == Layout::InRanges);
     shared.map(|large| state(&large, *large.phase.lock())).collect()
+}
+
+/// A gateway's half of `current`. Those of an earlier term that are missing have been rolled back.
+pub(super) fn replace_all(db: &TxnDb, states: Vec<LargeState>) {
+    let mut ended = db.participant.large.all();
+    ended.retain(|large| states.iter().all(|state| state.id != large.id));
+    ended.iter().for_each(|large| resolve::forget(db, large));
+    states.into_iter().for_each(|state| receive(db, state));
 }
 
 /// A gateway's half of `notify`.
@@ -237,6 +276,16 @@ pub(super) async fn begin_stand_in(db: &Arc<TxnDb>, from: &Epoch, begin: BeginLa
 }
 
 impl StandIns {
+    /// Makes the stand-in of a transaction that has begun in an earlier term.
+    pub(super) fn resume(&self, db: &Arc<TxnDb>, state: LargeState) {
+        let large = Large::new(state.id, TxnId(state.owner), TxnTag(state.tag), Layout::InRanges);
+        let mut txn = Transaction::new(db.clone(), large.owner, TxnOptions::default());
+        txn.set_tag(state.tag);
+        large.set_contents(contents(state));
+        db.participant.large.add(txn.large.get_or_init(|| large.clone()).clone());
+        self.0.lock().insert(large.id, txn);
+    }
+
     /// Dropping the result rolls the transaction back.
     pub(super) fn take(&self, id: u64) -> Option<Transaction> {
         let mut txn = self.0.lock().remove(&id)?;

@@ -1,6 +1,6 @@
 //! The channels between gateways. Each gateway dials those that lead ranges, and sends its own requests over that *link*.
 //!
-//! A link belongs to one pair of epochs, and is never resumed. When it fails, its owner says so with its next renewal, and the meta
+//! A link belongs to one pair of epochs and one term, and is never resumed. When it fails, its owner says so with its next renewal, and the meta
 //! leader recalls the ranges at the other end. That restores locks and latches as any move does, and ends no epoch. Only then is a
 //! new link dialed, and the other end closes the old one first. So the requests of one epoch reach another one in order.
 
@@ -16,7 +16,6 @@ use cluster::rpc::{Channel, Service};
 use futures::future::{BoxFuture, Either, select};
 use parking_lot::Mutex;
 
-use super::Role;
 use super::epoch::RENEW_INTERVAL;
 use super::peer::Peer;
 use super::service::LinkService;
@@ -55,14 +54,23 @@ impl Links {
         let incoming = self.incoming.lock().remove(&epoch);
         close_and_wait(incoming).await;
     }
+
+    /// The same with all epochs.
+    pub(super) async fn close_all(&self) {
+        let mut epochs = Vec::from_iter(self.outgoing.lock().keys().copied());
+        epochs.extend(self.incoming.lock().keys());
+        for epoch in epochs {
+            self.close(epoch).await;
+        }
+    }
 }
 
 impl TxnDb {
-    /// At a gateway: answers the one that has dialed, until either epoch ends.
+    /// At a gateway: answers the one that has dialed, until either epoch ends, or the term.
     pub fn serve_link(self: &Arc<Self>, channel: &Arc<Channel>) {
-        let Some(meta_leader) = self.meta_leader().cloned() else { return channel.close() };
-        channel.serve(Service::Txn, Arc::new(LinkService { db: self.clone(), from: Arc::default() }));
-        channel.spawn(close_with(meta_leader, channel.clone()));
+        let Some(term) = self.peers.term().filter(|term| !term.is_over()) else { return channel.close() };
+        channel.spawn(close_with(term.meta_leader.channel.clone(), channel.clone()));
+        channel.serve(Service::Txn, Arc::new(LinkService { db: self.clone(), term, from: Arc::default() }));
     }
 }
 
@@ -89,11 +97,12 @@ pub(super) async fn connect(db: &Arc<TxnDb>, to: Address) -> Result<()> {
 }
 
 pub(super) async fn dial(db: &Arc<TxnDb>, to: Address) -> Result<()> {
-    let Role::Gateway { dial, epoch, meta_leader, .. } = &db.peers.role else { return Err(Error::NotLeader) };
-    let channel = within(db, DIAL_INTERVALS, dial(NodeId(to.node))).await?.ok_or(Error::Disconnected)?;
-    channel.spawn(close_with(meta_leader.channel.clone(), channel.clone()));
+    let term = db.peers.own_epoch()?.term();
+    let channel =
+        within(db, DIAL_INTERVALS, (term.dial)(NodeId(to.node))).await?.ok_or(Error::Disconnected)?;
+    channel.spawn(close_with(term.meta_leader.channel.clone(), channel.clone()));
     let peer = Peer { epoch: to.epoch, channel };
-    let hello = peer.call::<()>(Kind::Hello(Hello { from: *epoch, to: to.epoch }));
+    let hello = peer.call::<()>(Kind::Hello(Hello { from: db.peers.epoch(), to: to.epoch }));
     within(db, DIAL_INTERVALS, hello).await.flatten().inspect_err(|_| peer.channel.close())?;
     peer.channel.spawn(keep_alive(db.clone(), peer.clone()));
     db.peers.links.outgoing.lock().insert(to.epoch, peer);

@@ -50,14 +50,13 @@ fn own(db: &TxnDb, request: ReportLocks) -> LockReport {
 }
 
 impl TxnDb {
-    /// Blocks for a round trip. A gateway that is cut off reports its own locks, but cannot send them to a client any more.
+    /// Blocks for a round trip. A gateway whose epoch has ended reports its own locks, but cannot send them to a client any more.
     fn cluster_report(&self, with_objects: bool) -> LockReport {
         let request = ReportLocks { with_objects };
-        match self.peers.meta_leader() {
-            Some(peer) => {
-                block_on(peer.call(Kind::ReportLocks(request))).unwrap_or_else(|_| own(self, request))
-            }
-            None => block_on(collect(self, request)),
+        match self.peers.is_gateway() {
+            true => block_on(self.ask_meta_leader(|| Kind::ReportLocks(request)))
+                .unwrap_or_else(|_| own(self, request)),
+            false => block_on(collect(self, request)),
         }
     }
 

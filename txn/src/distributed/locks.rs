@@ -152,9 +152,9 @@ impl<'r> Request<'r> {
         }
     }
 
-    /// A gateway that fails an object's request has lost its epoch.
+    /// A gateway that fails another node's request for an object has lost its term.
     fn may_repeat(self) -> bool {
-        !self.db.peers.is_gateway() || LockObject::of_key(self.key).is_none()
+        self.is_own() || !self.db.peers.is_gateway() || LockObject::of_key(self.key).is_none()
     }
 
     fn may_wait(self) -> bool {
@@ -217,15 +217,22 @@ impl<'r> Request<'r> {
             && !before.contains(self.modes)
             && let Some(meta_leader) = self.db.peers.meta_leader()
         {
-            return Ok(self.in_turn(meta_leader, before).await?.map(|before| Grant { before, newest: None }));
+            return Ok(self
+                .in_turn(&meta_leader, before)
+                .await?
+                .map(|before| Grant { before, newest: None }));
         }
         if scope == Scope::Local || self.is_own() && before.contains(self.modes) {
             return Ok(self.here().await?.map(|before| Grant { before, newest: None }));
         }
         loop {
-            let undo = self.undo();
+            let (undo, term) = (self.undo(), self.db.peers.term());
             if !self.at_each_node(scope).await? {
                 return Ok(None);
+            }
+            // The next meta leader may have got this node's locks before this one was among them.
+            if term.is_some_and(|term| term.is_over()) {
+                return Err(Error::Disconnected);
             }
             if scope != Scope::AllNodes || self.is_confirmed().await? {
                 undo.keep();
@@ -269,7 +276,7 @@ impl<'r> Request<'r> {
         match self.db.peers.meta_leader() {
             _ if !self.is_own() => Ok(true),
             None => Ok(!self.db.participant.locks.is_held(self.key, self.modes, self.owner)),
-            Some(meta_leader) => self.is_unopposed(meta_leader, self.modes).await,
+            Some(meta_leader) => self.is_unopposed(&meta_leader, self.modes).await,
         }
     }
 
@@ -373,9 +380,26 @@ fn is_everywhere(key: &[u8], modes: Modes) -> bool {
     LockObject::of_key(key).is_some_and(|object| Scope::of(object, modes) == Scope::AllNodes)
 }
 
-/// What a new gateway has to hold.
-pub(super) fn held_everywhere(db: &TxnDb) -> Vec<Hold> {
-    holds_where(db, |key, _, modes| is_everywhere(key, modes))
+/// What the gateway of an epoch has to hold for the others.
+pub(super) fn held_everywhere(db: &TxnDb, epoch: u32) -> Vec<Hold> {
+    holds_where(db, |key, owner, modes| owner.epoch() != epoch && is_everywhere(key, modes))
+}
+
+/// At a gateway: what a meta leader that leads all ranges has to hold for its sessions.
+pub(super) fn held_beyond_this_node(db: &TxnDb) -> Vec<Hold> {
+    let shared = |(key, owner, modes): (Key, TxnId, Modes)| {
+        let modes = match LockObject::of_key(&key) {
+            None if storage::key::is_unlogged(&key) => Modes::NONE,
+            None => modes,
+            Some(object) => {
+                let each = modes.of_table().map(Modes::from);
+                each.filter(|mode| Scope::of(object, *mode) != Scope::Local).fold(Modes::NONE, Modes::and)
+            }
+        };
+        (!modes.is_none()).then(|| hold(db, owner, &key, modes))
+    };
+    let own = db.participant.locks.holds_where(|_, owner, _| owner.epoch() == db.peers.epoch());
+    own.into_iter().filter_map(shared).collect()
 }
 
 /// Takes over locks that were granted elsewhere.
@@ -436,8 +460,8 @@ pub(crate) async fn await_remote_holders(
 
 async fn ask_for_holders(db: &TxnDb, owner: TxnId, key: &Key, modes: Modes) -> Result<()> {
     let request = || Kind::AwaitHolders(AwaitHolders { hold: Some(hold(db, owner, key, modes)) });
-    if let Some(meta_leader) = db.peers.meta_leader() {
-        return meta_leader.call(request()).await;
+    if db.peers.is_gateway() {
+        return db.ask_meta_leader(request).await;
     }
     let ask = async |epoch: Arc<Epoch>| match epoch.peer.call(request()).await {
         Err(Error::Disconnected) => epoch.reaches(Phase::Ended).map(Ok).await,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::snapshot::AppliedIndexes;
-use cluster::{Applied, Descriptor, Gateway, Leader, Lease, Node, NodeId, ProposeError};
+use cluster::{Applied, Descriptor, Leader, Lease, Node, NodeId, ProposeError};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use storage::engine::{ApplyState, RangeId};
@@ -14,8 +14,7 @@ pub(crate) type Outcome = BoxFuture<'static, Result<Applied, ProposeError>>;
 
 pub(crate) trait Member: Send + Sync + 'static {
     fn id(&self) -> NodeId;
-    /// The meta leader's lease, or a gateway's epoch.
-    fn lease(&self) -> &Arc<Lease>;
+
     /// The monotonic clock.
     fn mono(&self) -> Duration;
     /// Stretches a timeout by the node's election timeout.
@@ -28,44 +27,16 @@ pub(crate) trait Member: Send + Sync + 'static {
 
 /// See `cluster::Leader`.
 pub(crate) trait LeaderNode: Member {
+    fn lease(&self) -> &Arc<Lease>;
     fn delegate(&self, range: RangeId, to: NodeId) -> Outcome;
     fn reclaim(&self, range: RangeId) -> Outcome;
     fn can_lead(&self, node: NodeId, range: &Descriptor) -> bool;
     fn needs_all_ranges(&self) -> bool;
 }
 
-/// See `cluster::Gateway`.
-pub(crate) trait GatewayNode: Member {
-    fn renew(&self, sent: Duration, granted: Duration);
-    fn end(&self);
-    fn accept(&self, range: RangeId, version: u64, after: u64) -> Outcome;
-    fn give_back(&self, range: RangeId) -> Outcome;
-}
-
-/// A node under a lease or an epoch.
-pub(crate) trait Leased: std::ops::Deref<Target = Node> + Send + Sync + 'static {
-    fn held(&self) -> &Arc<Lease>;
-}
-
-impl Leased for Leader {
-    fn held(&self) -> &Arc<Lease> {
-        Leader::lease(self)
-    }
-}
-
-impl Leased for Gateway {
-    fn held(&self) -> &Arc<Lease> {
-        Gateway::lease(self)
-    }
-}
-
-impl<N: Leased> Member for N {
+impl<N: std::ops::Deref<Target = Node> + Send + Sync + 'static> Member for N {
     fn id(&self) -> NodeId {
         Node::id(self)
-    }
-
-    fn lease(&self) -> &Arc<Lease> {
-        self.held()
     }
 
     fn mono(&self) -> Duration {
@@ -86,6 +57,10 @@ impl<N: Leased> Member for N {
 }
 
 impl LeaderNode for Leader {
+    fn lease(&self) -> &Arc<Lease> {
+        Leader::lease(self)
+    }
+
     fn delegate(&self, range: RangeId, to: NodeId) -> Outcome {
         Leader::delegate(self, range, to).boxed()
     }
@@ -100,23 +75,5 @@ impl LeaderNode for Leader {
 
     fn needs_all_ranges(&self) -> bool {
         Leader::needs_all_ranges(self)
-    }
-}
-
-impl GatewayNode for Gateway {
-    fn renew(&self, sent: Duration, granted: Duration) {
-        Gateway::renew(self, sent, granted);
-    }
-
-    fn end(&self) {
-        Gateway::end(self);
-    }
-
-    fn accept(&self, range: RangeId, version: u64, after: u64) -> Outcome {
-        Gateway::accept(self, range, version, after).boxed()
-    }
-
-    fn give_back(&self, range: RangeId) -> Outcome {
-        Gateway::give_back(self, range).boxed()
     }
 }

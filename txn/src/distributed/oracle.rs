@@ -17,7 +17,7 @@ use super::{reads, wire};
 use crate::commit::Work;
 use crate::injected::Bug;
 use crate::reserved::span_of;
-use crate::{Error, Isolation, Result, TxnDb, key};
+use crate::{Isolation, Result, TxnDb, key};
 
 const MAX_BATCH: usize = 1024;
 /// Each commit of a batch gets as many LSNs as the largest. One that needs more than this asks alone.
@@ -52,6 +52,10 @@ impl Drop for Turn<'_> {
 }
 
 impl OracleClient {
+    /// The next meta leader may be in another region.
+    pub(super) fn forget_distance(&self) {
+        self.0.lock().is_near = false;
+    }
     fn next_batch(&self) -> Option<Vec<Queued>> {
         let mut state = self.0.lock();
         let count = state.queue.len().min(MAX_BATCH);
@@ -147,10 +151,9 @@ fn request(spans: &[Span], count: usize, reserved_lsns: u64) -> Timestamp {
 }
 
 async fn fetch(db: &TxnDb, request: Timestamp) -> Result<Vec<Ts>> {
-    let (meta_leader, member) = (db.peers.meta_leader().ok_or(Error::NotLeader)?, db.peers.member()?);
-
+    let member = db.peers.member()?;
     let sent = member.mono();
-    let closed: Closed = meta_leader.call(Kind::Timestamp(request)).await?;
+    let closed: Closed = db.ask_meta_leader(|| Kind::Timestamp(request.clone())).await?;
     {
         let mut state = db.peers.oracle.0.lock();
         state.is_near |= member.mono() <= sent + MAX_ROUND_TRIP;

@@ -1,4 +1,4 @@
-//! Takes a gateway's reservation of new storage to the meta leader's placer.
+//! Takes a gateway's reservations of new storage to the meta leader's placer, and again to the next one.
 
 use std::sync::Arc;
 
@@ -6,14 +6,38 @@ use cluster::placement::{Policy, Replicas, Survive};
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{ReserveStorage, StorageReserved};
 
+use super::own_epoch::OwnEpoch;
 use super::wire;
 use crate::lock::TxnId;
 use crate::placer::Reservation;
-use crate::{Error, Result, TxnDb};
+use crate::{Result, TxnDb};
 
 pub(crate) async fn reserve(db: &TxnDb, reservation: &Reservation) -> Result<Option<String>> {
-    let Reservation { owner, lock, spans, policy } = reservation;
-    let request = ReserveStorage {
+    {
+        let mut reservations = db.peers.own_epoch()?.reservations.lock();
+        reservations.retain(|earlier| earlier.is_held(db));
+        reservations.push(reservation.clone());
+    }
+    let reserved: StorageReserved = db.ask_meta_leader(|| Kind::ReserveStorage(message(reservation))).await?;
+    Ok(reserved.unmet)
+}
+
+pub(super) async fn serve(db: &TxnDb, request: ReserveStorage) -> Result<StorageReserved> {
+    Ok(StorageReserved { unmet: db.reserve_storage(reservation(request)?).await? })
+}
+
+/// At a gateway: those of its open transactions.
+pub(super) fn held(db: &TxnDb, epoch: &OwnEpoch) -> Vec<ReserveStorage> {
+    epoch.reservations.lock().iter().filter(|reservation| reservation.is_held(db)).map(message).collect()
+}
+
+/// The next meta leader's half of `held`.
+pub(super) fn restore(db: &TxnDb, sent: ReserveStorage) -> Result<()> {
+    reservation(sent).map(|reservation| db.add_reservation(reservation))
+}
+
+fn message(Reservation { owner, lock, spans, policy }: &Reservation) -> ReserveStorage {
+    ReserveStorage {
         owner: owner.0,
         lock: wire::bytes(lock),
         spans: wire::put_spans(spans),
@@ -24,25 +48,21 @@ pub(crate) async fn reserve(db: &TxnDb, reservation: &Reservation) -> Result<Opt
         regions: policy.regions.clone(),
         survives_region: policy.survive == Survive::Region,
         is_strict: policy.is_strict,
-    };
-    let meta_leader = db.peers.meta_leader().ok_or(Error::NotLeader)?;
-    let reserved: StorageReserved = meta_leader.call(Kind::ReserveStorage(request)).await?;
-    Ok(reserved.unmet)
+    }
 }
 
-pub(super) async fn serve(db: &TxnDb, request: ReserveStorage) -> Result<StorageReserved> {
-    let count = request.replicas.map(u8::try_from).transpose().map_err(|_| wire::malformed())?;
+fn reservation(sent: ReserveStorage) -> Result<Reservation> {
+    let count = sent.replicas.map(u8::try_from).transpose().map_err(|_| wire::malformed())?;
     let policy = Policy {
         replicas: count.map_or(Replicas::All, Replicas::Count),
-        regions: request.regions,
-        survive: if request.survives_region { Survive::Region } else { Survive::Zone },
-        is_strict: request.is_strict,
+        regions: sent.regions,
+        survive: if sent.survives_region { Survive::Region } else { Survive::Zone },
+        is_strict: sent.is_strict,
     };
-    let reservation = Reservation {
-        owner: TxnId(request.owner),
-        lock: wire::key(&request.lock),
-        spans: wire::spans(request.spans),
+    Ok(Reservation {
+        owner: TxnId(sent.owner),
+        lock: wire::key(&sent.lock),
+        spans: wire::spans(sent.spans),
         policy: Arc::new(policy),
-    };
-    Ok(StorageReserved { unmet: db.reserve_storage(reservation).await? })
+    })
 }

@@ -1,7 +1,7 @@
 //! Proposals to a range that another node leads: the parts of commits, their cleanup, and the writes of spill areas.
 //!
 //! When the answer is lost, the range gets another leader, which fences its log. A *probe* then asks that one whether the batch
-//! has arrived. So an outcome is unknown only if the proposer's own lease or epoch has ended.
+//! has arrived. So an outcome is unknown only if the proposer's own term is over.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,9 +36,10 @@ pub(crate) struct RoutedBackend {
 }
 
 impl RoutedBackend {
+    /// For the current term alone: once that is over, it takes no batch.
     pub(super) fn of(db: &TxnDb) -> RoutedBackend {
         RoutedBackend {
-            local: db.local_backend.clone(),
+            local: db.peers.term().map_or_else(|| db.local_backend.clone(), |term| term.node.clone()),
             peers: db.peers.clone(),
             participant: db.participant.clone(),
         }
@@ -49,6 +50,7 @@ impl RoutedBackend {
         let (table, mut local, mut others) = (self.peers.routing.table(), vec![], vec![]);
         for (route, batch) in batches {
             others.push(match table.of_range(route.range) {
+                _ if self.local.is_over() => Some(self.refuse(route.range)),
                 Lead::Here | Lead::Draining => {
                     local.push((route, batch));
                     None
@@ -103,7 +105,7 @@ impl RoutedBackend {
             Ok(proposed) => Ok(proposed),
             Err(error) if error.passes() || matches!(error, Error::Cluster(_)) => Err(Rejected::Not(error)),
             Err(_) if leader.epoch == 0 => {
-                self.peers.end_own_epoch();
+                leader.channel.close();
                 Err(Rejected::Unknown(Error::OutcomeUnknown))
             }
             Err(_) if self.participant.injected.has(Bug::LostPartsCount) => {
@@ -126,8 +128,9 @@ impl RoutedBackend {
                 _ => self.probe_here(route.range, batch).await,
             };
             match answer {
-                Ok(proposed) => return Ok(proposed),
-                Err(_) => self.wait(OUTAGE_POLL).await?,
+                // The recovery of a later term may have changed what was read.
+                Ok(proposed) if !self.local.is_over() => return Ok(proposed),
+                _ => self.wait(OUTAGE_POLL).await?,
             }
         }
     }
@@ -136,10 +139,14 @@ impl RoutedBackend {
         if !self.peers.routing.of_range(range).is_here() {
             return Err(Error::NotLeader);
         }
+        let lease = match self.peers.term() {
+            Some(term) => term.node.lease().clone(),
+            None => self.peers.leader_node()?.lease().clone(),
+        };
         let (local, batch) = (self.local.clone(), batch.clone());
         let is_applied = off_thread(move || Ok(has_arrived(&*local, &batch)?)).await?;
         // The recovery of a later lease may have changed what was read.
-        match self.peers.member()?.lease().confirmed().await {
+        match lease.confirmed().await {
             true => Ok(proto::Proposed { is_applied, ..proto::Proposed::default() }),
             false => Err(Error::LeadershipLost),
         }
@@ -163,6 +170,13 @@ impl RoutedBackend {
         }
         self.local.pause(time).await;
         Ok(())
+    }
+}
+
+impl TxnDb {
+    /// As `backend`, but it does not follow a gateway into its next term.
+    pub(crate) fn backend_of_term(&self) -> Arc<dyn Backend> {
+        if self.peers.is_gateway() { Arc::new(RoutedBackend::of(self)) } else { self.backend.clone() }
     }
 }
 
@@ -245,6 +259,10 @@ impl Backend for RoutedBackend {
 
     fn is_over(&self) -> bool {
         self.local.is_over()
+    }
+
+    fn has_ended(&self) -> bool {
+        self.local.has_ended()
     }
 
     fn spawn(&self, job: Job) {

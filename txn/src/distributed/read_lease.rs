@@ -2,7 +2,7 @@
 //!
 //! The meta leader grants a lease along with a closed timestamp, if it leads the whole index and no commit of it is in progress.
 //! It recalls the lease before any later commit of the index takes its timestamp, and before a range of it leaves. So while a
-//! gateway holds the lease, its replica is complete for every timestamp that the oracle has issued. A lease ends with its epoch.
+//! gateway holds the lease, its replica is complete for every timestamp that the oracle has issued. A lease ends with its term.
 //!
 //! Order: a writer latches, drains or begins a large transaction, and then looks for leases. A grant looks for all three under the
 //! lock of the leases. So one of the two sees the other, and nothing is granted while a recall is under way.
@@ -60,6 +60,12 @@ impl ReadLeases {
         if held.recalls == asked_at {
             held.indexes.insert(prefix.to_vec());
         }
+    }
+
+    pub(super) fn give_back_all(&self) {
+        let mut held = self.held.write();
+        held.recalls.0 += 1;
+        held.indexes.clear();
     }
 
     pub(super) fn give_back(&self, recall: &RecallLeases) {

@@ -101,11 +101,10 @@ impl TxnDb {
 
     /// At a gateway: a snapshot that is fresh for all ranges, and closed where the meta leader leads these spans.
     pub(super) async fn snapshot_from_meta_leader(&self, spans: &[Span]) -> Result<Ts> {
-        let (close, asked_at) =
-            (spans.iter().map(wire::put_span).collect(), self.peers.read_leases.recalls());
+        let asked_at = self.peers.read_leases.recalls();
         self.participant.metrics.remote_requests.add(1);
-        let request = Kind::Timestamp(Timestamp { is_for_commit: false, close, ..Timestamp::default() });
-        let closed: Closed = self.peers.meta_leader().ok_or(Error::NotLeader)?.call(request).await?;
+        let request = || Kind::Timestamp(Timestamp { close: wire::put_spans(spans), ..Timestamp::default() });
+        let closed: Closed = self.ask_meta_leader(request).await?;
         let ts = Ts(closed.ts);
         self.admit(&closed.indexes, ts).await?;
         self.hold_leases(&closed.indexes, ts, asked_at);
@@ -131,8 +130,7 @@ impl TxnDb {
 
     /// At a gateway: `seal`.
     pub(crate) async fn seal_at_meta_leader(&self, ts: Ts) -> Result<()> {
-        let meta_leader = self.peers.meta_leader().ok_or(Error::NotLeader)?;
-        self.raise_safe_points(meta_leader.call(Kind::Seal(Seal { ts: ts.0 })).await?);
+        self.raise_safe_points(self.ask_meta_leader(|| Kind::Seal(Seal { ts: ts.0 })).await?);
         Ok(())
     }
 

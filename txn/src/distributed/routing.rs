@@ -56,7 +56,8 @@ pub(super) struct RoutingTable {
     pub(super) unrecovered: BTreeMap<u32, Unrecovered>,
     /// Of the meta leader: the epochs that may still hold a lock or a range.
     pub(super) epochs: BTreeMap<u32, Arc<Epoch>>,
-    pub(super) last_epoch: u32,
+    /// Whether any gateway has joined in this term.
+    pub(super) had_epochs: bool,
 }
 
 impl RoutingTable {
@@ -92,9 +93,19 @@ impl RoutingTable {
         self.leads.insert(range, lead);
     }
 
+    /// At a gateway: the meta leader leads all ranges, as it does when its term begins.
+    pub(super) fn reset(&mut self, meta_leader: Lead) {
+        (self.default, self.leads, self.spans) = (meta_leader, BTreeMap::new(), BTreeMap::new());
+    }
+
     /// Whether another gateway leads any range.
     pub(super) fn routes_to(&self, epoch: u32) -> bool {
         self.leads.values().filter_map(Lead::peer).any(|peer| peer.epoch == epoch)
+    }
+
+    /// Of a gateway.
+    pub(super) fn meta_leader(&self) -> Option<&Peer> {
+        self.default.peer()
     }
 
     pub(super) fn gateways(&self) -> impl Iterator<Item = &Peer> {
@@ -116,7 +127,14 @@ impl Routing {
         let is_gateway = !default.is_here();
         let (leads, spans, unrecovered, epochs) = Default::default();
         Routing {
-            table: RwLock::new(RoutingTable { default, leads, spans, unrecovered, epochs, last_epoch: 0 }),
+            table: RwLock::new(RoutingTable {
+                default,
+                leads,
+                spans,
+                unrecovered,
+                epochs,
+                had_epochs: false,
+            }),
             is_spread: AtomicBool::new(is_gateway),
             has_remote_ranges: AtomicBool::new(is_gateway),
             generation: AtomicU64::new(0),
@@ -203,10 +221,14 @@ impl TxnDb {
         }
     }
 
-    /// Waits before a request is repeated that has met a range between two leaders. Fails when there will be no answer.
+    /// Waits before a request is repeated that has met a range between two leaders, or a lapse. Fails when there will be no answer.
     pub(crate) async fn await_leader(&self) -> crate::Result<()> {
-        let is_cut_off = self.peers.meta_leader().is_some_and(|peer| peer.channel.is_closed());
-        if is_cut_off || self.backend.is_over() {
+        if let Ok(epoch) = self.peers.own_epoch()
+            && epoch.term().is_over()
+        {
+            return epoch.await_term().await.map(drop);
+        }
+        if self.backend.has_ended() {
             return Err(crate::Error::LeadershipLost);
         }
         self.backend.pause(QUEUE_PAUSE).await;

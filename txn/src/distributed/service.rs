@@ -11,6 +11,7 @@ use prost::Message;
 use storage::engine::{RangeId, WriteBatch};
 
 use super::epoch::Epoch;
+use super::own_epoch::GatewayTerm;
 use super::wire::{self, decode, malformed};
 use super::{
     assign, commit, deadlock, epoch, get, large, latches, links, lock_batch, lock_report, locks, oracle,
@@ -30,6 +31,7 @@ pub(super) struct GatewayService(pub(super) Arc<TxnDb>);
 /// A gateway's end of a link from another one.
 pub(super) struct LinkService {
     pub(super) db: Arc<TxnDb>,
+    pub(super) term: Arc<GatewayTerm>,
     /// The epoch at the other end.
     pub(super) from: Arc<OnceLock<u32>>,
 }
@@ -38,11 +40,19 @@ impl Handler for LeaderService {
     fn handle(&self, from: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
         let (db, epoch, from) = (self.db.clone(), self.epoch.clone(), from.clone());
         respond(async move {
-            match (kind(body)?, epoch.get()) {
-                (Kind::Join(join), None) => epoch::join(&db, from, join, &epoch).map(encode),
+            let response = match (kind(body)?, epoch.get()) {
+                (Kind::Join(join), None) => {
+                    Box::pin(epoch::join(&db, from.clone(), join, &epoch)).await.map(encode)
+                }
                 (kind, Some(epoch)) => within_lease(&db, kind, |kind| at_meta_leader(&db, epoch, kind)).await,
-                (_, None) => Err(malformed()),
+                // The gateway has asked to resume, and ends its epoch when it hears the refusal.
+                (_, None) => std::future::pending().await,
+            };
+            // The error would reach a session that may go on under the next meta leader.
+            if response.is_err() && db.backend.is_over() {
+                from.close();
             }
+            response
         })
     }
 }
@@ -56,9 +66,11 @@ impl Handler for GatewayService {
 
 impl Handler for LinkService {
     fn handle(&self, channel: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
-        let (db, from, channel) = (self.db.clone(), self.from.clone(), channel.clone());
+        let (db, from, channel, is_over) =
+            (self.db.clone(), self.from.clone(), channel.clone(), self.term.is_over());
         respond(async move {
             match (kind(body)?, from.get()) {
+                _ if is_over => Err(Error::LeadershipLost),
                 (Kind::Hello(hello), None) => {
                     Box::pin(links::accept(&db, channel, hello)).await?;
                     from.set(hello.from).map(encode).map_err(|_| malformed())
@@ -102,7 +114,7 @@ async fn at_meta_leader(db: &Arc<TxnDb>, from: &Arc<Epoch>, kind: Kind) -> Resul
     match kind {
         Kind::Renew(renew) => from.renew(db, renew).map(encode),
         Kind::GiveBack(_) => Box::pin(transfer::give_back(db, from)).await.map(encode),
-        Kind::Leave(_) => at_once(|| from.leave()),
+        Kind::Leave(leave) => at_once(|| from.leave(leave)),
         Kind::Timestamp(request) if request.is_for_commit => oracle::serve(db, request).await.map(encode),
         Kind::Timestamp(request) => reads::snapshot(db, request).await.map(encode),
         Kind::Seal(seal) => Box::pin(reads::seal(db, from, seal)).await.map(encode),
@@ -136,6 +148,9 @@ async fn at_gateway(db: &Arc<TxnDb>, channel: &Channel, kind: Kind) -> Result<By
         }
         Kind::ReadIntents(request) => Box::pin(recovery::read_intents(db, request)).await.map(encode),
         Kind::Recovered(recovered) => at_once(|| recovery::release(db, recovered)),
+        Kind::RenewNow(_) => {
+            db.peers.own_epoch().map(|epoch| epoch.term().renew_now.notify_one()).map(encode)
+        }
         Kind::Resolve(_) => at_once(|| db.resolver.hurry()),
         Kind::RecallLeases(recall) => at_once(|| db.peers.read_leases.give_back(&recall)),
         Kind::AnnounceLock(request) => {

@@ -149,8 +149,7 @@ impl TxnDb {
     }
 
     /// At the meta leader: brings all ranges here.
-    #[cfg(test)]
-    pub(crate) async fn recall_all(self: &Arc<Self>) -> Result<()> {
+    pub async fn recall_all(self: &Arc<Self>) -> Result<()> {
         recall_where(self, |_, _| true).await
     }
 }
@@ -341,7 +340,7 @@ async fn lead_here(db: &TxnDb, range: RangeId) -> Result<()> {
 pub(super) async fn accept(db: &TxnDb, lead: proto::Lead) -> Result<()> {
     let range = RangeId(lead.range);
     db.observe(Ts(lead.snapshot));
-    db.peers.gateway_node()?.accept(range, lead.version, lead.after).await.map_err(loop_error)?;
+    db.peers.own_epoch()?.term().node.accept(range, lead.version, lead.after).await.map_err(loop_error)?;
     db.peers.routing.change(|table| table.leads.insert(range, Lead::Here));
     Ok(())
 }
@@ -354,7 +353,7 @@ pub(super) async fn surrender(db: &TxnDb, recall: Recall) -> Result<()> {
             table.leads.insert(range, Lead::Leaving);
         }
     });
-    db.peers.gateway_node()?.give_back(range).await.map(drop).map_err(loop_error)
+    db.peers.own_epoch()?.term().node.give_back(range).await.map(drop).map_err(loop_error)
 }
 
 /// Step 1. A commit latches and then looks at the routing table, so one of the two sees the other.

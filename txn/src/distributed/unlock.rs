@@ -87,7 +87,7 @@ fn holders<'t>(
         Some(object) => {
             let held = db.participant.locks.held(owner, release.key).and(release.attempted);
             let scope = Scope::of(object, held.without(release.kept));
-            (db.peers.meta_leader().filter(|_| scope != Scope::Local), scope == Scope::AllNodes)
+            (table.meta_leader().filter(|_| scope != Scope::Local), scope == Scope::AllNodes)
         }
     };
     one.into_iter().chain(table.gateways().filter(move |_| all))
@@ -96,7 +96,7 @@ fn holders<'t>(
 /// Other nodes may know a session's number for its locks' sake.
 pub(crate) fn session_ended(db: &TxnDb, owner: TxnId) {
     let table = db.peers.routing.table();
-    let others = db.peers.meta_leader().into_iter().chain(table.gateways());
+    let others = table.meta_leader().into_iter().chain(table.gateways());
     for peer in others.filter(|peer| !is_node_of(db, peer, owner)) {
         peer.notify(Kind::EndSession(EndSession { owner: owner.0 }));
     }

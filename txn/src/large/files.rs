@@ -134,6 +134,13 @@ impl Files {
                     self.chunks.push_back(chunk);
                     self.db.backend.pause(QUEUE_PAUSE).await;
                 }
+                // A gateway's spill area outlives the term.
+                Err(Rejected::Not(Error::LeadershipLost) | Rejected::Unknown(_))
+                    if self.follows_rows() && self.db.peers.is_gateway() =>
+                {
+                    self.chunks.push_back(chunk);
+                    self.db.await_leader().await?;
+                }
                 Err(Rejected::Not(error) | Rejected::Unknown(error)) => return Err(error),
             }
         }

@@ -1,4 +1,5 @@
-//! What large transactions have left behind when a lease ended: committed ones are resolved, the spill areas of others are removed.
+//! What large transactions have left behind when a lease ended: committed ones are resolved. The spill areas of others are removed,
+//! unless their sessions go on at a gateway.
 
 use std::sync::Arc;
 
@@ -6,6 +7,7 @@ use storage::engine::{AnySnapshot, Iter, ReadMode, Snapshot, Space};
 
 use super::spill_area::{self, Layout};
 use super::{Large, record, resolve};
+use crate::distributed::resumption;
 use crate::injected::Bug;
 use crate::lock::TxnId;
 use crate::{Result, TxnDb};
@@ -22,7 +24,7 @@ pub(crate) fn recover(db: &Arc<TxnDb>) -> Result<()> {
                 large.set_committed(ts);
                 db.participant.large.add(large.clone());
             }
-            resolve::finish_later(db, &large);
+            resumption::finish_when_resumed(db, large);
         }
     }
     if db.participant.injected.has(Bug::LeftoversSoughtLate) {

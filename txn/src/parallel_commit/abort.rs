@@ -57,7 +57,7 @@ async fn withdraw_all(commit: &Stamped, mut prewrite: Prewrite, decide: oneshot:
 async fn withdraw(commit: &Stamped, part: Part, sent: Option<Proposed>) -> Result<()> {
     if let Some(proposed) = sent {
         match proposed.await {
-            Ok(()) => commit.db.backend.with_retries(|| undo(commit, &part)).await?,
+            Ok(()) => commit.backend().with_retries(|| undo(commit, &part)).await?,
             Err(Rejected::Unknown(error)) => return Err(error),
             Err(Rejected::Busy | Rejected::Moved | Rejected::Not(_)) => {}
         }
@@ -71,8 +71,8 @@ async fn undo(commit: &Stamped, part: &Part) -> Result<()> {
     if !commit.db.ranges().is_placed(part.range) {
         let metadata = CommitMetadata { primary: part.range, ts, intents: vec![] };
         return match part.is_primary {
-            true => take_back(&commit.db, &metadata, &part.keys).await,
-            false => undo_writes(&commit.db, ts, &part.keys[..1], &part.keys).await,
+            true => take_back(&commit.db, commit.backend(), &metadata, &part.keys).await,
+            false => undo_writes(&commit.db, commit.backend(), ts, &part.keys[..1], &part.keys).await,
         };
     }
     match part.is_primary {
@@ -80,6 +80,6 @@ async fn undo(commit: &Stamped, part: &Part) -> Result<()> {
         false => record::delete_lock(&mut batch, &part.keys[0], ts),
     }
     Undone::read_all(&commit.db, &part.keys, ts).await?.iter().for_each(|write| write.put(&mut batch, ts));
-    while !commit.db.backend.replicate(part.range.into(), || batch.clone()).await? {}
+    while !commit.backend().replicate(part.range.into(), || batch.clone()).await? {}
     Ok(())
 }

@@ -222,7 +222,11 @@ impl Found {
 
     /// The commit has happened, and all its intents are found.
     pub(super) fn resolve(self, db: &Arc<TxnDb>, (primary, ts): Name) {
-        db.resolver.add(db, CommitMetadata { primary, ts, intents: self.locks.into_keys().collect() });
+        db.resolver.add(
+            db,
+            &*db.backend,
+            CommitMetadata { primary, ts, intents: self.locks.into_keys().collect() },
+        );
     }
 
     /// Undoes and forgets the parts in the available ranges. What is left still shows that the commit has not happened.
@@ -252,8 +256,8 @@ impl Found {
         let record = self.record.as_ref().filter(|_| range == primary);
         let keys = written_keys(record, intents.iter().map(|intent| &self.locks[intent]));
         match record {
-            Some(_) => take_back(db, &CommitMetadata { primary, ts, intents }, &keys).await,
-            None => undo_writes(db, ts, &intents, &keys).await,
+            Some(_) => take_back(db, &*db.backend, &CommitMetadata { primary, ts, intents }, &keys).await,
+            None => undo_writes(db, &*db.backend, ts, &intents, &keys).await,
         }
     }
 

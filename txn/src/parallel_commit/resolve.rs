@@ -14,6 +14,7 @@ use storage::Ts;
 use storage::engine::{RangeId, WriteBatch};
 
 use super::{CommitMetadata, record};
+use crate::backend::Backend;
 use crate::injected::Bug;
 use crate::outage::RangeSet;
 use crate::{Key, Result, TxnDb};
@@ -30,12 +31,17 @@ pub(crate) struct Resolver {
 }
 
 impl Resolver {
-    /// Takes over a commit that has happened.
-    pub(super) fn add(&self, db: &Arc<TxnDb>, metadata: CommitMetadata) {
-        self.waiting.lock().push(metadata);
+    /// Takes over a commit that has happened, unless the term of its `backend` is over: the next one's recovery must not meet these rounds.
+    pub(super) fn add(&self, db: &Arc<TxnDb>, backend: &dyn Backend, metadata: CommitMetadata) {
+        self.waiting.lock().extend((!backend.is_over()).then_some(metadata));
         if !self.running.swap(true, SeqCst) {
             db.backend.spawn(Box::pin(run(db.clone())));
         }
+    }
+
+    /// At a gateway whose term is over.
+    pub(crate) fn clear(&self) {
+        self.waiting.lock().clear();
     }
 
     /// Lets the next rounds begin early.
@@ -55,6 +61,7 @@ impl Resolver {
 
 async fn run(db: Arc<TxnDb>) {
     let (mut deferred, mut unavailable) = (Vec::<CommitMetadata>::new(), RangeSet::new());
+    let mut backend = db.backend_of_term();
     loop {
         // A pause lets more come together: these rounds share the log with everybody's commits.
         for _ in 0..SPREAD_PAUSES {
@@ -66,15 +73,22 @@ async fn run(db: Arc<TxnDb>) {
                 break;
             }
         }
-        if (deferred.is_empty() || db.backend.is_over()) && db.resolver.try_end() {
+        if (deferred.is_empty() || backend.is_over()) && db.resolver.try_end() {
             return;
         }
-        let mut commits = std::mem::take(&mut *db.resolver.waiting.lock());
+        let mut commits = {
+            let mut waiting = db.resolver.waiting.lock();
+            if backend.is_over() {
+                deferred.clear();
+                backend = db.backend_of_term();
+            }
+            std::mem::take(&mut *waiting)
+        };
         let before = std::mem::replace(&mut unavailable, db.unavailable_ranges());
         if before != unavailable {
             commits.append(&mut deferred);
         }
-        let rounds = Box::pin(db.backend.with_retries(|| resolve(&db, &commits, &unavailable)));
+        let rounds = Box::pin(backend.with_retries(|| resolve(&db, &*backend, &commits, &unavailable)));
         let resolved =
             db.unless_unavailable(&|now| now.difference(&unavailable).next().copied(), rounds).await;
         match resolved {
@@ -83,7 +97,7 @@ async fn run(db: Arc<TxnDb>) {
                 tracing::debug!(%error, "records and intents of parallel commits stay until the next start");
             }
             // A further range has become unavailable.
-            Err(_) => db.resolver.waiting.lock().extend(commits),
+            Err(_) => commits.into_iter().for_each(|commit| db.resolver.add(&db, &*backend, commit)),
         }
     }
 }
@@ -99,7 +113,12 @@ fn by_primary(commits: &[&CommitMetadata]) -> BTreeMap<RangeId, Vec<Ts>> {
 }
 
 /// Idempotent.
-async fn resolve(db: &Arc<TxnDb>, commits: &[CommitMetadata], unavailable: &RangeSet) -> Result<()> {
+async fn resolve(
+    db: &Arc<TxnDb>,
+    backend: &dyn Backend,
+    commits: &[CommitMetadata],
+    unavailable: &RangeSet,
+) -> Result<()> {
     // A primary that has merged away had no record left.
     let can_decide = |primary: RangeId| !unavailable.contains(&primary) && db.ranges().get(primary).is_some();
     let commits = Vec::from_iter(commits.iter().filter(|commit| can_decide(commit.primary)));
@@ -112,28 +131,28 @@ async fn resolve(db: &Arc<TxnDb>, commits: &[CommitMetadata], unavailable: &Rang
         complete.extend((locks.len() - before == commit.intents.len()).then_some(commit));
     }
     if !db.participant.injected.has(Bug::LocksGoFirst) {
-        in_primaries(db, &commits, |primary, all| committed(primary, all, db.epoch())).await?;
+        in_primaries(backend, &commits, |primary, all| committed(primary, all, db.epoch())).await?;
     }
     locks.sort_by_key(|intent| intent.key);
-    db.backend
+    backend
         .replicate_by_key(&locks, |locks| {
             let mut batch = WriteBatch::new();
             locks.iter().for_each(|intent| record::delete_lock(&mut batch, intent.key, intent.ts));
             batch
         })
         .await?;
-    in_primaries(db, &complete, |primary, all| record::removal(all, primary)).await
+    in_primaries(backend, &complete, |primary, all| record::removal(all, primary)).await
 }
 
 /// Replicates one batch in each primary range of some commits.
 async fn in_primaries(
-    db: &TxnDb,
+    backend: &dyn Backend,
     commits: &[&CommitMetadata],
     batch: impl Fn(RangeId, &[Ts]) -> WriteBatch + Sync,
 ) -> Result<()> {
     let (batch, mut rounds) = (&batch, vec![]);
     for (primary, all) in by_primary(commits) {
-        rounds.push(db.backend.replicate(primary.into(), move || batch(primary, &all)));
+        rounds.push(backend.replicate(primary.into(), move || batch(primary, &all)));
     }
     join_all(rounds).await.into_iter().try_for_each(|outcome| outcome.map(drop))
 }

@@ -27,6 +27,12 @@ pub(crate) struct Reservation {
     pub(crate) policy: Arc<Policy>,
 }
 
+impl Reservation {
+    pub(crate) fn is_held(&self, db: &TxnDb) -> bool {
+        !db.participant.locks.held(self.owner, &self.lock).is_none()
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Reservations {
     /// A later one overrides an earlier one.
@@ -62,18 +68,22 @@ impl TxnDb {
         self.placer.reservations.made.load(Relaxed)
     }
 
+    pub(crate) fn add_reservation(&self, reservation: Reservation) {
+        self.placer.reservations.all.lock().push(reservation);
+        self.placer.reservations.made.fetch_add(1, Relaxed);
+    }
+
     /// The meta leader's half of `place_new_storage`.
     pub(crate) async fn reserve_storage(&self, reservation: Reservation) -> Result<Option<String>> {
         let leader = self.backend.leader().ok_or(Error::NotLeader)?;
-        let (nodes, reservations) = (leader.node_views(), &self.placer.reservations);
+        let nodes = leader.node_views();
         if is_all_within(&nodes, &reservation.policy) {
             return Ok(None);
         }
         if let Some(why) = lack_of_nodes(&nodes, &reservation.policy) {
             return Ok(Some(why));
         }
-        reservations.all.lock().push(reservation.clone());
-        reservations.made.fetch_add(1, Relaxed);
+        self.add_reservation(reservation.clone());
         let deadline = leader.env().mono() + TIMEOUT;
         loop {
             let nodes = leader.node_views();
@@ -113,7 +123,7 @@ impl TxnDb {
             let spans = run.iter().flat_map(|it| it.spans.iter().cloned()).collect();
             override_policy(&mut placements.to_mut().policies, spans, &run[0].policy);
         }
-        all.retain(|it| !self.participant.locks.held(it.owner, &it.lock).is_none());
+        all.retain(|it| it.is_held(self));
         placements
     }
 }

@@ -1,7 +1,8 @@
 //! Transactions on three nodes of the `simulator`: the shipped code from `TxnDb` down to the log, under one seed.
 //!
 //! Each process plays its `role` as the server does, so it is the meta leader or a gateway. A test holds the `cluster` from
-//! outside. It runs single statements there (`commits`, `races`, `recalls`, `marks`, `locks`, `leases`, `direct`, `moves`, `large`, `cost`),
+//! outside. It runs single statements there (`commits`, `races`, `recalls`, `marks`, `locks`, `leases`, `direct`, `moves`, `large`,
+//! `failovers`, `cost`),
 //! or the random `workload` under faults (`storms`), whose `history` and `change_log` are checked.
 //! With five nodes the ranges are `placed`, follow their `policies` and meet `disasters`
 //! and crashes during `replica_moves`. With more nodes they `scale`. Each of the `injected_bugs` must fail one of these.
@@ -17,6 +18,7 @@ mod commits;
 mod cost;
 mod direct;
 mod disasters;
+mod failovers;
 mod health;
 mod history;
 mod injected_bugs;

@@ -2,7 +2,7 @@
 
 use super::nodes::{Nodes, metric};
 use super::spread::{becomes, error, local_client, move_leader};
-use crate::process::harness::{comes, value};
+use crate::process::harness::value;
 use tokio_postgres::Client;
 
 const ALWAYS: &[&str] = &["--insecure", "--spread=always"];
@@ -46,13 +46,36 @@ async fn a_gateway_that_joins_takes_no_live_work_for_leftovers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failover_removes_the_open_work_of_a_gateway_and_finishes_its_saga() {
+async fn a_new_meta_leader_takes_no_live_work_for_leftovers() {
+    // Either survivor may be elected.
+    for owner in [1, 2] {
+        let mut nodes = Nodes::three(SMALL_RANGES).await;
+        let parts = nodes.parts().await;
+        let client = local_client(&nodes, parts[owner]).await;
+        let saga = begin_work(&client).await;
+        nodes.kill(parts[0]);
+        nodes.leader().await;
+        let other = nodes.client(parts[3 - owner]).await;
+        assert_eq!(
+            [value(&other, TEMPORARY_TABLES).await, value(&other, "SELECT count(*) FROM effects").await],
+            ["1", "0"]
+        );
+        assert_eq!(value(&client, ROWS).await, "60000");
+        assert_eq!(value(&client, "COMMIT; TABLE mine; SELECT pg_advisory_unlock(1)").await, "7");
+        assert_eq!(value(&other, ROWS).await, "60000");
+        assert_saga_ran_once(&other, &saga).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failover_removes_the_open_work_of_a_dead_gateway_and_finishes_its_saga() {
     let mut nodes = Nodes::three(SMALL_RANGES).await;
     let [leader, a, b] = nodes.parts().await;
     let client = local_client(&nodes, a).await;
     let saga = begin_work(&client).await;
     nodes.kill(leader);
-    comes("the end of the session", async || client.is_closed().then_some(())).await;
+    nodes.kill(a);
+    nodes.start(a);
     let other = local_client(&nodes, b).await;
     assert_eq!([value(&other, TEMPORARY_TABLES).await, value(&other, ROWS).await], ["0", "0"]);
     assert_saga_ran_once(&other, &saga).await;

@@ -371,8 +371,13 @@ async fn a_gateway_outlives_its_meta_leader_and_shares_its_limits() {
 
     value(&busy, "BEGIN").await;
     nodes.kill(leader);
-    comes("the end of the transaction", async || busy.is_closed().then_some(())).await;
     nodes.leader().await;
     becomes(&watcher, GATEWAYS, 1).await;
     becomes(&sleeper, NODE, a).await;
+    comes("the count", async || {
+        let refused = connect(&nodes.running[&a].login()).await.err()?;
+        (code(&refused) == "53300").then_some(())
+    })
+    .await;
+    value(&busy, "COMMIT").await;
 }

@@ -536,7 +536,10 @@ impl TxnHandle {
         let node = node.clone();
         let commit = async move {
             // The intent lasts until `then` has sent the notifications.
-            let intent = self.notify_intent.take();
+            let mut intent = self.notify_intent.take();
+            if let Some(intent) = &mut intent {
+                Box::pin(intent.announce()).await.inspect_err(|_| self.audit.presume(Outcome::RolledBack))?;
+            }
             let committed = match self.catalog.changes() {
                 [] => txn.commit().await.map(drop),
                 changes => {

@@ -19,7 +19,8 @@ pub(super) fn start(node: &Arc<SqlNode>) {
     tokio::spawn(async move {
         loop {
             tokio::time::sleep(PAUSE).await;
-            let Some(node) = node.upgrade() else { return };
+            // The meta leader's own SQL layer keeps the balance for both.
+            let Some(node) = node.upgrade().filter(|node| !node.db.is_beside_meta_leader()) else { return };
             let excess = || resident().saturating_sub(node.options.limit_bytes);
             let mut beyond = excess();
             if beyond > 0 {

@@ -17,6 +17,7 @@ const MAX_SEEN: usize = 65_536;
 #[derive(Default)]
 pub struct ColumnarWork {
     state: Mutex<WorkState>,
+    builds: Arc<ColumnarBuilds>,
     pub segments_built: AtomicU64,
     pub segments_read: AtomicU64,
     pub segments_skipped: AtomicU64,
@@ -31,10 +32,14 @@ struct WorkState {
     is_served: bool,
     /// Tables without a copy that have been scanned.
     seen: FxHashSet<u64>,
-    in_work: FxHashSet<u64>,
+
     /// The first keys of the tables whose copies have been read or worked on since `drop_unused_copies`.
     used: FxHashSet<Vec<u8>>,
 }
+
+/// The tables whose copies are being built. All SQL layers of a node share this.
+#[derive(Debug, Default)]
+pub struct ColumnarBuilds(Mutex<FxHashSet<u64>>);
 
 /// Nobody else works on a table's copy until it is dropped.
 pub struct InWork<'w>(&'w ColumnarWork, u64);
@@ -57,6 +62,10 @@ impl SqlNode {
 }
 
 impl ColumnarWork {
+    pub(super) fn new(builds: Arc<ColumnarBuilds>) -> ColumnarWork {
+        ColumnarWork { builds, ..ColumnarWork::default() }
+    }
+
     /// Notes a scan of a table without a copy; returns whether it had one before.
     pub fn is_rescanned(&self, codec: &TableCodec) -> bool {
         let mut state = self.state.lock();
@@ -91,9 +100,8 @@ impl ColumnarWork {
     /// `None`: somebody else is at it.
     pub fn begin(&self, codec: &TableCodec) -> Option<InWork<'_>> {
         let table = codec.table.storage_id;
-        let mut state = self.state.lock();
-        state.note_use(codec);
-        let is_free = state.in_work.insert(table);
+        self.note_use(codec);
+        let is_free = self.builds.0.lock().insert(table);
         is_free.then(|| InWork(self, table))
     }
 }
@@ -108,6 +116,6 @@ impl WorkState {
 
 impl Drop for InWork<'_> {
     fn drop(&mut self) {
-        self.0.state.lock().in_work.remove(&self.1);
+        self.0.builds.0.lock().remove(&self.1);
     }
 }

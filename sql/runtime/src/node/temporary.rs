@@ -1,5 +1,6 @@
 //! Temporary objects outlive no session: they go when it ends, and those of a node that stopped without
-//! notice go when the next meta leader starts. Those of a gateway go when its epoch ends.
+//! notice go when the next meta leader starts. Those of a gateway go when its epoch ends. While gateways
+//! of an earlier term may have sessions, `sql::distributed` finds out whose they are.
 
 use super::SqlNode;
 use crate::catalog::store::{abandoned_key, descriptor_key, name_key, sequence_key};

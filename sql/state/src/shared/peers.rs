@@ -37,9 +37,9 @@ pub trait AllNodes: Send + Sync {
     fn cancel(&self, pid: i32, secret: &[u8]);
     /// All listeners get the notifications of two commits in the same order.
     fn notify(&self, database: u32, notifications: Vec<Notification>) -> Pending<()>;
-    /// A gateway calls this before a commit that notifies. If its epoch ends before the result is dropped, the meta leader
-    /// ends the listeners of the channels.
-    fn intend_notify(&self, database: u32, channels: &[String]) -> Pending<()>;
+    /// Must be awaited before a commit that notifies. If this node or the meta leader fails before the result is dropped, the
+    /// listeners of the channels are ended.
+    fn intend_notify(&self, database: u32, channels: &[String]) -> Pending<Box<dyn Send + Sync>>;
     /// Calls `Sessions::end_listeners` on all nodes. Nobody waits for it.
     fn end_listeners(&self, database: u32, channels: &[String]);
 

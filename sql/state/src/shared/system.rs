@@ -70,6 +70,11 @@ impl SystemSettings {
         }
     }
 
+    /// Each meta leader counts its revisions from the start.
+    pub fn forget_revision(&self) {
+        self.state.lock().revision = 0;
+    }
+
     pub async fn load(db: &Arc<TxnDb>) -> Result<SystemSettings> {
         let row = db.view(db.snapshot_ts()).get(&system_key(ROW)).await.map_err(txn_error)?;
         let stored = row.map_or(Ok(BTreeMap::new()), |row| serde_json::from_slice(&row)).unwrap_or_else(|error| {

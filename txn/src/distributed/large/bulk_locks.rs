@@ -95,7 +95,7 @@ pub(in crate::distributed) async fn serve(db: &Arc<TxnDb>, request: proto::BulkL
 pub(crate) fn release(db: &TxnDb, large: &Large, id: u64) {
     let table = db.peers.routing.table();
     let links = db.peers.links.all();
-    for peer in db.peers.meta_leader().into_iter().chain(table.gateways()).chain(&links) {
+    for peer in table.meta_leader().into_iter().chain(table.gateways()).chain(&links) {
         peer.notify(Kind::EndBulkLock(EndBulkLock { id: large.id, run: id }));
     }
 }

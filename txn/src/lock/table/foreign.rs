@@ -2,6 +2,7 @@
 
 use super::{LockTable, WaitOn};
 use crate::key::{Key, Padded};
+use crate::lock::object::LockObject;
 use crate::lock::queue::Edges;
 use crate::lock::{Modes, TableMode, TxnId};
 
@@ -65,6 +66,18 @@ impl LockTable {
     pub(crate) fn end_epoch(&self, epoch: u32) {
         self.release_where(|_, txn| txn.epoch() == epoch);
         self.sessions.write().retain(|txn, _| txn.epoch() != epoch);
+    }
+
+    /// The same for all epochs but one, except that their locks of objects pass to `heir`.
+    pub(crate) fn end_other_epochs(&self, own: u32, heir: TxnId) {
+        for (key, txn, modes) in self.holds_where(|_, txn, _| txn.epoch() != own && txn != heir) {
+            if LockObject::of_key(&key).is_some() {
+                self.note_exclusion(heir, &key, modes);
+                self.force(heir, &key, modes);
+            }
+            self.release(txn, &key, Modes::NONE);
+        }
+        self.sessions.write().retain(|txn, _| txn.epoch() == own);
     }
 
     pub(crate) fn waits(&self) -> Vec<ReportedWait> {

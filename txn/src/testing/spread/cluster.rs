@@ -34,6 +34,8 @@ pub(super) struct Cluster {
     pub(super) logs_changes: bool,
     /// Many of its transactions spill or are prepared.
     pub(super) takes_rare_paths: bool,
+    /// The workload has no other faults.
+    pub(super) kills_meta_leaders: bool,
     last_tag: u64,
 }
 
@@ -42,10 +44,11 @@ pub(super) fn holds<T>(verdict: Verdict<T>) -> T {
     verdict.unwrap_or_else(|why| panic!("{why}"))
 }
 
-/// `None`: it is a response or a cancellation.
+/// `None`: it is a response, a cancellation or a resumption.
 pub(super) fn request(message: &Message) -> Option<Kind> {
-    let body =
-        Some(message.envelope.body.clone()).filter(|_| message.envelope.kind() == rpc::Kind::Request)?;
+    let is_request =
+        (message.envelope.kind(), message.envelope.service()) == (rpc::Kind::Request, rpc::Service::Txn);
+    let body = Some(message.envelope.body.clone()).filter(|_| is_request)?;
     Request::decode(body).expect("a node has encoded it").kind
 }
 
@@ -101,7 +104,14 @@ impl Cluster {
         let shared = services.clone();
         world.program = Some(Box::new(move |node| role::run(node, shared.clone()).boxed()));
         (world.load.is_quiet, world.task_delays) = (true, 5);
-        Cluster { world, services, logs_changes: false, takes_rare_paths: false, last_tag: 0 }
+        Cluster {
+            world,
+            services,
+            logs_changes: false,
+            takes_rare_paths: false,
+            kills_meta_leaders: false,
+            last_tag: 0,
+        }
     }
 
     pub(super) fn with_rare_paths(&mut self) -> &mut Cluster {
@@ -132,8 +142,9 @@ impl Cluster {
             let Some(leader) = world.leader() else { return Some("nobody serves".to_owned()) };
             let (shared, term) = (leader.driver.shared(), leader.lease.as_ref()?.term());
             let is_ready = |node: &NodeId| {
-                services.of(*node).is_some_and(|it| it.lease.is_valid() && it.lease.term() == term)
-                    && (*node == leader.pid.node || world.operator.nodes < 3 || shared.can_lead(*node))
+                services.of(*node).is_some_and(|it| {
+                    it.lease.is_valid() && it.lease.term() == term && !it.db.is_beside_meta_leader()
+                }) && (*node == leader.pid.node || world.operator.nodes < 3 || shared.can_lead(*node))
             };
             let late = world.nodes().into_iter().find(|node| !is_ready(node));
             (world.lacks_placement())
@@ -155,7 +166,7 @@ impl Cluster {
     pub(super) fn await_cleanup(&mut self) {
         let services = self.services.clone();
         let lacking = |_: &World| {
-            services.open.lock().iter().find_map(|(node, Service { db, .. })| {
+            services.open.lock().iter().find_map(|((node, _), Service { db, .. })| {
                 // A follower that has restarted may not know that its last entries are committed, until it reads them.
                 let (gauges, commits) = (db.gauges(), if db.epoch() == 0 { left_behind(db) } else { 0 });
                 let left = gauges.locked_keys + gauges.inflight_keys + gauges.large_txns + commits;

@@ -191,11 +191,9 @@ fn the_spill_area_of_a_lost_transaction_is_removed() {
             let (leader, keys) = (cluster.meta_leader(), one_key_a_range());
             let owner = cluster.world.nodes().into_iter().find(|node| *node != leader).unwrap();
             let txn = cluster.update_large(owner, &keys, "lost");
-            holds(cluster.world.end(
-                if kills_meta_leader { leader } else { owner },
-                Ending::PowerCut,
-                2 * SECOND,
-            ));
+            for node in [owner].into_iter().chain(kills_meta_leader.then_some(leader)) {
+                holds(cluster.world.end(node, Ending::PowerCut, 2 * SECOND));
+            }
             cluster.run_for(3 * SECOND);
             cluster.heal();
             cluster.await_cleanup();

@@ -83,6 +83,7 @@ pub(super) fn start(
     cluster.run_for(LEASE_DELAY);
     let mut workload = Workload::new(cluster.services.clone(), seed, mix, isolation, has_faults);
     (workload.logs_changes, workload.takes_rare_paths) = (cluster.logs_changes, cluster.takes_rare_paths);
+    workload.kills_meta_leaders = cluster.kills_meta_leaders;
     let workload = Arc::new(workload);
     for node in nodes {
         cluster.spawn(node, workload.clone().run(node));

@@ -48,6 +48,8 @@ pub(super) struct Workload {
     has_faults: bool,
     pub(super) logs_changes: bool,
     pub(super) takes_rare_paths: bool,
+    /// Moves may fail then, and so may the commit of a large transaction.
+    pub(super) kills_meta_leaders: bool,
     pub(super) state: Mutex<WorkloadState>,
 }
 
@@ -106,6 +108,7 @@ impl Workload {
             has_faults,
             logs_changes: false,
             takes_rare_paths: false,
+            kills_meta_leaders: false,
             state: Mutex::new(state),
         }
     }
@@ -138,7 +141,10 @@ impl Workload {
 
     async fn session(&self, service: &Service) {
         let session = LockSession::new(service.db.clone(), self.random(0..1 << 30));
-        while !service.lease.is_over() && !self.state.lock().is_stopped {
+        // Between two transactions it migrates, if its node has been elected.
+        let stays =
+            || self.services.of(service.node.id()).is_some_and(|now| Arc::ptr_eq(&now.db, &service.db));
+        while stays() && !self.state.lock().is_stopped {
             let running = self.begin();
             let client = Client { workload: self, service, session: &session, id: running.1 };
             let cancels_after = (self.has_faults && self.chance(5)).then(|| self.random(0..8 * MS));
@@ -214,7 +220,10 @@ impl Workload {
             match moved.await {
                 Ok(()) => self.count("moves"),
                 Err(Error::CannotMove { reason: MoveRefusal::SystemRange | MoveRefusal::Replicating }) => {}
-                Err(error) => assert!(self.has_faults, "a move has failed without a fault: {error}"),
+                Err(error) => assert!(
+                    self.has_faults || self.kills_meta_leaders,
+                    "a move has failed without a fault: {error}"
+                ),
             }
         }
     }
@@ -404,7 +413,11 @@ impl Client<'_> {
             sleep(workload.random(0..50 * MS)).await;
         }
         reads.retain(|_, _| workload.isolation == Isolation::Serializable);
-        self.commit(txn, Writer { writes, reads, outcome: Outcome::Unknown }).await
+        let may_fail = workload.kills_meta_leaders && !txn.can_detach();
+        match self.commit(txn, Writer { writes, reads, outcome: Outcome::Unknown }).await {
+            Err(Error::LeadershipLost) if may_fail => Ok(()),
+            outcome => outcome,
+        }
     }
 
     async fn lock_rows(&self, txn: &mut Transaction, mut keys: Vec<Key>) -> Result<Rows> {

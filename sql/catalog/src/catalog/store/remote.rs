@@ -1,9 +1,14 @@
 //! The catalog on several nodes: the meta leader commits every change, and each gateway repeats it on a copy.
 
-use super::CatalogStore;
+use super::{CatalogStore, catalog_span, decode};
 use crate::catalog::Change;
+use crate::{Result, txn_error};
+use std::collections::BTreeMap;
 use std::pin::Pin;
+use std::sync::Arc;
 use storage::Ts;
+use storage::engine::Direction;
+use txn::{KvBlock, ReadView, TxnDb};
 
 type Acknowledged = Pin<Box<dyn Future<Output = ()> + Send>>;
 
@@ -39,5 +44,41 @@ impl CatalogStore {
             self.publish(self.with(changes), ts);
         }
         self.is_committing_remotely.send_replace(false);
+    }
+
+    /// At a gateway under a new meta leader, before it serves that: publishes the commit that the last one had begun, if it has
+    /// happened. There is no other, since each waits until the gateway knows of its beginning.
+    pub async fn catch_up(&self, db: &Arc<TxnDb>) -> Result<()> {
+        if !*self.is_committing_remotely.borrow() {
+            return Ok(());
+        }
+        let now = rows(db.view(db.snapshot_ts())).await?;
+        let ts = db.last_change(catalog_span()).await.map_err(txn_error)?;
+        let mut changes = vec![];
+        if ts.0 > self.last_published() {
+            let before = rows(db.view(ts.prev())).await?;
+            for (key, row) in before.iter().filter(|(key, _)| !now.contains_key(*key)) {
+                let (database, removed) = decode(key, row)?;
+                changes.push(Change::Remove { database, oid: removed.oid() });
+            }
+            for (key, row) in now.iter().filter(|(key, row)| before.get(*key) != Some(row)) {
+                changes.push(Change::Put(Arc::new(decode(key, row)?.1)));
+            }
+        }
+        self.end_remote_commit(&changes, Some(ts), db.gc_safe_point());
+        Ok(())
+    }
+}
+
+/// The stored descriptors. Those of shared objects, and so databases, come first.
+async fn rows(view: ReadView) -> Result<BTreeMap<Vec<u8>, Vec<u8>>> {
+    let (mut scan, mut block) = (view.scan(catalog_span(), Direction::Forward), KvBlock::default());
+    let mut rows = BTreeMap::new();
+    loop {
+        let has_more = scan.next_block(1024, 1 << 20, &mut block).await.map_err(txn_error)?;
+        rows.extend(block.iter().map(|(key, row)| (key.to_vec(), row.to_vec())));
+        if !has_more {
+            return Ok(rows);
+        }
     }
 }

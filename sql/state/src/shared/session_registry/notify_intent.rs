@@ -1,11 +1,8 @@
 //! A listener that stays connected gets every committed notification. Notifications are not stored, so if the outcome of their
-//! commit is unknown, or its gateway fails, the listeners of their channels are disconnected and so know to look for changes.
+//! commit is unknown, or a node on their way fails, the listeners of their channels are disconnected and so know to look for changes.
 
 use super::{SessionHandle, Sessions};
-use crate::shared::Peers;
-use crate::shared::peers::Pending;
-use crate::{SqlError, SqlState};
-use parking_lot::Mutex;
+use crate::{Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -14,11 +11,19 @@ pub struct NotifyIntent {
     sessions: Arc<Sessions>,
     database: u32,
     channels: Vec<String>,
-    /// A gateway keeps this call open. The mutex only makes it `Sync`.
-    _call: Mutex<Option<Pending<()>>>,
+    /// Keeps the intent known to the other nodes.
+    announced: Option<Box<dyn Send + Sync>>,
 }
 
 impl NotifyIntent {
+    /// Must be awaited before the commit.
+    pub async fn announce(&mut self) -> Result<()> {
+        if let Some(all) = self.sessions.all_nodes() {
+            self.announced = Some(all.intend_notify(self.database, &self.channels).await?);
+        }
+        Ok(())
+    }
+
     /// Ends the listeners on all nodes, because the outcome of the commit is unknown.
     pub fn lose(&self) {
         match self.sessions.all_nodes() {
@@ -30,8 +35,6 @@ impl NotifyIntent {
 
 impl Sessions {
     /// Must be called before a commit that notifies these channels. Returns `None` if there are none.
-    ///
-    /// A gateway need not wait for the meta leader: the commit gets its timestamp by a later request on the same connection.
     pub fn intend_notify(
         self: &Arc<Sessions>,
         database: u32,
@@ -41,9 +44,8 @@ impl Sessions {
             return None;
         }
         let channels: Vec<String> = channels.into_iter().map(str::to_owned).collect();
-        let is_gateway = self.peers.get().and_then(Peers::meta_leader).is_some();
-        let call = self.all_nodes().filter(|_| is_gateway).map(|all| all.intend_notify(database, &channels));
-        Some(Box::new(NotifyIntent { sessions: self.clone(), database, channels, _call: Mutex::new(call) }))
+
+        Some(Box::new(NotifyIntent { sessions: self.clone(), database, channels, announced: None }))
     }
 
     /// Ends this node's sessions that listen to one of the channels.
