@@ -5,8 +5,8 @@
 //!    statement its snapshot.
 //! 2. Rows are read through a `ReadView` (`view`): own writes first (`buffer`), then the check for commits in flight
 //!    (`participant::highwater`, `participant::inflight`), then the row cache (`participant::cache`),
-//!    then the engine. Spans are read by a `Scan` (`scan`, over the rows that are `live`) into a `KvBlock`
-//!    (`block`), in `key_ranges` by several threads, or through the engine's `columnar` copies.
+//!    then the engine. Spans are read by a `Scan` (`scan`, over the rows that are `live`) into a `KvBlock`,
+//!    in `key_ranges` by several threads, or through the engine's `columnar` copies.
 //! 3. Rows to change are locked (`lock`): a hint that makes others wait. What was locked is remembered
 //!    as required; under SERIALIZABLE everything that was read is (`reads`). A row that got another key while it was
 //!    waited for is found there (`follow_row`).
@@ -30,7 +30,6 @@
 //! takes a timestamp above the mark.
 
 mod backend;
-mod buffer;
 mod bulk;
 mod change_log;
 mod clock;
@@ -47,7 +46,6 @@ mod follow_row;
 mod gc;
 mod ingest;
 mod injected;
-mod key_changes;
 mod key_ranges;
 mod large;
 mod live;
@@ -76,6 +74,7 @@ mod transaction;
 mod unlogged;
 mod view;
 
+use txn_buffer::{self as buffer, key_changes};
 use txn_keys as key;
 
 pub use bulk::{Load, Run, RunWrite};

@@ -9,6 +9,8 @@
 //! A write replaces the key's last one in place if no view or savepoint lies between the two; otherwise
 //! both stay. So do a delete and a row next to it: `key_changes` is made from them.
 
+pub mod key_changes;
+
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
@@ -17,8 +19,7 @@ use parking_lot::Mutex;
 use smallvec::SmallVec;
 use storage::engine::{Direction, Span};
 use storage::mvcc::{self, TxnTag, Version};
-
-use crate::{Key, key_changes};
+use txn_keys::Key;
 
 /// Bytes that a write costs beside its key and row: its place in the map, and two allocations.
 const WRITE_OVERHEAD: usize = 200;
@@ -28,27 +29,29 @@ const UNCOUNTED_WRITES: usize = 64;
 
 /// A place in the sequence of a transaction's writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub(crate) struct Position(pub(crate) u64);
+pub struct Position(pub u64);
 
 /// One write of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Write {
-    pub(crate) at: Position,
+pub struct Write {
+    pub at: Position,
     /// `None` deletes.
-    pub(crate) row: Option<Bytes>,
-    pub(crate) expect: Expect,
+    pub row: Option<Bytes>,
+    pub expect: Expect,
     /// A list of `key_changes`: in the buffer that of this write, at commit that of all writes of the key.
-    pub(crate) key_changes: Option<Box<Key>>,
+    pub key_changes: Option<Box<Key>>,
 }
 
 impl Write {
     /// Inserted and deleted by the same transaction: there is nothing to mark as deleted.
-    pub(crate) fn is_nothing(&self) -> bool {
+    #[inline]
+    pub fn is_nothing(&self) -> bool {
         self.row.is_none() && self.key_changes.is_none() && matches!(self.expect, Expect::Absent { .. })
     }
 
     /// Appends the write as the value of a version.
-    pub(crate) fn push_version(&self, out: &mut Vec<u8>, tag: TxnTag) {
+    #[inline]
+    pub fn push_version(&self, out: &mut Vec<u8>, tag: TxnTag) {
         let version = Version { tag, row: self.row.as_deref() };
         match &self.key_changes {
             None => mvcc::push_version(out, version),
@@ -59,7 +62,7 @@ impl Write {
 
 /// What must hold of a key's committed state when the write commits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Expect {
+pub enum Expect {
     /// Nothing beyond the isolation level and the required reads.
     Any,
     /// Nothing at all, see `Transaction::put_own`.
@@ -71,7 +74,7 @@ pub(crate) enum Expect {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Buffer {
+pub struct Buffer {
     keys: BTreeMap<Key, SmallVec<[Write; 1]>>,
     /// The position of the next write.
     next: u64,
@@ -89,21 +92,24 @@ pub(crate) struct Buffer {
 }
 
 impl Buffer {
-    pub(crate) fn put(&mut self, key: Key, row: Bytes) {
+    #[inline]
+    pub fn put(&mut self, key: Key, row: Bytes) {
         self.write(key, Some(row), None, inherited(Expect::Any));
     }
 
     /// Puts a row under a key that nobody else writes.
-    pub(crate) fn put_own(&mut self, key: Key, row: Bytes) {
+    #[inline]
+    pub fn put_own(&mut self, key: Key, row: Bytes) {
         self.write(key, Some(row), None, inherited(Expect::Own));
     }
 
-    pub(crate) fn delete(&mut self, key: Key) {
+    #[inline]
+    pub fn delete(&mut self, key: Key) {
         self.write(key, None, None, inherited(Expect::Any));
     }
 
     /// The row under a key that the transaction has deleted just now went to another key.
-    pub(crate) fn moved(&mut self, key: Key, to: Key) {
+    pub fn moved(&mut self, key: Key, to: Key) {
         let Some(Write { row, expect, .. }) = self.newest(&key).cloned() else { return };
         let mut list = vec![];
         key_changes::push(&mut list, self.position(), &to);
@@ -111,13 +117,14 @@ impl Buffer {
     }
 
     /// Deletes a key that nobody else writes.
-    pub(crate) fn delete_own(&mut self, key: Key) {
+    #[inline]
+    pub fn delete_own(&mut self, key: Key) {
         self.write(key, None, None, inherited(Expect::Own));
     }
 
     /// Puts a row whose key must be new. Over an own delete it is an ordinary put: the delete has
     /// brought its own expectation.
-    pub(crate) fn insert(&mut self, key: Key, row: Bytes, constraint: u32) {
+    pub fn insert(&mut self, key: Key, row: Bytes, constraint: u32) {
         self.write(key, Some(row), None, |newest| match newest {
             None => Expect::Absent { constraint },
             Some(Write { row: None, expect, .. }) => *expect,
@@ -126,24 +133,19 @@ impl Buffer {
     }
 
     /// A write with the expectation that it had before.
-    pub(crate) fn restore(
-        &mut self,
-        key: Key,
-        row: Option<Bytes>,
-        expect: Expect,
-        key_changes: Option<Box<Key>>,
-    ) {
+    pub fn restore(&mut self, key: Key, row: Option<Bytes>, expect: Expect, key_changes: Option<Box<Key>>) {
         self.write(key, row, key_changes, |_| expect);
     }
 
     /// The limit of a view that sees everything written so far.
-    pub(crate) fn freeze(&mut self) -> Position {
+    #[inline]
+    pub fn freeze(&mut self) -> Position {
         self.frozen = Position(self.next);
         self.frozen
     }
 
     /// Opens a savepoint at the current position.
-    pub(crate) fn savepoint(&mut self) -> Position {
+    pub fn savepoint(&mut self) -> Position {
         let at = self.freeze();
         self.savepoints.push(at);
         // Two savepoints at one position could not be distinguished.
@@ -152,7 +154,7 @@ impl Buffer {
     }
 
     /// Drops the savepoint and those inside of it; their writes stay.
-    pub(crate) fn release(&mut self, savepoint: Position) {
+    pub fn release(&mut self, savepoint: Position) {
         self.savepoints.retain(|open| *open < savepoint);
         if self.savepoints.is_empty() {
             self.log = Vec::new();
@@ -160,7 +162,7 @@ impl Buffer {
     }
 
     /// Removes every write since the savepoint, which stays open; those inside of it are dropped.
-    pub(crate) fn rollback_to(&mut self, savepoint: Position) {
+    pub fn rollback_to(&mut self, savepoint: Position) {
         self.savepoints.retain(|open| *open <= savepoint);
         let from = self.log.partition_point(|(at, _)| *at < savepoint);
         for (_, key) in self.log.split_off(from) {
@@ -170,23 +172,25 @@ impl Buffer {
     }
 
     /// The newest write of `key` below `limit`.
-    pub(crate) fn get(&self, key: &[u8], limit: Position) -> Option<&Write> {
+    #[inline]
+    pub fn get(&self, key: &[u8], limit: Position) -> Option<&Write> {
         self.keys.get(key)?.iter().rev().find(|write| write.at < limit)
     }
 
     /// The newest write of `key`.
-    pub(crate) fn newest(&self, key: &[u8]) -> Option<&Write> {
+    #[inline]
+    pub fn newest(&self, key: &[u8]) -> Option<&Write> {
         self.keys.get(key)?.last()
     }
 
     /// The oldest write of `key` that is kept.
-    pub(crate) fn oldest(&self, key: &[u8]) -> Option<&Write> {
+    pub fn oldest(&self, key: &[u8]) -> Option<&Write> {
         self.keys.get(key)?.first()
     }
 
     /// The next `n` keys of `span` in `direction`, after `after` if there is one, that have a write
     /// below `limit`.
-    pub(crate) fn page(
+    pub fn page(
         &self,
         span: &Span,
         direction: Direction,
@@ -218,7 +222,7 @@ impl Buffer {
     }
 
     /// About how many keys with a prefix are written. They are counted again when there may be half as many more.
-    pub(crate) fn approx_keys(&self, prefix: &[u8]) -> usize {
+    pub fn approx_keys(&self, prefix: &[u8]) -> usize {
         if self.keys.len() <= UNCOUNTED_WRITES {
             return 0;
         }
@@ -233,12 +237,12 @@ impl Buffer {
     }
 
     /// Every key with all its writes, oldest first.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Key, &[Write])> {
+    pub fn iter(&self) -> impl Iterator<Item = (&Key, &[Write])> {
         self.keys.iter().map(|(key, writes)| (key, &writes[..]))
     }
 
     /// Removes all writes of a span, whoever sees them.
-    pub(crate) fn forget(&mut self, span: &Span) {
+    pub fn forget(&mut self, span: &Span) {
         let mut inside = self.keys.split_off(&span.lo[..]);
         if !span.hi.is_empty() {
             self.keys.append(&mut inside.split_off(&span.hi[..]));
@@ -248,14 +252,14 @@ impl Buffer {
     }
 
     /// Removes all writes; positions go on.
-    pub(crate) fn take(&mut self) -> BTreeMap<Key, SmallVec<[Write; 1]>> {
+    pub fn take(&mut self) -> BTreeMap<Key, SmallVec<[Write; 1]>> {
         self.bytes = 0;
         self.log = Vec::new();
         std::mem::take(&mut self.keys)
     }
 
     /// All writes are in the spill area of a large transaction now. Returns the position of the next one.
-    pub(crate) fn spilled(&mut self) -> Position {
+    pub fn spilled(&mut self) -> Position {
         self.take();
         self.generation += 1;
         // No two spills have the same position.
@@ -264,7 +268,7 @@ impl Buffer {
     }
 
     /// A run of writes goes to the spill area bypassing the buffer, all at the position that this returns.
-    pub(crate) fn spilled_run(&mut self) -> Position {
+    pub fn spilled_run(&mut self) -> Position {
         let at = Position(self.next);
         self.next += 1;
         self.generation += 1;
@@ -272,20 +276,20 @@ impl Buffer {
     }
 
     /// Later writes lie behind those of another buffer, which has come so far.
-    pub(crate) fn continue_at(&mut self, position: Position) {
+    pub fn continue_at(&mut self, position: Position) {
         self.next = self.next.max(position.0);
     }
 
     /// Changes when writes have moved to a spill area.
-    pub(crate) fn generation(&self) -> u64 {
+    pub fn generation(&self) -> u64 {
         self.generation
     }
 
-    pub(crate) fn position(&self) -> Position {
+    pub fn position(&self) -> Position {
         Position(self.next)
     }
 
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.bytes
     }
 

@@ -8,16 +8,17 @@
 //! | when | the write's position in its transaction, u64 |
 //! | where to | length u32, the new key; no bytes: the row was deleted |
 
-use crate::Key;
-use crate::buffer::{Expect, Position, Write};
+use txn_keys::Key;
 
-pub(crate) fn push(list: &mut Vec<u8>, at: Position, to: &[u8]) {
+use crate::{Expect, Position, Write};
+
+pub fn push(list: &mut Vec<u8>, at: Position, to: &[u8]) {
     list.extend(at.0.to_le_bytes());
     list.extend((to.len() as u32).to_le_bytes());
     list.extend_from_slice(to);
 }
 
-pub(crate) fn read(mut list: &[u8]) -> impl Iterator<Item = (Position, &[u8])> {
+pub fn read(mut list: &[u8]) -> impl Iterator<Item = (Position, &[u8])> {
     std::iter::from_fn(move || {
         let (at, rest) = list.split_first_chunk()?;
         let (length, rest) = rest.split_first_chunk()?;
@@ -28,7 +29,7 @@ pub(crate) fn read(mut list: &[u8]) -> impl Iterator<Item = (Position, &[u8])> {
 }
 
 /// The list for all writes of a key, oldest first; `None` where the last write is sufficient.
-pub(crate) fn of<'w>(writes: impl Iterator<Item = &'w Write>) -> Option<Box<Key>> {
+pub fn of<'w>(writes: impl Iterator<Item = &'w Write>) -> Option<Box<Key>> {
     let mut list = vec![];
     // Of deletes without a move between them the last represents all. One at the very end needs no entry.
     let (mut deleted, mut replaced, mut has_row) = (None, None, false);
