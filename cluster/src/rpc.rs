@@ -26,7 +26,7 @@ use crate::NodeId;
 use crate::proto::rpc::Kind;
 pub use crate::proto::rpc::{Envelope, Service};
 use running::Running;
-pub use running::block_on;
+pub use running::{block_in_place, block_on};
 
 /// The call number of a request that wants no response.
 const ONE_WAY: u64 = 0;

@@ -39,10 +39,9 @@ mod settings;
 mod statistics;
 mod wire;
 
-pub use catalog::drop_temporary_leftovers;
 pub use gateway::{resume_gateway, start_gateway};
 pub(crate) use meta_leader::resume_gateways;
-pub use meta_leader::serve_gateway;
+pub use meta_leader::{adopt_gateways, serve_gateway};
 
 use crate::node::SqlNode;
 use crate::shared::Sessions;

@@ -41,7 +41,7 @@ pub mod session;
 mod start;
 pub mod subscriber;
 
-pub use distributed::{drop_temporary_leftovers, resume_gateway, serve_gateway, start_gateway};
+pub use distributed::{adopt_gateways, resume_gateway, serve_gateway, start_gateway};
 pub use sql_batch as batch;
 use sql_bind::bind;
 use sql_catalog::privilege;

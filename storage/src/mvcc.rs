@@ -4,7 +4,7 @@
 //! row bytes). The tag lets a re-sent commit recognise itself.
 //!
 //! Kinds 3 (tombstone) and 4 (put) tell where rows have gone that were under the key: behind the tag comes `length u32
-//! (little-endian) · bytes`, a list that `txn/src/key_changes.rs` defines.
+//! (little-endian) · bytes`, a list that `txn/buffer/src/key_changes.rs` defines.
 
 use crate::engine::Span;
 use crate::{Error, Result, Ts};

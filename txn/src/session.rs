@@ -163,8 +163,12 @@ impl LockSession {
         let key = object.key();
         let granted = match self.db.peers.is_spread() && Scope::of(object, mode.into()) != Scope::Local {
             true => {
-                let acquired =
-                    cluster::rpc::block_on(self.db.acquire(self.id, &key, mode.into(), WaitPolicy::Skip));
+                let acquired = cluster::rpc::block_in_place(self.db.acquire(
+                    self.id,
+                    &key,
+                    mode.into(),
+                    WaitPolicy::Skip,
+                ));
                 // After an error the epoch is over, and no answer reaches the client.
                 matches!(acquired, Ok(Some(_)))
             }

@@ -50,6 +50,16 @@ impl Wake for Unpark {
     }
 }
 
+/// As [`block_on`], for a call that may last through a failover. The other tasks of this thread move on if the runtime lets them.
+#[expect(clippy::disallowed_methods, reason = "only on a multi-thread runtime, whose other tasks must go on")]
+pub fn block_in_place<T>(future: impl Future<Output = T>) -> T {
+    use tokio::runtime::{Handle, RuntimeFlavor};
+    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(|| block_on(future)),
+        _ => block_on(future),
+    }
+}
+
 /// Blocks on a future that waits only for calls. Unlike the executors of tokio and futures, it may run inside one of them.
 pub fn block_on<T>(future: impl Future<Output = T>) -> T {
     // Tokio's channels would otherwise wait for the blocked task to yield once its budget is spent.

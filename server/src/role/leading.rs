@@ -56,11 +56,11 @@ pub(super) async fn start(role: &Arc<Role>, leader: Leader) -> Result<Arc<Servic
         MetaLeader::Here(own),
     );
     services.configure(&role.configured.read());
+    sql::adopt_gateways(&services.sql, &services.sessions);
     if let Err(error) = complete(&services, role).await {
         services.end().await;
         return Err(error);
     }
-    sql::drop_temporary_leftovers(&services.sql, &services.sessions);
     backups.service.start();
     sql::subscriber::start(&services.sql, &services.sessions);
     super::low_disk::start(role, &db);

@@ -65,7 +65,7 @@ impl Backups for RemoteBackups {
             });
             let place = Some(put_location(place));
             let take = proto::TakeBackup { place, take_over, incremental, ts: view.ts().0, database, pid };
-            self.ask::<proto::BackupTaken>(Kind::Take(take)).await.map(taken)
+            self.leader.commit::<proto::BackupTaken>(request(Kind::Take(take))).await.map(taken)
         })
     }
 

@@ -10,8 +10,8 @@ use crate::catalog::store::{Subscribers, decode, descriptor_key, encode};
 use crate::catalog::{Change, Descriptor};
 use crate::info::temporary_schema_of;
 use crate::node::SqlNode;
+use crate::shared::JobRecord;
 use crate::shared::peers::SessionJobs;
-use crate::shared::{JobRecord, Sessions};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -104,6 +104,10 @@ impl Subscribers for Gateways {
     }
 
     fn end_commit(&self, changes: &[Change], ts: Option<Ts>) -> BoxFuture<'static, ()> {
+        // The next meta leader may still commit it, so the gateways have to look for themselves.
+        if ts.is_none() && self.0.has_ended() {
+            self.0.gateways().iter().for_each(|(_, channel)| channel.close());
+        }
         let changes = put_changes(if ts.is_some() { changes } else { &[] }).unwrap_or_else(|error| {
             tracing::error!(%error, "a catalog change cannot be sent: all gateways have to join again");
             self.0.gateways().iter().for_each(|(_, channel)| channel.close());
@@ -194,8 +198,8 @@ impl TemporarySchemas {
 
 /// At a new meta leader, before it has sessions: drops the temporary objects of the last term in the background, except those of
 /// gateways that have resumed. They go when those epochs end.
-pub fn drop_temporary_leftovers(node: &Arc<SqlNode>, sessions: &Arc<Sessions>) {
-    let local = Local { node: node.clone(), sessions: sessions.clone() };
+pub(super) fn drop_temporary_leftovers(local: &Local) {
+    let node = &local.node;
     // The meta leader's own number stands for no epoch, so that task does not wait.
     for epoch in node.db.gateways().into_iter().map(|(epoch, _)| epoch).chain([node.db.epoch()]) {
         let schemas = TemporarySchemas::all(node);

@@ -23,7 +23,7 @@ use crate::shared::{
 };
 use crate::statistics::{TableId, TableStatistics};
 use crate::words::Ending;
-use crate::{Oid, Result, txn_error};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
 
 use futures::future::ready;
@@ -68,10 +68,11 @@ impl MetaLeader for LeaderClient {
     }
 
     fn run_jobs(&self, pid: i32, lock_timeout: Option<Duration>) -> Pending<()> {
-        self.commit(Kind::RunJobs(proto::RunJobs {
-            pid,
-            lock_timeout_micros: lock_timeout.map(wire::micros),
-        }))
+        let run = proto::RunJobs { pid, lock_timeout_micros: lock_timeout.map(wire::micros) };
+        let explain = |error: SqlError| {
+            if error.code() == SqlState::STATEMENT_COMPLETION_UNKNOWN { jobs::left_running() } else { error }
+        };
+        self.commit(Kind::RunJobs(run)).map_err(explain).boxed()
     }
 
     fn cancel_jobs(&self, pid: i32) {
@@ -118,7 +119,7 @@ impl MetaLeader for LeaderClient {
 
     fn set_sequence(&self, sequence: &SequenceDescriptor, state: SequenceState) -> Pending<()> {
         let state = Some(proto::SequenceState { last: state.last, called: state.called });
-        self.ask(Kind::SetSequence(proto::SetSequence {
+        self.commit(Kind::SetSequence(proto::SetSequence {
             sequence: Some(numbers::put_sequence(sequence)),
             state,
         }))

@@ -56,7 +56,7 @@ pub(super) async fn run(node: Arc<SqlNode>, gateway: Arc<GatewayState>, run: pro
     jobs::run_for_session(&node, drivers, &session.handle, &locks, lock_timeout).await
 }
 
-fn left_running() -> SqlError {
+pub(super) fn left_running() -> SqlError {
     SqlError::new(
         SqlState::STATEMENT_COMPLETION_UNKNOWN,
         "the meta leader has changed while the schema change was running",

@@ -13,8 +13,8 @@ use crate::shared::Sessions;
 use crate::{Result, SqlState, txn_error};
 use bytes::Bytes;
 use cluster::rpc::{Channel, Handler, Service};
+use futures::FutureExt;
 use futures::future::BoxFuture;
-use futures::{FutureExt, TryFutureExt};
 use std::sync::Arc;
 
 /// At the meta leader: serves the SQL layer of the gateway at the other end of a channel, until that closes.
@@ -34,6 +34,15 @@ pub(crate) async fn resume_gateways(node: &SqlNode) -> Result<()> {
     Ok(())
 }
 
+/// At a new meta leader, before any session of its own: those of the gateways that have resumed count from now on.
+pub fn adopt_gateways(node: &Arc<SqlNode>, sessions: &Arc<Sessions>) {
+    let local = Local { node: node.clone(), sessions: sessions.clone() };
+    if !node.db.gateways().is_empty() {
+        ClusterClient::connect(&local);
+    }
+    catalog::drop_temporary_leftovers(&local);
+}
+
 /// What the meta leader keeps for one gateway.
 #[derive(Default)]
 pub(super) struct GatewayState {
@@ -50,7 +59,9 @@ struct LeaderService {
 
 impl Handler for LeaderService {
     fn handle(&self, from: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
-        let reply = match wire::decode(body) {
+        let request = wire::decode(body);
+        let is_commit = matches!(request, Ok(proto::LeaderRequest { kind: Some(Kind::CommitCatalog(_)) }));
+        let reply = match request {
             Ok(proto::LeaderRequest { kind: Some(kind) }) if may_block(&kind) => {
                 from.offload(self.serve(from, kind))
             }
@@ -58,13 +69,15 @@ impl Handler for LeaderService {
             _ => replied::<()>(Err(wire::malformed())),
         };
         let (db, from) = (self.local.node.db.clone(), from.clone());
-        // The gateway's session may go on under the next meta leader, which can tell more.
-        let close_if_over = move |error: &crate::SqlError| {
-            if db.has_ended() || error.code() == SqlState::STATEMENT_COMPLETION_UNKNOWN {
+        // The response may be wrong or partial, and its session may go on under the next meta leader, which can tell more.
+        let close_if_over = move |reply: &Result<Bytes>| {
+            let is_unknown =
+                reply.as_ref().is_err_and(|error| error.code() == SqlState::STATEMENT_COMPLETION_UNKNOWN);
+            if db.has_ended() || is_unknown && is_commit {
                 from.close();
             }
         };
-        wire::respond(reply.inspect_err(close_if_over).boxed())
+        wire::respond(reply.inspect(close_if_over).boxed())
     }
 }
 

@@ -6,7 +6,7 @@ use super::{proto, wire};
 use crate::node::SqlNode;
 use crate::shared::{Finisher, PreparedInfo, RunningXid};
 use crate::words::Ending;
-use crate::{Oid, Result, txn_error};
+use crate::{Oid, Result, SqlState, txn_error};
 use std::sync::Arc;
 use txn::Transaction;
 
@@ -20,9 +20,12 @@ pub(super) async fn prepare_at_leader(
     let transaction = txn.export().await.map_err(txn_error)?;
     let request =
         proto::Prepare { info: Some(put_info(info)), transaction, xid: xid.as_ref().map(|it| it.xid) };
-    leader.commit::<()>(ToLeader::Prepare(request)).await?;
-    xid.into_iter().for_each(RunningXid::hand_over);
-    Ok(())
+    let prepared = leader.commit::<()>(ToLeader::Prepare(request)).await;
+    // This node must not call it aborted if it may be prepared.
+    if prepared.as_ref().err().is_none_or(|error| error.code() == SqlState::STATEMENT_COMPLETION_UNKNOWN) {
+        xid.into_iter().for_each(RunningXid::hand_over);
+    }
+    prepared
 }
 
 pub(super) async fn prepare(node: Arc<SqlNode>, sent: proto::Prepare) -> Result<()> {

@@ -77,7 +77,7 @@ impl TxnDb {
         let (mut polls, merged) = (0..MAX_POLLS, || Error::NotLeader);
         for range in ranges {
             while Shard::held_by(&*self.ranges().get(*range).ok_or_else(merged)?).is_none() {
-                if self.backend.is_over() {
+                if self.backend.has_ended() {
                     return Err(Error::LeadershipLost);
                 }
                 polls.next().ok_or_else(|| unavailable(*range))?;

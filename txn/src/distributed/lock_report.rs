@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{Hold, LockReport, ReportLocks, WaitEdge};
-use cluster::rpc::block_on;
+use cluster::rpc::block_in_place;
 use futures::future::join_all;
 
 use super::locks::{hold, holds_where};
@@ -54,9 +54,9 @@ impl TxnDb {
     fn cluster_report(&self, with_objects: bool) -> LockReport {
         let request = ReportLocks { with_objects };
         match self.peers.is_gateway() {
-            true => block_on(self.ask_meta_leader(|| Kind::ReportLocks(request)))
+            true => block_in_place(self.ask_meta_leader(|| Kind::ReportLocks(request)))
                 .unwrap_or_else(|_| own(self, request)),
-            false => block_on(collect(self, request)),
+            false => block_in_place(collect(self, request)),
         }
     }
 

@@ -138,7 +138,15 @@ impl<'r> Request<'r> {
             let outcome = match LockObject::of_key(self.key) {
                 Some(object) => {
                     let _announced = self.announce(Scope::of(object, self.modes));
-                    self.lock_object(object).await
+                    let term = self.db.peers.term().filter(|_| self.is_own());
+                    match self.lock_object(object).await {
+                        // Without a timer, since a thread may block on this.
+                        Err(error) if error.asks_again() && term.is_some_and(|term| term.is_over()) => {
+                            self.db.peers.own_epoch()?.await_term().await?;
+                            continue;
+                        }
+                        outcome => outcome,
+                    }
                 }
                 None => self.lock_row().await,
             };
@@ -152,9 +160,9 @@ impl<'r> Request<'r> {
         }
     }
 
-    /// A gateway that fails another node's request for an object has lost its term.
+    /// A gateway that fails a request for an object has lost its term.
     fn may_repeat(self) -> bool {
-        self.is_own() || !self.db.peers.is_gateway() || LockObject::of_key(self.key).is_none()
+        !self.db.peers.is_gateway() || LockObject::of_key(self.key).is_none()
     }
 
     fn may_wait(self) -> bool {

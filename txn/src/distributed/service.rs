@@ -48,8 +48,8 @@ impl Handler for LeaderService {
                 // The gateway has asked to resume, and ends its epoch when it hears the refusal.
                 (_, None) => std::future::pending().await,
             };
-            // The error would reach a session that may go on under the next meta leader.
-            if response.is_err() && db.backend.is_over() {
+            // The response may be wrong or partial, and its session may go on under the next meta leader.
+            if db.backend.is_over() {
                 from.close();
             }
             response

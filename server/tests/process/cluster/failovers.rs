@@ -243,3 +243,40 @@ async fn a_listener_gets_every_committed_notification_or_is_ended() {
         comes("all notifications, or the end of the listener", is_told).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn statements_that_ask_for_lock_waits_do_not_hold_up_a_failover() {
+    let mut nodes = Nodes::three(ALWAYS).await;
+    let [leader, a, b] = nodes.parts().await;
+    let mut clients = vec![];
+    // More than there are threads to block.
+    for node in [a, b].repeat(2 * std::thread::available_parallelism().unwrap().get().min(8)) {
+        let client = local_client(&nodes, node).await;
+        value(&client, "SET log_lock_waits = on; SET deadlock_timeout = '50ms'").await;
+        clients.push(client);
+    }
+    let sleeps = join_all(clients.iter().map(|client| value(client, "DO 'BEGIN PERFORM pg_sleep(2); END'")));
+    let kill = async {
+        let sleepers = "SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'DO%'";
+        becomes(&nodes.client(leader).await, sleepers, clients.len()).await;
+        nodes.kill(leader);
+    };
+    tokio::join!(sleeps, kill);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_interrupted_schema_change_goes_on_as_a_job_and_ends_no_session() {
+    let mut nodes = Nodes::three(ALWAYS).await;
+    let [leader, a, _] = nodes.parts().await;
+    let (writer, builder) = (local_client(&nodes, a).await, local_client(&nodes, a).await);
+    value(&writer, "CREATE TABLE t (n int)").await;
+    value(&writer, "BEGIN; INSERT INTO t VALUES (1)").await;
+    let kill = async {
+        becomes(&nodes.client(leader).await, "SELECT count(*) FROM pg_jobs", 1).await;
+        nodes.kill(leader);
+    };
+    assert_eq!(tokio::join!(error(&builder, "CREATE INDEX CONCURRENTLY i ON t (n)"), kill).0, "40003");
+    value(&writer, "COMMIT").await;
+    becomes(&builder, "SELECT indisvalid FROM pg_index WHERE indexrelid = 'i'::regclass", "t").await;
+    assert_eq!(value(&builder, "SET enable_seqscan = off; SELECT count(*) FROM t WHERE n = 1").await, "1");
+}

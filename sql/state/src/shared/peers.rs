@@ -24,6 +24,8 @@ use std::time::Duration;
 use storage::Ts;
 use txn::Transaction;
 
+pub use cluster::rpc::block_in_place as block_on;
+
 /// A request that has been sent.
 pub type Pending<T> = BoxFuture<'static, Result<T>>;
 
@@ -137,15 +139,5 @@ impl Peers {
     /// `None`: this is no gateway.
     pub fn meta_leader(&self) -> Option<&Arc<dyn MetaLeader>> {
         self.meta_leader.as_ref()
-    }
-}
-
-/// Blocks on a future that waits only for other nodes. The other tasks of this thread move on if the runtime lets them.
-#[expect(clippy::disallowed_methods, reason = "only on a multi-thread runtime, whose other tasks must go on")]
-pub fn block_on<T>(future: impl Future<Output = T>) -> T {
-    use tokio::runtime::{Handle, RuntimeFlavor};
-    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
-        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(|| cluster::rpc::block_on(future)),
-        _ => cluster::rpc::block_on(future),
     }
 }
