@@ -3,7 +3,8 @@
 CARGO      ?= cargo
 CACHE      := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/phantomdb
 # Outside the checkout, so that a clean checkout reuses compiled dependencies.
-export CARGO_TARGET_DIR ?= $(CACHE)/target
+override CARGO_TARGET_DIR := $(abspath $(or $(CARGO_TARGET_DIR),$(CACHE)/target))
+export CARGO_TARGET_DIR
 # For `phantomdb --version`.
 export PHANTOMDB_BUILD_COMMIT ?= $(shell test -e .git && git rev-parse --short=7 HEAD)
 export CARGO_TERM_COLOR ?= never
@@ -209,7 +210,8 @@ fmt-check:
 
 test: setup
 	@scripts/setup.sh rsync clippy nextest lint postgres slapd clients deploy sdk console
-	@scripts/test.sh $(JOBS) "test-build lint-scripts lint-sdk lint-console test-build-cache test-operator" \
+	@T= scripts/at-fixed-path.sh --hold $(CACHE)/ci-source scripts/test.sh $(JOBS) \
+	  "test-build lint-scripts lint-sdk lint-console test-build-cache test-operator" \
 	  $(if $(filter ci,$(TEST_BUILD)),lint-build,lint-rust) test-real-time \
 	  idle:test-simulated "$(NODE_PARTS)" "$(CLUSTER_PARTS)" test-console
 

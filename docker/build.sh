@@ -4,7 +4,7 @@ set -eu
 : "${2:?usage: build.sh CACHE DIRECTORY}"
 
 # Cargo goes by modification times, which say nothing across checkouts. In this copy a file is new exactly if its content is.
-rsync --recursive --links --perms --checksum --delete "$(dirname "$0")/../" "$1/source/"
+rsync --recursive --copy-links --perms --checksum --delete "$(dirname "$0")/../" "$1/source/"
 cd "$1/source"
 
 # Only nodes of the same build share a query. The context has no .git, so a digest of the sources stands in for the commit.

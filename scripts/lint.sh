@@ -1,5 +1,5 @@
 #!/bin/sh
-# `make lint-scripts`: ruff on all Python files, mypy on those that are not tests, and a check of the build profiles.
+# `make lint-scripts`: ruff on all Python files, mypy on those that are not tests, and checks of module files and build profiles.
 set -eu
 cd "$(dirname "$0")/.."
 venv=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/lint
@@ -9,6 +9,12 @@ venv=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/lint
 "$venv/bin/ruff" check -q --no-cache .
 # The benchmarks install their peers, DuckDB and DataFusion, only when they run.
 "$venv/bin/mypy" --strict --ignore-missing-imports --cache-dir "$venv/cache" bench packaging scripts
+
+# Cargo does not notice a new NAME/mod.rs beside NAME.rs, so a cached build would accept what a fresh one rejects.
+if git ls-files --cached --others --exclude-standard 2>/dev/null | grep '/mod\.rs$' >&2; then
+    echo "name these modules NAME.rs" >&2
+    exit 1
+fi
 
 # A crate that a profile omits would be fully optimized after every edit.
 for package in $(cargo tree --quiet --workspace --edges normal --depth 0 | cut -d' ' -f1); do

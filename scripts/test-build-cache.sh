@@ -40,6 +40,18 @@ rm assets/new
 expect "a deleted file" "value 2, assets 0"
 echo changed >scripts/test-rustc.sh
 expect "a changed compiler wrapper" "Compiling sample"
+mv src/value.rs src/two.rs
+echo 'pub const VALUE: u8 = 3;' >src/three.rs
+ln -s two.rs src/value.rs
+expect "a link" "value 2, assets 0"
+ln -sf three.rs src/value.rs
+expect "a link to another file" "value 3, assets 0"
+
+held() { "$here/at-fixed-path.sh" --hold "$work/copy" "$@"; }
+held "$here/at-fixed-path.sh" "$work/copy" true
+held sh -c '! flock --nonblock "$0" true' "$work/copy.held" || { echo "FAIL  a held copy admits others"; exit 1; }
+echo "ok    a held copy admits only its holder"
+
 rm src/value.rs
 expect "a deleted module" "file not found for module"
 

@@ -10,14 +10,17 @@ logs=target/test-logs
 # The CPU time of child processes, from files with the output of `times`.
 cpu_seconds() { awk -F '[ms ]+' 'FNR == 2 { sum += 60 * ($1 + $3) + $2 + $4 } END { printf "%d", sum }' "$@"; }
 
+passed() { [ -e "$logs/$1.ok" ] && [ ! -e "$logs/$1.FAIL" ]; }
+
 # Runs one part and prints its result and its time.
 if [ "$1" = --part ]; then
     part=$2 began=$(date +%s) result=FAIL built=--assume-old=test-build
     [ "$part" != test-build ] || built=
     if make --no-print-directory --assume-old=setup $built "$part" >"$logs/$part.log" 2>&1; then
         result=ok
-        touch "$logs/$part.passed"
     fi
+    # A part that an earlier, killed run has left behind can end at any time. So a failure has its own file.
+    touch "$logs/$part.$result"
     times >"$logs/$part.times"
     printf '%-4s  %-16s %5d s, %5d s of CPU\n' "$result" "$part" $(($(date +%s) - began)) "$(cpu_seconds "$logs/$part.times")"
     sed -En 's/^ *((SLOW \[ |--share |Summary \[).*)/        \1/p' "$logs/$part.log"
@@ -37,11 +40,11 @@ for group; do
         idle:*) nice -n 19 "$0" --part "${group#idle:}" & ;;
         *) echo "$group" | xargs -n 1 -P "$jobs" "$0" --part ;;
     esac
-    case " $group " in *" test-build "*) [ -e "$logs/test-build.passed" ] || break ;; esac
+    case " $group " in *" test-build "*) passed test-build || break ;; esac
 done
 wait
 for part in $started; do
-    [ -e "$logs/$part.passed" ] || failed="$failed $part"
+    passed "$part" || failed="$failed $part"
 done
 
 for part in $failed; do
