@@ -100,10 +100,10 @@ impl History {
                 ticks.tick().await;
                 let role = role.clone();
                 let step = tokio::task::spawn_blocking(move || {
-                    let services = role.services();
+                    let services = role.all_services();
                     role.node
                         .history
-                        .write(sampler.sample(services.as_ref().map(|it| (&*it.sql, &*it.sessions))));
+                        .write(sampler.sample(services.iter().map(|it| (&*it.sql, &*it.sessions))));
                     sampler
                 });
                 let Ok(same) = step.await else { return };

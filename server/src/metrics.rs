@@ -23,7 +23,7 @@ use std::sync::atomic::Ordering::Relaxed;
 pub(crate) fn page(shared: &Shared) -> String {
     let (mut page, node) = (Page::default(), &shared.role.node.cluster);
     if let Some(services) = shared.role.services() {
-        sessions_and_transactions(&mut page, &services);
+        sessions_and_transactions(&mut page, &shared.role, &services);
         pools::write(&mut page, &services);
         columnar_work(&mut page, &services);
     }
@@ -96,18 +96,22 @@ fn latencies(page: &mut Page, name: &str, help: &str, times: Latencies) {
     page.histogram(name, help, &BOUNDS, &times.counts, times.sum);
 }
 
-fn sessions_and_transactions(page: &mut Page, services: &Services) {
-    let (now, total) = (services.sql.db.gauges(), services.sql.db.metrics());
-    page.gauge("phantomdb_sql_sessions", "Open client sessions", services.sessions.len() as f64);
+/// The counters are those of `services` alone: a sum would fall when an elected gateway ends.
+fn sessions_and_transactions(page: &mut Page, role: &Role, services: &Services) {
+    let total = services.sql.db.metrics();
+    page.known_gauge(
+        "phantomdb_sql_sessions",
+        "Open client sessions",
+        role.sum(|it| it.sessions.len() as f64),
+    );
     let help = "Time of a statement, with its commit if it is a transaction of its own";
     latencies(page, "phantomdb_sql_statement_duration_seconds", help, services.sql.stats.latencies.read());
-    page.gauge(
-        "phantomdb_txn_held_bytes",
-        "Bytes of memory that hold changes of open transactions",
-        now.held_bytes as f64,
-    );
-    page.gauge("phantomdb_txn_locked_rows", "Rows that are locked or waited for", now.locked_keys as f64);
-    page.gauge("phantomdb_txn_waiting", "Transactions that wait for a lock", now.waiting_txns as f64);
+    let help = "Bytes of memory that hold changes of open transactions";
+    page.known_gauge("phantomdb_txn_held_bytes", help, role.sum(|it| it.sql.db.gauges().held_bytes as f64));
+    let help = "Rows that are locked or waited for";
+    page.gauge("phantomdb_txn_locked_rows", help, services.sql.db.gauges().locked_keys as f64);
+    let help = "Transactions that wait for a lock";
+    page.known_gauge("phantomdb_txn_waiting", help, role.sum(|it| it.sql.db.gauges().waiting_txns as f64));
     page.counter("phantomdb_txn_commits", "Transactions that committed changes", total.commits);
     let help = "Time of a commit of changes, until it is durable on a majority and visible";
     latencies(page, "phantomdb_txn_commit_duration_seconds", help, services.sql.db.commit_latencies());

@@ -153,6 +153,16 @@ impl Role {
         self.leading().or_else(|| self.gateway.read().clone())
     }
 
+    /// Both, while an elected gateway still has sessions.
+    pub(crate) fn all_services(&self) -> Vec<Arc<Services>> {
+        self.leading().into_iter().chain(self.gateway.read().clone()).collect()
+    }
+
+    /// A gauge of all sessions of this node. `None`: it runs none.
+    pub(crate) fn sum(&self, gauge: fn(&Services) -> f64) -> Option<f64> {
+        self.all_services().iter().map(|services| gauge(services)).reduce(|a, b| a + b)
+    }
+
     pub(crate) fn leading(&self) -> Option<Arc<Services>> {
         match &*self.serving.borrow() {
             Serving::Here(leading) => Some(leading.clone()),
@@ -176,10 +186,7 @@ impl Role {
 
     pub(crate) fn configure(&self, configured: Configured) {
         self.configured.write().clone_from(&configured);
-        self.leading()
-            .iter()
-            .chain(&*self.gateway.read())
-            .for_each(|services| services.configure(&configured));
+        self.all_services().iter().for_each(|services| services.configure(&configured));
     }
 
     /// Makes `run` return, when the sessions of this node have ended or moved.

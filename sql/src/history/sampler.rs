@@ -23,17 +23,26 @@ const LONG_WAIT: Duration = Duration::from_millis(100);
 pub struct Sampler(BTreeMap<(i32, Instant), Record>);
 
 impl Sampler {
-    /// Blocks. `None`: the node runs no sessions.
-    pub fn sample(&mut self, running: Option<(&SqlNode, &Sessions)>) -> Vec<Record> {
-        let (time, mut before, mut records) = (now(), std::mem::take(&mut self.0), vec![]);
-        let Some((node, sessions)) = running else { return before.into_values().collect() };
+    /// Blocks. `running` has the sessions of the meta leader and of the gateway, as far as this node is either.
+    pub fn sample<'a>(&mut self, running: impl Iterator<Item = (&'a SqlNode, &'a Sessions)>) -> Vec<Record> {
+        let (mut before, mut records) = (std::mem::take(self), vec![]);
+        for (node, sessions) in running {
+            records.extend(self.sample_sessions(node, sessions, &mut before));
+        }
+        records.extend(before.0.into_values());
+        records
+    }
+
+    /// Takes over the waits of `before` that go on.
+    fn sample_sessions(&mut self, node: &SqlNode, sessions: &Sessions, before: &mut Sampler) -> Vec<Record> {
+        let (time, mut records) = (now(), vec![]);
         let mut everywhere = None;
         for (handle, activity, weight) in chosen(sessions) {
             let mut blocked_by = vec![];
             if let Some(wait) = handle.lock_wait().filter(|wait| wait.since.elapsed() >= LONG_WAIT) {
                 let blockers = node.db.blockers_of(handle.pid.cast_unsigned().into());
                 blocked_by.extend(blockers.into_iter().filter_map(|pid| i32::try_from(pid).ok()));
-                let mut conflict = before.remove(&(handle.pid, wait.since)).unwrap_or_else(|| {
+                let mut conflict = before.0.remove(&(handle.pid, wait.since)).unwrap_or_else(|| {
                     let blocker = blocked_by.first().map(|pid| (*pid, find(*pid, sessions, &mut everywhere)));
                     let (time, session) = (activity.lock_wait_start.unwrap_or(time), (handle.pid, &activity));
                     Conflict { kind: "lock wait", time, session, key: Some(&wait.key), blocker }.record(node)
@@ -49,7 +58,6 @@ impl Sampler {
                 Body::Activity(sample(handle.pid, &activity, blocked_by, weight)),
             ));
         }
-        records.extend(before.into_values());
         records
     }
 }

@@ -31,8 +31,8 @@ const METRICS: [(&str, Kind, fn(&Role) -> Option<f64>); 11] = [
     }),
     ("applied_bytes_per_second", Kind::Counter, |role| Some(role.node.cluster.metrics().bytes as f64)),
     ("cpu_cores", Kind::Counter, |_| Some(machine::cpu_time().as_secs_f64())),
-    ("sessions", Kind::Gauge, |role| Some(role.services()?.sessions.clients() as f64)),
-    ("waiting_transactions", Kind::Gauge, |role| Some(role.services()?.sql.db.gauges().waiting_txns as f64)),
+    ("sessions", Kind::Gauge, |role| role.sum(|it| it.sessions.clients() as f64)),
+    ("waiting_transactions", Kind::Gauge, |role| role.sum(|it| it.sql.db.gauges().waiting_txns as f64)),
     ("memory_bytes", Kind::Gauge, |_| Some(machine::resident_memory()? as f64)),
     ("disk_free_bytes", Kind::Gauge, |role| {
         Some(storage::vfs::DiskSpace::at(&role.config.data_dir).ok()?.free as f64)

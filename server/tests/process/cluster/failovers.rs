@@ -1,6 +1,6 @@
 //! The meta leader of a spread cluster dies, and the sessions of the other nodes go on.
 
-use super::nodes::Nodes;
+use super::nodes::{Nodes, metric};
 use super::spread::{becomes, error, local_client, move_leader};
 use crate::process::harness::{comes, value};
 use futures::future::{join_all, poll_fn};
@@ -279,4 +279,29 @@ async fn an_interrupted_schema_change_goes_on_as_a_job_and_ends_no_session() {
     value(&writer, "COMMIT").await;
     becomes(&builder, "SELECT indisvalid FROM pg_index WHERE indexrelid = 'i'::regclass", "t").await;
     assert_eq!(value(&builder, "SET enable_seqscan = off; SELECT count(*) FROM t WHERE n = 1").await, "1");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_sessions_of_an_elected_gateway_are_counted_sampled_and_cancelled() {
+    let mut nodes = Nodes::three(ALWAYS).await;
+    let [leader, a, b] = nodes.parts().await;
+    let clients = [(a, local_client(&nodes, a).await), (b, local_client(&nodes, b).await)];
+    for (_, client) in &clients {
+        value(client, "BEGIN").await;
+    }
+    let observer = local_client(&nodes, a).await;
+    nodes.kill(leader);
+    value(&observer, "CREATE TABLE needs_the_new_leader ()").await;
+    for (node, client) in &clients {
+        let sleep = format!("SELECT pg_sleep(600), {node}");
+        let cancel = async {
+            let sampled = format!("SELECT count(*) > 0 FROM pg_activity_history WHERE query = '{sleep}'");
+            becomes(&observer, &sampled, "t").await;
+            client.cancel_token().cancel_query(NoTls).await.unwrap();
+        };
+        assert_eq!(tokio::join!(error(client, &sleep), cancel).0, "57014");
+    }
+    drop(observer);
+    let sessions = || [a, b].map(|node| metric(&nodes.running[&node], "phantomdb_sql_sessions"));
+    comes("one session on each node", async || (sessions() == [1.0, 1.0]).then_some(())).await;
 }
