@@ -134,10 +134,9 @@ impl LeaderService {
             Kind::FinishPrepared(finish) => reply(prepared::finish(node, finish)),
             Kind::ListPrepared(_) => replied(prepared::list(&node)),
             Kind::PingGateways(empty) => reply(wire::tell_gateways(&node.db, ToGateway::Ping(empty)).map(Ok)),
-            Kind::Notify(notify) if !notify.committing.is_empty() => match node.db.epoch_number_on(from) {
-                Some(epoch) => reply(notifications::hold_for_gateway(local, from.clone(), epoch, notify)),
-                None => replied::<()>(Err(wire::malformed())),
-            },
+            Kind::Notify(notify) if !notify.committing.is_empty() => {
+                reply(notifications::hold_for_gateway(local, from.clone(), notify))
+            }
             Kind::WakeSagas(_) => {
                 node.sagas.ring();
                 replied(Ok(()))

@@ -84,18 +84,15 @@ fn pass_on(db: &TxnDb, intent: &proto::Notify) -> Vec<Call> {
 }
 
 /// The meta leader's end of a gateway's intent. It ends when the gateway cancels its call, or the channel closes.
-pub(super) fn hold_for_gateway(
-    local: Local,
-    from: Arc<Channel>,
-    epoch: u32,
-    intent: proto::Notify,
-) -> Pending<()> {
+pub(super) fn hold_for_gateway(local: Local, from: Arc<Channel>, intent: proto::Notify) -> Pending<()> {
     let calls = pass_on(&local.node.db, &intent);
-    let channel = from.clone();
+    let (channel, epoch) = (from.clone(), local.node.db.epoch_number_on(&from));
     hold(from, move || {
         channel.spawn(async move {
             // A listener that connects again must find the commit decided.
-            local.node.db.epoch_ended(epoch).await;
+            if let Some(epoch) = epoch {
+                local.node.db.epoch_ended(epoch).await;
+            }
             let proto::Notify { database, committing: lost, .. } = intent;
             // A gateway that fails this request still holds the intent.
             let _ = notify_all(&local, proto::Notify { database, lost, ..Default::default() }).await;

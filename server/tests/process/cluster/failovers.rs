@@ -119,14 +119,13 @@ async fn bank() -> Nodes {
 async fn a_planned_handover_fails_no_transaction_of_another_node() {
     let mut nodes = bank().await;
     for _ in 0..2 {
-        let (_, pause) =
-            survive(&mut nodes, |nodes, leader| _ = nodes.running.remove(&leader).unwrap().stop()).await;
-        println!("pause: {} ms", pause.as_millis());
+        survive(&mut nodes, |nodes, leader| nodes.running.remove(&leader).unwrap().stop()).await;
     }
 }
 
 /// `make survivors` kills more often, and shows the pauses.
 #[tokio::test(flavor = "multi_thread")]
+#[expect(clippy::print_stdout, reason = "the measurement of `make survivors`")]
 async fn kills_of_the_meta_leader_fail_no_transaction_of_another_node() {
     let kills = std::env::var("PHANTOM_KILLS").map_or(2, |kills| kills.parse().unwrap());
     let mut nodes = bank().await;
