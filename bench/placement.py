@@ -54,17 +54,16 @@ def under_load(cluster: Cluster, name: str, step: Callable[[], object]) -> None:
 
 
 def rebalance(cluster: Cluster) -> None:
-    # The default rate is for nodes with a machine each.
-    options = ("--replace-after=5s", "--snapshot-rate=1MiB")
+    option = "--replace-after=5s"
     for _ in range(3):
-        cluster.add(*options)
+        cluster.add(option)
     cluster.run(1, "pgbench", "-iq", "-s10", "-IdtpG")
     cluster.sql("SELECT pg_split_range('pgbench_accounts', aid) FROM generate_series(20000, 980000, 20000) aid")
     checksum = cluster.sql(CHECKSUM)
 
     def grow() -> None:
         for _ in range(3):
-            cluster.add(*options)
+            cluster.add(option)
         wait_until(lambda: len(cluster.shares()) == 6 and cluster.is_settled(), pause=1)
 
     def lose_one() -> None:
@@ -209,12 +208,13 @@ def copy(cluster: Cluster) -> None:
 
 
 def upgrade(cluster: Cluster, old: str) -> None:
-    """A client writes through the nodes in turn all the while."""
+    """A client writes through the nodes in turn all the while, and a prepared transaction stays open."""
     new, cluster.binary = cluster.binary, old
     for _ in range(5):
         cluster.add()
     cluster.run(1, "pgbench", "-iq", "-s2")
     cluster.sql("CREATE TABLE acknowledged (k int PRIMARY KEY)")
+    cluster.sql("BEGIN; INSERT INTO acknowledged VALUES (-1); PREPARE TRANSACTION 'open'")
     checksum, cluster.binary = cluster.sql(CHECKSUM), new
 
     def roll() -> None:
@@ -232,8 +232,9 @@ def upgrade(cluster: Cluster, old: str) -> None:
             cluster.run(key % 5 + 1, "pgbench", "-n", "-t50")
             acknowledged.append(cluster.sql(f"INSERT INTO acknowledged VALUES ({key}) RETURNING k", key % 5 + 1))
     rolled.result()
+    cluster.sql("COMMIT PREPARED 'open'")
     for node in range(1, 6):
-        is_whole = set(acknowledged) <= set(cluster.sql("TABLE acknowledged", node).split())
+        is_whole = {"-1", *acknowledged} <= set(cluster.sql("TABLE acknowledged", node).split())
         if not is_whole or cluster.sql(CHECKSUM, node) != checksum or cluster.sql(BALANCES, node) != "t":
             raise AssertionError(f"node {node} lacks commits")
     print(f"five nodes upgraded and placed; all {51 * len(acknowledged)} acknowledged commits add up")

@@ -303,6 +303,10 @@ pub struct Shared {
     reports: Mutex<health::ProgressReports>,
     /// The meta leader has found that no placed range waits for this node.
     has_replicas: AtomicBool,
+    /// At the leaseholder: the layer above wants moves to yield to clients.
+    pub(crate) should_yield: AtomicBool,
+    /// What the last survey has said of that.
+    pub(crate) yields_to_clients: AtomicBool,
     /// Of removed replicas. Their disk space can be given back after the next checkpoint.
     pub(crate) removed_spans: Mutex<Vec<(Space, Span)>>,
 }

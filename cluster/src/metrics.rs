@@ -35,6 +35,8 @@ pub struct NodeMetrics {
     /// Of placed ranges.
     pub replicas_fetched: u64,
     pub replicas_removed: u64,
+    /// Pauses of those fetches for the sake of clients.
+    pub fetch_yields: u64,
     /// Requests for keys or snapshots of ranges on other nodes.
     pub remote_reads: u64,
 }
@@ -56,6 +58,7 @@ pub(crate) struct Counters {
     pub(crate) snapshots_installed: AtomicU64,
     pub(crate) replicas_fetched: AtomicU64,
     pub(crate) replicas_removed: AtomicU64,
+    pub(crate) fetch_yields: AtomicU64,
     pub(crate) remote_reads: AtomicU64,
 }
 
@@ -85,6 +88,7 @@ impl Counters {
             snapshots_installed: get(&self.snapshots_installed),
             replicas_fetched: get(&self.replicas_fetched),
             replicas_removed: get(&self.replicas_removed),
+            fetch_yields: get(&self.fetch_yields),
             remote_reads: get(&self.remote_reads),
         }
     }

@@ -325,6 +325,8 @@ fn network(page: &mut Page, shared: &Shared) {
         "Replicas of placed ranges that this node has fetched",
         total.replicas_fetched,
     );
+    let help = "Pauses that this node has made in fetching replicas, to yield to clients";
+    page.counter("phantomdb_replica_fetch_yields", help, total.fetch_yields);
     page.counter(
         "phantomdb_replicas_removed",
         "Replicas of placed ranges that this node has removed",

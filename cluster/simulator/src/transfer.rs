@@ -55,7 +55,7 @@ impl World {
         let Some(process) = self.process(pid) else { return Ok(()) };
         let micros = match (process.paused_until <= now).then(|| fetch.step(&process.node)) {
             Some(FetchStep::Ended) => return self.wake_loop(pid),
-            Some(FetchStep::Received(_)) if !self.chance(10) => MS..10 * MS,
+            Some(FetchStep::Received(_) | FetchStep::Yielding(_)) if !self.chance(10) => MS..10 * MS,
             _ => 100 * MS..500 * MS,
         };
         self.within(micros, Due::Fetch(pid, fetch));

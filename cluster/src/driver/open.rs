@@ -37,6 +37,8 @@ impl<W> Driver<W> {
             is_directory_behind: Default::default(),
             reports: Default::default(),
             has_replicas: network.is_none().into(),
+            should_yield: Default::default(),
+            yields_to_clients: Default::default(),
             removed_spans: Default::default(),
         });
         let mut driver = Driver {

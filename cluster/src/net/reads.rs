@@ -24,6 +24,23 @@ const MAX_IDLE: usize = 16;
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
 /// Before a fetch asks for its chunk again.
 const RESUME_PAUSE: Duration = Duration::from_millis(500);
+/// A fetch that yields pauses so many times as long as it has worked. So it slows down further on a busy machine.
+const YIELD_FACTOR: u32 = 15;
+/// Bytes a second that it still fetches, so that the log that the new replica has to catch up with stays bounded.
+const MIN_YIELDING_RATE: u64 = 2 << 20;
+
+/// The time from the beginning of a step that took `work` to the next one. `None`: the fetch has ended.
+fn interval(step: FetchStep, work: Duration, rate: u64) -> Option<Duration> {
+    let at = |bytes: usize, rate: u64| Duration::from_secs_f64(bytes as f64 / rate as f64);
+    Some(match step {
+        FetchStep::Received(bytes) => at(bytes, rate),
+        FetchStep::Yielding(bytes) => {
+            (work * (1 + YIELD_FACTOR)).min(at(bytes, MIN_YIELDING_RATE)).max(at(bytes, rate))
+        }
+        FetchStep::Interrupted => RESUME_PAUSE,
+        FetchStep::Ended => return None,
+    })
+}
 
 #[derive(Default)]
 pub(super) struct IdleLinks(Mutex<BTreeMap<NodeId, Vec<Link>>>);
@@ -85,20 +102,31 @@ impl Net {
             let (node, began) = (self.node(), tokio::time::Instant::now());
             let step = move || (node.map_or(FetchStep::Interrupted, |node| fetch.step(&node)), fetch);
             let Ok((step, stepped)) = tokio::task::spawn_blocking(step).await else { return };
-            let pause = match step {
-                FetchStep::Received(bytes) => {
-                    Duration::from_secs_f64(bytes as f64 / self.snapshot_rate.load(Relaxed) as f64)
-                }
-                FetchStep::Interrupted => RESUME_PAUSE,
-                FetchStep::Ended => return,
+            let Some(interval) = interval(step, began.elapsed(), self.snapshot_rate.load(Relaxed)) else {
+                return;
             };
             fetch = stepped;
-            tokio::time::sleep_until(began + pause).await;
+            tokio::time::sleep_until(began + interval).await;
         }
     }
 
     /// Bytes a second at which this node fetches the snapshots of placed ranges.
     pub fn set_snapshot_rate(&self, bytes: u64) {
         self.snapshot_rate.store(bytes.max(1), Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fetch_that_yields_slows_with_its_work_between_the_two_rates() {
+        let millis = |step: fn(usize) -> FetchStep, work, rate: u64| {
+            interval(step(1 << 20), Duration::from_millis(work), rate << 20).unwrap().as_millis()
+        };
+        assert_eq!(millis(FetchStep::Received, 10, 50), 20);
+        assert_eq!([0, 10, 1000].map(|work| millis(FetchStep::Yielding, work, 50)), [20, 160, 500]);
+        assert_eq!(millis(FetchStep::Yielding, 10, 1), 1000);
     }
 }

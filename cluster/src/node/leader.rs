@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, Range};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use storage::Ts;
 use storage::engine::{ApplyState, Engine as _, RangeId, Span, WriteBatch};
@@ -126,6 +127,11 @@ impl Leader {
             NodeView { id: member.id, locality: member.profile.locality, condition }
         };
         self.members().present().into_iter().map(view).collect()
+    }
+
+    /// Whether all nodes should fetch new replicas slowly. They do not while a node is down.
+    pub fn yield_to_clients(&self, yields: bool) {
+        self.shared.should_yield.store(yields, Relaxed);
     }
 
     /// Who leads the placed ranges that are served now.

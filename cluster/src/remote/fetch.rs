@@ -3,12 +3,17 @@
 //! The node has no replica with any of the range's keys meanwhile, so nothing reads them and the chunks go straight into the
 //! engine. The apply state follows them, and then a checkpoint: only a durable replica may acknowledge entries. A broken
 //! connection resumes at its chunk. A restart removes what has arrived, unless it finds the apply state.
+//!
+//! Commits wait while the engine applies a chunk. So a fetch that yields to clients applies it in slices, with pauses.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
-use storage::engine::{ApplyState, Engine as _, RangeId, WriteBatch};
+use storage::engine::{ApplyState, Engine as _, Op, RangeId, WriteBatch};
 
 use super::Reads;
+use crate::metrics::Counters;
 use crate::proto::placement::Request;
 use crate::proto::placement::request::{Chunk, Export, Kind};
 use crate::removal::removal;
@@ -17,6 +22,8 @@ use crate::{Descriptor, Node, NodeId, Result};
 
 /// Requests for one chunk that may go unanswered, before another replica is tried from the beginning.
 const MAX_ATTEMPTS: u32 = 10;
+/// The engine takes well under a millisecond for it.
+const SLICE_BYTES: usize = 32 << 10;
 
 pub struct Fetch {
     range: Arc<Descriptor>,
@@ -30,12 +37,16 @@ struct Source {
     state: ApplyState,
     next: Chunk,
     attempts: u32,
+    /// What remains to be applied of the last chunk.
+    slices: VecDeque<WriteBatch>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FetchStep {
     /// So many bytes. The caller limits their rate.
     Received(usize),
+    /// So many bytes, beside clients. The caller also limits the share of the time that such steps take.
+    Yielding(usize),
     /// The source has not answered. The next step should come after a pause.
     Interrupted,
     /// The loop has been notified.
@@ -51,7 +62,7 @@ impl Fetch {
         self.range.range
     }
 
-    /// One request. Blocks.
+    /// One request, or one slice. Blocks.
     pub fn step(&mut self, node: &Node) -> FetchStep {
         let reads = node.reads();
         let is_installed = match self.advance(reads) {
@@ -70,11 +81,21 @@ impl Fetch {
     /// `None`: it has failed.
     fn advance(&mut self, reads: &Reads) -> Result<Option<FetchStep>> {
         let range = self.range();
-        let is_wanted = reads.shared.ranges.get(range).is_some_and(|now| now.has_replica(reads.node));
-        if !is_wanted || reads.shared.liveness.trouble(reads.node).is_some_and(Trouble::is_disk_space) {
+        let Some(now) = reads.shared.ranges.get(range).filter(|now| now.has_replica(reads.node)) else {
+            return Ok(None);
+        };
+        if reads.shared.liveness.trouble(reads.node).is_some_and(Trouble::is_disk_space) {
             return Ok(None);
         }
         let Some(source) = &mut self.source else { return self.begin(reads) };
+        // A range that waits for a voter is in danger.
+        let yields = reads.shared.yields_to_clients.load(Relaxed) && !now.voters().contains(&reads.node);
+        if let Some(slice) = source.slices.pop_front() {
+            reads.engine.apply(&[(range, &slice, ApplyState::ABSENT)])?;
+            Counters::add(&reads.shared.counters.fetch_yields, u64::from(yields));
+            let step = if yields { FetchStep::Yielding } else { FetchStep::Received };
+            return Ok(Some(step(slice.as_bytes().len())));
+        }
         let request = Request { kind: Some(Kind::Chunk(source.next)), ..Request::default() };
         let Some(response) = reads.ask(source.node, &request)? else {
             source.attempts += 1;
@@ -88,14 +109,14 @@ impl Fetch {
             reads.engine.checkpoint()?;
             return Ok(Some(FetchStep::Ended));
         }
-        let bytes = response.batch.len();
-        reads.engine.apply(&[(
-            range,
-            &WriteBatch::from_bytes(response.batch.into())?,
-            ApplyState::ABSENT,
-        )])?;
+        let chunk = WriteBatch::from_bytes(response.batch.into())?;
         (source.next.number, source.attempts) = (source.next.number + 1, 0);
-        Ok(Some(FetchStep::Received(bytes)))
+        if yields {
+            source.slices = slices(&chunk)?;
+            return Ok(Some(FetchStep::Received(0)));
+        }
+        reads.engine.apply(&[(range, &chunk, ApplyState::ABSENT)])?;
+        Ok(Some(FetchStep::Received(chunk.as_bytes().len())))
     }
 
     fn begin(&mut self, reads: &Reads) -> Result<Option<FetchStep>> {
@@ -107,7 +128,22 @@ impl Fetch {
         reads.engine.apply(&[(self.range(), &leftovers, ApplyState::ABSENT)])?;
         let (state, next) =
             (response.applied.unwrap_or_default().into(), Chunk { export: response.number, number: 0 });
-        self.source = Some(Source { node, state, next, attempts: 0 });
+        self.source = Some(Source { node, state, next, attempts: 0, slices: VecDeque::new() });
         Ok(Some(FetchStep::Received(0)))
     }
+}
+
+fn slices(chunk: &WriteBatch) -> storage::Result<VecDeque<WriteBatch>> {
+    let (mut slices, mut slice) = (VecDeque::new(), WriteBatch::new());
+    for op in chunk.iter() {
+        let Op::Put { space, key, value } = op else {
+            return Err(storage::Error::Malformed { what: "snapshot chunk" });
+        };
+        if slice.as_bytes().len() >= SLICE_BYTES {
+            slices.push_back(std::mem::take(&mut slice));
+        }
+        slice.put(space, key, value);
+    }
+    slices.push_back(slice);
+    Ok(slices)
 }

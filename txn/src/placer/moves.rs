@@ -9,12 +9,27 @@ use cluster::{Descriptor, NodeId, ProposeError};
 use futures::future::try_join_all;
 use storage::engine::RangeId;
 
-use super::{Round, has_changed};
+use super::{RangeStatus, Round, has_changed};
 use crate::Result;
 
 /// A node fetches one replica at a time. The others wait as learners, so that it never idles.
 const MAX_INCOMING: usize = 4;
 const MAX_MOVES: usize = 256;
+/// Commits a second from which moves yield to clients.
+const BUSY_COMMIT_RATE: f64 = 10.0;
+
+impl RangeStatus {
+    /// A statement may be waiting for its move, and there is nothing to copy.
+    fn is_new_in_regions(&self) -> bool {
+        self.bytes == Some(0) && !self.policy.regions.is_empty()
+    }
+
+    fn has_urgent_move(&self) -> bool {
+        self.moving.as_ref().is_some_and(|it| {
+            matches!(it.reason, Reason::DeadNode | Reason::FullDisk) || self.is_new_in_regions()
+        })
+    }
+}
 
 impl Round<'_> {
     /// Returns whether any is under way.
@@ -23,6 +38,8 @@ impl Round<'_> {
         self.begin_moves();
         let moves =
             Vec::from_iter(self.db.placer.ranges.lock().values().filter_map(|status| status.moving.clone()));
+        let is_urgent = self.db.placer.ranges.lock().values().any(RangeStatus::has_urgent_move);
+        self.leader.yield_to_clients(!is_urgent && self.db.commit_rate() >= BUSY_COMMIT_RATE);
         try_join_all(moves.iter().map(|it| self.advance(it))).await?;
         Ok(!moves.is_empty())
     }
@@ -72,10 +89,7 @@ impl Round<'_> {
         let knows_sizes = all.values().all(|status| status.measured.is_some());
         for planned in plan.moves.into_iter().filter(|it| knows_sizes || it.reason < Reason::Policy) {
             let newcomers = self.newcomers(&planned);
-            // A statement may be waiting for it, and there is nothing to copy.
-            let is_new = all
-                .get(&planned.range)
-                .is_some_and(|it| it.bytes == Some(0) && !it.policy.regions.is_empty());
+            let is_new = all.get(&planned.range).is_some_and(RangeStatus::is_new_in_regions);
             let has_room = count < MAX_MOVES
                 && (is_new
                     || newcomers.iter().all(|node| incoming.get(node).is_none_or(|n| *n < MAX_INCOMING)));

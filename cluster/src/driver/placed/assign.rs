@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use storage::engine::RangeId;
@@ -38,6 +39,8 @@ pub(super) struct Assignments<W> {
     pub(super) last_sequence: u64,
     live: BTreeSet<NodeId>,
     survey_at: Duration,
+    /// `Shared::should_yield` at the last survey.
+    should_yield: bool,
     pub(super) has_reset_ranges: bool,
 }
 
@@ -52,6 +55,7 @@ impl<W> Default for Assignments<W> {
             last_sequence,
             live,
             survey_at,
+            should_yield: false,
             has_reset_ranges: false,
         }
     }
@@ -198,8 +202,9 @@ impl<W> Driver<W> {
         }
         let members = self.shared.members.all();
         let live = members.keys().copied().filter(|node| *node == self.node || self.is_live(*node)).collect();
-        if self.placed.assignments.live != live || self.placed.assignments.survey_at <= now {
-            (self.placed.assignments.live, self.placed.assignments.survey_at) = (live, now + SURVEY_INTERVAL);
+        let (own, should_yield) = (&mut self.placed.assignments, self.shared.should_yield.load(Relaxed));
+        if own.live != live || own.should_yield != should_yield || own.survey_at <= now {
+            (own.live, own.should_yield, own.survey_at) = (live, should_yield, now + SURVEY_INTERVAL);
             self.survey_nodes();
         }
         let (busy, awaited) =
@@ -254,6 +259,9 @@ impl<W> Driver<W> {
             self.survey_early();
         }
         let health = self.shared.health(self.node, now);
+        // A node that is being decommissioned may be dead too.
+        let yields_to_clients = self.placed.assignments.should_yield
+            && self.shared.members.present().iter().all(|member| live.contains(&member.id));
         for node in live {
             let readiness: Readiness =
                 health.nodes.get(node).map_or(Readiness::Undecided, |it| it.readiness.into());
@@ -262,6 +270,7 @@ impl<W> Driver<W> {
                 assignments: sums.get(node).copied().unwrap_or(0),
                 readiness: readiness.into(),
                 sent_nanos: nanos(now),
+                yields_to_clients,
             };
             self.order(*node, RangeId(0), 0, Kind::Survey(survey));
         }

@@ -1,6 +1,7 @@
 //! A replica's side of an assignment: it wins the range, fences it, and then proposes what the meta leader sends.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use storage::engine::{AnySnapshot, Engine as _, RangeId, WriteBatch};
@@ -322,6 +323,7 @@ impl<W> Driver<W> {
         if Term(envelope.term) < self.shared.liveness.newest_term() {
             return;
         }
+        self.shared.yields_to_clients.store(survey.yields_to_clients, Relaxed);
         let live = survey.live_nodes.iter().copied().map(NodeId).collect();
         if self.placed.leads.live != live {
             self.placed.leads.live = live;

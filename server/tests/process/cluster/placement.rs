@@ -249,6 +249,37 @@ async fn rows_follow_their_tablespace_and_an_unmet_policy_is_reported() {
     assert_eq!(value(&client, ROWS).await, ALL_ROWS);
 }
 
+#[tokio::test]
+async fn rebalancing_yields_to_clients_and_a_repair_does_not() {
+    let mut nodes = Nodes::three(OPTIONS).await;
+    let [leader, victim, _] = nodes.parts().await;
+    let (client, writer) = (nodes.client(leader).await, nodes.client(leader).await);
+    fill(&client).await;
+    value(&client, "CREATE TABLE load (n int)").await;
+    let writing = tokio::spawn(async move {
+        loop {
+            value(&writer, "INSERT INTO load VALUES (1)").await;
+        }
+    });
+    becomes(&client, "SELECT max(commits_per_second) > 20 FROM pg_ranges", "t").await;
+    // The fourth node gets its replicas before they are placed, so only the fifth has to fetch them.
+    for node in 4..=5 {
+        nodes.start(node);
+        let settled = "SELECT bool_and(state = 'ok') FROM pg_ranges";
+        becomes(&client, &format!("SELECT ({}) > 0 AND ({settled})", replicas_on(node)), "t").await;
+    }
+    nodes.kill(victim);
+    becomes(&client, "SELECT count(*) FROM pg_nodes WHERE live", 4).await;
+    let sum = |name| nodes.running.values().map(|node| metric(node, name)).sum::<f64>();
+    let counts = || ["phantomdb_replicas_fetched_total ", "phantomdb_replica_fetch_yields_total "].map(sum);
+    let [fetched, yields] = counts();
+    assert!(yields > 0.0);
+    becomes(&client, &replicas_on(victim), 0).await;
+    assert!(counts()[0] > fetched && counts()[1] == yields, "{:?} after {fetched} and {yields}", counts());
+    assert_eq!(value(&client, ROWS).await, ALL_ROWS);
+    assert!(!writing.is_finished());
+}
+
 fn cluster_recover(nodes: &Nodes, on: u64, arguments: &[&str]) -> Result<String, String> {
     run(&[&["cluster", "recover", "--data-dir", nodes.dir(on).to_str().unwrap()], arguments].concat())
 }
