@@ -2,7 +2,8 @@
 //!
 //! A write whose assignment has ended is *in doubt*: it may be applied. It is repeated until it succeeds, and never refused. That
 //! is harmless, since its proposer still holds its keys. A change is not repeated: its caller looks at the range again. One that
-//! changes which keys the range takes travels alone, so no write in doubt can meet it.
+//! changes which keys the range takes travels alone, so no write in doubt can meet it. Nor is a write sent that such a change has
+//! already outdated: if its refusal were lost, it would be repeated for ever.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use crate::proto::placement::envelope::Kind;
 use crate::proto::placement::propose::Action;
 use crate::proto::placement::proposed::{Outcome, Refusal};
 use crate::proto::placement::{Propose, Proposed};
-use crate::{Applied, ProposeError, Route};
+use crate::{Applied, Descriptor, ProposeError, Route};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Effect {
@@ -66,6 +67,15 @@ impl<W> Assignment<W> {
         oldest.is_some_and(|it| {
             it.queued_at.max(self.since) + shared.scale(FORWARD_TIMEOUT) + self.transfer_time() <= now
         })
+    }
+
+    /// The position of a write that is yet to be sent, and that the range would refuse.
+    fn outdated_write(&self, known: &Descriptor) -> Option<usize> {
+        let is_outdated = |it: &Forwarded<W>| {
+            known.frozen_for().is_some() || it.propose.version.is_some_and(|version| version < known.version)
+        };
+        let mut due = self.proposals.iter().take_while(|it| it.effect != Effect::Exclusive);
+        due.position(|it| it.effect == Effect::Write && !it.was_sent() && is_outdated(it))
     }
 
     pub(super) fn is_changing(&self) -> bool {
@@ -121,6 +131,9 @@ impl<W> Driver<W> {
         };
         // Its descriptor has shown what became of them.
         while let Some(at) = it.proposals.iter().position(|it| it.is_in_doubt && it.effect != Effect::Write) {
+            self.replies.extend(it.proposals.remove(at).map(|it| it.abandon(ProposeError::RangeChanged)));
+        }
+        while let Some(at) = self.shared.ranges.get(range).and_then(|known| it.outdated_write(&known)) {
             self.replies.extend(it.proposals.remove(at).map(|it| it.abandon(ProposeError::RangeChanged)));
         }
         let (holds_back, mut due) = (it.successor.is_some_and(|to| !to.is_gateway), vec![]);

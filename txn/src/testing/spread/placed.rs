@@ -9,13 +9,14 @@ use cluster::placement::{Policy, Replicas};
 use cluster::{Descriptor, NodeId};
 use simulator::host::Ending;
 use simulator::world::{MS, SECOND, World};
-use storage::engine::{Engine as _, Iter as _, ReadMode, Snapshot as _, Space};
+use storage::engine::{Engine as _, Iter as _, ReadMode, Snapshot as _, Space, WriteBatch};
 
 use super::cluster::{Cluster, TIMEOUT, holds, split};
 use super::leases::select;
 use super::storms::{assert_covers, calm, storm};
 use super::workload::Mix;
 use super::{key, passes_on, seeds, table};
+use crate::backend::Rejected;
 use crate::{Direction, Error, Isolation, Key, KvBlock, Placements};
 
 pub(super) const NODES: usize = 5;
@@ -127,6 +128,22 @@ pub(super) fn remote_row(cluster: &mut Cluster) -> (Key, NodeId) {
     let (holder, key) =
         held.max_by_key(|(holder, _)| *holder != cluster.meta_leader()).expect("there are three");
     (key, holder)
+}
+
+#[test]
+fn a_write_from_before_a_split_is_refused_although_the_answers_of_its_range_are_lost() {
+    passes_on(NODES, seeds(4), |cluster| {
+        let ((row, holder), leader) = (remote_row(cluster), cluster.meta_leader());
+        let db = cluster.db(leader);
+        let outdated = db.ranges().find(&row).expect("ranges tile the keys").route();
+        let (splitter, at) = (db.clone(), Key::from([&row[..], &[1]].concat()));
+        cluster.on(leader, async move { split(&splitter, &at).await }).expect("no faults");
+        cluster.world.cut(2 * SECOND, |from, to| (from, to) == (holder, leader));
+        let mut batch = WriteBatch::new();
+        batch.delete(Space::Intent, &row);
+        let outcome = cluster.on(leader, async move { db.local_backend.propose(outdated, batch).await });
+        assert!(matches!(outcome, Err(Rejected::Moved)));
+    });
 }
 
 #[test]
