@@ -1,21 +1,10 @@
 //! Transaction errors: the variant says who has to act.
 
-use crate::{Key, TableMode};
+pub use txn_locks::DeadlockEdge;
+
+use crate::Key;
 
 pub type Result<T, E = Error> = std::result::Result<T, E>;
-
-/// One edge of a deadlock: who waits for whom, by the numbers that clients know their sessions by.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DeadlockEdge {
-    pub waiter: u64,
-    pub holder: u64,
-    /// Represents the holder's transaction.
-    pub owner: u64,
-    /// The key that is waited for; empty when the wait is for a whole large transaction.
-    pub key: Key,
-    /// What is waited for when the key is that of a `LockObject`.
-    pub mode: Option<TableMode>,
-}
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -80,6 +69,12 @@ pub enum Error {
     Cluster(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
 
+impl From<txn_locks::Deadlock> for Error {
+    fn from(txn_locks::Deadlock(cycle): txn_locks::Deadlock) -> Error {
+        Error::Deadlock { cycle }
+    }
+}
+
 impl Error {
     /// Whether a placed range has lost its majority, or has no leader for another reason.
     pub fn is_unavailable(&self) -> bool {
@@ -131,8 +126,8 @@ pub enum MoveRefusal {
     NotGateway,
     #[error("the node is not a healthy voter")]
     UnhealthyNode,
-    #[error("replication needs all ranges at the meta leader for now")]
-    Replicating,
+    #[error("the range is not placed yet")]
+    NotPlaced,
     #[error("the range is unavailable")]
     Unavailable,
     #[error("another node cannot reach the node")]
@@ -149,7 +144,7 @@ impl MoveRefusal {
             Self::GlobalSpillArea
             | Self::NotGateway
             | Self::UnhealthyNode
-            | Self::Replicating
+            | Self::NotPlaced
             | Self::Unavailable
             | Self::Unreachable
             | Self::NotTaken => true,

@@ -45,7 +45,7 @@ impl Request<'_> {
                 Ok(Acquired::Later(granted)) => granted,
                 Err(error) => {
                     self.metrics.deadlocks.add(1);
-                    return Err(error);
+                    return Err(error.into());
                 }
             };
             let mut place = QueueGuard { request: self, before, granted: false };

@@ -1,5 +1,5 @@
-use super::super::LockMode::Update;
 use super::*;
+use lock_modes::LockMode::Update;
 
 fn key(text: &'static str) -> Key {
     Key::copy_from_slice(text.as_bytes())
@@ -9,7 +9,7 @@ fn hold(table: &LockTable, txn: u64, k: &'static str) {
     table.try_acquire(TxnId(txn), &key(k), Update.into()).unwrap();
 }
 
-fn wait(table: &LockTable, txn: u64, k: &'static str) -> Result<Acquired> {
+fn wait(table: &LockTable, txn: u64, k: &'static str) -> Result<Acquired, Deadlock> {
     table.acquire(TxnId(txn), &key(k), Update.into())
 }
 
@@ -23,7 +23,7 @@ fn the_wait_that_closes_a_ring_fails_and_names_it() {
     let first = wait(&table, 1, "b").unwrap();
     let second = wait(&table, 2, "c").unwrap();
     assert!(matches!((&first, &second), (Acquired::Later(_), Acquired::Later(_))));
-    let Err(Error::Deadlock { cycle }) = wait(&table, 3, "a") else { panic!("a ring of three") };
+    let Err(Deadlock(cycle)) = wait(&table, 3, "a") else { panic!("a ring of three") };
     let edges: Vec<_> = cycle.iter().map(|edge| (edge.waiter, edge.holder, edge.key.clone())).collect();
     assert_eq!(edges, [(30, 10, key("a")), (10, 20, key("b")), (20, 30, key("c"))]);
     assert_eq!(table.waiting(), 2, "the victim does not wait");
@@ -38,7 +38,7 @@ fn a_wait_for_a_large_transaction_is_an_edge_too() {
     let table = LockTable::new();
     hold(&table, 1, "a");
     table.begin_wait(TxnId(1), TxnId(2), Box::new(|| true)).unwrap();
-    assert!(matches!(wait(&table, 2, "a"), Err(Error::Deadlock { .. })));
+    assert!(matches!(wait(&table, 2, "a"), Err(Deadlock(_))));
     table.end_wait(TxnId(1));
     assert!(matches!(wait(&table, 2, "a"), Ok(Acquired::Later(_))));
 }

@@ -7,8 +7,8 @@
 //! | table | `00 01 · database u32 · table u32` |
 //! | advisory key | `00 02 · database u32 · high u32 · low u32 · 01 (one key of 64 bits) or 02 (two of 32)` |
 
-use crate::Key;
 use smallvec::SmallVec;
+use txn_keys::Key;
 
 /// A table or an advisory key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -33,7 +33,7 @@ const MAX_LENGTH: usize = 15;
 
 impl LockObject {
     /// Its key in the lock table.
-    pub(crate) fn key(self) -> Key {
+    pub fn key(self) -> Key {
         let mut key = SmallVec::<[u8; MAX_LENGTH]>::new();
         key.push(0);
         match self {

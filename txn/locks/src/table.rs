@@ -23,12 +23,11 @@ use parking_lot::{Mutex, RwLock};
 use rustc_hash::{FxHashMap, FxHashSet};
 use tokio::sync::oneshot;
 
-use super::object::LockObject;
-use super::queue::{Edges, Granted, KeyLock};
-use super::{Modes, TableMode, TxnId};
-use crate::error::DeadlockEdge;
-use crate::key::{self, Key, Padded};
-use crate::{Error, Result};
+use crate::object::LockObject;
+use crate::queue::{Edges, Granted, KeyLock};
+use crate::{Deadlock, DeadlockEdge};
+use crate::{Modes, TableMode, TxnId};
+use txn_keys::{self as key, Key, Padded};
 
 const SHARDS: usize = 256;
 
@@ -36,7 +35,7 @@ type Shard = Mutex<FxHashMap<Key, KeyLock>>;
 
 /// Whether a wait still has its cause. The waiter removes its edge only when it runs again; by then the holder's session
 /// may be in its next transaction, under the same id. Called under the graph's lock.
-pub(crate) type IsPending = Box<dyn Fn() -> bool + Send + Sync>;
+pub type IsPending = Box<dyn Fn() -> bool + Send + Sync>;
 
 /// What a transaction waits for, and the number of the wait.
 enum WaitOn {
@@ -63,7 +62,7 @@ pub enum LockedThing {
     Owner(u64),
 }
 
-pub(crate) struct LockTable {
+pub struct LockTable {
     shards: Box<[Padded<Shard>]>,
     graph: Mutex<FxHashMap<TxnId, WaitOn>>,
     /// The numbers that clients know sessions by.
@@ -91,22 +90,22 @@ struct Watch {
 }
 
 /// A holder that is being watched.
-pub(crate) struct Watched {
-    pub(crate) holder: TxnId,
+pub struct Watched {
+    pub holder: TxnId,
     /// Fires when its hold has ended.
-    pub(crate) ended: oneshot::Receiver<()>,
-    pub(crate) is_pending: IsPending,
+    pub ended: oneshot::Receiver<()>,
+    pub is_pending: IsPending,
 }
 
 /// The result of a request that may wait.
-pub(crate) enum Acquired {
+pub enum Acquired {
     Now(Granted),
     /// Fires when the lock is granted.
     Later(oneshot::Receiver<()>),
 }
 
 impl LockTable {
-    pub(crate) fn new() -> LockTable {
+    pub fn new() -> LockTable {
         LockTable {
             shards: key::shards(SHARDS),
             graph: Mutex::default(),
@@ -119,28 +118,28 @@ impl LockTable {
         }
     }
 
-    pub(crate) fn enter_session(&self, owner: TxnId, number: u64) {
+    pub fn enter_session(&self, owner: TxnId, number: u64) {
         self.sessions.write().insert(owner, number);
     }
 
-    pub(crate) fn leave_session(&self, owner: TxnId) {
+    pub fn leave_session(&self, owner: TxnId) {
         self.sessions.write().remove(&owner);
     }
 
-    pub(crate) fn begin_exclusion(&self) {
+    pub fn begin_exclusion(&self) {
         self.exclusions.fetch_add(1, SeqCst);
     }
 
-    pub(crate) fn end_exclusion(&self) {
+    pub fn end_exclusion(&self) {
         self.exclusions.fetch_sub(1, SeqCst);
     }
 
-    pub(crate) fn has_exclusions(&self) -> bool {
+    pub fn has_exclusions(&self) -> bool {
         self.exclusions.load(SeqCst) > 0
     }
 
     /// Grants a lock that conflicts with no other.
-    pub(crate) fn try_acquire(&self, txn: TxnId, key: &Key, mode: Modes) -> Option<Granted> {
+    pub fn try_acquire(&self, txn: TxnId, key: &Key, mode: Modes) -> Option<Granted> {
         let mut shard = self.shard(key).lock();
         match shard.get_mut(key) {
             Some(lock) => lock.try_acquire(txn, mode),
@@ -149,7 +148,7 @@ impl LockTable {
     }
 
     /// Grants the lock or queues for it; fails if waiting would close a cycle.
-    pub(crate) fn acquire(&self, txn: TxnId, key: &Key, mode: Modes) -> Result<Acquired> {
+    pub fn acquire(&self, txn: TxnId, key: &Key, mode: Modes) -> Result<Acquired, Deadlock> {
         let mut graph = self.graph.lock();
         let granted = {
             let mut shard = self.shard(key).lock();
@@ -165,29 +164,29 @@ impl LockTable {
         if let Some(cycle) = self.find_deadlock(&graph, txn) {
             graph.remove(&txn);
             self.change(key, |lock| lock.cancel(txn));
-            return Err(Error::Deadlock { cycle });
+            return Err(Deadlock(cycle));
         }
         Ok(Acquired::Later(granted))
     }
 
     /// Notes that `txn` waits for the end of `on`; fails if that closes a cycle.
-    pub(crate) fn begin_wait(&self, txn: TxnId, on: TxnId, is_pending: IsPending) -> Result<()> {
+    pub fn begin_wait(&self, txn: TxnId, on: TxnId, is_pending: IsPending) -> Result<(), Deadlock> {
         let mut graph = self.graph.lock();
         graph.insert(txn, WaitOn::Txn(on, is_pending, self.waits_begun.fetch_add(1, SeqCst)));
         if let Some(cycle) = self.find_deadlock(&graph, txn) {
             graph.remove(&txn);
-            return Err(Error::Deadlock { cycle });
+            return Err(Deadlock(cycle));
         }
         Ok(())
     }
 
     /// The transaction does not wait any more.
-    pub(crate) fn end_wait(&self, txn: TxnId) {
+    pub fn end_wait(&self, txn: TxnId) {
         self.graph.lock().remove(&txn);
     }
 
     /// Gives up a wait. If the lock was granted meanwhile, it goes back to what was held before.
-    pub(crate) fn cancel(&self, txn: TxnId, key: &Key, before: Modes) {
+    pub fn cancel(&self, txn: TxnId, key: &Key, before: Modes) {
         self.end_wait(txn);
         self.change(key, |lock| {
             if !lock.cancel(txn) {
@@ -197,7 +196,7 @@ impl LockTable {
     }
 
     /// Takes a lock back to the modes `to`.
-    pub(crate) fn release(&self, txn: TxnId, key: &Key, to: Modes) {
+    pub fn release(&self, txn: TxnId, key: &Key, to: Modes) {
         self.change(key, |lock| lock.release(txn, to));
         if self.has_exclusions() && LockObject::of_key(key).is_some() {
             self.end_foreign_exclusion(txn, key, to);
@@ -208,7 +207,7 @@ impl LockTable {
     }
 
     /// What `from` holds of a key is held by `to` from now on.
-    pub(crate) fn hand_over(&self, key: &Key, from: TxnId, to: TxnId) {
+    pub fn hand_over(&self, key: &Key, from: TxnId, to: TxnId) {
         // Under the watches' lock: nobody begins to watch `from` in between.
         let mut watches = self.watches.lock();
         self.change(key, |lock| lock.hand_over(from, to));
@@ -217,7 +216,7 @@ impl LockTable {
     }
 
     /// The current holders of a key, except `but`, whose mode conflicts with `modes`. Later holders are not included.
-    pub(crate) fn watch(&self, key: &Key, modes: Modes, but: TxnId) -> Vec<Watched> {
+    pub fn watch(&self, key: &Key, modes: Modes, but: TxnId) -> Vec<Watched> {
         self.watching.fetch_add(1, SeqCst);
         let mut watches = self.watches.lock();
         let holders: Vec<TxnId> = self.shard(key).lock().get(key).map_or(vec![], |lock| {
@@ -238,13 +237,13 @@ impl LockTable {
     }
 
     /// Whether any transaction except `but` holds a key now in a mode that conflicts with `modes`.
-    pub(crate) fn is_held(&self, key: &Key, modes: Modes, but: TxnId) -> bool {
+    pub fn is_held(&self, key: &Key, modes: Modes, but: TxnId) -> bool {
         let shard = self.shard(key).lock();
         shard.get(key).is_some_and(|lock| lock.holders().any(|(id, held)| id != but && held.conflicts(modes)))
     }
 
     /// The keys of rows that others than `but` hold, of those that are `wanted`. Walks all locks.
-    pub(crate) fn held_by_others(&self, but: TxnId, wanted: impl Fn(&[u8]) -> bool) -> Vec<Key> {
+    pub fn held_by_others(&self, but: TxnId, wanted: impl Fn(&[u8]) -> bool) -> Vec<Key> {
         let held = |key: &Key, lock: &KeyLock| lock.holders().any(|(holder, _)| holder != but) && wanted(key);
         let of_shard = |Padded(shard): &Padded<Shard>| -> Vec<Key> {
             shard.lock().iter().filter(|(key, lock)| held(key, lock)).map(|(key, _)| key.clone()).collect()
@@ -263,13 +262,12 @@ impl LockTable {
         }
     }
 
-    pub(crate) fn held(&self, txn: TxnId, key: &Key) -> Modes {
+    pub fn held(&self, txn: TxnId, key: &Key) -> Modes {
         self.shard(key).lock().get(key).map_or(Modes::NONE, |lock| lock.held(txn))
     }
 
-    /// Forgets every lock, as the loss of a lease does. Waiters are let go: their receivers fail.
-    #[cfg(test)]
-    pub(crate) fn forget_all(&self) {
+    /// Forgets every lock, so that a test can show that they are only hints. Waiters are let go: their receivers fail.
+    pub fn forget_all(&self) {
         for Padded(shard) in &self.shards {
             shard.lock().clear();
         }
@@ -278,12 +276,12 @@ impl LockTable {
     }
 
     /// Keys that are locked or waited for.
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.shards.iter().map(|shard| shard.0.lock().len()).sum()
     }
 
     /// Transactions that wait.
-    pub(crate) fn waiting(&self) -> usize {
+    pub fn waiting(&self) -> usize {
         self.graph.lock().len()
     }
 
@@ -374,12 +372,12 @@ impl LockTable {
     }
 
     /// The number of an owner's session.
-    pub(crate) fn number_of(&self, owner: TxnId) -> Option<u64> {
+    pub fn number_of(&self, owner: TxnId) -> Option<u64> {
         self.sessions.read().get(&owner).copied()
     }
 
     /// The numbers of the sessions that the session with this number waits for, each once.
-    pub(crate) fn blockers_of(&self, number: u64) -> Vec<u64> {
+    pub fn blockers_of(&self, number: u64) -> Vec<u64> {
         let graph = self.graph.lock();
         let sessions = self.sessions.read();
         let waiters = graph.keys().filter(|txn| sessions.get(txn) == Some(&number));
@@ -391,7 +389,7 @@ impl LockTable {
     }
 
     /// All locks of objects, held and waited for, and the waits for rows.
-    pub(crate) fn entries(&self) -> Vec<LockEntry> {
+    pub fn entries(&self) -> Vec<LockEntry> {
         let graph = self.graph.lock();
         let sessions = self.sessions.read();
         let entry = |txn: TxnId, what, granted| LockEntry {

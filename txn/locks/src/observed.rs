@@ -6,7 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::Key;
+use txn_keys::Key;
 
 /// A request that is not granted yet: others hold the lock, or the node that has it has not answered.
 #[derive(Clone, Debug)]
@@ -52,7 +52,7 @@ impl Drop for WaitGuard<'_> {
 }
 
 /// Shows the `request` for a key in `waits` from the moment at which it first has to wait.
-pub(crate) fn observed<F: Future>(
+pub fn observed<F: Future>(
     waits: Option<&LockWaits>,
     key: &Key,
     mut request: Pin<&mut F>,

@@ -12,10 +12,10 @@ use std::collections::VecDeque;
 use smallvec::SmallVec;
 use tokio::sync::oneshot;
 
-use super::{Modes, TxnId};
+use crate::{Modes, TxnId};
 
 /// Fires when the lock is granted.
-pub(crate) type Grant = oneshot::Sender<()>;
+pub type Grant = oneshot::Sender<()>;
 
 #[derive(Debug)]
 struct Waiter {
@@ -27,7 +27,7 @@ struct Waiter {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct KeyLock {
+pub struct KeyLock {
     holders: SmallVec<[(TxnId, Modes); 1]>,
     #[expect(clippy::box_collection, reason = "nearly every lock has no waiter: one word, not four")]
     queue: Option<Box<VecDeque<Waiter>>>,
@@ -35,7 +35,7 @@ pub(crate) struct KeyLock {
 
 /// Which edges of the wait-for graph count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Edges {
+pub enum Edges {
     /// Waits for holders.
     Hard,
     /// Also the soft ones: waits for conflicting requests further ahead in a queue.
@@ -44,13 +44,13 @@ pub(crate) enum Edges {
 
 /// A lock that was granted at once: what the transaction held before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Granted {
-    pub(crate) before: Modes,
+pub struct Granted {
+    pub before: Modes,
 }
 
 impl KeyLock {
     /// Grants the request now, or returns `None` and changes nothing.
-    pub(crate) fn try_acquire(&mut self, txn: TxnId, mode: Modes) -> Option<Granted> {
+    pub fn try_acquire(&mut self, txn: TxnId, mode: Modes) -> Option<Granted> {
         let before = self.held(txn);
         if before.contains(mode) {
             return Some(Granted { before });
@@ -66,7 +66,7 @@ impl KeyLock {
     }
 
     /// Queues a request that `try_acquire` rejected.
-    pub(crate) fn enqueue(&mut self, txn: TxnId, mode: Modes, grant: Grant) {
+    pub fn enqueue(&mut self, txn: TxnId, mode: Modes, grant: Grant) {
         let held = self.held(txn);
         let skips_queue = held.of_row() != 0;
         let at = self.ahead_of(held).count();
@@ -81,14 +81,14 @@ impl KeyLock {
     }
 
     /// Lets a waiter pass those in front of it.
-    pub(crate) fn skip_queue(&mut self, txn: TxnId) {
+    pub fn skip_queue(&mut self, txn: TxnId) {
         let waiters = self.queue.iter_mut().flat_map(|queue| queue.iter_mut());
         waiters.filter(|waiter| waiter.txn == txn).for_each(|waiter| waiter.skips_queue = true);
         self.grant();
     }
 
     /// The transactions that a waiting one waits for. Empty if it does not wait here.
-    pub(crate) fn blockers(&self, txn: TxnId, edges: Edges) -> Vec<TxnId> {
+    pub fn blockers(&self, txn: TxnId, edges: Edges) -> Vec<TxnId> {
         let Some((at, own)) = self.waiters().enumerate().find(|(_, waiter)| waiter.txn == txn) else {
             return vec![];
         };
@@ -98,7 +98,7 @@ impl KeyLock {
     }
 
     /// Takes the transaction's hold back to `to`, and grants what that allows.
-    pub(crate) fn release(&mut self, txn: TxnId, to: Modes) {
+    pub fn release(&mut self, txn: TxnId, to: Modes) {
         let to = if to.is_none() { to } else { to.within(self.held(txn)) };
         match to.is_none() {
             false => self.hold(txn, to),
@@ -108,7 +108,7 @@ impl KeyLock {
     }
 
     /// Takes a waiter out of the queue. Returns whether it waited; if not, it holds the lock already.
-    pub(crate) fn cancel(&mut self, txn: TxnId) -> bool {
+    pub fn cancel(&mut self, txn: TxnId) -> bool {
         let Some(queue) = &mut self.queue else { return false };
         let before = queue.len();
         queue.retain(|waiter| waiter.txn != txn);
@@ -118,31 +118,31 @@ impl KeyLock {
     }
 
     /// Adds to what a transaction holds, whatever others do.
-    pub(crate) fn force(&mut self, txn: TxnId, modes: Modes) {
+    pub fn force(&mut self, txn: TxnId, modes: Modes) {
         self.hold(txn, self.held(txn).and(modes));
     }
 
     /// What `from` holds is held by `to` from now on.
-    pub(crate) fn hand_over(&mut self, from: TxnId, to: TxnId) {
+    pub fn hand_over(&mut self, from: TxnId, to: TxnId) {
         if let Some((holder, _)) = self.holders.iter_mut().find(|(holder, _)| *holder == from) {
             *holder = to;
         }
     }
 
-    pub(crate) fn is_free(&self) -> bool {
+    pub fn is_free(&self) -> bool {
         self.holders.is_empty() && self.queue.is_none()
     }
 
-    pub(crate) fn held(&self, txn: TxnId) -> Modes {
+    pub fn held(&self, txn: TxnId) -> Modes {
         self.holders.iter().find(|(holder, _)| *holder == txn).map_or(Modes::NONE, |(_, mode)| *mode)
     }
 
-    pub(crate) fn holders(&self) -> impl Iterator<Item = (TxnId, Modes)> {
+    pub fn holders(&self) -> impl Iterator<Item = (TxnId, Modes)> {
         self.holders.iter().copied()
     }
 
     /// Who waits, with what they will hold then.
-    pub(crate) fn waiting(&self) -> impl Iterator<Item = (TxnId, Modes)> {
+    pub fn waiting(&self) -> impl Iterator<Item = (TxnId, Modes)> {
         self.waiters().map(|waiter| (waiter.txn, waiter.mode))
     }
 

@@ -1,31 +1,31 @@
 //! What the lock table does for other nodes: it takes over their locks, hands out its own, and reports its waits.
 
 use super::{LockTable, WaitOn};
-use crate::key::{Key, Padded};
-use crate::lock::object::LockObject;
-use crate::lock::queue::Edges;
-use crate::lock::{Modes, TableMode, TxnId};
+use crate::object::LockObject;
+use crate::queue::Edges;
+use crate::{Modes, TableMode, TxnId};
+use txn_keys::{Key, Padded};
 
 /// One owner's wait on this node.
-pub(crate) struct ReportedWait {
-    pub(crate) owner: TxnId,
+pub struct ReportedWait {
+    pub owner: TxnId,
     /// No other wait on this node has had it.
-    pub(crate) number: u64,
+    pub number: u64,
     /// Empty: it waits for the end of a transaction.
-    pub(crate) key: Key,
-    pub(crate) wanted: Modes,
+    pub key: Key,
+    pub wanted: Modes,
     /// Each with whether it is only ahead in the queue.
-    pub(crate) blockers: Vec<(TxnId, bool)>,
+    pub blockers: Vec<(TxnId, bool)>,
 }
 
 impl LockTable {
     /// Adds modes that another node has granted, whoever holds the key here.
-    pub(crate) fn force(&self, txn: TxnId, key: &Key, modes: Modes) {
+    pub fn force(&self, txn: TxnId, key: &Key, modes: Modes) {
         self.shard(key).lock().entry(key.clone()).or_default().force(txn, modes);
     }
 
     /// Another node's owner wants these modes. If they exclude readers, that counts until it releases them.
-    pub(crate) fn note_exclusion(&self, txn: TxnId, key: &Key, modes: Modes) {
+    pub fn note_exclusion(&self, txn: TxnId, key: &Key, modes: Modes) {
         if modes.contains(TableMode::AccessExclusive.into())
             && self.foreign_exclusions.lock().insert((txn, key.clone()))
         {
@@ -42,10 +42,7 @@ impl LockTable {
     }
 
     /// Walks all locks.
-    pub(crate) fn holds_where(
-        &self,
-        wanted: impl Fn(&[u8], TxnId, Modes) -> bool,
-    ) -> Vec<(Key, TxnId, Modes)> {
+    pub fn holds_where(&self, wanted: impl Fn(&[u8], TxnId, Modes) -> bool) -> Vec<(Key, TxnId, Modes)> {
         let mut holds = vec![];
         for Padded(shard) in &self.shards {
             for (key, lock) in shard.lock().iter() {
@@ -56,20 +53,20 @@ impl LockTable {
         holds
     }
 
-    pub(crate) fn release_where(&self, goes: impl Fn(&[u8], TxnId) -> bool) {
+    pub fn release_where(&self, goes: impl Fn(&[u8], TxnId) -> bool) {
         for (key, txn, _) in self.holds_where(|key, txn, _| goes(key, txn)) {
             self.release(txn, &key, Modes::NONE);
         }
     }
 
     /// Forgets the owners of an epoch, whose requests have been dropped.
-    pub(crate) fn end_epoch(&self, epoch: u32) {
+    pub fn end_epoch(&self, epoch: u32) {
         self.release_where(|_, txn| txn.epoch() == epoch);
         self.sessions.write().retain(|txn, _| txn.epoch() != epoch);
     }
 
     /// The same for all epochs but one, except that their locks of objects pass to `heir`.
-    pub(crate) fn end_other_epochs(&self, own: u32, heir: TxnId) {
+    pub fn end_other_epochs(&self, own: u32, heir: TxnId) {
         for (key, txn, modes) in self.holds_where(|_, txn, _| txn.epoch() != own && txn != heir) {
             if LockObject::of_key(&key).is_some() {
                 self.note_exclusion(heir, &key, modes);
@@ -80,7 +77,7 @@ impl LockTable {
         self.sessions.write().retain(|txn, _| txn.epoch() == own);
     }
 
-    pub(crate) fn waits(&self) -> Vec<ReportedWait> {
+    pub fn waits(&self) -> Vec<ReportedWait> {
         let graph = self.graph.lock();
         let report = |(txn, on): (&TxnId, &WaitOn)| {
             let (key, number) = match on {
@@ -96,7 +93,7 @@ impl LockTable {
     }
 
     /// Lets a waiter pass those in front of it.
-    pub(crate) fn skip_queue(&self, txn: TxnId) {
+    pub fn skip_queue(&self, txn: TxnId) {
         if let Some(WaitOn::Key(key, _)) = self.graph.lock().get(&txn) {
             self.change(key, |lock| lock.skip_queue(txn));
         }
