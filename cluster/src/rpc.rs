@@ -36,12 +36,23 @@ pub trait Handler: Send + Sync + 'static {
     /// The future is first polled on the connection's thread, where it must not block or compute for long. It is dropped when
     /// the caller cancels or the channel closes.
     fn handle(&self, from: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes>;
+
+    /// Whether the later polls of a request's future are as short as its first. It then stays on the connection's thread, which saves
+    /// two wakeups.
+    fn is_short(&self, _body: Bytes) -> bool {
+        false
+    }
 }
 
-/// What a channel needs from outside. Neither method waits.
+/// What a channel needs from outside. No method waits.
 pub trait Wire: Send + Sync + 'static {
     fn send(&self, envelope: Envelope);
     fn spawn(&self, work: BoxFuture<'static, ()>);
+
+    /// As `spawn`, on the connection's thread.
+    fn spawn_short(&self, work: BoxFuture<'static, ()>) {
+        self.spawn(work);
+    }
 }
 
 /// The channel has closed. A request may or may not have been handled.
@@ -211,18 +222,19 @@ impl Channel {
     /// Most requests are answered at their first poll, and never become a task.
     fn start(self: &Arc<Self>, handler: &dyn Handler, request: Envelope) {
         let (call, service) = (request.call, request.service());
-        let mut work = handler.handle(self, request.body);
+        let mut work = handler.handle(self, request.body.clone());
         if let Some(body) = (&mut work).now_or_never() {
             return self.respond(call, service, body);
         }
         let running = Running::new(work);
         let Some(number) = self.register(call, &running) else { return };
         let channel = self.clone();
-        self.spawn(async move {
+        let finish = Box::pin(async move {
             let Some(body) = running.finish().await else { return };
             let _done = channel.open.lock().as_mut().map(|open| open.running.remove(&number));
             channel.respond(call, service, body);
         });
+        if handler.is_short(request.body) { self.wire.spawn_short(finish) } else { self.wire.spawn(finish) }
     }
 
     fn register(&self, call: u64, running: &Arc<Running>) -> Option<u64> {

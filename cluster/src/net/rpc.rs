@@ -26,6 +26,7 @@ const READ_BYTES: usize = 64 << 10;
 struct Socket {
     outgoing: mpsc::UnboundedSender<Envelope>,
     runtime: Handle,
+    connection_thread: Handle,
 }
 
 impl Wire for Socket {
@@ -36,6 +37,10 @@ impl Wire for Socket {
 
     fn spawn(&self, work: BoxFuture<'static, ()>) {
         self.runtime.spawn(work);
+    }
+
+    fn spawn_short(&self, work: BoxFuture<'static, ()>) {
+        self.connection_thread.spawn(work);
     }
 }
 
@@ -61,7 +66,8 @@ impl Net {
     pub fn local_channel(&self, node: NodeId, runtime: &Handle) -> [Arc<Channel>; 2] {
         let [(first, from_first), (second, from_second)] = [(); 2].map(|()| {
             let (outgoing, queue) = mpsc::unbounded_channel();
-            (Channel::new(node, Arc::new(Socket { outgoing, runtime: runtime.clone() })), queue)
+            let socket = Socket { outgoing, runtime: runtime.clone(), connection_thread: self.rpc.clone() };
+            (Channel::new(node, Arc::new(socket)), queue)
         });
         let ends = [&first, &second].map(|channel| ClosesOnDrop(channel.clone()));
         self.rpc.spawn(async move {
@@ -90,7 +96,8 @@ impl Net {
 
     fn carry_channel(&self, thread: &Handle, mut link: Link, peer: NodeId, runtime: Handle) -> Arc<Channel> {
         let (outgoing, queue) = mpsc::unbounded_channel();
-        let channel = Channel::new(peer, Arc::new(Socket { outgoing, runtime }));
+        let channel =
+            Channel::new(peer, Arc::new(Socket { outgoing, runtime, connection_thread: thread.clone() }));
         let (closes, net) = (ClosesOnDrop(channel.clone()), self.own.upgrade());
         thread.spawn(async move {
             let (ClosesOnDrop(channel), Some(net)) = (&closes, net) else { return };

@@ -19,6 +19,8 @@ use super::{
 };
 use crate::{Error, Result, TxnDb};
 
+const SHORT_REQUEST_BYTES: usize = 16 << 10;
+
 /// The meta leader's end of one channel.
 pub(super) struct LeaderService {
     pub(super) db: Arc<TxnDb>,
@@ -55,12 +57,20 @@ impl Handler for LeaderService {
             response
         })
     }
+
+    fn is_short(&self, body: Bytes) -> bool {
+        is_short(body)
+    }
 }
 
 impl Handler for GatewayService {
     fn handle(&self, channel: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
         let (db, channel) = (self.0.clone(), channel.clone());
         respond(async move { within_lease(&db, kind(body)?, |kind| at_gateway(&db, &channel, kind)).await })
+    }
+
+    fn is_short(&self, body: Bytes) -> bool {
+        is_short(body)
     }
 }
 
@@ -83,6 +93,20 @@ impl Handler for LinkService {
             }
         })
     }
+
+    fn is_short(&self, body: Bytes) -> bool {
+        is_short(body)
+    }
+}
+
+/// The requests of everyday transactions. They wait for a commit, a lock or the log, and then do as little as before.
+fn is_short(body: Bytes) -> bool {
+    use Kind::{Close, Get, Latch, Lock, Propose, Read, Timestamp};
+    body.len() <= SHORT_REQUEST_BYTES
+        && matches!(
+            kind(body),
+            Ok(Propose(_) | Latch(_) | Lock(_) | Get(_) | Read(_) | Close(_) | Timestamp(_))
+        )
 }
 
 /// Withholds what a request has learnt of rows if the lease has ended meanwhile. Commits then release their latches undecided, and
