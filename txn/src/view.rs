@@ -106,6 +106,11 @@ impl ReadView {
         self.ts
     }
 
+    /// Whether a read of a span has to ask another node first.
+    pub fn is_remote(&self, span: &Span) -> bool {
+        !self.db.is_span_closed(span, self.ts)
+    }
+
     /// Whether the transaction has written to a span. No other node sees such rows.
     pub fn has_own_writes(&self, span: &Span) -> bool {
         self.overlay.as_ref().is_some_and(|overlay| overlay.touches(span))

@@ -199,7 +199,15 @@ impl Cursor {
             }
             Access::Index { index, range, .. } => {
                 let span = span_of(codec.indexes[*index].search_key(), range, eval)?;
-                cursor.start_spans(Some(*index), span.into_iter().collect());
+                match span {
+                    Some(span)
+                        if cursor.view.is_remote(&span)
+                            && span::is_one_entry(&codec.indexes[*index], range) =>
+                    {
+                        Box::pin(cursor.look_up_entry(codec, *index, span.lo.into())).await?
+                    }
+                    span => cursor.start_spans(Some(*index), span.into_iter().collect()),
+                }
             }
             Access::Skip { index, range } => {
                 // Between two seeks no scan holds the snapshot.
@@ -230,6 +238,22 @@ impl Cursor {
             },
         }
         Ok(cursor)
+    }
+
+    /// Its leader sends one entry for one message. A scan would wait for all commits in the index, and then read a replica.
+    async fn look_up_entry(&mut self, codec: &TableCodec, index: usize, key: Key) -> Result<()> {
+        // Between the entry and its row no scan holds the snapshot.
+        self.view = self.view.clone().pinned();
+        let mut entries = KvBlock::default();
+        lookup(&self.view, &key).await?.inspect(|value| entries.push(&key, value));
+        if self.is_covering {
+            codec.rows_of_entries(index, &entries, &mut self.block)?;
+        } else {
+            let (index, session) = (&codec.indexes[index], self.session.as_deref());
+            fetch_rows(&self.view, codec, index, session, &entries, &mut self.block).await?;
+        }
+        codec.count_rows(self.counted, self.block.len());
+        Ok(())
     }
 
     /// The caller wants no more than so many rows: the first block need not read far beyond them.

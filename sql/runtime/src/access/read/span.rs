@@ -2,7 +2,7 @@
 
 use crate::expr::EvalContext;
 use crate::plan::{Bound, Derivation, Edge, End as Side, Inclusive, KeyItems, KeyList, RangeBound};
-use crate::table::{TableCodec, push_key};
+use crate::table::{IndexCodec, TableCodec, push_key};
 use crate::types::Datum;
 use crate::{Oid, Result};
 use storage::engine::Span;
@@ -13,6 +13,15 @@ use txn::{Key, ReadView};
 pub fn whole_key(codec: &TableCodec, bounds: &[Bound], eval: &EvalContext<'_>) -> Result<Option<Key>> {
     let mut key = codec.search_key();
     Ok(push_equal(&mut key, bounds, eval)?.then(|| key.finish().into()))
+}
+
+/// Whether the span of a range holds at most one entry, whose key is the span's start.
+pub(super) fn is_one_entry(index: &IndexCodec, range: &RangeBound) -> bool {
+    index.unique
+        && !index.is_shared()
+        && index.paths.is_none()
+        && range.equal.len() == index.parts.len()
+        && range.equal.iter().all(|bound| matches!(bound.derivation, Derivation::Value))
 }
 
 /// Appends equality values; `false`: no key can match (null, or out of the column's range).
