@@ -151,6 +151,13 @@ impl ConstraintState {
         self.waiting_count() > 0 || !self.excluded.is_empty()
     }
 
+    /// Whether the checks that wait are quick, apart from waits.
+    pub fn is_checked_soon(&self) -> bool {
+        self.waiting_count() == self.waiting.len()
+            && self.excluded.is_empty()
+            && self.waiting.are_few_lookups()
+    }
+
     /// Whether a check that waits concerns the table.
     pub fn waits_for(&self, table: Oid) -> bool {
         let concerns = |reference: &ForeignKeyPlan| {

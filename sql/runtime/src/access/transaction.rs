@@ -503,10 +503,10 @@ impl TxnHandle {
         Ok(std::mem::replace(self, next))
     }
 
-    /// Whether a commit or rollback is quick, apart from waits: few writes, no checks to be done.
+    /// Whether a commit or rollback is quick, apart from waits: few writes, and few checks to be done.
     pub fn ends_soon(&self) -> bool {
         let few = self.open.as_ref().is_none_or(|txn| txn.buffered_bytes() <= FEW_WRITES);
-        few && !self.constraints.has_waiting()
+        few && self.constraints.is_checked_soon()
     }
 
     /// Whether there is nothing to commit, since no statement needed the store's transaction.

@@ -19,11 +19,14 @@ const SHORT: usize = 4 << 10;
 /// Foreign keys of a chunk, and how many of them are looked at before one comes in again.
 const MAX_REFERENCES: usize = 1 << 15;
 const LOOKED_AT: usize = 8;
+const FEW_LOOKUPS: usize = 32;
 
 #[derive(Clone, Debug, Default)]
 pub struct WaitingKeys {
     newest: Option<Arc<Chunk>>,
     len: usize,
+    /// Some check is more than the lookup of a referenced row.
+    has_searches: bool,
 }
 
 #[derive(Debug, Default)]
@@ -45,6 +48,7 @@ impl WaitingKeys {
     /// As `push`, with the values as `packed` has them.
     pub(super) fn push_packed(&mut self, reference: &Arc<ForeignKeyPlan>, cause: Cause, values: &[u8]) {
         self.len += 1;
+        self.has_searches |= cause == Cause::Referenced || reference.needs_search();
         let chunk = self.open_chunk();
         let known = chunk.references.iter().rev().take(LOOKED_AT).position(|r| Arc::ptr_eq(r, reference));
         let at = match known {
@@ -61,6 +65,11 @@ impl WaitingKeys {
 
     pub(super) fn len(&self) -> usize {
         self.len
+    }
+
+    /// Whether their checks take no longer than a statement that finds its rows by keys.
+    pub(super) fn are_few_lookups(&self) -> bool {
+        self.len <= FEW_LOOKUPS && !self.has_searches
     }
 
     pub(super) fn bytes(&self) -> usize {
