@@ -14,6 +14,7 @@ use crate::{Key, TxnDb};
 const ONE_IN: u64 = 8;
 /// How long a sample counts.
 const WINDOW_MILLIS: u64 = 60_000;
+const CURRENT_MILLIS: u64 = 3_000;
 /// With the two limits below, the samples take 8 MiB at most.
 const MAX_SAMPLES: usize = 2048;
 /// A commit of more keys is represented by evenly spaced ones.
@@ -49,6 +50,13 @@ impl Samples {
             samples.pop_front();
         }
         samples.push_back((ts, sample));
+    }
+
+    /// Too low beyond some thousand commits a second, whose samples do not reach back so far.
+    fn current_rate(&self, now: Ts) -> f64 {
+        let is_current = |(ts, _): &&(Ts, CommitSample)| now.millis() <= ts.millis() + CURRENT_MILLIS;
+        (self.0.lock().iter().filter(is_current).count() as u64 * ONE_IN * 1000) as f64
+            / CURRENT_MILLIS as f64
     }
 
     /// The samples that still count, oldest first, and the commits per second that each stands for.
@@ -97,6 +105,11 @@ impl TxnDb {
         samples.len() as f64 * rate
     }
 
+    /// The same of the last few seconds, and so only roughly.
+    pub(crate) fn current_commit_rate(&self) -> f64 {
+        self.samples.current_rate(self.backend.clock())
+    }
+
     /// The commits per second that write to each range, as the samples estimate them. Idle ranges are missing.
     pub fn range_loads(&self) -> BTreeMap<RangeId, f64> {
         let ((samples, rate), mut loads) = (self.samples.recent(self.backend.clock()), BTreeMap::new());
@@ -126,6 +139,8 @@ mod tests {
             assert!((0.8..1.2).contains(&estimate), "{estimate}");
             assert!(recent.len() <= MAX_SAMPLES && recent[0].len() <= MAX_KEYS);
             assert_eq!(recent[0][0].len(), MAX_KEY_BYTES);
+            assert!((0.6..1.4).contains(&(samples.current_rate(Ts::from_millis(end)) / per_second as f64)));
+            assert_eq!(samples.current_rate(Ts::from_millis(end + CURRENT_MILLIS)), 0.0);
             assert!(samples.recent(Ts::from_millis(end + WINDOW_MILLIS)).0.is_empty());
         }
     }

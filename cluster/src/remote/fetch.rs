@@ -22,7 +22,7 @@ use crate::{Descriptor, Node, NodeId, Result};
 
 /// Requests for one chunk that may go unanswered, before another replica is tried from the beginning.
 const MAX_ATTEMPTS: u32 = 10;
-/// The engine takes well under a millisecond for it.
+/// What a fetch that yields to clients writes between two pauses.
 const SLICE_BYTES: usize = 32 << 10;
 
 pub struct Fetch {

@@ -10,7 +10,7 @@ use futures::future::try_join_all;
 use storage::engine::RangeId;
 
 use super::{RangeStatus, Round, has_changed};
-use crate::Result;
+use crate::{Result, TxnDb};
 
 /// A node fetches one replica at a time. The others wait as learners, so that it never idles.
 const MAX_INCOMING: usize = 4;
@@ -24,9 +24,13 @@ impl RangeStatus {
         self.bytes == Some(0) && !self.policy.regions.is_empty()
     }
 
-    fn has_urgent_move(&self) -> bool {
+    fn has_urgent_move(&self, db: &TxnDb) -> bool {
         self.moving.as_ref().is_some_and(|it| {
-            matches!(it.reason, Reason::DeadNode | Reason::FullDisk) || self.is_new_in_regions()
+            let lacks_voters =
+                db.ranges().get(it.range).is_some_and(|now| now.voters().len() < it.target.voters.len());
+            matches!(it.reason, Reason::DeadNode | Reason::FullDisk)
+                || lacks_voters
+                || self.is_new_in_regions()
         })
     }
 }
@@ -38,8 +42,8 @@ impl Round<'_> {
         self.begin_moves();
         let moves =
             Vec::from_iter(self.db.placer.ranges.lock().values().filter_map(|status| status.moving.clone()));
-        let is_urgent = self.db.placer.ranges.lock().values().any(RangeStatus::has_urgent_move);
-        self.leader.yield_to_clients(!is_urgent && self.db.commit_rate() >= BUSY_COMMIT_RATE);
+        let is_urgent = self.db.placer.ranges.lock().values().any(|status| status.has_urgent_move(self.db));
+        self.leader.yield_to_clients(!is_urgent && self.db.current_commit_rate() >= BUSY_COMMIT_RATE);
         try_join_all(moves.iter().map(|it| self.advance(it))).await?;
         Ok(!moves.is_empty())
     }
