@@ -578,6 +578,9 @@ sim: setup
 sim-scale: setup
 	$(call cargo,release,test) -p txn -p features --lib -- --nocapture --ignored testing::spread::scale
 
+sim-capacity: setup
+	$(call cargo,release,test) -p txn -p features --lib -- --nocapture --include-ignored --test-threads 1 testing::spread::capacity
+
 log-cases: setup
 	PHANTOM_CASES=$(CASES) $(call RUN_CARGO,test) --test log_model --test conformance -- --nocapture
 	PHANTOM_CASES=$(CASES) $(call RUN_CARGO,test) --test sim every_crash_point -- --nocapture

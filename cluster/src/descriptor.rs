@@ -132,6 +132,11 @@ impl Descriptor {
         self.placed.is_some()
     }
 
+    /// Whether it is never placed, so that the meta leader always leads it.
+    pub fn stays_global(&self) -> bool {
+        !self.is_placed() && (self.range <= keys::FIRST_DATA || !self.spans.meets(&keys::user_tables()))
+    }
+
     /// Its keys, without those of mark slots and log shards.
     pub fn spans_without_slots(&self) -> SpanSet {
         self.spans.difference(&keys::slots().into())

@@ -9,8 +9,8 @@
 //! In a cluster, `elect` wins the meta group and then all others, and `lease_state` begins and ends the lease. The leader
 //! tracks its followers (`follow_up`, `catch_up`), changes membership (`replicas`), and steps down when replication stalls
 //! (`stall_check`). Followers install snapshots (`install`). Timers skip idle ranges (`quiesce`). `recover` handles the loss of
-//! a majority. The leaseholder may `delegate` the leadership of a range to a follower, which leads it as a `gateway`.
-//! All that concerns the global ranges. Those on some nodes only are `placed`. `health` observes both kinds.
+//! a majority. All that concerns the global ranges, which the leaseholder always leads. The others are `placed`, and a follower may
+//! lead them as a `gateway`. `health` observes both kinds.
 //!
 //! Order that must hold: log durable -> votes and acknowledgements leave; log durable -> engine applied -> handler notified ->
 //! proposer acknowledged; and for dropping log entries: engine durable -> log truncated. An error of `advance` leaves memory
@@ -24,7 +24,6 @@ mod apply;
 mod apply_states;
 mod catch_up;
 mod cut;
-mod delegate;
 mod disk;
 mod elect;
 mod follow_up;
@@ -245,16 +244,10 @@ pub enum InjectedBug {
     UnionOfVoters,
     /// There is no reserve, and a full disk releases log only after a checkpoint.
     TruncationNeedsCheckpoint,
-    /// A gateway takes a proposal whichever epoch it was validated in, so also after it has lost the range and won it again.
-    EpochUnchecked,
     /// A lease is released while gateways may still rely on it.
     ReleaseBeforeGrantsExpire,
-    /// A reclaimed range is served as soon as it is won.
-    ReclaimBeforeApplied,
     /// A replica applies a move of spans before the source's entries that precede it.
     MoveOvertakesSource,
-    /// A gateway serves a range before it knows that spans have left it.
-    LeadsCededSpans,
 }
 
 /// What a driver is made of.
@@ -293,7 +286,6 @@ pub struct Shared {
     pub followers: ArcSwap<Followers>,
     pub(crate) counters: Counters,
     apply_states: apply_states::ApplyStates,
-    needs_all_ranges: AtomicBool,
     pub(crate) progress: Progress,
     /// At the leaseholder: who leads the placed ranges that are served.
     pub(crate) leaders: Mutex<BTreeMap<RangeId, NodeId>>,
@@ -349,11 +341,6 @@ impl Shared {
             && self.ranges.get(META).is_some_and(|meta| meta.nodes(&[Role::Voter]).contains(&follower))
     }
 
-    /// See [`Leader::needs_all_ranges`](crate::Leader::needs_all_ranges).
-    pub fn needs_all_ranges(&self) -> bool {
-        self.needs_all_ranges.load(SeqCst)
-    }
-
     /// Whether `node`, this one, has its place, so that another node may be stopped: it has caught up, and has its vote in
     /// every global range or is not about to get one. The first three nodes wait for each other: until they vote the cluster would not
     /// survive its first node.
@@ -383,7 +370,6 @@ pub struct Driver<W> {
     shared: Arc<Shared>,
     groups: BTreeMap<RangeId, Group<W>>,
     lease_state: LeaseState,
-    delegations: delegate::Delegations<W>,
     gateway: gateway::GatewayState<W>,
     span_move: Option<move_spans::SpanMove<W>>,
     placed: placed::PlacedRanges<W>,
@@ -463,8 +449,13 @@ impl<W> Driver<W> {
             Event::MoveSpans { term, source, target, spans, waiter } => {
                 self.move_spans(term, [source, target], spans, waiter);
             }
-            Event::Delegate { term, range, to, waiter } => self.delegate(term, range, to, waiter),
-            Event::Reclaim { term, range, waiter } => self.reclaim(term, range, waiter),
+            Event::Delegate { term, waiter, .. } | Event::Reclaim { term, waiter, .. }
+                if self.lease().is_none_or(|lease| lease.term() != term) =>
+            {
+                self.replies.push((waiter, Err(ProposeError::LeadershipLost)))
+            }
+            Event::Delegate { range, to, waiter, .. } => self.assign_to(range, to, true, waiter),
+            Event::Reclaim { range, waiter, .. } => self.reclaim(range, waiter),
             Event::BeginEpoch(epoch) => self.begin_epoch(epoch),
             Event::EpochEnded => self.check_epoch(),
             Event::Accept { epoch, range, version, after, waiter } => {
@@ -472,10 +463,10 @@ impl<W> Driver<W> {
             }
             Event::GiveBack { epoch, range, waiter } => self.give_back(&epoch, range, waiter),
             Event::ProposeInEpoch { epoch, route, batch, waiter } => match self.is_epoch(&epoch) {
-                true if self.shared.ranges.is_placed(route.range) && !self.gateway.serves(route.range) => {
-                    self.reply(Origin::Client(waiter), Err(ProposeError::NotLeader));
+                true if self.gateway.ranges.serves(route.range) => {
+                    self.admit(route, Command::Write(batch), waiter)
                 }
-                true => self.admit(route, Command::Write(batch), waiter),
+                true => self.reply(Origin::Client(waiter), Err(ProposeError::NotLeader)),
                 false => self.reply(Origin::Client(waiter), Err(ProposeError::LeadershipLost)),
             },
             Event::RaiseTsoLimit => self.raise_tso_limit(),
@@ -522,7 +513,6 @@ impl<W> Driver<W> {
             // A leader has clients waiting for what is committed, a follower has its leader waiting for the sync.
             let acknowledges = self.work.task.must_sync()
                 && matches!(self.lease_state, LeaseState::Following)
-                && !self.gateway.has_ranges()
                 && !self.shared.ranges.has_placed();
             if !self.work.iteration.is_empty() || !self.work.commits.is_empty() && !acknowledges {
                 self.apply()?;

@@ -3,11 +3,10 @@
 //! A group is a pure machine. Proposals, messages and `campaign` step it; `collect` moves what it wants done (entries to write,
 //! hard state, committed entries, messages) into the driver's task; `persisted` and `applied` notify it that the driver has
 //! done so. It is never ticked: the driver says when to campaign (`vote`) and when to look after followers (`followers`), and
-//! a group that nobody speaks to costs nothing. A gateway's heartbeats `report` on the followers to the meta leader.
+//! a group that nobody speaks to costs nothing.
 
 mod followers;
 mod logger;
-mod report;
 mod store;
 mod vote;
 
@@ -25,7 +24,6 @@ use crate::{Error, NodeId, ProposeError, Result};
 
 pub(crate) use store::{GroupLog, SharedLog, from_raft, to_raft};
 use vote::Candidacy;
-pub(crate) use vote::Transfer;
 
 /// Ticks are required by the library's configuration; nothing ticks.
 const ELECTION_TICKS: usize = 10;
@@ -87,7 +85,6 @@ pub(crate) struct Group<W> {
     /// Every replica holds the log up to here, as the leader said last.
     pub(crate) retained: u64,
     candidacy: Candidacy,
-    reports: report::Reports,
     /// The driver has the group on its list of those with something to do.
     pub(crate) queued: bool,
     raw: RawNode<GroupLog>,
@@ -142,7 +139,6 @@ impl<W> Group<W> {
             leadership: Leadership::None,
             retained: 0,
             candidacy: Candidacy::default(),
-            reports: Default::default(),
             queued: false,
             durable_term: raw.raft.term,
             raw,

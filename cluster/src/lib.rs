@@ -14,8 +14,8 @@
 //!    there is the log truncated. A node that lacks what was cut gets a `snapshot`. A `reserve` keeps room for all that.
 //!
 //! Every node holds every *global* range. The leader of the meta group wins them all under one `lease`, which depends on the
-//! acknowledgements of the others (`liveness`), and may delegate ranges of tables to followers (`node::gateway`). A *placed*
-//! range is on some nodes only. One of them leads it for the meta leader (`driver::placed`), and the others read it `remote`ly.
+//! acknowledgements of the others (`liveness`). A *placed* range has replicas of its own. One of them leads it (`driver::placed`),
+//! for the meta leader or as a gateway (`node::gateway`), and nodes without one read it `remote`ly.
 //! `members` are the nodes, `placement` says which of them store a range and vote, and `health` which of them may stop.
 //! A `rotation` replaces their credentials.
 //!

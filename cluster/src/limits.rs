@@ -88,11 +88,9 @@ pub const RELUCTANT_FOR: Duration = Duration::from_secs(5);
 pub const GATHER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a leader that hands over waits for a follower to hold all of its log.
 pub const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_millis(500);
-/// How long a range that is being delegated waits for its proposals to reach the gateway, before it is served again.
-pub const DELEGATE_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a gateway waits to win a range: above `DELEGATE_TIMEOUT`, since it may begin first.
+/// How long a gateway waits to win a range.
 pub const ACCEPT_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a hand-over waits for the delegated ranges to be reclaimed.
+/// How long the meta leader waits for a range that it reclaims from a gateway.
 pub const RECALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause between two snapshots for one node.
 pub const SNAPSHOT_PAUSE: Duration = Duration::from_millis(500);

@@ -121,7 +121,7 @@ fn sessions_and_transactions(page: &mut Page, role: &Role, services: &Services) 
     page.counter("phantomdb_txn_forwarded_commits", help, total.forwarded_commits);
     let help = "Requests that statements have sent to another node for locks, rows or a snapshot";
     page.counter("phantomdb_txn_remote_requests", help, total.remote_requests);
-    let help = "Times that this meta leader has delegated a range or taken one back";
+    let help = "Times that this meta leader has given a range to a gateway or taken one back";
     page.counter("phantomdb_range_leader_transfers", help, total.leader_transfers);
     page.counter("phantomdb_txn_aborts", "Transactions with changes that were rolled back", total.aborts);
     page.counter(

@@ -76,7 +76,7 @@ use crate::outage::RangeSet;
 use crate::{Error, Result};
 
 /// The version of the messages between a gateway and the other nodes. A node joins only a meta leader with the same one.
-const PROTOCOL: u32 = 3;
+const PROTOCOL: u32 = 4;
 
 /// What a node is to the others.
 pub(crate) enum Role {

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::task::Poll;
 
@@ -19,6 +20,8 @@ use crate::world::{Due, MS, Pid, SECOND, World};
 /// An end gives up when nothing has got through to it for so long.
 const LINK_TIMEOUT: u64 = 3 * SECOND;
 const RETRANSMIT_INTERVAL: u64 = 10 * MS;
+/// About what an envelope adds to its body.
+const ENVELOPE_BYTES: usize = 12;
 
 /// The sockets of one process.
 #[derive(Default)]
@@ -42,14 +45,18 @@ impl Sockets {
 struct Socket {
     runtime: Arc<Runtime>,
     sent: Mutex<Vec<Envelope>>,
+    /// It has sent something, or may have closed: a channel spawns a task for that.
+    has_news: AtomicBool,
 }
 
 impl Wire for Socket {
     fn send(&self, envelope: Envelope) {
         self.sent.lock().push(envelope);
+        self.has_news.store(true, Relaxed);
     }
 
     fn spawn(&self, work: BoxFuture<'static, ()>) {
+        self.has_news.store(true, Relaxed);
         self.runtime.spawn(work);
     }
 }
@@ -72,7 +79,8 @@ impl Runtime {
     }
 
     fn open_channel(self: &Arc<Self>, peer: NodeId) -> (Arc<Channel>, Arc<Socket>) {
-        let socket = Arc::new(Socket { runtime: self.clone(), sent: Mutex::default() });
+        let socket =
+            Arc::new(Socket { runtime: self.clone(), sent: Mutex::default(), has_news: false.into() });
         let channel = Channel::new(peer, socket.clone());
         self.sockets.all.lock().push(Arc::downgrade(&channel));
         (channel, socket)
@@ -154,7 +162,7 @@ impl World {
     /// The connections between two nodes fail. `node` notices at once, and `peer` after a while.
     pub fn reset_channels(&mut self, node: NodeId, peer: NodeId, micros: u64) {
         self.log_event(format_args!("node {} loses its channel to node {}", node.0, peer.0));
-        for direction in self.open_directions() {
+        for direction in self.directions_where(|_| true) {
             let end = self.sender(direction);
             if end.pid.node == node && end.channel.peer() == peer {
                 end.channel.close();
@@ -166,14 +174,19 @@ impl World {
 
     /// Takes what the channels have sent, and notices those that have closed.
     pub(crate) fn send_envelopes(&mut self) {
-        for direction in self.open_directions() {
+        let mut due = self.directions_where(|end| end.socket.has_news.load(Relaxed));
+        due.retain(|Direction(number, side)| {
+            self.processors.backlog(self.channels.connections[number][*side].pid.node, self.now) == 0
+        });
+        for direction in due {
             let end = self.sender(direction);
+            end.socket.has_news.store(false, Relaxed);
             let (pid, to, is_closed) = (end.pid, end.channel.peer(), end.channel.is_closed());
             let mut sent = std::mem::take(&mut *end.socket.sent.lock());
             if sent.is_empty() && !is_closed {
                 continue;
             }
-            let mut micros = self.random(self.channels.latency.clone());
+            let mut micros = self.random(self.channels.latency.clone()) + self.net.distance(pid.node, to);
             if self.chance(self.net.network_faults.delayed + self.net.network_faults.dropped / 4) {
                 micros += self.random(MS..200 * MS);
             }
@@ -185,6 +198,7 @@ impl World {
                     micros = self.random(MS..LINK_TIMEOUT);
                 }
             }
+            self.charge_envelopes(pid.node, &sent);
             for envelope in sent {
                 self.note(Message { from: pid.node, to, envelope: envelope.clone() });
                 self.enqueue(direction, micros, Some(envelope));
@@ -209,12 +223,22 @@ impl World {
         if process.paused_until > now || is_cut && now < due + LINK_TIMEOUT {
             return self.after(RETRANSMIT_INTERVAL, Due::Deliver(direction));
         }
+        let arrived = self.sender(direction).in_flight.iter().take_while(|(at, _)| *at <= now);
+        let arrived = Vec::from_iter(arrived.filter_map(|(_, envelope)| envelope.clone()));
+        self.charge_envelopes(to.node, &arrived);
         while let Some((_, envelope)) = self.sender(direction).in_flight.pop_front_if(|(at, _)| *at <= now) {
             self.channels.delivered += 1;
             match envelope.filter(|_| !is_cut) {
                 Some(envelope) => runtime.enter(|| channel.receive(envelope)),
                 None => channel.close(),
             }
+        }
+    }
+
+    fn charge_envelopes(&mut self, node: NodeId, packet: &[Envelope]) {
+        if !packet.is_empty() {
+            let bytes = packet.iter().map(|envelope| ENVELOPE_BYTES + envelope.body.len()).sum();
+            self.processors.charge_packet(node, packet.len(), bytes);
         }
     }
 
@@ -243,9 +267,12 @@ impl World {
         &mut self.channels.connections.get_mut(&number).expect("an end is open")[side]
     }
 
-    fn open_directions(&self) -> Vec<Direction> {
+    /// Of those that are open.
+    fn directions_where(&self, wanted: impl Fn(&End) -> bool) -> Vec<Direction> {
         let ends = self.channels.connections.iter().flat_map(|(number, ends)| {
-            (0..2).filter(|side| !ends[*side].is_shut).map(|side| Direction(*number, side))
+            (0..2)
+                .filter(|side| !ends[*side].is_shut && wanted(&ends[*side]))
+                .map(|side| Direction(*number, side))
         });
         ends.collect()
     }

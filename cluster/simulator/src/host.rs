@@ -18,7 +18,6 @@ use storage::log::{LogOptions, RaftLog};
 use storage::vfs::{Faults, SimVfs};
 
 use crate::clock::Clock;
-use crate::gateways::{Delegation, Stage};
 use crate::net::Wire;
 use crate::report::Counter;
 use crate::tasks::Tasks;
@@ -43,7 +42,6 @@ pub enum Waiter {
     },
     MoveSpans,
     Member(Counter),
-    Move(Delegation, Stage),
     /// With the commands that were acknowledged when the applied indexes were taken.
     Reach(AppliedIndexes, Vec<u64>),
     Install {

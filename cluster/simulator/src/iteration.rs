@@ -8,6 +8,7 @@ use cluster::node::Ticket;
 use cluster::{Applied, Env as _, Error, ProposeError};
 
 use crate::host::{Ending, Waiter};
+use crate::processors::Work;
 use crate::report::Counter;
 use crate::world::{Due, MS, Pid, Verdict, World};
 
@@ -37,10 +38,10 @@ impl World {
     }
 
     pub fn post(&mut self, pid: Pid, event: Event<Waiter>) -> Verdict {
-        let now = self.now;
+        let (now, is_busy) = (self.now, self.processors.busy_for(pid.node, self.now) > 0);
         let Some(process) = self.process(pid) else { return Ok(()) };
         process.mailbox.push(event);
-        if process.iteration.is_some() || process.paused_until > now {
+        if process.iteration.is_some() || process.paused_until > now || is_busy {
             return Ok(());
         }
         self.resume(pid)
@@ -57,9 +58,10 @@ impl World {
     /// The loop goes on until it has to wait.
     pub fn resume(&mut self, pid: Pid) -> Verdict {
         let (now, stalled_until) = (self.now, self.host(pid.node).stalled_until);
+        let busy_until = now + self.processors.busy_for(pid.node, now);
         let Some(process) = self.process(pid) else { return Ok(()) };
         let is_syncing = process.iteration == Some(Step::Appended);
-        let until = process.paused_until.max(if is_syncing { stalled_until } else { 0 });
+        let until = process.paused_until.max(busy_until).max(if is_syncing { stalled_until } else { 0 });
         if until > now {
             // The fault may be ended early.
             self.after((until - now).min(20 * MS), Due::Resume(pid));
@@ -134,6 +136,7 @@ impl World {
                 process.quiet_ticks = 0;
                 let leads = process.driver.leads();
                 self.ledger.leads(pid.node, &leads)?;
+                self.processors.charge(pid.node, Work::Sync, 1);
                 let micros = self.host(pid.node).sync_micros;
                 Ok(Some(self.random(micros / 2..micros * 3 / 2)))
             }
@@ -176,6 +179,7 @@ impl World {
         }
         self.check_leases()?;
         for (range, index, batch) in applied {
+            self.processors.charge(pid.node, Work::Key, batch.len() as u64);
             self.ledger.applied(range, index, &batch).map_err(|why| format!("node {}: {why}", pid.node.0))?;
         }
         replies.into_iter().try_for_each(|(waiter, reply)| self.on_reply(pid, waiter, reply))?;
@@ -189,9 +193,6 @@ impl World {
             (Waiter::Task(ticket), _) => self.process(pid).expect("it has replied").node.reply(ticket, reply),
             (Waiter::Command(id), _) => return self.on_command_reply(pid, id, reply),
             (Waiter::Member(change), _) => self.on_member_reply(pid, change, reply.is_ok()),
-            (Waiter::Move(delegation, stage), _) => {
-                return self.on_move_reply(pid, delegation, stage, reply.is_ok());
-            }
             (Waiter::Install { from }, _) => return self.installed(from, pid, reply.is_ok()),
             (Waiter::Split { parent, version, child }, Ok(applied)) => {
                 self.log_event(format_args!("range {} splits off range {}", parent.0, child.0));

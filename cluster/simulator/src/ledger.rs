@@ -22,7 +22,7 @@ pub enum CommandState {
         index: u64,
     },
     Rejected(ProposeError),
-    /// A later lease has begun to serve without it, or its range was reclaimed without it, or its epoch was over.
+    /// A later lease has begun to serve without it.
     Overtaken,
 }
 
@@ -134,7 +134,7 @@ impl Ledger {
                 return Err(format!("I3: command {id} is applied, and was rejected: {why}"));
             }
             CommandState::Overtaken => {
-                return Err(format!("I6: command {id} is applied after its lease or epoch"));
+                return Err(format!("I6: command {id} is applied after its lease"));
             }
             CommandState::Open => command.fate = CommandState::Applied,
             CommandState::Applied | CommandState::Acknowledged { .. } => {}

@@ -5,8 +5,8 @@
 //! for its disk; the `net` carries what it says, snapshots go by `transfer`. The `operator` changes the members, `faults` break
 //! things, the `report` counts.
 //!
-//! The layer above is either a model, in which the `load` proposes and reads and `gateways` move ranges, or a real program: then
-//! each process runs its `tasks`, which call other nodes over `channels`.
+//! The layer above is either a model, in which the `load` proposes and reads and followers keep `epochs`, or a real program: then
+//! each process runs its `tasks`, which call other nodes over `channels`. Its `processors` put a price on that work.
 //!
 //! `ledger`, `checks`, `replicas` and `availability` hold these invariants; those about commands concern the model's.
 //!
@@ -19,7 +19,6 @@
 //! | I5 | The ranges tile the keys, and take no command that was routed before a split. |
 //! | I6 | Nothing of one lease is applied after the next began to serve, whose floor is above all timestamps before. |
 //! | I7 | Timestamps strictly increase. |
-//! | I8 | A range that is accepted or reclaimed holds all that earlier leaders ever commit. |
 //! | I9 | A replica applies a change of a range's spans behind all commands that were routed before it. |
 //! | I10 | After a restart, the open groups are the ranges in the engine. Each has a descriptor, and no two share a key. |
 //! | I14 | A follower that has reached applied indexes holds all that they name. |
@@ -29,14 +28,15 @@ pub mod availability;
 pub mod channels;
 pub mod checks;
 pub mod clock;
+pub mod epochs;
 pub mod faults;
-pub mod gateways;
 pub mod host;
 pub mod iteration;
 pub mod ledger;
 pub mod load;
 pub mod net;
 pub mod operator;
+pub mod processors;
 pub mod replicas;
 pub mod report;
 pub mod tasks;

@@ -46,7 +46,6 @@ impl World {
         if self.chance(20) {
             self.checkpoint(anybody);
         }
-        self.work_at_gateways()?;
         holders.into_iter().try_for_each(|(pid, lease)| self.work_under(pid, &lease, anybody))
     }
 
@@ -66,20 +65,12 @@ impl World {
             72..90 => self.take_timestamps(pid, lease),
             _ => {
                 let applied_indexes = self.host(pid.node).applied_indexes();
-                let commands = self.newest_under(lease).filter(|_| lease.is_valid()).collect();
+                let commands = self.ledger.newest.values().copied().filter(|_| lease.is_valid()).collect();
                 let waiter = Waiter::Reach(applied_indexes.clone(), commands);
                 self.within(100..MS, Due::Post(anybody, Event::Reach { applied_indexes, waiter }));
                 Ok(())
             }
         }
-    }
-
-    /// The newest acknowledged command of each range that the leaseholder has not delegated.
-    fn newest_under(&self, lease: &Lease) -> impl Iterator<Item = u64> {
-        let term = lease.term();
-        let own =
-            self.ledger.newest.iter().filter(move |(range, _)| self.gateways.is_at_leader(term, **range));
-        own.map(|(_, id)| *id)
     }
 
     pub fn command(&mut self, route: Route, term: Term) -> (u64, WriteBatch) {
@@ -131,7 +122,7 @@ impl World {
         }
         self.count(Counter::LeaseRead);
         let engine = self.host(node).engine.snapshot();
-        match self.newest_under(lease).find(|id| !self.ledger.holds(&engine, *id)) {
+        match self.ledger.newest.values().copied().find(|id| !self.ledger.holds(&engine, *id)) {
             Some(id) => Err(format!("I4: node {} reads under its lease and misses command {id}", node.0)),
             None => Ok(()),
         }

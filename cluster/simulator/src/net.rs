@@ -111,6 +111,8 @@ pub struct Net {
     pub slow: BTreeMap<NodeId, u64>,
     /// Microseconds that every packet takes longer, as between distant regions.
     pub latency: u64,
+    /// The same for the packets and calls to and from some nodes.
+    pub distances: BTreeMap<NodeId, u64>,
     /// Packets of frames that have been sent.
     pub frames: u64,
     /// Heartbeats too, counted for the sender and for the receiver.
@@ -121,7 +123,21 @@ pub struct Net {
     busy_until: BTreeMap<(NodeId, NodeId, bool), u64>,
 }
 
+impl Payload {
+    /// Its messages, and about their bytes.
+    fn size(&self) -> (usize, usize) {
+        match self {
+            Payload::HeartbeatMessage(heartbeat) => (1, size_of_val(heartbeat)),
+            Payload::Frames(frames) => (frames.len(), frames.iter().map(Frame::bytes).sum()),
+        }
+    }
+}
+
 impl Net {
+    pub(crate) fn distance(&self, from: NodeId, to: NodeId) -> u64 {
+        [from, to].iter().filter(|_| from != to).filter_map(|node| self.distances.get(node)).sum()
+    }
+
     /// How long so many bytes take on the link to a node.
     pub fn transmission_time(&self, to: NodeId, bytes: usize) -> u64 {
         self.slow.get(&to).map_or(0, |rate| bytes as u64 * SECOND / rate)
@@ -154,6 +170,8 @@ impl World {
     fn send(&mut self, mut packet: Packet) {
         let network_faults = self.net.network_faults;
         [packet.from, packet.to].into_iter().for_each(|node| *self.net.packets.entry(node).or_default() += 1);
+        let (messages, bytes) = packet.payload.size();
+        self.processors.charge_packet(packet.from, messages, bytes);
         if self.net.cut.contains(&(packet.from, packet.to)) {
             return;
         }
@@ -177,7 +195,11 @@ impl World {
             let max = if self.chance(10) { 2000 * MS } else { 100 * MS };
             return self.within(MS..max, Due::Arrive(packet));
         }
-        let mut micros = self.net.latency + self.random(100..600);
+        let mut micros = self.net.latency + self.net.distance(packet.from, packet.to) + self.random(100..600);
+        // Heartbeats have a thread of their own, which does not wait for the others.
+        if matches!(packet.payload, Payload::Frames(_)) {
+            micros += self.processors.backlog(packet.from, self.now);
+        }
         if self.chance(network_faults.delayed) {
             self.count(Counter::Delayed);
             micros += self.random(MS..400 * MS);
@@ -200,7 +222,7 @@ impl World {
         let Some(process) = self.hosts.get(&packet.to).and_then(|host| host.process.as_ref()) else {
             return Ok(());
         };
-        let (pid, shared) = (process.pid, process.driver.shared());
+        let (pid, shared) = (process.pid, process.driver.shared().clone());
         if process.paused_until > self.now {
             self.after((process.paused_until - self.now).min(100 * MS), Due::Arrive(packet));
             return Ok(());
@@ -209,6 +231,8 @@ impl World {
             return Ok(());
         }
         self.log_event(format_args!("  {packet}"));
+        let (messages, bytes) = packet.payload.size();
+        self.processors.charge_packet(packet.to, messages, bytes);
         match packet.payload {
             Payload::Frames(frames) => self.post(pid, Event::Frames(packet.from, frames)),
             Payload::HeartbeatMessage(heartbeat) => {

@@ -21,7 +21,7 @@ counters! {
     Snapshot, SnapshotFailed, Checkpoint,
     Lease, Commit, Rejected, Unknown, OldLeaseRejected, FilesRejected, Timestamp, LeaseRead, Reached, Audit,
     // Only in runs with gateways.
-    Epoch, Accepted, Reclaimed, ReclaimedByForce, RecalledForDriver, MoveFailed, GatewayProposal,
+    Epoch,
 }
 
 #[derive(Clone, Default)]

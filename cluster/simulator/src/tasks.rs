@@ -1,4 +1,4 @@
-//! The tasks of a process. They run in no time, one poll after the other, and end with the process.
+//! The tasks of a process. They run one poll after the other, and end with the process.
 //!
 //! The seed picks the next task from the *set* of those that are woken. The order of the wakeups must not count: tokio's `watch`
 //! wakes its receivers in an order that differs from thread to thread.
@@ -7,6 +7,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
@@ -17,6 +18,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use crate::channels::Sockets;
+use crate::processors::Work;
 use crate::world::{Due, MS, Pid, Verdict, World};
 
 /// So many polls at one instant are a loop that never waits.
@@ -36,6 +38,7 @@ thread_local! {
 pub struct Runtime {
     spawned: Mutex<Vec<BoxFuture<'static, ()>>>,
     sleeps: Mutex<Vec<(Duration, oneshot::Sender<()>)>>,
+    statements: AtomicU64,
     pub(crate) sockets: Sockets,
 }
 
@@ -62,6 +65,11 @@ impl Runtime {
 
     pub fn spawn(&self, task: BoxFuture<'static, ()>) {
         self.spawned.lock().push(task);
+    }
+
+    /// Charges the process for the SQL that a real node would run.
+    pub fn note_statement(&self) {
+        self.statements.fetch_add(1, Relaxed);
     }
 
     /// Ends when the host's clock has advanced so far.
@@ -129,8 +137,13 @@ impl World {
         if self.program.is_none() {
             return Ok(());
         }
+        if self.processors.is_timed {
+            self.send_envelopes();
+        }
         for _ in 0..MAX_POLLS {
-            let awake = self.processes().filter(|process| process.paused_until <= self.now);
+            let awake = self.processes().filter(|process| {
+                process.paused_until <= self.now && self.processors.busy_for(process.pid.node, self.now) == 0
+            });
             let mut has_run = false;
             for pid in Vec::from_iter(awake.map(|process| process.pid)) {
                 self.wake_loop(pid)?;
@@ -138,8 +151,11 @@ impl World {
                 self.connect(pid);
                 has_run |= self.run_task(pid);
             }
-            self.send_envelopes();
+            if !self.processors.is_timed || !has_run {
+                self.send_envelopes();
+            }
             if !has_run {
+                self.close_rounds();
                 return Ok(());
             }
         }
@@ -192,6 +208,10 @@ impl World {
         let Some(process) = self.process(pid) else { return };
         let sleeps = std::mem::take(&mut *process.tasks.runtime.sleeps.lock());
         process.tasks.sleeps += sleeps.len();
+        let statements = process.tasks.runtime.statements.swap(0, Relaxed);
+        if statements > 0 {
+            self.processors.charge(pid.node, Work::Statement, statements);
+        }
         for (time, alarm) in sleeps {
             let micros = time.as_micros() as u64 * 1000 / self.host(pid.node).rate + 2;
             self.after(micros, Due::Alarm(alarm));

@@ -15,12 +15,12 @@ use storage::log::LogOptions;
 use crate::availability::Availability;
 use crate::channels::{Channels, Direction};
 use crate::faults::Fault;
-use crate::gateways::Gateways;
 use crate::host::{Host, LOG, Process, Waiter};
 use crate::ledger::Ledger;
 use crate::load::Load;
 use crate::net::{Net, Packet};
 use crate::operator::Operator;
+use crate::processors::Processors;
 use crate::report::{Counter, Report};
 use crate::tasks::Program;
 use crate::transfer::Transfer;
@@ -52,8 +52,9 @@ pub enum Due {
     Alarm(oneshot::Sender<()>),
     Wake(Waker),
     Deliver(Direction),
+    RoundEnds(NodeId),
     Load,
-    Gateways,
+    Epochs,
     Timers,
     Fault(Fault),
 }
@@ -71,8 +72,8 @@ pub struct World {
     pub program: Option<Program>,
     /// In percent of their wakeups, tasks wait for a processor first.
     pub task_delays: u64,
+    pub processors: Processors,
     pub load: Load,
-    pub gateways: Gateways,
     pub operator: Operator,
     pub ledger: Ledger,
     pub availability: Availability,
@@ -124,8 +125,8 @@ impl World {
             channels: Channels::default(),
             program: None,
             task_delays: 0,
+            processors: Processors::default(),
             load: Load::default(),
-            gateways: Gateways::default(),
             operator: Operator::new(nodes, seed.is_multiple_of(3)),
             ledger: Ledger::default(),
             availability: Availability::default(),
@@ -204,8 +205,12 @@ impl World {
                 self.deliver(direction);
                 Ok(())
             }
+            Due::RoundEnds(node) => {
+                self.end_round(node);
+                Ok(())
+            }
             Due::Load => self.work(),
-            Due::Gateways => self.step_gateways(),
+            Due::Epochs => self.renew_epochs(),
             Due::Timers => self.check_liveness().and_then(|()| self.run_timers()),
             Due::Fault(fault) => self.strike(fault),
         }

@@ -61,7 +61,7 @@ impl<W> Driver<W> {
     /// A range that has just been split off says nothing yet.
     fn holds(&self, node: NodeId, point: &TruncationPoint) -> bool {
         point.iter().all(|(range, index)| {
-            let tracked = self.groups.get(range).filter(|group| self.tracks_followers(group));
+            let tracked = self.groups.get(range).filter(|group| group.leads() && !group.is_placed());
             tracked.is_none_or(|group| group.matched_by(node) >= Some(*index))
         })
     }

@@ -6,8 +6,7 @@
 //! point*: how far a leader had applied all ranges at one instant of a valid lease. Of any two such points one is nowhere
 //! behind the other, and a node truncates only at one that it has reached in all ranges. The node with the later point
 //! therefore lacks nothing that the other has truncated: it can be brought up to date from the log, and then lead. Points come
-//! from the meta leader alone, also for the ranges that it has delegated, so it never needs a snapshot to reclaim one. A placed
-//! range needs none: it has snapshots of its own.
+//! from the meta leader alone. A placed range needs none: it has snapshots of its own.
 
 use std::collections::BTreeMap;
 
@@ -97,7 +96,6 @@ impl<W> Driver<W> {
     }
 
     pub(super) fn on_truncation_point(&mut self, point: TruncationPoint) {
-        self.resume_pings();
         self.advance_truncation_point();
         self.truncation_points.next.get_or_insert(point);
         self.advance_truncation_point();
@@ -128,24 +126,19 @@ impl<W> Driver<W> {
         if !group.leads() && keep_for == KeepFor::All {
             return group.retained;
         }
-        if !self.tracks_followers(group) && !group.leads() {
+        if !group.leads() {
             return u64::MAX;
         }
         let counts = |(node, _): &(NodeId, u64)| match keep_for {
             KeepFor::All => true,
             KeepFor::Live if group.is_placed() => self.is_live_replica(*node),
-            KeepFor::Live => {
-                self.is_live(*node)
-                    || self.transfers.contains_key(node)
-                    || self.gateway.has_heard(*node, self.env.mono())
-            }
+            KeepFor::Live => self.is_live(*node) || self.transfers.contains_key(node),
             KeepFor::RecentlyInSync => self.catch_up.was_in_sync_within(*node, LOW_DISK_KEEP_LOG_FOR),
             KeepFor::Nobody => false,
         };
         let in_snapshot =
             |node| self.transfers.get(&node).map_or(0, |transfer| transfer.index_of(group.range));
-        let matched = group.matched().map(|(node, _)| (node, group.matched_by(node).unwrap_or(0)));
-        let needs = matched.filter(counts).map(|(node, matched)| matched.max(in_snapshot(node)));
+        let needs = group.matched().filter(counts).map(|(node, matched)| matched.max(in_snapshot(node)));
         needs.min().unwrap_or(u64::MAX)
     }
 

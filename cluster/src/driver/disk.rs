@@ -67,7 +67,7 @@ impl DiskState {
     }
 
     /// Whether this leader's disk is low, or that of a voter which it needs.
-    pub(super) fn is_low_in_quorum(&self) -> bool {
+    fn is_low_in_quorum(&self) -> bool {
         self.is_low() || self.quorum_trouble.is_some()
     }
 

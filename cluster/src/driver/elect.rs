@@ -2,8 +2,7 @@
 //!
 //! Only the meta group has elections of its own. When its lease acknowledgement has expired (`liveness`), a voter waits for its
 //! rank's delay and starts a pre-vote. The winner campaigns in all other groups. Where another node has the longer log it
-//! cannot win: then that one campaigns, brings it up to date, and transfers leadership of the group. A delegated
-//! range is left alone until it is reclaimed, and then won in the same way.
+//! cannot win: then that one campaigns, brings it up to date, and transfers leadership of the group.
 
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use raft::eraftpb::{Message, MessageType};
 use storage::engine::RangeId;
 
 use super::{Driver, LeaseState};
-use crate::group::{Group, Leadership, Transfer};
+use crate::group::{Group, Leadership};
 use crate::keys::META;
 use crate::limits::{ELECTION, GATHER_TIMEOUT, HEARTBEAT_INTERVAL, RANK_DELAY, RELUCTANCE};
 use crate::liveness::{LeaseAck, Quorum};
@@ -64,7 +63,6 @@ impl<W> Driver<W> {
             LeaseState::Gathering | LeaseState::Opening | LeaseState::Serving(_) => self.gather_or_yield(now),
         }
         self.serve_new_ranges();
-        self.look_after_delegations(now);
         if self.timers.follow_up_at <= now && self.network.is_some() {
             self.timers.follow_up_at = now + HEARTBEAT_INTERVAL;
             let peer_views = self.peer_views();
@@ -75,7 +73,6 @@ impl<W> Driver<W> {
             self.yield_if_stalled();
             self.send_truncation_point();
             self.place_replicas();
-            self.publish_need_for_ranges();
             self.name_spares();
             self.quiesce_if_quiet(peer_views);
         }
@@ -101,7 +98,6 @@ impl<W> Driver<W> {
     pub(super) fn is_overdue(&self, now: Duration) -> bool {
         let timeout = self.shared.liveness.backed_off(GATHER_TIMEOUT);
         self.timers.gathers_since.is_some_and(|since| since + timeout < now)
-            || self.delegations.reclaims_for(timeout, now)
     }
 
     /// A node that has won a range for this one cannot bring it up to date, and the meta group is passed on to the others.
@@ -112,8 +108,7 @@ impl<W> Driver<W> {
     }
 
     fn cannot_gather(&mut self, now: Duration) -> bool {
-        let is_gathered = |group: &Group<W>| group.leads() || self.delegations.contains(group.range);
-        let lacks_ranges = !self.global_groups().all(is_gathered) && !self.is_alone();
+        let lacks_ranges = !self.global_groups().all(Group::leads) && !self.is_alone();
         self.timers.gathers_since = lacks_ranges.then(|| self.timers.gathers_since.unwrap_or(now));
         (self.is_overdue(now) || lacks_ranges && self.is_hopeless())
             && !self.transfers.keys().any(|node| self.is_receiving(*node))
@@ -179,13 +174,9 @@ impl<W> Driver<W> {
             return;
         }
         let now = self.env.mono();
-        let is_wanted = |range| range != META && !self.delegations.is_transferred(range);
-        for range in self.global_where(|group| group.may_campaign(now) && is_wanted(group.range)) {
+        for range in self.global_where(|group| group.may_campaign(now) && group.range != META) {
             let Some(group) = self.groups.get_mut(&range) else { continue };
             match group.appeal(now).zip(self.network.as_ref()) {
-                Some((node, _)) if self.delegations.contains(range) => {
-                    self.tell_to_campaign(range, node, Transfer::Return)
-                }
                 // If this is lost the node campaigns again itself.
                 Some((node, network)) => drop(network.transport.send(node, vec![Frame::Campaign(range)])),
                 None => self.with_group(range, |group| group.campaign(now)),
@@ -206,9 +197,7 @@ impl<W> Driver<W> {
         if !matches!(self.lease_state, LeaseState::Following) {
             return;
         }
-        let won =
-            |group: &Group<W>| group.range != META && group.leads() && !self.gateway.contains(group.range);
-        for range in self.global_where(won) {
+        for range in self.global_where(|group| group.range != META && group.leads()) {
             match self.acked() {
                 Some(LeaseAck { to: Some(leader), serves: None, .. }) => self.with_group(range, |group| {
                     if group.leadership == Leadership::Begun {
@@ -263,38 +252,27 @@ impl<W> Driver<W> {
             return;
         }
         group.retained = group.retained.max(retained);
-        let is_challenged = message.msg_type == MessageType::MsgRequestPreVote
-            && group.leads()
-            && group.term() < message.term;
-        let (now, from) = (self.env.mono(), NodeId(message.from));
+        let now = self.env.mono();
         if group.is_placed() {
             return self.hear_placed(range, message, now);
         }
-        self.gateway.heard(range, from, now);
         let is_vote_request =
             matches!(message.msg_type, MessageType::MsgRequestVote | MessageType::MsgRequestPreVote);
         // The reply to its own pre-vote makes a node vote for itself.
         let may_vote = is_vote_request || message.msg_type == MessageType::MsgRequestPreVoteResponse;
-        let is_timeout_now = message.msg_type == MessageType::MsgTimeoutNow;
-        if is_timeout_now && range != META && matches!(self.lease_state, LeaseState::Following) {
-            return self.on_timeout_now(range, message);
-        }
-        if is_vote_request && range != META && self.would_disturb(range, &message) {
+        // Only the meta leader is to win a global range.
+        let is_following = matches!(self.lease_state, LeaseState::Following);
+        if message.msg_type == MessageType::MsgTimeoutNow && (range == META || is_following) {
             return;
         }
-        if is_challenged {
-            self.surrender(range);
+        if is_vote_request && range != META && self.would_disturb(&message) {
+            return;
         }
-        let is_rejection = message.msg_type == MessageType::MsgRequestPreVoteResponse && message.reject;
         let stagger = if may_vote { self.delay(LeaseAck::default(), now) } else { Duration::ZERO };
         let step = |group: &mut Group<W>| group.receive(message, now, stagger);
         match range {
             META if may_vote => self.vote(step),
-            META if is_timeout_now => {}
             _ => self.with_group(range, step),
-        }
-        if is_rejection {
-            self.appeal_if_outvoted(range);
         }
     }
 
@@ -312,9 +290,9 @@ impl<W> Driver<W> {
     }
 
     /// Whether a candidate would take a range from a node that serves. One that has been told to campaign does not.
-    fn would_disturb(&self, range: RangeId, request: &Message) -> bool {
+    fn would_disturb(&self, request: &Message) -> bool {
         if request.context == raft::CAMPAIGN_TRANSFER {
-            return self.lease().is_some() && !self.delegations.contains(range);
+            return self.lease().is_some();
         }
         let candidate = NodeId(request.from);
         let serves_elsewhere =

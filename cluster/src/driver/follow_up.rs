@@ -101,7 +101,7 @@ impl<W> Driver<W> {
         if matches!(self.lease_state, LeaseState::Following) {
             self.follow_up_gateway(now);
             // It leads these briefly, and does not know which nodes are live.
-            let won = self.global_where(|group| group.leads() && !self.gateway.contains(group.range));
+            let won = self.global_where(Group::leads);
             return won.into_iter().for_each(|range| self.with_group(range, Group::ping));
         }
         let others = self.shared.members.present().into_iter().map(|member| member.id);
@@ -113,8 +113,7 @@ impl<W> Driver<W> {
         for range in self.global_where(|group| group.leads() && live.iter().any(|node| group.owes(*node))) {
             self.with_group(range, Group::ping);
         }
-        self.follow_up_delegations(&live, now);
-        let may_send = self.delegations.allow_snapshots(now) && !self.is_overdue(now);
+        let may_send = !self.is_overdue(now);
         for node in live {
             if may_send && !self.transfers.contains_key(&node) && self.needs_snapshot(node) {
                 self.send_snapshot(node);
@@ -123,14 +122,9 @@ impl<W> Driver<W> {
         self.shared.followers.store(Arc::new(followers));
     }
 
-    /// Whether this node knows the progress of the group's replicas: as its leader, or from the gateway's reports.
-    pub(super) fn tracks_followers(&self, group: &Group<W>) -> bool {
-        group.leads() && !group.is_placed() || self.delegations.contains(group.range)
-    }
-
     pub(super) fn follower(&self, node: NodeId) -> Follower {
         // A range that has just been split off says nothing yet.
-        let tracked = || self.groups.values().filter(|group| self.tracks_followers(group));
+        let tracked = || self.global_groups().filter(|group| group.leads());
         let lag_bytes = |group: &Group<W>| {
             Some(self.log.lock().bytes_after(group.range, group.matched_by(node)?.min(group.last_index())))
         };
@@ -148,7 +142,7 @@ impl<W> Driver<W> {
         if self.shared.liveness.heard(node).is_some_and(|heard| heard.is_blank) {
             return self.shared.ranges.global().values().all(|range| range.has_replica(node));
         }
-        self.groups.values().any(|group| self.tracks_followers(group) && group.has_left_behind(node))
+        self.global_groups().any(|group| group.has_left_behind(node))
     }
 
     fn send_snapshot(&mut self, to: NodeId) {
@@ -175,7 +169,6 @@ impl<W> Driver<W> {
         (transfer.ended_at, transfer.has_failed) = (Some(self.env.mono()), !installed);
         if installed {
             self.timers.gathers_since = None;
-            self.delegations.extend_reclaims(self.env.mono());
         }
         Counters::add(&self.shared.counters.snapshots_sent, u64::from(installed));
         for (range, state) in transfer.applied_indexes.clone() {

@@ -1,98 +1,35 @@
-//! Delegation at a follower: as a gateway it leads the ranges that the meta leader delegates to it (`delegate`), for one epoch.
-//!
-//! A range takes the epoch's proposals from `accept` until `give_back`. If it is lost in between, the epoch ends, so no proposal
-//! is taken after another node has led the range.
-//!
-//! A gateway exchanges no heartbeats with the other followers, and does not know which are live. It pings those that lack
-//! something while the meta leader sends truncation points, which that does while a live one lacks something.
+//! A follower as a gateway: for one epoch it takes the proposals of the placed ranges that the meta leader assigns to it.
+//! `ranges` decides, and this module connects it to the groups.
 
-use std::collections::BTreeMap;
+mod ranges;
+
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft::eraftpb::Message;
 use storage::engine::RangeId;
 
-use super::stall_check::Stall;
-use super::{Driver, InjectedBug, LeaseState};
-use crate::group::{Group, Leadership, Transfer};
+use super::{Driver, LeaseState};
+use crate::group::Group;
 use crate::keys::FIRST_DATA;
-use crate::limits::{ACCEPT_TIMEOUT, GATHER_TIMEOUT, REPLICATION_STALL_TIMEOUT, SILENCE, SLOWEST_LINK_BYTES};
-use crate::{Applied, Lease, NodeId, ProposeError};
+use crate::limits::{ACCEPT_TIMEOUT, MAX_BATCH_BYTES, REPLICATION_STALL_TIMEOUT, SLOWEST_LINK_BYTES};
+use crate::{Applied, Lease, ProposeError};
+use ranges::{Acceptance, Action, GatewayRanges, Replica};
 
 pub(super) struct GatewayState<W> {
     epoch: Option<Arc<Lease>>,
-    ranges: BTreeMap<RangeId, Phase<W>>,
-    /// The meta leader's `MsgTimeoutNow` for ranges that are not accepted yet.
-    offers: BTreeMap<RangeId, Message>,
-    /// Of the ranges whose entries are not all committed and held by the meta leader.
-    stalls: BTreeMap<RangeId, Stall>,
-    /// When each node last sent a message for one of the ranges.
-    heard_at: BTreeMap<NodeId, Duration>,
-    pings_until: Duration,
+    pub(super) ranges: GatewayRanges<W>,
 }
 
 impl<W> Default for GatewayState<W> {
     fn default() -> GatewayState<W> {
-        GatewayState {
-            epoch: None,
-            ranges: BTreeMap::new(),
-            offers: BTreeMap::new(),
-            stalls: BTreeMap::new(),
-            heard_at: BTreeMap::new(),
-            pings_until: Duration::ZERO,
-        }
+        GatewayState { epoch: None, ranges: GatewayRanges::default() }
     }
-}
-
-enum Phase<W> {
-    Accepting {
-        until: Duration,
-        /// Of the range's spans. They leave it by an entry of another log, which may be behind.
-        version: u64,
-        /// Of a placed range: the fence of this delegation lies behind this index, and those of earlier ones do not.
-        after: u64,
-        waiters: Vec<W>,
-    },
-    Serving,
-    /// It leads until its proposals are applied and the meta leader holds them.
-    Draining(Vec<W>),
-    /// It transfers the range to the meta leader: one that it gives back, or has been asked to win. Needs no epoch.
-    Returning {
-        until: Duration,
-    },
 }
 
 impl<W> GatewayState<W> {
-    pub(super) fn contains(&self, range: RangeId) -> bool {
-        self.ranges.contains_key(&range)
-    }
-
-    pub(super) fn serves(&self, range: RangeId) -> bool {
-        matches!(self.ranges.get(&range), Some(Phase::Serving))
-    }
-
-    pub(super) fn has_ranges(&self) -> bool {
-        !self.ranges.is_empty()
-    }
-
-    pub(super) fn heard(&mut self, range: RangeId, from: NodeId, now: Duration) {
-        if self.contains(range) {
-            self.heard_at.insert(from, now);
-        }
-    }
-
-    pub(super) fn has_heard(&self, node: NodeId, now: Duration) -> bool {
-        self.heard_at.get(&node).is_some_and(|at| now < *at + SILENCE)
-    }
-
-    /// Whether a follower's group needs no timer.
+    /// Whether the gateway needs no timer for a group.
     pub(super) fn is_quiet(&self, group: &Group<W>) -> bool {
-        match self.ranges.get(&group.range) {
-            None => group.is_placed() || !group.leads(),
-            Some(Phase::Serving) => group.is_applied(),
-            Some(_) => false,
-        }
+        !self.ranges.contains(group.range) || self.ranges.serves(group.range) && group.is_applied()
     }
 }
 
@@ -119,21 +56,13 @@ impl<W> Driver<W> {
     pub(super) fn end_epoch(&mut self) {
         let Some(epoch) = self.gateway.epoch.take() else { return };
         epoch.end();
-        let held = self.gateway.ranges.iter().filter(|(_, phase)| !matches!(phase, Phase::Returning { .. }));
-        for range in Vec::from_iter(held.map(|(range, _)| *range)) {
-            self.drop_range(range, ProposeError::LeadershipLost);
+        for range in self.gateway.ranges.all() {
+            self.step_gateway(range, |ranges| ranges.end(range));
         }
     }
 
-    /// The node leads nothing for the meta leader any more: it becomes one itself, or replaces its groups.
-    pub(super) fn leave_gateway(&mut self) {
-        self.end_epoch();
-        self.gateway = GatewayState::default();
-    }
-
     pub(super) fn is_epoch(&self, epoch: &Arc<Lease>) -> bool {
-        let is_any = self.injected == Some(InjectedBug::EpochUnchecked);
-        self.gateway.epoch.as_ref().is_some_and(|own| !own.is_over() && (is_any || Arc::ptr_eq(own, epoch)))
+        self.gateway.epoch.as_ref().is_some_and(|own| !own.is_over() && Arc::ptr_eq(own, epoch))
     }
 
     pub(super) fn accept(
@@ -146,254 +75,84 @@ impl<W> Driver<W> {
         if !self.is_epoch(epoch) {
             return self.replies.push((waiter, Err(ProposeError::LeadershipLost)));
         }
-        match self.gateway.ranges.get_mut(&range) {
-            _ if range <= FIRST_DATA => self.replies.push((waiter, Err(ProposeError::CannotDelegate))),
-            Some(Phase::Accepting { waiters, version: wanted, after: behind, .. }) => {
-                (*wanted, *behind) = (version.max(*wanted), after);
-                waiters.push(waiter);
-            }
-            // The meta leader may have reclaimed it since, unknown to this node.
-            Some(Phase::Serving | Phase::Draining(_)) => {
-                self.replies.push((waiter, Err(ProposeError::CannotDelegate)))
-            }
-            Some(Phase::Returning { .. }) | None => {
-                // It may not have heard yet that a term in which it led is over.
-                if self.groups.get(&range).is_none_or(|group| !group.is_placed()) {
-                    self.drop_range(range, ProposeError::NotLeader);
-                }
-                let until = self.env.mono() + self.shared.scale(ACCEPT_TIMEOUT);
-                self.gateway
-                    .ranges
-                    .insert(range, Phase::Accepting { until, version, after, waiters: vec![waiter] });
-                self.touch(range);
-                if let Some(offer) = self.gateway.offers.remove(&range) {
-                    self.on_timeout_now(range, offer);
-                }
-            }
+        if range <= FIRST_DATA {
+            return self.replies.push((waiter, Err(ProposeError::CannotDelegate)));
         }
+        let until = self.env.mono() + self.shared.scale(ACCEPT_TIMEOUT);
+        self.step_gateway(range, |ranges| ranges.accept(range, Acceptance { version, after, until }, waiter));
+        self.touch(range);
     }
 
     pub(super) fn give_back(&mut self, epoch: &Arc<Lease>, range: RangeId, waiter: W) {
-        let Some(meta_leader) = self.meta_leader().filter(|_| self.is_epoch(epoch)) else {
+        if !self.is_epoch(epoch) {
             return self.replies.push((waiter, Err(ProposeError::LeadershipLost)));
-        };
-        match self.gateway.ranges.get_mut(&range) {
-            Some(phase @ Phase::Serving) => {
-                *phase = Phase::Draining(vec![waiter]);
-                self.with_group(range, |group| {
-                    if !group.is_placed() {
-                        group.drain(meta_leader);
-                    }
-                });
-            }
-            Some(Phase::Draining(waiters)) => waiters.push(waiter),
-            Some(Phase::Accepting { .. }) => {
-                self.drop_range(range, ProposeError::NotLeader);
-                self.reply_applied(range, vec![waiter]);
-            }
-            Some(Phase::Returning { .. }) | None => self.reply_applied(range, vec![waiter]),
         }
+        self.step_gateway(range, |ranges| ranges.cancel_acceptance(range));
+        self.step_gateway(range, |ranges| ranges.give_back(range, waiter));
+        self.touch(range);
     }
 
-    /// A follower campaigns in a range when its meta leader says so: to return it, or once it has been accepted.
-    pub(super) fn on_timeout_now(&mut self, range: RangeId, message: Message) {
-        let is_current = self.groups.get(&range).is_some_and(|group| group.term() <= message.term);
-        if !is_current || self.meta_leader() != Some(NodeId(message.from)) {
-            return;
-        }
-        let now = self.env.mono();
-        match (Transfer::of(&message), self.gateway.ranges.get(&range)) {
-            (Transfer::Keep, Some(Phase::Accepting { .. })) => {}
-            (Transfer::Keep, _) => return drop(self.gateway.offers.insert(range, message)),
-            (Transfer::Return, _) => {
-                self.surrender(range);
-                self.gateway
-                    .ranges
-                    .insert(range, Phase::Returning { until: now + self.shared.scale(GATHER_TIMEOUT) });
-            }
-        }
-        self.with_group(range, |group| group.timeout_now(message, now));
-    }
-
-    /// The meta leader reclaims a range. It could not win while this node appends to it.
+    /// The replica is about to be closed.
     pub(super) fn surrender(&mut self, range: RangeId) {
-        match self.gateway.ranges.get(&range) {
-            Some(Phase::Serving | Phase::Draining(_)) => self.end_epoch(),
-            Some(Phase::Accepting { .. }) => self.drop_range(range, ProposeError::NotLeader),
-            Some(Phase::Returning { .. }) | None => {}
-        }
+        self.step_gateway(range, |ranges| ranges.cancel_acceptance(range));
+        self.surrender_serving(range);
     }
 
-    /// A placed range has a new assignment, which an acceptance may be waiting for.
+    /// The range has a new assignment.
     pub(super) fn surrender_serving(&mut self, range: RangeId) {
-        if matches!(self.gateway.ranges.get(&range), Some(Phase::Serving | Phase::Draining(_))) {
-            self.end_epoch();
-        }
+        self.step_gateway(range, |ranges| ranges.reassigned(range));
     }
 
     /// Follows what raft has made of a range, if it is one of this gateway's.
     pub(super) fn check_gateway_range(&mut self, range: RangeId) {
-        let Some((phase, group)) = self.gateway.ranges.get(&range).zip(self.groups.get(&range)) else {
-            return;
+        let epoch = self.gateway.epoch.as_ref().filter(|_| self.gateway.ranges.contains(range));
+        let Some((epoch, group)) = epoch.zip(self.groups.get(&range)) else { return };
+        // These take a lookup each, and matter only until the range is served.
+        let is_due = !self.gateway.ranges.serves(range);
+        let replica = Replica {
+            leads: group.leads(),
+            is_applied: group.is_applied(),
+            readable_version: is_due.then(|| self.shared.ranges.table().readable_version(range)).flatten(),
+            fenced_at: is_due.then(|| self.fenced_for_gateway(range, epoch.term())).flatten(),
         };
-        let is_begun = group.leads() && group.leadership == Leadership::Begun;
-        let has_version = |version: u64| {
-            self.shared.ranges.get(range).is_some_and(|own| own.version >= version)
-                || self.injected == Some(InjectedBug::LeadsCededSpans)
-        };
-        match phase {
-            Phase::Serving | Phase::Draining(_) if !group.leads() => self.end_epoch(),
-            Phase::Accepting { version, after, .. } if group.is_placed() => {
-                let term = self.gateway.epoch.as_ref().map(|epoch| epoch.term());
-                let is_readable = self.shared.ranges.table().readable_version(range) >= Some(*version);
-                if is_readable && term.is_some_and(|term| self.is_led_for_gateway(range, term, *after)) {
-                    self.enter(range, Phase::Serving);
-                }
-            }
-            Phase::Draining(_) if group.is_placed() => {
-                if group.is_applied()
-                    && let Some(Phase::Draining(waiters)) = self.gateway.ranges.remove(&range)
-                {
-                    self.reply_applied(range, waiters);
-                }
-            }
-            Phase::Accepting { version, .. } if is_begun && has_version(*version) => {
-                let meta_leader = self.meta_leader();
-                self.with_group(range, |group| {
-                    group.leadership = Leadership::Served;
-                    group.report_to(meta_leader);
-                });
-                self.enter(range, Phase::Serving);
-            }
-            Phase::Draining(_) if self.meta_leader().is_some_and(|node| group.is_drained(node)) => {
-                self.enter(
-                    range,
-                    Phase::Returning { until: self.env.mono() + self.shared.scale(GATHER_TIMEOUT) },
-                );
-                self.return_range(range);
-            }
-            Phase::Returning { .. } if is_begun && !group.is_transferring() => self.return_range(range),
-            Phase::Returning { .. } if group.has_leader() && !group.leads() => {
-                self.gateway.ranges.remove(&range);
-            }
-            _ => {}
-        }
-    }
-
-    /// The waiters of the phase before have succeeded.
-    fn enter(&mut self, range: RangeId, phase: Phase<W>) {
-        if let Some(Phase::Accepting { waiters, .. } | Phase::Draining(waiters)) =
-            self.gateway.ranges.insert(range, phase)
-        {
-            self.reply_applied(range, waiters);
-        }
-    }
-
-    fn return_range(&mut self, range: RangeId) {
-        let Some((group, meta_leader)) =
-            self.meta_leader().and_then(|to| Some((self.groups.get_mut(&range)?, to)))
-        else {
-            return;
-        };
-        group.transfer_to(meta_leader);
-        // Raft transfers to no learner, and a group that is touched comes here again.
-        if group.is_transferring() {
-            self.touch(range);
-        }
-    }
-
-    fn drop_range(&mut self, range: RangeId, why: ProposeError) {
-        if let Some(Phase::Accepting { waiters, .. } | Phase::Draining(waiters)) =
-            self.gateway.ranges.remove(&range)
-        {
-            self.replies.extend(waiters.into_iter().map(|waiter| (waiter, Err(why))));
-        }
-        self.leave_group(range);
-    }
-
-    fn reply_applied(&mut self, range: RangeId, waiters: Vec<W>) {
-        let applied = Applied { range, index: self.groups.get(&range).map_or(0, Group::applied_index) };
-        self.replies.extend(waiters.into_iter().map(|waiter| (waiter, Ok(applied))));
-    }
-
-    /// The node whose heartbeat this one has acknowledged last.
-    fn meta_leader(&self) -> Option<NodeId> {
-        self.shared.liveness.lease_ack().to.filter(|node| *node != self.node)
-    }
-
-    /// The meta leader has sent a truncation point.
-    pub(super) fn resume_pings(&mut self) {
-        if self.gateway.has_ranges() {
-            self.gateway.pings_until = self.env.mono() + SILENCE;
-            self.quiesce.wake();
-        }
+        self.step_gateway(range, |ranges| ranges.observe(range, replica));
     }
 
     /// Must be called with every heartbeat interval.
     pub(super) fn follow_up_gateway(&mut self, now: Duration) {
-        let stalls = std::mem::take(&mut self.gateway.stalls);
-        for range in Vec::from_iter(self.gateway.ranges.keys().copied()) {
-            match self.gateway.ranges.get(&range) {
-                Some(Phase::Accepting { until, .. } | Phase::Returning { until }) if *until <= now => {
-                    self.drop_range(range, ProposeError::NotLeader)
-                }
-                Some(Phase::Accepting { .. }) => self.with_group(range, Group::ping),
-                Some(Phase::Returning { .. }) => {
-                    self.with_group(range, Group::ping);
-                    if self.groups.get(&range).is_some_and(Group::is_transferring) {
-                        self.return_range(range);
-                    }
-                }
-                Some(Phase::Serving | Phase::Draining(_)) => {
-                    self.ping_followers(range, now);
-                    self.end_epoch_if_stalled(range, stalls.get(&range));
-                }
-                None => {}
+        for range in self.gateway.ranges.all() {
+            let waiting = self.groups.get(&range).filter(|group| !group.is_applied());
+            let stuck = waiting.map(|group| (group.applied_index(), self.stall_timeout(group)));
+            let action = self.gateway.ranges.tick(range, now, stuck);
+            if matches!(action, Action::EndEpoch) {
+                tracing::warn!(
+                    range = range.0,
+                    "this node gives up its ranges: their entries are not replicated"
+                );
             }
+            self.step_gateway(range, |_| action);
         }
     }
 
-    fn ping_followers(&mut self, range: RangeId, now: Duration) {
-        let Some(group) = self.groups.get(&range) else { return };
-        let is_due = |node: &NodeId| match group.reports_to() == Some(*node) {
-            true => group.owes(*node) || group.has_news(),
-            false => group.owes(*node) && now < self.gateway.pings_until,
+    /// What waits may be one entry, which a replica acknowledges only as a whole.
+    fn stall_timeout(&self, group: &Group<W>) -> Duration {
+        let unapplied = self.log.lock().bytes_after(group.range, group.applied_index());
+        let bytes = group.uncommitted_bytes().max(unapplied.min(MAX_BATCH_BYTES as u64) as usize);
+        self.shared.scale(REPLICATION_STALL_TIMEOUT)
+            + Duration::from_secs((bytes / SLOWEST_LINK_BYTES) as u64)
+    }
+
+    fn step_gateway(&mut self, range: RangeId, step: impl FnOnce(&mut GatewayRanges<W>) -> Action<W>) {
+        let (waiters, result) = match step(&mut self.gateway.ranges) {
+            Action::Wait => return,
+            Action::EndEpoch => return self.end_epoch(),
+            Action::Reply(waiters, result) => (waiters, result),
+            Action::StepDown(waiters, why) => {
+                self.leave_group(range);
+                (waiters, Err(why))
+            }
         };
-        for node in Vec::from_iter(group.matched().map(|(node, _)| node).filter(is_due)) {
-            self.with_group(range, |group| group.ping_replica(node));
-        }
-    }
-
-    /// Entries have to commit, and to reach the meta leader, which reads them. That one may have better links.
-    fn end_epoch_if_stalled(&mut self, range: RangeId, before: Option<&Stall>) {
-        let Some(group) = self.groups.get(&range) else { return };
-        let at_meta_leader = match group.reports_to() {
-            _ if group.is_placed() => group.applied_index(),
-            meta_leader => meta_leader.and_then(|node| group.matched_by(node)).unwrap_or(0),
-        };
-        let holds = group.applied_index().min(at_meta_leader);
-        if holds == group.last_index() {
-            return;
-        }
-        let stall = Stall::after(before, holds);
-        let slowness = group.uncommitted_bytes().max(self.lag_bytes_of_one_entry(range, at_meta_leader));
-        if stall.lasts
-            < self.shared.scale(REPLICATION_STALL_TIMEOUT)
-                + Duration::from_secs((slowness / SLOWEST_LINK_BYTES) as u64)
-        {
-            self.gateway.stalls.insert(range, stall);
-        } else {
-            tracing::warn!(
-                range = range.0,
-                "this node gives up its ranges: their entries are not replicated"
-            );
-            self.end_epoch();
-        }
-    }
-
-    /// What a replica lacks behind `matched` may be one entry, which it acknowledges only as a whole.
-    fn lag_bytes_of_one_entry(&self, range: RangeId, matched: u64) -> usize {
-        let bytes = if matched == 0 { 0 } else { self.log.lock().bytes_after(range, matched) };
-        bytes.min(crate::limits::MAX_BATCH_BYTES as u64) as usize
+        let applied = Applied { range, index: self.groups.get(&range).map_or(0, Group::applied_index) };
+        self.replies.extend(waiters.into_iter().map(|waiter| (waiter, result.map(|()| applied))));
     }
 }

@@ -55,7 +55,7 @@ impl<W> Driver<W> {
     }
 
     fn replace_engine(&mut self, inbox: &Inbox, applied_indexes: &AppliedIndexes) -> Result<Applied> {
-        self.leave_gateway();
+        self.end_epoch();
         self.end_leads();
         // The groups have sent no message about state that they have not written yet.
         self.groups.clear();

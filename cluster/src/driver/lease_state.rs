@@ -6,8 +6,8 @@
 //!    shows that nobody has been elected since, so nobody has served since the groups were begun.
 //! 3. It *serves*, with a timestamp taken after that as floor.
 //!
-//! A node that loses any group that it has not delegated (`delegate`) *resigns* from all. So each lease has a new raft term in
-//! every group, whose first entry comes after all that older leases and their gateways have proposed.
+//! A node that loses any of these groups *resigns* from all. So each lease has a new raft term in every one, whose first entry
+//! comes after all that older leases have proposed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,9 +55,6 @@ impl<W> Driver<W> {
 
     /// Follows what raft has made of a group.
     pub(super) fn check_leadership(&mut self, range: RangeId) {
-        if self.check_delegation(range) {
-            return;
-        }
         self.check_gateway_range(range);
         let Some(group) = self.groups.get(&range) else { return };
         if group.is_placed() {
@@ -85,7 +82,7 @@ impl<W> Driver<W> {
     fn acquire_lease(&mut self, term: u64) {
         (self.timers.led_term, self.timers.elected_at) = (term, self.env.mono());
         self.timers.gathers_since = None;
-        self.leave_gateway();
+        self.end_epoch();
         if self.lease().is_none() || !self.is_alone() {
             self.abandon_span_move();
             self.leave_groups(|group| group.range != META);
@@ -167,26 +164,18 @@ impl<W> Driver<W> {
     /// one in which a later lease has written.
     pub(super) fn serve_new_ranges(&mut self) {
         if self.lease().is_some_and(|lease| lease.is_valid()) {
-            let own = self
-                .groups
-                .values_mut()
-                .filter(|group| !group.is_placed() && !self.delegations.contains(group.range));
+            let own = self.groups.values_mut().filter(|group| !group.is_placed());
             let begun = own.filter(|group| group.leadership == Leadership::Begun);
             begun.for_each(|group| group.leadership = Leadership::Served);
         }
     }
 
     pub(super) fn hand_over(&mut self) {
-        if self.lease().is_some() && self.successors().next().is_some() && !self.defers_hand_over() {
-            self.begin_hand_over();
-        } else if self.has_reset_ranges() && self.successors().next().is_none() {
-            self.resign(None);
-        }
-    }
-
-    /// The successor gathers the ranges that are still delegated, as after a failure.
-    pub(super) fn begin_hand_over(&mut self) {
-        if self.lease().is_some() && self.successors().next().is_some() {
+        if self.successors().next().is_none() {
+            if self.has_reset_ranges() {
+                self.resign(None);
+            }
+        } else if self.lease().is_some() {
             self.shared.liveness.serve(None);
             self.lease_state =
                 LeaseState::Leaving { until: self.env.mono() + self.shared.scale(LEADER_TRANSFER_TIMEOUT) };
@@ -199,7 +188,7 @@ impl<W> Driver<W> {
         let LeaseState::Leaving { until } = self.lease_state else { return };
         let has_all = |node: &NodeId| {
             let is_settled = |g: &Group<W>| g.lag(*node) == Some(0) && g.applied_index() == g.last_index();
-            self.global_groups().filter(|group| !self.delegations.contains(group.range)).all(is_settled)
+            self.global_groups().all(is_settled)
         };
         let successor = self.successors().find(has_all);
         if successor.is_some() || until <= self.env.mono() {
@@ -252,7 +241,6 @@ impl<W> Driver<W> {
         self.tso.close();
         self.shared.followers.store(Arc::default());
         self.disk.forget_quorum();
-        self.end_delegations();
         self.end_assignments();
         self.abandon_span_move();
         self.leave_groups(|_| true);
@@ -267,7 +255,6 @@ impl<W> Driver<W> {
         self.with_group(range, |group| {
             group.step_down();
             group.leadership = Leadership::None;
-            group.report_to(None);
             abandoned = group.abandon();
         });
         abandoned.into_iter().for_each(|(_, origin)| self.reply(origin, Err(ProposeError::Unknown)));

@@ -64,8 +64,7 @@ impl<W> Driver<W> {
     pub(super) fn quiesce_if_quiet(&mut self, peer_views: Vec<PeerView>) {
         let has_its_part = |group: &Group<W>| match self.lease_state {
             _ if group.is_placed() => self.gateway.is_quiet(group) && !self.owes_live_replica(group),
-            LeaseState::Following => self.gateway.is_quiet(group),
-            _ if self.delegations.contains(group.range) => self.is_delegation_quiet(group),
+            LeaseState::Following => self.gateway.is_quiet(group) && !group.leads(),
             _ => group.leads() && group.leadership == Leadership::Served,
         };
         let is_quiet = self.transfers.is_empty()

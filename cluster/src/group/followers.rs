@@ -3,8 +3,7 @@
 use raft::eraftpb::{ConfChangeV2, EntryType, Message, MessageType};
 use raft::{GetEntriesContext, Progress, ProgressState};
 
-use super::report::NUMBER_BYTES;
-use super::{Group, Leadership};
+use super::Group;
 use crate::{Error, NodeId, Result};
 
 impl<W> Group<W> {
@@ -25,7 +24,7 @@ impl<W> Group<W> {
         self.others().map(|(node, progress)| (node, progress.matched))
     }
 
-    /// The same of one replica, also from a gateway's report; `None`: it is none, or has not responded to the leader.
+    /// The same of one replica. `None`: it is none, or has not responded to this node as leader.
     pub(crate) fn matched_by(&self, node: NodeId) -> Option<u64> {
         self.progress(node).map(|progress| progress.matched).filter(|matched| *matched > 0)
     }
@@ -42,12 +41,14 @@ impl<W> Group<W> {
 
     /// Whether a replica lacks entries, or the news that they are committed.
     pub(crate) fn owes(&self, node: NodeId) -> bool {
-        self.progress(node).is_some_and(|progress| progress.is_owed)
+        let log = &self.raw.raft.raft_log;
+        self.follower(node)
+            .is_some_and(|it| it.matched < log.last_index() || it.committed_index < log.committed)
     }
 
     /// Whether the entry that a replica needs next is gone.
     pub(crate) fn has_left_behind(&self, node: NodeId) -> bool {
-        self.progress(node).is_some_and(|progress| progress.is_left_behind)
+        self.follower(node).is_some_and(|it| it.next_idx < self.raw.raft.raft_log.first_index())
     }
 
     /// Raft says nothing to a replica that it has left behind, but heartbeats. Their `index`, which it does not use, says how
@@ -87,9 +88,7 @@ impl<W> Group<W> {
             let sent = self.appends_sent.entry(NodeId(message.to)).or_default();
             *sent += u64::from(!message.entries.is_empty());
             if message.msg_type == MessageType::MsgHeartbeat {
-                let mut context = sent.to_le_bytes().to_vec();
-                self.put_report(NodeId(message.to), &mut context);
-                message.context = context.into();
+                message.context = sent.to_le_bytes().to_vec().into();
             }
         }
     }
@@ -98,7 +97,7 @@ impl<W> Group<W> {
     /// slow link these pile up faster than they travel. Only a heartbeat that was sent after them says anything about them.
     pub(super) fn is_stale_heartbeat_response(&self, message: &Message) -> bool {
         let raft = &self.raw.raft;
-        let is_overtaken = |sent: &u64| message.context.get(..NUMBER_BYTES) != Some(&sent.to_le_bytes()[..]);
+        let is_overtaken = |sent: &u64| message.context[..] != sent.to_le_bytes();
         let is_append = |queued: &Message| queued.to == message.from && !queued.entries.is_empty();
         message.msg_type == MessageType::MsgHeartbeatResponse
             && raft.prs().get(message.from).is_some_and(Progress::is_paused)
@@ -109,14 +108,6 @@ impl<W> Group<W> {
     /// Sends the commit index to the replicas; their replies cause lost entries to be sent again.
     pub(crate) fn ping(&mut self) {
         self.raw.ping();
-    }
-
-    /// The same for one replica.
-    pub(crate) fn ping_replica(&mut self, node: NodeId) {
-        if self.leads() {
-            let commit = self.matched_by(node).unwrap_or(0).min(self.raw.raft.raft_log.committed);
-            self.send(node, Message { msg_type: MessageType::MsgHeartbeat, commit, ..Message::default() });
-        }
     }
 
     /// Whether it holds entries without knowing that they are committed.
@@ -151,18 +142,6 @@ impl<W> Group<W> {
         raft.msgs.push(message);
     }
 
-    /// Takes no more proposals, so that `successor` can take over without losing one.
-    pub(crate) fn drain(&mut self, successor: NodeId) {
-        self.leadership = Leadership::Begun;
-        if self.lag(successor) != Some(0) {
-            self.ping_replica(successor);
-        }
-    }
-
-    pub(crate) fn is_drained(&self, successor: NodeId) -> bool {
-        self.is_applied() && self.lag(successor) == Some(0)
-    }
-
     /// Messages for a replica were dropped.
     pub(crate) fn unreachable(&mut self, node: NodeId) {
         self.raw.report_unreachable(node.0);
@@ -195,6 +174,15 @@ impl<W> Group<W> {
     pub(crate) fn apply_change(&mut self, change: &ConfChangeV2) -> Result<()> {
         let applied = self.raw.apply_conf_change(change);
         applied.map(drop).map_err(|e| Error::Raft { range: self.range, what: e.to_string() })
+    }
+
+    /// A replica as this node sees it while it leads.
+    fn progress(&self, node: NodeId) -> Option<&Progress> {
+        self.raw.raft.prs().get(node.0).filter(|_| self.leads())
+    }
+
+    fn follower(&self, node: NodeId) -> Option<&Progress> {
+        self.progress(node).filter(|_| node.0 != self.raw.raft.id)
     }
 
     fn others(&self) -> impl Iterator<Item = (NodeId, &Progress)> {

@@ -12,23 +12,6 @@ use crate::limits::{ELECTION, PRE_VOTE_RETRY_INTERVAL};
 /// How often the election timeout doubles at most.
 const MAX_DOUBLINGS: u32 = 3;
 
-/// The context of a `MsgTimeoutNow` with [`Transfer::Return`].
-const RETURN: &[u8] = b"return";
-
-/// What a follower that is told to campaign does with the range when it has won.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Transfer {
-    Keep,
-    /// It has a longer log than the meta leader, and transfers the range to that.
-    Return,
-}
-
-impl Transfer {
-    pub(crate) fn of(timeout_now: &Message) -> Transfer {
-        if timeout_now.context == RETURN { Transfer::Return } else { Transfer::Keep }
-    }
-}
-
 /// When this replica may campaign next.
 #[derive(Default)]
 pub(super) struct Candidacy {
@@ -46,7 +29,6 @@ pub(super) struct Candidacy {
 impl<W> Group<W> {
     /// Steps a message of another replica. `stagger` keeps the candidacies of the nodes apart.
     pub(crate) fn receive(&mut self, message: Message, now: Duration, stagger: Duration) {
-        self.take_report(&message);
         self.take_commit_report(&message);
         if self.is_stale_heartbeat_response(&message) {
             return;
@@ -160,30 +142,6 @@ impl<W> Group<W> {
     /// A new assignment begins without delay.
     pub(crate) fn forget_rejections(&mut self) {
         self.candidacy = Candidacy { cut: self.candidacy.cut, ..Candidacy::default() };
-    }
-
-    /// Whether a replica has rejected the last vote request because its log is longer.
-    pub(crate) fn is_behind(&self, node: NodeId) -> bool {
-        self.candidacy.ahead.contains(&node)
-    }
-
-    /// Tells `node` to campaign in the term after this replica's, which need not lead.
-    pub(crate) fn send_timeout_now(&mut self, node: NodeId, transfer: Transfer) {
-        let context = if transfer == Transfer::Return { RETURN.into() } else { Default::default() };
-        self.send(node, Message { msg_type: MessageType::MsgTimeoutNow, context, ..Message::default() });
-    }
-
-    /// Campaigns without a pre-vote. Raft would ignore the message in a candidate, whose election has failed.
-    pub(crate) fn timeout_now(&mut self, message: Message, now: Duration) {
-        if !self.leads() {
-            self.step_down();
-        }
-        self.receive(message, now, Duration::ZERO);
-    }
-
-    /// Whether this leader has named a successor in its term.
-    pub(crate) fn is_transferring(&self) -> bool {
-        self.leads() && self.raw.raft.lead_transferee.is_some()
     }
 
     /// Steps down as leader or candidate.

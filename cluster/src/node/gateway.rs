@@ -53,8 +53,7 @@ impl Gateway {
         self.submit(|waiter| Event::Accept { epoch: self.lease.clone(), range, version, after, waiter })
     }
 
-    /// The range takes no more proposals (`NotLeader`). Completes when all earlier ones are applied, and the transfer of its
-    /// leadership to the meta leader has begun.
+    /// The range takes no more proposals (`NotLeader`). Completes when all earlier ones are applied.
     pub fn give_back(&self, range: RangeId) -> Proposal {
         self.submit(|waiter| Event::GiveBack { epoch: self.lease.clone(), range, waiter })
     }

@@ -80,17 +80,15 @@ impl Leader {
         (waiter.map(|waiter| Event::Propose { term: self.lease.term(), route, batch, waiter }), proposal)
     }
 
-    /// The range takes no more proposals here (`NotLeader`). Completes when all earlier ones are applied, and the transfer of
-    /// its leadership has begun; `to` has to [accept](super::Gateway::accept) it. After `CannotDelegate` it is served as before.
-    /// The meta range and the first range of tables are never delegated.
+    /// Assigns a placed range to the gateway of `to`, which has to [accept](super::Gateway::accept) it. The range takes no more
+    /// proposals here (`NotLeader`). Completes when that node has fenced it. After `CannotDelegate` it is served as before.
     pub fn delegate(&self, range: RangeId, to: NodeId) -> Proposal {
         self.submit(|waiter| Event::Delegate { term: self.lease.term(), range, to, waiter })
     }
 
-    /// Wins a range back, whether or not its leader helps or lives; also needed after it has been given back. Completes when
-    /// it is served here, all entries of earlier leaders are applied, and the handler has been notified of them. Idempotent. A
-    /// node that cannot win it in time resigns: `LeadershipLost`. For a placed range it waits a second at most; reads of that then
-    /// wait instead, and the index is `u64::MAX`.
+    /// Takes a placed range back, whether or not its gateway helps or lives; also needed after it has been given back. Completes
+    /// when it is served for this node, with the index of a new fence. Idempotent. It waits a second at most; reads of the range
+    /// then wait instead, and the index is `u64::MAX`.
     pub fn reclaim(&self, range: RangeId) -> Proposal {
         self.submit(|waiter| Event::Reclaim { term: self.lease.term(), range, waiter })
     }
@@ -100,11 +98,8 @@ impl Leader {
         !self.lease.is_over() && (node == self.id || self.shared.can_lead(node))
     }
 
-    /// The same of one range, which may be placed.
+    /// The same of one placed range.
     pub fn can_lead_range(&self, node: NodeId, range: &Descriptor) -> bool {
-        if !range.is_placed() {
-            return self.can_lead(node);
-        }
         let is_fit = |view: &NodeView| view.id == node && view.condition == Condition::Live;
         node == self.id || range.voters().contains(&node) && self.node_views().iter().any(is_fit)
     }
@@ -198,14 +193,8 @@ impl Leader {
         }
     }
 
-    /// Whether something waits until all global ranges are reclaimed: a change of the replicas, a snapshot, a hand-over, a low disk, or
-    /// a replica that a gateway does not reach. Nothing can be delegated meanwhile.
-    pub fn needs_all_ranges(&self) -> bool {
-        self.shared.needs_all_ranges()
-    }
-
     /// Splits the range that holds `key`, a key of a table without version: from it on the range's keys belong to a new one.
-    /// `RangeChanged` when `key` begins a range already, `NotLeader` when the range is delegated.
+    /// `RangeChanged` when `key` begins a range already, `NotLeader` when the range is at a gateway.
     pub async fn split(&self, key: &[u8]) -> Result<RangeId> {
         let parent = self.ranges().find(key).ok_or(ProposeError::NotLeader)?;
         self.split_range(&parent, SplitAt::Key(key.to_vec())).await
@@ -224,7 +213,7 @@ impl Leader {
     }
 
     /// Gives the keys of `source` that lie in `spans` to `target`. Needs the format feature `span-moves`. `RangeChanged` when
-    /// either range has changed since it was read, or the source would be left without keys. `NotLeader` when one is delegated.
+    /// either range has changed since it was read, or the source would be left without keys.
     pub fn move_spans(&self, source: Route, target: Route, spans: SpanSet) -> Proposal {
         self.submit(|waiter| Event::MoveSpans { term: self.lease.term(), source, target, spans, waiter })
     }

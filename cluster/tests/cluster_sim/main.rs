@@ -1,4 +1,4 @@
-//! Runs of the `simulator` with three to seven nodes. `runs`, `repairs`, `recovery`, `timeouts` and `delegation` are the scenarios; the
+//! Runs of the `simulator` with three to seven nodes. `runs`, `repairs`, `recovery`, `timeouts` and `span_moves` are the scenarios; the
 //! invariants that the messages name are listed in that crate.
 //!
 //! After each storm every range commits again, often with one node still away; in the end all members hold the same and the
@@ -7,10 +7,10 @@
 //! `PHANTOM_SEEDS=1000 cargo test --release --workspace --test cluster_sim -- --nocapture` prints what the runs have met;
 //! `PHANTOM_SEED=n` runs one (or is the first of many), and with `PHANTOM_TRACE=1` prints every fault and message.
 
-mod delegation;
 mod recovery;
 mod repairs;
 mod runs;
+mod span_moves;
 mod timeouts;
 
 use std::ops::Range;
@@ -20,16 +20,13 @@ use simulator::faults::MAX_DRIFT;
 use simulator::report::{Counter, Report, Times};
 use simulator::world::{MS, SECOND, Verdict, World};
 
-use crate::delegation::{
-    gateway_dies, hand_over_with_gateways, long_delegation, planned_moves, spans_move_past_lagging_logs,
-    storms_with_gateways,
-};
 use crate::recovery::lose_majority;
 use crate::repairs::{repairs, stop_others_when_ready};
 use crate::runs::{
     LeaderFault, all_followers_suffer, befall, drift_apart, failover, follower_returns, found, idle,
     leader_dies_after_cuts, leading_node, quiesce, run, storms,
 };
+use crate::span_moves::spans_move_past_lagging_logs;
 
 const DEFAULT_SEEDS: u64 = 60;
 /// One seed of so many is run twice.
@@ -187,55 +184,17 @@ fn one_node_is_recovered_alone_and_others_join_it() {
 }
 
 #[test]
-fn delegation_holds_the_invariants() {
-    let (reports, mut total) = (passes(seeds(3), storms_with_gateways), Report::default());
-    reports.iter().for_each(|report| total.add(report));
-    eprintln!("{} seeds\n{total}", reports.len());
-    if reports.len() as u64 >= DEFAULT_SEEDS / 3 {
-        let rare = total.rarer_than(reports.len() as u64).into_iter().find(|what| *what >= Counter::Epoch);
-        assert_eq!(rare, None, "it should happen once a seed");
-    }
-}
-
-#[test]
-fn delegation_as_planned_loses_no_proposal_and_waits_for_no_timer() {
-    let runs = passes(seeds(CALM_PART), planned_moves);
-    for (at, what) in ["accept", "reclaim"].into_iter().enumerate() {
-        let times = Times(runs.iter().flat_map(|run| run[at].clone()).collect());
-        eprintln!("{what}: {times}");
-        assert!(times.0.len() > 20 && times.percentile(100) < 15 * MS, "{what}: {times}");
-    }
-}
-
-#[test]
-fn delegation_to_a_node_that_dies_ends_within_a_heartbeat() {
-    let times = Times(passes(seeds(CALM_PART), gateway_dies).concat());
-    eprintln!("reclaim from a dead gateway: {times}");
-    assert!(!times.0.is_empty() && times.percentile(100) <= 100 * MS, "{times}");
-}
-
-#[test]
-fn delegation_that_lasts_keeps_logs_short_and_followers_in_sync() {
-    passes(seeds(CALM_PART), long_delegation);
-}
-
-#[test]
-fn delegation_ends_before_a_hand_over() {
-    passes(seeds(CALM_PART), hand_over_with_gateways);
-}
-
-#[test]
-fn delegation_bugs_are_caught() {
-    caught_in(storms_with_gateways, InjectedBug::EpochUnchecked, &["I6"]);
-    caught_in(storms_with_gateways, InjectedBug::ReleaseBeforeGrantsExpire, &["valid epoch"]);
-    caught_in(storms_with_gateways, InjectedBug::ReclaimBeforeApplied, &["I6", "I8"]);
+fn no_epoch_outlasts_its_lease() {
+    let storms_with_epochs = |world: &mut World| world.renew_epochs().and_then(|()| storms(world));
+    let reports = passes(seeds(6), storms_with_epochs);
+    assert!(reports.iter().all(|report| report.of(Counter::Epoch) > 0));
+    caught_in(storms_with_epochs, InjectedBug::ReleaseBeforeGrantsExpire, &["valid epoch"]);
 }
 
 #[test]
 fn spans_move_in_the_order_of_their_logs() {
     passes(seeds(CALM_PART), spans_move_past_lagging_logs);
     caught_in(spans_move_past_lagging_logs, InjectedBug::MoveOvertakesSource, &["I9"]);
-    caught_in(spans_move_past_lagging_logs, InjectedBug::LeadsCededSpans, &["I9"]);
 }
 
 fn caught(bug: InjectedBug, words: &[&str]) {

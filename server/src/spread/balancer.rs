@@ -182,7 +182,7 @@ impl Balancer {
         self.db.last_lsn().0
     }
 
-    /// Of the ranges that are delegated or placed.
+    /// Of the placed ranges.
     fn raft_leaders(&self) -> BTreeMap<RangeId, NodeId> {
         self.leader.placed_leaders().into_iter().chain(self.db.leaders()).collect()
     }
@@ -240,7 +240,7 @@ impl Balancer {
     async fn check_move(&self, range: RangeId, node: NodeId) -> sql::Result<()> {
         let refuse = |reason: &str| cannot_move(range, node, reason);
         let sql = self.sql.lock().upgrade();
-        if range == META || range == FIRST_DATA {
+        if self.leader.ranges().get(range).is_some_and(|it| it.stays_global()) {
             return Err(
                 refuse("the meta leader always leads this range").with_hint("Split it with pg_split_range.")
             );
@@ -338,6 +338,12 @@ impl Balancer {
         others.fold(u32::try_from(own).unwrap_or(u32::MAX), u32::saturating_add)
     }
 
+    /// Only a placed range can have another leader than the meta leader.
+    pub(super) fn wants_other_leaders(&self) -> bool {
+        self.wants_gateways.load(Relaxed)
+            && self.leader.ranges().get(META).is_some_and(|it| it.voters().len() > 1)
+    }
+
     fn set_wants_gateways(&self, wants: bool) {
         if self.wants_gateways.swap(wants, Relaxed) != wants {
             self.order_changed.notify_waiters();
@@ -393,7 +399,8 @@ impl Balancer {
                 || !candidates.is_empty() && followers.get(node).is_some_and(|it| it.is_caught_up());
             nodes.insert(*node, NodeLoad { cpu: report.cpu, is_open: report.is_open, can_lead });
         }
-        let ranges = self.leader.ranges().all().into_keys().filter(|range| *range != META);
+        let ranges = self.leader.ranges().all().into_values();
+        let ranges = ranges.filter(|it| it.range == FIRST_DATA || !it.stays_global()).map(|it| it.range);
         let is_older =
             |it: &cluster::members::Member| it.id != meta_leader && !knows_gateways(&it.profile.knows);
         Picture {

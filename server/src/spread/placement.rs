@@ -47,12 +47,13 @@ impl Balancer {
     /// `max_bytes`: at which ranges split.
     pub(super) async fn place(self: Arc<Self>, sql: Arc<SqlNode>, max_bytes: u64) {
         let (mut placements, mut catalog, mut next_round) = (Placements::default(), None, Instant::now());
-        let mut seen = (vec![], 0, 0);
+        let mut seen = (vec![], 0, 0, false);
         loop {
             let now = Vec::from_iter(self.leader().node_views().into_iter().map(|node| node.condition));
-            if std::mem::replace(&mut seen, (now, sql.db.ranges().count(), sql.db.storage_reservations()))
-                != seen
-            {
+            let now =
+                (now, sql.db.ranges().count(), sql.db.storage_reservations(), self.wants_other_leaders());
+            if seen != now {
+                seen = now;
                 next_round = Instant::now();
             }
             let published = sql.catalog.last_published();
@@ -78,7 +79,7 @@ impl Balancer {
         let is_due = ranges.has_placed()
             || leader.members().present().len() > 1 && !placements.policies.is_empty()
             || sql.db.storage_reservations() > 0
-            || has_spare_nodes(leader) && is_split();
+            || (has_spare_nodes(leader) || self.wants_other_leaders()) && is_split();
         // Otherwise a member has an older version.
         is_due && self.require(SPAN_SETS.name).await.is_ok() && self.require(PARTIAL_REPLICAS).await.is_ok()
     }

@@ -296,20 +296,13 @@ pub(super) async fn ask_all(db: &TxnDb, request: impl Fn() -> Kind) -> Result<()
     }
 }
 
-/// Gathers the unavailable ranges, and the global ones whenever replication needs that, for as long as the lease lasts.
+/// Gathers the unavailable ranges, for as long as the lease lasts.
 async fn monitor(db: Weak<TxnDb>) {
     while let Some(pause) = db.upgrade().map(|db| db.backend.pause(RENEW_INTERVAL)) {
         pause.await;
         let Some(db) = db.upgrade().filter(|db| !db.backend.is_over()) else { return };
         // It fails only when the lease ends.
         drop(transfer::gather_unavailable(&db).await);
-        if db.peers.leader_node().is_ok_and(|node| node.needs_all_ranges())
-            && db.leaders().into_keys().any(|range| !db.ranges().is_placed(range))
-        {
-            tracing::info!("gathering all global ranges: replication needs them at the meta leader");
-            // It fails only when the lease ends.
-            drop(transfer::gather_global(&db).await);
-        }
     }
 }
 

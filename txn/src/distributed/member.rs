@@ -31,7 +31,6 @@ pub(crate) trait LeaderNode: Member {
     fn delegate(&self, range: RangeId, to: NodeId) -> Outcome;
     fn reclaim(&self, range: RangeId) -> Outcome;
     fn can_lead(&self, node: NodeId, range: &Descriptor) -> bool;
-    fn needs_all_ranges(&self) -> bool;
 }
 
 impl<N: std::ops::Deref<Target = Node> + Send + Sync + 'static> Member for N {
@@ -71,9 +70,5 @@ impl LeaderNode for Leader {
 
     fn can_lead(&self, node: NodeId, range: &Descriptor) -> bool {
         Leader::can_lead_range(self, node, range)
-    }
-
-    fn needs_all_ranges(&self) -> bool {
-        Leader::needs_all_ranges(self)
     }
 }

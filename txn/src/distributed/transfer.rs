@@ -1,5 +1,5 @@
-//! Moves the leadership of a range from the meta leader to a gateway and back. Between two gateways it goes by way of the meta
-//! leader.
+//! Moves the leadership of a placed range from the meta leader to a gateway and back. Between two gateways it goes by way of the
+//! meta leader.
 //!
 //! 1. The old leader stops serving, or its epoch expires. The meta leader first *drains*: it latches nothing new, and waits for the
 //!    commits that hold latches. A gateway waits for no commit, since it may be cut off from their coordinators.
@@ -13,10 +13,9 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
 use cluster::driver::Change;
-use cluster::keys::{FIRST_DATA, META};
 use cluster::limits::UNAVAILABLE_TIMEOUT;
 use cluster::proto::txn::request::Kind;
-use cluster::proto::txn::{self as proto, Recall, Resolve};
+use cluster::proto::txn::{self as proto, CatchUp, Recall, Resolve};
 use cluster::{Descriptor, NodeId, ProposeError};
 
 use futures::future::{Either, pending, select, try_join_all};
@@ -28,7 +27,7 @@ use tokio::sync::Notify;
 
 use super::epoch::{Epoch, Phase};
 use super::routing::Lead;
-use super::{assign, recovery};
+use super::{assign, recovery, wire};
 use crate::detach::detach;
 use crate::injected::Bug;
 use crate::large::spill_area::Layout;
@@ -44,6 +43,9 @@ const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The same before a move, which is refused after that. A commit may wait for a recall that is queued behind the move.
 const MOVE_DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A gateway that needs longer to catch up in a range does not get it.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The moves that are under way, one a range.
 #[derive(Default)]
@@ -162,10 +164,10 @@ fn target(db: &TxnDb, range: RangeId, to: NodeId) -> Result<Option<Arc<Epoch>>> 
     let Some(known) = db.backend.ranges().get(range) else { return refuse(MoveRefusal::NoSuchRange) };
     match epoch {
         _ if to == node.id() => Ok(None),
-        _ if range == META || range == FIRST_DATA => refuse(MoveRefusal::SystemRange),
+        _ if known.stays_global() => refuse(MoveRefusal::SystemRange),
         None => refuse(MoveRefusal::NotGateway),
+        _ if !known.is_placed() => refuse(MoveRefusal::NotPlaced),
         _ if !node.can_lead(to, &known) => refuse(MoveRefusal::UnhealthyNode),
-        _ if node.needs_all_ranges() && !known.is_placed() => refuse(MoveRefusal::Replicating),
         _ if db.participant.large.all().iter().any(|large| large.layout == Layout::Global) => {
             refuse(MoveRefusal::GlobalSpillArea)
         }
@@ -181,11 +183,6 @@ pub(super) async fn give_back(db: &Arc<TxnDb>, epoch: &Epoch) -> Result<()> {
 
 pub(super) async fn recall_from(db: &Arc<TxnDb>, epoch: u32) -> Result<()> {
     recall_where(db, move |_, leader| leader == epoch).await
-}
-
-pub(super) async fn gather_global(db: &Arc<TxnDb>) -> Result<()> {
-    let global = Arc::new(db.ranges().global());
-    recall_where(db, move |range, _| global.contains_key(&range)).await
 }
 
 /// Statements on an unavailable range fail at the meta leader, but would wait at a gateway.
@@ -227,11 +224,20 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
     if assign::connect_all(db, peer).await.is_err() {
         return Err(Error::CannotMove { reason: MoveRefusal::Unreachable });
     }
-    // A range that has just been split off may not have elected this node yet.
+    // A range that has just been split off may have no leader yet.
     let after = node.reclaim(range).await.map_err(loop_error)?.index;
     // A commit in an unavailable range would never drain.
     if after == u64::MAX || db.peers.member()?.apply_state(range).is_none() {
         return Err(Error::CannotMove { reason: MoveRefusal::Unavailable });
+    }
+    // Before commits pause: the gateway may not even have applied the range's birth.
+    let spans = descriptor(db, range).spans.first().map(wire::put_span).into_iter().collect();
+    let caught_up = peer.call::<()>(Kind::CatchUp(CatchUp { spans }));
+    if !matches!(
+        select(caught_up, db.backend.pause(node.scale(CATCH_UP_TIMEOUT))).await,
+        Either::Left((Ok(()), _))
+    ) {
+        return Err(Error::CannotMove { reason: MoveRefusal::UnhealthyNode });
     }
     let timeout = db.backend.pause(node.scale(MOVE_DRAIN_TIMEOUT));
     if !matches!(select(pin!(drain(db, range)), timeout).await, Either::Left((Ok(()), _))) {
@@ -274,7 +280,7 @@ async fn recall(db: &Arc<TxnDb>, range: RangeId) -> Result<()> {
     let (reclaimed, ()) = futures::join!(node.reclaim(range), assign::to_meta_leader(db, &known));
     reclaimed.map_err(loop_error)?;
     // Until now, parts may have been applied that the gateway has not relayed.
-    if !is_surrendered && known.is_placed() {
+    if !is_surrendered {
         db.participant.taps.missed(db.backend.next_ts()?);
     }
     db.participant.metrics.leader_transfers.add(1);
@@ -308,9 +314,7 @@ async fn open(db: &Arc<TxnDb>, known: &Descriptor) -> Result<()> {
         db.participant.on_gap(&known.spans);
     }
     // This node's snapshot has to be fresh for the range from here on, although it may not have heard of the gateway's commits.
-    if known.is_placed() {
-        db.observe(db.backend.next_ts()?);
-    }
+    db.observe(db.backend.next_ts()?);
     db.peers.routing.change(|table| table.leads.remove(&known.range));
     Ok(())
 }

@@ -15,7 +15,7 @@ impl Round<'_> {
             let tables = range.spans.intersection(&user_tables().into());
             match self.part_to_split(&range, &tables) {
                 Some(part) => drop(self.db.split_range(&range, SplitAt::Spans(part)).await?),
-                None if range.is_placed() || tables.is_empty() || range.range == FIRST_DATA => continue,
+                None if range.is_placed() || range.stays_global() => continue,
                 None => {
                     let (leader, global) = (self.leader.clone(), range.clone());
                     let place = async move { has_changed(leader.change(&global, Change::Place).await) };
@@ -31,7 +31,9 @@ impl Round<'_> {
         let whole = if range.is_placed() { range.spans_without_slots() } else { range.spans.clone() };
         let is_part = |part: &SpanSet| !part.is_empty() && *part != whole;
         if !range.is_placed() {
-            return Some(tables.clone()).filter(is_part);
+            // Any other range keeps its id with its tables: an operator may be moving its leader.
+            let part = if range.range == FIRST_DATA { tables.clone() } else { whole.difference(tables) };
+            return Some(part).filter(is_part);
         }
         let meeting = self
             .placements
@@ -45,7 +47,6 @@ impl Round<'_> {
     }
 
     pub(super) fn has_global_tables(&self) -> bool {
-        let tables = user_tables();
-        self.db.ranges().global().values().any(|range| range.range > FIRST_DATA && range.spans.meets(&tables))
+        self.db.ranges().global().values().any(|range| !range.stays_global())
     }
 }

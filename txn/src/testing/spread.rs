@@ -5,13 +5,16 @@
 //! `failovers`, `cost`),
 //! or the random `workload` under faults (`storms`), whose `history` and `change_log` are checked.
 //! With five nodes the ranges are `placed`, follow their `policies` and meet `disasters`
-//! and crashes during `replica_moves`. With more nodes they `scale`. Each of the `injected_bugs` must fail one of these.
+//! and crashes during `replica_moves`. With more nodes they `scale`, and two `applications` show their `capacity`.
+//! Each of the `injected_bugs` must fail one of these.
 //!
 //! Tasks interleave only where they wait, so races between threads are left to `recalls` and `txn/schedules`. Calls that block
 //! their thread for a round trip, such as `LockSession::try_lock`, cannot be simulated.
 //!
 //! `make sim` runs many seeds. `PHANTOM_SEED=n` runs one, and with `PHANTOM_TRACE=1` prints every fault and message.
 
+mod applications;
+mod capacity;
 mod change_log;
 mod cluster;
 mod commits;

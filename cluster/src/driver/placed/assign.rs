@@ -513,7 +513,7 @@ impl<W> Driver<W> {
     }
 
     /// See [`Leader::reclaim`](crate::Leader::reclaim). Its gateway's node goes on leading it, which needs no election.
-    pub(in crate::driver) fn reclaim_placed(&mut self, range: RangeId, waiter: W) {
+    pub(in crate::driver) fn reclaim(&mut self, range: RangeId, waiter: W) {
         let now = self.env.mono();
         let Some(it) = self.placed.assignments.ranges.get_mut(&range) else {
             return self.replies.push((waiter, Err(ProposeError::NotLeader)));

@@ -211,13 +211,11 @@ impl<W> Driver<W> {
         }
     }
 
-    /// Whether the range is served for a gateway of that lease, by a fence behind that index.
-    pub(in crate::driver) fn is_led_for_gateway(&self, range: RangeId, term: Term, after: u64) -> bool {
-        self.placed.leads.ranges.get(&range).is_some_and(|lead| {
-            lead.assign.is_for_gateway
-                && lead.fence.term == term.0
-                && matches!(lead.phase, Phase::Serving { fenced_at, .. } if after < fenced_at)
-        })
+    /// The index of the fence, if the range is served for a gateway of that lease.
+    pub(in crate::driver) fn fenced_for_gateway(&self, range: RangeId, term: Term) -> Option<u64> {
+        let lead = self.placed.leads.ranges.get(&range)?;
+        let Phase::Serving { fenced_at, .. } = lead.phase else { return None };
+        (lead.assign.is_for_gateway && lead.fence.term == term.0).then_some(fenced_at)
     }
 
     fn answer(&mut self, to: NodeId, range: RangeId, fence: Fence, kind: Kind) {

@@ -13,7 +13,7 @@ use futures::FutureExt;
 use prost::Message as _;
 use simulator::channels::Message;
 use simulator::host::Process;
-use simulator::world::{MS, SECOND, Verdict, World};
+use simulator::world::{SECOND, Verdict, World};
 use storage::engine::{Engine as _, Iter as _, RangeId, ReadMode, Snapshot as _, Space};
 
 use super::role::{self, Service, Services};
@@ -22,7 +22,7 @@ use crate::injected::Bug;
 use crate::large::record;
 use crate::large::spill_area::{self, Layout};
 use crate::parallel_commit::steps::left_behind;
-use crate::{Key, LockMode, Result, Transaction, TxnDb, TxnOptions};
+use crate::{Key, LockMode, Placements, Result, Transaction, TxnDb, TxnOptions};
 
 /// Of anything that has to end: above a failover and the timeouts of connections.
 pub(super) const TIMEOUT: u64 = 20 * SECOND;
@@ -36,6 +36,8 @@ pub(super) struct Cluster {
     pub(super) takes_rare_paths: bool,
     /// The workload has no other faults.
     pub(super) kills_meta_leaders: bool,
+    /// The workload's ranges are not placed, so gateways lead none.
+    pub(super) stays_global: bool,
     last_tag: u64,
 }
 
@@ -110,6 +112,7 @@ impl Cluster {
             logs_changes: false,
             takes_rare_paths: false,
             kills_meta_leaders: false,
+            stays_global: false,
             last_tag: 0,
         }
     }
@@ -121,18 +124,38 @@ impl Cluster {
 
     /// Gives each node one range of the table. Returns the meta leader and the two gateways, which lead them in this order.
     pub(super) fn spread(&mut self) -> [NodeId; 3] {
-        self.await_gateways();
-        let leader = self.meta_leader();
-        let (db, mut nodes) = (self.db(leader), self.world.nodes());
+        self.split_table();
+        self.place_all();
+        let (leader, mut nodes) = (self.meta_leader(), self.world.nodes());
         nodes.sort_by_key(|node| *node != leader);
-        for range in 0..3 {
-            self.on(leader, split(&db, &key(range, 0))).expect("a split without faults");
-        }
-        self.run_for(300 * MS);
         for (range, node) in (0..).zip(&nodes) {
             self.move_leader(&key(range, 0), *node);
         }
         nodes.try_into().expect("there are three")
+    }
+
+    /// Into three global ranges.
+    pub(super) fn split_table(&mut self) {
+        self.await_gateways();
+        let leader = self.meta_leader();
+        for range in 0..3 {
+            self.on(leader, split(&self.db(leader), &key(range, 0))).expect("a split without faults");
+        }
+    }
+
+    /// Until the ranges of all tables are placed by the default policy, and no replica moves.
+    pub(super) fn place_all(&mut self) {
+        let live = cluster::keys::user_tables().into();
+        *self.services.placements.lock() = Some(Placements { policies: vec![], live, max_bytes: u64::MAX });
+        let db = self.db(self.meta_leader());
+        let lacking = |_: &World| {
+            let statuses = db.placed_ranges();
+            let is_settled =
+                |range: &RangeId| statuses.get(range).is_some_and(|it| it.is_settled && it.moving.is_none());
+            let late = db.ranges().all().into_iter().find(|(id, it)| !it.stays_global() && !is_settled(id));
+            late.map(|(_, range)| format!("{range:?} is not settled"))
+        };
+        holds(self.world.wait(TIMEOUT, lacking));
     }
 
     /// Until every node runs sessions, and every voter could lead a range.
@@ -141,15 +164,16 @@ impl Cluster {
         let lacking = |world: &World| {
             let Some(leader) = world.leader() else { return Some("nobody serves".to_owned()) };
             let (shared, term) = (leader.driver.shared(), leader.lease.as_ref()?.term());
+            let voters = shared.ranges.get(cluster::keys::META)?.voters();
             let is_ready = |node: &NodeId| {
                 services.of(*node).is_some_and(|it| {
                     it.lease.is_valid() && it.lease.term() == term && !it.db.is_beside_meta_leader()
-                }) && (*node == leader.pid.node || world.operator.nodes < 3 || shared.can_lead(*node))
+                }) && (*node == leader.pid.node || !voters.contains(node) || shared.can_lead(*node))
             };
             let late = world.nodes().into_iter().find(|node| !is_ready(node));
             (world.lacks_placement())
+                .or((world.nodes().len() < world.operator.nodes).then(|| "a node has not started".to_owned()))
                 .or(late.map(|node| format!("node {} is no gateway", node.0)))
-                .or(shared.needs_all_ranges().then(|| "replication needs all ranges".to_owned()))
         };
         holds(self.world.wait(TIMEOUT, lacking));
     }

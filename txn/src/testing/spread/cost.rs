@@ -206,10 +206,13 @@ fn a_whole_transaction_asks_the_meta_leader_only_for_timestamps_however_many_nod
             cluster.await_gateways();
             let (leader, mut gateways) = (cluster.meta_leader(), cluster.world.nodes());
             gateways.retain(|node| *node != leader);
-            for (range, node) in (0..).zip(&gateways) {
+            for range in 0..=gateways.len() as u32 {
                 cluster.on(leader, split(&cluster.db(leader), &key(range, 0))).unwrap();
-                cluster.on(leader, split(&cluster.db(leader), &key(range + 1, 0))).unwrap();
-                cluster.await_gateways();
+            }
+            cluster.place_all();
+            cluster.services.placements.lock().take();
+            for (range, node) in (0..).zip(&gateways) {
+                cluster.set_voters(&key(range, 0), [leader, *node, gateways[usize::from(range == 0)]].into());
                 cluster.move_leader(&key(range, 0), *node);
             }
             let (node, db) = (gateways[0], cluster.db(gateways[0]));
@@ -227,7 +230,7 @@ fn a_whole_transaction_asks_the_meta_leader_only_for_timestamps_however_many_nod
                 cluster.on(node, txn.lock_row(&key(1, 2), LockMode::KeyShare, WAIT)).unwrap();
                 cluster.on(node, txn.commit()).unwrap();
                 // The cleanup counts too.
-                cluster.run_for(1000 * MS);
+                cluster.run_for(1500 * MS);
             }));
             let asked = |node: NodeId| {
                 let requests = messages.iter().filter(|it| it.to == node).filter_map(request);
@@ -240,4 +243,34 @@ fn a_whole_transaction_asks_the_meta_leader_only_for_timestamps_however_many_nod
             assert_eq!(messages.len(), 21);
         });
     }
+}
+
+/// Five nodes lead and store the rows, and the meta leader is far from them.
+#[test]
+fn a_commit_within_a_region_takes_one_distant_round_trip_however_many_ranges_it_has() {
+    passes_on(6, seeds(12), |cluster| {
+        cluster.await_gateways();
+        let (leader, mut near) = (cluster.meta_leader(), cluster.world.nodes());
+        near.retain(|node| *node != leader);
+        let keys = Vec::from_iter((0..10).map(|range| key(range, 0)));
+        for key in keys.iter().rev() {
+            cluster.on(leader, split(&cluster.db(leader), key)).unwrap();
+        }
+        cluster.place_all();
+        cluster.services.placements.lock().take();
+        for (at, key) in keys.iter().enumerate() {
+            let voters = [0, 1, 2].map(|next| near[(at + next) % near.len()]);
+            cluster.set_voters(key, voters.into());
+            cluster.move_leader(key, voters[0]);
+        }
+        cluster.world.hosts.values_mut().for_each(|host| host.sync_micros = 200);
+        cluster.world.task_delays = 0;
+        cluster.world.net.distances.insert(leader, LATENCY);
+        cluster.write(near[0], &keys, "first");
+        for count in [1, 2, 5, 9] {
+            let mut txn = cluster.update(near[0], &keys[..count], "new");
+            cluster.on(near[0], txn.lock_row(&keys[9], LockMode::KeyShare, WAIT)).unwrap();
+            assert_eq!(measure(cluster, near[0], txn.commit()).0, 1, "{count} ranges");
+        }
+    });
 }

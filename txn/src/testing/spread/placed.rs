@@ -24,11 +24,7 @@ pub(super) const NODES: usize = 5;
 impl Cluster {
     /// Splits the table into three ranges, and waits until each is on three nodes.
     pub(super) fn place(&mut self) {
-        self.await_gateways();
-        let leader = self.meta_leader();
-        for range in 0..3 {
-            self.on(leader, split(&self.db(leader), &key(range, 0))).expect("a split without faults");
-        }
+        self.split_table();
         self.set_policy(Policy::default());
         self.await_replicas(3);
     }
@@ -241,10 +237,12 @@ fn ranges_on_other_nodes_merge() {
         for source in &keys[1..] {
             let (db, [source, target]) =
                 (cluster.db(leader), [source, &keys[0]].map(|key| cluster.range_of(key)));
-            db.request_merge(source, target);
-            holds(
-                cluster.world.wait(TIMEOUT, |_| db.ranges().get(source).map(|it| format!("{it:?} is left"))),
-            );
+            // A request is dropped until the placer has ended the last merge into that range.
+            let request = |_: &World| {
+                db.request_merge(source, target);
+                db.ranges().get(source).map(|it| format!("{it:?} is left"))
+            };
+            holds(cluster.world.wait(TIMEOUT, request));
         }
         cluster.await_replicas(3);
         for node in cluster.world.nodes() {

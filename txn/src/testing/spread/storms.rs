@@ -77,12 +77,17 @@ pub(super) fn start(
             cluster.place();
             cluster.world.nodes()
         }
+        _ if cluster.stays_global => {
+            cluster.split_table();
+            cluster.world.nodes()
+        }
         _ => cluster.spread().to_vec(),
     };
     let seed = cluster.world.random(0..u64::MAX);
     cluster.run_for(LEASE_DELAY);
     let mut workload = Workload::new(cluster.services.clone(), seed, mix, isolation, has_faults);
     (workload.logs_changes, workload.takes_rare_paths) = (cluster.logs_changes, cluster.takes_rare_paths);
+    workload.reshapes = nodes.len() == placed::NODES;
     workload.kills_meta_leaders = cluster.kills_meta_leaders;
     let workload = Arc::new(workload);
     for node in nodes {
@@ -134,18 +139,9 @@ pub(super) fn assert_covers(reports: &[Report], once_a_seed: &[&str]) {
     let mut total = Report::default();
     reports.iter().for_each(|report| total.add_all(report));
     eprintln!("{} runs\n{total}", reports.len());
-    let common = [
-        "commits across ranges",
-        "commits in one range",
-        "commits of gateways",
-        "audits",
-        "moves",
-        "splits",
-        "span moves",
-    ];
-    let is_due =
-        |what: &&&str| reports.len() >= 8 && (**what != "span moves" || !once_a_seed.contains(&"merges"));
-    for what in common.iter().chain(once_a_seed).filter(is_due) {
+    let common =
+        ["commits across ranges", "commits in one range", "commits of gateways", "audits", "moves", "splits"];
+    for what in common.iter().chain(once_a_seed).filter(|_| reports.len() >= 8) {
         assert!(total.get(what) >= reports.len() as u64, "too few {what}");
     }
 }
@@ -179,6 +175,18 @@ fn a_read_does_not_pass_a_commit_that_its_lease_has_left_undecided() {
 #[test]
 fn serializable_holds_in_storms() {
     storms_at(Isolation::Serializable);
+}
+
+#[test]
+fn isolation_holds_in_storms_while_spans_move_between_global_ranges() {
+    let runs = seeds(4).flat_map(|seed| {
+        let (mix, isolation) = placed::kind_of(seed);
+        passes([seed].into_iter(), move |cluster| {
+            cluster.stays_global = true;
+            storm(cluster, mix, isolation)
+        })
+    });
+    assert!(runs.map(|report| report.get("span moves")).sum::<u64>() > 0);
 }
 
 #[test]

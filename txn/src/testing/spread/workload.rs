@@ -50,6 +50,8 @@ pub(super) struct Workload {
     pub(super) takes_rare_paths: bool,
     /// Moves may fail then, and so may the commit of a large transaction.
     pub(super) kills_meta_leaders: bool,
+    /// The operator also merges ranges and moves replicas.
+    pub(super) reshapes: bool,
     pub(super) state: Mutex<WorkloadState>,
 }
 
@@ -109,6 +111,7 @@ impl Workload {
             logs_changes: false,
             takes_rare_paths: false,
             kills_meta_leaders: false,
+            reshapes: false,
             state: Mutex::new(state),
         }
     }
@@ -188,7 +191,7 @@ impl Workload {
             let Some(Service { db, .. }) = self.services.of(node).filter(|it| it.db.epoch() == 0) else {
                 continue;
             };
-            if db.ranges().has_placed() {
+            if self.reshapes {
                 let _running = self.begin();
                 // The planner or another operator may be in the way.
                 drop(self.reshape(&db).await);
@@ -200,16 +203,14 @@ impl Workload {
                     split(&db, &key).await?;
                     self.count("splits");
                 }
-                if self.chance(25) && self.move_span(&db).await? {
+                if !db.ranges().has_placed() && self.chance(25) && self.move_span(&db).await? {
                     self.count("span moves");
                 }
                 let range = db.ranges().find(&key).expect("ranges tile the keys").range;
                 match db.move_leader(range, to).await {
                     // The node may lag for a moment. The balancer, too, tries again with its next plan.
                     Err(Error::CannotMove { reason })
-                        if !self.has_faults
-                            && reason.is_transient()
-                            && reason != MoveRefusal::Replicating =>
+                        if !self.has_faults && reason.is_transient() && reason != MoveRefusal::NotPlaced =>
                     {
                         sleep(250 * MS).await;
                         db.move_leader(range, to).await
@@ -219,7 +220,7 @@ impl Workload {
             };
             match moved.await {
                 Ok(()) => self.count("moves"),
-                Err(Error::CannotMove { reason: MoveRefusal::SystemRange | MoveRefusal::Replicating }) => {}
+                Err(Error::CannotMove { reason: MoveRefusal::SystemRange | MoveRefusal::NotPlaced }) => {}
                 Err(error) => assert!(
                     self.has_faults || self.kills_meta_leaders,
                     "a move has failed without a fault: {error}"
