@@ -1,6 +1,6 @@
-use super::super::LockMode::{self, KeyShare, NoKeyUpdate, Share, Update};
-use super::super::TableMode;
 use super::*;
+use lock_modes::LockMode::{self, KeyShare, NoKeyUpdate, Share, Update};
+use lock_modes::TableMode;
 
 fn wait(lock: &mut KeyLock, txn: u64, mode: LockMode) -> oneshot::Receiver<()> {
     assert_eq!(lock.try_acquire(TxnId(txn), mode.into()), None);
