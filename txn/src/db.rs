@@ -197,7 +197,7 @@ impl TxnDb {
     pub fn gauges(&self) -> Gauges {
         let participant = &self.participant;
         Gauges {
-            locked_keys: participant.locks.len(),
+            locked_keys: participant.locks.key_count(),
             waiting_txns: participant.locks.waiting(),
             inflight_keys: participant.inflight.len(),
             large_txns: participant.large.len(),

@@ -89,7 +89,7 @@ impl Participant {
             tombstones: TombstoneSpans::new(),
             ends: Ends::default(),
             breaks: Changes::default(),
-            locks: LockTable::new(),
+            locks: LockTable::default(),
             large: LargeTxns::default(),
             covered: CoveredKeys::default(),
             taps: Taps::default(),

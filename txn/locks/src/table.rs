@@ -104,8 +104,8 @@ pub enum Acquired {
     Later(oneshot::Receiver<()>),
 }
 
-impl LockTable {
-    pub fn new() -> LockTable {
+impl Default for LockTable {
+    fn default() -> LockTable {
         LockTable {
             shards: key::shards(SHARDS),
             graph: Mutex::default(),
@@ -117,7 +117,9 @@ impl LockTable {
             watching: AtomicUsize::new(0),
         }
     }
+}
 
+impl LockTable {
     pub fn enter_session(&self, owner: TxnId, number: u64) {
         self.sessions.write().insert(owner, number);
     }
@@ -276,7 +278,7 @@ impl LockTable {
     }
 
     /// Keys that are locked or waited for.
-    pub fn len(&self) -> usize {
+    pub fn key_count(&self) -> usize {
         self.shards.iter().map(|shard| shard.0.lock().len()).sum()
     }
 

@@ -15,7 +15,7 @@ fn wait(table: &LockTable, txn: u64, k: &'static str) -> Result<Acquired, Deadlo
 
 #[test]
 fn the_wait_that_closes_a_ring_fails_and_names_it() {
-    let table = LockTable::new();
+    let table = LockTable::default();
     for (txn, k) in [(1, "a"), (2, "b"), (3, "c")] {
         table.enter_session(TxnId(txn), txn * 10);
         hold(&table, txn, k);
@@ -35,7 +35,7 @@ fn the_wait_that_closes_a_ring_fails_and_names_it() {
 
 #[test]
 fn a_wait_for_a_large_transaction_is_an_edge_too() {
-    let table = LockTable::new();
+    let table = LockTable::default();
     hold(&table, 1, "a");
     table.begin_wait(TxnId(1), TxnId(2), Box::new(|| true)).unwrap();
     assert!(matches!(wait(&table, 2, "a"), Err(Deadlock(_))));
@@ -45,7 +45,7 @@ fn a_wait_for_a_large_transaction_is_an_edge_too() {
 
 #[test]
 fn a_watch_ends_with_the_locks_held_at_its_start() {
-    let table = LockTable::new();
+    let table = LockTable::default();
     let (k, modes) = (key("table"), |mode: TableMode| Modes::from(mode));
     let take = |txn, mode| assert!(table.try_acquire(TxnId(txn), &k, modes(mode)).is_some());
     take(1, TableMode::RowExclusive);
@@ -64,7 +64,7 @@ fn a_watch_ends_with_the_locks_held_at_its_start() {
 
 #[test]
 fn a_wait_ends_with_the_hold_though_the_waiter_has_not_run_yet() {
-    let table = LockTable::new();
+    let table = LockTable::default();
     for (txn, k) in [(1, "a"), (2, "b")] {
         table.enter_session(TxnId(txn), txn * 10);
         hold(&table, txn, k);
@@ -80,7 +80,7 @@ fn a_wait_ends_with_the_hold_though_the_waiter_has_not_run_yet() {
 
 #[test]
 fn waiting_without_a_ring_is_no_deadlock_and_nothing_stays_behind() {
-    let table = LockTable::new();
+    let table = LockTable::default();
     hold(&table, 1, "a");
     hold(&table, 2, "b");
     let Ok(Acquired::Later(granted)) = wait(&table, 3, "a") else { panic!() };
@@ -90,5 +90,5 @@ fn waiting_without_a_ring_is_no_deadlock_and_nothing_stays_behind() {
     drop(granted);
     table.cancel(TxnId(3), &key("a"), Modes::NONE);
     table.release(TxnId(2), &key("b"), Modes::NONE);
-    assert_eq!((table.len(), table.waiting()), (0, 0));
+    assert_eq!((table.key_count(), table.waiting()), (0, 0));
 }
