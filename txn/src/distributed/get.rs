@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 
 use bytes::Bytes;
 use cluster::proto::txn::request::Kind;
@@ -27,22 +27,29 @@ use crate::{Error, Key, Result, TxnDb, key, parallel_commit};
 const MAX_KEYS: usize = 128;
 /// A response takes no further row once it has so many bytes.
 const MAX_ROW_BYTES: usize = 4 << 20;
-const RECENT_READS: usize = 256;
+const RECENT_SETS: usize = 64;
+/// A statement may read an index and its table in turns, and so needs room for both in one set.
+const RECENT_WAYS: usize = 4;
 
-/// The hashes of the indexes and snapshots of recent reads.
-pub(super) struct RecentReads([AtomicU64; RECENT_READS]);
+/// The hashes of the indexes and snapshots of recent reads, and how many there have been.
+pub(super) struct RecentReads([[AtomicU64; RECENT_WAYS]; RECENT_SETS], AtomicUsize);
 
 impl Default for RecentReads {
     fn default() -> RecentReads {
-        RecentReads([const { AtomicU64::new(0) }; RECENT_READS])
+        RecentReads([const { [const { AtomicU64::new(0) }; RECENT_WAYS] }; RECENT_SETS], AtomicUsize::new(0))
     }
 }
 
 impl RecentReads {
-    /// Notes a read, and returns whether it is the first of its index and snapshot. A collision costs a message at most.
+    /// Notes a read, and returns whether it is the first of its index and snapshot. One that has been forgotten costs a message.
     fn is_first(&self, key: &[u8], ts: Ts) -> bool {
         let hash = key::hash(key::index_prefix(key)) ^ key::hash(&ts.0.to_be_bytes());
-        self.0[key::shard_of(hash, RECENT_READS)].swap(hash, Relaxed) != hash
+        let set = &self.0[key::shard_of(hash, RECENT_SETS)];
+        let is_first = set.iter().all(|known| known.load(Relaxed) != hash);
+        if is_first {
+            set[self.1.fetch_add(1, Relaxed) % RECENT_WAYS].store(hash, Relaxed);
+        }
+        is_first
     }
 }
 
@@ -145,4 +152,21 @@ pub(super) async fn serve(db: &Arc<TxnDb>, request: Get) -> Result<Versions> {
         }
     }
     Ok(Versions { versions })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_index_and_its_table_that_are_read_in_turns_are_first_once() {
+        let (recent, key) =
+            (RecentReads::default(), |sid, index| [storage::key::table_prefix(sid, index), vec![1]].concat());
+        for sid in 100..2000 {
+            assert_eq!(
+                [1, 0, 1, 0].map(|index| recent.is_first(&key(sid, index), Ts(7))),
+                [true, true, false, false]
+            );
+        }
+    }
 }
