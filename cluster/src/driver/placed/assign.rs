@@ -512,7 +512,8 @@ impl<W> Driver<W> {
         self.wake_waiters(range, now);
     }
 
-    /// See [`Leader::reclaim`](crate::Leader::reclaim). Its gateway's node goes on leading it, which needs no election.
+    /// See [`Leader::reclaim`](crate::Leader::reclaim). Its gateway's node goes on leading it, which needs no election, unless that
+    /// has missed a heartbeat: it would still count as live for a while.
     pub(in crate::driver) fn reclaim(&mut self, range: RangeId, waiter: W) {
         let now = self.env.mono();
         let Some(it) = self.placed.assignments.ranges.get_mut(&range) else {
@@ -521,7 +522,10 @@ impl<W> Driver<W> {
         it.waiters.push((waiter, None, now + RECALL_TIMEOUT));
         it.successor.take_if(|successor| successor.is_gateway);
         if it.assignee.is_gateway {
-            self.vacate(range, None);
+            let heard = self.shared.liveness.heard(it.assignee.node);
+            let is_silent = heard.is_none_or(|heard| heard.at + 2 * HEARTBEAT_INTERVAL <= now);
+            it.refusers.extend(is_silent.then_some(it.assignee.node));
+            self.vacate(range, is_silent.then_some(self.node));
         }
         self.placed.assignments.busy.insert(range);
         self.wake_waiters(range, now);

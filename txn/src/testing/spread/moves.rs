@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use cluster::proto::txn::request::Kind;
+use simulator::host::Ending;
 use simulator::world::{MS, SECOND};
 
-use super::cluster::{Cluster, request, split};
+use super::cluster::{Cluster, holds, request, split};
 use super::locks::is_row_locked;
 use super::{WAIT, key, passes, seeds};
 use crate::distributed::MAX_CONCURRENT_RECALLS;
@@ -70,6 +71,21 @@ fn row_locks_survive_a_move_to_a_node_that_has_not_seen_the_split() {
         cluster.on(b, foreign.lock_row(&rows[1], LockMode::Update, WaitPolicy::NoWait)).unwrap();
         drop((own, foreign));
         cluster.await_cleanup();
+    });
+}
+
+#[test]
+fn the_ranges_of_a_gateway_whose_connection_breaks_take_commits_before_it_counts_as_dead() {
+    passes(seeds(3), |cluster| {
+        let [leader, a, _] = cluster.spread();
+        cluster.world.hosts.values_mut().for_each(|host| host.sync_micros = 200);
+        cluster.run_for(SECOND);
+        let killed_at = cluster.world.now;
+        holds(cluster.world.end(a, Ending::Kill, 60 * SECOND));
+        cluster.world.reset_channels(leader, a, 0);
+        cluster.write(leader, &[key(1, 0)], "new");
+        let (took, timeout) = (cluster.world.now - killed_at, cluster::limits::SILENCE);
+        assert!(u128::from(took) < timeout.as_micros() * 3 / 4, "{} ms", took / MS);
     });
 }
 
