@@ -37,16 +37,20 @@ impl TxnDb {
         }
     }
 
-    /// Gives the keys of `source` that lie in `spans` to `target`. `false` as for `split_range`. Between placed ranges it takes
-    /// several calls: the keys split off, and that range is [merged](TxnDb::may_merge) in the background.
+    /// Gives the keys of `source` that lie in `spans` to `target`. `false` as for `split_range`. Between placed ranges it is always
+    /// `false`: the keys split off, and that range is merged [in the background](TxnDb::is_moving_spans).
     pub async fn move_spans(self: &Arc<Self>, source: Route, target: Route, spans: SpanSet) -> Result<bool> {
         if self.ranges().is_placed(source.range) || self.ranges().is_placed(target.range) {
-            match self.ranges().get(source.range).filter(|now| now.route() == source) {
-                Some(now) if now.spans.difference(&spans).is_empty() => {
-                    self.request_merge(source.range, target.range)
-                }
-                Some(now) => drop(self.split_range(&now, SplitAt::Spans(spans)).await?),
-                None => {}
+            let Some(now) = self.ranges().get(source.range).filter(|now| now.route() == source) else {
+                return Ok(false);
+            };
+            let first = now.spans.intersection(&spans).first().map(|span| span.lo.clone());
+            let is_whole = now.spans.difference(&spans).is_empty();
+            if (is_whole || self.split_range(&now, SplitAt::Spans(spans)).await?)
+                && let Some(moving) = first.and_then(|key| self.ranges().id_of(&key))
+                && is_whole == (moving == source.range)
+            {
+                self.queue_merge(moving, target.range);
             }
             return Ok(false);
         }

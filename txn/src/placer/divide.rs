@@ -14,7 +14,13 @@ impl Round<'_> {
         for range in self.db.ranges().all().into_values().filter(|range| range.range >= FIRST_DATA) {
             let tables = range.spans.intersection(&user_tables().into());
             match self.part_to_split(&range, &tables) {
-                Some(part) => drop(self.db.split_range(&range, SplitAt::Spans(part)).await?),
+                Some(part) => match self.db.ranges().get(FIRST_DATA) {
+                    // A range of their own would be one more whose leader cannot move.
+                    Some(first) if range.cede(&part, &first).is_some() => {
+                        self.db.move_spans(range.route(), first.route(), part).await?;
+                    }
+                    _ => drop(self.db.split_range(&range, SplitAt::Spans(part)).await?),
+                },
                 None if range.is_placed() || range.stays_global() => continue,
                 None => {
                     let (leader, global) = (self.leader.clone(), range.clone());

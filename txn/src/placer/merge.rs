@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cluster::descriptor::Placed;
 use cluster::driver::Change;
-use cluster::placement::{Move, Policy, Reason, Target};
+use cluster::placement::{Condition, Move, NodeView, Policy, Reason, Target};
 use cluster::{Descriptor, Leader};
 use parking_lot::Mutex;
 use storage::engine::RangeId;
@@ -27,23 +27,32 @@ const RETRY_PAUSE: Duration = Duration::from_millis(5);
 /// A merge that fails so often is given up, and its ranges are free to move.
 const MAX_FAILURES: u32 = 5;
 
-/// By source: the target, and the failures so far.
+/// A queued merge is begun so many times at most.
+const MAX_TURNS: u32 = 4;
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
+
 #[derive(Default)]
-pub(super) struct Merges(Mutex<BTreeMap<RangeId, (RangeId, u32)>>);
+pub(super) struct Merges {
+    /// By source: the target, and the failures so far.
+    active: Mutex<BTreeMap<RangeId, (RangeId, u32)>>,
+    /// Ranges that were split off only to join another one, each with that target and its turns so far. Nothing else shows where they
+    /// belong, so they stay here until they have gone.
+    queued: Mutex<BTreeMap<RangeId, (RangeId, u32)>>,
+}
 
 impl Merges {
     pub(super) fn ranges(&self) -> BTreeSet<RangeId> {
-        self.0.lock().iter().flat_map(|(source, (target, _))| [*source, *target]).collect()
+        self.active.lock().iter().flat_map(|(source, (target, _))| [*source, *target]).collect()
     }
 
-    /// Unless either is part of another merge.
-    fn add(&self, source: RangeId, target: RangeId) {
-        let mut merges = self.0.lock();
+    /// `false`: either is part of another merge.
+    fn add(&self, source: RangeId, target: RangeId) -> bool {
+        let mut merges = self.active.lock();
         let is_taken =
             |range| merges.iter().any(|(source, (target, _))| *source == range || *target == range);
-        if merges.len() < MAX_MERGES && !is_taken(source) && !is_taken(target) {
-            merges.insert(source, (target, 0));
-        }
+        let is_free = merges.len() < MAX_MERGES && !is_taken(source) && !is_taken(target);
+        merges.extend(is_free.then_some((source, (target, 0))));
+        is_free
     }
 }
 
@@ -60,6 +69,32 @@ impl TxnDb {
         })
     }
 
+    /// At the meta leader: whether spans could move between two ranges now, of which one is placed. A merge needs every replica.
+    pub fn can_move_spans(&self, source: RangeId, target: RangeId) -> bool {
+        let is_known = [source, target].iter().all(|range| self.placer.ranges.lock().contains_key(range));
+        let target = self.backend.leader().zip(self.ranges().get(target)).filter(|_| is_known);
+        target.is_some_and(|(leader, target)| has_live_replicas(&leader.node_views(), &target))
+    }
+
+    /// At the meta leader: whether some spans are between the split and the merge of their move.
+    pub fn is_moving_spans(&self) -> bool {
+        !self.placer.merges.queued.lock().is_empty()
+    }
+
+    /// Waits for those moves, for some seconds at most.
+    pub async fn await_span_moves(&self) {
+        for _ in
+            (0..QUEUE_TIMEOUT.div_duration_f64(RETRY_PAUSE) as u32).take_while(|_| self.is_moving_spans())
+        {
+            self.backend.pause(RETRY_PAUSE).await;
+        }
+    }
+
+    /// As `request_merge`, but it waits for its turn.
+    pub(crate) fn queue_merge(&self, source: RangeId, target: RangeId) {
+        self.placer.merges.queued.lock().entry(source).or_insert((target, 0));
+    }
+
     /// It happens in one of the next rounds, or not at all.
     pub(crate) fn request_merge(&self, source: RangeId, target: RangeId) {
         if self.may_merge(source, target) {
@@ -68,11 +103,18 @@ impl TxnDb {
     }
 }
 
+fn has_live_replicas(nodes: &[NodeView], range: &Descriptor) -> bool {
+    Target::of(range)
+        .nodes()
+        .all(|id| nodes.iter().any(|node| node.id == id && node.condition == Condition::Live))
+}
+
 impl Round<'_> {
     /// Returns whether any is under way.
     pub(super) async fn merge(&self) -> Result<bool> {
+        self.begin_queued();
         self.review_sizes().await?;
-        let merges = self.db.placer.merges.0.lock().clone();
+        let merges = self.db.placer.merges.active.lock().clone();
         for (source, (target, failures)) in &merges {
             let both = self.db.ranges().get(*source).zip(self.db.ranges().get(*target));
             let failures = match both.filter(|_| self.db.may_merge(*source, *target)) {
@@ -80,11 +122,26 @@ impl Round<'_> {
                 None => MAX_FAILURES,
             };
             match failures < MAX_FAILURES {
-                true => self.db.placer.merges.0.lock().insert(*source, (*target, failures)),
-                false => self.db.placer.merges.0.lock().remove(source),
+                true => self.db.placer.merges.active.lock().insert(*source, (*target, failures)),
+                false => self.db.placer.merges.active.lock().remove(source),
             };
         }
-        Ok(!merges.is_empty())
+        Ok(!merges.is_empty() || self.db.is_moving_spans())
+    }
+
+    fn begin_queued(&self) {
+        let (db, merges) = (self.db, &self.db.placer.merges);
+        merges.queued.lock().retain(|source, (target, turns)| {
+            if db.ranges().get(*source).is_none() || db.ranges().get(*target).is_none() {
+                return false;
+            }
+            if merges.active.lock().contains_key(source) || !db.can_move_spans(*source, *target) {
+                return true;
+            }
+            let is_possible = *turns < MAX_TURNS && db.may_merge(*source, *target);
+            *turns += u32::from(is_possible && merges.add(*source, *target));
+            is_possible
+        });
     }
 
     /// Marks the large ranges, thaws those that an earlier lease has left frozen, and finds ranges to merge.
@@ -131,7 +188,7 @@ impl Round<'_> {
     /// Returns how much that counts as a failure.
     async fn advance_merge(&self, source: Arc<Descriptor>, target: Arc<Descriptor>) -> Result<u32> {
         let wanted = Target::of(&target);
-        if !wanted.nodes().all(|node| self.is_live(node)) {
+        if !has_live_replicas(&self.nodes, &target) {
             return Ok(MAX_FAILURES);
         }
         {

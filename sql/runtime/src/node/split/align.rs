@@ -18,6 +18,9 @@ impl SqlNode {
         if !self.db.ranges().has_span_sets() {
             return Ok(true);
         }
+        if self.db.is_moving_spans() {
+            return Ok(false);
+        }
         let (replaced, mut moves) = (self.catalog.replaced_since(since), vec![]);
         for catalog in self.catalog.all() {
             for group in TableGroup::all(&catalog) {
@@ -35,7 +38,10 @@ impl SqlNode {
     pub(super) async fn align_group(&self, group: &TableGroup, catalog: &CatalogSnapshot) -> Result<()> {
         if self.db.ranges().has_span_sets() {
             let group = group.clone().with_predecessors(&self.catalog.replaced_since(Ts::ZERO), catalog);
-            self.move_spans(self.misplaced(&group)).await?;
+            self.db.await_span_moves().await;
+            if !self.db.is_moving_spans() && self.move_spans(self.misplaced(&group)).await? {
+                self.db.await_span_moves().await;
+            }
         }
         Ok(())
     }
@@ -114,6 +120,14 @@ impl SqlNode {
         let mut by_ranges: BTreeMap<[RangeId; 2], Vec<Span>> = BTreeMap::new();
         for SpanMove { source, target, span } in moves {
             by_ranges.entry([source, target]).or_default().push(span);
+        }
+        // All or none: a range that is left with one shard of a table no longer counts as misplaced.
+        let (db, is_placed) = (&self.db, |range: &RangeId| self.db.ranges().is_placed(*range));
+        let has_to_wait = |both @ [source, target]: &[RangeId; 2]| {
+            both.iter().any(is_placed) && !db.can_move_spans(*source, *target)
+        };
+        if by_ranges.keys().any(has_to_wait) {
+            return Ok(true);
         }
         let mut was_due = false;
         for (ranges, spans) in by_ranges {
