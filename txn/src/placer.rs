@@ -223,27 +223,25 @@ impl Round<'_> {
         voters
     }
 
-    /// Of the ranges without a gateway. While the meta leader stores all of them, it saves a round trip by leading those that have
-    /// no home region. In a spread cluster they are the balancer's.
+    /// Of the ranges without a gateway. While the meta leader stores all of them, or the cluster is spread, it saves a round trip
+    /// by leading those that have no home region.
     async fn place_leaders(&self) {
-        let (leaders, delegated) = (self.leader.placed_leaders(), self.db.leaders());
-        let is_even =
-            delegated.is_empty() && self.placed().iter().any(|range| !range.has_replica(self.leader.id()));
+        let (own, leaders, delegated) = (self.leader.id(), self.leader.placed_leaders(), self.db.leaders());
+        let is_even = delegated.is_empty() && self.placed().iter().any(|range| !range.has_replica(own));
         let led = |(range, status): (&RangeId, &RangeStatus)| {
             let leader = *leaders.get(range).filter(|_| !delegated.contains_key(range))?;
-            let may_move = status.moving.is_none() && (is_even || !status.policy.regions.is_empty());
-            Some(Led {
-                range: *range,
-                leader,
-                candidates: if may_move { status.leaders.clone() } else { vec![leader] },
-            })
+            let candidates = match status.leaders.contains(&own) {
+                _ if status.moving.is_some() => vec![leader],
+                _ if is_even || !status.policy.regions.is_empty() => status.leaders.clone(),
+                true => vec![own],
+                false => vec![leader],
+            };
+            Some(Led { range: *range, leader, candidates })
         };
         let led = Vec::from_iter(self.db.placer.ranges.lock().iter().filter_map(led));
         let due = placement::leader_transfers(&led, MAX_LEADER_TRANSFERS).into_iter();
-        let due = Vec::from_iter(due.filter_map(|(range, to)| Some((self.db.ranges().get(range)?, to))));
         // The next round tries again.
-        futures::future::join_all(due.iter().map(|(range, to)| self.change(range, Change::Leader(*to))))
-            .await;
+        futures::future::join_all(due.map(|(range, to)| self.db.move_raft_leader(range, to))).await;
     }
 
     fn plan(&self) -> placement::Plan {

@@ -15,7 +15,7 @@ use storage::engine::Span;
 use super::peer::Peer;
 use super::{epoch, wire};
 use crate::injected::Bug;
-use crate::{Result, TxnDb, key};
+use crate::{Error, Result, TxnDb, key};
 
 impl TxnDb {
     /// This node's reads of some spans show from now on all that their leaders had applied before this call.
@@ -29,7 +29,10 @@ impl TxnDb {
         if self.participant.injected.has(Bug::IngestsUnreached) {
             return Ok(());
         }
-        epoch::ask_all(self, || Kind::CatchUp(CatchUp { spans: wire::put_spans(spans) })).await
+        epoch::ask_all(self, || {
+            Kind::CatchUp(CatchUp { spans: wire::put_spans(spans), needs_replica: false })
+        })
+        .await
     }
 
     /// A timestamp at or above every commit up to `ts` in the index that a span is of.
@@ -38,6 +41,13 @@ impl TxnDb {
         let elsewhere = close_anew(self, std::slice::from_ref(span), ts).await?;
         Ok(elsewhere.max(self.participant.changes.newest(key::coverage(span))))
     }
+}
+
+pub(super) async fn serve(db: &TxnDb, request: CatchUp) -> Result<()> {
+    let spans = wire::spans(request.spans);
+    db.catch_up(&spans).await?;
+    let lacks_replica = request.needs_replica && !spans.iter().all(|span| db.ranges().is_span_local(span));
+    if lacks_replica { Err(Error::NotLeader) } else { Ok(()) }
 }
 
 /// Has the other leaders of some spans close `ts`, and reaches what they have applied. Returns the last change that they report.

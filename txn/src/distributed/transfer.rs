@@ -26,6 +26,7 @@ use storage::engine::RangeId;
 use tokio::sync::Notify;
 
 use super::epoch::{Epoch, Phase};
+use super::peer::Peer;
 use super::routing::Lead;
 use super::{assign, recovery, wire};
 use crate::detach::detach;
@@ -64,11 +65,16 @@ impl Moves {
         self.drainers.load(SeqCst) > 0
     }
 
+    fn try_claim(&self, range: RangeId) -> Option<Claim<'_>> {
+        let is_free = self.claimed.lock().insert(range);
+        is_free.then(|| Claim(self, range))
+    }
+
     async fn claim(&self, range: RangeId) -> Claim<'_> {
         loop {
             let released = self.released.notified();
-            if self.claimed.lock().insert(range) {
-                return Claim(self, range);
+            if let Some(claim) = self.try_claim(range) {
+                return claim;
             }
             released.await;
         }
@@ -94,10 +100,20 @@ impl TxnDb {
                 return Ok(());
             }
             recall(&db, range).await?;
-            let Some(target) = target else { return lead_here(&db, range).await };
+            // The meta leader saves a hop if it is the Raft leader too.
+            let Some(target) = target else { return change_leader(&db, range, to).await };
             delegate(&db, range, &target).await
         })
         .await
+    }
+
+    /// At the meta leader: gives a placed range another Raft leader, unless it has a gateway or is on its way to one.
+    pub(crate) async fn move_raft_leader(&self, range: RangeId, to: NodeId) -> Result<()> {
+        let claim = self.peers.moves.try_claim(range);
+        match claim.is_some() && self.peers.routing.of_range(range).is_here() {
+            true => change_leader(self, range, to).await,
+            false => Ok(()),
+        }
     }
 
     /// At the meta leader: the ranges that other nodes lead.
@@ -230,13 +246,9 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
     if after == u64::MAX || db.peers.member()?.apply_state(range).is_none() {
         return Err(Error::CannotMove { reason: MoveRefusal::Unavailable });
     }
-    // Before commits pause: the gateway may not even have applied the range's birth.
-    let spans = descriptor(db, range).spans.first().map(wire::put_span).into_iter().collect();
-    let caught_up = peer.call::<()>(Kind::CatchUp(CatchUp { spans }));
-    if !matches!(
-        select(caught_up, db.backend.pause(node.scale(CATCH_UP_TIMEOUT))).await,
-        Either::Left((Ok(()), _))
-    ) {
+    // Before commits pause.
+    let timeout = db.backend.pause(node.scale(CATCH_UP_TIMEOUT));
+    if !matches!(select(pin!(await_replica(db, range, peer)), timeout).await, Either::Left((Ok(()), _))) {
         return Err(Error::CannotMove { reason: MoveRefusal::UnhealthyNode });
     }
     let timeout = db.backend.pause(node.scale(MOVE_DRAIN_TIMEOUT));
@@ -261,6 +273,17 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
     }
     db.participant.metrics.leader_transfers.add(1);
     Ok(())
+}
+
+/// Until a gateway has caught up in its replica of a range. It may not even have applied the range's birth.
+async fn await_replica(db: &TxnDb, range: RangeId, gateway: &Peer) -> Result<()> {
+    loop {
+        let spans = descriptor(db, range).spans.first().map(wire::put_span).into_iter().collect();
+        match gateway.call(Kind::CatchUp(CatchUp { spans, needs_replica: true })).await {
+            Err(Error::NotLeader) => db.backend.pause(OUTAGE_POLL).await,
+            outcome => return outcome,
+        }
+    }
 }
 
 /// The range is claimed. If it is unavailable, it may open only after this has returned.
@@ -326,12 +349,12 @@ async fn cannot_drain(db: &TxnDb, range: RangeId) {
     db.backend.pause(DRAIN_TIMEOUT).await;
 }
 
-/// A placed range that the meta leader stores saves a hop if it is its Raft leader too.
-async fn lead_here(db: &TxnDb, range: RangeId) -> Result<()> {
+/// The range is claimed, and has no gateway. Nothing happens unless the node is a voter and takes it.
+async fn change_leader(db: &TxnDb, range: RangeId, to: NodeId) -> Result<()> {
     let known = db.ranges().get(range).filter(|known| known.is_placed());
     match db.backend.leader().zip(known) {
-        Some((leader, known)) if known.voters().contains(&leader.id()) => {
-            match leader.change(&known, Change::Leader(leader.id())).await {
+        Some((leader, known)) if known.voters().contains(&to) => {
+            match leader.change(&known, Change::Leader(to)).await {
                 Err(ProposeError::LeadershipLost) => Err(Error::LeadershipLost),
                 _ => Ok(()),
             }

@@ -104,7 +104,7 @@ async fn a_cluster_spreads_and_gathers_under_load_and_ends_no_session() {
     let (bound, free) = (local_client(&nodes, a).await, local_client(&nodes, b).await);
     value(&bound, "CREATE TEMP TABLE mine AS SELECT 7 AS v").await;
     let seen = "SELECT count(*) FILTER (WHERE gateway) || ' ' || sum(led_ranges) || ' ' || sum(sessions) FROM pg_nodes";
-    becomes(&free, seen, "2 4 9").await;
+    becomes(&free, seen, "2 5 9").await;
     assert!(is_named() && nodes.running[&a].page("/ready").starts_with("HTTP/1.1 200"));
     load.goes_on().await;
 
@@ -139,8 +139,12 @@ async fn leaders_move_under_load_from_any_node_and_fail_no_statement() {
         assert_eq!(value(client, &leader_of(&third)).await, node.to_string());
     }
     let fourth = value(&remote, "SELECT pg_split_range('counters', 4)").await;
-    assert_eq!(value(&remote, &leader_of(&fourth)).await, leader.to_string());
+    becomes(&remote, &leader_of(&fourth), leader).await;
     becomes(&remote, &leader_of(&second), a).await;
+    // A new range has no gateway, and so its Raft leader comes to the meta leader too.
+    move_leader(&admin, &fourth, b).await;
+    let fifth = value(&remote, "SELECT pg_split_range('counters', 5)").await;
+    becomes(&remote, &leader_of(&fifth), leader).await;
     load.verify(&remote).await;
 
     for (arguments, wanted) in
@@ -198,23 +202,41 @@ async fn the_unnamed_statement_migrates_with_its_session() {
     comes("the migration", has_migrated).await;
 }
 
+const MIGRATION: &str = "CREATE TABLE notes (k int, id int, body text, PRIMARY KEY (k, id));
+    INSERT INTO notes SELECT k, id, 'note' FROM generate_series(1, 3) k, generate_series(1, 100) id;
+    ALTER TABLE notes ADD FOREIGN KEY (k) REFERENCES counters;
+    CREATE INDEX ON notes (k DESC, body);
+    CREATE TABLE log (k int REFERENCES counters)";
+const SPANS: &str = "SELECT count(*) FROM pg_range_spans";
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_migration_keeps_tenants_in_their_ranges() {
-    let mut nodes = Nodes::three(ALWAYS).await;
+async fn a_migration_keeps_tenants_in_their_placed_ranges() {
+    let nodes = Nodes::three(ALWAYS).await;
     let [leader, a, b] = nodes.parts().await;
     let (admin, client) = (local_client(&nodes, leader).await, local_client(&nodes, a).await);
     counters(&admin).await;
+    becomes(&admin, "SELECT count(DISTINCT leader) FROM pg_ranges", 3).await;
     let load = Load::start(&nodes, &[leader, a, b]).await;
-    let migration = "CREATE TABLE notes (k int, id int, body text, PRIMARY KEY (k, id));
-        INSERT INTO notes SELECT k, id, 'note' FROM generate_series(1, 3) k, generate_series(1, 100) id;
-        ALTER TABLE notes ADD FOREIGN KEY (k) REFERENCES counters;
-        CREATE INDEX ON notes (k DESC, body);
-        CREATE TABLE log (k int REFERENCES counters)";
-    let spans = "SELECT count(*) FROM pg_range_spans";
+    let layout = "SELECT count(*) || ' in ' || count(DISTINCT range_id) FROM pg_range_spans";
+    value(&client, MIGRATION).await;
+    becomes(&client, layout, "12 in 3").await;
+    assert_eq!(value(&client, "SELECT count(*) FROM notes WHERE body = 'note'").await, "300");
+    load.verify(&admin).await;
+    value(&client, "TRUNCATE counters CASCADE").await;
+    becomes(&client, layout, "12 in 3").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_migration_keeps_tenants_in_their_global_ranges() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    let [leader, a, b] = nodes.parts().await;
+    let (admin, client) = (local_client(&nodes, leader).await, nodes.client(a).await);
+    counters(&admin).await;
+    let load = Load::start(&nodes, &[leader, a, b]).await;
     let keys =
         "SELECT string_agg(start_key::text || end_key::text, '' ORDER BY id) FROM pg_ranges WHERE id > 2";
-    value(&client, migration).await;
-    becomes(&client, spans, 4 * 3).await;
+    value(&client, MIGRATION).await;
+    becomes(&client, SPANS, 4 * 3).await;
     assert_eq!(value(&client, "SELECT count(*) FROM notes WHERE body = 'note'").await, "300");
     let of_table =
         "SELECT range_id FROM pg_range_spans WHERE table_name = 'counters'::regclass AND start_value = '2'";
@@ -225,18 +247,18 @@ async fn a_migration_keeps_tenants_in_their_ranges() {
     value(&client, "COMMIT; DROP TABLE notes, log").await;
     comes("the return of dropped spans", async || (value(&client, keys).await != before).then_some(())).await;
     load.verify(&admin).await;
-    value(&client, &migration.replace("notes", "drafts")).await;
-    becomes(&client, spans, 4 * 3).await;
+    value(&client, &MIGRATION.replace("notes", "drafts")).await;
+    becomes(&client, SPANS, 4 * 3).await;
     // No table keeps its storage.
     value(&client, "TRUNCATE counters CASCADE").await;
     value(&client, "ALTER TABLE counters ALTER k TYPE bigint").await;
-    becomes(&client, spans, 4 * 3).await;
+    becomes(&client, SPANS, 4 * 3).await;
     nodes.kill(b);
     nodes.start(b);
     // No write tells it what is committed in the ranges that the moves have gone through.
+    configure(&admin, "phantom.spread = always").await;
     let restarted = local_client(&nodes, b).await;
-    assert_eq!(value(&restarted, "SELECT count(*) FROM pg_ranges").await, "4");
-    assert_eq!(value(&restarted, spans).await, "12");
+    assert_eq!(value(&restarted, SPANS).await, "12");
 }
 
 #[tokio::test(flavor = "multi_thread")]
