@@ -9,7 +9,8 @@
 //! 3. A row lock is taken here and at the range's leader (`locks`, `lock_batch`, `unlock`). The meta leader collects all
 //!    waits (`lock_report`) and finds the cycles that no node sees alone (`deadlock`).
 //! 4. The gateway is the `coordinator` of the `commit`. The leaders latch and validate their keys (`latches`), the `oracle` issues
-//!    the timestamp, and the leaders write their parts (`propose`). If the gateway dies, the meta leader decides (`recovery`).
+//!    the timestamp, and the leaders check its `references` and write their parts (`propose`). If the gateway dies, the meta leader
+//!    decides (`recovery`).
 //! 5. A transaction that spills writes to the leaders too, and all nodes know of it (`large`). It commits at the meta leader, which
 //!    also takes over one that is prepared (`export`).
 //! 6. If the meta leader dies, the gateway's epoch lapses (`own_epoch`) until the next one has taken over its locks (`resumption`).
@@ -49,6 +50,7 @@ mod propose;
 pub(crate) mod read_lease;
 pub(crate) mod reads;
 mod recovery;
+mod references;
 pub(crate) mod resumption;
 mod routing;
 mod service;

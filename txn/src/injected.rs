@@ -41,6 +41,8 @@ pub(crate) enum Bug {
     LocksBelieved,
     /// The same for locked rows that are not written.
     OtherLocksBelieved,
+    /// A leader proposes a part without checking the rows that its commit refers to.
+    ReferencesBelieved,
     /// That nobody has written into a span is not checked.
     SpansUnchecked,
     /// SERIALIZABLE does not validate what it read.

@@ -4,8 +4,8 @@
 //! |---|---|
 //! | `Latch` | It latches its keys and validates their writes (`latches`). |
 //! | the timestamp | Nothing happens; it comes from the `oracle`. |
-//! | `Stamp` and `Get` | Only if reads have to be validated at other nodes, or wait for a commit. |
-//! | `Propose` | It replicates its parts (`propose`), which count by the rule of `parallel_commit`. |
+//! | `Stamp` and `Get` | Only if other reads have to be validated at other nodes, or wait for a commit. |
+//! | `Propose` | It checks the `references` in its ranges, and replicates its parts (`propose`), which count by the rule of `parallel_commit`. |
 //! | `Unlatch`, one way | The parts become visible. |
 //!
 //! An attempt starts again if one of its ranges loses its leader before it writes. Once it writes, its latches are restored at the
@@ -32,15 +32,16 @@ use storage::mvcc::TxnTag;
 
 use super::own_epoch::GatewayTerm;
 use super::peer::Peer;
+use super::references::References;
 use super::routing::Lead;
 use super::{RoutedBackend, get, latches, wire};
-use crate::backend::{Backend, Proposed};
+use crate::backend::{Backend, Proposed, Rejected};
 use crate::buffer::Write;
 use crate::commit::{Stamped, Work, validate_reads};
 use crate::injected::Bug;
 use crate::participant::inflight::CommitSlot;
 use crate::pins::Pin;
-
+use crate::transaction::Require;
 use crate::{Error, Key, Result, TxnDb};
 
 /// The attempts that this node coordinates.
@@ -143,6 +144,7 @@ pub(crate) struct Coordinator {
     commit: u64,
     /// In the order of their epochs.
     shares: Vec<Share>,
+    references: Option<Arc<References>>,
     is_writing: bool,
     /// A rollback needs the versions below the commit, also if the meta leader has to do it.
     _pin: Pin,
@@ -187,13 +189,16 @@ pub(super) async fn attempt(db: &Arc<TxnDb>, work: Work, tag: TxnTag, latching: 
     let ts = db.commit_timestamp(&work).await?;
     let slot = db.peers.latches.slot((db.peers.epoch(), coordinator.commit)).unwrap_or_else(CommitSlot::new);
     slot.stamp_requested(ts);
-    coordinator.check_reads(&work, &slot, ts).await?;
+    let (spread, writes_nothing) =
+        (db.backend.spread(&work.keys)?, work.writes.iter().all(Write::is_nothing));
+    let (references, others) = References::take(db, &work, &spread, ts).filter(|_| !writes_nothing).unzip();
+    coordinator.references = references;
+    coordinator.check_reads(&work, others.as_ref().unwrap_or(&work.required), &slot, ts).await?;
 
-    let spread = db.backend.spread(&work.keys)?;
     if !db.peers.commits.0.lock().begin_writing(coordinator.commit, ts) {
         return Ok(Outcome::Moving(work));
     }
-    if work.writes.iter().all(Write::is_nothing) {
+    if writes_nothing {
         return Ok(Outcome::Committed(ts));
     }
     if matches!(spread, Spread::One(_)) {
@@ -236,6 +241,7 @@ impl Coordinator {
             term,
             commit,
             shares,
+            references: None,
             is_writing: false,
             _pin: db.pins.pin(db.snapshot_ts()),
         }))
@@ -295,10 +301,16 @@ impl Coordinator {
     }
 
     /// All participants get the timestamp before this waits. Otherwise they get it with their parts.
-    async fn check_reads(&self, work: &Work, slot: &Arc<CommitSlot>, ts: Ts) -> Result<()> {
+    async fn check_reads(
+        &self,
+        work: &Work,
+        required: &[(Key, Require)],
+        slot: &Arc<CommitSlot>,
+        ts: Ts,
+    ) -> Result<()> {
         let db = &self.db;
         let mut checked = pin!(async {
-            let rest = get::check_remote(db, &work.required, ts.prev()).await?;
+            let rest = get::check_remote(db, required, ts.prev()).await?;
             let is_own = |key: &Key| -> Result<bool> { Ok(work.keys.binary_search(key).is_ok()) };
             validate_reads(db, slot, &rest, &work.spans, ts, &is_own).await
         });
@@ -314,7 +326,22 @@ impl Coordinator {
     }
 
     pub(crate) fn propose(&self, ts: Ts, parts: Vec<(Route, WriteBatch)>) -> Vec<Proposed> {
-        self.backend.submit(parts, Some(Stamp { commit: self.commit, ts: ts.0 }))
+        let stamp = Stamp { commit: self.commit, ts: ts.0 };
+        let proposed = self.backend.submit(parts, Some(stamp), self.references.as_deref());
+        let Some(references) = &self.references else { return proposed };
+        let peers: Arc<[Peer]> = self.peers().cloned().collect();
+        let check_if_refused = |proposed: Proposed| -> Proposed {
+            let (db, references, peers) = (self.db.clone(), references.clone(), peers.clone());
+            Box::pin(async move {
+                let outcome = proposed.await;
+                if matches!(outcome, Err(Rejected::Busy | Rejected::Moved)) {
+                    peers.iter().for_each(|peer| peer.notify(Kind::Stamp(stamp)));
+                    Box::pin(references.check(&db)).await.map_err(Rejected::Not)?;
+                }
+                outcome
+            })
+        };
+        proposed.into_iter().map(check_if_refused).collect()
     }
 
     pub(crate) fn backend(&self) -> &dyn Backend {

@@ -16,6 +16,7 @@ use storage::engine::{AnyEngine, Op, RangeId, ReadMode, Snapshot as _, WriteBatc
 
 use super::latches::Proposing;
 use super::peer::{Peer, Reply};
+use super::references::{self, References};
 use super::routing::Lead;
 use super::{Peers, wire};
 use crate::backend::{Backend, Job, Proposed, QUEUE_PAUSE, Rejected};
@@ -46,19 +47,26 @@ impl RoutedBackend {
     }
 
     /// With a stamp the batches are parts of that commit. Any other batch ends only when this node can read it.
-    pub(super) fn submit(&self, batches: Vec<(Route, WriteBatch)>, stamp: Option<Stamp>) -> Vec<Proposed> {
+    pub(super) fn submit(
+        &self,
+        batches: Vec<(Route, WriteBatch)>,
+        stamp: Option<Stamp>,
+        references: Option<&References>,
+    ) -> Vec<Proposed> {
         let (table, mut local, mut others) = (self.peers.routing.table(), vec![], vec![]);
         for (route, batch) in batches {
+            let referenced = references.map(|references| references.of(route)).unwrap_or_default();
             others.push(match table.of_range(route.range) {
                 _ if self.local.is_over() => Some(self.refuse(route.range)),
-                Lead::Here | Lead::Draining => {
+                Lead::Here | Lead::Draining if referenced.is_empty() => {
                     local.push((route, batch));
                     None
                 }
                 Lead::At(leader) if !leader.channel.is_closed() => {
-                    Some(self.forward(leader.clone(), route, batch, stamp))
+                    let request = Propose { stamp, referenced, ..request(route, &batch) };
+                    Some(self.forward(leader.clone(), request, route, batch))
                 }
-                Lead::At(_) | Lead::Leaving | Lead::Arriving => Some(self.refuse(route.range)),
+                _ => Some(self.refuse(route.range)),
             });
         }
         let mut local =
@@ -76,10 +84,9 @@ impl RoutedBackend {
         yield_once().map(|()| Err(rejected)).boxed()
     }
 
-    fn forward(&self, to: Peer, route: Route, batch: WriteBatch, stamp: Option<Stamp>) -> Proposed {
+    fn forward(&self, to: Peer, request: Propose, route: Route, batch: WriteBatch) -> Proposed {
         let has_feed = self.participant.taps.is_open() || self.participant.taps.relay.get().is_some();
-        let (backend, reply) =
-            (self.clone(), to.call(Kind::Propose(Propose { stamp, has_feed, ..request(route, &batch) })));
+        let (backend, reply) = (self.clone(), to.call(Kind::Propose(Propose { has_feed, ..request })));
         Box::pin(async move {
             match backend.outcome(reply, &to, route, &batch).await? {
                 proto::Proposed { has_split: true, .. } => Err(Rejected::Moved),
@@ -236,13 +243,13 @@ impl Backend for RoutedBackend {
 
     fn propose(&self, route: Route, batch: WriteBatch) -> Proposed {
         match self.peers.has_remote_ranges() {
-            true => self.submit(vec![(route, batch)], None).swap_remove(0),
+            true => self.submit(vec![(route, batch)], None, None).swap_remove(0),
             false => self.local.propose(route, batch),
         }
     }
 
     fn propose_together(&self, batches: Vec<(Route, WriteBatch)>) -> Vec<Proposed> {
-        self.submit(batches, None)
+        self.submit(batches, None, None)
     }
 
     fn split_range<'a>(&'a self, parent: &'a Descriptor, at: SplitAt) -> BoxFuture<'a, cluster::Result<()>> {
@@ -288,6 +295,9 @@ pub(super) async fn serve(db: &TxnDb, from: u32, request: Propose) -> Result<pro
         db.peers.latches.stamp(from, stamp);
         if db.participant.injected.has(Bug::PartsUnlatchThemselves) {
             db.peers.latches.slot((from, stamp.commit)).inspect(|slot| slot.unite());
+        }
+        if !references::are_present(db, &request.referenced, Ts(stamp.ts)) {
+            return Ok(proto::Proposed::default());
         }
     }
     let proposing = Proposing::begin(db, from, route.range)?;

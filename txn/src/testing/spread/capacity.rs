@@ -99,7 +99,7 @@ fn the_messages_of_a_tenants_transaction() {
 fn the_messages_of_an_orms_transaction() {
     assert_lone_costs(
         Application::Orm { schemas: 1 },
-        [(65.0, 37.0, 5.4), (77.5, 55.0, 5.3), (88.0, 73.0, 4.8), (99.5, 91.0, 4.5)],
+        [(62.5, 35.2, 5.4), (73.7, 52.1, 5.3), (83.5, 69.6, 4.8), (94.4, 87.1, 4.5)],
     );
 }
 

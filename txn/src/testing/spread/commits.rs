@@ -1,12 +1,13 @@
 //! Faults in the middle of one commit.
 
 use cluster::NodeId;
+use futures::FutureExt;
 use simulator::host::Ending;
-use simulator::world::SECOND;
+use simulator::world::{MS, SECOND};
 
 use super::cluster::{Cluster, TIMEOUT, holds, spill_area_left};
-use super::{key, passes, seeds};
-use crate::{Error, Key};
+use super::{WAIT, key, passes, seeds};
+use crate::{Error, Key, LockMode, Transaction};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Fault {
@@ -135,4 +136,78 @@ fn a_node_is_cut_off_at_each_message_of_a_commit_across_nodes() {
 #[test]
 fn a_node_dies_at_each_message_of_a_commit_at_its_gateway() {
     each_node_suffers(&[1], Fault::Kill, 6);
+}
+
+/// A transaction of the first gateway writes to these ranges, and refers to a row of the last one. It has lost that row's lock.
+fn refer(cluster: &mut Cluster, ranges: &[u32], n: u32) -> (Transaction, Vec<Key>, Key) {
+    let (nodes, referenced) = (cluster.spread(), key(ranges[ranges.len() - 1], 2 * n + 1));
+    let keys = Vec::from_iter(ranges.iter().map(|range| key(*range, 2 * n)));
+    cluster.write(nodes[1], &[&keys[..], std::slice::from_ref(&referenced)].concat(), "old");
+    let mut txn = cluster.update(nodes[1], &keys, "new");
+    cluster.on(nodes[1], txn.lock_row(&referenced, LockMode::KeyShare, WAIT)).expect("the row is free");
+    for node in nodes {
+        cluster.db(node).participant.locks.release_where(|key, _| *key == referenced[..]);
+    }
+    (txn, keys, referenced)
+}
+
+/// The row is deleted at each moment of the commit in turn, while its range stays or moves. Whichever has the earlier timestamp wins.
+pub(super) fn referenced_row_is_deleted(cluster: &mut Cluster, ranges: &[u32], moves: bool) {
+    let outcomes = Vec::from_iter((0..24).map(|n| {
+        let ((txn, keys, referenced), nodes) = (refer(cluster, ranges, n), cluster.spread());
+        let mut deleter = cluster.begin(nodes[2]);
+        deleter.delete(referenced.clone());
+        let (start, moment) = (super::sleep(3 * MS), super::sleep(u64::from(n) * MS / 2));
+        let commit = cluster.spawn(nodes[1], start.then(|()| txn.commit()));
+        let delete = cluster.spawn(nodes[2], moment.then(|()| deleter.commit()));
+        if moves {
+            let micros = cluster.world.random(2 * MS..7 * MS);
+            cluster.run_for(micros);
+            cluster.move_leader(&referenced, nodes[1]);
+        }
+        cluster.run_for(SECOND);
+        let deleted = delete.try_recv().expect("it has ended").expect("nothing is in its way").ts;
+        let (outcome, rows) = (commit.try_recv().expect("it has ended"), cluster.read(nodes[0], &keys));
+        match &outcome {
+            Ok(commit) => assert!(commit.ts < deleted, "a commit refers to a row that was deleted"),
+            Err(error) => {
+                assert!(matches!(error, Error::WriteConflict { key } if *key == referenced), "{error}")
+            }
+        }
+        let expected = if outcome.is_ok() { "new" } else { "old" };
+        assert!(rows.iter().all(|row| row == expected), "half a commit: {outcome:?}, {rows:?}");
+        cluster.await_cleanup();
+        outcome.is_ok()
+    }));
+    assert!(outcomes.contains(&true) && outcomes.contains(&false), "{outcomes:?}");
+}
+
+#[test]
+fn a_commit_does_not_outlive_a_row_that_it_refers_to() {
+    for (ranges, moves) in
+        [&[2][..], &[0, 1, 2]].into_iter().flat_map(|ranges| [(ranges, false), (ranges, true)])
+    {
+        passes(seeds(12), |cluster| referenced_row_is_deleted(cluster, ranges, moves));
+    }
+}
+
+#[test]
+fn nor_when_the_rows_leader_dies_at_each_message() {
+    passes(seeds(12), |cluster| {
+        for n in 0..24 {
+            let ((txn, keys, referenced), nodes) = (refer(cluster, &[1, 2], n), cluster.spread());
+            let is_deleted = n % 2 == 0;
+            let mut deleter = cluster.begin(nodes[2]);
+            deleter.delete(if is_deleted { referenced } else { key(2, 1000) });
+            cluster.on(nodes[2], deleter.commit()).expect("nothing is in its way");
+            let (first, until) = (messages(cluster), cluster.world.now + SECOND);
+            let commit = cluster.spawn(nodes[1], txn.commit());
+            while messages(cluster) < first + u64::from(n) && holds(cluster.world.step(until)) {}
+            holds(cluster.world.end(nodes[2], Ending::Kill, SECOND));
+            cluster.heal();
+            cluster.await_cleanup();
+            assert_eq!(commit.try_recv().expect("it has ended").is_err(), is_deleted, "message {n}");
+            assert_eq!(cluster.read(nodes[0], &keys), [if is_deleted { "old" } else { "new" }; 2]);
+        }
+    });
 }

@@ -216,6 +216,7 @@ fn a_whole_transaction_asks_the_meta_leader_only_for_timestamps_however_many_nod
                 cluster.move_leader(&key(range, 0), *node);
             }
             let (node, db) = (gateways[0], cluster.db(gateways[0]));
+            cluster.write(gateways[1], &[key(1, 2)], "referenced");
             // A coordinator that has yet to apply a split repeats its `Latch`.
             let ranges = cluster.db(leader).ranges().all();
             holds(
@@ -239,8 +240,8 @@ fn a_whole_transaction_asks_the_meta_leader_only_for_timestamps_however_many_nod
                 requests.map(name).collect::<Vec<String>>().join(" ")
             };
             assert_eq!(asked(leader), "Timestamp Timestamp");
-            assert_eq!(asked(gateways[1]), "Lock Get Lock Latch Get Stamp Propose Unlatch Unlock Propose");
-            assert_eq!(messages.len(), 21);
+            assert_eq!(asked(gateways[1]), "Lock Get Lock Latch Propose Unlatch Unlock Propose");
+            assert_eq!(messages.len(), 18);
         });
     }
 }

@@ -1,7 +1,7 @@
 //! Each injected bug of a spread cluster fails a scenario that passes without it, and with the message that names its effect.
 
 use super::cluster::Cluster;
-use super::commits::{Fault, fault_at_each_message};
+use super::commits::{Fault, fault_at_each_message, referenced_row_is_deleted};
 use super::leases::{Change, read_after};
 use super::workload::Mix;
 use super::{direct, large, locks, marks, moves, races, recalls, run, storms};
@@ -182,4 +182,11 @@ fn late_spills_taken() {
 #[test]
 fn ingests_unreached() {
     caught(Bug::IngestsUnreached, &["stale read"], large::late_ingest);
+}
+
+#[test]
+fn references_believed() {
+    caught(Bug::ReferencesBelieved, &["a row that was deleted"], |cluster| {
+        referenced_row_is_deleted(cluster, &[1, 2], false)
+    });
 }
