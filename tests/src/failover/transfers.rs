@@ -9,7 +9,7 @@ use super::rounds::{Outage, Stage};
 use super::times::longest_gap;
 
 /// The ranges that may leave the meta leader.
-const MOVABLE: &str = "SELECT id, leader FROM pg_ranges WHERE id > 2";
+const MOVABLE: &str = "SELECT id, leader FROM pg_ranges WHERE id > 2 AND tables <> '{}'";
 
 impl Stage<'_> {
     /// Each round moves one range to the next node, and waits for a commit.
