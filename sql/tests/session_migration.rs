@@ -1,6 +1,6 @@
 //! Session migration by serialized state.
 
-use crate::support::{CLIENT, Client, sessions, start};
+use crate::support::{CLIENT, Client, comes, sessions, start};
 use sql::Result;
 use sql::node::SqlNode;
 use sql::session::{SerializedSession, Session};
@@ -212,4 +212,32 @@ async fn sessions_that_had_places_come_back_in_any_order_and_leave_the_reserved_
     let superuser = admin.0.serialized_state().unwrap();
     let _back = [resume(&superuser).unwrap(), resume(&first).unwrap()];
     assert_eq!(resume(&second).err().map(|error| error.code().code()), Some("53300"));
+}
+
+/// The meta leader's list lacks a session that is between two nodes.
+#[tokio::test]
+async fn a_temporary_table_survives_the_drop_of_orphans_that_began_before_its_session_arrived() {
+    let (node, mut client) = world().await;
+    let oid = |text: String| sql::Oid(text.parse().unwrap());
+    let database = oid(client.rows("SELECT oid FROM pg_database WHERE datname = 'postgres'").await);
+    client.rows("CREATE TEMP TABLE first (); DROP TABLE first").await;
+    let schema = oid(client.rows("SELECT pg_my_temp_schema()").await);
+
+    client.rows("BEGIN; CREATE TEMP TABLE early ()").await;
+    node.drop_orphans(database, vec![schema], async { Ok([].into()) }).await.unwrap();
+    client.rows("COMMIT; DROP TABLE early").await;
+
+    let (arrive, arrival) = tokio::sync::oneshot::channel();
+    let alive = async {
+        arrive.send(()).unwrap();
+        comes("the wait for the lock", || node.db.gauges().waiting_txns > 0).await;
+        Ok([].into())
+    };
+    let late = async {
+        arrival.await.unwrap();
+        client.rows("CREATE TEMP TABLE late ()").await
+    };
+    tokio::join!(node.drop_orphans(database, vec![schema], alive), late).0.unwrap();
+    assert_ne!(oid(client.rows("SELECT pg_my_temp_schema()").await), schema);
+    client.rows("DROP TABLE late").await;
 }

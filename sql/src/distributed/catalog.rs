@@ -15,7 +15,7 @@ use crate::shared::peers::SessionJobs;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::Ts;
 use txn::{Commit, Transaction, TxnDb, Uncancellable};
@@ -225,15 +225,18 @@ pub(super) async fn drop_temporary_at_end(local: Local, schemas: TemporarySchema
 }
 
 async fn drop_orphans(local: &Local, schemas: &TemporarySchemas) -> Result<()> {
-    let schemas = std::mem::take(&mut *schemas.0.lock());
-    // A session takes its schema along when it moves.
-    let alive = sessions::list_all(local.clone()).await?.sessions;
-    let alive: BTreeSet<String> = alive.iter().map(|session| temporary_schema_of(session.pid)).collect();
+    let (schemas, mut by_database) =
+        (std::mem::take(&mut *schemas.0.lock()), BTreeMap::<Oid, Vec<Oid>>::new());
     for (database, schema) in schemas {
-        let catalog = local.node.catalog.snapshot(database);
-        if catalog.is_some_and(|catalog| catalog.get(schema).is_some_and(|it| !alive.contains(it.name()))) {
-            local.node.drop_temporary(database, schema).await?;
-        }
+        by_database.entry(database).or_default().push(schema);
+    }
+    for (database, schemas) in by_database {
+        // A session takes its schema along when it moves.
+        let alive = async {
+            let all = sessions::list_all(local.clone()).await?.sessions;
+            Ok(all.iter().map(|session| temporary_schema_of(session.pid)).collect())
+        };
+        local.node.drop_orphans(database, schemas, alive).await?;
     }
     Ok(())
 }

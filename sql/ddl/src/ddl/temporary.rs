@@ -5,6 +5,7 @@ use super::names::{parts, qualified, target as permanent_target};
 use super::{change, dependency};
 use crate::access::ExecContext;
 use crate::bind::Names;
+use crate::catalog::store::descriptor_key;
 use crate::catalog::{Descriptor, SchemaDescriptor};
 use crate::info::SecurityContext;
 use crate::privilege::Object;
@@ -12,6 +13,7 @@ use crate::words::{OnCommit, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
 use sqlparser::ast::ObjectName;
+use txn::LockMode;
 
 /// The schema and name of a new relation.
 pub(super) async fn target(
@@ -43,6 +45,10 @@ pub(super) async fn target(
 
 async fn own_schema(cx: &mut ExecContext<'_>) -> Result<Oid> {
     if let Some(schema) = cx.info.temporary_schema(cx.txn.catalog().snapshot()) {
+        // The meta leader may take it for an orphan if the session has just moved.
+        let key = descriptor_key(cx.info.database, schema).into();
+        change::lock(cx, &key, LockMode::KeyShare).await?;
+        change::require_seen(cx, &key).await?;
         return Ok(schema);
     }
     require_temporary(cx)?;

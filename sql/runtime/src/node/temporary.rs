@@ -6,29 +6,62 @@ use super::SqlNode;
 use crate::catalog::store::{abandoned_key, descriptor_key, name_key, sequence_key};
 use crate::catalog::{CatalogSnapshot, Change, Descriptor, storage_of};
 use crate::{Oid, Result, txn_error};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use txn::{Transaction, TxnOptions};
+use txn::{LockMode, Transaction, TxnOptions, WaitPolicy};
 
 impl SqlNode {
     /// Drops a session's schema with everything in it.
     pub async fn drop_temporary(&self, database: Oid, schema: Oid) -> Result<()> {
         let Some(catalog) = self.catalog.snapshot(database) else { return Ok(()) };
-        self.drop_schemas(&catalog, |oid| oid == schema).await
+        self.drop_schemas(self.begin_drop(), &catalog, |oid| oid == schema).await
+    }
+
+    /// Drops those schemas of a database whose names are not `alive`. A session that is between two nodes is on no list, and may
+    /// be back at any moment. Its schema is empty until then, and stays so while this holds its lock.
+    pub async fn drop_orphans(
+        &self,
+        database: Oid,
+        schemas: Vec<Oid>,
+        alive: impl Future<Output = Result<BTreeSet<String>>>,
+    ) -> Result<()> {
+        let (mut txn, mut orphans) = (self.begin_drop(), BTreeSet::new());
+        for schema in schemas {
+            let key = descriptor_key(database, schema).into();
+            let locked = txn.lock_row(&key, LockMode::Update, WaitPolicy::Skip).await.map_err(txn_error)?;
+            orphans.extend(locked.newest.map(|_| schema));
+        }
+        let alive = alive.await?;
+        let Some(catalog) = self.catalog.snapshot(database) else { return Ok(()) };
+        orphans.retain(|schema| catalog.get(*schema).is_some_and(|it| !alive.contains(it.name())));
+        if orphans.is_empty() {
+            return Ok(());
+        }
+        self.drop_schemas(txn, &catalog, |oid| orphans.contains(&oid)).await
     }
 
     /// Drops what sessions left behind when the node stopped. One commit a database: clients wait for it after a failover.
     pub(super) async fn drop_leftovers(&self) -> Result<()> {
         for catalog in self.catalog.all() {
             if catalog.schemas().any(|(_, oid)| catalog.is_temporary(oid)) {
-                self.drop_schemas(&catalog, |oid| catalog.is_temporary(oid)).await?;
+                self.drop_schemas(self.begin_drop(), &catalog, |oid| catalog.is_temporary(oid)).await?;
             }
         }
         Ok(())
     }
 
-    async fn drop_schemas(&self, catalog: &CatalogSnapshot, goes: impl Fn(Oid) -> bool) -> Result<()> {
+    fn begin_drop(&self) -> Transaction {
         let mut txn = self.db.begin(TxnOptions::default());
         txn.start_statement();
+        txn
+    }
+
+    async fn drop_schemas(
+        &self,
+        mut txn: Transaction,
+        catalog: &CatalogSnapshot,
+        goes: impl Fn(Oid) -> bool,
+    ) -> Result<()> {
         let mut changes = vec![];
         let inside = catalog.objects().filter(|object| object.schema().is_some_and(&goes));
         let schemas = catalog.schemas().filter(|(_, oid)| goes(*oid)).filter_map(|(_, oid)| catalog.get(oid));
