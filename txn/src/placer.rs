@@ -95,8 +95,8 @@ struct Round<'r> {
 }
 
 impl TxnDb {
-    /// One round; for one caller. Every member must know the format features `span-sets` and `partial-replicas`. Returns
-    /// whether something is under way, so that the next round should come soon.
+    /// One round; for one caller. Every member must know the format features `span-sets`, `span-moves` and `partial-replicas`.
+    /// Returns whether something is under way, so that the next round should come soon.
     pub async fn place_ranges(self: &Arc<Self>, placements: &Placements) -> Result<bool> {
         let leader = self.backend.leader().ok_or(Error::NotLeader)?;
         let placements = self.with_reservations(placements);

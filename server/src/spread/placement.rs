@@ -8,7 +8,7 @@ use cluster::placement::{DEFAULT_REPLICAS, PARTIAL_REPLICAS, Policy};
 use cluster::proto::server::status::Placed;
 use cluster::{Leader, SpanSet};
 use parking_lot::Mutex;
-use sql::catalog::SPAN_SETS;
+use sql::catalog::{SPAN_MOVES, SPAN_SETS};
 use sql::node::SqlNode;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -81,7 +81,10 @@ impl Balancer {
             || sql.db.storage_reservations() > 0
             || (has_spare_nodes(leader) || self.wants_other_leaders()) && is_split();
         // Otherwise a member has an older version.
-        is_due && self.require(SPAN_SETS.name).await.is_ok() && self.require(PARTIAL_REPLICAS).await.is_ok()
+        is_due
+            && self.require(SPAN_SETS.name).await.is_ok()
+            && self.require(SPAN_MOVES.name).await.is_ok()
+            && self.require(PARTIAL_REPLICAS).await.is_ok()
     }
 
     async fn round(&self, db: &Arc<TxnDb>, placements: &Placements) -> bool {

@@ -11,7 +11,7 @@ use cluster::{Descriptor, Leader};
 use parking_lot::Mutex;
 use storage::engine::RangeId;
 
-use super::{RangeStatus, Round, has_changed};
+use super::{RangeStatus, Round, UNUSED_TIME, has_changed};
 use crate::{Result, TxnDb};
 
 /// In parts of the size at which ranges split: a range has been large from a quarter on, and is small below a sixteenth. Two
@@ -38,6 +38,8 @@ pub(super) struct Merges {
     /// Ranges that were split off only to join another one, each with that target and its turns so far. Nothing else shows where they
     /// belong, so they stay here until they have gone.
     queued: Mutex<BTreeMap<RangeId, (RangeId, u32)>>,
+    /// Abandoned ranges show the splits of a truncated table until its new storage has joined them, which waits for all replicas.
+    keep_abandoned_until: Mutex<Duration>,
 }
 
 impl Merges {
@@ -76,15 +78,24 @@ impl TxnDb {
         target.is_some_and(|(leader, target)| has_live_replicas(&leader.node_views(), &target))
     }
 
-    /// At the meta leader: whether some spans are between the split and the merge of their move.
-    pub fn is_moving_spans(&self) -> bool {
-        !self.placer.merges.queued.lock().is_empty()
+    /// At the meta leader: whether a range consists of spans that are between the split and the merge of their move.
+    pub fn is_moving_spans(&self, range: RangeId) -> bool {
+        self.placer.merges.queued.lock().contains_key(&range)
     }
 
-    /// Waits for those moves, for some seconds at most.
+    /// Of those moves, one that waits for no node.
+    fn has_span_move(&self) -> bool {
+        self.placer
+            .merges
+            .queued
+            .lock()
+            .iter()
+            .any(|(source, (target, _))| self.can_move_spans(*source, *target))
+    }
+
+    /// Waits for those moves that can go on, for some seconds at most.
     pub async fn await_span_moves(&self) {
-        for _ in
-            (0..QUEUE_TIMEOUT.div_duration_f64(RETRY_PAUSE) as u32).take_while(|_| self.is_moving_spans())
+        for _ in (0..QUEUE_TIMEOUT.div_duration_f64(RETRY_PAUSE) as u32).take_while(|_| self.has_span_move())
         {
             self.backend.pause(RETRY_PAUSE).await;
         }
@@ -126,7 +137,7 @@ impl Round<'_> {
                 false => self.db.placer.merges.active.lock().remove(source),
             };
         }
-        Ok(!merges.is_empty() || self.db.is_moving_spans())
+        Ok(!merges.is_empty() || self.db.has_span_move())
     }
 
     fn begin_queued(&self) {
@@ -148,6 +159,7 @@ impl Round<'_> {
     async fn review_sizes(&self) -> Result<()> {
         let (sizes, delegated, max) = (self.db.placed_ranges(), self.db.leaders(), self.placements.max_bytes);
         let bytes = |range: RangeId| sizes.get(&range).and_then(|status| status.bytes);
+        let keeps_abandoned = self.keeps_abandoned();
         for range in self.placed() {
             let (Some(marks), Some(own)) = (range.placed, bytes(range.range)) else { continue };
             let wanted = Placed { frozen_for: None, was_large: marks.was_large || own >= max / LARGE_PART };
@@ -157,7 +169,7 @@ impl Round<'_> {
             if let Some(owner) = range.slot_for() {
                 self.db.request_merge(range.range, owner);
             }
-            if let Some(target) = self.successor(&range, &sizes) {
+            if let Some(target) = self.successor(&range, &sizes).filter(|_| !keeps_abandoned) {
                 self.db.placer.merges.add(range.range, target);
             }
             // A gateway leads it for its load.
@@ -176,6 +188,14 @@ impl Round<'_> {
             }
         }
         Ok(())
+    }
+
+    fn keeps_abandoned(&self) -> bool {
+        let (now, mut until) = (self.leader.env().mono(), self.db.placer.merges.keep_abandoned_until.lock());
+        if self.placed().into_iter().any(|range| !has_live_replicas(&self.nodes, &range)) {
+            *until = now + UNUSED_TIME;
+        }
+        now < *until
     }
 
     /// The neighbour that takes the keys of an abandoned range. One with another policy would split them off again.

@@ -227,6 +227,23 @@ async fn a_migration_keeps_tenants_in_their_placed_ranges() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_table_that_is_truncated_while_a_node_is_down_keeps_its_splits() {
+    let mut nodes = Nodes::three(ALWAYS).await;
+    let [leader, _, b] = nodes.parts().await;
+    let admin = local_client(&nodes, leader).await;
+    value(&admin, "CREATE TABLE t (k int PRIMARY KEY)").await;
+    value(&admin, "SELECT pg_split_range('t', k) FROM generate_series(1, 3) k").await;
+    becomes(&admin, "SELECT count(DISTINCT leader) FROM pg_ranges", 3).await;
+    nodes.kill(b);
+    becomes(&admin, "SELECT count(*) > 0 FROM pg_ranges WHERE state = 'under-replicated'", "t").await;
+    value(&admin, "TRUNCATE t").await;
+    // After 10 s, empty ranges without a table count as abandoned.
+    value(&admin, "SELECT pg_sleep(12)").await;
+    nodes.start(b);
+    becomes(&admin, "SELECT count(DISTINCT range_id) FROM pg_range_spans", 4).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_migration_keeps_tenants_in_their_global_ranges() {
     let mut nodes = Nodes::three(INSECURE).await;
     let [leader, a, b] = nodes.parts().await;

@@ -5,6 +5,7 @@ use crate::catalog::keys::{index_prefixes, out_of_line_prefix};
 use crate::catalog::{CatalogSnapshot, Descriptor, SPAN_MOVES, SpanMove, SpanParts, TableGroup};
 use crate::node::placement::may_have_large_values;
 use crate::{Oid, Result, txn_error};
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use storage::Ts;
 use storage::engine::{RangeId, Span};
@@ -18,20 +19,23 @@ impl SqlNode {
         if !self.db.ranges().has_span_sets() {
             return Ok(true);
         }
-        if self.db.is_moving_spans() {
-            return Ok(false);
-        }
-        let (replaced, mut moves) = (self.catalog.replaced_since(since), vec![]);
+        let (replaced, mut moves, mut is_any_waiting) = (self.catalog.replaced_since(since), vec![], false);
         for catalog in self.catalog.all() {
             for group in TableGroup::all(&catalog) {
                 let group = group.with_predecessors(&replaced, &catalog);
                 let unaligned = self.unaligned_values(&group, &catalog);
-                moves.extend(self.misplaced(&self.with_values(group, &unaligned).await?));
+                match self.due_moves(&self.with_values(group, &unaligned).await?) {
+                    Some(due) => moves.extend(due),
+                    None => is_any_waiting = true,
+                }
             }
         }
         // Dropped storage shows the splits until its successor has them.
-        Ok(!self.move_spans(moves).await?
-            && !self.move_spans(self.without_copies(self.dropped_spans()).await?).await?)
+        if self.move_spans(moves).await? || is_any_waiting {
+            return Ok(false);
+        }
+        let dropped = self.without_copies(self.dropped_spans()).await?;
+        Ok(dropped.iter().all(|it| self.can_move(it)) && !self.move_spans(dropped).await?)
     }
 
     /// Before a split of the group, which would otherwise give new storage ranges of its own.
@@ -39,22 +43,36 @@ impl SqlNode {
         if self.db.ranges().has_span_sets() {
             let group = group.clone().with_predecessors(&self.catalog.replaced_since(Ts::ZERO), catalog);
             self.db.await_span_moves().await;
-            if !self.db.is_moving_spans() && self.move_spans(self.misplaced(&group)).await? {
+            if self.move_spans(self.due_moves(&group).unwrap_or_default()).await? {
                 self.db.await_span_moves().await;
             }
         }
         Ok(())
     }
 
-    fn misplaced(&self, group: &TableGroup) -> Vec<SpanMove> {
-        group.misplaced(&|span| self.parts_of(span))
+    /// `None`: the group has to wait, for earlier moves or for a node. Its moves are all or none: a range that is left with one
+    /// shard of a table no longer counts as misplaced.
+    fn due_moves(&self, group: &TableGroup) -> Option<Vec<SpanMove>> {
+        let is_moving = Cell::new(false);
+        let moves = group.misplaced(&|span| {
+            let parts = self.parts_of(span);
+            is_moving.set(is_moving.get() || parts.iter().any(|(range, _)| self.db.is_moving_spans(*range)));
+            parts
+        });
+        (!is_moving.get() && moves.iter().all(|it| self.can_move(it))).then_some(moves)
+    }
+
+    fn can_move(&self, &SpanMove { source, target, .. }: &SpanMove) -> bool {
+        let is_global = |range| !self.db.ranges().is_placed(range);
+        is_global(source) && is_global(target) || self.db.can_move_spans(source, target)
     }
 
     /// Returns the keys of out-of-line values that would have to move if there were any. Only these are worth measuring.
     fn unaligned_values(&self, group: &TableGroup, catalog: &CatalogSnapshot) -> SpanSet {
         let mut whole = group.clone();
         group.out_of_line_values().into_iter().for_each(|values| whole.add(values));
-        let moving: SpanSet = self.misplaced(&whole).into_iter().map(|it| it.span).collect();
+        let moving: SpanSet =
+            whole.misplaced(&|span| self.parts_of(span)).into_iter().map(|it| it.span).collect();
         let all = group.out_of_line_values().into_iter();
         let unaligned = all.filter(|it| moving.meets(&it.span()) && may_have_large_values(catalog, it.table));
         unaligned.map(|values| values.span()).collect()
@@ -120,14 +138,6 @@ impl SqlNode {
         let mut by_ranges: BTreeMap<[RangeId; 2], Vec<Span>> = BTreeMap::new();
         for SpanMove { source, target, span } in moves {
             by_ranges.entry([source, target]).or_default().push(span);
-        }
-        // All or none: a range that is left with one shard of a table no longer counts as misplaced.
-        let (db, is_placed) = (&self.db, |range: &RangeId| self.db.ranges().is_placed(*range));
-        let has_to_wait = |both @ [source, target]: &[RangeId; 2]| {
-            both.iter().any(is_placed) && !db.can_move_spans(*source, *target)
-        };
-        if by_ranges.keys().any(has_to_wait) {
-            return Ok(true);
         }
         let mut was_due = false;
         for (ranges, spans) in by_ranges {
