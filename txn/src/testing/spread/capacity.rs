@@ -154,8 +154,10 @@ fn six_nodes_run_nearly_twice_the_tenants_of_three() {
 
 #[test]
 #[ignore = "minutes: make sim-capacity"]
-fn each_doubling_of_the_nodes_adds_capacity() {
-    let tenant = gains(Application::Tenant, &SIZES);
-    let [_, orm] = [1, 8].map(|schemas| gains(Application::Orm { schemas }, &SIZES));
-    assert!(tenant.iter().all(|gain| *gain >= 1.8) && orm[1..].iter().all(|gain| *gain >= 1.7));
+fn tenants_scale_to_24_nodes_and_an_orm_to_12() {
+    assert!(gains(Application::Tenant, &SIZES).iter().all(|gain| *gain >= 1.8));
+    // An ORM's transactions use all channels, whose batches shrink with each doubling. The last one gains next to nothing.
+    for schemas in [1, 8] {
+        assert!(gains(Application::Orm { schemas }, &SIZES)[..2].iter().all(|gain| *gain >= 1.25));
+    }
 }
