@@ -13,9 +13,8 @@
   import RangeMap from './RangeMap.svelte';
   import { hotRanges, type Range } from './load';
 
-  /** The first ranges, and global ones without tables, always stay at the meta leader. */
+  /** The first ranges always stay at the meta leader. */
   const FIXED_RANGES = 2;
-  const canMove = (range: Range): boolean => Number(range.id) > FIXED_RANGES && Boolean(range.tables);
   const members = new Resource(nodes, POLL_MS);
   const ranges = new Resource(
     () =>
@@ -35,7 +34,7 @@
   <Bar share={Number(row.commits) / maxCommits} text={amount(row.commits)} />{/snippet}
 {#snippet move(row: Range)}
   <span class="row">
-    {#each numbers(row.voters).filter((id) => id !== row.leader && canMove(row) && gateways.includes(id)) as id (id)}
+    {#each numbers(row.voters).filter((id) => id !== row.leader && Number(row.id) > FIXED_RANGES && gateways.includes(id)) as id (id)}
       <button
         class="small"
         onclick={() => propose(`Let node ${id} lead range ${row.id}`, `SELECT pg_move_leader(${row.id}, ${id})`)}
