@@ -8,8 +8,9 @@ use rand::seq::IndexedRandom;
 use super::rounds::{Outage, Stage};
 use super::times::longest_gap;
 
-/// The ranges that may leave the meta leader.
-const MOVABLE: &str = "SELECT id, leader FROM pg_ranges WHERE id > 2 AND tables <> '{}'";
+/// The ranges that may leave the meta leader. One that has just split off has no leader yet.
+const MOVABLE: &str =
+    "SELECT id, leader FROM pg_ranges WHERE id > 2 AND tables <> '{}' AND leader IS NOT NULL";
 
 impl Stage<'_> {
     /// Each round moves one range to the next node, and waits for a commit.
