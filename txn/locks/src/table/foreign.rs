@@ -65,12 +65,12 @@ impl LockTable {
         self.sessions.write().retain(|txn, _| txn.epoch() != epoch);
     }
 
-    /// The same for all epochs but one, except that their locks of objects pass to `heir`.
-    pub fn end_other_epochs(&self, own: u32, heir: TxnId) {
-        for (key, txn, modes) in self.holds_where(|_, txn, _| txn.epoch() != own && txn != heir) {
+    /// The same for all epochs but one, except that their locks of objects pass to `successor`.
+    pub fn end_other_epochs(&self, own: u32, successor: TxnId) {
+        for (key, txn, modes) in self.holds_where(|_, txn, _| txn.epoch() != own && txn != successor) {
             if LockObject::of_key(&key).is_some() {
-                self.note_exclusion(heir, &key, modes);
-                self.force(heir, &key, modes);
+                self.note_exclusion(successor, &key, modes);
+                self.force(successor, &key, modes);
             }
             self.release(txn, &key, Modes::NONE);
         }
