@@ -260,7 +260,8 @@ impl Balancer {
     pub(super) async fn direct(self: Arc<Self>, channel: Arc<Channel>) {
         let exchange = async {
             loop {
-                let (changed, directive) = (self.order_changed.notified(), self.directive(channel.peer()));
+                let changed = self.order_changed.notified();
+                let Some(directive) = self.directive(channel.peer()) else { return };
                 let response =
                     timeout(self.leader.scale(REPORT_TIMEOUT), channel.call(Service::Server, &directive))
                         .await;
@@ -281,6 +282,15 @@ impl Balancer {
         }
         channel.close();
         self.followers.lock().retain(|_, (other, _)| !Arc::ptr_eq(other, &channel));
+        self.announce();
+        if let Some(epoch) = self.db.epoch_number_on(&channel) {
+            self.stopped.run_until_cancelled(self.db.epoch_expired(epoch)).await;
+            self.announce();
+        }
+    }
+
+    /// Tells all nodes of a change among the gateways.
+    fn announce(&self) {
         self.publish();
         self.order_changed.notify_waiters();
     }
@@ -298,33 +308,47 @@ impl Balancer {
         self.publish();
     }
 
-    fn directive(&self, to: NodeId) -> Directive {
-        let (is_stepping_down, gateways) = (self.is_stepping_down.load(Relaxed), self.gateways());
+    /// `None`: the lease is over.
+    fn directive(&self, to: NodeId) -> Option<Directive> {
+        let is_stepping_down = self.is_stepping_down.load(Relaxed);
+        let is_gateway = || self.db.gateways().iter().any(|(_, channel)| channel.peer() == to);
         let order = match () {
             () if is_stepping_down && to == self.leader.id() => Order::Leave,
-            () if is_stepping_down && gateways.iter().all(|gateway| gateway.node != to.0) => Order::Retire,
+            () if is_stepping_down && !is_gateway() => Order::Retire,
             () if self.wants_gateways.load(Relaxed) => Order::Join,
             () => Order::Retire,
         };
         let other_sessions = self.sessions_where(|node| node != to);
-        Directive { order: order.into(), gateways, other_sessions }
+        Some(Directive { order: order.into(), gateways: self.listing()?, other_sessions })
     }
 
     fn publish(&self) {
         let (own, term) = (self.leader.id(), self.leader.lease().term());
         let others =
             self.followers.lock().values().map(|(_, report)| report.sessions).fold(0, u32::saturating_add);
-        self.directory.publish((own, term), &self.gateways(), others);
+        self.listing().inspect(|gateways| self.directory.publish((own, term), gateways, others));
+    }
+
+    /// For the `Directory`. Relays end the busy sessions of an epoch that is missing, so one that may resume is not.
+    fn listing(&self) -> Option<Vec<Gateway>> {
+        let mut epochs = self.db.live_epochs()?;
+        // A node's first entry counts.
+        epochs.sort_by_key(|(_, channel)| channel.is_closed());
+        Some(self.describe(epochs))
     }
 
     fn gateways(&self) -> Vec<Gateway> {
-        let (epochs, followers) = (self.db.gateways(), self.followers.lock());
+        self.describe(self.db.gateways())
+    }
+
+    fn describe(&self, epochs: Vec<(u32, Arc<Channel>)>) -> Vec<Gateway> {
+        let followers = self.followers.lock();
         let gateway = |(epoch, channel): (u32, Arc<Channel>)| {
             let report = followers.get(&channel.peer()).filter(|(of, _)| Arc::ptr_eq(of, &channel));
             Gateway {
                 node: channel.peer().0,
                 epoch,
-                is_open: report.is_some_and(|(_, report)| report.is_open),
+                is_open: !channel.is_closed() && report.is_some_and(|(_, report)| report.is_open),
             }
         };
         epochs.into_iter().map(gateway).collect()

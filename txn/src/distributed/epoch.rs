@@ -151,6 +151,10 @@ impl Epoch {
         !self.state.lock().is_leaving && !self.peer.channel.is_closed()
     }
 
+    fn is_live(&self) -> bool {
+        *self.phase.lock() == Phase::Live
+    }
+
     pub(super) async fn reaches(&self, phase: Phase) {
         loop {
             let advanced = self.advanced.notified();
@@ -287,7 +291,7 @@ pub(super) async fn ask_all(db: &TxnDb, request: impl Fn() -> Kind) -> Result<()
         }
     };
     loop {
-        let live = db.epochs().into_iter().filter(|epoch| *epoch.phase.lock() == Phase::Live);
+        let live = db.epochs().into_iter().filter(|epoch| epoch.is_live());
         let asked = Vec::from_iter(live.map(&ask));
         let answers = join_all(asked).await;
         if !answers.iter().any(is_lost) {
@@ -339,6 +343,22 @@ impl TxnDb {
         let table = self.peers.routing.table();
         let open = table.gateways().filter(|peer| !peer.channel.is_closed());
         open.map(|peer| (peer.epoch, peer.channel.clone())).collect()
+    }
+
+    /// At the meta leader: the epochs whose sessions may go on, also those that have closed their channels to resume elsewhere.
+    /// `None`: the lease is over, and only the next meta leader can tell.
+    pub fn live_epochs(&self) -> Option<Vec<(u32, Arc<Channel>)>> {
+        let live = self.epochs().into_iter().filter(|epoch| epoch.is_live());
+        let live = live.map(|epoch| (epoch.peer.epoch, epoch.peer.channel.clone())).collect();
+        // In this order: after the lease, epochs expire here without their ends being stored.
+        (!self.backend.is_over()).then_some(live)
+    }
+
+    /// At the meta leader: waits until an epoch is no longer among the `live_epochs`.
+    pub async fn epoch_expired(&self, epoch: u32) {
+        if let Some(epoch) = self.epoch_of(epoch) {
+            epoch.reaches(Phase::Expired).await;
+        }
     }
 
     /// At the meta leader: waits until nothing of an epoch can commit or answer a client any more.

@@ -1,6 +1,7 @@
 //! The meta leader dies, and the transactions of the other nodes go on.
 
 use std::pin::pin;
+use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::NodeId;
@@ -82,6 +83,25 @@ fn a_handover_waits_out_no_grant_and_ends_no_epoch() {
         cluster.on(leader, db.without_grants(hand_over));
         cluster.on(a, txn.commit()).unwrap();
         assert!(cluster.meta_leader() != leader && cluster.world.now - began < 200 * MS);
+    });
+}
+
+/// The successor closes its channel first. If the other nodes heard of that as its end, they would close its sessions.
+#[test]
+fn an_epoch_that_resumes_is_never_listed_as_ended() {
+    passes(seeds(8), |cluster| {
+        let [leader, ..] = cluster.spread();
+        let Service { node, db, .. } = cluster.service(leader);
+        cluster.on(leader, db.recall_all()).unwrap();
+        let hand_over = async {
+            node.hand_over();
+            while let Some(epochs) = db.live_epochs() {
+                assert_eq!(epochs.len(), 2);
+                epochs[0].1.close();
+                db.backend.pause(Duration::from_micros(20)).await;
+            }
+        };
+        cluster.on(leader, db.without_grants(hand_over));
     });
 }
 
