@@ -1,13 +1,14 @@
 //! A statement that fails on a full disk can be retried once there is space.
 
-use crate::support::start;
-use sql::shared::{Finisher, PreparedInfo};
+use crate::support::{Client, comes, options, sessions, start, store};
+use sql::shared::{Finisher, PreparedInfo, SingleNode};
 use sql::words::Ending;
 use sql::{Oid, SqlState};
+use std::sync::Arc;
 use std::time::Duration;
 use storage::key::table_prefix;
 use storage::vfs::{Faults, SimVfs};
-use txn::{Key, TxnOptions};
+use txn::{Key, Limits, TxnDb, TxnOptions};
 
 #[tokio::test]
 async fn a_failed_commit_prepared_leaves_the_transaction_prepared() {
@@ -46,4 +47,38 @@ async fn a_failed_commit_prepared_leaves_the_transaction_prepared() {
     }
     assert!(node.prepared.list().unwrap().is_empty());
     assert!(node.db.view(node.db.snapshot_ts()).get(&key(0)).await.unwrap().is_some());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_starts_on_a_full_disk_serves_reads_and_later_writes() {
+    let disk = SimVfs::new(1);
+    let db = TxnDb::new(store(disk.clone()), Limits::default()).unwrap();
+    let begin = async || sql::start(db.clone(), options(Arc::new(SingleNode))).await.unwrap();
+    let node = begin().await;
+    let mut client = Client::new(&node, &sessions(), "postgres");
+    client.rows("CREATE TABLE t (k int PRIMARY KEY)").await;
+    let last_xid: u64 =
+        client.rows("INSERT INTO t VALUES (1) RETURNING txid_current()").await.parse().unwrap();
+    node.stop().await;
+
+    disk.set_faults(Faults { space: Some(0), ..Faults::default() });
+    for bytes in [400 << 10, 4 << 10, 1] {
+        loop {
+            let mut txn = db.begin(TxnOptions::default());
+            txn.start_statement();
+            txn.put(table_prefix(20_000, 0).into(), vec![0; bytes].into());
+            if txn.commit().await.is_err() {
+                break;
+            }
+        }
+    }
+    let node = begin().await;
+    let mut client = Client::new(&node, &sessions(), "postgres");
+    assert_eq!(client.rows("SELECT k FROM t").await, "1");
+    assert_eq!(node.xids.assign().err().map(|error| error.code()), Some(SqlState::DISK_FULL));
+
+    disk.set_faults(Faults::default());
+    comes("transaction ids", || node.xids.assign().is_ok()).await;
+    let xid: u64 = client.rows("INSERT INTO t VALUES (2) RETURNING txid_current()").await.parse().unwrap();
+    assert!(xid > last_xid);
 }

@@ -127,6 +127,11 @@ impl TxnDb {
         })
     }
 
+    /// Whether this node has a network, and so may have peers.
+    pub fn is_clustered(&self) -> bool {
+        self.peers.is_meta_leader() || self.peers.is_gateway()
+    }
+
     /// Whether the meta leader's lease is over, or a gateway's epoch.
     pub fn has_ended(&self) -> bool {
         self.backend.has_ended()

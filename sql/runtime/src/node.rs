@@ -47,7 +47,7 @@ use crate::shared::{
 };
 use crate::statistics::{StatisticsStore, TableId, TableStatistics};
 use crate::table::duplicate_key;
-use crate::{Oid, Result, SqlError, txn_error};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use std::any::Any;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -144,7 +144,13 @@ impl SqlNode {
             ..SqlNode::empty(&db, options, engine)
         });
         if !db.awaits_epochs() {
-            node.drop_leftovers().await?;
+            match node.drop_leftovers().await {
+                // The process ids of a cluster differ from term to term, so no session takes over such a schema.
+                Err(error) if error.code() == SqlState::DISK_FULL && db.is_clustered() => {
+                    tracing::warn!(%error, "temporary objects are left to the next meta leader");
+                }
+                dropped => dropped?,
+            }
         }
         collector::start(&node);
         balance::start(&node);

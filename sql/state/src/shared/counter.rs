@@ -99,6 +99,12 @@ pub fn decode(row: &[u8]) -> Result<u64> {
         .ok_or_else(|| SqlError::internal("malformed counter"))
 }
 
+/// The first value that is not reserved, which is `start` at least.
+pub async fn peek(db: &Arc<TxnDb>, name: &str, start: u64) -> Result<u64> {
+    let row = db.view(db.snapshot_ts()).get(&counter_key(name)?).await.map_err(txn_error)?;
+    Ok(row.map_or(Ok(start), |row| decode(&row))?.max(start))
+}
+
 /// Moves a counter's row forward by `count`; the first value of the block, which is `start` at least.
 pub async fn reserve(db: &Arc<TxnDb>, name: &str, start: u64, count: u64) -> Result<u64> {
     let key = txn::Key::from(counter_key(name)?);

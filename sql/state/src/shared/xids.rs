@@ -11,19 +11,21 @@
 //! A gateway borrows blocks from the meta leader, and tracks its own transactions. Ids from blocks do not ascend across nodes,
 //! so they are *provisional*: a transaction that shows its id first swaps it for the meta leader's next one.
 
-use super::counter::reserve;
+use super::counter::{self, reserve};
 use super::peers::{MetaLeader, block_on};
 use crate::{Result, SqlError, SqlState};
 use cluster::rpc::Channel;
 use parking_lot::Mutex;
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
 use storage::Ts;
 use tokio::runtime::Handle;
 use txn::TxnDb;
 
+const COUNTER: &str = "xid";
 /// The first number of a new data directory: PostgreSQL keeps some for itself, too.
 const FIRST: u64 = 1000;
 /// Numbers reserved at once. The next block is fetched when half of one is used.
@@ -33,6 +35,8 @@ const BORROWED_BLOCK: u64 = 1024;
 /// How many ended and how many failed transactions are remembered.
 const MAX_ENDED: usize = 65_536;
 const MAX_FAILED: usize = 100_000;
+/// Between two attempts to reserve a block on a full disk.
+const FULL_DISK_PAUSE: Duration = Duration::from_millis(100);
 
 /// The transaction numbers of a node.
 pub struct Xids {
@@ -49,6 +53,8 @@ struct XidState {
     block: Range<u64>,
     spare: Option<Range<u64>>,
     fetching: bool,
+    /// The error of the last fetch, if the disk was full.
+    refusal: Option<SqlError>,
     /// The status of lower ids is unknown unless it is recorded elsewhere.
     known_from: u64,
     running: BTreeSet<u64>,
@@ -62,6 +68,14 @@ struct XidState {
 }
 
 impl XidState {
+    /// Returns whether to fetch again.
+    fn end_fetch(&mut self, block: Result<Range<u64>>) -> bool {
+        self.refusal = block.as_ref().err().filter(|error| error.code() == SqlState::DISK_FULL).cloned();
+        self.spare = block.ok().filter(|block| block.start >= self.floor).or(self.spare.take());
+        self.fetching = self.refusal.is_some();
+        self.fetching
+    }
+
     /// The status of an id that has been assigned.
     fn status(&self, xid: u64) -> Option<XidStatus> {
         if self.running.contains(&xid) {
@@ -96,9 +110,20 @@ pub enum XidStatus {
 }
 
 impl Xids {
+    /// On a full disk the node starts without ids, and serves reads.
     pub async fn start(db: &Arc<TxnDb>) -> Result<Arc<Xids>> {
-        let first = reserve(db, "xid", FIRST, BLOCK).await?;
-        Ok(Xids::with(db, first..first + BLOCK))
+        let error = match reserve(db, COUNTER, FIRST, BLOCK).await {
+            Ok(first) => return Ok(Xids::with(db, first..first + BLOCK)),
+            Err(error) if error.code() == SqlState::DISK_FULL => error,
+            Err(error) => return Err(error),
+        };
+        let next = counter::peek(db, COUNTER, FIRST).await?;
+        let xids = Xids::with(db, next..next);
+        let mut state = xids.state.lock();
+        state.refusal = Some(error);
+        xids.fetch(&mut state);
+        drop(state);
+        Ok(xids)
     }
 
     /// With these numbers at hand.
@@ -117,6 +142,7 @@ impl Xids {
             block,
             spare: None,
             fetching: false,
+            refusal: None,
             running: BTreeSet::new(),
             ended: VecDeque::new(),
             failed: BTreeSet::new(),
@@ -189,38 +215,42 @@ impl Xids {
     /// At least one id, and at most `count`.
     fn take(self: &Arc<Self>, state: &mut XidState, count: u64) -> Result<Range<u64>> {
         if state.block.is_empty() {
-            let spare = state.spare.take();
-            state.block = spare.ok_or_else(|| {
-                let message = "transaction numbers are being reserved";
-                SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
-                    .with_hint("Run the transaction again.")
-            })?;
+            let Some(spare) = state.spare.take() else {
+                self.fetch(state);
+                return Err(state.refusal.clone().unwrap_or_else(being_reserved));
+            };
+            state.block = spare;
         }
         let taken = state.block.start..state.block.end.min(state.block.start + count);
         state.block.start = taken.end;
         let half = if self.meta_leader.is_some() { BORROWED_BLOCK } else { BLOCK } / 2;
-        if state.block.end - state.block.start <= half && state.spare.is_none() && !state.fetching {
-            state.fetching = true;
-            self.fetch();
+        if state.block.end - state.block.start <= half && state.spare.is_none() {
+            self.fetch(state);
         }
         Ok(taken)
     }
 
-    /// Reserves the next block in the background.
-    fn fetch(self: &Arc<Self>) {
-        let xids = self.clone();
-        let fetch = async move {
+    /// Reserves the next block in the background, unless that is under way.
+    fn fetch(self: &Arc<Self>, state: &mut XidState) {
+        if !std::mem::replace(&mut state.fetching, true) {
+            // Functions also call this from query threads.
+            self.runtime.spawn(Xids::fetch_until_admitted(Arc::downgrade(self)));
+        }
+    }
+
+    /// Waits out a full disk. After any other failure the next transaction retries.
+    async fn fetch_until_admitted(xids: Weak<Xids>) {
+        while let Some(xids) = xids.upgrade() {
             let block = match &xids.meta_leader {
                 Some(meta_leader) => meta_leader.borrow_xids(BORROWED_BLOCK).await,
-                None => reserve(&xids.db, "xid", FIRST, BLOCK).await.map(|first| first..first + BLOCK),
+                None => reserve(&xids.db, COUNTER, FIRST, BLOCK).await.map(|first| first..first + BLOCK),
             };
-            let mut state = xids.state.lock();
-            state.fetching = false;
-            // After a failure the next transaction retries.
-            state.spare = block.ok().filter(|block| block.start >= state.floor);
-        };
-        // Functions also call this from query threads.
-        self.runtime.spawn(fetch);
+            if !xids.state.lock().end_fetch(block) {
+                return;
+            }
+            drop(xids);
+            tokio::time::sleep(FULL_DISK_PAUSE).await;
+        }
     }
 
     /// To be read before a snapshot is taken, for `seen_since`.
@@ -289,6 +319,11 @@ impl Xids {
         }
         self.ended.fetch_add(1, Ordering::Release);
     }
+}
+
+fn being_reserved() -> SqlError {
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "transaction numbers are being reserved")
+        .with_hint("Run the transaction again.")
 }
 
 fn too_old() -> SqlError {
