@@ -131,7 +131,7 @@ impl Channel {
 
     /// Sends a request whose response nobody waits for, in order with the calls.
     pub fn notify(&self, service: Service, request: &impl prost::Message) {
-        self.send(Kind::Request, ONE_WAY, service, request.encode_to_vec().into());
+        self.send_if_open(Kind::Request, ONE_WAY, service, request.encode_to_vec().into());
     }
 
     /// Runs work beside the handlers.
@@ -194,7 +194,7 @@ impl Channel {
         }
     }
 
-    /// Fails all calls and drops all handlers. Idempotent; a handler may call it.
+    /// Fails all calls, drops all handlers, and sends nothing further. Idempotent; a handler may call it to withhold its response.
     pub fn close(&self) {
         let Some(OpenChannel { running, handlers, .. }) = self.open.lock().take() else { return };
         let (closed, offloaded) = (self.closed.clone(), self.offloaded.clone());
@@ -217,6 +217,13 @@ impl Channel {
 
     fn send(&self, kind: Kind, call: u64, service: Service, body: Bytes) {
         self.wire.send(Envelope { call, kind: kind.into(), service: service.into(), body });
+    }
+
+    /// The wire may still carry what it gets after the close.
+    fn send_if_open(&self, kind: Kind, call: u64, service: Service, body: Bytes) {
+        if let Some(_open) = &*self.open.lock() {
+            self.send(kind, call, service, body);
+        }
     }
 
     /// Most requests are answered at their first poll, and never become a task.
@@ -248,7 +255,7 @@ impl Channel {
 
     fn respond(&self, call: u64, service: Service, body: Bytes) {
         if call != ONE_WAY {
-            self.send(Kind::Response, call, service, body);
+            self.send_if_open(Kind::Response, call, service, body);
         }
     }
 }

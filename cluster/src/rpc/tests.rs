@@ -64,6 +64,25 @@ async fn a_cancel_takes_effect_before_the_request_behind_it() {
     assert_eq!(Open::decode(second.await.unwrap()).unwrap().term, 2);
 }
 
+struct Withholding;
+
+impl Handler for Withholding {
+    fn handle(&self, from: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
+        from.close();
+        Box::pin(async { body })
+    }
+}
+
+#[tokio::test]
+async fn a_closed_channel_sends_neither_a_response_nor_a_request() {
+    let ((caller, calls), (callee, sent)) = (end(), end());
+    callee.serve(Service::Txn, Arc::new(Withholding));
+    let _call = caller.call(Service::Txn, &Open { term: 2 });
+    deliver(&calls, &callee);
+    callee.notify(Service::Txn, &Open { term: 4 });
+    assert_eq!(*sent.0.lock(), []);
+}
+
 #[tokio::test]
 async fn requests_wait_for_their_service_in_order() {
     let ((caller, calls), (callee, responses), echo) = (end(), end(), Arc::new(Echo::default()));

@@ -23,11 +23,15 @@ use storage::mvcc::TxnTag;
 use super::coordinator::{self, Latching, Outcome};
 use super::in_doubt::{self, Probe};
 use super::{export, wire};
+use crate::backend::QUEUE_PAUSE;
 use crate::commit::{Commit, Stamped, Work, validate_writes};
 use crate::detach::yield_once;
 use crate::participant::inflight::CommitSlot;
 use crate::session::SessionState;
 use crate::{Error, Key, Result, Transaction, TxnDb, Uncancellable, unlogged};
+
+/// A minute of pauses: far above a move or a recall. They are counted, so that a stall of this node fails no commit.
+const MAX_LEADER_WAITS: u128 = 60_000 / QUEUE_PAUSE.as_millis();
 
 /// Commits writes that fit into memory, and are not all temporary.
 pub(crate) fn commit<'a>(txn: &'a mut Transaction, mut work: Work) -> BoxFuture<'a, Result<Ts>> {
@@ -85,7 +89,7 @@ async fn commit_logged(
 
 /// Returns the timestamp, and the node that has led all keys if one has.
 async fn commit_in_term(db: &Arc<TxnDb>, mut work: Work, tag: TxnTag) -> Result<(Ts, Option<NodeId>)> {
-    let mut latching = Latching::AtOnce;
+    let (mut latching, mut waits) = (Latching::AtOnce, 0..MAX_LEADER_WAITS);
     loop {
         let leader = sole_leader(db, &work.keys);
         if db.meta_leader().is_some_and(|channel| Some(channel.peer()) == leader) {
@@ -99,6 +103,12 @@ async fn commit_in_term(db: &Arc<TxnDb>, mut work: Work, tag: TxnTag) -> Result<
                 work
             }
             Outcome::Fenced(work) => Box::pin(await_fences(db, &work.keys)).await.map(|()| work)?,
+            Outcome::Moving(_) if waits.next().is_none() => {
+                tracing::warn!(
+                    "a commit fails, because one of its ranges has long had no leader that takes it"
+                );
+                return Err(Error::NotLeader);
+            }
             Outcome::Moving(work) => db.await_leader().await.map(|()| work)?,
         };
     }

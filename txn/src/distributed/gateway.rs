@@ -208,7 +208,7 @@ async fn forget_term(db: &TxnDb, epoch: &OwnEpoch, term: &GatewayTerm) {
             db.peers.read_leases.give_back_all();
         }
         db.peers.commits.clear();
-        db.peers.latches.release_where(db, |_, _| true);
+        db.peers.latches.end_term(db);
         db.participant.locks.end_other_epochs(epoch.number, TxnId::EARLIER_TERM);
     });
     db.resolver.clear();

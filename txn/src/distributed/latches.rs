@@ -118,6 +118,12 @@ impl HeldLatches {
         self.0.lock().fenced.insert(epoch);
     }
 
+    /// The term is over, and so are its channels. An epoch whose start was never stored may give its number to another one.
+    pub(super) fn end_term(&self, db: &TxnDb) {
+        self.release_where(db, |_, _| true);
+        self.0.lock().fenced.clear();
+    }
+
     pub(super) fn is_fenced(&self, epoch: u32) -> bool {
         self.0.lock().fenced.contains(&epoch)
     }

@@ -4,7 +4,9 @@ use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::NodeId;
+use cluster::proto::txn::request::Kind;
+use cluster::proto::txn::{EndEpoch, Request};
+use cluster::{NodeId, rpc};
 use simulator::host::Ending;
 use simulator::world::{MS, SECOND};
 
@@ -102,6 +104,25 @@ fn an_epoch_that_resumes_is_never_listed_as_ended() {
             }
         };
         cluster.on(leader, db.without_grants(hand_over));
+    });
+}
+
+#[test]
+fn a_commit_that_no_leader_takes_fails_and_no_fence_outlives_its_term() {
+    passes(seeds(1), |cluster| {
+        let ([leader, a, b], row) = (cluster.spread(), [key(0, 0)]);
+        for (epoch, channel) in cluster.db(leader).gateways() {
+            channel.notify(rpc::Service::Txn, &Request { kind: Some(Kind::EndEpoch(EndEpoch { epoch })) });
+        }
+        cluster.move_leader(&row[0], a);
+        let txn = cluster.update(a, &row, "refused");
+        let refused = cluster.try_for(a, 100 * SECOND, pin!(txn.commit()));
+        assert!(matches!(refused, Some(Err(Error::NotLeader))), "{refused:?}");
+
+        cluster.fail_over();
+        let gateway = if cluster.meta_leader() == a { b } else { a };
+        cluster.move_leader(&row[0], gateway);
+        cluster.write(gateway, &row, "new");
     });
 }
 
