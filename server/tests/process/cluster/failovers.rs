@@ -123,6 +123,33 @@ async fn a_planned_handover_fails_no_transaction_of_another_node() {
     }
 }
 
+/// The successor closes its channel before the old meta leader knows that its lease is over.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_handover_ends_no_transaction_that_is_relayed_to_the_successor() {
+    let mut nodes = bank().await;
+    let range_of = |id| format!("(SELECT range_id FROM pg_range_spans WHERE start_value = '{id}')");
+    for _ in 0..3 {
+        let [leader, a, b] = nodes.parts().await;
+        let (admin, mut clients) = (local_client(&nodes, leader).await, vec![]);
+        for (relay, host, id) in [(a, b, 11), (b, a, 21)] {
+            local_client(&nodes, host).await;
+            move_leader(&admin, &range_of(id), host).await;
+            let write =
+                format!("UPDATE accounts SET balance = 0 WHERE id = {id} RETURNING pg_backend_node()");
+            clients.push((nodes.client(relay).await, write, host));
+        }
+        join_all(clients.iter().map(|(client, write, host)| becomes(client, write, host))).await;
+        for (client, write, _) in &clients {
+            value(client, &format!("BEGIN; {write}")).await;
+        }
+        nodes.running.remove(&leader).unwrap().stop();
+        for (client, ..) in &clients {
+            value(client, "COMMIT").await;
+        }
+        nodes.start(leader);
+    }
+}
+
 /// `make survivors` kills more often, and shows the pauses.
 #[tokio::test(flavor = "multi_thread")]
 #[expect(clippy::print_stdout, reason = "the measurement of `make survivors`")]
