@@ -4,20 +4,30 @@ use crate::access::ExecContext;
 use crate::registry::Registry;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
+use cluster::keys::FIRST_DATA;
 use cluster::members::MemberState;
+use storage::engine::RangeId;
 
 /// Runs a function that `Oid::administers_cluster`. All are strict, and none is undone by a rollback.
-pub(super) async fn call(function: Oid, args: &[Datum], cx: &ExecContext<'_>) -> Result<Datum> {
+pub(super) async fn call(function: Oid, args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
     if args.iter().any(Datum::is_null) {
         return Ok(Datum::Null);
     }
-    let cluster = &cx.node.options.cluster;
+    let cluster = cx.node.options.cluster.clone();
     if function == Oid::PG_CLUSTER_STATUS {
         return json(&cluster.status().await?);
     }
     require_superuser(function, cx)?;
     let request = match (function, args) {
-        (Oid::PG_MOVE_LEADER, [range, node]) => cluster.move_leader(id("range", range)?, id("node", node)?),
+        (Oid::PG_MOVE_LEADER, [range, node]) => {
+            let (range, node) = (id("range", range)?, id("node", node)?);
+            if holds_no_table(RangeId(range), cx) {
+                let message = format!("range {range} holds no table, so the meta leader keeps leading it");
+                cx.warning(SqlError::new(SqlState::WARNING, message));
+                return Ok(Datum::text(""));
+            }
+            cluster.move_leader(range, node)
+        }
         (Oid::PG_DRAIN_NODE, [node]) => {
             cluster.set_node_state(id("node", node)?, MemberState::Draining, false)
         }
@@ -35,6 +45,11 @@ pub(super) async fn call(function: Oid, args: &[Datum], cx: &ExecContext<'_>) ->
         _ => return Err(SqlError::internal("an administrative function with other arguments")),
     };
     request.await.map(|()| Datum::text(""))
+}
+
+/// Version 0.2.0 has moved the leaders of such ranges, so a script may ask for that.
+fn holds_no_table(range: RangeId, cx: &ExecContext<'_>) -> bool {
+    range > FIRST_DATA && cx.node.db.ranges().get(range).is_some_and(|range| range.stays_global())
 }
 
 fn require_superuser(function: Oid, cx: &ExecContext<'_>) -> Result<()> {
