@@ -1,19 +1,18 @@
-//! Which nodes store a range: pure functions from a picture of the cluster.
+//! Which nodes store a range, and which one leads it: decisions from a picture of the cluster, without a clock or I/O.
 //!
-//! `voters` chooses the voters of the global ranges, which every node stores. The `planner` chooses the replicas of each placed
-//! range by its `policy`. A `target` leads to them one change at a time. `capacity` predicts what a choice of leaders gains.
+//! `voters` chooses the voters of the global ranges, which every node stores. `replicas` chooses those of each placed range by its
+//! `policy`, and a `target` leads to them one change at a time. `leaders` chooses among them, by the `capacity` that it predicts.
 
 mod capacity;
-mod leaders;
-mod planner;
+pub mod leaders;
 mod policy;
+mod replicas;
 mod target;
 mod voters;
 
 pub use capacity::{MIN_GAIN, capacity};
-pub use leaders::{Led, leader_transfers};
-pub use planner::{Condition, Move, NodeView, Plan, RangeView, Reason, plan};
 pub use policy::{DEFAULT_REPLICAS, MAX_VOTERS, Policy, Replicas, Survive};
+pub use replicas::{Condition, Move, NodeView, Plan, RangeView, Reason, plan};
 pub use target::Target;
 pub(crate) use voters::{Candidate, Health, voters};
 

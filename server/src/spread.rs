@@ -3,8 +3,8 @@
 //! Each follower has a channel to the meta leader (`crate::role`), with the messages of `server.proto`:
 //! - The meta leader sends directives: whether to be a gateway, and the `directory` of gateways. The responses report each
 //!   node's `cpu` and a sample of its commits.
-//! - From these the `balancer` makes a picture of the cluster. The `planner` decides, and the balancer splits ranges and moves
-//!   their leaders.
+//! - From these the `balancer` makes a picture of the cluster. `cluster::placement` decides by that and the `settings`, and the
+//!   balancer splits ranges and moves their leaders.
 //! - It also runs the `placement` of replicas, once a cluster has more nodes than a range needs, or a table asks for it.
 //! - A gateway's `client` asks the meta leader's `service` for what only that knows or does.
 //!
@@ -15,8 +15,8 @@ mod client;
 mod cpu;
 mod directory;
 mod placement;
-mod planner;
 mod service;
+mod settings;
 
 pub(crate) use balancer::Balancer;
 pub(crate) use client::MetaLeaderClient;

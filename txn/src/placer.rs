@@ -18,7 +18,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::driver::Change;
-use cluster::placement::{self, Condition, Led, Move, NodeView, Policy, RangeView, Target};
+use cluster::placement::leaders::{Led, leader_transfers};
+use cluster::placement::{self, Condition, Move, NodeView, Policy, RangeView, Target};
 use cluster::{Descriptor, Leader, NodeId, ProposeError, SpanSet};
 use parking_lot::Mutex;
 use storage::engine::RangeId;
@@ -239,7 +240,7 @@ impl Round<'_> {
             Some(Led { range: *range, leader, candidates })
         };
         let led = Vec::from_iter(self.db.placer.ranges.lock().iter().filter_map(led));
-        let due = placement::leader_transfers(&led, MAX_LEADER_TRANSFERS).into_iter();
+        let due = leader_transfers(&led, MAX_LEADER_TRANSFERS).into_iter();
         // The next round tries again.
         futures::future::join_all(due.map(|(range, to)| self.db.move_raft_leader(range, to))).await;
     }

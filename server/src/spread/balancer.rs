@@ -1,14 +1,15 @@
-//! Carries out the `planner`'s decisions, at the meta leader and for one lease. It alone moves leaders, starts splits by size
+//! Carries out the decisions of `cluster::placement::leaders`, at the meta leader and for one lease. It alone moves leaders, starts splits by size
 //! or load, and keeps table groups together.
 
 use super::placement::PolicyCache;
-use super::planner::{Action, Candidates, Decision, NodeLoad, Picture, Planner};
+use super::settings::settings;
 use super::{CpuMeter, Directory};
 use crate::role::{Role, node_rows, until};
 use crate::store::{GATEWAY_FEATURES, RANGE_SPILLS, Store, knows_gateways};
 use cluster::keys::{FIRST_DATA, META};
 use cluster::net::Net;
 use cluster::placement::Replicas;
+use cluster::placement::leaders::{Action, Candidates, Decision, NodeLoad, Picture, Planner, SpreadMode};
 use cluster::proto::server::{Directive, Gateway, Report, Status, directive::Order};
 use cluster::rpc::{Channel, Service};
 use cluster::{Leader, NodeId};
@@ -16,7 +17,6 @@ use futures::{FutureExt, StreamExt};
 use parking_lot::Mutex;
 use sql::catalog::{SPAN_MOVES, SPAN_SETS};
 use sql::node::SqlNode;
-use sql::settings::{SpreadMode, SpreadSettings};
 use sql::shared::{NodeRole, NodeRow, Sessions};
 use sql::{SqlError, SqlState, commit_mark};
 use std::collections::{BTreeMap, BTreeSet};
@@ -375,6 +375,10 @@ impl Balancer {
     }
 
     async fn balance(self: Arc<Self>, sql: Arc<SqlNode>) {
+        if self.wants_gateways.load(Relaxed) {
+            // A plan without their reports would retire the gateways that have resumed.
+            until(PLAN_INTERVAL, || self.followers.lock().len() >= self.db.gateways().len()).await;
+        }
         loop {
             let mut planner = self.planner.lock().await;
             let plan = planner.plan(&self.picture(&sql), || self.sampled_commits());
@@ -522,10 +526,6 @@ impl Balancer {
             }
         }
     }
-}
-
-fn settings(sql: &SqlNode) -> SpreadSettings {
-    SpreadSettings::of(&sql.system.defaults().1)
 }
 
 fn cannot_move(range: RangeId, node: NodeId, reason: &str) -> SqlError {

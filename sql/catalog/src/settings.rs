@@ -5,7 +5,7 @@
 //! - `check`: the settings whose values mean something to this server, and those it must reject.
 //! - `live`: the typed settings that the hot paths read, with `log` and `tracking`.
 //! - `serialized`: the values, for another node; `snapshot`: for a running statement.
-//! - `defaults`: what the operator has chosen for all clients. `analysis` and `spread` are those of background work.
+//! - `defaults`: what the operator has chosen for all clients. `analysis` has those of background work.
 //! - `admission`: the limits on active transactions.
 //!
 //! A session's values are two copy-on-write layers: what stays after COMMIT, and what `SET LOCAL`
@@ -22,7 +22,6 @@ mod live;
 mod log;
 mod serialized;
 mod snapshot;
-mod spread;
 mod tracking;
 mod value;
 
@@ -38,7 +37,6 @@ pub use live::{isolation, notice_level, split_identifiers};
 pub use log::{ErrorLevel, Logging, Statements};
 pub use serialized::{Named, SerializedSettings};
 pub use snapshot::SettingsSnapshot;
-pub use spread::{SpreadMode, SpreadSettings};
 use sql_types::version::PostgresVersion;
 pub use tracking::{Track, Tracking};
 

@@ -77,7 +77,7 @@ impl Defaults {
         [&self.options, &self.stored]
     }
 
-    pub(super) fn known(&self, id: SettingId) -> Option<&String> {
+    pub fn known(&self, id: SettingId) -> Option<&String> {
         self.stored.known.get(&id).or_else(|| self.options.known.get(&id))
     }
 

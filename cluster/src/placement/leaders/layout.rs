@@ -1,10 +1,12 @@
 //! Evens out range leaders over nodes, by their number or by their load, with few moves.
 
-use super::Commit;
-use cluster::NodeId;
-use cluster::placement::capacity;
 use std::collections::{BTreeMap, BTreeSet};
+
 use storage::engine::RangeId;
+
+use super::{Commit, Led, leader_transfers};
+use crate::NodeId;
+use crate::placement::capacity;
 
 /// A node gives load only to one that has this percentage less. Sampling noise stays below it.
 const MIN_GAP_PERCENT: usize = 30;
@@ -32,11 +34,17 @@ struct Unit {
 impl Layout {
     /// Returns the moves.
     pub(super) fn by_count(&mut self) -> Vec<(RangeId, NodeId)> {
-        let units: Vec<_> = self.leaders.keys().map(|range| Unit { ranges: vec![*range], load: 1 }).collect();
-        self.changes(|layout| {
-            layout.bring_to_replicas(|_| true);
-            layout.even_out(&units, 0);
-        })
+        let led = |(range, leader): (&RangeId, &NodeId)| {
+            let may_stay = self.may_lead(*leader, range);
+            let mut candidates = Vec::from_iter(may_stay.then_some(*leader));
+            if !may_stay || !self.fixed.contains(range) {
+                candidates.extend(self.targets.iter().filter(|node| self.may_lead(**node, range)));
+            }
+            Led { range: *range, leader: *leader, candidates }
+        };
+        // The newest ranges move first.
+        let moves = leader_transfers(&Vec::from_iter(self.leaders.iter().rev().map(led)), usize::MAX);
+        self.changes(|layout| layout.leaders.extend(moves))
     }
 
     /// Gives each of some ranges that is not on a node which may lead it to the one of those that leads the fewest. Returns the moves.
@@ -67,7 +75,7 @@ impl Layout {
             let (mut layout, units) = (self.clone(), units(commits, affinity));
             layout.bring_to_replicas(|range| units.iter().any(|unit| unit.ranges.contains(&range)));
             units.iter().for_each(|unit| layout.unite(unit));
-            layout.even_out(&units, MIN_GAP_PERCENT);
+            layout.even_out(&units);
             layout
         });
         let best = if apart.capacity(commits) > together.capacity(commits) { apart } else { together };
@@ -106,7 +114,7 @@ impl Layout {
     }
 
     /// Each step lowers the sum of the squares of the nodes' loads, so it ends.
-    fn even_out(&mut self, units: &[Unit], min_gap_percent: usize) {
+    fn even_out(&mut self, units: &[Unit]) {
         let mut loads: BTreeMap<NodeId, usize> = BTreeMap::new();
         let mut movable = vec![];
         for unit in units {
@@ -125,7 +133,7 @@ impl Layout {
                 let target =
                     *targets.iter().find(|to| unit.ranges.iter().all(|range| self.may_lead(**to, range)))?;
                 let peak = (load(node) - unit.load).max(load(&target) + unit.load);
-                let is_uneven = load(node).saturating_sub(load(&target)) * 100 > load(node) * min_gap_percent;
+                let is_uneven = load(node).saturating_sub(load(&target)) * 100 > load(node) * MIN_GAP_PERCENT;
                 Some((
                     (load(node), load(node).checked_sub(peak).filter(|gain| is_uneven && *gain > 0)?),
                     target,

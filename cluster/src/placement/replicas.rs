@@ -1,4 +1,4 @@
-//! The placement planner: from the nodes and the placed ranges to the moves that are due.
+//! Plans replicas: from the nodes and the placed ranges to the moves that are due.
 //!
 //! First each range gets the best nodes for its policy. It keeps those that it has unless others are strictly better: fit, in its
 //! regions, or in more failure domains. Then replicas go from nodes above the mean to nodes below it, but only if the gap between
