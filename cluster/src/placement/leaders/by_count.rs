@@ -58,7 +58,9 @@ fn chain<'r>(
     let mut queue = VecDeque::from_iter(seen.insert(start).then(|| (start, vec![])));
     while let Some((from, steps)) = queue.pop_front() {
         for range in &led[&from] {
-            for to in range.candidates.iter().filter(|to| seen.insert(**to)) {
+            let mut targets = Vec::from_iter(range.candidates.iter().filter(|to| seen.insert(**to)));
+            targets.sort_by_key(|to| led[to].len());
+            for to in targets {
                 let steps = [&steps[..], &[(*range, from, *to)]].concat();
                 if led[to].len() + 2 <= led[&start].len() {
                     return Some(steps);
@@ -95,6 +97,11 @@ mod tests {
         assert_eq!(leaders("1:123 1:123 1:123"), [2, 3, 1]);
         assert_eq!(leaders("1:12 1:12 2:23"), [2, 1, 3]);
         assert_eq!(leaders("1:12 1:12 2:12"), [1, 1, 2]);
+    }
+
+    #[test]
+    fn no_more_leaders_move_than_have_to() {
+        assert_eq!(leaders("1:123 1:123 1:123 1:1"), [2, 3, 1, 1]);
     }
 
     #[test]
