@@ -62,7 +62,7 @@ struct EpochState {
     oldest_snapshots: [Ts; 2],
     waiting: u32,
     is_leaving: bool,
-    /// The gateway has ended it for good.
+    /// The gateway has ended it for good, or has failed to join.
     has_left: bool,
     /// Its ranges are being recalled, because another gateway cannot reach it.
     is_unreachable: bool,
@@ -199,8 +199,9 @@ pub(super) async fn join(
     }
     let floor = db.backend.next_ts()?;
     let epoch = Epoch::new(db.peers.stored_epochs.add(channel.peer()), channel, floor);
-    let response = begin(db, joined.get_or_init(|| epoch).clone(), floor);
-    resumption::store(db).await.map(|()| response)
+    let response = begin(db, joined.get_or_init(|| epoch.clone()).clone(), floor);
+    // A gateway that never learns its number cannot resume, so nobody need wait for that.
+    resumption::store(db).await.map(|()| response).inspect_err(|_| epoch.state.lock().has_left = true)
 }
 
 /// Of a new epoch, or one that resumes. Its commits in this term lie above `floor`.
