@@ -52,7 +52,8 @@ async fn work(node: &Arc<SqlNode>, sessions: &Arc<Sessions>) -> Vec<Client> {
         .await;
     a.rows("SELECT saga_start('waits', ROW(1))").await;
     a.rows("CREATE TEMP TABLE mine (a int); LISTEN news; SELECT pg_advisory_lock(1)").await;
-    a.rows("BEGIN; UPDATE t SET v = 0 WHERE k = 1; PREPARE TRANSACTION 'left'").await;
+    a.rows("BEGIN; UPDATE t SET v = 0 WHERE k = 1 RETURNING txid_current(); PREPARE TRANSACTION 'left'")
+        .await;
     a.rows("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_export_snapshot()").await;
     a.rows("DECLARE c CURSOR FOR SELECT * FROM t x, t y; FETCH c").await;
     b.rows("CREATE TEMP TABLE mine (a serial)").await;
@@ -79,6 +80,9 @@ async fn nothing_of_a_term_outlives_it_and_the_next_one_goes_on() {
     let (node, sessions) = begin(&store).await;
     let mut client = Client::new(&node, &sessions, "postgres");
     assert_eq!(client.rows("SELECT count(*) FROM pg_class WHERE relname LIKE 'mine%'").await, "0");
+    let is_open = "SELECT txid_status(x), txid_visible_in_snapshot(x, txid_current_snapshot())
+        FROM pg_prepared_xacts, CAST(transaction::text AS bigint) x";
+    assert_eq!(client.rows(is_open).await, "in progress|f");
     client.rows("COMMIT PREPARED 'left'").await;
     comes("the index", || node.jobs.list().is_empty()).await;
     assert_eq!(client.rows("SELECT k, f(2) FROM t WHERE v = 0").await, "1|2");

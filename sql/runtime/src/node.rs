@@ -133,21 +133,22 @@ impl SqlNode {
             bootstrap::create(&db, &options).await?;
             catalog = load().await?;
         }
+        let xids = Xids::start(&db).await?;
         let node = Arc::new(SqlNode {
             statistics: Arc::new(StatisticsStore::load(&db.view(db.snapshot_ts())).await?),
             catalog: Arc::new(catalog.since_last_change(&db).await?),
-            prepared: Arc::new(PreparedTransactions::load(&db).await?),
+            prepared: Arc::new(PreparedTransactions::load(&db, &xids).await?),
             jobs: Arc::new(Jobs::load(&db).await?),
             system: Arc::new(SystemSettings::load(&db).await?),
-            xids: Xids::start(&db).await?,
+            xids,
             restore_id: restore_id::read(&db.view(db.snapshot_ts())).await?,
             ..SqlNode::empty(&db, options, engine)
         });
         if !db.awaits_epochs() {
             match node.drop_leftovers().await {
-                // The process ids of a cluster differ from term to term, so no session takes over such a schema.
+                // A term's process ids begin far from the last one's, so no new session takes over such a schema meanwhile.
                 Err(error) if error.code() == SqlState::DISK_FULL && db.is_clustered() => {
-                    tracing::warn!(%error, "temporary objects are left to the next meta leader");
+                    tracing::warn!(%error, "temporary objects are dropped when there is room");
                 }
                 dropped => dropped?,
             }

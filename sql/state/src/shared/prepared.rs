@@ -7,7 +7,7 @@
 //! transactions, before the first session begins.
 
 use super::peers::MetaLeader;
-use super::{RunningXid, XidStatus};
+use super::{RunningXid, XidStatus, Xids};
 use crate::catalog::store::{catalog_span, prepared_key, prepared_span};
 use crate::catalog::{PREPARED_SERIALIZABLE, Requirements};
 use crate::words::Ending;
@@ -38,13 +38,21 @@ pub struct PreparedInfo {
     pub database: Oid,
 }
 
+#[derive(Serialize, Deserialize)]
+struct StoredInfo {
+    #[serde(flatten)]
+    info: PreparedInfo,
+    /// `None`: it has no transaction id, or version 0.2.0 has stored it.
+    xid: Option<u64>,
+}
+
 struct Entry {
     info: PreparedInfo,
     /// `false` while it is being prepared.
     stored: bool,
     /// Taken out while it is being prepared or finished.
     txn: Option<Transaction>,
-    /// Its transaction id stays in progress, and is forgotten by a restart.
+    /// Its transaction id stays in progress.
     xid: Option<RunningXid>,
 }
 
@@ -62,8 +70,8 @@ impl PreparedTransactions {
     }
 
     /// Restores the transactions that were prepared before the node stopped. To be called before sessions begin.
-    pub async fn load(db: &Arc<TxnDb>) -> Result<PreparedTransactions> {
-        let mut states: Vec<(PreparedInfo, Vec<u8>)> = vec![];
+    pub async fn load(db: &Arc<TxnDb>, xids: &Arc<Xids>) -> Result<PreparedTransactions> {
+        let mut states: Vec<(StoredInfo, Vec<u8>)> = vec![];
         let mut scan = db.view(db.snapshot_ts()).scan(prepared_span(), Direction::Forward);
         let mut block = KvBlock::default();
         while scan.next_block(16, CHUNK, &mut block).await.map_err(txn_error)? {
@@ -79,12 +87,9 @@ impl PreparedTransactions {
             }
         }
         let prepared = PreparedTransactions::default();
-        for (info, serialized) in states {
-            let txn = db.restore(&serialized).map_err(txn_error)?;
-            prepared
-                .all
-                .lock()
-                .insert(info.gid.clone(), Entry { info, stored: true, txn: Some(txn), xid: None });
+        for (StoredInfo { info, xid }, serialized) in states {
+            let (txn, xid) = (db.restore(&serialized).map_err(txn_error)?, xid.map(|xid| xids.adopt(xid)));
+            prepared.all.lock().insert(info.gid.clone(), Entry { info, stored: true, txn: Some(txn), xid });
         }
         Ok(prepared)
     }
@@ -123,7 +128,7 @@ impl PreparedTransactions {
         mut txn: Transaction,
         xid: Option<RunningXid>,
     ) -> Result<()> {
-        let gid = info.gid.clone();
+        let (gid, info) = (info.gid.clone(), StoredInfo { info, xid: xid.as_ref().map(|it| it.xid) });
         let stored = async {
             txn.prepare().await.map_err(txn_error)?;
             store(db, &info, &txn.serialize()).await
@@ -279,14 +284,14 @@ pub struct Finisher {
 }
 
 /// Row 0 holds `00 · JSON of the info`, the others `01 · a part of the state`.
-async fn store(db: &Arc<TxnDb>, info: &PreparedInfo, serialized: &[u8]) -> Result<()> {
+async fn store(db: &Arc<TxnDb>, stored: &StoredInfo, serialized: &[u8]) -> Result<()> {
     let mut txn = db.begin(TxnOptions::default());
     let mut first = vec![0];
-    serde_json::to_writer(&mut first, info).map_err(|e| SqlError::internal(e.to_string()))?;
-    txn.put(prepared_key(&info.gid, 0), first.into());
+    serde_json::to_writer(&mut first, stored).map_err(|e| SqlError::internal(e.to_string()))?;
+    txn.put(prepared_key(&stored.info.gid, 0), first.into());
     for (at, part) in serialized.chunks(CHUNK).enumerate() {
         let row = [&[1], part].concat();
-        txn.put(prepared_key(&info.gid, at as u32 + 1), row.into());
+        txn.put(prepared_key(&stored.info.gid, at as u32 + 1), row.into());
         txn.spill_if_needed().await.map_err(txn_error)?;
     }
     txn.commit().await.map(drop).map_err(txn_error)

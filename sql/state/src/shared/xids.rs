@@ -185,7 +185,7 @@ impl Xids {
         }
     }
 
-    /// At the meta leader: the id of a gateway's transaction that is being prepared.
+    /// At the meta leader: the id of a transaction that a gateway or an earlier leader has prepared.
     pub fn adopt(self: &Arc<Self>, xid: u64) -> RunningXid {
         self.begin(&mut self.state.lock(), xid, false)
     }
