@@ -17,8 +17,12 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 use storage::Ts;
 use txn::{Commit, Transaction, TxnDb, Uncancellable};
+
+/// Between two attempts to drop temporary objects on a full disk.
+const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
 
 /// At a gateway. The transaction keeps its locks until the response has come.
 pub(super) async fn commit_at_leader(
@@ -214,7 +218,14 @@ pub(super) async fn drop_temporary_at_end(local: Local, schemas: TemporarySchema
     let dropped = async {
         local.node.db.epoch_ended(epoch).await;
         local.node.catalog.await_commit().await;
-        drop_orphans(&local, &schemas).await
+        loop {
+            match drop_orphans(&local, &schemas).await {
+                Err(error) if error.code() == SqlState::DISK_FULL => {
+                    tokio::time::sleep(FULL_DISK_PAUSE).await
+                }
+                dropped => return dropped,
+            }
+        }
     };
     tokio::select! {
         () = local.node.stops() => {}
@@ -225,8 +236,7 @@ pub(super) async fn drop_temporary_at_end(local: Local, schemas: TemporarySchema
 }
 
 async fn drop_orphans(local: &Local, schemas: &TemporarySchemas) -> Result<()> {
-    let (schemas, mut by_database) =
-        (std::mem::take(&mut *schemas.0.lock()), BTreeMap::<Oid, Vec<Oid>>::new());
+    let (schemas, mut by_database) = (schemas.0.lock().clone(), BTreeMap::<Oid, Vec<Oid>>::new());
     for (database, schema) in schemas {
         by_database.entry(database).or_default().push(schema);
     }
