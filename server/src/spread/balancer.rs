@@ -216,6 +216,10 @@ impl Balancer {
                 .iter()
                 .find(|it| it.id == node)
                 .ok_or_else(|| missing("node", node.0))?;
+            // Version 0.2.0 has moved the leaders of such ranges, so a script may ask for that. The session warns.
+            if range > FIRST_DATA && known.stays_global() {
+                return Ok(());
+            }
             self.check_move(range, node).await?;
         }
         let mut planner = self.planner.lock().await;

@@ -24,7 +24,6 @@ pub(super) async fn call(function: Oid, args: &[Datum], cx: &mut ExecContext<'_>
             if holds_no_table(RangeId(range), cx) {
                 let message = format!("range {range} holds no table, so the meta leader keeps leading it");
                 cx.warning(SqlError::new(SqlState::WARNING, message));
-                return Ok(Datum::text(""));
             }
             cluster.move_leader(range, node)
         }
@@ -47,7 +46,6 @@ pub(super) async fn call(function: Oid, args: &[Datum], cx: &mut ExecContext<'_>
     request.await.map(|()| Datum::text(""))
 }
 
-/// Version 0.2.0 has moved the leaders of such ranges, so a script may ask for that.
 fn holds_no_table(range: RangeId, cx: &ExecContext<'_>) -> bool {
     range > FIRST_DATA && cx.node.db.ranges().get(range).is_some_and(|range| range.stays_global())
 }

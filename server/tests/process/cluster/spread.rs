@@ -160,6 +160,21 @@ async fn leaders_move_under_load_from_any_node_and_fail_no_statement() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_range_of_large_objects_keeps_its_leader_without_an_error() {
+    let nodes = Nodes::three(&["--insecure", "--range-size=1MiB"]).await;
+    let [leader, a, _] = nodes.parts().await;
+    let admin = nodes.client(leader).await;
+    let noise = "SELECT string_agg(uuid_send(gen_random_uuid()), '') FROM generate_series(1, 200000)";
+    value(&admin, &format!("SELECT lo_from_bytea(0, ({noise}))")).await;
+    becomes(&admin, "SELECT count(*) > 3 FROM pg_ranges", "t").await;
+    // The one that ends first cannot have the keys of tables.
+    let range = value(&admin, "SELECT id FROM pg_ranges WHERE id > 2 ORDER BY start_key LIMIT 1").await;
+    move_leader(&admin, &range, a).await;
+    assert_eq!(value(&admin, &leader_of(&range)).await, leader.to_string());
+    assert_eq!(error(&admin, &format!("SELECT pg_move_leader({range}, 99)")).await, "42704");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_session_follows_its_data_unnoticed() {
     let nodes = Nodes::three(ALWAYS).await;
     let [leader, a, b] = nodes.parts().await;
