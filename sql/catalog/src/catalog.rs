@@ -231,11 +231,19 @@ impl CatalogSnapshot {
     /// The sequence of a serial or identity column. A serial column that became an identity has two of them, until the first is
     /// dropped: the newer one is used.
     pub fn sequence_of_column(&self, table: Oid, column: i16) -> Option<&SequenceDescriptor> {
-        let owned = self.objects().filter_map(|object| match &**object {
-            Descriptor::Sequence(sequence) if sequence.owned_by == Some((table, column)) => Some(sequence),
+        self.sequence(*self.sequences_of_column(table, column).last()?)
+    }
+
+    /// All that the column owns, oldest first.
+    pub fn sequences_of_column(&self, table: Oid, column: i16) -> Vec<Oid> {
+        struct Owned(BTreeSet<((Oid, i16), Oid)>);
+        let entry = |object: &Arc<Descriptor>| match &**object {
+            Descriptor::Sequence(sequence) => Some((sequence.owned_by?, sequence.oid)),
             _ => None,
-        });
-        owned.max_by_key(|sequence| sequence.oid)
+        };
+        let owned = self.compiled.get_or_put(Oid::NONE, || Owned(self.objects().filter_map(entry).collect()));
+        let owner = (table, column);
+        owned.0.range((owner, Oid::NONE)..=(owner, Oid(u32::MAX))).map(|(_, sequence)| *sequence).collect()
     }
 
     /// The sequence of an identity column, which a partition may share with a table above it.

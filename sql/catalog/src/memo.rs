@@ -32,6 +32,15 @@ impl<K: Copy + Eq + Hash> Memo<K> {
         }
     }
 
+    /// As `get_or_make`, for what cannot fail.
+    pub fn get_or_put<T: Any + Send + Sync>(&self, key: K, make: impl FnOnce() -> T) -> Arc<T> {
+        self.get(key).unwrap_or_else(|| {
+            let made = Arc::new(make());
+            self.put(key, made.clone());
+            made
+        })
+    }
+
     /// Forgets everything once there are `max` values.
     pub fn clear_at(&self, max: usize) {
         let mut all = self.0.lock();

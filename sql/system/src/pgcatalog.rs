@@ -11,7 +11,7 @@
 //!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `encryption`, `cluster`.
 //! - `history_pages`: fetches the records of all nodes.
 //! - `versions`: the columns that came after PostgreSQL 15.
-//! - `address`: the objects that a descriptor holds.
+//! - `address`: the objects that a descriptor holds; `parts`: the descriptor that holds one.
 //! - `information_schema`: the views of the SQL standard.
 //! - `privilege`: who may do what; `updatable`: which changes a view takes; `deparse`, `expression` and `query`: definitions as SQL text.
 
@@ -46,6 +46,7 @@ mod locks;
 pub(crate) mod operator;
 pub(crate) mod operator_family;
 pub mod partition;
+pub(crate) mod parts;
 pub mod policy;
 pub mod privilege;
 pub(crate) mod publication;

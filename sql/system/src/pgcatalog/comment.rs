@@ -11,10 +11,14 @@ use super::relation::PG_CLASS;
 use super::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use crate::catalog::builtin::value::{name, oid};
 use crate::catalog::builtin::{self, Row};
-use crate::catalog::{BuiltinClass, Column, Descriptor, PLPGSQL_EXTENSION, TableDescriptor, TypeDefinition};
+use crate::catalog::{
+    BuiltinClass, CatalogSnapshot, Column, Descriptor, PLPGSQL_EXTENSION, TableDescriptor, TypeDefinition,
+};
 use crate::oid::derived;
 use crate::types::Datum;
 use crate::{Oid, Result};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 pub(crate) const PG_AUTHID: Oid = Oid(1260);
 pub(crate) const PG_DATABASE: Oid = Oid(1262);
@@ -52,8 +56,9 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
         None if only != Oid::NONE && only < Oid::FIRST_USER => {
             plpgsql.and_then(|record| cx.catalog.get(record.oid)).into_iter().collect()
         }
+        None if only == Oid::NONE => cx.catalog.objects().collect(),
         // A constraint or trigger is part of its table's descriptor.
-        None => cx.catalog.objects().collect(),
+        None => holders(cx.catalog, only),
     };
     objects.sort_unstable_by_key(|d| d.oid());
     for descriptor in objects {
@@ -67,6 +72,22 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
         });
     }
     Ok(rows)
+}
+
+/// The descriptors with a comment on an object of that OID. All comments are indexed once for each snapshot.
+fn holders(catalog: &CatalogSnapshot, object: Oid) -> Vec<&Arc<Descriptor>> {
+    struct Commented(BTreeSet<(Oid, Oid)>);
+    let commented = catalog.compiled.get_or_put(Oid::NONE, || {
+        let mut all = BTreeSet::new();
+        for holder in catalog.objects() {
+            of(holder, &mut |_, object, _, comment| {
+                all.extend(comment.as_ref().map(|_| (object, holder.oid())))
+            });
+        }
+        Commented(all)
+    });
+    let holders = commented.0.range((object, Oid::NONE)..=(object, Oid(u32::MAX)));
+    holders.filter_map(|(_, holder)| catalog.get(*holder)).collect()
 }
 
 /// `pg_shdescription`: comments on roles, databases and tablespaces, which belong to no database. PostgreSQL's own databases keep

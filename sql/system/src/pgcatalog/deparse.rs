@@ -1,8 +1,9 @@
 //! Definitions of constraints and indexes as SQL text, as PostgreSQL prints them.
 
-use super::class_of;
+use super::comment::PG_CONSTRAINT;
 use super::expression::{self, StoredExprKind, Style};
 use super::index::class_name;
+use super::{class_of, parts};
 use crate::Oid;
 use crate::bind::Names;
 use crate::catalog::{
@@ -27,10 +28,9 @@ pub enum Constraint<'a> {
     DomainNotNull,
 }
 
-/// Finds a constraint by scanning all tables.
 pub fn find<'a>(names: &Names<'a>, oid: Oid) -> Option<Constraint<'a>> {
     let catalog = names.catalog;
-    catalog.objects().find_map(|d| match &**d {
+    match parts::holder(catalog, PG_CONSTRAINT, oid)? {
         Descriptor::Table(t) => {
             let check = t.checks.iter().find(|c| c.oid == oid).map(|c| Constraint::Check(t, c));
             let key = || t.foreign_keys.iter().find(|k| k.oid == oid).map(|k| Constraint::ForeignKey(t, k));
@@ -64,7 +64,7 @@ pub fn find<'a>(names: &Names<'a>, oid: Oid) -> Option<Constraint<'a>> {
             catalog.table(i.table).map(|t| Constraint::Index(t, i))
         }
         _ => None,
-    })
+    }
 }
 
 /// Column names in parentheses.

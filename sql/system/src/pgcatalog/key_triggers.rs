@@ -1,6 +1,8 @@
 //! The internal triggers by which PostgreSQL checks foreign keys and deferrable keys. Nothing runs them here: they are
 //! computed, for those who read `pg_trigger`.
 
+use super::comment::PG_TRIGGER;
+use super::parts;
 use crate::Oid;
 use crate::catalog::{
     CatalogSnapshot, ForeignKey, IndexDescriptor, ReferentialAction, TableDescriptor, Trigger,
@@ -39,12 +41,10 @@ pub(super) fn of_table(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Ve
     all
 }
 
-/// One of them with its table; costs a look at every table.
+/// One of them with its table.
 pub(crate) fn find(catalog: &CatalogSnapshot, oid: Oid) -> Option<(&TableDescriptor, Trigger)> {
-    let mut tables = catalog.objects().filter_map(|object| catalog.table(object.oid()));
-    tables.find_map(|table| {
-        Some((table, of_table(catalog, table).into_iter().find(|(it, _)| it.oid == oid)?.0))
-    })
+    let table = catalog.table(parts::holder(catalog, PG_TRIGGER, oid)?.oid())?;
+    Some((table, of_table(catalog, table).into_iter().find(|(it, _)| it.oid == oid)?.0))
 }
 
 /// Whether a table has any.

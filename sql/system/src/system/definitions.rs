@@ -5,11 +5,12 @@ use super::{SystemContext, Table, int4, is_true, oid, text};
 use crate::bind::Names;
 use crate::catalog::builtin::value::optional;
 use crate::catalog::{Descriptor, builtin, virtual_table_by_oid};
+use crate::pgcatalog::comment::PG_TRIGGER;
 use crate::pgcatalog::depend::PG_REWRITE;
 use crate::pgcatalog::expression::{self, Style};
 use crate::pgcatalog::views::builtin_columns;
 use crate::pgcatalog::{
-    builtin_index_definition, deparse, partition, policy, routine, trigger, view_definition,
+    builtin_index_definition, deparse, partition, parts, policy, routine, trigger, view_definition,
 };
 use crate::privilege::is_subject;
 use crate::quote::quote_identifier;
@@ -215,13 +216,9 @@ fn serial_sequence(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         })?,
         None => return Ok(Datum::Null),
     };
-    let owned = cx.catalog.objects().filter_map(|found| match &**found {
-        Descriptor::Sequence(sequence) if sequence.owned_by == Some((relation, number)) => Some(sequence),
-        _ => None,
-    });
     // The oldest, though the column may take its values from another.
-    let owned = owned.min_by_key(|sequence| sequence.oid);
-    Ok(owned.and_then(|owned| names.relation_qualified(owned.oid)).map_or(Datum::Null, Datum::text))
+    let owned = cx.catalog.sequences_of_column(relation, number).first().copied();
+    Ok(owned.and_then(|owned| names.relation_qualified(owned)).map_or(Datum::Null, Datum::text))
 }
 
 fn security_active(cx: &SystemContext<'_>, relation: Oid) -> Result<Datum> {
@@ -232,7 +229,7 @@ fn security_active(cx: &SystemContext<'_>, relation: Oid) -> Result<Datum> {
 /// `pg_get_triggerdef(oid [, pretty])`.
 fn trigger(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let wanted = oid(args, 0)?;
-    let found = cx.catalog.objects().find_map(|relation| {
+    let found = parts::holder(cx.catalog, PG_TRIGGER, wanted).and_then(|relation| {
         let trigger = relation.triggers().iter().find(|t| t.oid == wanted)?;
         Some((relation.as_table()?, trigger))
     });

@@ -16,7 +16,6 @@ use crate::pgcatalog::event_trigger::PG_EVENT_TRIGGER;
 use crate::pgcatalog::extension::PG_EXTENSION;
 use crate::pgcatalog::foreign_data::{PG_FOREIGN_DATA_WRAPPER, PG_FOREIGN_SERVER};
 use crate::pgcatalog::index::of_access_method;
-use crate::pgcatalog::key_triggers;
 use crate::pgcatalog::operator_family::{PG_OPCLASS, PG_OPFAMILY};
 use crate::pgcatalog::publication::{
     PG_PUBLICATION, PG_PUBLICATION_NAMESPACE, PG_PUBLICATION_REL, membership,
@@ -24,6 +23,7 @@ use crate::pgcatalog::publication::{
 use crate::pgcatalog::relation::PG_CLASS;
 use crate::pgcatalog::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use crate::pgcatalog::updatable::{self, Triggers};
+use crate::pgcatalog::{key_triggers, parts};
 use crate::types::{Datum, TypeLookup};
 
 pub(super) const TABLE: Table = &[
@@ -78,7 +78,7 @@ pub(super) fn part_of(
         stored_part_of(catalog, class, object).map(|(what, name, whole)| (what, name.to_owned(), whole));
     stored.or_else(|| match class {
         PG_TRIGGER => key_triggers::find(catalog, object).map(|(table, it)| ("trigger", it.name, table.oid)),
-        PG_CONSTRAINT => catalog.objects().find_map(|whole| {
+        PG_CONSTRAINT => parts::holder(catalog, class, object).and_then(|whole| {
             let derived = catalog.derived_keys(catalog.table(whole.oid())?);
             derived
                 .iter()
@@ -90,9 +90,9 @@ pub(super) fn part_of(
 }
 
 fn stored_part_of(catalog: &CatalogSnapshot, class: Oid, object: Oid) -> Option<(&'static str, &str, Oid)> {
-    catalog.objects().find_map(|descriptor| {
+    parts::holder(catalog, class, object).and_then(|descriptor| {
         let whole = descriptor.oid();
-        let (what, name) = match (class, &**descriptor) {
+        let (what, name) = match (class, descriptor) {
             (PG_REWRITE, Descriptor::Rule(rule)) if rule.oid == object => {
                 return Some(("rule", &rule.name[..], rule.relation));
             }
@@ -134,9 +134,8 @@ fn stored_part_of(catalog: &CatalogSnapshot, class: Oid, object: Oid) -> Option<
 
 /// Schema and name.
 pub(super) fn statistics_name(catalog: &CatalogSnapshot, object: Oid) -> Option<(Oid, &str)> {
-    let mut all =
-        catalog.objects().filter_map(|it| catalog.table(it.oid())).flat_map(|table| &table.statistics);
-    all.find(|it| it.oid == object).map(|it| (it.schema, &it.name[..]))
+    let table = catalog.table(parts::holder(catalog, PG_STATISTIC_EXT, object)?.oid())?;
+    table.statistics.iter().find(|it| it.oid == object).map(|it| (it.schema, &it.name[..]))
 }
 
 /// An object as messages name it; `None`: there is none.
