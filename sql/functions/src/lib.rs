@@ -13,7 +13,7 @@
 //!   `random`, `lsn`, `uuid`, `crypto`.
 //! - Of extensions: `citext`, `cube`, `document`, `fuzzy`, `hstore`, `intarray`, `isn`, `ltree`, `tablefunc`, `trigram`, `unaccent`, `vector`.
 //! - Of every type: `any`, `compare`, `distance`, `cast`, `hash`.
-//! - `set`: functions that return rows. `aggregate`: states of the aggregates.
+//! - `set`: functions that return rows. `aggregate`: states of the aggregates. `recent`: arguments that are parsed once.
 
 pub mod aggregate;
 pub mod any;
@@ -52,6 +52,7 @@ pub mod numeric;
 pub mod pattern;
 pub mod random;
 mod range;
+mod recent;
 pub mod regexp;
 pub mod set;
 mod size;

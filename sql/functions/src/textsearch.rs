@@ -1,7 +1,7 @@
 //! Full text search: documents to tsvector, texts to tsquery, matching and ranking.
 //!
 //! - `document`: a text's words; `json`: the texts of a json value; `stem`: stemmers and stop words.
-//! - `matching`: `@@`; `rank`: `ts_rank`; `cover`: `ts_rank_cd`; `headline`: `ts_headline`.
+//! - `search`: a query for many rows; `matching`: `@@`; `rank`: `ts_rank`; `cover`: `ts_rank_cd`; `headline`: `ts_headline`.
 //!
 //! The built-in configurations are `simple` and one per language in `stem`. A user-defined one has a `mapping` of token types
 //! to a `dictionary` or several. `stat`: `ts_stat`. `rewrite`: `ts_rewrite`.
@@ -15,6 +15,7 @@ mod mapping;
 mod matching;
 mod rank;
 pub(crate) mod rewrite;
+mod search;
 mod stat;
 mod stem;
 
@@ -23,6 +24,7 @@ use super::set::{Rows, SetTable, rows};
 use super::{KernelContext, Table};
 use dictionary::Lexized;
 use mapping::Mappings;
+use search::Search;
 use sql_types::types::locale::Ctype;
 use sql_types::types::textsearch::query::{MAX_JOINED, datum, of, parse, too_deep};
 use sql_types::types::textsearch::vector::MAX_WORD_LENGTH;
@@ -368,8 +370,8 @@ fn tree(args: &[Datum]) -> Result<Datum> {
 }
 
 fn matches(vector: &Datum, query: &Datum) -> Result<Datum> {
-    let Some(query) = of(query)? else { return Ok(Datum::Bool(false)) };
-    Ok(Datum::Bool(matching::matches(&Vector::of(vector)?, &query)))
+    let Some(search) = &*Search::of(query)? else { return Ok(Datum::Bool(false)) };
+    Ok(Datum::Bool(matching::matches(&search.lexemes(vector, 0)?, &search.query)))
 }
 
 /// `text @@ tsquery` and `text @@ text`, in the default configuration.

@@ -1,19 +1,21 @@
 //! jsonpath: the functions and operators over `engine`, which runs a path. `temporal`: its dates and times.
-//! `convert`: its other conversions.
+//! `convert`: its other conversions. `projection`: the part of a document that it reads.
 
 mod convert;
 pub(super) mod engine;
 mod place;
+mod projection;
 pub(super) mod temporal;
 
 use super::{stored, tree};
-use crate::args::{boolean, text};
+use crate::args::boolean;
 use crate::{KernelContext, Table};
 use engine::{Failure, Run};
+pub(super) use projection::ProjectedPath;
 use sql_types::types::Datum;
 use sql_types::types::json::Json;
-use sql_types::types::jsonpath::Path;
 use sql_types::{Result, SqlError, SqlState};
+use std::rc::Rc;
 pub(super) use temporal::Zone;
 
 /// Target, path, and where they are given: variables and whether errors of the path's structure are silent.
@@ -21,7 +23,7 @@ struct Call<'c> {
     cx: &'c KernelContext<'c>,
     zone: Zone,
     target: Json,
-    path: Path,
+    path: Rc<ProjectedPath>,
     vars: Json,
     silent: bool,
 }
@@ -36,11 +38,12 @@ impl<'c> Call<'c> {
             )
             .with_detail("Jsonpath parameters should be encoded as key-value pairs of \"vars\" object."));
         }
+        let path = ProjectedPath::of(&args[1])?;
         Ok(Call {
             cx,
             zone,
-            target: tree(&args[0])?,
-            path: Path::parse(text(&args[1])?)?,
+            target: path.root(&args[0])?,
+            path,
             vars,
             silent: args.get(3).map_or(Ok(silent), boolean)?,
         })
@@ -50,7 +53,7 @@ impl<'c> Call<'c> {
         Run {
             cx: self.cx,
             zone: self.zone,
-            path: &self.path,
+            path: &self.path.path,
             root: &self.target,
             vars: &self.vars,
             times: &[],

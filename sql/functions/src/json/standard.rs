@@ -9,12 +9,11 @@ mod table;
 
 pub(crate) use construct::{array_aggregate, object_aggregate};
 
+use super::path::ProjectedPath;
 use super::{build, tree};
 use crate::KernelContext;
-use crate::args::text;
 use query::Evaluation;
 use sql_types::types::Datum;
-use sql_types::types::jsonpath::Path;
 use sql_types::types::sql_json::Operation;
 use sql_types::{Oid, Result, SqlError};
 use std::cell::Cell;
@@ -27,7 +26,7 @@ pub type Operands<'o> = &'o dyn Fn(usize) -> Result<Datum>;
 #[derive(Debug)]
 pub struct Program {
     operation: Operation,
-    path: Option<Path>,
+    path: Option<ProjectedPath>,
     pattern: Option<RowPattern>,
 }
 
@@ -36,7 +35,7 @@ impl Program {
     pub fn new(operation: Operation, second: Option<&Datum>) -> Result<Program> {
         let (path, pattern) = match (&operation, second) {
             (Operation::Query { .. } | Operation::NeedsOperand(..), Some(Datum::Text(path))) => {
-                (Some(Path::parse(path)?), None)
+                (Some(ProjectedPath::parse(path)?), None)
             }
             (Operation::Table { root, .. }, _) => (None, Some(RowPattern::new(root)?)),
             _ => (None, None),
@@ -69,9 +68,14 @@ impl Program {
                 if path.is_null() {
                     return Evaluation::new(cx, operands, &[], 0)?.of_null(extraction);
                 }
-                let parsed = self.path.is_none().then(|| Path::parse(text(&path)?)).transpose()?;
-                let path = self.path.as_ref().or(parsed.as_ref()).ok_or_else(misplaced)?;
-                Evaluation::new(cx, operands, variables, 2)?.extract(extraction, path, &tree(&context)?, None)
+                let parsed = self.path.is_none().then(|| ProjectedPath::of(&path)).transpose()?;
+                let path = self.path.as_ref().or(parsed.as_deref()).ok_or_else(misplaced)?;
+                Evaluation::new(cx, operands, variables, 2)?.extract(
+                    extraction,
+                    &path.path,
+                    &path.root(&context)?,
+                    None,
+                )
             }
             Operation::NeedsOperand(wanted, query) => {
                 let is_needed = Cell::new(false);

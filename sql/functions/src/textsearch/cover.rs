@@ -2,10 +2,10 @@
 
 use super::matching::{found, matches};
 use super::rank::given_weights;
+use super::search::Search;
 use crate::args::int4;
 use sql_types::Result;
 use sql_types::types::Datum;
-use sql_types::types::textsearch::query::of;
 use sql_types::types::textsearch::{Lexeme, Position, Query, Vector};
 
 /// One position of a document where a word of the query appears.
@@ -25,12 +25,12 @@ pub(super) fn rank(
 ) -> Result<Datum> {
     let weights = given_weights(weights)?.map(|weight| 1.0 / f64::from(weight));
     let method = method.map_or(Ok(0), int4)?;
-    let vector = Vector::of(vector)?;
-    let Some(query) = of(query)? else { return Ok(Datum::Float4(0.0)) };
-    let places = places(&vector, &query);
+    let Some(search) = &*Search::of(query)? else { return Ok(Datum::Float4(0.0)) };
+    let (vector, query) = (search.lexemes(vector, method)?, &search.query);
+    let places = places(&vector, query);
     let (mut rank, mut nearness, mut before, mut covers) = (0.0, 0.0, 0.0, 0);
     let mut from = 0;
-    while let Some(cover) = next_cover(&places, from, &query) {
+    while let Some(cover) = next_cover(&places, from, query) {
         from = cover.first + 1;
         let at = |place: usize| i32::from(places[place].0.at);
         let (inside, reach) = ((cover.last - cover.first) as i32, at(cover.last) - at(cover.first));

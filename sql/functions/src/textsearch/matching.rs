@@ -24,13 +24,13 @@ pub(super) fn matches(vector: &Vector, query: &Query) -> bool {
 }
 
 /// The positions of the words that a query's word means; a word without positions gives an empty list.
-pub(super) fn found<'v>(vector: &'v Vector, query: &Query) -> impl Iterator<Item = Vec<Position>> + use<'v> {
+pub(super) fn found(vector: &Vector, query: &Query) -> impl Iterator<Item = Vec<Position>> {
     let (word, prefix, weights) = match query {
-        Query::Word { word, prefix, weights } => (word.clone(), *prefix, *weights),
-        _ => (String::new(), false, 0),
+        Query::Word { word, prefix, weights } => (&word[..], *prefix, *weights),
+        _ => ("", false, 0),
     };
     vector.0.iter().filter_map(move |lexeme| {
-        let same = if prefix { lexeme.word.starts_with(&word) } else { lexeme.word == word };
+        let same = if prefix { lexeme.word.starts_with(word) } else { lexeme.word == word };
         if !same {
             return None;
         }

@@ -1,9 +1,9 @@
 //! `ts_rank`: how well a document fits a query, by how often and how near its words appear.
 
 use super::matching::found;
-use crate::args::{array, int4, invalid};
+use super::search::Search;
+use crate::args::{array, int4, invalid, text};
 use sql_types::types::Datum;
-use sql_types::types::textsearch::query::of;
 use sql_types::types::textsearch::{Position, Query, Vector};
 use sql_types::{Result, SqlError, SqlState};
 
@@ -20,10 +20,11 @@ pub(super) fn rank(
 ) -> Result<Datum> {
     let weights = given_weights(weights)?;
     let method = method.map_or(Ok(0), int4)?;
-    let vector = Vector::of(vector)?;
-    let Some(query) = of(query)?.filter(|_| !vector.0.is_empty()) else { return Ok(Datum::Float4(0.0)) };
+    let (search, is_empty) = (Search::of(query)?, text(vector)?.is_empty());
+    let Some(search) = Option::as_ref(&search).filter(|_| !is_empty) else { return Ok(Datum::Float4(0.0)) };
+    let (vector, query) = (search.lexemes(vector, method)?, &search.query);
     let mut words = Vec::new();
-    distinct_words(&query, &mut words);
+    distinct_words(query, &mut words);
     let near = matches!(query, Query::And(..) | Query::Phrase(..)) && words.len() > 1;
     let rank =
         if near { by_distance(&weights, &vector, &words) } else { by_count(&weights, &vector, &words) };

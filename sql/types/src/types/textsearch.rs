@@ -1,6 +1,6 @@
 //! tsvector and tsquery. A value is the text that PostgreSQL prints: `'cat':3A 'fat':2`, `'fat' & !'rat':*`.
 //!
-//! - `vector`: words with their positions. `query`: words with operators.
+//! - `vector`: words with their positions. `query`: words with operators. `selector`: those of a vector that a query needs.
 //!
 //! Binary formats. tsvector: the number of words, then each with a terminating zero byte, the number of its positions (i16) and
 //! the positions (weight in the upper 2 bits, position in the lower 14). tsquery: the number of items, operators before their
@@ -8,9 +8,11 @@
 //! phrase) and for a phrase the distance (i16).
 
 pub mod query;
+mod selector;
 pub mod vector;
 
 pub use query::Query;
+pub use selector::Selector;
 pub use vector::{Lexeme, Position, Vector};
 
 use super::Datum;

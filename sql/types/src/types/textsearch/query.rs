@@ -57,6 +57,19 @@ impl Query {
         }
     }
 
+    /// From left to right, each with whether it is a prefix.
+    pub(super) fn words(&self) -> Vec<(&str, bool)> {
+        let (mut words, mut pending) = (vec![], vec![self]);
+        while let Some(query) = pending.pop() {
+            match query {
+                Query::Word { word, prefix, .. } => words.push((&word[..], *prefix)),
+                Query::Not(inner) => pending.push(inner),
+                Query::And(a, b) | Query::Or(a, b) | Query::Phrase(a, b, _) => pending.extend([&**b, &**a]),
+            }
+        }
+        words
+    }
+
     /// Words and operators.
     pub fn nodes(&self) -> usize {
         match self {

@@ -105,13 +105,8 @@ impl Vector {
 
     /// Reads `word:1A,2 'other word'`.
     pub fn parse(text: &str) -> Result<Vector> {
-        let mut words = Words { whole: text, rest: text, what: "tsvector", query: false };
-        let mut lexemes = Vec::new();
-        while let Some(word) = words.next()? {
-            let positions = words.positions()?;
-            lexemes.push(Lexeme { word, positions });
-        }
-        Ok(Vector::new(lexemes))
+        let mut words = Words::of_vector(text);
+        std::iter::from_fn(|| words.lexeme().transpose()).collect::<Result<_>>().map(Vector::new)
     }
 }
 
@@ -142,7 +137,17 @@ pub(super) struct Words<'t> {
     pub(super) query: bool,
 }
 
-impl Words<'_> {
+impl<'t> Words<'t> {
+    pub(super) fn of_vector(text: &'t str) -> Words<'t> {
+        Words { whole: text, rest: text, what: "tsvector", query: false }
+    }
+
+    /// The next word with its positions; `None` at the end.
+    pub(super) fn lexeme(&mut self) -> Result<Option<Lexeme>> {
+        let Some(word) = self.next()? else { return Ok(None) };
+        Ok(Some(Lexeme { word, positions: self.positions()? }))
+    }
+
     pub(super) fn wrong(&self) -> SqlError {
         SqlError::new(SqlState::SYNTAX_ERROR, format!("syntax error in {}: \"{}\"", self.what, self.whole))
     }
