@@ -81,7 +81,7 @@ async fn nothing_of_a_term_outlives_it_and_the_next_one_goes_on() {
     let mut client = Client::new(&node, &sessions, "postgres");
     assert_eq!(client.rows("SELECT count(*) FROM pg_class WHERE relname LIKE 'mine%'").await, "0");
     let is_open = "SELECT txid_status(x), txid_visible_in_snapshot(x, txid_current_snapshot())
-        FROM pg_prepared_xacts, CAST(transaction::text AS bigint) x";
+        FROM (SELECT transaction::text::bigint AS x FROM pg_prepared_xacts) prepared";
     assert_eq!(client.rows(is_open).await, "in progress|f");
     client.rows("COMMIT PREPARED 'left'").await;
     comes("the index", || node.jobs.list().is_empty()).await;
