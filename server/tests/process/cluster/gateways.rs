@@ -77,7 +77,9 @@ async fn a_failover_removes_the_open_work_of_a_dead_gateway_and_finishes_its_sag
     nodes.kill(a);
     nodes.start(a);
     let other = local_client(&nodes, b).await;
-    assert_eq!([value(&other, TEMPORARY_TABLES).await, value(&other, ROWS).await], ["0", "0"]);
+    assert_eq!(value(&other, ROWS).await, "0");
+    // A leader that has waited for gateways drops them in the background.
+    becomes(&other, TEMPORARY_TABLES, 0).await;
     assert_saga_ran_once(&other, &saga).await;
 }
 

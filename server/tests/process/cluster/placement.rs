@@ -249,12 +249,17 @@ async fn rows_follow_their_tablespace_and_an_unmet_policy_is_reported() {
     assert_eq!(value(&client, ROWS).await, ALL_ROWS);
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn rebalancing_yields_to_clients_and_a_repair_does_not() {
-    let mut nodes = Nodes::three(OPTIONS).await;
+    let mut nodes = Nodes::three(&["--insecure", "--replace-after=2s", "--snapshot-rate=1MiB"]).await;
     let [leader, victim, _] = nodes.parts().await;
     let (client, writer) = (nodes.client(leader).await, nodes.client(leader).await);
     fill(&client).await;
+    // A new node may hear only after a second that it is to yield, so its fetches have to take longer.
+    let ballast = "CREATE TABLE ballast (k int PRIMARY KEY, pad text);
+        INSERT INTO ballast SELECT n / 32, string_agg(md5(n::text), '') FROM generate_series(0, 159999) n GROUP BY 1";
+    value(&client, ballast).await;
+    value(&client, "SELECT pg_split_range('ballast', n) FROM generate_series(0, 4000, 1000) n").await;
     value(&client, "CREATE TABLE load (n int)").await;
     let writing = tokio::spawn(async move {
         loop {
@@ -262,7 +267,7 @@ async fn rebalancing_yields_to_clients_and_a_repair_does_not() {
         }
     });
     becomes(&client, "SELECT max(commits_per_second) > 20 FROM pg_ranges", "t").await;
-    // The fourth node gets its replicas before they are placed, so only the fifth has to fetch them.
+    // The fourth node gets its replicas while they are placed, so only the fifth has to fetch them beside the load.
     for node in 4..=5 {
         nodes.start(node);
         let settled = "SELECT bool_and(state = 'ok') FROM pg_ranges";
