@@ -161,6 +161,10 @@ impl TxnDb {
             let result = if is_drained { work.await } else { Ok(false) };
             drained.iter().for_each(|range| end_drain(&db, *range));
             db.peers.moves.drainers.fetch_sub(1, SeqCst);
+            if !is_drained {
+                // A range that is closed fails at once, and the caller may ask again at once.
+                db.await_leader().await?;
+            }
             result
         })
         .await

@@ -172,6 +172,12 @@ fn a_read_does_not_pass_a_commit_that_its_lease_has_left_undecided() {
     passes([50].into_iter(), |cluster| storm(cluster, Mix::Bank, Isolation::RepeatableRead));
 }
 
+/// With this seed the operator repeats the split of a range that is closed. Without a pause, no other task would run again.
+#[test]
+fn a_split_that_is_refused_at_once_lets_time_pass() {
+    passes([91].into_iter(), |cluster| storm(cluster, Mix::Counters, Isolation::ReadCommitted));
+}
+
 #[test]
 fn serializable_holds_in_storms() {
     storms_at(Isolation::Serializable);
