@@ -66,7 +66,7 @@ part_spreading() {
 }
 
 part_placement() {
-    local run="cluster_tpcc --spread --ranges 24 --warm-up 25 --seconds 20 --runs 2 --rate 50"
+    local run="cluster_tpcc --spread --ranges 24 --warm-up 25 --seconds 20 --runs 2 --rate 110"
     script placement.py regions rebalance
     together "$run --nodes 3" "$run --nodes 6"
 }
