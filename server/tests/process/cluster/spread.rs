@@ -417,6 +417,8 @@ async fn a_gateway_outlives_its_meta_leader_and_shares_its_limits() {
     assert_eq!(tokio::join!(error(&sleeper, "SELECT pg_sleep(600)"), cancel).0, "57014");
 
     let (busy, _fourth) = (local_client(&nodes, a).await, local_client(&nodes, b).await);
+    // The total may pass through 4 before the gateways have reported the sessions that moved to them.
+    becomes(&watcher, "SELECT sum(sessions) FROM pg_nodes WHERE gateway", 4).await;
     comes("the count", async || {
         (metric(&nodes.running[&leader], "phantomdb_connections ") == 4.0).then_some(())
     })
