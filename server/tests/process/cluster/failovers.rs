@@ -190,6 +190,7 @@ async fn ddl_goes_on_through_a_failover_and_reaches_the_other_survivor() {
         };
         let kill = async {
             tables.subscribe().wait_for(|n| *n >= 3).await.unwrap();
+            // The kill is to hit any step of the DDL.
             tokio::time::sleep(Duration::from_millis(rand::random_range(0..20))).await;
             nodes.running[&leader].signal(libc::SIGKILL);
             let before = *tables.borrow();
@@ -259,6 +260,7 @@ async fn a_listener_gets_every_committed_notification_or_is_ended() {
     let kill = async {
         listeners[0].1.recv().await.unwrap();
         listeners[1].1.recv().await.unwrap();
+        // The kill is to hit any step between a commit and its notification.
         tokio::time::sleep(Duration::from_millis(rand::random_range(0..50))).await;
         nodes.kill(leader);
     };
