@@ -28,11 +28,11 @@ use storage::mvcc::{self, TxnTag};
 
 use crate::backend::{self, Backend, QUEUE_PAUSE, Rejected};
 use crate::buffer::{Expect, Write};
-use crate::cursor::Cursor;
 use crate::db::off_thread;
 use crate::detach::detach;
 use crate::distributed::Coordinator;
 use crate::injected::Bug;
+use crate::key::cursor::Cursor;
 use crate::large;
 use crate::large::validate::net_write;
 use crate::participant::KeyHash;

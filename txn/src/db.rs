@@ -13,10 +13,10 @@ use storage::mvcc;
 
 use crate::backend::Backend;
 use crate::change_log::ShardRequests;
-use crate::cursor::Cursor;
 use crate::distributed::{Peers, Role, RoutedBackend, get, resumption};
 use crate::gc::{BtreeGc, History};
 use crate::injected::Bug;
+use crate::key::cursor::Cursor;
 use crate::key::{self, Coverage};
 use crate::large;
 use crate::lock::TxnId;

@@ -9,7 +9,9 @@ use storage::engine::{Fill, Iter as _, ReadMode, Snapshot as _, Space, Span};
 use storage::key::{TABLE_BYTE, UNLOGGED_SIDS, table_prefix};
 use storage::mvcc;
 
-use crate::cursor::engine_span;
+use crate::backend::QUEUE_PAUSE;
+use crate::db::off_thread;
+use crate::key::cursor::engine_span;
 use crate::large::files::Files;
 use crate::pins::Pin;
 use crate::{Error, Result, TxnDb};

@@ -35,7 +35,6 @@ mod change_log;
 mod clock;
 mod columnar;
 mod commit;
-mod cursor;
 mod db;
 mod detach;
 mod distributed;

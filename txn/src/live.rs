@@ -9,7 +9,7 @@ use std::sync::Arc;
 use storage::Ts;
 use storage::engine::{AnySnapshot, Direction, ReadMode, Span};
 
-use crate::cursor::Cursor;
+use crate::key::cursor::Cursor;
 use crate::key::{self, Coverage};
 use crate::participant::tombstones::{WORTH, Watch, behind};
 use crate::{Result, TxnDb};

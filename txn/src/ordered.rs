@@ -6,7 +6,7 @@ use storage::engine::{AnyIter, AnySnapshot, Iter, ReadMode, Snapshot, Space, Spa
 use storage::{Ts, mvcc};
 
 use crate::Result;
-use crate::cursor::engine_span;
+use crate::key::cursor::engine_span;
 use crate::participant::cache::Newest;
 use crate::participant::decode;
 

@@ -1,10 +1,12 @@
-//! User keys as transactions see them: ordered bytes, a hash, and the index they belong to.
+//! User keys as transactions see them: ordered bytes, a hash, and the index they belong to. A `cursor` walks
+//! those that a snapshot sees.
 //!
 //! A key of an index begins with the first byte of its engine (0x03, 0x04), the table's storage id and
 //! the index number, both as order-preserving varints. Nothing else of a key is looked at here. No key
 //! is a proper prefix of another one.
 
 mod block;
+pub mod cursor;
 
 use std::borrow::Borrow;
 use std::fmt;

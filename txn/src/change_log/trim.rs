@@ -10,8 +10,8 @@ use storage::{Ts, mvcc};
 
 use super::format::{Shard, number_at, split_chunk_key, trimmed_key};
 use super::{Lsn, shards};
-use crate::cursor::Cursor;
 use crate::db::off_thread;
+use crate::key::cursor::Cursor;
 use crate::{ReadView, Result, TxnDb, TxnOptions};
 
 /// A list's chunks from this number on go by a range deletion. Many of those would slow down every read of the engine.

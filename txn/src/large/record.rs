@@ -17,7 +17,7 @@ use storage::{Error, Result, Ts};
 use super::Large;
 use super::contents::{Contents, Extent};
 use super::spill_area::{Kind, Layout};
-use crate::cursor::Cursor;
+use crate::key::cursor::Cursor;
 use crate::key::span_of_prefix;
 use crate::participant::RANGE;
 

@@ -226,7 +226,7 @@ impl SpillArea {
     pub(super) fn entries_of(&self, span: &Span) -> Span {
         let hi = match span.hi.split_last() {
             None => prefix_end(&self.prefix),
-            // A key that is the bound less its zero byte has its entries above the bound: see `cursor`.
+            // A key that is the bound less its zero byte has its entries above the bound: see `key::cursor`.
             Some((0, key)) => self.behind(key),
             Some(_) => self.before(&span.hi),
         };

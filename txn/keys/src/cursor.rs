@@ -12,7 +12,7 @@ use storage::{Error, Result, Ts};
 const STEPS: usize = 8;
 
 /// A cursor over the keys of a span that have a version at or below a timestamp, tombstones too.
-pub(crate) struct Cursor {
+pub struct Cursor {
     iter: AnyIter,
     span: Span,
     direction: Direction,
@@ -36,7 +36,7 @@ pub(crate) struct Cursor {
 impl Cursor {
     /// Positions at the first key of `span` in `direction`, or the first one after `after`. With `ReadMode::CacheOnly` every
     /// step may report that it would wait, and ends the cursor then.
-    pub(crate) fn open(
+    pub fn open(
         snapshot: &AnySnapshot,
         span: &Span,
         direction: Direction,
@@ -67,7 +67,7 @@ impl Cursor {
 
     /// Key, commit timestamp and row (`None`: deleted) of the current position.
     #[inline]
-    pub(crate) fn current(&self) -> Result<Option<(&[u8], Ts, Option<&[u8]>)>> {
+    pub fn current(&self) -> Result<Option<(&[u8], Ts, Option<&[u8]>)>> {
         if !self.here {
             return Ok(None);
         }
@@ -79,21 +79,25 @@ impl Cursor {
     }
 
     /// The current key; `None` at the end.
-    pub(crate) fn key(&self) -> Option<&[u8]> {
+    #[inline]
+    pub fn key(&self) -> Option<&[u8]> {
         self.here.then_some(&self.key[..])
     }
 
     /// Whether versions above the timestamp have been passed since the last call; it may say so in vain.
-    pub(crate) fn take_newer(&mut self) -> bool {
+    #[inline]
+    pub fn take_newer(&mut self) -> bool {
         std::mem::take(&mut self.newer)
     }
 
     /// The same since it was opened.
-    pub(crate) fn has_passed_newer(&self) -> bool {
+    #[inline]
+    pub fn has_passed_newer(&self) -> bool {
         self.has_passed_newer
     }
 
-    pub(crate) fn advance(&mut self) -> Result<()> {
+    #[inline]
+    pub fn advance(&mut self) -> Result<()> {
         if self.here && self.direction == Direction::Forward {
             self.skip_older()?;
         }
@@ -101,7 +105,7 @@ impl Cursor {
     }
 
     /// Moves on to the first key beyond a bound that lies ahead.
-    pub(crate) fn skip_to(&mut self, bound: &[u8]) -> Result<()> {
+    pub fn skip_to(&mut self, bound: &[u8]) -> Result<()> {
         match self.direction {
             Direction::Forward => bound.clone_into(&mut self.span.lo),
             Direction::Reverse => bound.clone_into(&mut self.span.hi),
@@ -272,7 +276,7 @@ fn split(key: &[u8]) -> Result<(&[u8], Ts), Error> {
 ///
 /// A user key that is a proper prefix of `hi` is below it, but its versions need not be: the one such
 /// bound that occurs is `key · 00`, the end of a span that includes `key`.
-pub(crate) fn engine_span(span: &Span) -> Span {
+pub fn engine_span(span: &Span) -> Span {
     let hi = match span.hi.split_last() {
         Some((0, key)) => {
             let mut hi = key.to_vec();
