@@ -252,6 +252,7 @@ fn row_len(write: &Write) -> usize {
 pub(crate) async fn validate_writes(db: &Arc<TxnDb>, work: &Work, tag: TxnTag) -> Result<Option<Ts>> {
     let injected = &db.participant.injected;
     let snapshot = work.snapshot.filter(|_| !injected.has(Bug::SnapshotUnchecked));
+    db.unrestored.check_keys(&work.keys)?;
     for (at, key) in work.keys.iter().enumerate() {
         if work.is_own(at) {
             continue;

@@ -28,6 +28,7 @@ use crate::participant::inflight::CommitSlot;
 use crate::participant::{Participant, decode};
 use crate::pins::Pins;
 use crate::placer::Placer;
+use crate::prepared::Unrestored;
 use crate::reserved::span_of;
 use crate::samples::Samples;
 use crate::{Error, Key, Limits, ReadView, Result, Transaction, TxnOptions};
@@ -58,6 +59,7 @@ pub struct TxnDb {
     next_txn: AtomicU64,
     pub(crate) resolver: Resolver,
     pub(crate) reserved: ReservedReads,
+    pub(crate) unrestored: Unrestored,
     pub(crate) samples: Samples,
     pub(crate) placer: Placer,
     pub(crate) shard_requests: ShardRequests,
@@ -121,6 +123,7 @@ impl TxnDb {
             btree_gc: BtreeGc::default(),
             resolver: Resolver::default(),
             reserved: ReservedReads::default(),
+            unrestored: Unrestored::default(),
             samples: Samples::default(),
             placer: Placer::default(),
             shard_requests: ShardRequests::default(),

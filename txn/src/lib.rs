@@ -98,6 +98,7 @@ pub use options::{Access, Isolation, Limits, TxnOptions};
 pub use participant::Participant;
 pub use participant::changes::Stamp;
 pub use placer::{Placements, RangeStatus};
+pub use prepared::UnrestoredTables;
 pub use replica::{ClosedTimestamp, Replica};
 pub use samples::CommitSample;
 pub use scan::Scan;

@@ -6,22 +6,13 @@
 //! commits by `commit_detached`: when that fails nothing has changed.
 //!
 //! In a cluster it belongs to the meta leader, as a session there does: that node restores its row locks at each next leader.
-//!
-//! The serialized state; numbers are little endian, `bytes` are a length u32 and so many bytes:
-//!
-//! | part | format |
-//! |---|---|
-//! | version | u8: 1, or 2 with reserved reads |
-//! | writes | count u32, each: key bytes, expectation, row |
-//! | expectation | 0: any; 1 · constraint u32: absent; 2 · constraint u32: never |
-//! | row | 0: deleted; 1 · bytes; 2 · the key's `key_changes`, bytes · one of the former |
-//! | locks | count u32, each: key bytes, modes u16, 0 (of a table) or 1 · requirement |
-//! | required keys | count u32, each: key bytes, requirement |
-//! | requirement | 0: alive; 1 · timestamp u64: unchanged since |
-//! | required spans | count u32, each: first key bytes, end bytes, timestamp u64 |
-//! | reserved reads (version 2) | count u32, each: first key bytes, end bytes |
+//! Where nodes store different rows, the `state` is stored by tables, so that each part lies with its table. A part may be
+//! unavailable after a failover. Its table is `unrestored` until `restore_parts` has it.
 
-use std::collections::BTreeSet;
+mod state;
+mod unrestored;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -29,20 +20,19 @@ use cluster::proto::txn::GetKind;
 use storage::Ts;
 use storage::engine::Span;
 
-use crate::buffer::{Expect, Position, Write};
+use crate::buffer::Write;
 use crate::commit::{check_required, check_span, check_write, validate_reads};
 use crate::distributed::{self, get};
 use crate::injected::Bug;
-use crate::lock::Modes;
 use crate::participant::cache::Newest;
 use crate::participant::inflight::CommitSlot;
 use crate::reserved::{Footprint, SpanSet, span_of};
 use crate::session::SessionState;
 use crate::transaction::{MayChange, Require, RequiredSpan};
-use crate::{Commit, Error, Key, Result, Transaction, TxnDb, TxnOptions, key_changes};
-
-const VERSION: u8 = 1;
-const VERSION_WITH_READS: u8 = 2;
+use crate::{Commit, Error, Key, Result, Transaction, TxnDb, TxnOptions};
+use state::{SerializedState, damaged};
+pub(crate) use unrestored::Unrestored;
+pub use unrestored::UnrestoredTables;
 
 impl Transaction {
     /// Takes the transaction away from its session, whose next one may begin. Its savepoints are gone, and it reads no more. It
@@ -93,6 +83,7 @@ impl Transaction {
             buffer.iter().filter_map(|(key, writes)| Some((key.clone(), writes.last()?.clone()))).collect()
         };
         let keys = Vec::from_iter(writes.iter().map(|(key, _)| key.clone()));
+        self.db.unrestored.check_keys(&keys)?;
         for ((key, write), newest) in writes.iter().zip(newest(&self.db, &keys).await?) {
             check_write(key, &newest, write, find(key), snapshot)?;
         }
@@ -117,7 +108,9 @@ impl Transaction {
     async fn verify_reads(&mut self) -> Result<()> {
         let Some(reads) = self.reads.take().filter(|_| self.has_writes()) else { return Ok(()) };
         let (keys, spans) = reads.all();
-        self.reserve(keys.iter().map(span_of).chain(spans.iter().cloned()).collect())?;
+        let read = Vec::from_iter(keys.iter().map(span_of).chain(spans.iter().cloned()));
+        self.db.unrestored.check_spans(&read)?;
+        self.reserve(read)?;
         let since = self.statement_ts();
         let keys: Vec<_> = keys.into_iter().map(|key| (key, Require::Unchanged(since))).collect();
         let unchanged = |span| RequiredSpan { span, since, may_change: MayChange::Nothing };
@@ -131,9 +124,13 @@ impl Transaction {
     }
 
     fn reserve(&mut self, reads: Vec<Span>) -> Result<()> {
-        let writes = self.buffer.read().iter().map(|(key, _)| span_of(key)).collect();
-        self.footprint = Some(self.db.reserved.reserve(Footprint { reads: SpanSet::new(reads), writes })?);
+        self.footprint = Some(self.db.reserved.reserve(self.footprint_of(reads))?);
         Ok(())
+    }
+
+    fn footprint_of(&self, reads: Vec<Span>) -> Footprint {
+        let writes = self.buffer.read().iter().map(|(key, _)| span_of(key)).collect();
+        Footprint { reads: SpanSet::new(reads), writes }
     }
 
     /// Commits a detached transaction, to which more may have been written since its `serialized`. After an error it is as the
@@ -181,60 +178,32 @@ impl Transaction {
 
     /// What has to be stored to bring a detached transaction back.
     pub fn serialize(&self) -> Vec<u8> {
-        let mut out = vec![if self.footprint.is_some() { VERSION_WITH_READS } else { VERSION }];
-        let buffer = self.buffer.read();
-        push_u32(&mut out, buffer.iter().count());
-        for (key, writes) in buffer.iter() {
-            let write = writes.last().expect("a key in the buffer has a write");
-            push_bytes(&mut out, key);
-            match write.expect {
-                Expect::Any | Expect::Own => out.push(0),
-                Expect::Absent { constraint } => tagged(&mut out, 1, constraint),
-                Expect::Never { constraint } => tagged(&mut out, 2, constraint),
-            }
-            if let Some(list) = key_changes::of(writes.iter()) {
-                out.push(2);
-                push_bytes(&mut out, &list);
-            }
-            match &write.row {
-                None => out.push(0),
-                Some(row) => {
-                    out.push(1);
-                    push_bytes(&mut out, row);
-                }
-            }
+        SerializedState::of(self).write()
+    }
+
+    /// The same in parts: one for `TxnDb::restore` that has no key or row of a user's table, and one for each table, by its storage id.
+    pub fn serialize_by_table(&self) -> (Vec<u8>, BTreeMap<u64, Vec<u8>>) {
+        let mut parts = SerializedState::of(self).by_table(self.db.ranges());
+        let rest = parts.remove(&None).unwrap_or_default().write();
+        (rest, parts.into_iter().filter_map(|(table, part)| Some((table?, part.write()))).collect())
+    }
+
+    /// Adds the tables' parts to what `TxnDb::restore` has made. Once sessions have begun, those tables must have been `unrestored`.
+    pub fn restore_parts(&mut self, parts: &[Vec<u8>]) -> Result<()> {
+        let (mut whole, known) = (SerializedState::of(self), self.locks.len());
+        for part in parts {
+            whole.add(SerializedState::read(part)?);
         }
-        push_u32(&mut out, self.locks.len());
-        for held in &self.locks {
-            push_bytes(&mut out, &held.key);
-            out.extend(self.db.participant.locks.held(self.id, &held.key).bits().to_le_bytes());
-            match held.require {
-                None => out.push(0),
-                Some(require) => {
-                    out.push(1);
-                    push_require(&mut out, require);
-                }
-            }
+        for (key, modes, require) in whole.locks.split_off(known) {
+            self.adopt_lock(key, modes, require);
         }
-        push_u32(&mut out, self.required.len());
-        for (key, require) in &self.required {
-            push_bytes(&mut out, key);
-            push_require(&mut out, *require);
+        let reads = whole.reads.take();
+        self.refill(whole);
+        if let Some(reads) = reads {
+            let new = self.footprint_of(reads);
+            self.footprint = Some(self.db.reserved.replace(self.footprint.as_ref(), new));
         }
-        push_u32(&mut out, self.required_spans.len());
-        for required in &self.required_spans {
-            push_bytes(&mut out, &required.span.lo);
-            push_bytes(&mut out, &required.span.hi);
-            out.extend(required.since.0.to_le_bytes());
-        }
-        if let Some(footprint) = &self.footprint {
-            push_u32(&mut out, footprint.reads.spans().len());
-            for span in footprint.reads.spans() {
-                push_bytes(&mut out, &span.lo);
-                push_bytes(&mut out, &span.hi);
-            }
-        }
-        out
+        Ok(())
     }
 }
 
@@ -274,137 +243,6 @@ impl TxnDb {
             txn.reserve(reads)?;
         }
         Ok(txn)
-    }
-}
-
-/// The decoded state of a prepared transaction.
-struct SerializedState {
-    writes: Vec<(Key, Write)>,
-    locks: Vec<(Key, Modes, Option<Require>)>,
-    required: Vec<(Key, Require)>,
-    required_spans: Vec<RequiredSpan>,
-    reads: Option<Vec<Span>>,
-}
-
-impl SerializedState {
-    fn read(serialized: &[u8]) -> Result<SerializedState> {
-        let mut reader = StateReader { rest: serialized };
-        let version = reader.u8()?;
-        if !matches!(version, VERSION | VERSION_WITH_READS) {
-            return Err(damaged());
-        }
-        let serialized = SerializedState {
-            writes: reader.each(|reader| {
-                let key = reader.key()?;
-                let expect = match reader.u8()? {
-                    0 => Expect::Any,
-                    1 => Expect::Absent { constraint: reader.u32()? },
-                    2 => Expect::Never { constraint: reader.u32()? },
-                    _ => return Err(damaged()),
-                };
-                let (mut key_changes, mut kind) = (None, reader.u8()?);
-                if kind == 2 {
-                    (key_changes, kind) = (Some(Box::new(reader.key()?)), reader.u8()?);
-                }
-                let row = if kind == 0 { None } else { Some(Bytes::copy_from_slice(reader.bytes()?)) };
-                Ok((key, Write { at: Position::default(), row, expect, key_changes }))
-            })?,
-            locks: reader.each(|reader| {
-                let (key, modes) = (reader.key()?, Modes::from_bits(reader.u16()?));
-                Ok((key, modes, if reader.u8()? == 0 { None } else { Some(reader.require()?) }))
-            })?,
-            required: reader.each(|reader| Ok((reader.key()?, reader.require()?)))?,
-            required_spans: reader.each(|reader| {
-                let span = reader.span()?;
-                Ok(RequiredSpan { span, since: Ts(reader.u64()?), may_change: MayChange::Nothing })
-            })?,
-            reads: (version == VERSION_WITH_READS).then(|| reader.each(StateReader::span)).transpose()?,
-        };
-        if reader.rest.is_empty() { Ok(serialized) } else { Err(damaged()) }
-    }
-}
-
-fn damaged() -> Error {
-    Error::DamagedSerializedState
-}
-
-fn push_u32(out: &mut Vec<u8>, count: usize) {
-    out.extend(u32::try_from(count).expect("a write buffer is below 4 GiB").to_le_bytes());
-}
-
-fn push_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
-    push_u32(out, bytes.len());
-    out.extend_from_slice(bytes);
-}
-
-fn tagged(out: &mut Vec<u8>, tag: u8, number: u32) {
-    out.push(tag);
-    out.extend(number.to_le_bytes());
-}
-
-fn push_require(out: &mut Vec<u8>, require: Require) {
-    match require {
-        Require::Alive => out.push(0),
-        Require::Unchanged(since) => {
-            out.push(1);
-            out.extend(since.0.to_le_bytes());
-        }
-    }
-}
-
-struct StateReader<'a> {
-    rest: &'a [u8],
-}
-
-impl StateReader<'_> {
-    fn take<const N: usize>(&mut self) -> Result<[u8; N]> {
-        let (head, rest) = self.rest.split_first_chunk::<N>().ok_or_else(damaged)?;
-        self.rest = rest;
-        Ok(*head)
-    }
-
-    /// A count, then so many.
-    fn each<T>(&mut self, one: impl Fn(&mut Self) -> Result<T>) -> Result<Vec<T>> {
-        (0..self.u32()?).map(|_| one(self)).collect()
-    }
-
-    fn u8(&mut self) -> Result<u8> {
-        self.take::<1>().map(|[byte]| byte)
-    }
-
-    fn u16(&mut self) -> Result<u16> {
-        self.take().map(u16::from_le_bytes)
-    }
-
-    fn u32(&mut self) -> Result<u32> {
-        self.take().map(u32::from_le_bytes)
-    }
-
-    fn u64(&mut self) -> Result<u64> {
-        self.take().map(u64::from_le_bytes)
-    }
-
-    fn bytes(&mut self) -> Result<&[u8]> {
-        let length = self.u32()? as usize;
-        let (head, rest) = self.rest.split_at_checked(length).ok_or_else(damaged)?;
-        self.rest = rest;
-        Ok(head)
-    }
-
-    fn key(&mut self) -> Result<Key> {
-        self.bytes().map(Key::copy_from_slice)
-    }
-
-    fn span(&mut self) -> Result<Span> {
-        Ok(Span { lo: self.bytes()?.to_vec(), hi: self.bytes()?.to_vec() })
-    }
-
-    fn require(&mut self) -> Result<Require> {
-        match self.u8()? {
-            0 => Ok(Require::Alive),
-            1 => Ok(Require::Unchanged(Ts(self.u64()?))),
-            _ => Err(damaged()),
-        }
     }
 }
 

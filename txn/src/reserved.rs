@@ -75,6 +75,14 @@ impl ReservedReads {
         Ok(new)
     }
 
+    /// For a transaction whose footprint was reserved before a restart, and so meets no other.
+    pub(crate) fn replace(&self, old: Option<&Arc<Footprint>>, new: Footprint) -> Arc<Footprint> {
+        let (mut all, new) = (self.0.write(), Arc::new(new));
+        all.retain(|other| old.is_none_or(|old| !Arc::ptr_eq(other, old)));
+        all.push(new.clone());
+        new
+    }
+
     pub(crate) fn release(&self, footprint: &Arc<Footprint>) {
         self.0.write().retain(|other| !Arc::ptr_eq(other, footprint));
     }

@@ -9,7 +9,7 @@ use cluster::proto::server::status::Placed;
 use cluster::{Leader, SpanSet};
 use parking_lot::Mutex;
 use sql::catalog::{SPAN_MOVES, SPAN_SETS};
-use sql::node::SqlNode;
+use sql::node::{SqlNode, live_storage};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -25,7 +25,7 @@ const HEALTHY: &str = "ok";
 
 type Policies = Vec<(SpanSet, Arc<Policy>)>;
 
-/// Keeps `SqlNode::placements`, which reads every descriptor, until the catalog changes.
+/// Keeps `sql::node::placements`, which reads every descriptor, until the catalog changes.
 #[derive(Default)]
 pub(super) struct PolicyCache(Mutex<Option<(u64, Policies)>>);
 
@@ -33,8 +33,7 @@ impl PolicyCache {
     fn of(&self, sql: &SqlNode) -> Policies {
         let (mut cached, published) = (self.0.lock(), sql.catalog.last_published());
         cached.take_if(|(at, _)| *at != published);
-        let read = || sql.placements().into_iter().map(|(spans, policy)| (spans, Arc::new(policy))).collect();
-        cached.get_or_insert_with(|| (published, read())).1.clone()
+        cached.get_or_insert_with(|| (published, sql::node::placements(&sql.catalog.all()))).1.clone()
     }
 }
 
@@ -58,8 +57,8 @@ impl Balancer {
             }
             let published = sql.catalog.last_published();
             if catalog.replace(published) != Some(published) {
-                placements =
-                    Placements { policies: self.policies.of(&sql), live: sql.live_storage(), max_bytes };
+                let (policies, live) = (self.policies.of(&sql), live_storage(&sql.catalog.all()));
+                placements = Placements { policies, live, max_bytes, ..Placements::default() };
                 next_round = Instant::now();
             }
             if next_round <= Instant::now() {

@@ -13,6 +13,7 @@ mod members;
 mod nodes;
 mod older;
 mod placement;
+mod prepared;
 mod remote_rows;
 mod residency;
 mod sessions;

@@ -57,7 +57,7 @@ pub use changed_builtins::{PLPGSQL_EXTENSION, PLPGSQL_LANGUAGE};
 pub use descriptor::*;
 pub use expressions::ExpressionOwner;
 pub use feature::{FEATURES, Feature, Requirements};
-pub use feature::{PREPARED_SERIALIZABLE, SPAN_MOVES, SPAN_SETS, SYSTEM_SETTINGS};
+pub use feature::{PREPARED_IN_TABLES, PREPARED_SERIALIZABLE, SPAN_MOVES, SPAN_SETS, SYSTEM_SETTINGS};
 pub use keys::key_kind;
 pub use keys::{has_key, has_nested_key, storage_of};
 pub use naming::{MAX_NAME_LENGTH, made_up_names};

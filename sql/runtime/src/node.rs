@@ -24,7 +24,7 @@ pub use balance::resident;
 pub use columnar::{ColumnarBuilds, ColumnarWork};
 pub use followers::Followers;
 pub use followers::{ClosedSnapshot, FollowerConnection};
-pub use placement::contents_of;
+pub use placement::{contents_of, live_storage, placements};
 pub use plans::{Analysis, AnalysisKey, SharedPlans};
 pub use publisher::{ConnectionMode, PublisherConnection, PublisherConnector, TextRows};
 pub use sagas::{SagaMetrics, Sagas};
@@ -134,10 +134,11 @@ impl SqlNode {
             catalog = load().await?;
         }
         let xids = Xids::start(&db).await?;
+        let catalog = Arc::new(catalog.since_last_change(&db).await?);
         let node = Arc::new(SqlNode {
             statistics: Arc::new(StatisticsStore::load(&db.view(db.snapshot_ts())).await?),
-            catalog: Arc::new(catalog.since_last_change(&db).await?),
-            prepared: Arc::new(PreparedTransactions::load(&db, &xids).await?),
+            prepared: PreparedTransactions::load(&db, &xids, &catalog, &*options.requirements).await?,
+            catalog,
             jobs: Arc::new(Jobs::load(&db).await?),
             system: Arc::new(SystemSettings::load(&db).await?),
             xids,

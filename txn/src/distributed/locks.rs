@@ -69,7 +69,7 @@ struct Request<'r> {
 /// The common case of `acquire`: a free row that this node leads. Returns what was held before.
 pub(crate) fn try_lock_row_here(db: &TxnDb, owner: TxnId, key: &Key, modes: Modes) -> Option<Modes> {
     let (generation, participant) = (db.peers.routing.generation(), &db.participant);
-    if modes.of_row() == 0 || !db.leads_key(key) {
+    if modes.of_row() == 0 || !db.leads_key(key) || !db.unrestored.is_empty() {
         return None;
     }
     let before = participant.locks.try_acquire(owner, key, modes)?.before;

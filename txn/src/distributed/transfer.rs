@@ -187,6 +187,7 @@ fn target(db: &TxnDb, range: RangeId, to: NodeId) -> Result<Option<Arc<Epoch>>> 
         _ if known.stays_global() => refuse(MoveRefusal::SystemRange),
         None => refuse(MoveRefusal::NotGateway),
         _ if !known.is_placed() => refuse(MoveRefusal::NotPlaced),
+        _ if db.unrestored.check_spans(&known.spans).is_err() => refuse(MoveRefusal::Unavailable),
         _ if !node.can_lead(to, &known) => refuse(MoveRefusal::UnhealthyNode),
         _ if db.participant.large.all().iter().any(|large| large.layout == Layout::Global) => {
             refuse(MoveRefusal::GlobalSpillArea)

@@ -81,6 +81,7 @@ async fn validate_writes(txn: &Transaction, large: &Arc<Large>) -> Result<()> {
     let (db, snapshot) = (&txn.db, txn.options.isolation.keeps_snapshot().then(|| txn.statement_ts()));
     // An unavailable range may hold undecided parts that are not latched yet.
     check_available(db, large)?;
+    db.unrestored.check_spans(&large.spans())?;
     if !db.participant.injected.has(Bug::LargeUnfenced) {
         large.set_phase(Phase::Fenced);
     }

@@ -105,6 +105,7 @@ impl TxnDb {
         wait: WaitPolicy,
     ) -> Result<Option<Modes>> {
         let (table, metrics) = (&self.participant.locks, &self.participant.metrics);
+        self.unrestored.check_keys(std::slice::from_ref(key))?;
         loop {
             let request = Request { table, metrics, txn: owner, key, mode };
             let Some(before) = request.acquire(wait).await? else { return Ok(None) };

@@ -8,11 +8,11 @@ use tokio_postgres::Client;
 
 const OPTIONS: &[&str] = &["--insecure", "--spread=always", "--replace-after=2s"];
 /// Statistics would hold some of the values.
-const UNSAMPLED: &str = "WITH (autovacuum_enabled = off)";
+pub(super) const UNSAMPLED: &str = "WITH (autovacuum_enabled = off)";
 const LARGE_ROWS: u32 = 30_000;
 
 /// Nodes 1 and 2 in `eu`, and node 3 in `us`. All of them run sessions.
-async fn two_regions() -> (Nodes, Client) {
+pub(super) async fn two_regions() -> (Nodes, Client) {
     let mut nodes = Nodes::new(OPTIONS);
     for (id, region) in (1..).zip(["eu", "eu", "us"]) {
         nodes.start_with(id, &[&format!("--locality=region={region}")]);
@@ -25,7 +25,7 @@ async fn two_regions() -> (Nodes, Client) {
 }
 
 /// A file may go at any time.
-fn has_text(path: &Path, text: &str) -> bool {
+pub(super) fn has_text(path: &Path, text: &str) -> bool {
     match std::fs::read_dir(path) {
         Ok(entries) => entries.flatten().any(|entry| has_text(&entry.path(), text)),
         Err(_) => {
@@ -35,7 +35,7 @@ fn has_text(path: &Path, text: &str) -> bool {
 }
 
 /// Runs statements in which `$marker` stands for a new value, and returns the nodes that store it.
-async fn holders(nodes: &Nodes, client: &Client, statements: &str) -> Vec<u64> {
+pub(super) async fn holders(nodes: &Nodes, client: &Client, statements: &str) -> Vec<u64> {
     let seed = value(client, "SELECT gen_random_uuid()").await;
     let marker = format!("md5('{seed}')");
     value(client, &statements.replace("$marker", &marker)).await;

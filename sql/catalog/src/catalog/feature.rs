@@ -37,6 +37,9 @@ macro_rules! extension {
 /// The serialized state of such a transaction has a part that older builds take for corruption.
 pub const PREPARED_SERIALIZABLE: Feature = Feature { name: "prepared-serializable", is_in: |_, _| false };
 
+/// Older builds would commit a prepared transaction without the parts of its state that lie with its tables.
+pub const PREPARED_IN_TABLES: Feature = Feature { name: "prepared-in-tables", is_in: |_, _| false };
+
 /// Older builds would ignore the settings that ALTER SYSTEM has stored.
 pub const SYSTEM_SETTINGS: Feature = Feature { name: "alter-system", is_in: |_, _| false };
 
@@ -309,6 +312,7 @@ pub const FEATURES: &[Feature] = &[
     INDEX_EXPRESSIONS,
     INDEX_COLLATIONS,
     PREPARED_SERIALIZABLE,
+    PREPARED_IN_TABLES,
     SYSTEM_SETTINGS,
     SPAN_SETS,
     SPAN_MOVES,

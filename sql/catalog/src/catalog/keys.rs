@@ -116,7 +116,12 @@ pub fn element_of(ty: Oid, catalog: &CatalogSnapshot) -> Option<Oid> {
 
 /// A table's rows and index entries together.
 pub fn storage_of(table: &TableDescriptor) -> Span {
-    let mut lo = table_prefix(table.storage_id, 0);
+    storage_span(table.storage_id)
+}
+
+/// The same by its storage id.
+pub fn storage_span(storage_id: u64) -> Span {
+    let mut lo = table_prefix(storage_id, 0);
     // It ends with the index number 0, one byte.
     lo.pop();
     prefix_span(&lo)
@@ -124,6 +129,9 @@ pub fn storage_of(table: &TableDescriptor) -> Span {
 
 /// The index number under which a table's out-of-line values lie. No index has it, and the last number marks a table's end.
 pub const OUT_OF_LINE_INDEX: u32 = u32::MAX - 2;
+
+/// The index number under which a table holds its part of each prepared transaction (`shared::prepared`).
+pub const PREPARED_INDEX: u32 = OUT_OF_LINE_INDEX - 1;
 
 /// The key prefix of a table's out-of-line values (`table::out_of_line`).
 pub fn out_of_line_prefix(table: &TableDescriptor) -> Vec<u8> {

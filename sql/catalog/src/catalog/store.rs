@@ -9,6 +9,7 @@
 //! | sequence | `table prefix (sid 3, index 0) · state u32`, of temporary ones sid 2³² + 3 | last value i64 little-endian, is_called u8 |
 //! | statistics | `table prefix (sid 5, index 0) · table oid u32 · database u32` | see `statistics::store` |
 //! | prepared transaction | `table prefix (sid 6, index 0) · gid text · part u32` | see `shared::prepared` |
+//! | the list of its parts in tables | `table prefix (sid 6, index 1) · id u64` | the same |
 //! | backups taken, and their schedules | `table prefix (sid 7) · …` | see `backup::state` |
 //! | of the whole cluster | `table prefix (sid 8, index 0) · name bytes` | see `shared::system`, `shared::secret` |
 //! | job | `table prefix (sid 16, index 0) · id u32` | see `jobs::record` |
@@ -198,6 +199,16 @@ impl CatalogStore {
     /// The newest committed catalog of every database.
     pub fn all(&self) -> Vec<Arc<CatalogSnapshot>> {
         self.databases.load().values().cloned().collect()
+    }
+
+    /// Whether a table or a shadow table has this storage id.
+    pub fn has_storage(&self, storage_id: u64) -> bool {
+        let has_it = |object: &Arc<Descriptor>| match &**object {
+            Descriptor::Table(table) => table.storage_id == storage_id,
+            Descriptor::ShadowTable(shadow) => shadow.table.storage_id == storage_id,
+            _ => false,
+        };
+        self.databases.load().values().any(|catalog| catalog.objects().any(has_it))
     }
 
     /// OID of a database by name.
@@ -438,6 +449,11 @@ pub fn prepared_key(gid: &str, part: u32) -> txn::Key {
 /// The parts of all prepared transactions.
 pub fn prepared_span() -> Span {
     prefix_span(&table_prefix(PREPARED, 0))
+}
+
+/// The lists of the parts that prepared transactions have in tables.
+pub fn prepared_parts_span() -> Span {
+    prefix_span(&table_prefix(PREPARED, 1))
 }
 
 /// Key of a row that the whole cluster has once.

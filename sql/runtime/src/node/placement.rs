@@ -1,30 +1,44 @@
 //! What the catalog asks of the nodes that store each key span, and what is in a span.
 
-use super::SqlNode;
 use crate::Oid;
-use crate::catalog::keys::{out_of_line_prefix, stored_prefixes};
+use crate::catalog::keys::{
+    OUT_OF_LINE_INDEX, PREPARED_INDEX, index_prefixes, out_of_line_prefix, stored_prefixes,
+};
 use crate::catalog::{CatalogSnapshot, Descriptor, schema_name, storage_of};
 use crate::quote::quote_identifier;
 use crate::table::TableCodec;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::engine::Span;
-use storage::key::prefix_span;
+use storage::key::{prefix_span, table_prefix};
 use txn::SpanSet;
 use txn::placement::Policy;
 
-impl SqlNode {
-    /// The storage of all databases under each policy but the default, in the order of the policies. No two sets overlap.
-    /// Reads every descriptor of the newest committed catalog.
-    pub fn placements(&self) -> Vec<(SpanSet, Policy)> {
-        let mut by_policy: BTreeMap<Policy, Vec<Span>> = BTreeMap::new();
-        for placed in self.catalog.all().iter().flat_map(|catalog| catalog.placed_storage()) {
-            if placed.policy != Policy::default() {
-                by_policy.entry(placed.policy).or_default().extend_from_slice(&placed.spans);
-            }
+/// The storage of these databases under each policy but the default, in the order of the policies. No two sets overlap. Reads
+/// every descriptor.
+pub fn placements(catalogs: &[Arc<CatalogSnapshot>]) -> Vec<(SpanSet, Arc<Policy>)> {
+    let mut by_policy: BTreeMap<Policy, Vec<Span>> = BTreeMap::new();
+    for placed in catalogs.iter().flat_map(|catalog| catalog.placed_storage()) {
+        if placed.policy != Policy::default() {
+            by_policy.entry(placed.policy).or_default().extend_from_slice(&placed.spans);
         }
-        by_policy.into_iter().map(|(policy, spans)| (spans.into_iter().collect(), policy)).collect()
     }
+    by_policy.into_iter().map(|(policy, spans)| (spans.into_iter().collect(), Arc::new(policy))).collect()
+}
+
+/// The keys of the tables and indexes that exist.
+pub fn live_storage(catalogs: &[Arc<CatalogSnapshot>]) -> SpanSet {
+    let mut prefixes = vec![];
+    for catalog in catalogs {
+        for object in catalog.objects() {
+            let Descriptor::Table(table) = &**object else { continue };
+            prefixes.extend(
+                [0, OUT_OF_LINE_INDEX, PREPARED_INDEX].map(|index| table_prefix(table.storage_id, index)),
+            );
+            prefixes.extend(catalog.indexes_of(table.oid).flat_map(|index| index_prefixes(table, index)));
+        }
+    }
+    prefixes.iter().map(|prefix| prefix_span(prefix)).collect()
 }
 
 pub(super) fn may_have_large_values(catalog: &CatalogSnapshot, table: Oid) -> bool {

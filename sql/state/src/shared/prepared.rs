@@ -1,30 +1,31 @@
 //! Prepared transactions: they belong to no session, and survive restarts.
 //!
-//! A prepared transaction lives here with its locks, and its serialized state is stored in rows of its own
-//! (`catalog::store::prepared_key`), written in one transaction before PREPARE TRANSACTION returns. COMMIT PREPARED deletes
-//! those rows in the transaction itself, so that both happen or neither; when it fails, the transaction is there as before, and
-//! has held its locks all the time. Both run to completion if the client disconnects. A restart restores the stored
-//! transactions, before the first session begins.
+//! A prepared transaction lives here with its locks, and its serialized state is `stored` before PREPARE TRANSACTION returns.
+//! COMMIT PREPARED deletes those rows in the transaction itself, so that both happen or neither; when it fails, the transaction is
+//! there as before, and has held its locks all the time. Both run to completion if the client disconnects. A restart restores the
+//! stored transactions before the first session begins, except for the parts in unavailable ranges.
+
+mod stored;
 
 use super::peers::MetaLeader;
 use super::{RunningXid, XidStatus, Xids};
-use crate::catalog::store::{catalog_span, prepared_key, prepared_span};
-use crate::catalog::{PREPARED_SERIALIZABLE, Requirements};
+use crate::catalog::store::catalog_span;
+use crate::catalog::{CatalogStore, PREPARED_IN_TABLES, PREPARED_SERIALIZABLE, Requirements};
 use crate::words::Ending;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use futures::future::try_join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use storage::engine::Direction;
-use txn::{KvBlock, Transaction, TxnDb, TxnOptions};
+use storage::engine::RangeId;
+use stored::{Header, Parts, RETRY_INTERVAL, Rows};
+use txn::{Transaction, TxnDb, TxnOptions, UnrestoredTables};
 
 /// Maximum number of prepared transactions on a node. Each can hold its locks indefinitely.
 const MAX_PREPARED: usize = 1000;
 /// Maximum length of the identifier, as PostgreSQL has it.
 const MAX_NAME_LENGTH: usize = 199;
-/// Bytes of serialized state in one row.
-const CHUNK: usize = 1 << 20;
 
 /// What `pg_prepared_xacts` shows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,22 +39,32 @@ pub struct PreparedInfo {
     pub database: Oid,
 }
 
-#[derive(Serialize, Deserialize)]
-struct StoredInfo {
-    #[serde(flatten)]
-    info: PreparedInfo,
-    /// `None`: it has no transaction id, or version 0.2.0 has stored it.
-    xid: Option<u64>,
-}
-
 struct Entry {
     info: PreparedInfo,
     /// `false` while it is being prepared.
     stored: bool,
     /// Taken out while it is being prepared or finished.
-    txn: Option<Transaction>,
+    prepared: Option<Prepared>,
+}
+
+struct Prepared {
+    txn: Transaction,
     /// Its transaction id stays in progress.
     xid: Option<RunningXid>,
+    rows: Rows,
+    restored: Restored,
+}
+
+/// Whether a transaction has the parts of its state that lie in tables.
+enum Restored {
+    Whole,
+    /// They are in an unavailable range.
+    NotYet {
+        catalog: Arc<CatalogStore>,
+        _tables: UnrestoredTables,
+    },
+    /// Some went with a lost range, so it can only be rolled back.
+    Never,
 }
 
 /// The prepared transactions of the cluster. The meta leader holds them all.
@@ -70,28 +81,52 @@ impl PreparedTransactions {
     }
 
     /// Restores the transactions that were prepared before the node stopped. To be called before sessions begin.
-    pub async fn load(db: &Arc<TxnDb>, xids: &Arc<Xids>) -> Result<PreparedTransactions> {
-        let mut states: Vec<(StoredInfo, Vec<u8>)> = vec![];
-        let mut scan = db.view(db.snapshot_ts()).scan(prepared_span(), Direction::Forward);
-        let mut block = KvBlock::default();
-        while scan.next_block(16, CHUNK, &mut block).await.map_err(txn_error)? {
-            for (_, value) in block.iter() {
-                match value.split_first() {
-                    Some((0, info)) => states.push((serde_json::from_slice(info).map_err(damaged)?, vec![])),
-                    Some((_, part)) => match states.last_mut() {
-                        Some((_, serialized)) => serialized.extend_from_slice(part),
-                        None => return Err(damaged("a part without its beginning")),
-                    },
-                    None => return Err(damaged("an empty row")),
-                }
+    pub async fn load(
+        db: &Arc<TxnDb>,
+        xids: &Arc<Xids>,
+        catalog: &Arc<CatalogStore>,
+        requirements: &dyn Requirements,
+    ) -> Result<Arc<PreparedTransactions>> {
+        let restore = async |(Header { info, xid, .. }, rows, state): (Header, Rows, Vec<u8>)| {
+            // The directory may have been restored from a backup.
+            rows.parts.iter().try_for_each(|_| requirements.require(&PREPARED_IN_TABLES))?;
+            let prepared = Prepared::restore(db, catalog, rows, &state, xid.map(|xid| xids.adopt(xid))).await;
+            let prepared = Some(prepared.map_err(txn_error)?);
+            Ok::<_, SqlError>((info.gid.clone(), Entry { info, stored: true, prepared }))
+        };
+        let entries = try_join_all(Vec::from_iter(stored::load(db).await?.into_iter().map(restore))).await?;
+        let all = Mutex::new(entries.into_iter().collect());
+        let loaded = Arc::new(PreparedTransactions { all, meta_leader: None });
+        for (gid, entry) in loaded.all.lock().iter() {
+            if let Some((parts, _)) = entry.prepared.as_ref().and_then(Prepared::missing_parts) {
+                let (db, catalog) = (db.clone(), catalog.clone());
+                tokio::spawn(loaded.clone().restore_later(db, catalog, gid.clone(), parts.clone()));
             }
         }
-        let prepared = PreparedTransactions::default();
-        for (StoredInfo { info, xid }, serialized) in states {
-            let (txn, xid) = (db.restore(&serialized).map_err(txn_error)?, xid.map(|xid| xids.adopt(xid)));
-            prepared.all.lock().insert(info.gid.clone(), Entry { info, stored: true, txn: Some(txn), xid });
+        Ok(loaded)
+    }
+
+    /// Until the transaction has its parts, or has ended.
+    async fn restore_later(
+        self: Arc<Self>,
+        db: Arc<TxnDb>,
+        catalog: Arc<CatalogStore>,
+        gid: String,
+        parts: Parts,
+    ) {
+        while !db.has_ended() {
+            tokio::time::sleep(RETRY_INTERVAL).await;
+            let (read, mut all) = (parts.read(&db, &catalog).await, self.all.lock());
+            let Some(entry) = all.get_mut(&gid) else { return };
+            let Some(prepared) = &mut entry.prepared else { continue };
+            if prepared.missing_parts().is_none() {
+                return;
+            }
+            match read.and_then(|states| prepared.add_parts(states)) {
+                Ok(()) => return tracing::info!(gid, "a prepared transaction is restored"),
+                Err(error) => tracing::debug!(%error, gid, "a prepared transaction is not restored yet"),
+            }
         }
-        Ok(prepared)
     }
 
     pub fn list(&self) -> Result<Vec<PreparedInfo>> {
@@ -107,7 +142,7 @@ impl PreparedTransactions {
         db: &Arc<TxnDb>,
         requirements: &dyn Requirements,
         info: PreparedInfo,
-        txn: Transaction,
+        mut txn: Transaction,
         xid: Option<RunningXid>,
     ) -> Result<()> {
         if let Some(meta_leader) = &self.meta_leader {
@@ -116,36 +151,25 @@ impl PreparedTransactions {
         if txn.isolation() == txn::Isolation::Serializable {
             requirements.require(&PREPARED_SERIALIZABLE)?;
         }
+        let by_table = stored::is_by_table(db, requirements)?;
         self.reserve(&info)?;
         let (all, db) = (self.clone(), db.clone());
-        to_the_end(async move { all.keep(&db, info, txn, xid).await }).await
+        to_the_end(async move {
+            let (gid, named) = (info.gid.clone(), (info, xid.as_ref().map(|it| it.xid)));
+            let stored = async {
+                txn.prepare().await?;
+                stored::store(&db, named, &txn, by_table).await
+            };
+            let rows = stored.await.inspect_err(|_| drop(all.all.lock().remove(&gid))).map_err(txn_error)?;
+            all.put_back(&gid, Prepared { txn, xid, rows, restored: Restored::Whole });
+            Ok(())
+        })
+        .await
     }
 
-    async fn keep(
-        &self,
-        db: &Arc<TxnDb>,
-        info: PreparedInfo,
-        mut txn: Transaction,
-        xid: Option<RunningXid>,
-    ) -> Result<()> {
-        let (gid, info) = (info.gid.clone(), StoredInfo { info, xid: xid.as_ref().map(|it| it.xid) });
-        let stored = async {
-            txn.prepare().await.map_err(txn_error)?;
-            store(db, &info, &txn.serialize()).await
-        };
-        let stored = stored.await;
-        let mut all = self.all.lock();
-        match stored {
-            Ok(()) => {
-                if let Some(entry) = all.get_mut(&gid) {
-                    (entry.stored, entry.txn, entry.xid) = (true, Some(txn), xid);
-                }
-                Ok(())
-            }
-            Err(error) => {
-                all.remove(&gid);
-                Err(error)
-            }
+    fn put_back(&self, gid: &str, prepared: Prepared) {
+        if let Some(entry) = self.all.lock().get_mut(gid) {
+            (entry.stored, entry.prepared) = (true, Some(prepared));
         }
     }
 
@@ -167,7 +191,7 @@ impl PreparedTransactions {
                 error.with_hint(format!("Increase max_prepared_transactions (currently {MAX_PREPARED})."))
             );
         }
-        all.insert(gid.clone(), Entry { info: info.clone(), stored: false, txn: None, xid: None });
+        all.insert(gid.clone(), Entry { info: info.clone(), stored: false, prepared: None });
         Ok(())
     }
 
@@ -182,48 +206,41 @@ impl PreparedTransactions {
         if let Some(meta_leader) = &self.meta_leader {
             return meta_leader.finish_prepared(gid, ending, may).await;
         }
-        let (txn, xid) = self.take(gid, may)?;
+        let prepared = self.take(gid, may)?;
         let (all, db, gid) = (self.clone(), db.clone(), gid.to_owned());
-        to_the_end(async move { all.end(&db, &gid, ending, txn, xid).await }).await
+        to_the_end(async move { all.end(&db, &gid, ending, prepared).await }).await
     }
 
-    async fn end(
-        &self,
-        db: &Arc<TxnDb>,
-        gid: &str,
-        ending: Ending,
-        mut txn: Transaction,
-        xid: Option<RunningXid>,
-    ) -> Result<()> {
-        let outcome = match (is_stored(db, gid).await, ending) {
-            (Err(error), _) => Err(error),
+    async fn end(&self, db: &Arc<TxnDb>, gid: &str, ending: Ending, mut prepared: Prepared) -> Result<()> {
+        let outcome = match (prepared.rows.exist(db).await, ending) {
+            (Err(error), _) => Err(txn_error(error)),
             // A commit with an unknown outcome.
             (Ok(false), Ending::Commit) => Ok(()),
             (Ok(false), Ending::Rollback) => {
                 self.all.lock().remove(gid);
                 return Err(unknown(gid));
             }
-            (Ok(true), Ending::Commit) => commit(&mut txn, gid).await,
-            (Ok(true), Ending::Rollback) => forget(db, &txn, gid).await,
+            (Ok(true), Ending::Commit) => prepared.commit(db, gid).await,
+            (Ok(true), Ending::Rollback) => prepared.roll_back(db).await,
         };
-        if let Err(error) = outcome {
-            if let Some(entry) = self.all.lock().get_mut(gid) {
-                (entry.txn, entry.xid) = (Some(txn), xid);
-            }
-            return Err(txn_error(error));
+        if outcome.is_err() {
+            self.put_back(gid, prepared);
+            return outcome;
         }
         self.all.lock().remove(gid);
+        let Prepared { txn, xid, rows, .. } = prepared;
         if let (Some(xid), Ending::Commit) = (xid, ending) {
             xid.ends(XidStatus::Committed);
         }
+        rows.parts.into_iter().for_each(|parts| parts.remove_later(db));
         txn.release_detached().await;
         Ok(())
     }
 
-    fn take(&self, gid: &str, may: Finisher) -> Result<(Transaction, Option<RunningXid>)> {
+    fn take(&self, gid: &str, may: Finisher) -> Result<Prepared> {
         let mut all = self.all.lock();
         let entry = all.get_mut(gid).ok_or_else(|| unknown(gid))?;
-        if entry.txn.is_none() {
+        if entry.prepared.is_none() {
             let message = format!("prepared transaction with identifier \"{gid}\" is busy");
             return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
         }
@@ -237,8 +254,68 @@ impl PreparedTransactions {
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
                 .with_hint("Connect to the database where the transaction was prepared to finish it."));
         }
-        let txn = entry.txn.take().expect("just seen");
-        Ok((txn, entry.xid.take()))
+        Ok(entry.prepared.take().expect("just seen"))
+    }
+}
+
+impl Prepared {
+    async fn restore(
+        db: &Arc<TxnDb>,
+        catalog: &Arc<CatalogStore>,
+        rows: Rows,
+        state: &[u8],
+        xid: Option<RunningXid>,
+    ) -> txn::Result<Prepared> {
+        let mut prepared = Prepared { txn: db.restore(state)?, xid, rows, restored: Restored::Whole };
+        let Some(parts) = &prepared.rows.parts else { return Ok(prepared) };
+        match parts.read(db, catalog).await {
+            Err(txn::Error::Storage(storage::Error::Unavailable { range })) => {
+                tracing::warn!(
+                    range,
+                    "the tables of a prepared transaction take no writes until this range returns"
+                );
+                let _tables = db.keep_unrestored(parts.tables(), RangeId(range));
+                prepared.restored = Restored::NotYet { catalog: catalog.clone(), _tables };
+            }
+            read => prepared.add_parts(read?)?,
+        }
+        Ok(prepared)
+    }
+
+    fn missing_parts(&self) -> Option<(&Parts, &CatalogStore)> {
+        let Restored::NotYet { catalog, .. } = &self.restored else { return None };
+        Some((self.rows.parts.as_ref()?, catalog))
+    }
+
+    fn add_parts(&mut self, states: Option<Vec<Vec<u8>>>) -> txn::Result<()> {
+        self.restored = match states {
+            Some(states) => self.txn.restore_parts(&states).map(|()| Restored::Whole)?,
+            None => Restored::Never,
+        };
+        Ok(())
+    }
+
+    async fn commit(&mut self, db: &Arc<TxnDb>, gid: &str) -> Result<()> {
+        if let Some((parts, catalog)) = self.missing_parts() {
+            parts.read(db, catalog).await.and_then(|states| self.add_parts(states)).map_err(txn_error)?;
+        }
+        if matches!(self.restored, Restored::Never) {
+            let message = format!("prepared transaction with identifier \"{gid}\" has lost some of its rows");
+            return Err(SqlError::new(SqlState::DATA_CORRUPTED, message)
+                .with_detail("They were stored in a range that was recovered with data loss.")
+                .with_hint("It can only be rolled back."));
+        }
+        // A prepared transaction must be able to commit, and its table locks have blocked all DDL that affects it.
+        self.txn.require_only_alive(&catalog_span());
+        let serialized = self.txn.serialize();
+        self.rows.delete(&mut self.txn);
+        self.txn.commit_detached(&serialized).await.map(drop).map_err(txn_error)
+    }
+
+    async fn roll_back(&self, db: &Arc<TxnDb>) -> Result<()> {
+        let mut txn = db.begin(TxnOptions::default());
+        self.rows.delete(&mut txn);
+        txn.commit().await.map(drop).map_err(txn_error)
     }
 }
 
@@ -252,51 +329,10 @@ fn unknown(gid: &str) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_OBJECT, message)
 }
 
-async fn is_stored(db: &Arc<TxnDb>, gid: &str) -> txn::Result<bool> {
-    Ok(db.begin(TxnOptions::default()).get_latest(&prepared_key(gid, 0)).await?.is_some())
-}
-
-/// The keys of the rows of a transaction with this serialized state.
-fn rows(gid: &str, serialized: &[u8]) -> impl Iterator<Item = txn::Key> {
-    (0..=serialized.len().div_ceil(CHUNK) as u32).map(move |part| prepared_key(gid, part))
-}
-
-async fn commit(txn: &mut Transaction, gid: &str) -> txn::Result<()> {
-    // A prepared transaction must be able to commit, and its table locks have blocked all DDL that affects it.
-    txn.require_only_alive(&catalog_span());
-    let serialized = txn.serialize();
-    rows(gid, &serialized).for_each(|key| txn.delete(key));
-    txn.commit_detached(&serialized).await.map(drop)
-}
-
-async fn forget(db: &Arc<TxnDb>, txn: &Transaction, gid: &str) -> txn::Result<()> {
-    let mut forget = db.begin(TxnOptions::default());
-    rows(gid, &txn.serialize()).for_each(|key| forget.delete(key));
-    forget.commit().await.map(drop)
-}
-
 /// The role and database of the session that finishes a prepared transaction.
 #[derive(Clone, Copy, Debug)]
 pub struct Finisher {
     pub role: Oid,
     pub superuser: bool,
     pub database: Oid,
-}
-
-/// Row 0 holds `00 · JSON of the info`, the others `01 · a part of the state`.
-async fn store(db: &Arc<TxnDb>, stored: &StoredInfo, serialized: &[u8]) -> Result<()> {
-    let mut txn = db.begin(TxnOptions::default());
-    let mut first = vec![0];
-    serde_json::to_writer(&mut first, stored).map_err(|e| SqlError::internal(e.to_string()))?;
-    txn.put(prepared_key(&stored.info.gid, 0), first.into());
-    for (at, part) in serialized.chunks(CHUNK).enumerate() {
-        let row = [&[1], part].concat();
-        txn.put(prepared_key(&stored.info.gid, at as u32 + 1), row.into());
-        txn.spill_if_needed().await.map_err(txn_error)?;
-    }
-    txn.commit().await.map(drop).map_err(txn_error)
-}
-
-fn damaged(what: impl std::fmt::Display) -> SqlError {
-    SqlError::new(SqlState::DATA_CORRUPTED, format!("prepared transaction: {what}"))
 }

@@ -39,8 +39,7 @@ impl Workload for Bank {
             Client::new("transfer", |session| self.transfer(session)),
             Client::new("transfer", |session| self.transfer(session)),
             Client::new("mark", move |session| self.transfer_with_mark(session, &mut unresolved)),
-            // A prepared transaction gathers all ranges at the meta leader.
-            Client::new("prepare", |session| self.prepare_transfer(session)).every(60),
+            Client::new("prepare", |session| self.prepare_transfer(session)).every(5),
             Client::new("commit prepared", |session| self.settle(session)),
         ]
     }

@@ -1,15 +1,14 @@
 //! Moves spans after a change of the catalog: new storage joins the ranges of its table group, and dropped storage leaves them.
 
 use super::SqlNode;
-use crate::catalog::keys::{index_prefixes, out_of_line_prefix};
-use crate::catalog::{CatalogSnapshot, Descriptor, SPAN_MOVES, SpanMove, SpanParts, TableGroup};
-use crate::node::placement::may_have_large_values;
+use crate::catalog::{CatalogSnapshot, SPAN_MOVES, SpanMove, SpanParts, TableGroup};
+use crate::node::placement::{live_storage, may_have_large_values};
 use crate::{Oid, Result, txn_error};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use storage::Ts;
 use storage::engine::{RangeId, Span};
-use storage::key::{prefix_span, split_table_prefix, table_prefix};
+use storage::key::{split_table_prefix, table_prefix};
 use txn::SpanSet;
 
 impl SqlNode {
@@ -89,7 +88,7 @@ impl SqlNode {
 
     /// They go to the range around them, so that descriptors do not grow with each TRUNCATE.
     fn dropped_spans(&self) -> Vec<SpanMove> {
-        let (ranges, live) = (self.db.ranges(), self.live_storage());
+        let (ranges, live) = (self.db.ranges(), live_storage(&self.catalog.all()));
         let dropped = |source: RangeId, span: &Span| {
             let (table, _) = split_table_prefix(&span.lo)
                 .ok()
@@ -118,19 +117,6 @@ impl SqlNode {
             }
         }
         Ok(kept)
-    }
-
-    /// The keys of the tables and indexes that exist.
-    pub fn live_storage(&self) -> SpanSet {
-        let mut prefixes = vec![];
-        for catalog in self.catalog.all() {
-            for object in catalog.objects() {
-                let Descriptor::Table(table) = &**object else { continue };
-                prefixes.extend([table_prefix(table.storage_id, 0), out_of_line_prefix(table)]);
-                prefixes.extend(catalog.indexes_of(table.oid).flat_map(|index| index_prefixes(table, index)));
-            }
-        }
-        prefixes.iter().map(|prefix| prefix_span(prefix)).collect()
     }
 
     /// One move for each pair of ranges. A global range keeps what would leave it empty. Returns whether any was due.
