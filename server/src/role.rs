@@ -1,13 +1,14 @@
 //! A node runs sessions (`services`) as the meta leader (`leading`) while it holds the lease. Otherwise it serves follower reads
 //! (`following`), and runs sessions as a `gateway` if the meta leader wants that. One task watches the leaseholder, switches
 //! between them, and publishes where the meta leader is. A gateway has a task of its own, because its sessions go on when the node
-//! is elected. `channels` accepts those of other nodes. `view` exposes the cluster to SQL, and `tasks` to
-//! distributed queries.
+//! is elected, and some of them when it is `cut_off`. `channels` accepts those of other nodes. `view` exposes the cluster to SQL, and
+//! `tasks` to distributed queries.
 //!
 //! A leader that steps down, because it drains or its process ends, first lets all sessions become idle and migrate, and then
 //! transfers the lease (`drain`). `resumption` decides which sessions the next leader accepts.
 
 mod channels;
+mod cut_off;
 mod drain;
 mod following;
 mod gateway;
@@ -74,6 +75,7 @@ pub(crate) struct Role {
     columnar_builds: Arc<ColumnarBuilds>,
     following: RwLock<Option<Arc<Following>>>,
     gateway: RwLock<Option<Arc<Services>>>,
+    cut_off: RwLock<Option<Arc<Services>>>,
     /// The services of past leases and epochs that are still stopping.
     ending: Ending,
     pub(crate) directory: Arc<Directory>,
@@ -134,6 +136,7 @@ impl Role {
             columnar_builds: Arc::default(),
             following: RwLock::default(),
             gateway: RwLock::default(),
+            cut_off: RwLock::default(),
             ending: Ending::default(),
             directory: Arc::default(),
             sessions: RwLock::default(),

@@ -17,4 +17,4 @@ mod wire;
 
 pub use reader::{AppliedIndexes, QueryServer};
 pub use ship::RunningRemoteQuery;
-pub(crate) use ship::{RemoteQuery, oldest_snapshot, ship};
+pub(crate) use ship::{RemoteQuery, method_of, oldest_snapshot, ship};

@@ -49,6 +49,7 @@ mod serialize;
 mod shared_plans;
 mod shipping;
 mod simple;
+mod staleness;
 pub mod statements;
 mod tables;
 pub mod transaction;

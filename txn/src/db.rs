@@ -437,7 +437,7 @@ impl TxnDb {
     /// Fails if versions that a snapshot at `ts` needs may have been removed before now, or if the engine has become
     /// another leader's.
     pub(crate) fn check_age(&self, ts: Ts) -> Result<()> {
-        if self.backend.has_ended() {
+        if self.backend.has_ended() && self.stale_ts() != Some(ts) {
             return Err(Error::LeadershipLost);
         }
         if ts < self.participant.gc_floor() { Err(Error::SnapshotTooOld) } else { Ok(()) }

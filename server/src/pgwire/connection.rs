@@ -18,8 +18,8 @@ use super::row::FLUSH_BYTES;
 use super::run::await_admission;
 use super::socket::Socket;
 use super::statements::Timed;
-use crate::proxy::client_connection::ClientConnection;
-use crate::proxy::session_migration::{IdleState, Migration, send};
+use crate::proxy::client_connection::{ClientConnection, no_leader};
+use crate::proxy::session_migration::{IdleState, Migration, send_response};
 use crate::proxy::tunnel::{self, ClientRequest, Handshake, Origin};
 use crate::role::Services;
 use sql::resources::BlockingTask;
@@ -286,7 +286,12 @@ impl Connection {
     }
 
     pub(crate) async fn send(&mut self) -> io::Result<()> {
-        send(&mut self.socket, &mut self.out, self.session.handle()).await
+        let needs_lease = self.session.response_needs_lease();
+        if needs_lease && self.services.is_cut_off && !self.ending {
+            self.out.clear();
+            self.fatal(&no_leader());
+        }
+        send_response(needs_lease, &mut self.socket, &mut self.out, self.session.handle()).await
     }
 
     /// Sends a new client its startup messages and ReadyForQuery.
@@ -342,6 +347,9 @@ impl Connection {
         let ends = [SqlState::ADMIN_SHUTDOWN, SqlState::CONNECTION_FAILURE].contains(&error.code());
         if ends && self.session.handle().is_terminated() {
             self.fatal_in(error, statement);
+        } else if self.services.is_cut_off && error.code() == SqlState::SERIALIZATION_FAILURE {
+            // No retry could succeed on this node.
+            self.fatal_in(&no_leader(), statement);
         } else {
             let trace = connection_log::failed(&self.session, ErrorLevel::Error, error, statement);
             encode::error(

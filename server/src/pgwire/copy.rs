@@ -7,7 +7,7 @@ use super::input::Input;
 use super::kind;
 use super::row::FLUSH_BYTES;
 use super::socket::Socket;
-use crate::proxy::session_migration::send;
+use crate::proxy::session_migration::{send, send_response};
 use sql::copy::{CopyDirection, CopyOut, CopyPlan, CopyRows, CopyStep};
 use sql::session::{Session, Step};
 use sql::{SqlError, SqlState};
@@ -110,7 +110,7 @@ async fn copy_out(
             Err(error) => return Ok(Err(error)),
         };
         if out.len() >= FLUSH_BYTES {
-            send(socket, out, session.handle()).await?;
+            send_response(session.response_needs_lease(), socket, out, session.handle()).await?;
         }
         if let CopyStep::Done(count) = step {
             encode::copy_done(out);

@@ -8,7 +8,7 @@ use super::listener::{Shared, evicted};
 use super::startup::Startup;
 use super::{admit, auth, connection_log, encode};
 use crate::config::Config;
-use crate::proxy::client_connection::{ClientConnection, FINAL_MESSAGE_TIMEOUT, terminated};
+use crate::proxy::client_connection::{ClientConnection, FINAL_MESSAGE_TIMEOUT, no_leader_yet, terminated};
 use crate::proxy::tunnel::{ClientRequest, Origin, keepalive, parse_session_state};
 use crate::role::{Services, until};
 use cluster::net::ConnectionPermit;
@@ -80,6 +80,9 @@ async fn begin(
                 let Admission { login, method, system_user } = login?;
                 check_cluster_slots(services, &shared.role.config, &login)?;
                 let mut session = start(services, &origin, startup, &login)?;
+                if services.is_cut_off && !session.accepts_staleness() {
+                    return Err(no_leader_yet().into());
+                }
                 if let Some(identity) = system_user {
                     session.handle().system_user.get_or_init(|| identity);
                 }
@@ -192,7 +195,7 @@ fn start(
     Ok(session)
 }
 
-/// Resumes a session. After an error the client has to reconnect; a failure without one says that the gateway's epoch has ended.
+/// Resumes a session. After an error the client has to reconnect; a failure without one says that the session has to wait for another node.
 async fn resume(services: &Services, origin: &Origin, serialized: &str) -> Result<Session, Option<SqlError>> {
     let lost = |error: SqlError| {
         SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to a change of the leader")
@@ -203,7 +206,11 @@ async fn resume(services: &Services, origin: &Origin, serialized: &str) -> Resul
     // A session that another node has refused can be back before its end here.
     until(FINAL_MESSAGE_TIMEOUT, || services.sessions.find(serialized.pid()).is_none()).await;
     let session = Session::resume(services.sql.clone(), &services.sessions, origin.peer, &serialized)
-        .map_err(|error| (!services.lease.is_over()).then(|| lost(error)))?;
+        .map_err(|error| (!services.lease.is_over() && !services.is_cut_off).then(|| lost(error)))?;
+    // The next meta leader checks what follows.
+    if services.is_cut_off {
+        return Some(session).filter(Session::accepts_staleness).ok_or(None);
+    }
     // In this order: a session is revoked before its process id becomes free.
     match services.refusal(serialized.pid(), lease).await.map_err(|_| None)? {
         Some(why) => Err(Some(terminated().with_detail(why))),

@@ -5,7 +5,7 @@ use super::copy::copy;
 use super::keepalive::Watch;
 use super::row::{FunctionResult, Rows};
 use super::socket::Socket;
-use crate::proxy::session_migration::send;
+use crate::proxy::session_migration::send_response;
 use sql::SqlError;
 use sql::cancel::CancelReason;
 use sql::session::retry::{Frontend, OutputPosition};
@@ -171,7 +171,7 @@ async fn drive(
         match step {
             Ok(Step::Paused) => {
                 left = left.map(|n| n.saturating_sub(sent));
-                send(socket, out, session.handle()).await?;
+                send_response(session.response_needs_lease(), socket, out, session.handle()).await?;
                 *sendings += 1;
                 if left == Some(0) {
                     return Ok(Ok(Step::Suspended));

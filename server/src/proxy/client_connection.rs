@@ -89,6 +89,20 @@ pub(crate) fn leadership_lost() -> SqlError {
         .with_hint("Connect again, to any node.")
 }
 
+const NO_LEADER_HINT: &str = "A majority of the voters has to run and reach each other. Try another node.";
+
+/// For a client that is logging in.
+pub(crate) fn no_leader_yet() -> SqlError {
+    SqlError::new(SqlState::CANNOT_CONNECT_NOW, "this node knows no leader of the cluster")
+        .with_hint(NO_LEADER_HINT)
+}
+
+/// For a client that has a session.
+pub(crate) fn no_leader() -> SqlError {
+    SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection: this node knows no leader")
+        .with_hint(NO_LEADER_HINT)
+}
+
 pub(crate) fn terminated() -> SqlError {
     SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
 }
@@ -116,7 +130,9 @@ impl ClientConnection {
             let began = Instant::now();
             let directed = self.destination.take().and_then(|node| Route::to(node, &shared.role, &place));
             self.handshake.is_directed = directed.is_some();
-            match directed.or_else(|| Route::nearest(&shared.role, &place)) {
+            // An idle session need not try a node that serves only stale reads.
+            let cut_off = || shared.role.cut_off().filter(|_| self.is_waiting()).map(Route::Here);
+            match directed.or_else(|| Route::nearest(&shared.role, &place)).or_else(cut_off) {
                 Some(Route::Here(services)) => match login::in_time(self, shared, &services, pass, elsewhere)
                     .await?
                 {
@@ -141,7 +157,7 @@ impl ClientConnection {
             if self.handshake.is_directed || self.destination.is_some() {
                 continue;
             }
-            let waits = !self.input.is_empty() || !matches!(self.handshake.want, ClientRequest::Resume(_));
+            let waits = self.is_waiting();
             let deadline = waits.then(|| leader_wait.deadline(matches!(place, Serving::Nobody)));
             drop(place);
             self.heard.get_or_insert_with(|| shared.cancels.listen());
@@ -152,6 +168,11 @@ impl ClientConnection {
                 read = self.input.read(&mut self.socket), if !waits => if read? == 0 { return Ok(()) },
             }
         }
+    }
+
+    /// Whether the client has requested something.
+    fn is_waiting(&self) -> bool {
+        !self.input.is_empty() || !matches!(self.handshake.want, ClientRequest::Resume(_))
     }
 
     /// The cancel requests can only target a statement that the client has already sent.
@@ -210,18 +231,11 @@ impl ClientConnection {
 
     async fn give_up(self) -> io::Result<()> {
         let error = match self.handshake.want {
-            ClientRequest::Start(_) => {
-                SqlError::new(SqlState::CANNOT_CONNECT_NOW, "this node knows no leader of the cluster")
-            }
-            ClientRequest::Resume(_) => {
-                SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection: this node knows no leader")
-            }
+            ClientRequest::Start(_) => no_leader_yet(),
+            ClientRequest::Resume(_) => no_leader(),
             ClientRequest::Cancel(_) => return Ok(()),
         };
-        self.send_away(
-            &error.with_hint("A majority of the voters has to run and reach each other. Try another node."),
-        )
-        .await
+        self.send_away(&error).await
     }
 
     pub(crate) async fn send_away(mut self, error: &SqlError) -> io::Result<()> {

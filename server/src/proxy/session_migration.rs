@@ -205,8 +205,18 @@ async fn last_word(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHand
 /// Sends the output, once the lease says that no other node has served since it was read. A client that reads nothing keeps
 /// its session until that is terminated.
 pub(crate) async fn send(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHandle) -> io::Result<()> {
+    send_response(true, socket, out, session).await
+}
+
+/// The same, where the output may not depend on the lease.
+pub(crate) async fn send_response(
+    needs_lease: bool,
+    socket: &mut Socket,
+    out: &mut Vec<u8>,
+    session: &SessionHandle,
+) -> io::Result<()> {
     let aborted = |why| Err(io::Error::new(io::ErrorKind::ConnectionAborted, why));
-    if let Some(lease) = socket.lease.as_ref().filter(|lease| !lease.is_valid())
+    if let Some(lease) = socket.lease.as_ref().filter(|lease| needs_lease && !lease.is_valid())
         && !Box::pin(lease.confirmed()).await
     {
         Box::pin(last_word(socket, out, session)).await?;

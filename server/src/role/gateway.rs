@@ -122,9 +122,11 @@ impl Role {
             };
             match opened {
                 Some((channel, term)) => self.serve_channel(ClosesOnDrop(channel), term, &mut epoch).await,
-                None => epoch = None,
+                None => epoch.iter().for_each(|epoch| epoch.services.sql.db.end_epoch()),
             }
-            epoch.take_if(|epoch| epoch.services.lease.is_over());
+            if let Some(ended) = epoch.take_if(|epoch| epoch.services.lease.is_over()) {
+                self.serve_stale_reads(&ended.services, &ended.client).await;
+            }
             tokio::select! {
                 () = sleep(if epoch.is_some() { LAPSED_RETRY_INTERVAL } else { RETRY_INTERVAL }) => {}
                 () = self.closes() => {}

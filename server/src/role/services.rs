@@ -31,6 +31,8 @@ pub(crate) struct Services {
     pub(crate) mock_secret: [u8; 32],
     pub(crate) mock_verifiers: MockVerifiers,
     pub(crate) meta_leader: MetaLeader,
+    /// They serve only stale reads (`cut_off`).
+    pub(crate) is_cut_off: bool,
     admission: AtomicU8,
     logins: AtomicUsize,
 }
@@ -94,8 +96,31 @@ impl Services {
             mock_secret,
             mock_verifiers: MockVerifiers::default(),
             meta_leader,
+            is_cut_off: false,
             admission: AtomicU8::new(Admission::Open as u8),
             logins: AtomicUsize::new(0),
+        })
+    }
+
+    /// Those that follow a gateway's, over the same SQL layer.
+    pub(super) fn cut_off(
+        &self,
+        sessions: Arc<Sessions>,
+        lease: Arc<Lease>,
+        client: MetaLeaderClient,
+    ) -> Arc<Services> {
+        Arc::new(Services {
+            sql: self.sql.clone(),
+            sessions,
+            lease,
+            lease_start: AtomicU64::new(self.lease_start().0),
+            directory: self.directory.clone(),
+            mock_verifiers: MockVerifiers::default(),
+            meta_leader: MetaLeader::Remote(client),
+            is_cut_off: true,
+            admission: AtomicU8::new(Admission::Open as u8),
+            logins: AtomicUsize::new(0),
+            ..*self
         })
     }
 
@@ -176,13 +201,17 @@ impl Services {
         }
         // Their sessions end with the others.
         self.sql.sagas.close();
-        self.sessions.close();
-        self.sessions.terminate_all();
-        until(DRAIN, || self.sessions.is_empty()).await;
+        self.end_sessions().await;
         if let Some(leader) = self.of_leader() {
             leader.backups.service.stop().await;
         }
         self.sql.stop().await;
+    }
+
+    pub(super) async fn end_sessions(&self) {
+        self.sessions.close();
+        self.sessions.terminate_all();
+        until(DRAIN, || self.sessions.is_empty()).await;
     }
 }
 

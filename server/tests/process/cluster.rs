@@ -3,6 +3,7 @@
 mod access;
 mod alter_system;
 mod backups;
+mod cut_off;
 mod data;
 mod distributed;
 mod failovers;

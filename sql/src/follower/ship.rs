@@ -98,7 +98,7 @@ pub(crate) async fn ship(
 }
 
 /// `Btree` if any table of a query is in it. A follower-safe query calls no function that could read others.
-fn method_of(plan: &Plan) -> TableMethod {
+pub(crate) fn method_of(plan: &Plan) -> TableMethod {
     let is_btree = |table: &TableDescriptor| table.method() == TableMethod::Btree;
     let reads_one = plan
         .locks

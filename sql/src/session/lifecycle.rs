@@ -5,6 +5,7 @@ use super::plan_cache::PlanCache;
 use super::portals::Portals;
 use super::role::Roles;
 use super::run;
+use super::staleness::Unanswered;
 use super::statements::Statements;
 use super::transaction::SessionTxn;
 use super::walsender::Walsender;
@@ -80,6 +81,7 @@ pub struct Session {
     named_under: u64,
     /// Whether it had temporary objects at that publication of the catalog.
     pub(super) temporary: (u64, bool),
+    pub(super) unanswered: Unanswered,
     /// Only a replication connection has this.
     pub(super) walsender: Option<Box<Walsender>>,
     memory: SessionReservation,
@@ -172,6 +174,7 @@ impl Session {
             statement_start: 0,
             named_under: u64::MAX,
             temporary: (u64::MAX, false),
+            unanswered: Unanswered::Local,
             walsender: None,
         }
     }
@@ -424,6 +427,7 @@ impl Session {
         self.info.pending_sleep.clear();
         self.info.locks.clear();
         self.txn.has_queried = true;
+        self.unanswered = Unanswered::Fresh;
         Ok(())
     }
 }

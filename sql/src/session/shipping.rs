@@ -7,29 +7,11 @@ use crate::Result;
 use crate::access::{Progress, RowSink, is_for_follower};
 use crate::follower::{self, RemoteQuery, RunningRemoteQuery};
 use crate::plan::Plan;
-use crate::shared::Phase;
 use crate::syntax::Statement;
 use crate::types::Datum;
 use futures::future::BoxFuture;
-use std::time::Duration;
-use txn::ReadView;
 
 impl Session {
-    fn max_staleness(&self) -> Option<Duration> {
-        let is_alone = self.txn.phase == Phase::Implicit && !self.txn.modes.isolation.keeps_snapshot();
-        self.settings.live().max_staleness.filter(|_| is_alone)
-    }
-
-    /// At a gateway: an older snapshot that a query accepts, and that needs no word from any leader.
-    pub(super) fn stale_view(&self, plan: &Plan) -> Option<ReadView> {
-        let is_untouched = self.txn.handle.as_ref()?.is_untouched() && plan.catalog.local_version == 0;
-        let max_age = self.max_staleness().filter(|_| plan.follower_safe.is_some() && is_untouched)?;
-        self.node
-            .db
-            .stale_view(max_age)
-            .filter(|view| view.ts() >= follower::oldest_snapshot(plan, &self.node))
-    }
-
     /// Hands a query that has its locks to a follower. `None`: it runs here.
     pub(super) fn ship<'a>(
         &'a mut self,

@@ -105,13 +105,18 @@ impl Session {
                 self.ensure_handle()?;
                 Box::pin(self.with_context(async |cx| learn_child_tables(plan, cx).await)).await?;
             }
+            let unanswered = self.unanswered;
             self.start_query()?;
             self.refresh_info()?;
             let catalog = run::snapshot(self.txn.handle.as_ref().expect("a query has one"));
             if prepared.fits(catalog, &self.info) {
                 self.require_tables(plan);
                 if let Some((handle, view)) = self.txn.handle.as_mut().zip(stale) {
+                    self.unanswered = unanswered.with_stale(plan, &view);
                     handle.read_in(view);
+                } else if plan.only_reads && self.node.db.has_ended() {
+                    // It fails if it reads a table.
+                    self.unanswered = unanswered;
                 }
                 return Ok(prepared);
             }
@@ -133,6 +138,10 @@ impl Session {
         self.ensure_handle()?;
         if !self.txn.handle.as_ref().expect("ensured above").may_be_stale(&self.node) {
             return Ok(true);
+        }
+        // Also where this node leads the rows: it would notice too late that it is cut off.
+        if self.stale_view(prepared.runs()?).is_some() {
+            return Ok(false);
         }
         // The values of a key may depend on the statement's time, and the settings.
         self.refresh_info()?;

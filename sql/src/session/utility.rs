@@ -76,6 +76,7 @@ impl Session {
             let Some(whole @ Statement { body: Body::Session(statement), .. }) = &prepared.statement else {
                 return Err(SqlError::internal("a portal without a statement of the session"));
             };
+            self.unanswered = self.unanswered.with_utility(statement);
             if needs_admission(whole, statement) && !self.try_admit() {
                 self.await_admission().await?;
                 self.follow_catalog();

@@ -35,7 +35,8 @@ const LEAVE_TIMEOUT: Duration = Duration::from_millis(200);
 
 struct Handler {
     participant: Arc<Participant>,
-    epoch: Arc<Lease>,
+    /// That of the epoch, and that of stale reads.
+    leases: [Arc<Lease>; 2],
 }
 
 impl RangeHandler for Handler {
@@ -45,7 +46,7 @@ impl RangeHandler for Handler {
 
     /// The temporary tables go with the engine.
     fn replaced(&self) {
-        self.epoch.end();
+        self.leases.iter().for_each(|lease| lease.end());
     }
 
     fn gained(&self, spans: &[Span]) {
@@ -62,16 +63,16 @@ impl TxnDb {
         limits: Limits,
     ) -> Result<Arc<TxnDb>> {
         let participant = Participant::new(&limits);
-        let lease = Lease::epoch(node.lease().term(), node.env().clone());
+        let leases = [(); 2].map(|()| Lease::epoch(node.lease().term(), node.env().clone()));
         // The participant hears of every batch from here on, and the floor lies above all that it has missed.
         node.set_gateway_handler(Arc::new(Handler {
             participant: participant.clone(),
-            epoch: lease.clone(),
+            leases: leases.clone(),
         }));
         let term = GatewayTerm::new(node, channel, dial);
         let joined: Joined = term.meta_leader.call(Kind::Join(Join { protocol: PROTOCOL })).await?;
         participant.on_lease_gained(Ts(joined.floor));
-        let epoch = OwnEpoch::new(joined.epoch, lease, term.clone());
+        let epoch = OwnEpoch::new(joined.epoch, leases, term.clone());
         let db = TxnDb::unrecovered(epoch.clone(), Role::Gateway(epoch.clone()), participant, limits);
         follow(&db, &term, joined).await?;
         term.has_caught_up.store(true, SeqCst);
@@ -190,6 +191,10 @@ async fn start(db: &Arc<TxnDb>, epoch: &Arc<OwnEpoch>, term: &Arc<GatewayTerm>) 
         select(db.backend.pause(epoch.time_left()), pin!(epoch.lease.ended())).await;
         if !epoch.is_renewed_since(renewed_at) {
             epoch.end();
+            // Stale readers would miss the rows that are still in a spill area.
+            if db.stale_ts().is_none() {
+                epoch.stale_lease.end();
+            }
             db.participant.large.all().iter().for_each(|large| resolve::forget(&db, large));
         }
     });

@@ -67,6 +67,8 @@ pub(crate) struct OwnEpoch {
     pub(super) number: u32,
     /// Clients get answers while it is valid.
     pub(super) lease: Arc<Lease>,
+    /// The same for the readers of a `stale` snapshot, once the epoch has ended.
+    pub(super) stale_lease: Arc<Lease>,
     /// Of the first term; used only for what no term changes.
     pub(super) node: Arc<Gateway>,
     term: ArcSwap<GatewayTerm>,
@@ -82,10 +84,15 @@ pub(crate) struct OwnEpoch {
 }
 
 impl OwnEpoch {
-    pub(super) fn new(number: u32, lease: Arc<Lease>, term: Arc<GatewayTerm>) -> Arc<OwnEpoch> {
+    pub(super) fn new(
+        number: u32,
+        [lease, stale_lease]: [Arc<Lease>; 2],
+        term: Arc<GatewayTerm>,
+    ) -> Arc<OwnEpoch> {
         Arc::new(OwnEpoch {
             number,
             lease,
+            stale_lease,
             node: term.node.clone(),
             renewed_at: Mutex::new(term.node.env().mono()),
             term: ArcSwap::new(term),

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use cluster::NodeId;
 use cluster::proto::txn::request::Kind;
 use simulator::world::{MS, SECOND};
+use storage::Ts;
 
 use super::cluster::{Cluster, request};
 use super::leases::select;
@@ -62,8 +63,8 @@ fn a_stale_read_waits_for_nobody_and_keeps_its_bound() {
         let (db, max_age) = (cluster.db(reader), Duration::from_secs(2));
         let read = |cluster: &mut Cluster| {
             let began = cluster.world.now;
-            let rows =
-                cluster.on(reader, async { Some(db.stale_view(max_age)?.get_many(&keys).await.unwrap()) });
+            let rows = cluster
+                .on(reader, async { Some(db.stale_view(max_age, Ts::ZERO)?.get_many(&keys).await.unwrap()) });
             assert_eq!(cluster.world.now, began, "it has waited");
             rows.map(|rows| rows.into_iter().flatten().collect::<Vec<_>>())
         };
@@ -79,5 +80,47 @@ fn a_stale_read_waits_for_nobody_and_keeps_its_bound() {
         assert_eq!(read(cluster), all("new"));
         cluster.run_for(2 * SECOND);
         assert_eq!(read(cluster), None);
+    });
+}
+
+#[test]
+fn a_stale_snapshot_outlasts_the_epoch_also_where_the_gateway_has_led() {
+    passes(seeds(4), |cluster| {
+        let ([leader, reader, other], keys) = (cluster.spread(), [key(0, 0), key(1, 0), key(2, 0)]);
+        let (db, max_age) = (cluster.db(reader), Duration::from_secs(30));
+        cluster.write(leader, &keys, "old");
+        assert!(cluster.on(reader, async { db.stale_view(max_age, Ts::ZERO) }).is_none());
+        cluster.run_for(200 * MS);
+        // It is renewed for a reader that accepts less.
+        assert!(cluster.on(reader, async { db.stale_view(max_age / 300, Ts::ZERO) }).is_none());
+        cluster.run_for(200 * MS);
+        cluster.write(other, &keys, "newer than the snapshot");
+        assert!(db.renew_stale_lease().is_none(), "the epoch has not ended");
+        cluster.world.cut(60 * SECOND, |from, to| (from == reader) != (to == reader));
+        cluster.run_for(15 * SECOND);
+        cluster.write(other, &keys, "new");
+        let rows = cluster
+            .on(reader, async { db.stale_view(max_age, Ts::ZERO).unwrap().get_many(&keys).await.unwrap() });
+        assert_eq!(rows, vec![Some(Bytes::from("old")); 3]);
+        assert!(db.has_ended() && db.renew_stale_lease().is_some_and(|lease| lease.is_valid()));
+        cluster.run_for(15 * SECOND);
+        assert!(db.renew_stale_lease().is_none());
+    });
+}
+
+#[test]
+fn a_stale_snapshot_that_lacks_a_needed_commit_is_renewed_at_once() {
+    passes(seeds(4), |cluster| {
+        let ([leader, reader, _], keys) = (cluster.spread(), [key(0, 0)]);
+        let (db, max_age) = (cluster.db(reader), Duration::from_secs(30));
+        for row in ["first", "second"] {
+            cluster.write(leader, &keys, row);
+            let oldest = cluster.db(leader).snapshot_ts();
+            assert!(cluster.on(reader, async { db.stale_view(max_age, oldest) }).is_none());
+            cluster.run_for(200 * MS);
+            let read =
+                cluster.on(reader, async { db.stale_view(max_age, oldest).unwrap().get(&keys[0]).await });
+            assert_eq!(read.unwrap(), Some(Bytes::from(row)));
+        }
     });
 }
