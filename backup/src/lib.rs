@@ -12,6 +12,7 @@
 //! 1. `contents` lists what a repository has, and `plan` chooses the files for one point in time.
 //! 2. A `snapshot` merges them into the rows of that point in time.
 //! 3. A `restore` does both, and retries with an older backup if one turns out to be damaged.
+//! 4. It may leave the rows of the tables `pending`, for the nodes of a new cluster.
 //!
 //! `verify` reads and merges everything; `prune` removes what no point in time of the last days needs.
 //!
@@ -23,6 +24,7 @@ mod envelope;
 mod error;
 mod manifest;
 mod owner;
+mod pending;
 mod plan;
 mod prune;
 mod repository;
@@ -40,6 +42,7 @@ pub use contents::Contents;
 pub use error::{Error, Result};
 pub use manifest::{BackupId, Manifest, time};
 pub use owner::{ClusterId, OwnershipPolicy};
+pub use pending::{PendingRestore, Sample, Source};
 pub use plan::{Plan, RestoreTarget};
 pub use prune::{Pruned, prune};
 pub use repository::{Features, Repository, RepositoryConfig};

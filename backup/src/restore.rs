@@ -116,6 +116,6 @@ impl Restore {
     /// Lets a new store remember where it was restored from, so that it can succeed its source there (`owner`).
     pub fn record_origin(&self, db: &Arc<TxnDb>) -> Result<()> {
         let origin = Origin::of(&self.repository, &self.contents);
-        origin.map_or(Ok(()), |origin| state::import_origin(db, &origin, self.plan.ts))
+        origin.map_or(Ok(()), |origin| state::import(db, state::Row::Origin, &origin, self.plan.ts))
     }
 }

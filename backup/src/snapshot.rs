@@ -12,7 +12,7 @@ use std::sync::Arc;
 use cluster::SpanSet;
 use storage::engine::Span;
 use storage::{Ts, mvcc};
-use txn::TxnDb;
+use txn::{KvBlock, TxnDb};
 
 use crate::archive::partial;
 use crate::{Error, Plan, Repository, Result, Work, take};
@@ -20,8 +20,9 @@ use merge::{Layer, Overlay};
 use runs::Runs;
 use stored::Stored;
 
-/// Bytes of one file of the engine that `load` writes.
-const LOAD_BYTES: usize = 128 << 20;
+/// Bytes that `load` holds at once: one file of a lone node's engine, or a few entries of a cluster's logs.
+const FILE_BYTES: usize = 64 << 20;
+const LOGGED_BLOCK_BYTES: usize = 4 << 20;
 
 /// The records by which the layer above drops a span of keys. The span is erased later, which leaves no version in the archive,
 /// so a snapshot excludes the span's contents at that time.
@@ -123,24 +124,31 @@ impl RestoreSnapshot {
         Ok(())
     }
 
-    /// Puts all rows into a new store whose oracle is above `ts`; nobody can look back behind that. Returns how many.
-    pub fn load(&self, work: &Work, db: &Arc<TxnDb>) -> Result<u64> {
-        let (mut rows, mut count) = (self.rows(txn::lasting()), 0);
-        let mut more = rows.advance(work);
-        while matches!(more, Ok(true)) {
-            db.import(&mut |file| {
-                let mut bytes = 0;
-                while matches!(more, Ok(true)) && bytes < LOAD_BYTES {
-                    let (key, value) = (rows.versions.key(), rows.versions.value());
-                    file.add(key, value)?;
-                    (bytes, count) = (bytes + key.len() + value.len(), count + 1);
-                    more = rows.advance(work);
-                }
-                Ok(())
-            })?;
+    /// Puts the rows of a span into a store whose oracle is above `ts`, and returns how many. After each block, `loaded` gets its last
+    /// key, and the bytes of its keys and rows.
+    pub fn load(
+        &self,
+        work: &Work,
+        db: &Arc<TxnDb>,
+        span: Span,
+        mut loaded: impl FnMut(&[u8], u64) -> Result<()>,
+    ) -> Result<u64> {
+        let (mut rows, mut count) = (self.rows(span), 0);
+        let max_bytes = if db.is_clustered() { LOGGED_BLOCK_BYTES } else { FILE_BYTES };
+        let mut has_more = rows.advance(work)?;
+        while has_more {
+            let (mut versions, mut bytes) = (KvBlock::new(), 0);
+            while has_more && versions.bytes() < max_bytes {
+                let (key, row) = rows.current()?;
+                bytes += (key.len() + row.len()) as u64;
+                versions.push(rows.versions.key(), rows.versions.value());
+                has_more = rows.advance(work)?;
+            }
+            let last = merge::user(versions.key(versions.len() - 1)).to_vec();
+            count += versions.len() as u64;
+            work.wait(async { Ok(db.import(versions).await?) })?;
+            loaded(&last, bytes)?;
         }
-        more?;
-        work.wait(async { Ok(db.forget_before(self.ts).await?) })?;
         Ok(count)
     }
 }

@@ -5,6 +5,8 @@
 //! | 0 | `BackupState`. Version 0.1 rewrites it without the fields that it does not know |
 //! | 1 | `ClusterId`, from the first backup on |
 //! | 2 | `Origin`, in a cluster that was restored |
+//! | 3 | `PendingRestore`, until the rows of the tables are loaded |
+//! | 4 | for that restore: pairs of a range's id and the bytes that it gets |
 //!
 //! Backups exclude these rows. So a restored cluster writes nowhere until it is instructed to, and begins with a full backup.
 //! And a parent is always a backup of the cluster's own history, also in a data directory that was copied.
@@ -16,9 +18,9 @@ use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use storage::Ts;
-use storage::engine::Span;
+use storage::engine::{AnySnapshot, ReadMode, Snapshot as _, Span};
 use storage::key::{prefix_end, table_prefix};
-use storage::mvcc::{self, TxnTag, Version};
+use storage::mvcc;
 use txn::{Key, SpanSet, TxnDb, TxnOptions, Uncancellable};
 
 use crate::manifest::{Hex, number};
@@ -30,10 +32,12 @@ const SID: u64 = 7;
 const MAX_REMEMBERED: usize = 64;
 
 #[derive(Clone, Copy)]
-enum Row {
+pub(crate) enum Row {
     BackupState = 0,
     Cluster = 1,
     Origin = 2,
+    Restore = 3,
+    RestoreSizes = 4,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -189,12 +193,21 @@ fn encode(value: &impl Serialize) -> Vec<u8> {
 }
 
 async fn read<T: DeserializeOwned>(db: &Arc<TxnDb>, row: Row) -> Result<Option<T>> {
-    let found = db.view(db.snapshot_ts()).get(&key(row)).await?;
-    let decoded = found.map(|json| serde_json::from_slice(&json)).transpose();
+    decode(db.view(db.snapshot_ts()).get(&key(row)).await?.as_deref())
+}
+
+/// Without a transaction, so it works on any node.
+pub(crate) fn read_newest<T: DeserializeOwned>(engine: &AnySnapshot, row: Row) -> Result<Option<T>> {
+    let Some((_, version)) = engine.get_le_ts(&key(row), Ts::MAX, ReadMode::Block)? else { return Ok(None) };
+    decode(mvcc::read_version(&version)?.row)
+}
+
+fn decode<T: DeserializeOwned>(json: Option<&[u8]>) -> Result<Option<T>> {
+    let decoded = json.map(serde_json::from_slice).transpose();
     Ok(decoded.map_err(|_| storage::Error::Malformed { what: "state of backups" })?)
 }
 
-async fn write(db: &Arc<TxnDb>, row: Row, value: &impl Serialize) -> Result<()> {
+pub(crate) async fn write(db: &Arc<TxnDb>, row: Row, value: &impl Serialize) -> Result<()> {
     let mut txn = db.begin(TxnOptions::default());
     txn.start_statement();
     txn.put(key(row), encode(value).into());
@@ -202,12 +215,16 @@ async fn write(db: &Arc<TxnDb>, row: Row, value: &impl Serialize) -> Result<()> 
     Ok(())
 }
 
-/// Adds the row to a store that is being restored to `ts`. Blocks.
-pub(crate) fn import_origin(db: &Arc<TxnDb>, origin: &Origin, ts: Ts) -> Result<()> {
-    let (mut key, mut value) = (key(Row::Origin).to_vec(), vec![]);
-    mvcc::push_suffix(&mut key, ts);
-    mvcc::push_version(&mut value, Version { tag: TxnTag(0), row: Some(&encode(origin)) });
-    Ok(db.import(&mut |file| file.add(&key, &value))?)
+pub(crate) async fn delete(db: &Arc<TxnDb>, rows: &[Row]) -> Result<()> {
+    let mut txn = db.begin(TxnOptions::default());
+    rows.iter().for_each(|row| txn.delete(key(*row)));
+    txn.commit().await?;
+    Ok(())
+}
+
+/// Adds a row to a store that is being restored to `ts`. Blocks.
+pub(crate) fn import(db: &Arc<TxnDb>, row: Row, value: &impl Serialize, ts: Ts) -> Result<()> {
+    Ok(futures::executor::block_on(db.import_row(&key(row), &encode(value), ts))?)
 }
 
 /// All keys that a backup of the cluster holds. The change log is not among them, since no slot outlasts a restore.

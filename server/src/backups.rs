@@ -45,6 +45,7 @@ impl Features for StoredFeatures {
                     store::DIRECT_COMMITS,
                     store::RANGE_SPILLS,
                     store::STORED_EPOCHS,
+                    store::PENDING_RESTORE,
                     cluster::rotation::CREDENTIAL_ROTATION,
                 ]
                 .contains(&name.as_str())
@@ -206,7 +207,7 @@ fn ownership_policy(take_over: bool) -> OwnershipPolicy {
     if take_over { OwnershipPolicy::TakeOver } else { OwnershipPolicy::IfFree }
 }
 
-fn dropped_spans() -> DroppedSpans {
+pub(crate) fn dropped_spans() -> DroppedSpans {
     DroppedSpans { records: abandoned_records(), read: read_abandoned }
 }
 

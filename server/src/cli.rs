@@ -298,6 +298,9 @@ pub struct Restore {
     /// A file with the passphrase of encrypted backups
     #[arg(long, value_name = "FILE")]
     pub passphrase_file: Option<String>,
+    /// Leave the rows of tables to a cluster of so many nodes, which loads them once they have joined; for data that fits on no single disk
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(2..=256))]
+    pub nodes: Option<u16>,
     /// The directory to make; it must be empty
     #[arg(long, env = "PHANTOMDB_DATA_DIR", value_name = "DIR")]
     pub data_dir: PathBuf,

@@ -57,10 +57,17 @@ pub(crate) async fn serve(port: TcpListener, status: Arc<Status>, console: Conso
     }
 }
 
-async fn ready(State(status): State<Arc<Status>>) -> (StatusCode, &'static str) {
-    match status.get().map_or(Some(NOT_READY), |backend| why_not_ready(&backend.shared.role)) {
-        None => (StatusCode::OK, "ready\n"),
-        Some(why) => (StatusCode::SERVICE_UNAVAILABLE, why),
+async fn ready(State(status): State<Arc<Status>>) -> (StatusCode, String) {
+    let role = status.get().map(|backend| &backend.shared.role);
+    if let Some(progress) = role.and_then(|role| role.restore_progress()) {
+        return (
+            StatusCode::SERVICE_UNAVAILABLE,
+            format!("not ready: the cluster is being restored; {progress}\n"),
+        );
+    }
+    match role.map_or(Some(NOT_READY), |role| why_not_ready(role)) {
+        None => (StatusCode::OK, "ready\n".to_owned()),
+        Some(why) => (StatusCode::SERVICE_UNAVAILABLE, why.to_owned()),
     }
 }
 

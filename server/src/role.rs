@@ -5,7 +5,7 @@
 //! `tasks` to distributed queries.
 //!
 //! A leader that steps down, because it drains or its process ends, first lets all sessions become idle and migrate, and then
-//! transfers the lease (`drain`). `resumption` decides which sessions the next leader accepts.
+//! transfers the lease (`drain`). `resumption` decides which sessions the next leader accepts. A new cluster may be `restoring` its rows.
 
 mod channels;
 mod cut_off;
@@ -14,6 +14,7 @@ mod following;
 mod gateway;
 mod leading;
 mod low_disk;
+mod restoring;
 mod resumption;
 mod services;
 mod tasks;
@@ -275,6 +276,7 @@ impl Role {
         self.serving.send_replace(Serving::Soon);
         let leading = match leading::start(self, leader.clone()).await {
             Ok(leading) => leading,
+            Err(_) if self.is_closing() => return Ok(()),
             Err(error) if self.node.net.is_some() && hand_over(&leader).await => {
                 tracing::warn!(%error, "the lease has ended before this node served");
                 return Ok(());

@@ -18,7 +18,7 @@ mod placement;
 mod service;
 mod settings;
 
-pub(crate) use balancer::Balancer;
+pub(crate) use balancer::{Balancer, SPREAD_RANGE_BYTES};
 pub(crate) use client::MetaLeaderClient;
 pub(crate) use cpu::CpuMeter;
 pub(crate) use directory::{Directory, SessionHost};

@@ -199,9 +199,10 @@ pub(crate) fn reachable(address: SocketAddr) -> SocketAddr {
     }
 }
 
-/// Starts to follow the lease. If this node has it already, returns when sessions can run.
+/// Starts to follow the lease. If this node has it already, returns when sessions can run, unless that takes other nodes.
 async fn run_role(role: &Arc<Role>) -> Result<JoinHandle<Result<(), String>>, StartError> {
-    let (mut serving, leads) = (role.serving(), role.node.cluster.leader().is_some());
+    let awaits_nodes = role.node.net.is_some() && role.restore_progress().is_some();
+    let (mut serving, leads) = (role.serving(), role.node.cluster.leader().is_some() && !awaits_nodes);
     let mut running = tokio::spawn(role.clone().run());
     tokio::select! {
         _ = serving.wait_for(|now| !leads || matches!(now, Serving::Here(_) | Serving::At(..))) => Ok(running),

@@ -35,6 +35,8 @@ pub(crate) const RANGE_SPILLS: &str = "range-spills";
 pub(crate) const STORED_EPOCHS: &str = "stored-epochs";
 /// What a cluster needs before it spreads, the newest first.
 pub(crate) const GATEWAY_FEATURES: [&str; 3] = [STORED_EPOCHS, RANGE_SPILLS, DIRECT_COMMITS];
+/// The rows of the tables may still be in a backup. A node that did not know that would serve them as empty.
+pub(crate) const PENDING_RESTORE: &str = "pending-restore";
 /// The files are encrypted. This concerns neither other nodes nor backups.
 pub(crate) const ENCRYPTION: &str = "encryption";
 pub(crate) const RESTORING: &str = "RESTORING";
@@ -48,6 +50,7 @@ pub(crate) fn known() -> impl Iterator<Item = &'static str> {
         DIRECT_COMMITS,
         RANGE_SPILLS,
         STORED_EPOCHS,
+        PENDING_RESTORE,
         PARTIAL_REPLICAS,
         CREDENTIAL_ROTATION,
     ])
@@ -129,9 +132,9 @@ impl Store {
         Ok(store)
     }
 
-    /// A restore has made the directory whole. Its first start names the features of its catalog, but cannot see `of_rows`.
-    pub(crate) fn restored(dir: &Path, of_rows: Option<&str>) -> storage::Result<()> {
-        let names = of_rows.into_iter().chain(RealVfs.exists(&dir.join(KEYS))?.then_some(ENCRYPTION));
+    /// A restore has made the directory whole. Its first start names the features of its catalog, but cannot see the `others`.
+    pub(crate) fn restored<'n>(dir: &Path, others: impl Iterator<Item = &'n str>) -> storage::Result<()> {
+        let names = others.chain(RealVfs.exists(&dir.join(KEYS))?.then_some(ENCRYPTION));
         let lines: String = names.map(|name| format!("{name} {VERSION}\n")).collect();
         if !lines.is_empty() {
             replace_file(&RealVfs, &dir.join("FEATURES"), lines.as_bytes())?;

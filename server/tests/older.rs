@@ -87,6 +87,7 @@ async fn backups_of_earlier_builds_are_restored() {
         let [from, passphrase, data] =
             ["backups", "passphrase", "data"].map(|name| dir.path().join(name).display().to_string());
         let restore = Restore {
+            nodes: None,
             from,
             to: None,
             backup: None,

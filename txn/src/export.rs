@@ -1,20 +1,19 @@
-//! Exports versions in their stored format (`storage::mvcc`), and imports them into a new store.
+//! Exports versions in their stored format (`storage::mvcc`), and imports them into a store that is being restored.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::executor::block_on;
 use storage::Ts;
-use storage::engine::{Fill, Iter as _, ReadMode, Snapshot as _, Space, Span};
+use storage::engine::{Iter as _, ReadMode, Snapshot as _, Space, Span};
 use storage::key::{TABLE_BYTE, UNLOGGED_SIDS, table_prefix};
-use storage::mvcc;
+use storage::mvcc::{self, TxnTag, Version};
 
 use crate::backend::QUEUE_PAUSE;
 use crate::db::off_thread;
 use crate::key::cursor::engine_span;
 use crate::large::files::Files;
 use crate::pins::Pin;
-use crate::{Error, Result, TxnDb};
+use crate::{Error, KvBlock, Result, TxnDb};
 
 /// Versions that are looked at under one snapshot of the engine: holding it for long would pin files.
 const LOOK_AT: usize = 100_000;
@@ -62,15 +61,39 @@ impl TxnDb {
         Ok(self.backend.leader().ok_or(Error::NotLeader)?.last_recovery()?)
     }
 
-    /// Adds versions to a store of one range that nobody uses yet; its oracle must be above them. Blocks.
-    pub fn import(self: &Arc<Self>, fill: Fill<'_>) -> Result<()> {
-        let (route, _) = self.backend.first_part(&lasting())?;
-        let mut file = Files::new(self, Space::Data);
-        file.write(fill)?;
-        match block_on(file.load(route))? {
-            true => Ok(()),
-            false => Err(Error::Cluster(Box::new(cluster::ProposeError::RangeChanged))),
+    /// Adds versions, by their ascending engine keys, to tables that nobody reads yet. The oracle must be above them.
+    pub async fn import(self: &Arc<Self>, versions: KvBlock) -> Result<()> {
+        let (versions, mut first) = (Arc::new(versions), 0);
+        while first < versions.len() {
+            let user_key = |at| Ok::<_, Error>(mvcc::split(versions.key(at))?.0);
+            let (route, part) =
+                self.backend.first_part(&Span { lo: user_key(first)?.to_vec(), hi: vec![] })?;
+            let mut end = first + 1;
+            while end < versions.len() && part.contains(user_key(end)?) {
+                end += 1;
+            }
+            let (mut files, versions) = (Files::new(self, Space::Data), versions.clone());
+            let files = off_thread(move || {
+                files.write(&mut |file| {
+                    (first..end).try_for_each(|at| file.add(versions.key(at), versions.row(at)))
+                })?;
+                Ok(files)
+            });
+            match files.await?.load(route).await? {
+                true => first = end,
+                false => self.backend.pause(QUEUE_PAUSE).await,
+            }
         }
+        Ok(())
+    }
+
+    /// The same for one row.
+    pub async fn import_row(self: &Arc<Self>, key: &[u8], row: &[u8], ts: Ts) -> Result<()> {
+        let (mut key, mut value, mut versions) = (key.to_vec(), vec![], KvBlock::new());
+        mvcc::push_suffix(&mut key, ts);
+        mvcc::push_version(&mut value, Version { tag: TxnTag(0), row: Some(row) });
+        versions.push(&key, &value);
+        self.import(versions).await
     }
 }
 

@@ -50,6 +50,8 @@ pub struct Placements {
     pub live: SpanSet,
     /// At which ranges split.
     pub max_bytes: u64,
+    /// What a restore is about to load into some ranges. The planner takes it for their size.
+    pub expected_bytes: BTreeMap<RangeId, u64>,
 }
 
 /// Of a placed range, as of the last round.
@@ -254,7 +256,13 @@ impl Round<'_> {
             let target = status.moving.as_ref().map(|it| it.target.clone());
             let target = target.or(is_pinned.then(|| Target::of(&descriptor)));
             Some(RangeView {
-                bytes: status.bytes.unwrap_or(0),
+                bytes: self
+                    .placements
+                    .expected_bytes
+                    .get(&descriptor.range)
+                    .copied()
+                    .or(status.bytes)
+                    .unwrap_or(0),
                 commits_per_second: loads.get(&descriptor.range).copied().unwrap_or(0.0),
                 policy: self.planned_policy(&descriptor, status),
                 target,

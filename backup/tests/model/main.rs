@@ -191,7 +191,11 @@ async fn a_restored_store_has_the_rows_but_no_history_or_schedule() {
     world.schedule().await;
     let (snapshot, mut new) = (world.snapshot(None).await.unwrap(), World::new(0).await);
     let (db, ts) = (new.db.clone(), snapshot.ts());
-    assert_eq!(Work::run(move |work| snapshot.load(work, &db)).await.unwrap(), 500);
+    assert_eq!(
+        Work::run(move |work| snapshot.load(work, &db, txn::lasting(), |_, _| Ok(()))).await.unwrap(),
+        500
+    );
+    new.db.forget_before(ts).await.unwrap();
     new.restart().await;
     let (mut scan, mut block) =
         (new.db.view(new.db.snapshot_ts()).scan(txn::lasting(), Direction::Forward), KvBlock::new());

@@ -1,4 +1,5 @@
-//! `phantomdb restore`: a new data directory of one node, with the state of a cluster at one point in time.
+//! `phantomdb restore`: a new data directory of one node, with the state of a cluster at one point in time. With `--nodes` it
+//! lacks the rows of the tables, which the new cluster loads (`role::restoring`).
 //!
 //! The file `RESTORING` is created first, and removed when all other files are durable. No node starts in such a directory, and
 //! another restore starts over.
@@ -10,8 +11,9 @@ use crate::encryption::encrypt;
 use crate::node::open_storage;
 use crate::private::make_private;
 use crate::start::{StartError, failed, print};
-use crate::store::{RESTORING, Store};
-use backup::{BackupId, Plan, RestoreSnapshot, RestoreTarget, Work, time};
+use crate::store::{PENDING_RESTORE, RESTORING, Store};
+use backup::{BackupId, PendingRestore, Plan, RepositoryConfig, RestoreSnapshot, RestoreTarget, Work, time};
+use cluster::keys::user_tables;
 use cluster::{Env, NodeOptions, SystemEnv};
 use jiff::civil::DateTime;
 use jiff::{Timestamp, tz::TimeZone};
@@ -21,6 +23,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::Ts;
+use storage::engine::Span;
 use storage::engine::hybrid::{self, HybridOptions};
 use storage::vfs::{DirLock, KEYS, RealVfs, Vfs};
 use txn::{Limits, TxnDb};
@@ -46,10 +49,24 @@ impl Env for After {
     }
 }
 
+/// What the cluster needs to load the rows of the tables.
+struct Pending {
+    nodes: u16,
+    place: RepositoryConfig,
+    backup: Option<BackupId>,
+}
+
 pub async fn run(options: Restore) -> Result<(), StartError> {
     let (at, dir) = (options.to.as_deref().map(parse_timestamp).transpose()?, options.data_dir);
     let restore_target = RestoreTarget { at, backup: options.backup.map(BackupId), database: None };
-    let place = here(options.from, options.passphrase_file)?;
+    // The nodes that read it later have other working directories.
+    let absolute = |file: String| std::path::absolute(&file).map_or(file, |path| path.display().to_string());
+    let place = here(options.from, options.passphrase_file.map(absolute))?;
+    let pending = options.nodes.map(|nodes| Pending {
+        nodes,
+        place: place.clone(),
+        backup: restore_target.backup.clone(),
+    });
     check_empty(&dir).map_err(failed)?;
     let masters = options.keys.read().map_err(StartError)?;
     Work::run(move |work| {
@@ -60,17 +77,22 @@ pub async fn run(options: Restore) -> Result<(), StartError> {
             masters.clone().map(|masters| encrypt(&dir, masters)).transpose()?;
             let snapshot = restore.open(work, &dropped_spans(), &dir)?;
             print(&format!("Restoring {}\n", describe(restore.plan())));
-            match load(work, &restore, &snapshot, &dir) {
+            match load(work, (&restore, &snapshot), pending.as_ref(), &dir) {
                 Ok(entries) => break entries,
                 Err(error) => restore.fall_back(error)?,
             }
         };
         restore.warnings().iter().for_each(|warning| print(&format!("Warning: {warning}\n")));
-        Store::restored(&dir, Some(OUT_OF_LINE_VALUES.name).filter(|name| restore.may_have(name)))?;
-        print(&format!(
-            "Done: {entries} rows and index entries. Next: phantomdb start --data-dir {}\n",
-            dir.display()
-        ));
+        let of_rows = Some(OUT_OF_LINE_VALUES.name).filter(|name| restore.may_have(name));
+        Store::restored(&dir, of_rows.into_iter().chain(pending.as_ref().map(|_| PENDING_RESTORE)))?;
+        let start = format!("phantomdb start --data-dir {}", dir.display());
+        print(&match &pending {
+            None => format!("Done: {entries} rows and index entries. Next: {start}\n"),
+            Some(Pending { nodes, .. }) => format!(
+                "Done, except for the rows of the tables. Next: {start} --rpc-addr ADDRESS\n\
+                 They are loaded when the cluster has {nodes} nodes. Each node must be able to read the backups.\n"
+            ),
+        });
         Ok(())
     })
     .await
@@ -145,26 +167,42 @@ fn disable_subscriptions(db: &Arc<TxnDb>) -> backup::Result<()> {
 /// Uses a private node that opens no ports. The data is durable on return.
 fn load(
     work: &Work,
-    restore: &backup::Restore,
-    snapshot: &RestoreSnapshot,
+    (restore, snapshot): (&backup::Restore, &RestoreSnapshot),
+    pending: Option<&Pending>,
     dir: &Path,
 ) -> backup::Result<u64> {
+    // The cluster could not go back to an earlier state if it found damage.
+    if pending.is_some() && restore.has_fallback() {
+        snapshot.check(work, &[user_tables()])?;
+    }
     let of_node = |error: cluster::Error| txn::Error::Cluster(Box::new(error));
     let (engine, log) =
         open_storage(dir, &HybridOptions::within(ENGINE_BYTES)).map_err(backup::Error::Wrong)?;
     let env = Arc::new(After(SystemEnv::default(), snapshot.ts()));
     let node = cluster::Node::start(NodeOptions::default(), engine, log, env).map_err(of_node)?;
     let leader = node.leader().ok_or_else(|| of_node(cluster::Error::NotAlone))?;
-    let loaded = {
-        let db = TxnDb::new(leader, Limits::default())?;
-        snapshot
-            .load(work, &db)
-            .and_then(|entries| restore.record_origin(&db).map(|()| entries))
-            .and_then(|entries| Ok(restore_id::renew(&db, snapshot.ts()).map(|()| entries)?))
-            .and_then(|entries| disable_subscriptions(&db).map(|()| entries))
-    };
+    let loaded = TxnDb::new(leader, Limits::default()).map_err(Into::into);
+    let loaded = loaded.and_then(|db| fill(work, (restore, snapshot), pending, &db));
     let closed = node.shutdown().map_err(of_node);
     loaded.and_then(|entries| Ok(closed.map(|()| entries)?))
+}
+
+fn fill(
+    work: &Work,
+    (restore, snapshot): (&backup::Restore, &RestoreSnapshot),
+    pending: Option<&Pending>,
+    db: &Arc<TxnDb>,
+) -> backup::Result<u64> {
+    let (ts, runtime) = (snapshot.ts(), tokio::runtime::Handle::current());
+    let span = pending.map_or_else(txn::lasting, |_| Span { hi: user_tables().lo, ..txn::lasting() });
+    let entries = snapshot.load(work, db, span, |_, _| Ok(()))?;
+    runtime.block_on(db.forget_before(ts))?;
+    restore.record_origin(db)?;
+    runtime.block_on(restore_id::renew(db, ts))?;
+    if let Some(Pending { nodes, place, backup }) = pending {
+        PendingRestore::begin(db, (place.clone(), backup.clone()), ts, usize::from(*nodes))?;
+    }
+    disable_subscriptions(db).map(|()| entries)
 }
 
 #[cfg(test)]

@@ -125,6 +125,12 @@ impl ClientConnection {
             if shared.role.is_closing() {
                 return self.send_away(&terminated()).await;
             }
+            if matches!(self.handshake.want, ClientRequest::Start(_))
+                && let Some(progress) = shared.role.restore_progress()
+            {
+                let message = format!("the cluster is being restored: {progress}");
+                return self.send_away(&SqlError::new(SqlState::CANNOT_CONNECT_NOW, message)).await;
+            }
             self.take_cancels_along();
             let place = serving.borrow_and_update().clone();
             let began = Instant::now();

@@ -37,6 +37,7 @@ pub(super) async fn start(role: &Arc<Role>, leader: Leader) -> Result<Arc<Servic
         sessions.begin_pids_at(i32::try_from(first).expect("below the greatest"));
     }
     let balancer = Balancer::new(role, leader.clone(), db.clone(), &sessions);
+    role.finish_restore(&db, &balancer).await?;
     let options = sql_options(role, Source::MetaLeader(balancer.clone()));
     let options =
         SqlOptions { backups: Some(backups.clone()), locale: role.config.locale.clone(), ..options };

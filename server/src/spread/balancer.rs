@@ -46,7 +46,7 @@ const MAX_SPLIT_CHECK_INTERVALS: u64 = 60;
 const ALIGN_INTERVAL: Duration = Duration::from_millis(500);
 /// Without `--range-size`. A split pays only if it can move work, so this holds only while the cluster is spread, or has
 /// more nodes than a range has replicas.
-const SPREAD_RANGE_BYTES: u64 = 512 << 20;
+pub(crate) const SPREAD_RANGE_BYTES: u64 = 512 << 20;
 /// How long `pg_move_leader` waits for the node to become a gateway, and for transient refusals to pass.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(10);
 const MOVE_RETRY_INTERVAL: Duration = Duration::from_millis(50);
@@ -148,7 +148,7 @@ impl Balancer {
         }
     }
 
-    pub(super) fn leader(&self) -> &Leader {
+    pub(crate) fn leader(&self) -> &Leader {
         &self.leader
     }
 

@@ -79,11 +79,19 @@ impl Balancer {
             || leader.members().present().len() > 1 && !placements.policies.is_empty()
             || sql.db.storage_reservations() > 0
             || (has_spare_nodes(leader) || self.wants_other_leaders()) && is_split();
-        // Otherwise a member has an older version.
-        is_due
-            && self.require(SPAN_SETS.name).await.is_ok()
-            && self.require(SPAN_MOVES.name).await.is_ok()
-            && self.require(PARTIAL_REPLICAS).await.is_ok()
+        is_due && self.allow_placement().await.is_ok()
+    }
+
+    /// Whether the nodes are to store different rows, once the tables have split.
+    pub(crate) fn wants_placement(&self, placements: &Placements) -> bool {
+        has_spare_nodes(self.leader()) || !placements.policies.is_empty()
+    }
+
+    /// Fails if a member has an older version.
+    pub(crate) async fn allow_placement(&self) -> Result<(), String> {
+        self.require(SPAN_SETS.name).await?;
+        self.require(SPAN_MOVES.name).await?;
+        self.require(PARTIAL_REPLICAS).await
     }
 
     async fn round(&self, db: &Arc<TxnDb>, placements: &Placements) -> bool {

@@ -95,6 +95,7 @@ async fn so_is_a_whole_backup() {
     let dir = unpacked();
     let (from, data) = (dir.path().join("backups").display().to_string(), dir.path().join("restored"));
     let restore = Restore {
+        nodes: None,
         from,
         to: None,
         backup: None,

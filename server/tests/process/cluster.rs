@@ -17,6 +17,7 @@ mod placement;
 mod prepared;
 mod remote_rows;
 mod residency;
+mod restore;
 mod sessions;
 mod spread;
 mod strangers;

@@ -103,6 +103,7 @@ async fn a_restore_names_its_backup_and_warns_when_that_is_not_the_newest() {
     let data = tempfile::tempdir().unwrap();
     let (from, data_dir) = (backup_dir.0.path().display().to_string(), data.path().to_owned());
     let restore = server::cli::Restore {
+        nodes: None,
         from,
         to: None,
         backup: None,

@@ -29,7 +29,7 @@ pub use plans::{Analysis, AnalysisKey, SharedPlans};
 pub use publisher::{ConnectionMode, PublisherConnection, PublisherConnector, TextRows};
 pub use sagas::{SagaMetrics, Sagas};
 pub use session_memory::{SessionMemory, SessionReservation};
-pub use split::{LoadSplit, NoSplit};
+pub use split::{LoadSplit, NoSplit, split_by_sample};
 
 use crate::catalog::{
     CatalogSnapshot, CatalogStore, Change, ROW_COUNTER_BITS, Requirements, SequenceDescriptor,

@@ -1,15 +1,17 @@
 //! Splits ranges so that the rows of a table group with one value stay together.
 //!
-//! `function` is `pg_split_range`. `size` and `load` choose where to split by themselves. `row_id` places the rows of tables
-//! without a primary key, and `align` the storage that is newer than its group's splits.
+//! `function` is `pg_split_range`. `size`, `load` and `restore` choose where to split by themselves. `row_id` places the rows of
+//! tables without a primary key, and `align` the storage that is newer than its group's splits.
 
 mod align;
 mod function;
 mod load;
+mod restore;
 mod row_id;
 mod size;
 
 pub use load::{LoadSplit, NoSplit};
+pub use restore::split_by_sample;
 
 use super::SqlNode;
 use crate::catalog::{GroupMember, GroupValue, SPAN_SETS, TableGroup};

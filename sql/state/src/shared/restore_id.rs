@@ -4,7 +4,6 @@ use crate::catalog::store::system_key;
 use crate::{Result, SqlError, SqlState, txn_error};
 use std::sync::Arc;
 use storage::Ts;
-use storage::mvcc::{self, TxnTag, Version};
 use txn::{ReadView, TxnDb};
 
 const ROW: &str = "restore-id";
@@ -16,11 +15,8 @@ pub async fn read(view: &ReadView) -> Result<i64> {
     row[..].try_into().map(i64::from_be_bytes).map_err(damaged)
 }
 
-/// Gives a new id to a store that has just been loaded with the state at `ts`. Blocks.
-pub fn renew(db: &Arc<TxnDb>, ts: Ts) -> txn::Result<()> {
+/// Gives a new id to a store that has just been loaded with the state at `ts`.
+pub async fn renew(db: &Arc<TxnDb>, ts: Ts) -> txn::Result<()> {
     let id = rand::random_range(1..1_i64 << 56).to_be_bytes();
-    let (mut key, mut value) = (system_key(ROW).to_vec(), vec![]);
-    mvcc::push_suffix(&mut key, ts);
-    mvcc::push_version(&mut value, Version { tag: TxnTag(0), row: Some(&id) });
-    db.import(&mut |file| file.add(&key, &value))
+    db.import_row(&system_key(ROW), &id, ts).await
 }

@@ -153,7 +153,7 @@ impl Application {
             cluster.on(leader, split(&db, first)).expect("a split without faults");
         }
         let live = cluster::keys::user_tables().into();
-        let placements = Placements { policies: vec![], live, max_bytes: u64::MAX };
+        let placements = Placements { policies: vec![], live, max_bytes: u64::MAX, ..Placements::default() };
         while db.ranges().global().values().any(|range| !range.stays_global()) {
             cluster.on(leader, db.place_ranges(&placements)).expect("a round without faults");
             cluster.run_for(50 * MS);

@@ -146,7 +146,8 @@ impl Cluster {
     /// Until the ranges of all tables are placed by the default policy, and no replica moves.
     pub(super) fn place_all(&mut self) {
         let live = cluster::keys::user_tables().into();
-        *self.services.placements.lock() = Some(Placements { policies: vec![], live, max_bytes: u64::MAX });
+        *self.services.placements.lock() =
+            Some(Placements { policies: vec![], live, max_bytes: u64::MAX, ..Placements::default() });
         let db = self.db(self.meta_leader());
         let lacking = |_: &World| {
             let statuses = db.placed_ranges();

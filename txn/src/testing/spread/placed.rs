@@ -33,7 +33,8 @@ impl Cluster {
     pub(super) fn set_policy(&mut self, policy: Policy) {
         let (live, policies) =
             (cluster::keys::user_tables().into(), vec![(table().into(), Arc::new(policy))]);
-        *self.services.placements.lock() = Some(Placements { policies, live, max_bytes: u64::MAX });
+        *self.services.placements.lock() =
+            Some(Placements { policies, live, max_bytes: u64::MAX, ..Placements::default() });
     }
 
     /// Until each range of the table has so many replicas, all of them voters that run, and no other node has its rows.

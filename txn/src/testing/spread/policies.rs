@@ -27,7 +27,7 @@ fn placements(tables: &Tables) -> Placements {
     let policy =
         |count| (spans(&[count]), Arc::new(Policy { replicas: Replicas::Count(count), ..Policy::default() }));
     let policies = [1, 5].map(policy).into_iter().filter(|(spans, _)| !spans.is_empty()).collect();
-    Placements { policies, live: spans(&[1, 3, 5]), max_bytes: u64::MAX }
+    Placements { policies, live: spans(&[1, 3, 5]), max_bytes: u64::MAX, ..Placements::default() }
 }
 
 /// Which table has fewer voters than it has asked for, counting at most `max`.
