@@ -15,6 +15,7 @@
 //!    also takes over one that is prepared (`export`).
 //! 6. If the meta leader dies, the gateway's epoch lapses (`own_epoch`) until the next one has taken over its locks (`resumption`).
 //!    A commit that was in flight is `in_doubt` until then, and is sent again unless it has happened.
+//! 7. The leaders `sweep` the deleted keys of their ranges.
 //!
 //! Three promises hold for those who follow commits by their timestamps:
 //! - A commit is known at the leaders of all its keys before it takes its timestamp.
@@ -55,6 +56,7 @@ pub(crate) mod resumption;
 mod routing;
 mod service;
 mod stale;
+pub(crate) mod sweep;
 mod transfer;
 pub(crate) mod unlock;
 mod wire;
@@ -78,7 +80,7 @@ use crate::outage::RangeSet;
 use crate::{Error, Result};
 
 /// The version of the messages between a gateway and the other nodes. A node joins only a meta leader with the same one.
-const PROTOCOL: u32 = 4;
+const PROTOCOL: u32 = 5;
 
 /// What a node is to the others.
 pub(crate) enum Role {

@@ -15,7 +15,7 @@ use super::own_epoch::GatewayTerm;
 use super::wire::{decode, malformed};
 use super::{
     assign, catch_up, commit, deadlock, epoch, get, large, latches, links, lock_batch, lock_report, locks,
-    oracle, placement, propose, reads, recovery, transfer, unlock,
+    oracle, placement, propose, reads, recovery, sweep, transfer, unlock,
 };
 use crate::{Error, Result, TxnDb};
 
@@ -185,6 +185,7 @@ async fn at_gateway(db: &Arc<TxnDb>, channel: &Channel, kind: Kind) -> Result<By
         Kind::EndLarge(end) => at_once(|| large::receive_end(db, end)),
         Kind::LargeStep(step) => Box::pin(large::serve_step(db, channel, step)).await.map(encode),
         Kind::MovedLarge(moved) => Box::pin(large::serve_retirement(db, moved)).await.map(encode),
+        Kind::Sweep(request) => Box::pin(sweep::serve(db, channel, request)).await.map(encode),
         Kind::CatchUp(request) => Box::pin(catch_up::serve(db, request)).await.map(encode),
         Kind::BreakWait(wait) => at_once(|| deadlock::break_wait(db, wait)),
         other => anywhere(db, channel, 0, other).await,

@@ -8,12 +8,12 @@
 use std::sync::Arc;
 
 use storage::engine::{Engine as _, Iter, ReadMode, Snapshot, Space, Span, WriteBatch, btree_span};
-use storage::mvcc;
+use storage::{Ts, mvcc};
 
 use super::Covered;
 use crate::db::off_thread;
 use crate::key::{self, prefix_end};
-use crate::{Result, TxnDb};
+use crate::{Result, TxnDb, distributed};
 
 /// An index is rewritten when this part of what has to be rewritten for it is garbage: a fifth.
 pub(super) const WORTH_PART: u64 = 5;
@@ -117,22 +117,27 @@ impl TxnDb {
         off_thread(move || Ok(db.backend.engine().compact(&span)?)).await
     }
 
-    async fn remove_deleted(self: &Arc<Self>, span: &Span) -> Result<()> {
-        let mut rest = Some(span.clone());
+    pub(crate) async fn remove_deleted(self: &Arc<Self>, span: &Span) -> Result<()> {
+        let (mut rest, safe) = (Some(span.clone()), self.gc.lock().stored());
         while let Some(span) = rest.take() {
-            let (route, part) = self.backend.first_part(&span)?;
-            let (db, looked_at) = (self.clone(), part.clone());
-            let (batch, next) = off_thread(move || deleted(&db, &looked_at)).await?;
-            let done = batch.is_empty() || self.backend.replicate(route, || batch.clone()).await?;
-            rest = if done { key::rest(span, next.unwrap_or(part.hi)) } else { Some(span) };
+            let (_, part) = self.backend.first_part(&span)?;
+            rest = key::rest(span, distributed::sweep::at_leader(self, part, safe).await?);
         }
         Ok(())
+    }
+
+    /// Purges the first keys of a span that were deleted at or below `safe`. Returns the engine key to go on at.
+    pub(crate) async fn purge_some(self: &Arc<Self>, span: Span, safe: Ts) -> Result<Vec<u8>> {
+        let (route, part) = self.backend.first_part(&span)?;
+        let (db, looked_at) = (self.clone(), part.clone());
+        let (batch, next) = off_thread(move || deleted(&db, &looked_at, safe)).await?;
+        let is_done = batch.is_empty() || self.backend.replicate(route, || batch.clone()).await?;
+        Ok(if is_done { next.unwrap_or(part.hi) } else { span.lo })
     }
 }
 
 /// Purges deleted keys; returns the engine key to go on at, if any is left.
-fn deleted(db: &TxnDb, span: &Span) -> Result<(WriteBatch, Option<Vec<u8>>)> {
-    let safe = db.gc.lock().stored();
+fn deleted(db: &TxnDb, span: &Span, safe: Ts) -> Result<(WriteBatch, Option<Vec<u8>>)> {
     let snapshot = db.backend.snapshot();
     let mut iter = snapshot.iter(Space::Data, span, ReadMode::Block)?;
     let mut batch = WriteBatch::new();

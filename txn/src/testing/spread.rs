@@ -2,7 +2,7 @@
 //!
 //! Each process plays its `role` as the server does, so it is the meta leader or a gateway. A test holds the `cluster` from
 //! outside. It runs single statements there (`commits`, `races`, `recalls`, `marks`, `locks`, `leases`, `direct`, `moves`, `large`,
-//! `failovers`, `cost`),
+//! `failovers`, `sweeps`, `cost`),
 //! or the random `workload` under faults (`storms`), whose `history` and `change_log` are checked.
 //! With five nodes the ranges are `placed`, follow their `policies` and meet `disasters`
 //! and crashes during `replica_moves`. With more nodes they `scale`, and two `applications` show their `capacity`.
@@ -39,6 +39,7 @@ mod replica_moves;
 mod role;
 mod scale;
 mod storms;
+mod sweeps;
 mod workload;
 
 use std::ops::Range;
