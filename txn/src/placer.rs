@@ -249,7 +249,7 @@ impl Round<'_> {
 
     fn plan(&self) -> placement::Plan {
         let (all, merging) = (self.db.placer.ranges.lock(), self.db.placer.merges.ranges());
-        let loads = self.db.range_loads();
+        let (loads, gateways) = (self.db.range_loads(), self.db.leaders());
         let view = |descriptor: Arc<Descriptor>| {
             let status = all.get(&descriptor.range)?;
             let is_pinned = merging.contains(&descriptor.range) || descriptor.frozen_for().is_some();
@@ -266,6 +266,7 @@ impl Round<'_> {
                 commits_per_second: loads.get(&descriptor.range).copied().unwrap_or(0.0),
                 policy: self.planned_policy(&descriptor, status),
                 target,
+                gateway: gateways.get(&descriptor.range).copied(),
                 descriptor,
             })
         };

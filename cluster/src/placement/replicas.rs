@@ -49,6 +49,16 @@ pub struct RangeView {
     pub policy: Arc<Policy>,
     /// Of a move that is under way.
     pub target: Option<Target>,
+    /// The gateway that leads it.
+    pub gateway: Option<NodeId>,
+}
+
+impl RangeView {
+    /// Balancing leaves a gateway the ranges that it leads, or its sessions would have to follow them. `leaders` can move those to
+    /// another voter first.
+    fn may_leave(&self, node: NodeId) -> bool {
+        self.gateway != Some(node) || self.descriptor.voters().len() == 1
+    }
 }
 
 /// From the most urgent to the least.
@@ -322,6 +332,7 @@ impl Planner<'_> {
         if policy.replicas == Replicas::All || holders.iter().any(|node| node.condition != Condition::Live) {
             return None;
         }
+        holders.retain(|node| range.may_leave(node.id));
         holders.sort_by_key(|node| std::cmp::Reverse(self.bytes[&node.id]));
         let (from, to) =
             holders.iter().find_map(|from| Some((from.id, self.lighter(policy, now, from, weight)?)))?;

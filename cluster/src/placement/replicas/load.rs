@@ -60,7 +60,7 @@ impl Planner<'_> {
 
     fn swap(&self, from: &Loaded<'_>, to: &Loaded<'_>, min_gain: f64) -> Option<Vec<Move>> {
         let may_go = |(range, now): &Settled<'_>, from: &NodeView, to: &NodeView| {
-            !now.contains(to.id) && self.is_as_good(&range.policy, now, from, to)
+            range.may_leave(from.id) && !now.contains(to.id) && self.is_as_good(&range.policy, now, from, to)
         };
         let weight = |range: &RangeView| i128::from(range.bytes + REPLICA_BYTES);
         let [high, low] = [from, to].map(|it| i128::from(self.bytes[&it.node.id]));

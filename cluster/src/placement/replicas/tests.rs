@@ -54,6 +54,7 @@ impl World {
         let target = Target { voters: voters.iter().copied().map(NodeId).collect(), ..Target::default() };
         let descriptor = descriptor(RangeId(self.ranges.len() as u64 + 3), &target);
         self.ranges.push(RangeView {
+            gateway: None,
             descriptor,
             bytes,
             commits_per_second: 0.0,
@@ -274,4 +275,19 @@ fn a_single_busy_range_stays() {
     world.add(MIB, Policy::default(), &[4, 5, 6]);
     world.ranges[0].commits_per_second = 5000.0;
     assert_eq!(world.settle().1, 0);
+}
+
+#[test]
+fn balancing_leaves_a_gateway_its_replica_unless_that_is_the_only_one() {
+    let mut world = World::new("aa aa aa aa aa aa");
+    let one = Policy { replicas: Replicas::Count(1), ..Policy::default() };
+    (0..12).for_each(|_| world.add(MIB, Policy::default(), &[1, 2, 3]));
+    (0..6).for_each(|_| world.add(MIB, one.clone(), &[1]));
+    for (range, node) in world.ranges.iter_mut().zip([1, 2, 3].repeat(4).into_iter().chain([1; 6])) {
+        range.gateway = Some(NodeId(node));
+    }
+    world.settle();
+    let has_stayed = |range: &RangeView| range.gateway.is_some_and(|node| range.descriptor.has_replica(node));
+    assert!(world.ranges[..12].iter().all(has_stayed) && !world.ranges[12..].iter().all(has_stayed));
+    assert!(world.skew() <= 15, "{}", world.skew());
 }
