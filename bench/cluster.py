@@ -1,5 +1,6 @@
 """A cluster of local processes, for the benchmarks that are scripts. Needs Linux and psql."""
 
+import json
 import os
 import signal
 import socket
@@ -9,6 +10,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from urllib.error import HTTPError, URLError
 from urllib.request import ProxyHandler, build_opener
 
 TIMEOUT_SECONDS = 600
@@ -44,6 +46,7 @@ class Cluster:
         self.http_ports: dict[int, int] = {}
         self.memory = "1GiB"
         self.is_standalone = False
+        self.awaits_sql = True
         self.wrapper: list[str] = []
         self.join: list[str] = []
         self.options: dict[int, list[str]] = {}
@@ -65,7 +68,7 @@ class Cluster:
         env = dict(os.environ, TMPDIR=str(self.directory / "tmp"))
         with open(self.directory / f"{node}.log", "ab") as log:
             self.processes[node] = subprocess.Popen(command, stdout=log, stderr=log, env=env)
-        wait_until(lambda: self.sql("SELECT 1", node) == "1")
+        wait_until(lambda: self.sql("SELECT 1", node) == "1" if self.awaits_sql else "# HELP" in self.page(node, "metrics"))
 
     def stop(self, node: int) -> None:
         process = self.processes.pop(node)
@@ -99,10 +102,23 @@ class Cluster:
         """By the clock that `clock_getcpuclockid` names on Linux: `/proc` counts only hundredths of a second."""
         return [time.clock_gettime(~process.pid << 3 | 2) for process in self.processes.values()]
 
+    def page(self, node: int, path: str) -> str:
+        """With any status. It is empty while the node does not listen."""
+        try:
+            return str(build_opener(ProxyHandler({})).open(f"http://127.0.0.1:{self.http_ports[node]}/{path}").read().decode())
+        except HTTPError as error:
+            return error.read().decode()
+        except URLError:
+            return ""
+
+    def meta_leader(self) -> int:
+        """It needs no SQL."""
+        status = self.run(1, self.binary, "cluster", "status", "--json", f"--data-dir={self.directory}/1")
+        return int(json.loads(status)["leader"])
+
     def metric(self, name: str) -> float:
         """The sum over the nodes that run."""
-        opener = build_opener(ProxyHandler({}))
-        pages = (opener.open(f"http://127.0.0.1:{self.http_ports[node]}/metrics").read().decode() for node in self.processes)
+        pages = (self.page(node, "metrics") for node in self.processes)
         return sum(float(line.split()[1]) for page in pages for line in page.splitlines() if line.startswith(name + " "))
 
 

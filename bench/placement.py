@@ -1,9 +1,9 @@
 """Placed ranges on real nodes of one machine: rebalancing under load, latency across regions, the cost of idle ranges, a
-database and a COPY that are larger than a disk, and a rolling upgrade.
+database, a COPY and a cluster's restore that are larger than a disk, and a rolling upgrade.
 
 Needs Linux, psql and pgbench.
-Usage: placement.py BINARY [rebalance] [regions] [idle] [--ranges N] [large] [copy] [upgrade --old BINARY]
-`large` and `copy` mount small file systems, and so need root.
+Usage: placement.py BINARY [rebalance] [regions] [idle] [--ranges N] [large] [copy] [restore] [upgrade --old BINARY]
+`large`, `copy` and `restore` mount small file systems, and so need root.
 """
 
 import argparse
@@ -19,7 +19,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from itertools import count, takewhile
 from pathlib import Path
 
-from cluster import PLACED, Cluster, temporary_cluster, wait_until
+from cluster import PLACED, TIMEOUT_SECONDS, Cluster, temporary_cluster, wait_until
 
 RATE = 100
 DISK_MIB = 700
@@ -27,6 +27,7 @@ COPY_DISK_MIB = 1000
 BALANCES = """SELECT (SELECT sum(abalance) FROM pgbench_accounts) = sum(delta)
                  AND (SELECT sum(tbalance) FROM pgbench_tellers) = sum(delta) FROM pgbench_history"""
 CHECKSUM = "SELECT count(*), sum(hashtext(aid || ' ' || bid)) FROM pgbench_accounts"
+RANDOM_CHECKSUM = "SELECT count(*), sum(hashtext(md5(v))), sum(length(v)) >> 20 FROM t"
 
 
 def skew(values: list[int]) -> float:
@@ -70,16 +71,20 @@ def rebalance(cluster: Cluster) -> None:
         cluster.kill(6)
         wait_until(lambda: len(cluster.shares()) == 5 and cluster.is_settled(), pause=1)
 
-    def shrink() -> None:
-        for node in ("6", "5", "4"):
+    def decommission(*nodes: str) -> None:
+        for node in nodes:
             cluster.run(1, cluster.binary, "node", "decommission", node, f"--data-dir={cluster.directory}/1")
 
     under_load(cluster, "warm-up", lambda: time.sleep(19))
     under_load(cluster, "3 nodes", lambda: time.sleep(9))
     under_load(cluster, "to 6 nodes", grow)
-    under_load(cluster, "6 nodes", lambda: time.sleep(9))
     under_load(cluster, "a node dies", lose_one)
-    under_load(cluster, "to 3 nodes", shrink)
+    # A repair does not yield to clients, so none may be left for the last step.
+    decommission("6")
+    cluster.add(option)
+    wait_until(lambda: len(cluster.shares()) == 6 and cluster.is_settled(), pause=1)
+    under_load(cluster, "6 nodes", lambda: time.sleep(9))
+    under_load(cluster, "to 3 nodes", lambda: decommission("7", "5", "4"))
     if cluster.sql(CHECKSUM) != checksum or cluster.sql(BALANCES) != "t":
         raise AssertionError("the tables have changed")
     print(f"checksum and balances agree; {cluster.sql(f'SELECT count(*) FROM {PLACED}')} ranges")
@@ -146,8 +151,8 @@ def idle(cluster: Cluster, ranges: int) -> None:
 
 
 @contextmanager
-def nine_small_disks(cluster: Cluster, mib: int, *options: str) -> Iterator[list[Path]]:
-    """Starts a node on each."""
+def nine_small_disks(cluster: Cluster, mib: int) -> Iterator[list[Path]]:
+    """For the data directories of the next nodes."""
     disks = [cluster.directory / str(node) for node in range(1, 10)]
     # Memtables, and the files of their compactions, have to be small beside such a disk.
     cluster.memory = "256MiB"
@@ -156,7 +161,6 @@ def nine_small_disks(cluster: Cluster, mib: int, *options: str) -> Iterator[list
             disk.mkdir()
             subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mib}M", "tmpfs", disk], check=True)
             mounts.callback(subprocess.check_call, ["umount", "--lazy", str(disk)])
-            cluster.add(*options)
         yield disks
 
 
@@ -167,20 +171,21 @@ def random_rows(first: int, count: int) -> str:
 
 def large(cluster: Cluster) -> None:
     """The rows have three replicas."""
-    checksum = "SELECT count(*), sum(hashtext(md5(v))), sum(length(v)) >> 20 FROM t"
-    with nine_small_disks(cluster, DISK_MIB, "--range-size=32MiB", "--gc-ttl=5s") as disks:
+    with nine_small_disks(cluster, DISK_MIB) as disks:
+        for _ in disks:
+            cluster.add("--range-size=32MiB", "--gc-ttl=5s")
         in_large, began = "\\c large\n", time.monotonic()
         cluster.sql(f"CREATE DATABASE large;{in_large}CREATE TABLE t (k int PRIMARY KEY, v bytea)")
         for first in range(0, 1100 * DISK_MIB, 2000):
             cluster.run(1, "psql", "large", "-Xc", "COPY t FROM STDIN", text=random_rows(first, 2000))
-        loaded, expected = time.monotonic(), cluster.sql(in_large + checksum)
+        loaded, expected = time.monotonic(), cluster.sql(in_large + RANDOM_CHECKSUM)
         cluster.sql(f"BACKUP DATABASE large TO '{cluster.directory}/backups'; DROP DATABASE large")
         backed_up = time.monotonic()
         wait_until(lambda: all(shutil.disk_usage(disk).used < DISK_MIB << 18 for disk in disks), pause=2)
         emptied = time.monotonic()
         cluster.sql(f"RESTORE DATABASE large FROM '{cluster.directory}/backups'")
         times = f"load {loaded - began:.0f} s, backup {backed_up - loaded:.0f} s, restore {time.monotonic() - emptied:.0f} s"
-        if cluster.sql(in_large + checksum) != expected:
+        if cluster.sql(in_large + RANDOM_CHECKSUM) != expected:
             raise AssertionError("the table has changed")
         print(f"{expected.split('|')[2]} MiB of rows on nine disks of {DISK_MIB} MiB: {times}; the checksums agree")
 
@@ -189,7 +194,9 @@ def copy(cluster: Cluster) -> None:
     """One statement on a gateway loads rows with one replica, while three other gateways are killed and started again."""
     total = COPY_DISK_MIB * 11 // 10
     options = "--range-size=16MiB", "--spread=always", "--election-timeout=3s", "--set=phantom.follow_data=off"
-    with nine_small_disks(cluster, COPY_DISK_MIB, *options) as disks:
+    with nine_small_disks(cluster, COPY_DISK_MIB) as disks:
+        for _ in disks:
+            cluster.add(*options)
         cluster.sql("CREATE TABLE t (k int PRIMARY KEY, v bytea) WITH (replicas = 1)")
         wait_until(lambda: cluster.is_settled() and cluster.sql("SELECT pg_backend_node()", 2) == "2")
         psql = ["psql", f"host=127.0.0.1 port={cluster.ports[2]} user=postgres", "-Xqc", "COPY t FROM STDIN"]
@@ -205,6 +212,44 @@ def copy(cluster: Cluster) -> None:
         if load.returncode or cluster.sql("SELECT count(*) >> 10, sum(length(v)) >> 20 FROM t") != f"{total}|{total}":
             raise AssertionError("the COPY has failed")
         print(f"one COPY of {total} MiB on nine disks of {COPY_DISK_MIB} MiB: {seconds:.0f} s, at most {fullest} MiB of a disk")
+
+
+def back_up_random_rows(binary: str, mib: int, location: Path) -> str:
+    """From a node of its own. Returns their checksum."""
+    with temporary_cluster(binary) as source:
+        source.add()
+        source.sql("CREATE TABLE t (k int PRIMARY KEY, v bytea)")
+        for first in range(0, mib * 1024, 2048):
+            source.run(1, "psql", "-Xc", "COPY t FROM STDIN", text=random_rows(first, 2048))
+        source.sql(f"BACKUP CLUSTER TO '{location}'")
+        return source.sql(RANDOM_CHECKSUM)
+
+
+def restore(cluster: Cluster) -> None:
+    """The rows get three replicas. The meta leader is killed after each quarter, and started again."""
+    location, total = cluster.directory / "backups", DISK_MIB * 11 // 10
+    expected = back_up_random_rows(cluster.binary, total, location)
+    with nine_small_disks(cluster, DISK_MIB) as disks:
+        arguments = f"--from={location}", f"--data-dir={disks[0]}", f"--nodes={len(disks)}"
+        subprocess.run([cluster.binary, "restore", *arguments], check=True, stdout=subprocess.DEVNULL)
+        began, fullest, kills = time.monotonic(), 0, 0
+        cluster.awaits_sql = False
+        for _ in disks:
+            cluster.add("--range-size=32MiB")
+        while (state := cluster.page(1, "ready")) != "ready\n":
+            fullest = max(fullest, *(shutil.disk_usage(disk).used >> 20 for disk in disks))
+            if (percent := re.search(r"(\d+) %", state)) and kills < min(3, int(percent[1]) // 25):
+                cluster.kill(leader := cluster.meta_leader())
+                cluster.start(leader)
+                kills += 1
+            if time.monotonic() - began > TIMEOUT_SECONDS:
+                raise TimeoutError(state)
+            time.sleep(0.1)
+        seconds, moves = time.monotonic() - began, cluster.metric("phantomdb_replicas_fetched_total")
+        if kills < 3 or cluster.sql(RANDOM_CHECKSUM) != expected:
+            raise AssertionError(f"the table differs, or {kills} kills were too few")
+        text = f"a restore of {total} MiB on nine disks of {DISK_MIB} MiB: {seconds:.0f} s through {kills} kills"
+        print(f"{text}, at most {fullest} MiB of a disk, {moves:.0f} replicas copied; the checksums agree")
 
 
 def upgrade(cluster: Cluster, old: str) -> None:
@@ -253,6 +298,7 @@ def main() -> None:
         "idle": lambda cluster: idle(cluster, arguments.ranges),
         "large": large,
         "copy": copy,
+        "restore": restore,
         "upgrade": lambda cluster: upgrade(cluster, arguments.old),
     }
     for part in [parts[name] for name in arguments.parts]:
