@@ -21,15 +21,7 @@ async fn a_lone_database_grows_into_a_cluster_and_leaves_its_first_node() {
     assert!(removed.log().contains("node 1 has been removed from its cluster"), "{}", removed.log());
     nodes.have_voters(&[2, 3, 4]).await;
     assert_eq!(nodes.value(4, "SELECT sum(k) FROM t").await, "500500");
-    let alone = run(&[
-        "start",
-        "--insecure",
-        "--sql-addr=127.0.0.1:0",
-        "--http-addr=127.0.0.1:0",
-        "--data-dir",
-        nodes.dir(1).to_str().unwrap(),
-    ]);
-    assert!(alone.unwrap_err().contains("is a member of a cluster"));
+    assert!(nodes.start_alone(1).unwrap_err().contains("is a member of a cluster"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -37,6 +37,12 @@ impl Nodes {
         nodes
     }
 
+    /// Runs a node without `--rpc-addr`, until it ends.
+    pub(super) fn start_alone(&self, id: u64) -> Result<String, String> {
+        let data_dir = format!("--data-dir={}", self.dir(id).display());
+        run(&["start", "--insecure", "--sql-addr=127.0.0.1:0", "--http-addr=127.0.0.1:0", &data_dir])
+    }
+
     pub(super) fn dir(&self, id: u64) -> PathBuf {
         self.dir.path().join(id.to_string())
     }

@@ -45,15 +45,7 @@ async fn refusal(server: &Server) -> Option<String> {
 async fn the_rows_go_to_their_own_ranges_and_the_next_meta_leader_goes_on() {
     let ((location, sums), mut nodes) = (backup().await, Nodes::new(&["--insecure", "--range-size=2MiB"]));
     restore(&location, &nodes, "5");
-    let alone = run(&[
-        "start",
-        "--insecure",
-        "--sql-addr=127.0.0.1:0",
-        "--http-addr=127.0.0.1:0",
-        "--data-dir",
-        nodes.dir(1).to_str().unwrap(),
-    ]);
-    assert!(alone.unwrap_err().contains("the restore waits for 5 nodes"));
+    assert!(nodes.start_alone(1).unwrap_err().contains("the restore waits for 5 nodes"));
     (1..=4).for_each(|id| nodes.start(id));
     let waits = "the cluster is being restored: 4 of 5 nodes have joined";
     comes("a follower's refusal", async || refusal(&nodes.running[&2]).await.filter(|it| it == waits)).await;
