@@ -25,6 +25,7 @@
 
 use super::datum::FieldNames;
 use super::numeric::units::Units;
+use super::numeric::units::{MAX_WIDE_SCALE, count_of};
 use super::{
     ArrayDim, ArrayValue, Bound, Datum, EnumLabel, Interval, Numeric, NumericSign, RangeValue, Record, TimeTz,
 };
@@ -149,11 +150,29 @@ fn counted(out: &mut Vec<u8>, tag: u8, bytes: &[u8]) {
 
 pub fn encode_numeric(v: &Numeric, out: &mut Vec<u8>) {
     let sign = SIGNS.iter().position(|s| *s == v.sign).unwrap_or_default();
-    out.extend([8, sign as u8]);
-    out.extend(v.weight.to_le_bytes());
-    out.extend(v.scale.to_le_bytes());
-    out.extend((v.digits.len() as u32).to_le_bytes());
-    v.digits.iter().for_each(|d| out.extend(d.to_le_bytes()));
+    let mut head = [LONG_NUMERIC, sign as u8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+    head[2..6].copy_from_slice(&v.weight.to_le_bytes());
+    head[6..8].copy_from_slice(&v.scale.to_le_bytes());
+    head[8..].copy_from_slice(&(v.digits.len() as u32).to_le_bytes());
+    out.extend_from_slice(&head);
+    out.extend(v.digits.iter().flat_map(|digit| digit.to_le_bytes()));
+}
+
+/// `Numeric::wide_units` of what `encode_numeric` has written, without making the value.
+pub fn wide_units(bytes: &[u8]) -> Option<(i128, u8)> {
+    let (&[LONG_NUMERIC, sign, w0, w1, w2, w3, scale, 0, ..], digits) = bytes.split_first_chunk::<12>()?
+    else {
+        return None;
+    };
+    let is_negative = match SIGNS.get(usize::from(sign))? {
+        NumericSign::Positive => false,
+        NumericSign::Negative => true,
+        _ => return None,
+    };
+    let (weight, digits) = (i32::from_le_bytes([w0, w1, w2, w3]), digits.as_chunks::<2>().0);
+    let count =
+        count_of(is_negative, weight, scale.into(), digits.len(), |at| u16::from_le_bytes(digits[at]));
+    count.zip(Some(scale).filter(|scale| *scale <= MAX_WIDE_SCALE))
 }
 
 fn encode_array(v: &ArrayValue, out: &mut Vec<u8>) {
@@ -229,7 +248,7 @@ impl<'b> ByteReader<'b> {
             5 => Datum::Float4(f32::from_bits(self.u32()?)),
             6 => Datum::Float8(f64::from_bits(u64::from_le_bytes(self.array()?))),
             7 => Datum::Oid(Oid(self.u32()?)),
-            8 => Datum::Numeric(self.numeric()?),
+            LONG_NUMERIC => Datum::Numeric(self.numeric()?),
             9 => Datum::text(std::str::from_utf8(self.counted()?).map_err(|_| broken())?),
             10 => Datum::Bytes(bytes::Bytes::copy_from_slice(self.counted()?)),
             11 => Datum::Date(self.i32()?),
@@ -306,6 +325,7 @@ fn broken() -> SqlError {
 
 /// Tag of a short numeric.
 pub const SHORT_NUMERIC: u8 = 21;
+const LONG_NUMERIC: u8 = 8;
 
 /// The twelve bytes of a short value.
 pub fn short_numeric(units: Units) -> [u8; 12] {

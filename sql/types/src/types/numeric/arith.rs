@@ -142,18 +142,9 @@ impl Numeric {
         if other.is_zero() { Err(division_by_zero()) } else { Ok(None) }
     }
 
-    /// The display scale of a quotient: at least 16 significant digits and both inputs' scales.
     fn div_scale(&self, other: &Numeric) -> i32 {
         let lead = |n: &Numeric| n.digits.first().map_or((0, 0), |first| (n.weight, *first));
-        let ((weight1, first1), (weight2, first2)) = (lead(self), lead(other));
-        let mut weight = weight1 - weight2;
-        if first1 <= first2 {
-            weight -= 1;
-        }
-        (MIN_SIGNIFICANT - weight * DIGIT_WIDTH)
-            .max(self.int_scale())
-            .max(other.int_scale())
-            .clamp(0, MAX_DISPLAY_SCALE)
+        quotient_scale(lead(self), lead(other), self.int_scale().max(other.int_scale()))
     }
 
     /// The quotient of finite values, exact to at least one digit below `scale`, cut off after.
@@ -336,6 +327,12 @@ impl Numeric {
         let weight = digits.len() as i32 - 1 - below;
         Numeric::build_unchecked(negative, weight, scale.max(0), digits)
     }
+}
+
+/// The display scale of a quotient, from the weight and the first digit of each operand. It gives at least 16 significant digits.
+pub(super) fn quotient_scale(dividend: (i32, u16), divisor: (i32, u16), min_scale: i32) -> i32 {
+    let weight = dividend.0 - divisor.0 - i32::from(dividend.1 <= divisor.1);
+    (MIN_SIGNIFICANT - weight * DIGIT_WIDTH).max(min_scale).clamp(0, MAX_DISPLAY_SCALE)
 }
 
 /// The base-10000 digits of an integer, most significant first.

@@ -1,7 +1,8 @@
 //! Numerics as whole numbers of their last shown digit: `12.50` is 1250 units of scale 2. Columns of
 //! a running query keep nearly all values so, and compute on integers.
 
-use super::{BASE, DIGIT_WIDTH, Digits, Numeric};
+use super::arith::quotient_scale;
+use super::{BASE, DIGIT_WIDTH, Digits, Numeric, NumericSign};
 
 /// A finite value of at most 63 bits: `count · 10^-scale`, shown with `scale` digits after the point.
 /// Every numeric has at most one such form.
@@ -33,6 +34,22 @@ impl Units {
     pub fn new(count: i128, scale: u32) -> Option<Units> {
         let scale = u8::try_from(scale).ok().filter(|scale| *scale <= MAX_UNIT_SCALE)?;
         Some(Units { count: i64::try_from(count).ok()?, scale })
+    }
+
+    /// The count and the scale of what `Numeric::div` gives. `None`: the divisor is zero, or that does not fit into 128 bits.
+    pub fn wide_quotient(self, divisor: Units) -> Option<(i128, u8)> {
+        let scale = quotient_scale(self.lead(), divisor.lead(), self.scale.max(divisor.scale).into());
+        quotient((self.count.into(), self.scale), (divisor.count.into(), divisor.scale), scale)
+    }
+
+    /// The weight and the value of the first digit of base 10000.
+    fn lead(self) -> (i32, u16) {
+        let magnitude = self.count.unsigned_abs();
+        let Some(exponent) = magnitude.checked_ilog10() else { return (0, 0) };
+        let weight = (exponent as i32 - i32::from(self.scale)).div_euclid(DIGIT_WIDTH);
+        let shift = weight * DIGIT_WIDTH + i32::from(self.scale);
+        let power = POWERS[shift.unsigned_abs() as usize] as u64;
+        (weight, if shift < 0 { magnitude * power } else { magnitude / power } as u16)
     }
 
     /// Of the binary format that `send` writes and rows hold.
@@ -67,22 +84,8 @@ impl Numeric {
 
     /// The quotient, rounded to a scale that is at least the dividend's. `None`: something does not fit into 128 bits.
     pub(super) fn wide_quotient(&self, divisor: &Numeric, scale: i32) -> Option<Numeric> {
-        let ((a, a_scale), (b, b_scale)) = self.wide_units().zip(divisor.wide_units())?;
-        let scale = u8::try_from(scale).ok().filter(|scale| *scale <= MAX_WIDE_SCALE)?;
-        let (negative, a, b) = ((a < 0) != (b < 0), a.unsigned_abs(), b.unsigned_abs());
-        // A remainder stays below 10^38 when so many digits are appended to it.
-        let room = 37u32.checked_sub(b.checked_ilog10()?).filter(|room| *room > 0)?;
-        let (mut count, mut rest, mut digits) =
-            (a / b, a % b, u32::from((scale + b_scale).checked_sub(a_scale)?));
-        while digits > 0 {
-            let step = digits.min(room);
-            let power = POWERS[step as usize] as u128;
-            let next = rest * power / b;
-            (count, rest) = (count.checked_mul(power)?.checked_add(next)?, rest * power - next * b);
-            digits -= step;
-        }
-        let count = i128::try_from(count.checked_add(u128::from(rest >= b - rest))?).ok()?;
-        Some(Numeric::from_units(if negative { -count } else { count }, scale))
+        let (count, scale) = quotient(self.wide_units()?, divisor.wide_units()?, scale)?;
+        Some(Numeric::from_units(count, scale))
     }
 
     /// The square root, rounded to a scale. `None`: something does not fit into 128 bits.
@@ -97,26 +100,53 @@ impl Numeric {
 
     /// `count · 10^-scale`, shown with `scale` digits after the point.
     pub fn from_units(count: i128, scale: u8) -> Numeric {
-        let width = DIGIT_WIDTH as u8;
-        let fraction = scale.div_ceil(width);
+        /// The digits that come out of one division of 128 bits.
+        const PART: usize = 4;
+        let fraction = scale.div_ceil(DIGIT_WIDTH as u8);
         // Digits of base 10000 align on the point.
-        let fill = u32::from(fraction * width - scale);
-        let mut rest = count.unsigned_abs();
-        let mut digits = Digits::new();
-        if fill > 0 {
-            let (higher, last) = div_rem(rest, 10u64.pow(DIGIT_WIDTH as u32 - fill));
-            digits.push((last * 10u64.pow(fill)) as u16);
-            rest = higher;
+        let fill = POWERS[usize::from(fraction) * DIGIT_WIDTH as usize - usize::from(scale)] as u64;
+        let (mut all, mut first) = ([0; 3 * PART], 3 * PART);
+        let (mut rest, mut carry) = (count.unsigned_abs(), 0);
+        while rest > 0 || carry > 0 {
+            let (higher, part) = div_rem(rest, u64::from(BASE).pow(PART as u32));
+            (rest, carry, first) = (higher, part * fill + carry, first - PART);
+            for digit in all[first..first + PART].iter_mut().rev() {
+                (*digit, carry) = ((carry % u64::from(BASE)) as u16, carry / u64::from(BASE));
+            }
         }
-        while rest > 0 || digits.len() < usize::from(fraction) {
-            let (higher, last) = div_rem(rest, BASE.into());
-            digits.push(last as u16);
-            rest = higher;
+        let Some(first) = all.iter().position(|digit| *digit != 0) else {
+            return Numeric::zero(scale.into());
+        };
+        let end = all.iter().rposition(|digit| *digit != 0).map_or(first, |last| last + 1);
+        Numeric {
+            sign: if count < 0 { NumericSign::Negative } else { NumericSign::Positive },
+            weight: (all.len() - first) as i32 - 1 - i32::from(fraction),
+            scale: scale.into(),
+            digits: Digits::from_slice(&all[first..end]),
         }
-        digits.reverse();
-        let weight = digits.len() as i32 - 1 - i32::from(fraction);
-        Numeric::build_unchecked(count < 0, weight, i32::from(scale), digits)
     }
+}
+
+/// Of two counts with their scales. See `Numeric::wide_quotient`.
+fn quotient((a, a_scale): (i128, u8), (b, b_scale): (i128, u8), scale: i32) -> Option<(i128, u8)> {
+    let scale = u8::try_from(scale).ok().filter(|scale| *scale <= MAX_WIDE_SCALE)?;
+    let (negative, mut a, b) = ((a < 0) != (b < 0), a.unsigned_abs(), b.unsigned_abs());
+    let mut digits = usize::from((scale + b_scale).checked_sub(a_scale)?);
+    if let Some(whole) = POWERS.get(digits).and_then(|power| a.checked_mul(*power as u128)) {
+        (a, digits) = (whole, 0);
+    }
+    let mut count = a.checked_div(b)?;
+    let mut rest = a - count * b;
+    while digits > 0 {
+        // A remainder stays below 10^38 when so many digits are appended to it.
+        let step = digits.min(37_u32.checked_sub(b.ilog10()).filter(|room| *room > 0)? as usize);
+        let power = POWERS[step] as u128;
+        let next = rest * power / b;
+        (count, rest) = (count.checked_mul(power)?.checked_add(next)?, rest * power - next * b);
+        digits -= step;
+    }
+    let count = i128::try_from(count.checked_add(u128::from(rest >= b - rest))?).ok()?;
+    Some((if negative { -count } else { count }, scale))
 }
 
 /// Dividing 64 bits is several times faster than dividing 128.
@@ -128,7 +158,7 @@ fn div_rem(value: u128, by: u64) -> (u128, u64) {
     }
 }
 
-fn count_of(
+pub(crate) fn count_of(
     negative: bool,
     weight: i32,
     scale: u16,
@@ -138,7 +168,8 @@ fn count_of(
     if len > 9 {
         return None;
     }
-    let count = (0..len).fold(0i128, |sum, at| sum * i128::from(BASE) + i128::from(digit(at)));
+    // Nine digits stay below 10^37, and a check for overflow would take longer than the rest.
+    let count = (0..len).fold(0i128, |sum, at| sum.wrapping_mul(BASE.into()).wrapping_add(digit(at).into()));
     // The last digit stands for 10000^(weight - len + 1).
     let power = (weight - len as i32 + 1) * DIGIT_WIDTH + i32::from(scale);
     let count = match usize::try_from(power) {
@@ -185,6 +216,21 @@ mod tests {
             if let Some(wide) = a.abs().wide_root(scale) {
                 prop_assert_eq!(wide.to_string(), a.abs().sqrt_to(scale + 40).round(scale).to_string());
             }
+        }
+
+        #[test]
+        fn units_divide_as_numerics_do(a in any::<i64>(), b in any::<i64>(), shifts in (0..64, 0..64), scales in (0..=MAX_UNIT_SCALE, 0..=MAX_UNIT_SCALE)) {
+            let (a, b) = (Units { count: a >> shifts.0, scale: scales.0 }, Units { count: b >> shifts.1, scale: scales.1 });
+            let long = |units: Units| Numeric::from_units(units.count.into(), units.scale);
+            if let Some((count, scale)) = a.wide_quotient(b) {
+                prop_assert_eq!(Numeric::from_units(count, scale).to_string(), long(a).div(&long(b)).unwrap().to_string());
+            }
+        }
+
+        #[test]
+        fn wide_units_give_their_digits(count in any::<i128>(), shift in 0..128, scale in 0..=MAX_WIDE_SCALE) {
+            let (value, parsed) = (Numeric::from_units(count >> shift, scale), Numeric::parse(&format!("{}e-{scale}", count >> shift)).unwrap());
+            prop_assert_eq!((value.sign, value.weight, value.scale, &value.digits), (parsed.sign, parsed.weight, parsed.scale, &parsed.digits));
         }
 
         #[test]
