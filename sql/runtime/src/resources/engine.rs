@@ -13,6 +13,7 @@ use crate::shared::WaitEvent;
 use crate::{Result, SqlError, SqlState};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::Result as DfResult;
+use datafusion::common::config::ConfigNonZeroUsize;
 use datafusion::common::runtime::{JoinSetTracer, set_join_set_tracer};
 use datafusion::execution::disk_manager::DiskManagerBuilder;
 use datafusion::execution::memory_pool::MemoryPool;
@@ -54,6 +55,16 @@ const ARRAY_PART: usize = 64;
 
 /// The cached keys for filtered vector searches take at most this part of the memory.
 const KEY_GROUPS_PART: usize = 16;
+
+/// These optimizer rules look for subqueries and other expressions that we never give to DataFusion. Each would walk the whole plan.
+const IDLE_RULES: [&str; 6] = [
+    "rewrite_set_comparison",
+    "decorrelate_predicate_subquery",
+    "scalar_subquery_to_join",
+    "decorrelate_lateral_join",
+    "extract_leaf_expressions",
+    "push_down_leaf_projections",
+];
 
 /// Batches that wait for the session to send them.
 const BATCHES_AHEAD: usize = 2;
@@ -321,6 +332,29 @@ impl Drop for Batches {
     }
 }
 
+fn config(partitions: usize, runs_once: bool) -> SessionConfig {
+    let mut config = SessionConfig::new().with_target_partitions(partitions);
+    let options = config.options_mut();
+    // Names and types are ours; the nullability of a kernel's result is not tracked.
+    options.execution.skip_physical_aggregate_schema_check = true;
+    // Filters that a join or a sort makes while it runs must not outlive the run.
+    options.optimizer.enable_join_dynamic_filter_pushdown = runs_once;
+    options.optimizer.enable_topk_dynamic_filter_pushdown = runs_once;
+    // It loses rows: see `sql_batch::scan::top_k`.
+    options.optimizer.enable_aggregate_dynamic_filter_pushdown = false;
+    // It takes the limit of a sort through DISTINCT into an aggregate below, whose groups may have equal values.
+    options.optimizer.enable_topk_aggregation = false;
+    // Two writers of an exchange can each leave a file unfinished. Its reader then waits at the end of the first for a batch that is
+    // in the second, and the writers wait for the reader. So each file ends after one batch.
+    options.execution.max_spill_file_size_bytes = ConfigNonZeroUsize::try_new(1).expect("1 is not zero");
+    let tuning = &mut options.optimizer;
+    tuning.hash_join_single_partition_threshold_rows =
+        tuning.hash_join_single_partition_threshold_rows.max(SHARED_TABLE_ROWS / partitions);
+    tuning.hash_join_single_partition_threshold =
+        tuning.hash_join_single_partition_threshold_rows * NARROW_ROW;
+    config
+}
+
 /// A session of DataFusion over `partitions` partitions. `inner` plans what runs inside the query more
 /// than once.
 fn state(
@@ -329,28 +363,13 @@ fn state(
     inner: Option<SessionState>,
     planner: MakePlanner,
 ) -> SessionState {
-    let mut config = SessionConfig::new().with_target_partitions(partitions);
-    let options = config.options_mut();
-    // Names and types are ours; the nullability of a kernel's result is not tracked.
-    options.execution.skip_physical_aggregate_schema_check = true;
-    // Filters that a join or a sort makes while it runs must not outlive the run.
-    let once = inner.is_some();
-    options.optimizer.enable_join_dynamic_filter_pushdown = once;
-    options.optimizer.enable_topk_dynamic_filter_pushdown = once;
-    // It loses rows: see `sql_batch::scan::top_k`.
-    options.optimizer.enable_aggregate_dynamic_filter_pushdown = false;
-    // It takes the limit of a sort through DISTINCT into an aggregate below, whose groups may have equal values.
-    options.optimizer.enable_topk_aggregation = false;
-    let tuning = &mut options.optimizer;
-    tuning.hash_join_single_partition_threshold_rows =
-        tuning.hash_join_single_partition_threshold_rows.max(SHARED_TABLE_ROWS / partitions);
-    tuning.hash_join_single_partition_threshold =
-        tuning.hash_join_single_partition_threshold_rows * NARROW_ROW;
+    let config = config(partitions, inner.is_some());
     // Joins keep the order that `lower::order` gave them.
     let mut rules = Optimizer::new().rules;
     rules.retain(|rule| rule.name() != "eliminate_cross_join");
     // It drops sort keys: an aggregate claims that a key of one side of a join determines all of its group keys.
     rules.retain(|rule| rule.name() != "eliminate_duplicated_expr");
+    rules.retain(|rule| !IDLE_RULES.contains(&rule.name()));
     let pruning = rules.iter().position(|rule| rule.name() == "optimize_projections");
     rules.insert(
         pruning.expect("DataFusion has this rule"),
@@ -369,3 +388,30 @@ fn state(
 /// Bytes of stack that a thread running statements needs. An expression is evaluated on it, about 2.5 KiB a level, and
 /// `bind` lets it get 4,000 levels deep. Memory is used as far as a stack was ever full.
 pub const STACK: usize = 16 << 20;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use datafusion::arrow::array::{ArrayRef, Int64Array};
+    use datafusion::datasource::memory::MemorySourceConfig;
+    use datafusion::physical_expr::expressions::col;
+    use datafusion::physical_plan::repartition::RepartitionExec;
+    use datafusion::physical_plan::{Partitioning, collect};
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+    async fn an_exchange_that_spills_from_several_threads_ends() {
+        let keys: ArrayRef = Arc::new(Int64Array::from_iter_values(0..20_000));
+        let batch = RecordBatch::try_from_iter([("k", keys)]).unwrap();
+        let (schema, inputs) = (batch.schema(), vec![vec![batch; 30]; 8]);
+        let runtime = RuntimeEnvBuilder::new().with_memory_limit(1, 1.0).build_arc().unwrap();
+        let context =
+            Arc::new(TaskContext::default().with_session_config(config(2, true)).with_runtime(runtime));
+        for _ in 0..5 {
+            let rows = MemorySourceConfig::try_new_exec(&inputs, schema.clone(), None).unwrap();
+            let by_key = Partitioning::Hash(vec![col("k", &schema).unwrap()], 2);
+            let all = collect(Arc::new(RepartitionExec::try_new(rows, by_key).unwrap()), context.clone());
+            let all = tokio::time::timeout(Duration::from_secs(120), all).await.expect("it hangs").unwrap();
+            assert_eq!(all.iter().map(RecordBatch::num_rows).sum::<usize>(), 8 * 30 * 20_000);
+        }
+    }
+}

@@ -1,6 +1,7 @@
 //! The temporary files of queries. A write fails if it exceeds its session's `temp_file_limit` (53400), or if the disk is nearly
 //! full (53100).
 
+use super::error::to_df;
 use crate::info::SessionInfo;
 use crate::settings::SettingsSnapshot;
 use crate::{SqlError, SqlState};
@@ -16,6 +17,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use storage::vfs::DiskSpace;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Temporary files leave this much of a disk free, or this part of a small one. Either is well above the node's disk reserve,
 /// below which it refuses new rows.
@@ -24,7 +26,13 @@ const MIN_FREE_PART: u64 = 4;
 /// The free space is measured whenever a file has grown by this much.
 const CHECK_BYTES: u64 = 256 << 10;
 
+/// What DataFusion calls the files of an exchange, which hold one batch each (`engine::config`).
+const EXCHANGE_FILE: &str = "SpillPool";
+/// Each of them takes a file descriptor. An exchange queues so many only if one of its readers gets nearly all rows.
+const MAX_EXCHANGE_FILES: usize = 2048;
+
 pub(super) struct TempFiles {
+    exchange_files: Arc<Semaphore>,
     directory: Arc<DiskManager>,
     /// The bytes of each session that has files, by its process ID.
     sessions: Mutex<FxHashMap<i32, Weak<AtomicU64>>>,
@@ -32,7 +40,11 @@ pub(super) struct TempFiles {
 
 impl TempFiles {
     pub(super) fn new(directory: Arc<DiskManager>) -> Arc<TempFiles> {
-        Arc::new(TempFiles { directory, sessions: Mutex::default() })
+        Arc::new(TempFiles {
+            exchange_files: Arc::new(Semaphore::new(MAX_EXCHANGE_FILES)),
+            directory,
+            sessions: Mutex::default(),
+        })
     }
 
     pub(super) fn of_session(self: &Arc<Self>, info: &SessionInfo) -> Arc<DiskManager> {
@@ -58,7 +70,12 @@ struct SessionFiles {
 
 impl TempFileFactory for SessionFiles {
     fn create_temp_file(&self, description: &str) -> DfResult<Arc<dyn SpillFile>> {
+        let permit =
+            (description == EXCHANGE_FILE).then(|| self.all.exchange_files.clone().try_acquire_owned());
+        let too_many =
+            |_| to_df(sql_types::memory::out_of_memory("Too many rows are waiting for one thread."));
         Ok(Arc::new(LimitedFile(Arc::new(FileUsage {
+            _permit: permit.transpose().map_err(too_many)?,
             file: self.all.directory.create_tmp_file(description)?,
             bytes: AtomicU64::new(0),
             of_session: self.all.usage_of(self.pid),
@@ -68,6 +85,7 @@ impl TempFileFactory for SessionFiles {
 }
 
 struct FileUsage {
+    _permit: Option<OwnedSemaphorePermit>,
     file: Arc<dyn SpillFile>,
     bytes: AtomicU64,
     of_session: Arc<AtomicU64>,
