@@ -16,6 +16,7 @@ mod terms;
 use crate::cancel::CancelToken;
 use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor, storage_of};
 use crate::node::SqlNode;
+use crate::resources::threads::stopped;
 use crate::statistics::{ColumnStatistics, Storage, TableStatistics};
 use crate::table::TableCodec;
 use crate::{Oid, Result, SqlError};
@@ -25,8 +26,11 @@ use group::group_statistics;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use sample::{Budget, Sample};
+use sql_types::memory::Charged;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tokio::task::JoinError;
+use tokio_util::task::AbortOnDropHandle;
 use txn::ReadView;
 
 /// A table up to this size is read whole in about the time that key ranges of it take.
@@ -140,7 +144,10 @@ impl Pass<'_> {
             return Ok(sample);
         }
         let is_resolving = self.node.db.is_resolving(&codec.span());
-        let mut sample = key_ranges::sample(&codec, view, is_resolving, random(), cancel).await?;
+        let (view, own_cancel, random) = (view.clone(), cancel.clone(), random());
+        let walk = async move { key_ranges::sample(&codec, &view, is_resolving, random, &own_cancel).await };
+        let walk = AbortOnDropHandle::new(self.node.engine.spawn(Charged::inherited(walk))?);
+        let mut sample = walk.await.map_err(ended_early)??;
         if counted.abs_diff(sample.rows) as f64 <= BELIEVED * sample.rows as f64 {
             sample.rows = counted;
         }
@@ -158,9 +165,11 @@ fn is_partition(table: &&TableDescriptor) -> bool {
 }
 
 async fn blocking_task<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
-    tokio::task::spawn_blocking(work)
-        .await
-        .map_err(|e| SqlError::internal(format!("ANALYZE ended early: {e}")))?
+    tokio::task::spawn_blocking(work).await.map_err(ended_early)?
+}
+
+fn ended_early(error: JoinError) -> SqlError {
+    if error.is_cancelled() { stopped() } else { SqlError::internal(format!("ANALYZE ended early: {error}")) }
 }
 
 /// `option`: the column option that overrides the number of distinct values.

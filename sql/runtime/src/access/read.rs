@@ -466,7 +466,8 @@ pub fn row_span(read: &TableRead, eval: &EvalContext<'_>) -> Result<Option<Span>
     }
 }
 
-/// Reads as many rows as a block of the sample can have, and moves `rest` to the next block that is sampled.
+/// Reads as many rows as a block of the sample can have, and moves `rest` to the next block that is sampled. Only the batch
+/// executor samples, and its threads may wait for the disk.
 async fn fill_by_sample(
     view: &ReadView,
     sample: &BlockSample,
@@ -474,7 +475,8 @@ async fn fill_by_sample(
     out: &mut KvBlock,
 ) -> Result<bool> {
     let mut scan = view.scan(rest.clone(), Direction::Forward);
-    scan.next_block(sample.block_keys.into(), BLOCK_BYTES, out).await.map_err(txn_error)?;
+    scan.close_timestamp().await.map_err(txn_error)?;
+    scan.next_block_blocking(sample.block_keys.into(), BLOCK_BYTES, out).map_err(txn_error)?;
     let Some(last) = out.len().checked_sub(1) else { return Ok(false) };
     rest.lo = sample.next_block(out.key(last));
     Ok(rest.lo < rest.hi)

@@ -18,7 +18,7 @@ use rand::rngs::StdRng;
 use std::cmp::Ordering;
 use storage::engine::{Direction, Span};
 use storage::row::full_length;
-use txn::{KvBlock, ReadView};
+use txn::{KvBlock, ReadView, Scan};
 
 /// Cells of a table; of one with wide rows only as many as have key ranges of `ALL_BYTES`.
 const CELLS: usize = 512;
@@ -40,6 +40,10 @@ struct Cell {
     share: f64,
     /// 0: not weighed.
     bytes: u64,
+    /// Its first key and that of a row beyond a key range from there, if it is known to have one.
+    head: Option<(Vec<u8>, Vec<u8>)>,
+    /// Its last key, if that is known. Each half inherits one of the two, which saves it a scan.
+    last: Option<Vec<u8>>,
 }
 
 impl Cell {
@@ -54,6 +58,12 @@ enum Found {
     Halves([Cell; 2]),
 }
 
+/// Where a read has stopped.
+enum Reach {
+    End,
+    Limit,
+}
+
 struct Walk<'w> {
     view: &'w ReadView,
     cancel: &'w CancelToken,
@@ -63,7 +73,7 @@ struct Walk<'w> {
     is_resolving: bool,
 }
 
-/// The sample; its `rows` are an estimate.
+/// The sample; its `rows` are an estimate. It takes thousands of short scans, so it runs on a thread that may wait for the disk.
 pub(super) async fn sample(
     codec: &TableCodec,
     view: &ReadView,
@@ -136,7 +146,7 @@ impl Walk<'_> {
     /// Halves the largest cell until there are enough; they come in the order of their keys.
     async fn cells(&mut self, span: Span) -> Result<Vec<Cell>> {
         let bytes = self.bytes(&span).await?;
-        let (mut open, mut done) = (vec![Cell { span, share: 1.0, bytes }], vec![]);
+        let (mut open, mut done) = (vec![Cell { span, share: 1.0, bytes, head: None, last: None }], vec![]);
         while open.len() + done.len() < (ALL_BYTES / self.widest).clamp(MIN_CELLS, CELLS)
             && let Some(largest) = (0..open.len()).max_by(|a, b| open[*a].by_size(&open[*b]))
         {
@@ -154,24 +164,46 @@ impl Walk<'_> {
     /// `min_estimated`: the bytes from which halves are weighed.
     async fn look(&mut self, cell: &Cell, min_estimated: u64) -> Result<Found> {
         self.cancel.check()?;
-        // What is in the cache is read without a pause.
+        // Queries share the thread.
         tokio::task::yield_now().await;
-        let mut scan = self.view.scan(cell.span.clone(), Direction::Forward);
+        let (first, beyond) = match &cell.head {
+            Some(head) => head.clone(),
+            None => match self.first_rows(&cell.span).await? {
+                (rows, Reach::End) => return Ok(Found::KeyRange(rows)),
+                (rows, Reach::Limit) => (rows.key(0).to_vec(), rows.key(rows.len() - 1).to_vec()),
+            },
+        };
+        let last = match &cell.last {
+            Some(last) => Some(last.clone()),
+            None => self.last(cell.span.clone()).await?.iter().next().map(|(last, _)| last.to_vec()),
+        };
+        let Some(middle) = last.as_ref().and_then(|last| middle(&first, last)) else {
+            return Ok(Found::KeyRange(self.first_rows(&cell.span).await?.0));
+        };
+        let head = (beyond < middle).then_some((first, beyond));
+        let [low, high] = self.halves(cell, middle, min_estimated).await?;
+        Ok(Found::Halves([Cell { head, ..low }, Cell { last, ..high }]))
+    }
+
+    /// The first rows of a span, up to one more than a key range has.
+    async fn first_rows(&mut self, span: &Span) -> Result<(KvBlock, Reach)> {
+        let mut scan = self.scan(span.clone(), Direction::Forward).await?;
         let (mut rows, mut block) = (KvBlock::default(), KvBlock::default());
         while rows.len() <= KEY_RANGE_ROWS && (rows.len() < 2 || full_bytes(&rows) < KEY_RANGE_BYTES) {
             let wanted = KEY_RANGE_ROWS + 1 - rows.len();
-            if !scan.next_block(wanted, KEY_RANGE_BYTES, &mut block).await.map_err(txn_error)? {
-                return Ok(Found::KeyRange(rows));
+            if !scan.next_block_blocking(wanted, KEY_RANGE_BYTES, &mut block).map_err(txn_error)? {
+                return Ok((rows, Reach::End));
             }
             block.iter().for_each(|(key, row)| rows.push(key, row));
         }
         self.widest = self.widest.max(rows.bytes());
-        let last = self.last(cell.span.clone()).await?;
-        let middle = last.iter().next().and_then(|(last, _)| middle(rows.key(0), last));
-        match middle {
-            Some(middle) => self.halves(cell, middle, min_estimated).await.map(Found::Halves),
-            None => Ok(Found::KeyRange(rows)),
-        }
+        Ok((rows, Reach::Limit))
+    }
+
+    async fn scan(&self, span: Span, direction: Direction) -> Result<Scan> {
+        let mut scan = self.view.scan(span, direction);
+        scan.close_timestamp().await.map_err(txn_error)?;
+        Ok(scan)
     }
 
     async fn halves(&self, cell: &Cell, middle: Vec<u8>, min_estimated: u64) -> Result<[Cell; 2]> {
@@ -183,15 +215,15 @@ impl Walk<'_> {
         };
         let part = ((below + 1) as f64 / (below + above + 2) as f64).clamp(MIN_SHARE, 1.0 - MIN_SHARE);
         Ok([
-            Cell { span: low, share: cell.share * part, bytes: below },
-            Cell { span: high, share: cell.share * (1.0 - part), bytes: above },
+            Cell { span: low, share: cell.share * part, bytes: below, head: None, last: None },
+            Cell { span: high, share: cell.share * (1.0 - part), bytes: above, head: None, last: None },
         ])
     }
 
     /// The last row of a span, if it has any.
     async fn last(&self, span: Span) -> Result<KvBlock> {
-        let (mut scan, mut block) = (self.view.scan(span, Direction::Reverse), KvBlock::default());
-        scan.next_block(1, KEY_RANGE_BYTES, &mut block).await.map_err(txn_error)?;
+        let (mut scan, mut block) = (self.scan(span, Direction::Reverse).await?, KvBlock::default());
+        scan.next_block_blocking(1, KEY_RANGE_BYTES, &mut block).map_err(txn_error)?;
         Ok(block)
     }
 

@@ -25,7 +25,7 @@ pub enum Priority {
 }
 
 /// Returns the error for work that the stopped threads will not finish.
-pub(super) fn stopped() -> SqlError {
+pub(crate) fn stopped() -> SqlError {
     SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
 }
 
