@@ -176,7 +176,7 @@ impl Search<'_, '_> {
                     })
                     .collect()
             }
-            NestedSource::Queries(queries) => vec![queries.iter().map(Part::Query).collect()],
+            NestedSource::Queries(queries) => vec![queries.iter().map(|query| Part::Query(query)).collect()],
             NestedSource::Stored(read) => {
                 return Ok(Scan::of(self.open_cursor(Read::Table(read), row, wanted).await?));
             }

@@ -4,7 +4,7 @@
 mod derived;
 mod nearest;
 
-pub(super) use derived::{inner_query, work_tables};
+pub(super) use derived::{PlannedSubqueries, inner_query, work_tables};
 
 use super::equality::{sides, slot};
 use super::from::{Item, Join, Predicate};
@@ -65,6 +65,7 @@ pub(super) struct Request<'r> {
     pub(super) planner: &'r Planner<'r>,
     pub(super) join: &'r Join,
     pub(super) query: &'r Query,
+    pub(super) subqueries: &'r PlannedSubqueries,
     pub(super) item: &'r Item,
     pub(super) predicates: &'r [&'r Predicate],
     pub(super) order_by: &'r [SortKey],

@@ -77,7 +77,7 @@ pub enum NestedSource {
     },
     Values(Vec<Vec<Compiled>>),
     /// The rows of one query, or of the sides of UNION ALL.
-    Queries(Vec<InnerQuery>),
+    Queries(Vec<Arc<InnerQuery>>),
     /// `next` runs over the rows of the round before, which are its `WorkTable`, until there are none.
     Recursive {
         first: Box<NestedQuery>,

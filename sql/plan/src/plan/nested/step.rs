@@ -3,7 +3,7 @@
 
 use super::equality::sides;
 use super::from::{Item, ItemKind, Items, Join, Predicate};
-use super::path::{Path, Paths, Request, work_tables};
+use super::path::{Path, Paths, PlannedSubqueries, Request, work_tables};
 use super::planner::{Cost, Planner};
 use super::source::{HashJoin, JoinStep, NestedSource};
 use super::{all_of, constant};
@@ -71,11 +71,12 @@ pub(super) struct Steps<'s> {
     join: &'s Join,
     query: &'s Query,
     known: FxHashMap<PathKey, Option<Paths>>,
+    subqueries: PlannedSubqueries,
 }
 
 impl<'s> Steps<'s> {
     pub(super) fn new(planner: &'s Planner<'s>, join: &'s Join, query: &'s Query) -> Steps<'s> {
-        Steps { planner, join, query, known: FxHashMap::default() }
+        Steps { planner, join, query, known: FxHashMap::default(), subqueries: PlannedSubqueries::default() }
     }
 
     /// An item after the `bound` ones by its cheapest path, and a path with more of the order of `keys`, of which `rows` are read.
@@ -126,6 +127,7 @@ impl<'s> Steps<'s> {
             planner,
             join,
             query,
+            subqueries: &self.subqueries,
             item,
             predicates: &predicates,
             order_by: &order_by,

@@ -19,22 +19,35 @@ use crate::plan::pull_up::{count, is_secured_table, push_into};
 use crate::plan::table_read::depends_on_rows;
 use crate::table::TableCodec;
 use crate::types::Datum;
+use rustc_hash::FxHashMap;
+use std::cell::RefCell;
 use std::rc::Rc;
+use std::sync::Arc;
 
 /// Rounds of a recursive query, as PostgreSQL assumes them.
 const ROUNDS: f64 = 10.0;
 
+/// The subqueries of one join that have been planned. Requests that differ only in predicates which stay outside share a plan.
+pub(in crate::plan::nested) type PlannedSubqueries = RefCell<FxHashMap<SubqueryKey, Option<Parts>>>;
+
+/// The addresses of the item and of the predicates inside it, the bits of the rows that are read, and whether they are distinct.
+type SubqueryKey = (usize, Vec<usize>, Option<u64>, bool);
+
+/// The plan of each part of a union, with its cost and whether it has one row at most.
+type Parts = Vec<(Arc<InnerQuery>, Cost, bool)>;
+
 impl Request<'_> {
     pub(super) fn subquery(&self, query: &Query) -> Result<Option<Paths>> {
-        let (mut query, mut rest) = (query.clone(), vec![]);
+        let (mut query, mut inside, mut rest) = (query.clone(), vec![], vec![]);
         // A predicate that varies would make it lock its rows again and again.
         let locks_rows = query.properties(None).locks_rows;
         for predicate in self.predicates {
             let own = self.own(&predicate.expr)?.filter(|_| !locks_rows);
-            if !own
+            match own
                 .map_or(Ok(false), |own| push_into(&own, FromIndex(0), &mut query, self.planner.catalog))?
             {
-                rest.push(*predicate);
+                true => inside.push(std::ptr::from_ref(*predicate).addr()),
+                false => rest.push(*predicate),
             }
         }
         self.drop_unread_outputs(&mut query);
@@ -47,9 +60,12 @@ impl Request<'_> {
         let parts = union::parts(&query);
         let demand = Demand { loops: 1.0, rows: self.rows };
         let unsorted = Demand { rows: self.rows.filter(|_| self.order_by.is_empty()), ..demand };
-        let Some(cheapest) = self.queries(parts.iter().copied(), unsorted, 0, &rest)? else {
-            return Ok(None);
-        };
+        let key =
+            (std::ptr::from_ref(self.item).addr(), inside, unsorted.rows.map(f64::to_bits), self.distinct);
+        let known = self.subqueries.borrow().get(&key).cloned();
+        let planned = known.map_or_else(|| self.plan_parts(parts.iter().copied(), unsorted), Ok)?;
+        self.subqueries.borrow_mut().insert(key, planned.clone());
+        let Some(cheapest) = self.queries(planned, 0, &rest)? else { return Ok(None) };
         let keys = self.own_keys()?;
         if let Some(key) = keys.first().filter(|_| self.rows.is_some() && !locks_rows)
             && let Some(table) = query.secured_table()
@@ -57,7 +73,7 @@ impl Request<'_> {
         {
             let codec = TableCodec::of(self.planner.catalog, table.oid())?;
             let path = match self.is_by_distance() && has_leakproof_distance(&sorted, &codec) {
-                true => self.queries([&sorted].into_iter(), demand, 1, &rest)?,
+                true => self.queries(self.plan_parts([&sorted].into_iter(), demand)?, 1, &rest)?,
                 false => None,
             };
             return Ok(Some((cheapest, path)));
@@ -74,7 +90,7 @@ impl Request<'_> {
             return Ok(Some((cheapest, None)));
         }
         let sorted = match parts.iter().map(|part| sorted(part, keys)).collect::<Option<Vec<Query>>>() {
-            Some(parts) => self.queries(parts.iter(), demand, keys.len(), &rest)?,
+            Some(parts) => self.queries(self.plan_parts(parts.iter(), demand)?, keys.len(), &rest)?,
             None => None,
         };
         Ok(Some((cheapest, sorted)))
@@ -97,27 +113,35 @@ impl Request<'_> {
         }
     }
 
-    /// `rest`: the predicates that the queries do not have.
-    fn queries<'q>(
+    fn plan_parts<'q>(
         &self,
-        parts: impl ExactSizeIterator<Item = &'q Query>,
+        parts: impl Iterator<Item = &'q Query>,
         demand: Demand,
+    ) -> Result<Option<Parts>> {
+        let plan = |part| {
+            let planned = inner_query(self.planner, part, self.join.width, demand)?;
+            Ok(planned.map(|(inner, cost)| (Arc::new(inner), cost, is_one_row(part))))
+        };
+        parts.map(plan).map(Result::transpose).collect::<Option<_>>().transpose()
+    }
+
+    /// `rest`: the predicates that the queries do not have.
+    fn queries(
+        &self,
+        parts: Option<Parts>,
         presorted: usize,
         rest: &[&Predicate],
     ) -> Result<Option<Rc<Path>>> {
-        let (mut is_single, mut queries) = (parts.len() == 1, vec![]);
+        let Some(parts) = parts else { return Ok(None) };
+        let (is_single, mut queries) = (matches!(parts[..], [(_, _, true)]), vec![]);
         let (mut cost, mut rows, mut batch_cost) = (Cost::default(), 0.0, 0.0);
-        for part in parts {
-            let Some((inner, own)) = inner_query(self.planner, part, self.join.width, demand)? else {
-                return Ok(None);
-            };
+        for (inner, own, _) in parts {
             cost = Cost {
                 once: cost.once + own.once,
                 startup: cost.startup + own.startup,
                 run: cost.run + own.run,
             };
             (rows, batch_cost) = (rows + inner.query.rows, batch_cost + inner.query.batch_cost);
-            is_single &= is_one_row(part);
             queries.push(inner);
         }
         cost.run += rows;
