@@ -152,7 +152,7 @@ async fn subplans_and_our_own_operators_are_counted() {
     for (query, steps) in [
         (
             "select (select max(c.id) from customers c where c.id <= o.id limit 1) from orders o where id < 4",
-            [("Apply", "rows=3 loops=1"), ("on customers", "rows=2 loops=3")],
+            [("Result", "rows=3 loops=1"), ("on customers", "rows=2 loops=3")],
         ),
         (
             "with recursive r(n) as (select 1 union all select n + 1 from r where n < 5) table r",

@@ -1,11 +1,12 @@
 //! Aggregates as functions of DataFusion.
 //!
 //! - here: any kernel, a row at a time, with DISTINCT and ORDER BY inside the call. Its states stay in
-//!   memory and in one partition; `spill` sorts the input if they would not fit, and `partial` bounds the first of two phases.
+//!   memory and with their thread (`phases`); `spill` sorts the input if they would not fit, and `partial` bounds the first of two phases.
 //! - `numeric`, `spread`, `float`: sums, least and greatest values, and variances, over columns, in any number of
 //!   partitions.
 //!   `first`: carries a group's value along its key.
 //!   `one`: the same accumulators without GROUP BY.
+//! - `hash`: the operator that finds the groups for these.
 //! - `mergeable`: those of them that can run in the tasks of a distributed query.
 //! - `user`: the kernel of an aggregate that CREATE AGGREGATE has made.
 //!
@@ -13,19 +14,22 @@
 
 pub(crate) mod first;
 mod float;
+mod hash;
 mod mergeable;
 mod numeric;
 mod one;
 mod partial;
+pub(crate) mod phases;
 mod spill;
 mod spread;
 mod user;
 
 pub(super) use first::first;
 pub(super) use float::float_aggregate;
+pub(super) use hash::HashedGroups;
 pub(super) use mergeable::Mergeable;
 pub(super) use numeric::numeric_aggregate;
-pub(super) use spill::{SpillingGroups, with_spilling_groups};
+pub(super) use spill::{SpillingGroups, with_wrapped_groups};
 pub(super) use spread::exact_spread;
 pub(super) use user::kernel_of;
 
@@ -65,6 +69,7 @@ pub(super) enum Compute {
 /// One aggregate call of a query.
 #[derive(Clone)]
 pub(super) struct Call {
+    pub(super) function: Oid,
     pub(super) compute: Compute,
     pub(super) args: Vec<Oid>,
     pub(super) returns: TypeRef,
@@ -73,6 +78,13 @@ pub(super) struct Call {
     pub(super) keeps_rows: bool,
     pub(super) order: Vec<CallOrder>,
     pub(super) env: Arc<QueryEnv>,
+}
+
+impl Call {
+    /// What a function of a plan computes, if it is such a call.
+    pub(super) fn of(function: &AggregateUDF) -> Option<&Call> {
+        function.inner().downcast_ref::<AggregateCall>().map(|own| &own.call)
+    }
 }
 
 impl fmt::Debug for Call {

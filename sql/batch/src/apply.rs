@@ -247,7 +247,7 @@ impl ApplyExec {
 
 impl DisplayAs for ApplyExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Apply: {} outer values", self.recipe.outer.len())
+        f.write_str("Result")
     }
 }
 

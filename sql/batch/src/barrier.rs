@@ -12,6 +12,7 @@
 //! DataFusion also moves sorts below joins, below an `OFFSET`, below a `LIMIT` over rows whose order it does not know, and into
 //! a union's branches, whose orders it then cannot add up. An `OrderingBarrier` is inserted above each while sorts are placed.
 
+use super::aggregate::phases::in_one_phase;
 use super::lookup::LookupSides;
 use super::wrap::{Plan, WrapExec, Wrapping};
 use crate::resources::cancellable;
@@ -71,6 +72,7 @@ pub(super) fn physical_rules() -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Syn
     rules.insert(sorts + 1, Arc::new(Rule("remove_ordering_barrier", without_barrier)));
     rules.insert(sorts, Arc::new(Rule("ordering_barrier", with_barriers)));
     rules.insert(sorts, Arc::new(LookupSides));
+    rules.insert(0, Arc::new(Rule("aggregate_in_one_phase", in_one_phase)));
     rules.into_iter().map(cancellable::physical).collect()
 }
 

@@ -58,6 +58,15 @@ impl<'a> Numerics<'a> {
         units(first).filter(|_| others == 0).map(|first| (first.scale, views))
     }
 
+    /// The count and the scale of a finite value that fits into 128 bits. The row is not null.
+    #[inline]
+    pub(crate) fn wide(&self, row: usize) -> Option<(i128, u8)> {
+        match units(self.view(row)) {
+            Some(short) => Some((short.count.into(), short.scale)),
+            None => opaque::wide_units(self.array.value(row * self.step)),
+        }
+    }
+
     /// Any value, long or short. The row is not null.
     pub(crate) fn get(&self, row: usize) -> Result<Numeric> {
         match opaque::decode(self.array.value(row * self.step))? {
@@ -69,7 +78,10 @@ impl<'a> Numerics<'a> {
     pub(crate) fn compare(&self, row: usize, other: &Numerics<'_>) -> Result<Ordering> {
         match (units(self.view(row)), units(other.view(row))) {
             (Some(a), Some(b)) => Ok(compare_units(a, b)),
-            _ => Ok(self.get(row)?.compare(&other.get(row)?)),
+            _ => match self.wide(row).zip(other.wide(row)).and_then(|(a, b)| compare_wide(a, b)) {
+                Some(order) => Ok(order),
+                None => Ok(self.get(row)?.compare(&other.get(row)?)),
+            },
         }
     }
 }
@@ -81,6 +93,13 @@ pub(crate) fn compare_units(a: Units, b: Units) -> Ordering {
     }
     let scale = a.scale.max(b.scale);
     rescaled(a, scale).cmp(&rescaled(b, scale))
+}
+
+/// `None`: a count overflows at the other's scale.
+fn compare_wide(a: (i128, u8), b: (i128, u8)) -> Option<Ordering> {
+    let at_greater =
+        |(count, scale): (i128, u8)| count.checked_mul(POWERS[usize::from(a.1.max(b.1) - scale)]);
+    Some(at_greater(a)?.cmp(&at_greater(b)?))
 }
 
 /// The count of a value at a scale that is not smaller than its own.
@@ -114,6 +133,18 @@ impl NumericBuilder {
         if let Some(units) = value.units() {
             return self.push_short(units);
         }
+        self.push_long(value);
+    }
+
+    #[inline]
+    pub(crate) fn push_wide(&mut self, count: i128, scale: u8) {
+        match Units::new(count, scale.into()) {
+            Some(short) => self.push_short(short),
+            None => self.push_long(&Numeric::from_units(count, scale)),
+        }
+    }
+
+    fn push_long(&mut self, value: &Numeric) {
         let start = self.long.len();
         opaque::encode_numeric(value, &mut self.long);
         let bytes = &self.long[start..];
@@ -128,6 +159,11 @@ impl NumericBuilder {
     /// A row that is null; its place in the column's null buffer says so.
     pub(crate) fn skip(&mut self) {
         self.views.push(0);
+    }
+
+    /// Makes a row that has been pushed a null.
+    pub(crate) fn clear(&mut self, row: usize) {
+        self.views[row] = 0;
     }
 
     pub(crate) fn finish(self, nulls: Option<NullBuffer>) -> Result<ArrayRef> {

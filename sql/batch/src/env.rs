@@ -1,6 +1,7 @@
 //! What every operator and function of one running query shares.
 
 use super::distribute::{Attempt, Scope};
+use super::explain::PlanNotes;
 use super::measure::Reruns;
 use super::requests::SessionRequests;
 use crate::access::{sequence, shown_writer};
@@ -34,6 +35,8 @@ pub(super) struct QueryEnv {
     pub(super) given: GivenRows,
     /// Only if the query is measured.
     pub(super) reruns: Arc<OnceLock<Reruns>>,
+    /// For EXPLAIN.
+    pub(super) notes: Arc<PlanNotes>,
     /// Only if the query may use other nodes.
     pub(super) scope: OnceLock<Scope>,
     /// Subqueries and the tasks of other nodes have none.
@@ -76,6 +79,7 @@ impl QueryEnv {
             session,
             given,
             reruns: Arc::default(),
+            notes: Arc::default(),
             scope: OnceLock::new(),
             attempt: OnceLock::new(),
             params: RwLock::new(params),
@@ -111,6 +115,7 @@ impl QueryEnv {
             session: self.session.clone(),
             given: self.given.clone(),
             reruns: self.reruns.clone(),
+            notes: self.notes.clone(),
             scope: OnceLock::new(),
             attempt: OnceLock::new(),
             params: RwLock::new(self.params()),

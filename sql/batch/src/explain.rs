@@ -6,9 +6,12 @@
 
 mod boundary;
 mod names;
+mod notes;
 mod partition_tree;
 
-use super::aggregate::SpillingGroups;
+pub(crate) use notes::PlanNotes;
+
+use super::aggregate::{HashedGroups, SpillingGroups};
 use super::apply::ApplyExec;
 use super::distribute::{Coordinator, with_stages};
 use super::env::{GivenRows, QueryEnv};
@@ -185,7 +188,7 @@ impl Printer<'_> {
             joined("Nested Loop", JoinType::Inner)
                 .over(self.node(join.left())?)
                 .over(self.node(join.right())?)
-        } else if let Some(aggregate) = plan.downcast_ref::<AggregateExec>() {
+        } else if let Some(aggregate) = aggregate_of(plan) {
             self.aggregate(aggregate)?
         } else if let Some(sort) = plan.downcast_ref::<SortExec>() {
             self.sort(sort)?
@@ -279,7 +282,7 @@ impl Printer<'_> {
             input = below;
         }
         let is_partial = |it: &AggregateExec| it.mode().output_mode() == AggregateOutputMode::Partial;
-        let (mode, input) = match input.downcast_ref::<AggregateExec>() {
+        let (mode, input) = match aggregate_of(input) {
             Some(partial) if is_partial(partial) => ("Simple", partial.input()),
             _ if is_partial(aggregate) => ("Partial", input),
             _ if aggregate.mode().input_mode() == AggregateInputMode::Partial => ("Finalize", input),
@@ -350,6 +353,13 @@ impl Printer<'_> {
         let input_rows: f64 = inputs().map(|e| e.rows).sum();
         let input_cost: f64 = inputs().map(|e| e.total).sum();
         let rows = rows.map_or_else(|| inputs().map(|e| e.rows).fold(1.0, f64::max), |rows| rows as f64);
+        let rows = match plan.downcast_ref::<HashJoinExec>() {
+            Some(join) => self.env.notes.rows_of(join).unwrap_or(rows),
+            // DataFusion's figure may rest on its own estimate of a join below.
+            None if node.kind == "Sort" && plan.fetch().is_none() => input_rows,
+            None if matches!(&node.kind[..], "Sort" | "Aggregate") => rows.min(input_rows.max(1.0)),
+            None => rows,
+        };
         let blocks = matches!(&node.kind[..], "Sort" | "Aggregate");
         let total = input_cost + input_rows * OPERATOR_COST + rows * ROW_COST;
         let startup = if blocks { input_cost } else { inputs().map(|e| e.startup).fold(0.0, f64::max) };
@@ -395,11 +405,16 @@ fn filter_of(plan: &Arc<dyn ExecutionPlan>) -> Option<&FilterExec> {
     plan.downcast_ref::<WrapExec<Evaluate>>().map_or(plan, |wrapper| &wrapper.input).downcast_ref()
 }
 
+fn aggregate_of(plan: &Arc<dyn ExecutionPlan>) -> Option<&AggregateExec> {
+    plan.downcast_ref::<WrapExec<HashedGroups>>().map_or(plan, |wrapper| &wrapper.input).downcast_ref()
+}
+
 /// Operators that PostgreSQL's plans do not have.
 fn passed_over(plan: &Arc<dyn ExecutionPlan>) -> Option<&Arc<dyn ExecutionPlan>> {
     // These count the rows of the operators that they wrap.
     if filter_of(plan).is_some()
         || plan.is::<WrapExec<SpillingGroups>>()
+        || plan.is::<WrapExec<HashedGroups>>()
         || plan.is::<WrapExec<ExternalSort>>()
     {
         return None;

@@ -1,11 +1,12 @@
 //! Lookup joins. Once the build side of a hash join has been gathered (`spill`), and before its probe side starts, the join
 //! offers its keys to the scans that the probe keys come from. Each scan decides by cost whether it reads by them
-//! (`scan::lookup`), and one in `Deferred` tasks filters by them. The join itself runs as it was planned.
+//! (`scan::lookup`), and one in `Deferred` tasks filters by them. So does a large scan, by a `KeySet`.
+//! The join itself runs as it was planned.
 
 use super::distribute::Deferred;
 use super::env::QueryEnv;
 use super::key::key_type;
-use super::scan::ScanExec;
+use super::scan::{KeySet, ScanExec};
 use super::wrap::{self, Plan, WrapExec};
 use crate::Oid;
 use datafusion::arrow::array::RecordBatch;
@@ -29,7 +30,7 @@ use datafusion::physical_plan::union::UnionExec;
 use datafusion_distributed::{BroadcastExec, NetworkBoundaryExt};
 use std::sync::Arc;
 
-/// A larger build side offers no keys: they would be held outside the query's memory.
+/// A larger build side offers only a `KeySet`: its keys would be held outside the query's memory.
 const MAX_BUILD_ROWS: usize = 65_536;
 /// A short query gives up the written order of a join for a table of so many rows, and so many times those of the other side.
 const MIN_TABLE_ROWS: f64 = 1000.0;
@@ -38,17 +39,24 @@ const MIN_RATIO: f64 = 20.0;
 /// Offers the keys of `build`, which are all rows of the join's build side.
 pub(super) fn offer_keys(join: &HashJoinExec, build: &[RecordBatch]) -> DfResult<()> {
     let rows: usize = build.iter().map(RecordBatch::num_rows).sum();
-    if rows > MAX_BUILD_ROWS || !needs_only_matches(join, *join.join_type()) {
+    if !needs_only_matches(join, *join.join_type()) {
         return Ok(());
     }
     for (build_key, probe_key) in join.on().iter().filter(|(key, _)| !is_volatile(key)) {
         let scans = scans_of(join.right(), probe_key, None);
-        if scans.is_empty() {
+        let large: Vec<_> = scans.iter().filter(|(scan, _)| scan.wants_key_sets()).collect();
+        let has_set = !large.is_empty() && build_key.data_type(&join.left().schema())?.is_integer();
+        if !has_set && (scans.is_empty() || rows > MAX_BUILD_ROWS) {
             continue;
         }
         let keys = build.iter().map(|batch| build_key.evaluate(batch)?.into_array(batch.num_rows()));
         let keys = keys.collect::<DfResult<Vec<_>>>()?;
-        scans.into_iter().for_each(|(scan, output)| scan.offer(output, keys.clone()));
+        if let Some(set) = has_set.then(|| KeySet::of(&keys)).flatten().map(Arc::new) {
+            large.into_iter().for_each(|(scan, output)| scan.offer_set(*output, set.clone()));
+        }
+        if rows <= MAX_BUILD_ROWS {
+            scans.into_iter().for_each(|(scan, output)| scan.offer(output, keys.clone()));
+        }
     }
     Ok(())
 }

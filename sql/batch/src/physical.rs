@@ -1,6 +1,6 @@
 //! From a plan of DataFusion to operators that can run, ours among them.
 
-use super::aggregate::with_spilling_groups;
+use super::aggregate::with_wrapped_groups;
 use super::apply::ApplyNode;
 use super::barrier::physical_rules;
 use super::demand::{Demand, gathered, without_prefetch};
@@ -127,7 +127,7 @@ pub(super) fn with_memory_wrappers(
     plan: Arc<dyn ExecutionPlan>,
     config: &SessionConfig,
 ) -> DfResult<Arc<dyn ExecutionPlan>> {
-    let plan = with_spilling_groups(plan, config).and_then(with_evaluation).and_then(with_width_checks)?;
+    let plan = with_wrapped_groups(plan, config).and_then(with_evaluation).and_then(with_width_checks)?;
     with_spilling_joins(plan).and_then(with_external_sorts)
 }
 

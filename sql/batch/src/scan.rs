@@ -2,16 +2,19 @@
 //!
 //! `input` goes through the tables: one scan reads all child tables of a `partition_tree`. A large one is `cut` into `morsels`, each a
 //! `segment` of its columnar copy, which its `zone`s may rule out, or a `morsel` of rows (`decode`). Columns of both stay in
-//! memory (`resources::columns`), and updated rows `overlay` a segment's. All pass the `scan_filter`, and `run` gathers what is left
-//! into full batches. A top-k query reads the segments with the best bounds first (`top_k`). Below a join with few keys, a
+//! memory (`resources::columns`), a segment's `packed`, and updated rows `overlay` these. All pass the `scan_filter`, with the
+//! `key_set` of each join above, and `run` gathers what is left into full batches.
+//! A top-k query reads the segments with the best bounds first (`top_k`). Below a join with few keys, a
 //! `lookup` replaces the planned access, and in a distributed query a `share` does.
 
 mod cut;
 mod input;
+mod key_set;
 mod lookup;
 mod morsel;
 mod morsels;
 mod overlay;
+mod packed;
 mod partition_tree;
 mod run;
 mod scan_filter;
@@ -53,6 +56,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 use top_k::Wanted;
 
+pub(super) use key_set::KeySet;
 pub(super) use lookup::{KEY_TYPES, MAX_FILTER_KEYS};
 pub(super) use partition_tree::{ChildTable, PartitionTree};
 pub(super) use run::{COUNTS, LOOKUP_KEYS};
@@ -102,6 +106,7 @@ pub(super) struct ScanExec {
     wanted: OnceLock<Wanted>,
     /// What joins above have offered before the run.
     keys: Mutex<Vec<JoinKeys>>,
+    key_sets: Mutex<Vec<(usize, Arc<KeySet>)>>,
     /// The plan of a run that reads by them.
     lookup: OnceLock<Arc<ScanPlan>>,
     /// What the partitions of one run share.
@@ -129,6 +134,7 @@ impl ScanExec {
             large,
             wanted: OnceLock::new(),
             keys: Mutex::default(),
+            key_sets: Mutex::default(),
             lookup: OnceLock::new(),
             shared: Arc::default(),
             properties: Arc::new(properties),
@@ -148,6 +154,16 @@ impl ScanExec {
     /// Tells the scan before it runs that only rows with one of `values` in a column of its output are needed.
     pub(super) fn offer(&self, output: usize, values: Vec<ArrayRef>) {
         self.keys.lock().push(JoinKeys { output, values });
+    }
+
+    /// Whether it reads so many rows that the `KeySet` of a join pays.
+    pub(super) fn wants_key_sets(&self) -> bool {
+        self.large
+    }
+
+    /// As `offer`, for any number of integers.
+    pub(super) fn offer_set(&self, output: usize, keys: Arc<KeySet>) {
+        self.key_sets.lock().push((output, keys));
     }
 
     /// The offered keys as predicates over the columns that go out, for tasks.
@@ -252,7 +268,8 @@ impl ExecutionPlan for ScanExec {
         let memory = context.memory_pool().clone();
         let shared = if self.partitions > 1 { self.shared.clone() } else { Arc::default() };
         let wanted = self.wanted.get().cloned().unwrap_or_default();
-        let scan_filter = ScanFilter::new(&self.plan, self.schema(), wanted, shared.best.clone());
+        let scan_filter = ScanFilter::new(&self.plan, self.schema(), wanted, shared.best.clone())
+            .with_keys(&self.key_sets.lock());
         let input = Input::new(self.plan(), &self.env, self.manner(), shared, scan_filter, memory);
         let running = Running::new(self.env.clone(), input, self.schema(), &self.metrics, partition);
         let next = |running: Running| async move { running.next().await.map_err(to_df) };

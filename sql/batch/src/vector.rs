@@ -20,6 +20,8 @@ mod pattern;
 mod tests;
 mod text;
 
+pub(super) use input::widened;
+
 use super::column::{ColumnReader, ValueBuilder, arrow_type};
 use super::env::QueryEnv;
 use super::slice::check_column;

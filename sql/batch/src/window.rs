@@ -11,7 +11,9 @@ use crate::plan::window::WindowWork;
 use crate::resources::error::from_df;
 use crate::types::Datum;
 use crate::{Oid, Result};
-use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::array::{BooleanBufferBuilder, RecordBatch};
+use datafusion::arrow::buffer::BooleanBuffer;
+use datafusion::arrow::compute::kernels::cmp::distinct;
 use datafusion::execution::TaskContext;
 use ranking::Ranking;
 use sql_runtime::window::{PartitionRun, SortedRows, WindowInput, is_same};
@@ -67,13 +69,22 @@ impl WindowRun {
             readers[..count].iter().map(|it| it.get(row)).collect::<Result<Vec<_>>>()
         };
         if Ranking::suffices(work) {
-            let mut added = BatchBuilder::new(&recipe.added);
-            for row in 0..batch.num_rows() {
-                added.push(self.ranking.values(work, first_values(row, readers.len())?).iter())?;
+            let (mut added, mut values) = (BatchBuilder::new(&recipe.added), vec![]);
+            let new_partitions = changes(batch, &recipe.reads[..work.partition.len()])?;
+            for (row, is_new) in new_partitions.iter().enumerate() {
+                if is_new {
+                    self.ranking.enter(work, first_values(row, work.partition.len())?);
+                }
+                self.ranking.next(
+                    work,
+                    readers[work.partition.len()..].iter().map(|it| it.get(row)),
+                    &mut values,
+                )?;
+                added.push(values.iter())?;
             }
             return Ok(Some((batch.clone(), added.finish()?)));
         }
-        for row in 0..batch.num_rows() {
+        for row in changes(batch, &recipe.reads[..work.partition.len()])?.set_indices() {
             let key = first_values(row, work.partition.len())?;
             if self.last_key.as_ref().is_some_and(|last| !same(&work.partition, last, &key)) {
                 self.ends.push_back(store.rows() + row);
@@ -123,6 +134,20 @@ impl WindowRun {
         }
         Ok(Some((rows.slice(0, added.rows()), added.finish()?)))
     }
+}
+
+/// The rows whose bytes differ from those of the row before in one of the columns, and the first. Only these can begin a partition.
+fn changes(batch: &RecordBatch, columns: &[(usize, Oid)]) -> Result<BooleanBuffer> {
+    let Some(pairs) = batch.num_rows().checked_sub(1) else { return Ok(BooleanBuffer::new_unset(0)) };
+    let mut differs = BooleanBuffer::new_unset(pairs);
+    for column in columns.iter().map(|(at, _)| batch.column(*at)) {
+        let own = distinct(&column.slice(0, pairs), &column.slice(1, pairs));
+        differs |= own.map_err(|error| from_df(error.into()))?.values();
+    }
+    let mut all = BooleanBufferBuilder::new(batch.num_rows());
+    all.append(true);
+    all.append_buffer(&differs);
+    Ok(all.finish())
 }
 
 fn same(types: &[Oid], a: &[Datum], b: &[Datum]) -> bool {

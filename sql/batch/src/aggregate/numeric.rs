@@ -7,7 +7,7 @@ use crate::resources::error::to_df;
 use crate::types::Numeric;
 use crate::types::numeric::units::{POWERS, Units};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray};
-use datafusion::arrow::buffer::NullBuffer;
+use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
 use datafusion::arrow::compute::nullif;
 use datafusion::arrow::datatypes::{DataType, Int64Type};
 use datafusion::common::Result as DfResult;
@@ -81,6 +81,11 @@ impl AggregateUDFImpl for NumericAggregate {
     }
 }
 
+/// So few groups get subtotals for each batch.
+const FEW_GROUPS: usize = 64;
+/// Neighbouring rows of a group go to different subtotals, so that one addition does not wait for the other.
+const LANES: usize = 4;
+
 /// One group's sum in units.
 #[derive(Clone, Copy, Default)]
 struct Sum {
@@ -121,8 +126,39 @@ impl Sums {
     ) -> Result<()> {
         match selection_mask(array.nulls(), filter) {
             Some(mask) => self.add_rows(array, groups, mask.valid_indices()),
-            None => self.add_rows(array, groups, 0..groups.len()),
+            None => match self.subtotals(array, groups) {
+                Some((scale, subtotals)) => (subtotals.into_iter().enumerate())
+                    .filter_map(|(group, units)| Some((group, units?)))
+                    .try_for_each(|(group, units)| self.add_units(group, units, scale)),
+                None => self.add_rows(array, groups, 0..groups.len()),
+            },
         }
+    }
+
+    /// The sums of one batch by group, if the groups are few, and all values are of one scale and too small to overflow 64 bits.
+    fn subtotals(&self, array: &ArrayRef, groups: &[usize]) -> Option<(u8, Vec<Option<i128>>)> {
+        let views = array.as_binary_view_opt()?.views();
+        if self.groups.len() > FEW_GROUPS || views.len() < LANES * FEW_GROUPS {
+            return None;
+        }
+        let (scale, head) = (units(views[0])?.scale, views[0] as u64);
+        let (mut sums, mut is_seen) = ([[0_i64; FEW_GROUPS]; LANES], [false; FEW_GROUPS]);
+        let (mut others, mut magnitude) = (0, 0);
+        let mut add = |lane: usize, view: u128, group: usize| {
+            let (sum, count) = (&mut sums[lane][group % FEW_GROUPS], count(view));
+            (*sum, is_seen[group % FEW_GROUPS]) = (sum.wrapping_add(count), true);
+            (others, magnitude) = (others | view as u64 ^ head, magnitude | count ^ count >> 63);
+        };
+        let ((views, last_views), (groups, last_groups)) =
+            (views.as_chunks::<LANES>(), groups.as_chunks::<LANES>());
+        for (views, groups) in views.iter().zip(groups) {
+            (0..LANES).for_each(|lane| add(lane, views[lane], groups[lane]));
+        }
+        last_views.iter().zip(last_groups).for_each(|(view, group)| add(0, *view, *group));
+        magnitude.checked_add(1)?.checked_mul(array.len() as i64).filter(|_| others == 0)?;
+        let subtotal =
+            |group: usize| is_seen[group].then(|| sums.iter().map(|lane| i128::from(lane[group])).sum());
+        Some((scale, (0..FEW_GROUPS).map(subtotal).collect()))
     }
 
     fn add_rows(
@@ -138,9 +174,9 @@ impl Sums {
         if let Some((scale, views)) = values.of_one_scale() {
             return rows.try_for_each(|row| self.add_units(groups[row], count(views[row]).into(), scale));
         }
-        rows.try_for_each(|row| match units(values.view(row)) {
-            Some(value) => self.add_units(groups[row], value.count.into(), value.scale),
-            None => self.add_long(groups[row], &values.get(row)?),
+        rows.try_for_each(|row| match values.wide(row) {
+            Some((count, scale)) => self.add_units(groups[row], count, scale),
+            None => self.add_rest(groups[row], &values.get(row)?),
         })
     }
 
@@ -186,15 +222,16 @@ impl Sums {
         let mut sums = NumericBuilder::with_capacity(taken.len());
         for (group, sum) in taken.iter().enumerate() {
             let rest = if self.rest.is_empty() { None } else { self.rest.remove(&group) };
-            match (Units::new(sum.units, sum.scale.into()), rest) {
-                (Some(short), None) => sums.push_short(short),
-                (None, None) => sums.push(&Numeric::from_units(sum.units, sum.scale)),
-                (_, Some(rest)) => sums.push(&Numeric::from_units(sum.units, sum.scale).add(&rest)?),
+            match rest {
+                None => sums.push_wide(sum.units, sum.scale),
+                Some(rest) => sums.push(&Numeric::from_units(sum.units, sum.scale).add(&rest)?),
             }
         }
         let rest = std::mem::take(&mut self.rest);
         self.rest = rest.into_iter().map(|(group, value)| (group - taken.len(), value)).collect();
-        sums.finish(Some(taken.iter().map(|sum| sum.has_values).collect()))
+        let valid =
+            NullBuffer::new(BooleanBuffer::collect_bool(taken.len(), |group| taken[group].has_values));
+        sums.finish(Some(valid).filter(|valid| valid.null_count() > 0))
     }
 }
 

@@ -4,8 +4,8 @@
 //! finished before the next one begins. This is for calls whose states grow with their input, and for all calls of a query that has
 //! run out of memory before.
 
-use super::AggregateCall;
 use super::partial::ChunkedGroups;
+use super::{Call, HashedGroups};
 use crate::leaf::adapt_df;
 use crate::measure::OutputMetrics;
 use crate::resources::engine::LowMemory;
@@ -17,7 +17,7 @@ use datafusion::arrow::array::{RecordBatch, UInt64Array};
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::execution::memory_pool::{MemoryConsumer, UnboundedMemoryPool};
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation, UnboundedMemoryPool};
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::expressions::Column;
@@ -26,7 +26,7 @@ use datafusion::physical_plan::aggregates::{AggregateExec, AggregateOutputMode};
 use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricsSet};
 use datafusion::physical_plan::{ChildrenPropertiesMode, InputOrderMode, ReplaceChildrenOptions};
 use datafusion::prelude::SessionConfig;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{Stream, StreamExt, TryStreamExt, stream};
 use std::sync::Arc;
 
 /// The states and the results are estimated at this many times the input, plus this many bytes for each row and call.
@@ -40,22 +40,26 @@ pub(crate) struct SpillingGroups {
     spills: ExecutionPlanMetricsSet,
 }
 
-pub(crate) fn with_spilling_groups(plan: Plan, config: &SessionConfig) -> DfResult<Plan> {
+/// Gives each grouped aggregate the wrapper that runs it.
+pub(crate) fn with_wrapped_groups(plan: Plan, config: &SessionConfig) -> DfResult<Plan> {
     let is_low = config.get_extension::<LowMemory>().is_some();
     let spills = |aggregate: &AggregateExec| {
-        let mut calls =
-            aggregate.aggr_expr().iter().filter_map(|it| it.fun().inner().downcast_ref::<AggregateCall>());
-        (is_low || calls.any(|own| own.call.keeps_rows))
-            && !aggregate.group_expr().is_empty()
-            && aggregate.limit_options().is_none()
-            && *aggregate.input_order_mode() == InputOrderMode::Linear
+        is_low || aggregate.aggr_expr().iter().filter_map(|it| Call::of(it.fun())).any(|call| call.keeps_rows)
     };
     let replaced = plan.transform_up(|node| {
-        let aggregate = node.downcast_ref::<AggregateExec>().filter(|aggregate| spills(aggregate));
-        Ok(match aggregate.map(|aggregate| aggregate.mode().output_mode()) {
-            Some(AggregateOutputMode::Partial) if is_low => Transformed::yes(ChunkedGroups.over(node)),
-            Some(AggregateOutputMode::Partial) | None => Transformed::no(node),
-            Some(_) => Transformed::yes(SpillingGroups::default().over(node)),
+        let aggregate = node.downcast_ref::<AggregateExec>().filter(|aggregate| {
+            !aggregate.group_expr().is_empty()
+                && aggregate.limit_options().is_none()
+                && *aggregate.input_order_mode() == InputOrderMode::Linear
+        });
+        let Some(aggregate) = aggregate else { return Ok(Transformed::no(node)) };
+        Ok(match aggregate.mode().output_mode() {
+            AggregateOutputMode::Partial if is_low => Transformed::yes(ChunkedGroups.over(node)),
+            AggregateOutputMode::Final if spills(aggregate) => {
+                Transformed::yes(SpillingGroups::default().over(node))
+            }
+            _ if HashedGroups::fits(aggregate) => Transformed::yes(HashedGroups::default().over(node)),
+            _ => Transformed::no(node),
         })
     });
     Ok(replaced?.data)
@@ -113,11 +117,15 @@ async fn groups(
     }
     // The reservation covers the hash table, which must not be refused any more.
     let groups = run_over(&plan, adapt_df(schema, stream::iter(held)), None, outside_of_pool(&context))?;
-    let release = stream::poll_fn(move |_| {
+    Ok(adapt_df(plan.schema(), groups.chain(released(memory))))
+}
+
+/// An empty stream that frees memory when it is read.
+pub(super) fn released(memory: MemoryReservation) -> impl Stream<Item = DfResult<RecordBatch>> {
+    stream::poll_fn(move |_| {
         memory.free();
         std::task::Poll::Ready(None)
-    });
-    Ok(adapt_df(plan.schema(), groups.chain(release)))
+    })
 }
 
 /// Returns a context in which an operator gets all the memory that it requests.

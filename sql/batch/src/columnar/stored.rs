@@ -1,12 +1,10 @@
 //! How a column's values lie in a segment. Format 0: as the executor has them. Format 1 + s: numerics that are all short and of
 //! scale s, as their units; those take a fraction of the bytes.
 
-use crate::decimal::{NumericBuilder, units};
+use crate::decimal::units;
 use crate::resources::error::from_df;
-use crate::types::numeric::units::Units;
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BinaryViewArray, Int64Array};
-use datafusion::arrow::datatypes::Int64Type;
 use std::sync::Arc;
 
 /// The format of values that are stored as they are.
@@ -32,21 +30,13 @@ fn as_units(batches: &[ArrayRef]) -> Option<(u8, Vec<ArrayRef>)> {
     Some((scale?.checked_add(1)?, all))
 }
 
-/// A batch that has been read, as the executor wants it.
-pub(crate) fn from_file(ty: Oid, format: u8, batch: ArrayRef) -> Result<ArrayRef> {
-    if let Some(scale) = format.checked_sub(1) {
-        let counts = batch.as_primitive_opt::<Int64Type>();
-        let counts = counts.ok_or_else(|| SqlError::internal("units of another Arrow type"))?;
-        let mut values = NumericBuilder::with_capacity(counts.len());
-        match counts.null_count() {
-            0 => values.extend_short(counts.values().iter().map(|count| Units { count: *count, scale })),
-            _ => counts.iter().for_each(|count| match count {
-                Some(count) => values.push_short(Units { count, scale }),
-                None => values.skip(),
-            }),
-        }
-        return values.finish(counts.nulls().cloned());
-    }
+/// The scale of the units that a format has.
+pub(crate) fn scale_of(format: u8) -> Option<u8> {
+    format.checked_sub(1)
+}
+
+/// A batch that has been read in the plain format, as the executor wants it.
+pub(crate) fn from_plain(ty: Oid, batch: ArrayRef) -> Result<ArrayRef> {
     let (Oid::NUMERIC, Some(plain), Some(nulls)) = (ty, batch.as_binary_view_opt(), batch.nulls()) else {
         return Ok(batch);
     };

@@ -8,6 +8,7 @@ mod scan;
 
 use super::broadcast::BroadcastGuard;
 use super::shares::Shares;
+use crate::aggregate::HashedGroups;
 use crate::aggregate::Mergeable;
 use crate::barrier::Forget;
 use crate::env::QueryEnv;
@@ -42,7 +43,8 @@ use std::sync::Arc;
 type Expr = Arc<dyn PhysicalExpr>;
 
 /// Each wrapper that may be in a task: its name, whether an operator is one, and how to make one.
-const WRAPPERS: [(&str, fn(&Plan) -> bool, fn(Plan) -> Plan); 10] = [
+const WRAPPERS: [(&str, fn(&Plan) -> bool, fn(Plan) -> Plan); 11] = [
+    ("groups", |it| it.is::<WrapExec<HashedGroups>>(), |input| HashedGroups::default().over(input)),
     ("evaluate", |it| it.is::<WrapExec<Evaluate>>(), |input| Evaluate::default().over(input)),
     ("width", |it| it.is::<WrapExec<WidthCheck>>(), |input| WidthCheck.over(input)),
     ("sort", |it| it.is::<WrapExec<ExternalSort>>(), |input| ExternalSort::default().over(input)),

@@ -6,7 +6,7 @@ use super::place::{Placer, Rules};
 use super::scope::Scope;
 use super::shares::{Shares, TableScan};
 use crate::Result;
-use crate::aggregate::SpillingGroups;
+use crate::aggregate::{HashedGroups, SpillingGroups};
 use crate::env::QueryEnv;
 use crate::evaluate::Evaluate;
 use crate::lookup::likely_lookups;
@@ -128,6 +128,7 @@ fn without_memory_wrappers(plan: Plan) -> DfResult<Plan> {
             || node.is::<WrapExec<Table>>()
             || node.is::<WrapExec<ExternalSort>>()
             || node.is::<WrapExec<SpillingGroups>>()
+            || node.is::<WrapExec<HashedGroups>>()
             || node.is::<WrapExec<Evaluate>>()
             || node.is::<WrapExec<WidthCheck>>()
             || node.is::<WrapExec<Merge>>();

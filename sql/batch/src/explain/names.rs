@@ -1,8 +1,10 @@
 //! What the columns of a plan represent.
 
 use crate::Oid;
+use crate::aggregate::Call;
 use crate::column::ColumnReader;
 use crate::env::QueryEnv;
+use crate::guarded::{Chain, Guarded};
 use crate::ir::{ExprKind, Query, rewrite};
 use crate::pgcatalog::query_expression;
 use crate::registry::Registry;
@@ -29,6 +31,8 @@ pub(super) struct Names {
     types: FxHashMap<String, Oid>,
     /// Whether columns follow the name of their table.
     qualified: bool,
+    /// The same for the columns of other items.
+    has_several_items: bool,
 }
 
 impl Names {
@@ -36,6 +40,7 @@ impl Names {
     pub(super) fn new(plan: &Arc<dyn ExecutionPlan>, env: &Arc<QueryEnv>, verbose: bool) -> Names {
         let mut names = Names {
             qualified: verbose || tables(plan) > 1,
+            has_several_items: verbose || leaves(plan) > 1,
             env: env.clone(),
             known: FxHashMap::default(),
             types: FxHashMap::default(),
@@ -79,15 +84,30 @@ impl Names {
             }
             for call in aggregate.aggr_expr() {
                 let args: Vec<String> = call.expressions().iter().map(|e| self.expr(e)).collect();
-                let function = call.fun().name().trim_start_matches("numeric_").to_owned();
+                let function =
+                    call.fun().name().trim_start_matches("numeric_").trim_start_matches("float_").to_owned();
+                if let Some(own) = Call::of(call.fun()) {
+                    let (name, distinct) =
+                        (self.function(own.function), if own.distinct { "DISTINCT " } else { "" });
+                    let text = format!("{name}({distinct}{})", args[..own.args.len()].join(", "));
+                    self.call(call.name(), text);
+                    continue;
+                }
                 let text = match &function[..] {
                     "first" => args.join(", "),
-                    "count" if args == ["1"] => "count(*)".to_owned(),
+                    "count" if args == ["1"] || args == ["true"] => "count(*)".to_owned(),
                     _ if call.is_distinct() => format!("{function}(DISTINCT {})", args.join(", ")),
                     _ => format!("{function}({})", args.join(", ")),
                 };
                 self.call(call.name(), text);
             }
+        } else if let Some(unary) = plan.downcast_ref::<UnaryExec>()
+            && let Work::GroupingSets(_) = &*unary.recipe.work
+        {
+            let schema = plan.schema();
+            let keys = unary.recipe.reads.iter().map(|(at, _)| self.column(schema.field(*at).name()));
+            let texts: Vec<String> = keys.chain(["grouping set".to_owned()]).collect();
+            unary.recipe.added.iter().zip(texts).for_each(|(column, text)| self.call(&column.name, text));
         } else if let Some(unary) = plan.downcast_ref::<UnaryExec>()
             && let Work::Window(window) = &*unary.recipe.work
         {
@@ -142,7 +162,8 @@ impl Names {
         }
         if let Some(list) = e.downcast_ref::<InListExpr>() {
             let items: Vec<String> = list.list().iter().map(|item| self.expr(item)).collect();
-            return format!("({} = ANY ({}))", self.expr(list.expr()), items.join(", "));
+            let test = if list.negated() { "<> ALL" } else { "= ANY" };
+            return format!("({} {test} ({}))", self.expr(list.expr()), items.join(", "));
         }
         if let Some(case) = e.downcast_ref::<CaseExpr>() {
             let mut parts = Vec::from_iter(case.expr().map(|operand| self.expr(operand)));
@@ -167,6 +188,9 @@ impl Names {
             _ if matches!(call.name(), "key" | "int2_numeric" | "int4_numeric" | "int8_numeric") => {
                 args.join(", ")
             }
+            _ if let Some(guarded) = call.fun().inner().downcast_ref::<Guarded>() => {
+                self.guarded(guarded, args)
+            }
             _ if let Some(source) = source_of(call.fun()) => self.row_expression(source, &args),
             _ => format!(
                 "{}({})",
@@ -176,8 +200,25 @@ impl Names {
         }
     }
 
+    /// Its operands have their own names for `args`.
+    fn guarded(&self, guarded: &Guarded, args: Vec<String>) -> String {
+        let known = guarded.columns.iter().map(|(name, _)| name.clone()).zip(args).collect();
+        let inner = Names { env: self.env.clone(), known, types: FxHashMap::default(), ..*self };
+        let operands: Vec<String> = guarded.operands.iter().map(|operand| inner.expr(operand)).collect();
+        match (guarded.chain, &operands[..]) {
+            (_, [only]) => only.clone(),
+            (Chain::And, _) => format!("({})", operands.join(" AND ")),
+            (Chain::Or, _) => format!("({})", operands.join(" OR ")),
+            (Chain::Coalesce, _) => format!("COALESCE({})", operands.join(", ")),
+        }
+    }
+
     fn column(&self, name: &str) -> String {
-        self.known.get(name).cloned().unwrap_or_else(|| name.to_owned())
+        let label = || {
+            let (item, column) = self.env.notes.label(name)?;
+            Some(if self.has_several_items { format!("{item}.{column}") } else { column })
+        };
+        self.known.get(name).cloned().or_else(label).unwrap_or_else(|| name.to_owned())
     }
 
     fn function(&self, function: Oid) -> &str {
@@ -212,6 +253,10 @@ impl Names {
 /// Scans of tables below a plan.
 fn tables(plan: &Arc<dyn ExecutionPlan>) -> usize {
     usize::from(plan.is::<ScanExec>()) + plan.children().into_iter().map(tables).sum::<usize>()
+}
+
+fn leaves(plan: &Arc<dyn ExecutionPlan>) -> usize {
+    plan.children().into_iter().map(leaves).sum::<usize>().max(1)
 }
 
 /// `declared` is the type of the argument that the literal is, since several types share an Arrow type.

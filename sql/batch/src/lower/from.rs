@@ -401,6 +401,11 @@ impl Lowerer {
         columns: Vec<PlanColumn>,
         query: &Query,
     ) -> Result<Rel> {
+        if let Some(entry) = query.ranges.get(range.0 as usize) {
+            for (column, own) in columns.iter().zip(&entry.columns) {
+                self.env.notes.note_label(&column.name, &entry.alias, &own.name);
+            }
+        }
         let leaf = Leaf { source, columns: columns.clone(), env: self.env.clone() };
         self.named(range, self.scan(leaf)?, &columns, query)
     }

@@ -1,6 +1,9 @@
-//! Aggregates, GROUP BY, HAVING and DISTINCT.
+//! Aggregates, GROUP BY, HAVING and DISTINCT. `rollup` is a shortcut for grouping sets.
+
+mod rollup;
 
 use super::expr::is_volatile;
+use super::input_order::{lists, shows_order};
 use super::simpler_groups::{has_one_scale, simplify};
 use super::subquery::{innermost_calls, replace_calls};
 use super::{Lowerer, Rel, Scope, column};
@@ -17,7 +20,7 @@ use crate::plan::window::under_filter;
 use crate::plan::{CallOrder, conjuncts_of};
 use crate::registry::Registry;
 use crate::resources::error::from_df;
-use crate::types::TypeRef;
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::functions_aggregate::bit_and_or_xor::{bit_and_udaf, bit_or_udaf, bit_xor_udaf};
@@ -27,6 +30,7 @@ use datafusion::functions_aggregate::min_max::{max_udaf, min_udaf};
 use datafusion::functions_aggregate::sum::sum_udaf;
 use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{AggregateUDF, Expr as DfExpr, LogicalPlanBuilder, cast, lit};
+use rollup::Merge;
 use rustc_hash::FxHashMap;
 use sql_functions::aggregate::Spread;
 use std::sync::Arc;
@@ -62,12 +66,25 @@ impl Lowerer {
         let mut rel = self.subqueries(rel, &mut keys)?;
         let args = keys.split_off(key_count);
         let loose = loose_columns(query, &prints)?;
-        let mut real = None;
-        if let Some(sets) = &query.grouping_sets {
-            real = self.grouping_sets(&mut rel, &mut keys, sets)?;
-        }
-        let rel = self.in_one_partition(rel)?;
-        let (rel, mut made) = self.aggregate(rel, &keys, &calls, args, &loose, real.as_ref())?;
+        let is_rolled_up = query.grouping_sets.as_ref().is_some_and(|sets| sets.len() > 1)
+            && !keys.is_empty()
+            && loose.is_empty()
+            && !self.cost_class.is_short();
+        let merges = calls.iter().map(|(call, ty)| self.merge_of(call, *ty)).collect::<Option<Vec<_>>>();
+        let (rel, mut made) = match (&query.grouping_sets, merges.filter(|_| is_rolled_up)) {
+            (Some(sets), Some(merges)) => {
+                let (rel, finest) = self.aggregate(rel, &keys, Calls::Own(&calls, args), &[], None)?;
+                self.rolled_up(rel, finest, &merges, sets)?
+            }
+            (sets, _) => {
+                let real =
+                    sets.as_ref().map(|sets| self.grouping_sets(&mut rel, &mut keys, sets)).transpose()?;
+                if self.cost_class.is_short() || calls.iter().any(|(call, _)| shows_order(call)) {
+                    rel = self.in_one_partition(rel)?;
+                }
+                self.aggregate(rel, &keys, Calls::Own(&calls, args), &loose, real.flatten().as_ref())?
+            }
+        };
         let set = made.keys.get(key_count).cloned();
         made.keys.truncate(key_count);
         for e in grouping_calls(query) {
@@ -111,8 +128,7 @@ impl Lowerer {
         &mut self,
         rel: Rel,
         keys: &[Expr],
-        calls: &[(Aggregate, TypeRef)],
-        args: Vec<Expr>,
+        calls: Calls<'_>,
         loose: &[(ColumnRef, TypeRef)],
         real: Option<&Expr>,
     ) -> Result<(Rel, Made)> {
@@ -149,7 +165,6 @@ impl Lowerer {
             outputs.push(first(*ty).call(vec![column(&name)]).alias(&carried));
             made.loose.push((*loose, self.made(&carried, *ty, &mut scope)));
         }
-        let mut args = args.into_iter();
         let real = match real {
             Some(real) => {
                 let name = self.name("r");
@@ -158,11 +173,25 @@ impl Lowerer {
             }
             None => None,
         };
-        for (call, ty) in calls {
+        let mut add = |lowered: DfExpr, ty: TypeRef| {
             let name = self.name("a");
-            let lowered = self.call(call, *ty, &mut args, &rel.scope, &mut input, real.as_ref())?;
             outputs.push(lowered.alias(&name));
-            made.calls.push(self.made(&name, *ty, &mut scope));
+            made.calls.push(self.made(&name, ty, &mut scope));
+        };
+        match calls {
+            Calls::Own(calls, args) => {
+                let mut args = args.into_iter();
+                for (call, ty) in calls {
+                    add(self.call(call, *ty, &mut args, &rel.scope, &mut input, real.as_ref())?, *ty);
+                }
+            }
+            Calls::Merged(merges, results) => {
+                for (merge, result) in merges.iter().zip(results) {
+                    let name = self.name("p");
+                    input.push(self.expr(&result, &rel.scope)?.alias(&name));
+                    add(native(&merge.function, vec![column(&name)], false, None), result.ty);
+                }
+            }
         }
         let mut builder = LogicalPlanBuilder::from(rel.plan);
         if input.is_empty() {
@@ -223,13 +252,16 @@ impl Lowerer {
         if exprs.is_empty() {
             exprs.push(lit(true));
         }
-        self.cost_class.stay_single();
+        if shows_order(call) {
+            self.cost_class.stay_single();
+        }
         let function = aggregate_function(Call {
+            function: call.function,
             compute,
             args: if types.is_empty() { vec![Oid::BOOL] } else { types },
             returns: ty,
             distinct: call.distinct,
-            keeps_rows: call.distinct || !order.is_empty() || super::input_order::lists(call.function),
+            keeps_rows: call.distinct || !order.is_empty() || lists(call.function),
             order: call.order_by.iter().map(CallOrder::of).collect(),
             env: self.env.clone(),
         });
@@ -400,6 +432,13 @@ fn reads(e: &DfExpr, name: &str) -> bool {
     }
 }
 
+enum Calls<'c> {
+    /// With their `argument_exprs`.
+    Own(&'c [(Aggregate, TypeRef)], Vec<Expr>),
+    /// Of the results for finer groups.
+    Merged(&'c [Merge], Vec<Expr>),
+}
+
 /// What replaces grouping expressions, aggregates, and columns that depend on the group.
 #[derive(Default)]
 struct Made {
@@ -462,7 +501,7 @@ fn loose_columns(query: &mut Query, keys: &[String]) -> Result<Vec<(ColumnRef, T
         rewrite::replace(&mut copy, &mut |e| {
             let covered = matches!(e.kind, ExprKind::Aggregate(_) | ExprKind::Grouping(_))
                 || keys.contains(&fingerprint(e)?);
-            Ok(covered.then(|| Expr::constant(crate::types::Datum::Null, e.ty)))
+            Ok(covered.then(|| Expr::constant(Datum::Null, e.ty)))
         })?;
         rewrite::expr(&mut copy, 0, &mut |e, depth| {
             if let ExprKind::Column(c) = &e.kind

@@ -5,7 +5,7 @@
 //! sorts are stable, and rows are numbered before a join and sorted by their numbers after it.
 
 use super::{Lowerer, Rel, Scope, column};
-use crate::ir::{Distinct, ExprKind, FromItem, Query, rewrite};
+use crate::ir::{Aggregate, Distinct, ExprKind, FromItem, Query, rewrite};
 use crate::leaf::PlanColumn;
 use crate::registry::Registry;
 use crate::resources::error::from_df;
@@ -27,9 +27,10 @@ pub(super) fn counts(query: &Query, is_seen: bool) -> bool {
     counts |= matches!(query.distinct, Distinct::On(_)) || !query.windows.is_empty();
     counts &= !query.is_grouped();
     query.for_each_expr(&mut |expr| {
-        counts |= rewrite::any(expr, &|part| {
-            matches!(&part.kind, ExprKind::Aggregate(call) if call.order_by.is_empty() && !call.distinct && lists(call.function))
-        });
+        counts |= rewrite::any(
+            expr,
+            &|part| matches!(&part.kind, ExprKind::Aggregate(call) if call.order_by.is_empty() && !call.distinct && lists(call.function)),
+        );
     });
     counts
 }
@@ -39,8 +40,14 @@ pub(super) fn lists(aggregate: Oid) -> bool {
     Registry::get().proc(aggregate).is_none_or(|row| row.name.ends_with("agg") || row.name.contains("_agg_"))
 }
 
+/// Whether a call needs its rows in one order and on one thread. An ORDER BY in the call leaves ties as they come, and a
+/// user-defined aggregate runs in the session.
+pub(super) fn shows_order(call: &Aggregate) -> bool {
+    !call.distinct && lists(call.function) || Registry::get().proc(call.function).is_none()
+}
+
 impl Lowerer {
-    /// The branches of a UNION are partitions even on one thread, and most of our aggregates cannot merge their states.
+    /// The branches of a UNION are partitions even on one thread, whose rows would come in any order.
     pub(super) fn in_one_partition(&self, rel: Rel) -> Result<Rel> {
         if !rel.plan.exists(|step| Ok(matches!(step, LogicalPlan::Union(_)))).map_err(from_df)? {
             return Ok(rel);

@@ -92,6 +92,12 @@ impl Lowerer {
             let (left, right) = if keeps { (left, right) } else { (right, left) };
             let place = left.place.min(right.place);
             let between = edges.iter().filter(|edge| connects(edge, &left, &right));
+            let name = |c: ColumnRef| {
+                Some(&left.rel.scope.get(c).or_else(|_| right.rel.scope.get(c)).ok()?.column.name)
+            };
+            for (a, b) in between.clone().filter_map(|edge| name(edge.left).zip(name(edge.right))) {
+                self.env.notes.note_join(a, b, rows);
+            }
             // One that may fail stays behind the conjuncts that guard it; DataFusion brings it down to this join.
             let cannot_fail = |at: &usize| self.properties(&conjuncts[*at]).allows(Rewrite::Unguard);
             let between: Vec<usize> = between.map(|edge| edge.conjunct).filter(cannot_fail).collect();

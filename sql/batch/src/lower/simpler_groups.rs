@@ -1,6 +1,7 @@
 //! Work that moves from each row to each group, with the same values and errors.
 //!
-//! - A grouping key that is a constant, or a function of other keys, makes no further groups.
+//! - A grouping key that is a constant, or a function of other keys, makes no further groups. Nor does a column beside its table's
+//!   primary key.
 //! - `avg(x)` of exact numbers is `sum(x) / count(x)`, which other calls share.
 //! - `sum(x + 1), sum(x + 2)` are `sum(x)` and so many times `count(x)`.
 
@@ -8,7 +9,7 @@ use super::expr::{columns_of, is_volatile};
 use super::from::has_subquery;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::rewrite::{self, fingerprint};
-use crate::ir::{Aggregate, ColumnRef, Expr, ExprKind, Query};
+use crate::ir::{Aggregate, ColumnRef, Expr, ExprKind, FromKind, Query};
 use crate::plan::order::{KeyClass, group_class};
 use crate::registry::{ProcRow, Registry};
 use crate::types::datetime::unit::Unit;
@@ -46,7 +47,7 @@ fn drop_dependent_keys(query: &mut Query, catalog: &CatalogSnapshot) -> Result<(
         _ => None,
     };
     let columns: Vec<ColumnRef> = query.group_by.iter().filter_map(identical).collect();
-    if needs_sets || columns.is_empty() || columns.len() == query.group_by.len() {
+    if needs_sets || columns.is_empty() {
         return Ok(());
     }
     // A key's error is still due if every group computes it for the select list.
@@ -55,7 +56,7 @@ fn drop_dependent_keys(query: &mut Query, catalog: &CatalogSnapshot) -> Result<(
     let mut remaining = vec![];
     for key in std::mem::take(&mut query.group_by) {
         let follows = match key.kind {
-            ExprKind::Column(_) => false,
+            ExprKind::Column(column) => follows_primary_key(column, &columns, query, catalog),
             ExprKind::Const(_) => true,
             _ => {
                 is_plain(&key)
@@ -69,6 +70,23 @@ fn drop_dependent_keys(query: &mut Query, catalog: &CatalogSnapshot) -> Result<(
     }
     query.group_by = remaining;
     Ok(())
+}
+
+/// Whether a column is not in the primary key of its table, and `keys` have all that are.
+fn follows_primary_key(
+    column: ColumnRef,
+    keys: &[ColumnRef],
+    query: &Query,
+    catalog: &CatalogSnapshot,
+) -> bool {
+    let entry =
+        query.ranges.get(column.range.0 as usize).filter(|_| column.levels_up == 0 && column.column > 0);
+    let Some(FromKind::Table(table)) = entry.map(|entry| &entry.kind) else { return false };
+    catalog.table(table.oid()).map(|table| &table.key_columns).is_some_and(|key| {
+        !key.is_empty()
+            && !key.contains(&column.column)
+            && key.iter().all(|number| keys.contains(&ColumnRef { column: *number, ..column }))
+    })
 }
 
 /// Whether it is an average that becomes a division, which cannot fail.

@@ -5,7 +5,7 @@
 
 use super::cut::{copy_of, is_allowed, serves};
 use super::morsels::{Morsels, Taker};
-use super::scan_filter::ScanFilter;
+use super::scan_filter::{Passed, ScanFilter};
 use super::top_k::Best;
 use super::{ChildTable, ONE_PARTITION, Piece, ScanPlan};
 use crate::Result;
@@ -17,7 +17,7 @@ use crate::plan::{Access, TableRead};
 use crate::size::BATCH_BYTES;
 use crate::table::Columnar;
 use crate::types::Datum;
-use datafusion::arrow::array::{ArrayRef, RecordBatch};
+use datafusion::arrow::array::ArrayRef;
 use datafusion::execution::memory_pool::MemoryPool;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,7 +31,7 @@ const MIN_CACHED_ROWS: f64 = 5000.0;
 
 /// What is left of some rows behind the filter.
 pub(super) struct Filtered {
-    pub(super) batches: Vec<RecordBatch>,
+    pub(super) batches: Vec<Passed>,
     /// How many were looked at.
     pub(super) rows: usize,
     pub(super) origin: Origin,

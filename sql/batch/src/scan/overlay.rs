@@ -1,10 +1,11 @@
 //! Updated rows in their places among a segment's. An update leaves most columns as they were, and those are not copied.
 
+use super::packed::unpack;
 use super::scan_filter::of_arrow;
 use crate::Result;
 use crate::leaf::BATCH_ROWS;
-use datafusion::arrow::array::{Array, ArrayRef};
-use datafusion::arrow::compute::interleave;
+use datafusion::arrow::array::{Array, ArrayRef, UInt32Array};
+use datafusion::arrow::compute::{interleave, take};
 use std::sync::Arc;
 
 /// A column's batches with `values` at the ascending `places`.
@@ -13,23 +14,24 @@ pub(super) fn overlay(
     places: &[usize],
     values: &ArrayRef,
 ) -> Result<Arc<[ArrayRef]>> {
-    let arrays: Vec<&dyn Array> = batches.iter().map(AsRef::as_ref).collect();
-    let filed: Vec<_> = places.iter().map(|place| (place / BATCH_ROWS, place % BATCH_ROWS)).collect();
-    // Arrow compares bytes here: -0 is not 0.
-    if interleave(&arrays, &filed).map_err(of_arrow)?.to_data() == values.to_data() {
-        return Ok(batches);
-    }
-    let (mut laid, mut taken) = (batches.to_vec(), 0);
-    for of_batch in filed.chunk_by(|(a, _), (b, _)| a == b) {
-        let batch = &mut laid[of_batch[0].0];
-        let mut sources: Vec<_> = (0..batch.len()).map(|row| (0, row)).collect();
-        for (_, row) in of_batch {
-            sources[*row] = (1, taken);
-            taken += 1;
+    let (mut laid, mut taken) = (None, 0);
+    for places in places.chunk_by(|a, b| a / BATCH_ROWS == b / BATCH_ROWS) {
+        let (at, rows) = (places[0] / BATCH_ROWS, places.iter().map(|place| (place % BATCH_ROWS) as u32));
+        let (rows, values) = (UInt32Array::from_iter_values(rows), values.slice(taken, places.len()));
+        taken += places.len();
+        // Arrow compares bytes here: -0 is not 0.
+        if unpack(take(&batches[at], &rows, None).map_err(of_arrow)?, values.data_type())?.to_data()
+            == values.to_data()
+        {
+            continue;
         }
-        *batch = interleave(&[batch.as_ref(), values.as_ref()], &sources).map_err(of_arrow)?;
+        let mut sources: Vec<_> = (0..batches[at].len()).map(|row| (0, row)).collect();
+        rows.values().iter().enumerate().for_each(|(value, row)| sources[*row as usize] = (1, value));
+        laid.get_or_insert_with(|| batches.to_vec())[at] =
+            interleave(&[&unpack(batches[at].clone(), values.data_type())?, &values], &sources)
+                .map_err(of_arrow)?;
     }
-    Ok(laid.into())
+    Ok(laid.map_or(batches, Arc::from))
 }
 
 #[cfg(test)]

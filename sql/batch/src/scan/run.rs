@@ -1,6 +1,7 @@
 //! A running scan: what has passed the filter goes out in full batches, and is counted.
 
 use super::input::{Filtered, Input, Origin};
+use super::scan_filter::Passed;
 use crate::Result;
 use crate::env::QueryEnv;
 use crate::leaf::BATCH_ROWS;
@@ -25,7 +26,8 @@ pub(super) struct Running {
     input: Option<Input>,
     out: Coalescer,
     /// Batches of segments that are full enough as they are.
-    ready: VecDeque<RecordBatch>,
+    ready: VecDeque<Passed>,
+    schema: SchemaRef,
     baseline: BaselineMetrics,
     /// As `COUNTS`.
     counts: [Count; 5],
@@ -40,7 +42,8 @@ impl Running {
         partition: usize,
     ) -> Running {
         Running {
-            out: Coalescer::new(schema, BATCH_ROWS),
+            out: Coalescer::new(schema.clone(), BATCH_ROWS),
+            schema,
             ready: VecDeque::new(),
             baseline: BaselineMetrics::new(metrics, partition),
             counts: COUNTS.map(|name| MetricBuilder::new(metrics).counter(name, partition)),
@@ -51,7 +54,9 @@ impl Running {
 
     pub(super) async fn next(mut self) -> Result<Option<(RecordBatch, Running)>> {
         loop {
-            if let Some(batch) = self.out.pop().or_else(|| self.ready.pop_front()) {
+            let batch =
+                self.out.pop().map(Ok).or_else(|| Some(self.ready.pop_front()?.into_batch(&self.schema)));
+            if let Some(batch) = batch.transpose()? {
                 self.baseline.record_output(batch.num_rows());
                 return Ok(Some((batch, self)));
             }
@@ -74,10 +79,10 @@ impl Running {
         // The rows of a segment have no order that anybody knows of.
         let may_pass_others = matches!(sifted.origin, Origin::Segment | Origin::CachedSegment)
             && !self.input.as_ref().is_some_and(Input::keeps_order);
-        for batch in sifted.batches {
-            match may_pass_others && batch.num_rows() >= BATCH_ROWS / 2 {
-                true => self.ready.push_back(batch),
-                false => self.out.push(batch).map_err(from_df)?,
+        for passed in sifted.batches {
+            match may_pass_others && passed.rows >= BATCH_ROWS / 2 {
+                true => self.ready.push_back(passed),
+                false => self.out.push(passed.into_batch(&self.schema)?).map_err(from_df)?,
             }
         }
         if self.input.as_ref().is_some_and(Input::is_urgent) {
@@ -87,7 +92,7 @@ impl Running {
     }
 
     fn count(&self, Filtered { batches, rows, origin }: &Filtered) {
-        let passed: usize = batches.iter().map(RecordBatch::num_rows).sum();
+        let passed: usize = batches.iter().map(|passed| passed.rows).sum();
         let [_, removed, cached, read, skipped] = &self.counts;
         removed.add(rows - passed);
         if matches!(origin, Origin::CachedRows | Origin::CachedSegment) {

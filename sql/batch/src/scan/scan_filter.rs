@@ -1,10 +1,12 @@
 //! A scan's predicates over one batch, `step` by step. A column is fetched when somebody needs it, and the rows that pass are
-//! gathered once, of the columns that go out.
+//! gathered once, of the columns that go out. The keys of joins come first, as they cost least.
 
 use super::ScanPlan;
 use super::cut::Morsel;
 use super::input::Part;
-use super::step::{Chosen, Step};
+use super::key_set::KeySet;
+use super::packed::unpack;
+use super::step::{Chosen, Probation, Step};
 use super::top_k::{Best, Wanted};
 use crate::leaf::schema_of;
 use crate::resources::error::from_df;
@@ -14,13 +16,40 @@ use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::{FilterBuilder, FilterPredicate};
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
+use parking_lot::Mutex;
 use std::sync::Arc;
 use storage::segment::Chunk;
 
-/// Gives the batch's decoded column of that number.
+/// Gives the batch's decoded column of that number. It may be `packed`.
 pub(super) type Fetch<'f> = &'f mut dyn FnMut(usize) -> Result<ArrayRef>;
 
+/// Rows that have passed. Their columns stay `packed` until an operator asks for them, so that it finds them in the CPU's cache.
+pub(super) struct Passed {
+    columns: Vec<ArrayRef>,
+    pub(super) rows: usize,
+}
+
+impl Passed {
+    pub(super) fn into_batch(self, schema: &SchemaRef) -> Result<RecordBatch> {
+        let columns = self
+            .columns
+            .into_iter()
+            .zip(schema.fields())
+            .map(|(column, field)| unpack(column, field.data_type()));
+        batch(schema, columns.collect::<Result<_>>()?, self.rows)
+    }
+}
+
+struct KeyFilter {
+    keys: Arc<KeySet>,
+    /// Among the decoded columns.
+    column: usize,
+    probation: Probation,
+}
+
 pub(super) struct ScanFilter {
+    /// The most selective one is first.
+    key_filters: Mutex<Vec<KeyFilter>>,
     steps: Vec<Step>,
     output: Vec<usize>,
     schema: SchemaRef,
@@ -35,7 +64,22 @@ impl ScanFilter {
         let own = plan.filters.iter().flat_map(|predicate| Step::all_of(predicate, &decoded, &all));
         let dynamic =
             plan.dynamic_filters.iter().flat_map(|predicate| Step::all_of(predicate, &schema, &plan.output));
-        ScanFilter { steps: own.chain(dynamic).collect(), output: plan.output.clone(), schema, wanted, best }
+        let (steps, output) = (own.chain(dynamic).collect(), plan.output.clone());
+        ScanFilter { key_filters: Mutex::default(), steps, output, schema, wanted, best }
+    }
+
+    /// Adds the keys that joins want in the columns that go out. A volatile predicate has to see the other rows too.
+    pub(super) fn with_keys(mut self, sets: &[(usize, Arc<KeySet>)]) -> ScanFilter {
+        let filters =
+            sets.iter().filter(|_| !self.steps.iter().any(Step::is_volatile)).map(|(output, keys)| {
+                KeyFilter {
+                    keys: keys.clone(),
+                    column: self.output[*output],
+                    probation: Probation::default(),
+                }
+            });
+        self.key_filters = Mutex::new(filters.collect());
+        self
     }
 
     /// Whether a sort above keeps its first rows only.
@@ -56,13 +100,14 @@ impl ScanFilter {
     }
 
     /// The rows of whole columns that pass.
-    pub(super) fn sift_all(&self, columns: &[ArrayRef], rows: usize) -> Result<Option<RecordBatch>> {
+    pub(super) fn sift_all(&self, columns: &[ArrayRef], rows: usize) -> Result<Option<Passed>> {
         self.sift(BooleanBuffer::new_set(rows), &mut |at| Ok(columns[at].clone()))
     }
 
     /// Those of the `chosen` rows that pass; `None`: there is none.
-    pub(super) fn sift(&self, chosen: BooleanBuffer, fetch: Fetch<'_>) -> Result<Option<RecordBatch>> {
+    pub(super) fn sift(&self, chosen: BooleanBuffer, fetch: Fetch<'_>) -> Result<Option<Passed>> {
         let mut chosen = Chosen::new(chosen);
+        self.narrow_to_keys(&mut chosen, fetch)?;
         for step in &self.steps {
             if chosen.count > 0 {
                 step.narrow(&mut chosen, fetch)?;
@@ -72,11 +117,25 @@ impl ScanFilter {
         let gather =
             (count < rows.len() && !self.output.is_empty()).then(|| gatherer(&rows, self.output.len()));
         let columns = self.output.iter().map(|at| gathered(fetch(*at)?, gather.as_ref()));
-        let passed = batch(&self.schema, columns.collect::<Result<_>>()?, count)?;
-        if let Wanted::Extremes(top_k_keys) = &self.wanted {
-            self.best.note(top_k_keys, &passed);
+        let passed = Passed { columns: columns.collect::<Result<_>>()?, rows: count };
+        let Wanted::Extremes(top_k_keys) = &self.wanted else { return Ok(Some(passed)) };
+        let batch = passed.into_batch(&self.schema)?;
+        self.best.note(top_k_keys, &batch);
+        Ok(Some(Passed { columns: batch.into_parts().1, rows: count }))
+    }
+
+    fn narrow_to_keys(&self, chosen: &mut Chosen, fetch: Fetch<'_>) -> Result<()> {
+        let mut filters = self.key_filters.lock();
+        for KeyFilter { keys, column, probation } in filters.iter_mut() {
+            probation.apply(chosen, |chosen| {
+                if let Some(rows) = keys.among(&fetch(*column)?, &chosen.rows) {
+                    *chosen = Chosen::new(rows);
+                }
+                Ok(())
+            })?;
         }
-        Ok(Some(passed))
+        filters.sort_by(|a, b| a.probation.passing.total_cmp(&b.probation.passing));
+        Ok(())
     }
 }
 

@@ -6,9 +6,10 @@
 use super::cut::Cut;
 use super::input::{Filtered, Origin, Part};
 use super::overlay::overlay;
+use super::packed::{pack, unpack};
 use super::scan_filter::ScanFilter;
 use crate::access::out_of_line::any_out_of_line;
-use crate::columnar::{self, stored};
+use crate::columnar;
 use crate::decode::{RowDecoder, scanned_type, stored_columns};
 use crate::env::QueryEnv;
 use crate::leaf::BATCH_ROWS;
@@ -20,6 +21,7 @@ use crate::table::ColumnarFormat;
 use crate::{Oid, Result, SqlError, txn_error};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanBufferBuilder};
 use datafusion::arrow::buffer::BooleanBuffer;
+use datafusion::arrow::datatypes::DataType;
 use rustc_hash::FxHashMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -195,7 +197,7 @@ impl<'r> SegmentRead<'r> {
         Ok(patch.with(delta, &places.collect::<Result<Vec<_>>>()?))
     }
 
-    /// The column at a position, or else the keys, from memory or from the file.
+    /// The column at a position, or else the keys, from memory or from the file. A column may be `packed`.
     fn batches(&mut self, position: Option<usize>) -> Result<Arc<[ArrayRef]>> {
         let slot = position.map_or(Slot::Keys, |at| Slot::of(&self.part.read.codec, at));
         if let Some(cached) = self.cached(slot) {
@@ -221,14 +223,17 @@ impl<'r> SegmentRead<'r> {
             let path = path.ok_or_else(|| SqlError::internal("a segment without a column that is read"))?;
             let documents = self.cached(Slot::Column(path.column));
             let documents = documents.map_or_else(|| self.read(Some(path.column)), Ok)?;
-            return documents.iter().map(|batch| path_column::extract(path, batch)).collect();
+            return documents
+                .iter()
+                .map(|batch| path_column::extract(path, &unpack(batch.clone(), &DataType::BinaryView)?))
+                .collect();
         };
         self.is_read = true;
         let batches = self.segment.column(chunk.id).map_err(|error| {
             self.damage = Some(error);
             SqlError::internal("a damaged segment")
         })?;
-        batches.into_iter().map(|batch| stored::from_file(ty, chunk.format, batch)).collect()
+        Ok(if position.is_some() { pack(ty, chunk.format, batches)? } else { batches }.into())
     }
 
     /// As far as there is memory for it.
@@ -266,7 +271,8 @@ fn partition_point(len: usize, before: impl Fn(usize) -> bool) -> usize {
 /// Batches share pages, which count once.
 fn memory_of(batches: &[ArrayRef]) -> usize {
     let mut buffers = FxHashMap::default();
-    for data in batches.iter().map(|batch| batch.to_data()) {
+    let batches: Vec<_> = batches.iter().map(|batch| batch.to_data()).collect();
+    for data in batches.iter().flat_map(|data| data.child_data().iter().chain([data])) {
         let all = data.buffers().iter().chain(data.nulls().map(|nulls| nulls.buffer()));
         buffers.extend(all.map(|buffer| (buffer.data_ptr(), buffer.capacity().max(buffer.len()))));
     }

@@ -3,11 +3,14 @@
 //! It sees only the rows that those before it have let through, unless it cannot fail and costs less than gathering them.
 //! So the operands of an AND are steps of their own: DataFusion's AND would gather every column for the second one.
 
+use super::packed::{Coded, unpack};
 use super::scan_filter::{Fetch, batch, gathered, gatherer};
 use super::zone;
+use crate::key::is_key;
 use crate::resources::error::from_df;
 use crate::scalar::is_volatile;
 use crate::slice::Slicer;
+use crate::vector::oid_of;
 use crate::{Result, SqlError};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanBufferBuilder, NullArray};
@@ -20,7 +23,7 @@ use datafusion::physical_expr::expressions::{
     BinaryExpr, Column, InListExpr, IsNotNullExpr, IsNullExpr, Literal, NotExpr,
 };
 use datafusion::physical_expr::utils::collect_columns;
-use datafusion::physical_expr::{PhysicalExpr, split_conjunction};
+use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr, split_conjunction};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use storage::segment::Chunk;
@@ -31,7 +34,7 @@ type Expr = Arc<dyn PhysicalExpr>;
 const FEW_PART: usize = 16;
 /// So many values are compared faster than looked up.
 const SHORT_LIST: usize = 4;
-/// A part of a dynamic filter that removes less than this part of a batch is skipped for this many batches.
+/// An optional filter that removes less than this part of a batch is skipped for this many batches.
 const WORTH_PART: usize = 4;
 const SKIPPED_BATCHES: u8 = 15;
 
@@ -40,8 +43,8 @@ pub(super) struct Step {
     /// By the predicate's numbers of columns: the decoded column, where it reads one.
     inputs: Vec<Option<usize>>,
     schema: SchemaRef,
-    /// Of a dynamic filter, by operand of its AND: the batches for which that is not evaluated.
-    skips: Mutex<Vec<u8>>,
+    /// Of a dynamic filter, by operand of its AND.
+    probations: Mutex<Vec<Probation>>,
     /// A volatile predicate has none, since it must not see a row twice.
     slicer: Option<Mutex<Slicer>>,
 }
@@ -64,10 +67,14 @@ impl Step {
         Step {
             inputs: (0..width).map(|at| read.contains(&at).then(|| decoded[at])).collect(),
             schema: Arc::new(Schema::new((0..width).map(field).collect::<Vec<_>>())),
-            skips: Mutex::default(),
+            probations: Mutex::default(),
             slicer: (!is_volatile(&predicate)).then(|| Mutex::new(Slicer::new(false))),
             predicate,
         }
+    }
+
+    pub(super) fn is_volatile(&self) -> bool {
+        self.slicer.is_none()
     }
 
     /// Whether no row of a segment can pass. `chunk` describes the decoded column of that number.
@@ -83,34 +90,49 @@ impl Step {
         if zone::truth(&now) == Some(true) {
             return Ok(());
         }
-        let (parts, mut skips) = (split_conjunction(&now), self.skips.lock());
-        skips.resize(parts.len(), 0);
-        for (part, skip) in parts.into_iter().zip(skips.iter_mut()) {
-            let before = chosen.count;
-            if *skip > 0 {
-                *skip -= 1;
-                continue;
-            }
-            self.apply_predicate(part, chosen, fetch)?;
-            if before - chosen.count < before / WORTH_PART {
-                *skip = SKIPPED_BATCHES;
-            }
-        }
-        Ok(())
+        let (parts, mut probations) = (split_conjunction(&now), self.probations.lock());
+        probations.resize_with(parts.len(), Probation::default);
+        parts.into_iter().zip(probations.iter_mut()).try_for_each(|(part, probation)| {
+            probation.apply(chosen, |chosen| self.apply_predicate(part, chosen, fetch))
+        })
     }
 
     fn apply_predicate(&self, predicate: &Expr, chosen: &mut Chosen, fetch: Fetch<'_>) -> Result<()> {
         let (all, left) = (chosen.rows.len(), chosen.count);
-        if left == 0 {
-            return Ok(());
-        }
-        *chosen = Chosen::new(if left == all || left >= all / FEW_PART && is_harmless(predicate) {
+        *chosen = Chosen::new(if let Some(truths) = self.truths_by_code(predicate, left, fetch)? {
+            &truths & &chosen.rows
+        } else if left == all || left >= all / FEW_PART && is_harmless(predicate) {
             &self.truths(predicate, all, None, fetch)? & &chosen.rows
         } else {
             let gather = gatherer(&chosen.rows, self.inputs.iter().flatten().count());
             scattered(&self.truths(predicate, left, Some(&gather), fetch)?, &chosen.rows)
         });
         Ok(())
+    }
+
+    /// For all rows, from the distinct values of the only column. `None`: it is not coded, they are more than the rows that are
+    /// `left`, or the predicate fails for one of them, which may be that of no such row.
+    fn truths_by_code(
+        &self,
+        predicate: &Expr,
+        left: usize,
+        fetch: Fetch<'_>,
+    ) -> Result<Option<BooleanBuffer>> {
+        let mut inputs = self.inputs.iter().flatten();
+        let (Some(input), None) = (inputs.next(), inputs.next()) else { return Ok(None) };
+        let column = fetch(*input)?;
+        let coded = column.as_any().downcast_ref::<Coded>();
+        let Some(coded) = coded.filter(|coded| coded.values().len() < left && is_built_in(predicate)) else {
+            return Ok(None);
+        };
+        let values = coded.values();
+        let Ok(truths) = self.truths(predicate, values.len(), None, &mut |_| Ok(values.clone())) else {
+            return Ok(None);
+        };
+        let mut by_code = [false; 1 << u8::BITS];
+        truths.set_indices().for_each(|code| by_code[code] = true);
+        let codes = coded.keys().values();
+        Ok(Some(BooleanBuffer::collect_bool(codes.len(), |row| by_code[usize::from(codes[row])])))
     }
 
     fn evaluate(&self, predicate: &Expr, batch: RecordBatch) -> DfResult<ArrayRef> {
@@ -132,8 +154,8 @@ impl Step {
         fetch: Fetch<'_>,
     ) -> Result<BooleanBuffer> {
         let unread: ArrayRef = Arc::new(NullArray::new(rows));
-        let columns = self.inputs.iter().map(|input| match input {
-            Some(at) => gathered(fetch(*at)?, gather),
+        let columns = self.inputs.iter().zip(self.schema.fields()).map(|(input, field)| match input {
+            Some(at) => unpack(gathered(fetch(*at)?, gather)?, field.data_type()),
             None => Ok(unread.clone()),
         });
         let batch = batch(&self.schema, columns.collect::<Result<_>>()?, rows)?;
@@ -153,6 +175,35 @@ pub(super) struct Chosen {
 impl Chosen {
     pub(super) fn new(rows: BooleanBuffer) -> Chosen {
         Chosen { count: rows.count_set_bits(), rows }
+    }
+}
+
+/// Whether a filter that an operator above does not depend on is worth its time.
+#[derive(Default)]
+pub(super) struct Probation {
+    /// The batches for which it is still skipped.
+    skips: u8,
+    /// The part of the rows that it has let through last time.
+    pub(super) passing: f64,
+}
+
+impl Probation {
+    pub(super) fn apply(
+        &mut self,
+        chosen: &mut Chosen,
+        filter: impl FnOnce(&mut Chosen) -> Result<()>,
+    ) -> Result<()> {
+        let before = chosen.count;
+        if self.skips > 0 || before == 0 {
+            self.skips = self.skips.saturating_sub(1);
+            return Ok(());
+        }
+        filter(chosen)?;
+        self.passing = chosen.count as f64 / before as f64;
+        if before - chosen.count < before / WORTH_PART {
+            self.skips = SKIPPED_BATCHES;
+        }
+        Ok(())
     }
 }
 
@@ -204,4 +255,10 @@ fn is_harmless(expr: &Expr) -> bool {
         }
     };
     own && expr.children().into_iter().all(is_harmless)
+}
+
+/// Whether it calls only vectorized functions, so that no user's code sees its values.
+fn is_built_in(expr: &Expr) -> bool {
+    expr.downcast_ref::<ScalarFunctionExpr>().is_none_or(|call| is_key(expr) || oid_of(call.fun()).is_some())
+        && expr.children().into_iter().all(is_built_in)
 }

@@ -31,7 +31,7 @@ impl Arg {
 }
 
 /// A number as columns hold it.
-pub(super) trait Lane: ArrowNativeType {
+pub(crate) trait Lane: ArrowNativeType {
     type Arrow: ArrowPrimitiveType<Native = Self>;
 
     /// Rounds to a float, and cuts to an integer.
@@ -229,7 +229,7 @@ impl<'a> Input<'a> {
 }
 
 /// The numbers of an array, as those of a type that is at least as wide.
-pub(super) fn widened<T: Lane>(array: &ArrayRef) -> Option<Cow<'_, [T]>> {
+pub(crate) fn widened<T: Lane>(array: &ArrayRef) -> Option<Cow<'_, [T]>> {
     fn of<A: Lane, T>(array: &ArrayRef, convert: impl Fn(A) -> T) -> Vec<T> {
         array.as_primitive::<A::Arrow>().values().iter().map(|value| convert(*value)).collect()
     }

@@ -27,7 +27,7 @@ pub(super) const FALLIBLE: &[Line] = &[
     ("numeric_add", |input| sums(input, i64::checked_add, Numeric::add)),
     ("numeric_sub", |input| sums(input, i64::checked_sub, Numeric::sub)),
     ("numeric_mul", products),
-    ("numeric_div", |input| arithmetic(input, |_, _| None, Numeric::div)),
+    ("numeric_div", |input| arithmetic(input, Units::wide_quotient, Numeric::div)),
     ("numeric_round", round),
     ("numeric_int2", to_integer::<i16>),
     ("numeric_int4", to_integer::<i32>),
@@ -51,15 +51,14 @@ fn at_scale(value: Units, scale: u8) -> Option<i64> {
 }
 
 /// The result has the greater scale of the two.
-fn sum(a: Units, b: Units, combine: impl Fn(i64, i64) -> Option<i64>) -> Option<Units> {
+fn sum(a: Units, b: Units, combine: impl Fn(i64, i64) -> Option<i64>) -> Option<(i128, u8)> {
     let scale = a.scale.max(b.scale);
-    Some(Units { count: combine(at_scale(a, scale)?, at_scale(b, scale)?)?, scale })
+    Some((combine(at_scale(a, scale)?, at_scale(b, scale)?)?.into(), scale))
 }
 
 /// The result has the sum of the scales.
-fn product(a: Units, b: Units) -> Option<Units> {
-    let scale = Some(a.scale + b.scale).filter(|scale| *scale <= MAX_UNIT_SCALE)?;
-    Some(Units { count: a.count.checked_mul(b.count)?, scale })
+fn product(a: Units, b: Units) -> Option<(i128, u8)> {
+    Some((i128::from(a.count).wrapping_mul(b.count.into()), a.scale + b.scale))
 }
 
 /// Where count and power are exact as doubles, their quotient is the nearest one.
@@ -136,17 +135,17 @@ fn products(input: &Input<'_>) -> Option<ArrayRef> {
 
 fn arithmetic(
     input: &Input<'_>,
-    short: impl Fn(Units, Units) -> Option<Units>,
+    short: impl Fn(Units, Units) -> Option<(i128, u8)>,
     long: impl Fn(&Numeric, &Numeric) -> Result<Numeric>,
 ) -> Option<ArrayRef> {
     let (a, b) = two(input)?;
     let mut out = NumericBuilder::with_capacity(input.rows);
     for row in 0..input.rows {
         let both = units(a.view(row)).zip(units(b.view(row)));
-        if let Some(result) = both.and_then(|(a, b)| short(a, b)) {
-            out.push_short(result);
-        } else if input.is_null(row) {
+        if input.is_null(row) {
             out.skip();
+        } else if let Some((count, scale)) = both.and_then(|(a, b)| short(a, b)) {
+            out.push_wide(count, scale);
         } else {
             out.push(&long(&a.get(row).ok()?, &b.get(row).ok()?).ok()?);
         }

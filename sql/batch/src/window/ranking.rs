@@ -1,13 +1,17 @@
 //! `row_number`, `rank` and `dense_rank` need only the row before. A window with no other call holds no partition.
 
 use super::same;
+use crate::Result;
 use crate::plan::compare_keys;
 use crate::plan::window::{What, WindowWork};
 use crate::types::Datum;
 
 #[derive(Default)]
 pub(super) struct Ranking {
-    previous: Option<Vec<Datum>>,
+    partition: Option<Vec<Datum>>,
+    /// The sort keys of the last row, and room for those of the next.
+    previous: Vec<Datum>,
+    current: Vec<Datum>,
     row_number: i64,
     rank: i64,
     dense_rank: i64,
@@ -23,24 +27,37 @@ impl Ranking {
                 .all(|call| matches!(call.what, What::RowNumber | What::Rank | What::DenseRank))
     }
 
-    /// The calls' values for the next row.
-    pub(super) fn values(&mut self, work: &WindowWork, row: Vec<Datum>) -> Vec<Datum> {
-        let previous = self.previous.take().filter(|previous| same(&work.partition, previous, &row));
-        if previous.is_none() {
-            *self = Ranking::default();
+    /// Starts again, unless the next row's partition key equals that of the last.
+    pub(super) fn enter(&mut self, work: &WindowWork, key: Vec<Datum>) {
+        if !self.partition.as_ref().is_some_and(|last| same(&work.partition, last, &key)) {
+            *self = Ranking { partition: Some(key), ..Ranking::default() };
         }
+    }
+
+    /// Replaces `values` with those of the calls for the next row.
+    pub(super) fn next(
+        &mut self,
+        work: &WindowWork,
+        sort_keys: impl Iterator<Item = Result<Datum>>,
+        values: &mut Vec<Datum>,
+    ) -> Result<()> {
         self.row_number += 1;
-        let at = work.partition.len();
-        if previous.is_none_or(|previous| compare_keys(&work.order, &previous[at..], &row[at..]).is_ne()) {
-            self.rank = self.row_number;
-            self.dense_rank += 1;
+        if work.calls.iter().any(|call| !matches!(call.what, What::RowNumber)) {
+            self.current.clear();
+            for key in sort_keys {
+                self.current.push(key?);
+            }
+            if self.row_number == 1 || compare_keys(&work.order, &self.previous, &self.current).is_ne() {
+                (self.rank, self.dense_rank) = (self.row_number, self.dense_rank + 1);
+            }
+            std::mem::swap(&mut self.previous, &mut self.current);
         }
-        self.previous = Some(row);
-        let values = work.calls.iter().map(|call| match call.what {
-            What::Rank => self.rank,
-            What::DenseRank => self.dense_rank,
-            _ => self.row_number,
-        });
-        values.map(Datum::Int8).collect()
+        values.clear();
+        values.extend(work.calls.iter().map(|call| match call.what {
+            What::Rank => Datum::Int8(self.rank),
+            What::DenseRank => Datum::Int8(self.dense_rank),
+            _ => Datum::Int8(self.row_number),
+        }));
+        Ok(())
     }
 }

@@ -1,13 +1,11 @@
 //! Aggregates: tasks compute partial states, which are merged by the tasks that own their keys, or else by the coordinator.
 
 use super::{Placed, Placer, Spread, rebuilt, without_exchange};
+use crate::aggregate::phases::{last, partial};
 use crate::wrap::Plan;
 use datafusion::common::Result as DfResult;
 use datafusion::physical_plan::ExecutionPlanProperties;
-use datafusion::physical_plan::aggregates::{
-    AggregateExec, AggregateInputMode, AggregateMode, AggregateOutputMode,
-};
-use std::sync::Arc;
+use datafusion::physical_plan::aggregates::{AggregateExec, AggregateInputMode, AggregateOutputMode};
 
 /// The coordinator merges so many groups faster than a further stage starts.
 const FEW_GROUPS: f64 = 10_000.0;
@@ -61,29 +59,4 @@ impl Placer<'_> {
             cost: cost.blocking(self.estimates.grouping(&original)),
         }))
     }
-}
-
-/// The first half of an aggregate that was planned in one step.
-fn partial(whole: &AggregateExec, input: Plan) -> DfResult<Plan> {
-    let (calls, filters) = (whole.aggr_expr().to_vec(), whole.filter_expr().to_vec());
-    let keys = whole.group_expr().clone();
-    Ok(Arc::new(AggregateExec::try_new(
-        AggregateMode::Partial,
-        keys,
-        calls,
-        filters,
-        input,
-        whole.input_schema(),
-    )?))
-}
-
-/// Its second half.
-fn last(whole: &AggregateExec, input: Plan) -> DfResult<Arc<AggregateExec>> {
-    let mode = match whole.mode() {
-        AggregateMode::SinglePartitioned => AggregateMode::FinalPartitioned,
-        _ => AggregateMode::Final,
-    };
-    let (calls, filters) = (whole.aggr_expr().to_vec(), whole.filter_expr().to_vec());
-    let keys = whole.group_expr().as_final();
-    AggregateExec::try_new(mode, keys, calls, filters, input, whole.input_schema()).map(Arc::new)
 }
