@@ -10,6 +10,7 @@ use super::session::{Session, is_conflict};
 
 const WITH_COPY: &str = "SET LOCAL phantom.columnar = on; SET LOCAL phantom.executor = batch";
 const WITHOUT_COPY: &str = "SET LOCAL phantom.columnar = off; SET LOCAL phantom.executor = batch";
+const MIXED: &str = "SET LOCAL phantom.columnar = on; SET LOCAL phantom.executor = random";
 const BY_ROWS: &str = "SET LOCAL phantom.columnar = off; SET LOCAL phantom.executor = row";
 const READ: &str = "phantomdb_columnar_segments_read_total";
 const SKIPPED: &str = "phantomdb_columnar_segments_skipped_total";
@@ -54,6 +55,9 @@ impl Stats {
         if let Some(found) = run_query(session, BY_ROWS, sql)? {
             agree(session.name(), sql, &expected, &found, "in the row executor")?;
             self.by_row_executor += 1;
+        }
+        if let Some(found) = run_query(session, MIXED, sql)? {
+            agree(session.name(), sql, &expected, &found, "with random boundaries between the executors")?;
         }
         self.compared += 1;
         self.with_rows += u64::from(!expected.is_empty());

@@ -17,8 +17,8 @@ use super::nested::{Queries, tables};
 use super::server::{Outcome, Sessions};
 use super::tally::Tally;
 
-/// The executor that the planner chooses, and DataFusion's for everything.
-pub(super) const EXECUTORS: [&str; 2] = ["auto", "batch"];
+/// The executor that the planner chooses, DataFusion's for everything, and boundaries between the two at random places.
+pub(super) const EXECUTORS: [&str; 3] = ["auto", "batch", "random"];
 /// Cases between two VACUUMs of PostgreSQL, whose tables fill with rows that were rolled back.
 const VACUUM_INTERVAL: usize = 200;
 /// Rows or notices that are shown from the first difference on.
@@ -61,7 +61,7 @@ pub fn run(sizes: &Sizes, seed: u64, dir: &Path) -> Result<(), Box<dyn Error>> {
             &postgres.target,
             "SET jit = off; SET max_parallel_workers_per_gather = 0; SET enable_memoize = off",
         )?,
-        ours: [ours(EXECUTORS[0])?, ours(EXECUTORS[1])?],
+        ours: [ours(EXECUTORS[0])?, ours(EXECUTORS[1])?, ours(EXECUTORS[2])?],
     };
     let read = |name: &str| {
         let path = sizes.grammars.join(name);
@@ -98,7 +98,7 @@ pub fn run(sizes: &Sizes, seed: u64, dir: &Path) -> Result<(), Box<dyn Error>> {
 struct Servers {
     reference: Sessions,
     /// For each of `EXECUTORS`.
-    ours: [Sessions; 2],
+    ours: [Sessions; EXECUTORS.len()],
 }
 
 impl Servers {

@@ -26,7 +26,7 @@ pub(crate) struct Tally {
 
 #[derive(Default)]
 struct Counts {
-    /// A statement counts once, though both executors run it.
+    /// A statement counts once, though it runs for each of `EXECUTORS`.
     statements: usize,
     with_rows: usize,
     failing: usize,
@@ -56,13 +56,24 @@ impl Tally {
             let prelude = sections[0].replay(sections[0].statements.len());
             for (at, section) in sections.iter().enumerate() {
                 let prelude = if at == 0 { "" } else { prelude.as_str() };
-                tally.add(prelude, section, &expected[at], [&found[0][at], &found[1][at]]);
+                tally.add(
+                    prelude,
+                    section,
+                    &expected[at],
+                    std::array::from_fn(|executor| &found[executor][at][..]),
+                );
             }
         }
         Ok(tally)
     }
 
-    fn add(&mut self, prelude: &str, section: &Section<'_>, expected: &[Answer], found: [&[Answer]; 2]) {
+    fn add(
+        &mut self,
+        prelude: &str,
+        section: &Section<'_>,
+        expected: &[Answer],
+        found: [&[Answer]; EXECUTORS.len()],
+    ) {
         let counts = self.sections.entry(section.name.to_owned()).or_default();
         for (at, expected) in expected.iter().enumerate() {
             if let (Answer::Lines(_), Answer::Lines(plan)) = (expected, &found[0][at])

@@ -242,7 +242,9 @@ impl Findings {
         self.with_rows += usize::from(expected_lines.len() > 1);
         self.our_rows += found.rows_read;
         self.reference_rows += expected.rows_read;
-        match found.result {
+        // The rows that it reads are not limited, since it ignores the costs.
+        let mixed = ours.run_mixed(&case)?.result;
+        match found.result.and_then(|lines| if lines == expected_lines { mixed } else { Ok(lines) }) {
             Err(error) => self.differing.push((case, error.to_string())),
             Ok(lines) if lines != expected_lines => {
                 self.differing.push((case, format!("results {}", first_difference(&lines, &expected_lines))));

@@ -45,7 +45,16 @@ impl Server {
 
     /// Fails if the connection does; an error of the statement is an outcome.
     pub(super) fn run(&mut self, case: &Case) -> Result<Outcome, WireError> {
-        self.wire.simple("BEGIN")?;
+        self.run_after("BEGIN", case)
+    }
+
+    /// The same with the boundaries between our executors at random places.
+    pub(super) fn run_mixed(&mut self, case: &Case) -> Result<Outcome, WireError> {
+        self.run_after("BEGIN; SET LOCAL phantom.executor = random", case)
+    }
+
+    fn run_after(&mut self, begin: &str, case: &Case) -> Result<Outcome, WireError> {
+        self.wire.simple(begin)?;
         let outcome = match self.measure(case) {
             Err(error @ WireError::Db(_)) => Outcome { result: Err(error), rows_read: 0 },
             other => other?,

@@ -16,15 +16,25 @@ use crate::statistics::StatisticsStore;
 use crate::table::TableCodec;
 use crate::types::Datum;
 use crate::{Result, SqlError};
+use rustc_hash::FxBuildHasher;
+use std::hash::BuildHasher;
 use txn::ReadView;
 
 pub(super) fn executor(info: &SessionInfo) -> &str {
     match info.settings.get("phantom.executor").map_or("auto", String::as_str) {
         "auto" if info.settings.get("phantom.distribute").is_some_and(|mode| mode == "always") => "batch",
+        "random" => "auto",
         "point" => "row",
         "relational" => "batch",
         name => name,
     }
+}
+
+/// Under `phantom.executor = random`: whether the row executor runs a query or a part of one, whatever that costs. The same
+/// statement gets the same answers, so that a failed test can be repeated.
+pub(super) fn forced_to_rows(info: &SessionInfo, query: &Query) -> Option<bool> {
+    let is_random = info.settings.get("phantom.executor").is_some_and(|name| name == "random");
+    is_random.then(|| FxBuildHasher.hash_one(query.nodes()).count_ones().is_multiple_of(2))
 }
 
 /// Who reads a query's rows.

@@ -1,6 +1,7 @@
 //! Mixed plans: in a query that the batch executor runs, the row executor computes the joins that it is cheaper for. Their rows
 //! are handed over as those of a WITH query.
 
+use super::choose::{executor, forced_to_rows};
 use super::cost::SMALL_JOB;
 use super::nested::{Sizes, all_of, has_call, is_computable};
 use super::pull_up::{enclose, expand_joins, rows_reached};
@@ -32,11 +33,12 @@ pub struct RowPart {
 
 /// `None`: the batch executor does best alone.
 pub fn mixed_plan(query: &Query, sizes: Sizes<'_>, eval: &EvalContext<'_>) -> Result<Option<MixedPlan>> {
-    if super::choose::executor(eval.call.session) == "batch" || !reads_many_rows(query, sizes, eval)? {
+    let is_random = forced_to_rows(eval.call.session, query).is_some();
+    if executor(eval.call.session) == "batch" || !(is_random || reads_many_rows(query, sizes, eval)?) {
         return Ok(None);
     }
     let statement = query.properties(Some(eval.call.catalog));
-    let mut mixer = Mixer { sizes, eval, statement, tried: 0, parts: vec![] };
+    let mut mixer = Mixer { sizes, eval, statement, is_random, tried: 0, parts: vec![] };
     let mut query = query.clone();
     mixer.query(&mut query)?;
     Ok((!mixer.parts.is_empty()).then_some(MixedPlan { query, parts: mixer.parts }))
@@ -63,6 +65,8 @@ struct Mixer<'m> {
     sizes: Sizes<'m>,
     eval: &'m EvalContext<'m>,
     statement: Properties,
+    /// See `forced_to_rows`.
+    is_random: bool,
     tried: usize,
     parts: Vec<RowPart>,
 }
@@ -92,7 +96,9 @@ impl Mixer<'_> {
         self.tried += 1;
         let plan = QueryPlan::new(part);
         let run = plan.choose(self.sizes, self.eval, &|_| false)?;
-        let gains = |run: &RowRun| run.plan.query.cost.total() + SMALL_JOB < run.plan.query.batch_cost;
+        let gains = |run: &RowRun| {
+            self.is_random || run.plan.query.cost.total() + SMALL_JOB < run.plan.query.batch_cost
+        };
         let (Some(run), Some(entry)) = (run.filter(gains), rest.ranges.last_mut()) else { return Ok(false) };
         let slot = GivenSlot::With(FIRST_MADE + self.parts.len() as u32);
         let name = format!("lookups_{}", self.parts.len() + 1);

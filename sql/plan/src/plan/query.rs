@@ -6,6 +6,7 @@
 //! to be cheaper, or if the row executor has spent as much as that estimate.
 
 use super::access::{Access, TableRead};
+use super::choose::{executor, forced_to_rows};
 use super::cost::{BATCH_START, FETCH, ROW, ReaderKind, SMALL_JOB};
 use super::custom::{fold, fold_once, is_open_document_filter};
 use super::nearest::distance_key;
@@ -126,7 +127,7 @@ impl QueryPlan {
         eval: &EvalContext<'_>,
         may_probe: &dyn Fn(Oid) -> bool,
     ) -> Result<Option<RowRun>> {
-        if super::choose::executor(eval.call.session) == "batch" {
+        if executor(eval.call.session) == "batch" {
             return Ok(None);
         }
         if let Some(shape) = self.shape.as_ref().filter(|shape| reads_narrow_range(&shape.query, eval.params))
@@ -143,12 +144,14 @@ impl QueryPlan {
             return Ok(None);
         }
         let (cost, of_batches) = (plan.query.cost.total(), BATCH_START + plan.query.batch_cost);
-        if cost <= of_batches {
+        let forced = forced_to_rows(eval.call.session, &self.query);
+        if forced.unwrap_or(cost <= of_batches) {
             let budget = ALLOWANCE + of_batches.max(2.0 * cost) + searched_rows(&plan) * ROW;
             return Ok(Some(RowRun { plan, budget, probed: vec![] }));
         }
         let probed = doubtful_tables(&plan, sizes);
-        let probes = !plan.locks_rows
+        let probes = forced.is_none()
+            && !plan.locks_rows
             && plan.calls == Calls::None
             && !probed.is_empty()
             && probed.iter().all(|table| may_probe(*table));
