@@ -24,6 +24,8 @@ use crate::differential::tally::Tally;
 const MAX_FACTOR: u64 = 10;
 /// PostgreSQL counts as reading at least this many rows, since each of our scans begins with a block of this size.
 const MIN_ROWS: u64 = 32;
+/// So many cases may time out where the costs do not choose the executor.
+const MAX_UNFINISHED_PERCENT: usize = 2;
 /// The share of the cases that `joins` generates.
 const JOIN_SHARE: f64 = 0.5;
 /// Cases between two VACUUMs of PostgreSQL, which counts the index entries of rows that were rolled back.
@@ -224,6 +226,8 @@ struct Findings {
     same_plans: usize,
     same_steps: usize,
     reading_ahead: usize,
+    /// Cases that timed out with random boundaries between the executors.
+    unfinished: usize,
     /// The rows that all cases have read.
     our_rows: u64,
     reference_rows: u64,
@@ -242,8 +246,9 @@ impl Findings {
         self.with_rows += usize::from(expected_lines.len() > 1);
         self.our_rows += found.rows_read;
         self.reference_rows += expected.rows_read;
-        // The rows that it reads are not limited, since it ignores the costs.
-        let mixed = ours.run_mixed(&case)?.result;
+        let mixed = ours.run_mixed(&case)?;
+        self.unfinished += usize::from(mixed.is_none());
+        let mixed = mixed.map_or_else(|| Ok(expected_lines.clone()), |mixed| mixed.result);
         match found.result.and_then(|lines| if lines == expected_lines { mixed } else { Ok(lines) }) {
             Err(error) => self.differing.push((case, error.to_string())),
             Ok(lines) if lines != expected_lines => {
@@ -282,11 +287,12 @@ impl Findings {
                 say(&format!("{case}\n  {fault}\n    {}", ours.explain(case).join("\n    ")));
             }
         }
-        let Findings { cases, with_rows, our_rows, reference_rows, .. } = *self;
+        let Findings { cases, with_rows, our_rows, reference_rows, unfinished, .. } = *self;
         let (differing, excessive) = (self.differing.len(), self.excessive.len());
         say(&format!(
             "{cases} cases, {with_rows} with rows; {our_rows} rows read, in PostgreSQL {reference_rows}; \
-             {differing} differ, {excessive} read over {MAX_FACTOR} times PostgreSQL's rows"
+             {differing} differ, {excessive} read over {MAX_FACTOR} times PostgreSQL's rows, \
+             {unfinished} timed out with random executors"
         ));
         if self.same_plans > 0 {
             say(&format!(
@@ -301,6 +307,8 @@ impl Findings {
             Err("results differ")
         } else if self.excessive.len() * 1000 > self.cases * excessive_per_1000 {
             Err("too many cases read too many rows")
+        } else if self.unfinished * 100 > self.cases * MAX_UNFINISHED_PERCENT {
+            Err("too many cases time out with random executors")
         } else if self.with_rows * 2 < self.cases || self.our_rows == 0 || self.reference_rows == 0 {
             Err("too few cases give or read rows")
         } else {

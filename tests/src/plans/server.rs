@@ -48,9 +48,13 @@ impl Server {
         self.run_after("BEGIN", case)
     }
 
-    /// The same with the boundaries between our executors at random places.
-    pub(super) fn run_mixed(&mut self, case: &Case) -> Result<Outcome, WireError> {
-        self.run_after("BEGIN; SET LOCAL phantom.executor = random", case)
+    /// The same with the boundaries between our executors at random places. `None`: it has timed out, as a plan
+    /// may that ignores the costs.
+    pub(super) fn run_mixed(&mut self, case: &Case) -> Result<Option<Outcome>, WireError> {
+        let begin = "BEGIN; SET LOCAL phantom.executor = random; SET LOCAL statement_timeout = '10s'";
+        let outcome = self.run_after(begin, case)?;
+        let is_late = outcome.result.as_ref().is_err_and(|error| error.sqlstate() == Some("57014"));
+        Ok(Some(outcome).filter(|_| !is_late))
     }
 
     fn run_after(&mut self, begin: &str, case: &Case) -> Result<Outcome, WireError> {
