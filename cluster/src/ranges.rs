@@ -194,6 +194,14 @@ impl Ranges {
         !self.has_placed() || self.local_parts(span).first() == Some(span)
     }
 
+    /// The same of any key of a span.
+    pub fn has_local_part(&self, span: &Span) -> bool {
+        !self.has_placed() || {
+            let table = self.0.load();
+            table.overlapping(span).any(|range| table.is_local(range))
+        }
+    }
+
     /// The parts of a span that are read from this node's engine.
     pub fn local_parts(&self, span: &Span) -> SpanSet {
         let table = self.0.load();

@@ -176,6 +176,33 @@ async fn an_aggregate_in_a_correlated_subquery_runs_once(client: &Client) {
     client.batch_execute("reset phantom.executor").await.unwrap();
 }
 
+async fn an_anti_join_comes_before_the_joins_that_multiply_rows(client: &Client) {
+    for unused in [
+        "not exists (select from task where id = m.id + 19990)",
+        "m.id not in (select id from task where id > 10)",
+    ] {
+        let sql = format!(
+            "select count(t.doc) from team m join task t on t.team = m.id where m.id between 10 and 11 and {unused}"
+        );
+        assert!(plan(client, &sql).await.contains("Anti Join"));
+        reads_at_most(client, &sql, "100", 110).await;
+    }
+}
+
+async fn the_batch_executor_joins_what_orms_write_for_exists(client: &Client) {
+    client.batch_execute("set phantom.executor = batch").await.unwrap();
+    let sql = "select count(*) from team m where exists (select 1 as a from task where team = m.id and state = 'open' limit 1)";
+    assert!(plan(client, sql).await.contains("Hash Semi Join"));
+    reads_at_most(client, sql, "1", 210).await;
+    let series =
+        plan(client, "select count(doc) from task join generate_series(1, 500000) g on g = owner").await;
+    assert!(series.find("Function Scan") < series.find("on task"), "the series is hashed: {series}");
+    let value =
+        plan(client, "select id from team m where (select state from task where id = m.id) = name").await;
+    assert!(value.contains("((SubPlan) = "), "{value}");
+    client.batch_execute("reset phantom.executor").await.unwrap();
+}
+
 async fn a_limit_ends_what_has_no_end(client: &Client) {
     let endless = "with recursive r as (select 1 n union all select n + 1 from r) select name from r join team on id = n limit 2";
     reads_at_most(client, endless, "t1 t2", 10).await;
@@ -257,6 +284,8 @@ async fn joins_are_planned_by_cost() {
     guards_keep_errors_away(&client).await;
     each_step_is_measured(&client).await;
     an_aggregate_in_a_correlated_subquery_runs_once(&client).await;
+    an_anti_join_comes_before_the_joins_that_multiply_rows(&client).await;
+    the_batch_executor_joins_what_orms_write_for_exists(&client).await;
     a_limit_ends_what_has_no_end(&client).await;
     large_statements_are_planned(&client).await;
     no_predicate_passes_a_policy_or_a_barrier(&client).await;

@@ -111,6 +111,11 @@ impl ReadView {
         !self.db.is_span_closed(span, self.ts)
     }
 
+    /// Whether this node stores any part of a span. Otherwise each lookup in it takes a round trip.
+    pub fn has_replica(&self, span: &Span) -> bool {
+        self.db.ranges().has_local_part(span)
+    }
+
     /// Whether the transaction has written to a span. No other node sees such rows.
     pub fn has_own_writes(&self, span: &Span) -> bool {
         self.overlay.as_ref().is_some_and(|overlay| overlay.touches(span))

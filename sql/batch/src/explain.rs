@@ -9,12 +9,13 @@ mod names;
 mod notes;
 mod partition_tree;
 
-pub(crate) use notes::PlanNotes;
+pub(crate) use notes::{PlanNotes, SUBPLAN};
 
 use super::aggregate::{HashedGroups, SpillingGroups};
 use super::apply::ApplyExec;
 use super::distribute::{Coordinator, with_stages};
 use super::env::{GivenRows, QueryEnv};
+use super::estimate::Estimates;
 use super::evaluate::Evaluate;
 use super::lower::{Lowerer, ThreadMode};
 use super::measure::Totals;
@@ -46,7 +47,6 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
-use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::union::UnionExec;
 use datafusion_distributed::NetworkBoundaryExt;
 use futures::future::BoxFuture;
@@ -71,10 +71,12 @@ impl BatchRun {
     pub fn steps(&self, options: &Options, shows_steps: bool) -> Result<Node> {
         let names = Names::new(&self.plan, &self.env, options.verbose);
         let coordinator = self.plan.downcast_ref::<WrapExec<Coordinator>>().map(|root| &root.wrapping);
+        let estimates = Estimates::new(self.env.notes.clone());
         let mut root = Printer {
             env: &self.env,
             coordinator,
             names,
+            estimates: &estimates,
             options,
             hides_rows: !shows_steps,
             is_subplan: false,
@@ -134,6 +136,7 @@ struct Printer<'a> {
     env: &'a Arc<QueryEnv>,
     coordinator: Option<&'a Coordinator>,
     names: Names,
+    estimates: &'a Estimates,
     options: &'a Options,
     /// The statement reads rows that the role may not see. Which segments a predicate rules out would show their values.
     hides_rows: bool,
@@ -347,19 +350,10 @@ impl Printer<'_> {
 
     /// With the operator's expected rows, and what it did.
     fn measured(&self, plan: &Arc<dyn ExecutionPlan>, mut node: Node) -> Node {
-        let statistics = StatisticsContext::new().compute(plan.as_ref(), &StatisticsArgs::new()).ok();
-        let rows = statistics.and_then(|s| s.num_rows.get_value().copied());
         let inputs = || node.children.iter().map(|child| child.estimate);
         let input_rows: f64 = inputs().map(|e| e.rows).sum();
         let input_cost: f64 = inputs().map(|e| e.total).sum();
-        let rows = rows.map_or_else(|| inputs().map(|e| e.rows).fold(1.0, f64::max), |rows| rows as f64);
-        let rows = match plan.downcast_ref::<HashJoinExec>() {
-            Some(join) => self.env.notes.rows_of(join).unwrap_or(rows),
-            // DataFusion's figure may rest on its own estimate of a join below.
-            None if node.kind == "Sort" && plan.fetch().is_none() => input_rows,
-            None if matches!(&node.kind[..], "Sort" | "Aggregate") => rows.min(input_rows.max(1.0)),
-            None => rows,
-        };
+        let rows = self.estimates.rows(plan);
         let blocks = matches!(&node.kind[..], "Sort" | "Aggregate");
         let total = input_cost + input_rows * OPERATOR_COST + rows * ROW_COST;
         let startup = if blocks { input_cost } else { inputs().map(|e| e.startup).fold(0.0, f64::max) };

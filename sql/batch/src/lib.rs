@@ -23,7 +23,8 @@
 //! Memory and threads are those of `sql_runtime::resources`.
 //!
 //! Queries over large tables run in several partitions. What runs more than once inside a query stays in
-//! one: `Apply` changes its parameters (`env`) between runs. `explain` shows what was planned, with the counts of `measure`.
+//! one: `Apply` changes its parameters (`env`) between runs. `explain` shows what was planned, with the rows of `estimate` and the
+//! counts of `measure`.
 
 mod aggregate;
 mod apply;
@@ -35,6 +36,7 @@ mod decode;
 mod demand;
 mod distribute;
 mod env;
+mod estimate;
 mod evaluate;
 mod explain;
 mod functions;

@@ -2,7 +2,7 @@
 //!
 //! - `expr`: scalar expressions; `columnwise`: those of them that can fail. `from`: FROM and WHERE; `partition_tree`: partitions; `lateral`: items that read others. `group`: aggregates
 //!   and GROUP BY; `simpler_groups`: the same results from less work for each row.
-//! - `order`: the order of joins, by `statistics`. `fold`: constants. `cost_class`: whether several threads are worth it.
+//! - `join_tree`: joins in the planner's order. `fold`: constants. `cost_class`: whether several threads are worth it.
 //! - `nullable`: what an outer join may leave null. `locking`: row locks. `window`: window functions. `set`: UNION, INTERSECT, EXCEPT. `unnest`: subqueries as joins, `subquery`: as
 //!   Apply.
 //! - `dependent_join`: outer joins that run as lateral subqueries. `expansion`: a bound on predicates that are pushed down.
@@ -26,9 +26,9 @@ mod from;
 mod group;
 mod grouping_sets;
 mod input_order;
+mod join_tree;
 mod lateral;
 mod locking;
-mod order;
 mod output;
 mod partition_tree;
 mod path_columns;
@@ -52,7 +52,7 @@ use super::unary::{UnaryNode, Work};
 use crate::expr::compile;
 use crate::ir::expand::{FIRST_MADE, expand_ranges};
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, Properties, Query, Rewrite, Target, rewrite};
-use crate::plan::{narrow_shared_ctes, pull_up};
+use crate::plan::{has_volatile, narrow_shared_ctes, pull_up};
 use crate::resources::error::from_df;
 use crate::table::PathColumn;
 use crate::types::{Datum, TypeRef};
@@ -356,7 +356,7 @@ impl Lowerer {
 fn has_running_limit(query: &Query) -> bool {
     let varies = |e: &Expr| matches!(e.kind, ExprKind::Param(_) | ExprKind::Subquery(_));
     query.with_ties
-        || query.limit.iter().chain(&query.offset).any(|e| rewrite::any(e, &varies) || expr::is_volatile(e))
+        || query.limit.iter().chain(&query.offset).any(|e| rewrite::any(e, &varies) || has_volatile(e))
 }
 
 /// A column of the plan, by its name as it is.

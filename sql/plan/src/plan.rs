@@ -6,14 +6,15 @@
 //!   `catalog_read`: the same for system catalogs. `prune`: which partitions are read. `nearest`: searches of vector indexes.
 //!   `operand`: the values that keys are compared with. `custom`: expressions for the values of one execution.
 //! - `select`: SELECT of one table in the row executor. `query`: any other query, and the choice of its executor; `choose` decides
-//!   between the two. `nested`: join order and methods of the row executor. `mixed`: its parts in a plan of the batch executor.
-//!   `lookup`: the batch executor's reads by the keys of a join.
+//!   between the two. `nested`: the row executor's plans. `mixed`: its parts in a plan of the batch executor.
+//!   `join_tree`: the batch executor's joins; `lookup`: its reads by the keys of a join.
+//! - `decorrelate`: subqueries as joins, for both executors.
 //! - `partition_tree_select`, `partition_tree_read`: the same two for a table with those below it, child table by child table.
 //!   `partitionwise`: joins and groups that stay within partitions.
 //! - `stable_calls`: calls of functions that run once, before their query.
 //! - `catalog_write`: the writes to system catalogs that run as DDL.
 //! - `advice`: indexes that would make a workload cheaper.
-//! - `size`: how many rows a table gives; `cost`: the cost model, and which access path an execution takes.
+//! - `size`: how many rows a table, a join or a subquery gives; `cost`: the cost model, and which access path an execution takes.
 //! - `key_subquery`, `order`, `predicate`, `window`, `frame`, `grouping`, `explain`: what both executors go by.
 //! - `inner`, `body`: plans of the statements in functions. `prepared`: EXECUTE.
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
@@ -35,6 +36,7 @@ pub mod cost;
 mod cost_class;
 mod cursor;
 mod custom;
+pub mod decorrelate;
 mod distance_scan;
 pub mod explain;
 mod follower_safe;
@@ -42,6 +44,7 @@ mod footprint;
 pub mod frame;
 pub mod grouping;
 mod inner;
+mod join_tree;
 pub mod key_subquery;
 mod lookup;
 mod mixed;
@@ -90,6 +93,7 @@ pub use explain::scan::{Shown, nearest_scan, scan};
 pub use follower_safe::{FollowerSafe, is_follower_safe_expr};
 pub use footprint::Footprint;
 pub use inner::{Planned, Plans, plan_inner};
+pub use join_tree::{JoinNode, JoinTree};
 pub use key_subquery::in_list;
 pub use mixed::{MixedPlan, RowPart, mixed_plan};
 pub use modify::{
@@ -103,7 +107,7 @@ pub use modify::{
 pub use modifying_cte::{Part, PartsPlan};
 pub use nested::{
     Calls, Cost, GroupCall, GroupPlan, HashJoin, InnerQuery, JoinStep, NestedPlan, NestedQuery, NestedSource,
-    NestedSubPlan, NestedTable, PinnedFilter, Question, Sizes, SubPlanKind, WindowPlan,
+    NestedSubPlan, NestedTable, PinnedFilter, Question, Sizes, StepKind, SubPlanKind, WindowPlan,
 };
 pub use operand::{Bound, Derivation, End, ZONE_CHANGE_DAYS};
 pub use order::{CallOrder, compare_keys, hash_key, row_key};
@@ -111,7 +115,10 @@ pub use partition_tree_read::{ChildTableRead, PartitionTreeRead, in_child_table}
 pub use partition_tree_select::PartitionTreeSelect;
 pub use partitionwise::{FirstRows, Partitionwise};
 pub use path_scan::PathScan;
-pub use predicate::{conjunction, guards_first, is_true, needs_guards, predicate_cost};
+pub use predicate::{
+    conjunction, guards_first, has_subquery, is_true, needs_guards, predicate_cost, ranges_read,
+    take_inner_predicates,
+};
 pub(crate) use prepare::prepare_with;
 pub use prepare::{PlanContext, prepare};
 pub use prune::Pruning;
@@ -123,9 +130,9 @@ pub use sample::BlockSample;
 pub use select::SelectPlan;
 pub use select::plan_select;
 pub(crate) use select::sequence_calls;
-pub use size::{Contents, TableSize, rows_of, table_size};
+pub use size::{Contents, Estimator, ItemSizes, TableSize, rows_of, table_size};
 pub use stable_calls::StableCalls;
-pub use table_read::{Indexes, Reached, choose, reach, reach_as, reach_cheapest};
+pub use table_read::{Indexes, Reached, choose, has_volatile, reach, reach_as, reach_cheapest};
 pub use tables::locks_of;
 pub use tables::{Locks, TableUse};
 pub use terms::TermSearch;

@@ -11,7 +11,7 @@ use crate::exec::row::nested::{Measurements, Stage};
 use crate::ir::{Expr, ExprKind, FromIndex, Query, SortKey, rewrite};
 use crate::pgcatalog::query_expression;
 use crate::plan::explain::{Actual, Detail, Estimate, Node, ROW_COST, Relation, per_loop};
-use crate::plan::{CatalogRead, Cost, JoinStep, NestedQuery, NestedSource, NestedTable};
+use crate::plan::{CatalogRead, Cost, JoinStep, NestedQuery, NestedSource, NestedTable, StepKind};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
 
@@ -193,7 +193,12 @@ fn joined(
     let hash = step.hash.as_ref().filter(|hash| hash.after_lookups == 0);
     let has_keys = hash.is_some_and(|hash| !hash.inner.is_empty());
     let mut node = Node::new(if has_keys { "Hash Join" } else { "Nested Loop" });
-    let kind = if step.optional { Some("Left") } else { step.first_match.then_some("Semi") };
+    let kind = match step.kind {
+        StepKind::Inner => None,
+        StepKind::Left => Some("Left"),
+        StepKind::Semi => Some("Semi"),
+        StepKind::Anti => Some("Anti"),
+    };
     node.join = Some(kind.unwrap_or("Inner"));
     node.title = kind.map_or_else(String::new, |kind| {
         format!("{} {kind} Join", if has_keys { "Hash" } else { "Nested Loop" })

@@ -153,6 +153,27 @@ async fn auto_distributes_a_scan_but_not_a_lookup() {
 }
 
 #[tokio::test]
+async fn a_join_scans_a_table_of_another_node_instead_of_a_round_trip_for_each_row() {
+    let nodes = Nodes::three(&["--insecure", "--spread=always"]).await;
+    let tables = "CREATE TABLE price (item int PRIMARY KEY, cents int) WITH (replicas = 1);
+        INSERT INTO price SELECT n, n FROM generate_series(1, 2000) n; ANALYZE price";
+    let client = nodes.client(1).await;
+    value(&client, tables).await;
+    let join = "SELECT sum(cents) FROM generate_series(1, 50) n JOIN price ON item = n * 37 % 2000";
+    comes("a lookup on the node that has the table, and a hash join on the others", async || {
+        let mut hashed = 0;
+        for node in 1..=3 {
+            let gateway = local_client(&nodes, node).await;
+            assert_eq!(value(&gateway, join).await, "47175");
+            hashed +=
+                u8::from(rows(&gateway, &format!("EXPLAIN {join}")).await.concat().contains("Hash Join"));
+        }
+        (hashed == 2).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn tasks_have_the_snapshot_role_and_settings_of_their_statement() {
     let (nodes, client) = loaded(INSECURE).await;
     let policy = "CREATE ROLE clerk; GRANT SELECT ON orders TO clerk; ALTER TABLE orders ENABLE ROW LEVEL SECURITY;

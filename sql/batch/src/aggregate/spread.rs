@@ -30,7 +30,7 @@ pub(super) struct ExactSpread {
 
 impl AggregateUDFImpl for ExactSpread {
     fn name(&self) -> &str {
-        "numeric_spread"
+        self.spread.name()
     }
 
     fn signature(&self) -> &Signature {

@@ -2,18 +2,19 @@
 //!
 //! Rows are either `Local`, all on the coordinator, or `Spread`: each task has some. An operator that works row by row leaves them
 //! spread. A `join` or an `aggregate` first brings equal keys together, unless their `alignment` has done so. Any other operator
-//! gets them gathered, and at that point the `cost` of its `estimate`s decides whether the tasks below were worth it.
+//! gets them gathered, and at that point the `cost` of their work and of their `transfer` decides whether the tasks below were worth it.
 
 mod aggregate;
 mod alignment;
 mod cost;
-mod estimate;
 mod join;
+mod transfer;
 
 use super::codec::Codec;
 use super::scope::Scope;
 use super::shares::Shares;
 use crate::env::QueryEnv;
+use crate::estimate::Estimates;
 use crate::in_order::InOrder;
 use crate::resources::engine::Threads;
 use crate::scan::ScanExec;
@@ -37,7 +38,6 @@ use datafusion::physical_plan::{
     ChildrenPropertiesMode, ExecutionPlanProperties, Partitioning, ReplaceChildrenOptions,
 };
 use datafusion_distributed::{NetworkCoalesceExec, NetworkShuffleExec};
-use estimate::Estimates;
 use std::sync::Arc;
 
 pub(super) struct Rules {
@@ -87,7 +87,7 @@ struct Spread {
 
 impl<'p> Placer<'p> {
     pub(super) fn new(rules: Rules, codec: &'p Codec, shares: &'p mut Shares) -> Placer<'p> {
-        Placer { rules, codec, shares, estimates: Estimates::default() }
+        Placer { rules, codec, shares, estimates: Estimates::new(codec.env.notes.clone()) }
     }
 
     /// The plan with its network boundaries, in one partition.

@@ -216,7 +216,7 @@ impl Names {
     fn column(&self, name: &str) -> String {
         let label = || {
             let (item, column) = self.env.notes.label(name)?;
-            Some(if self.has_several_items { format!("{item}.{column}") } else { column })
+            Some(if self.has_several_items && !item.is_empty() { format!("{item}.{column}") } else { column })
         };
         self.known.get(name).cloned().or_else(label).unwrap_or_else(|| name.to_owned())
     }

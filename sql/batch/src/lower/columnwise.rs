@@ -1,11 +1,12 @@
 //! Expressions that can fail, taken apart into operators over columns. Each part is computed for exactly the rows for
 //! which PostgreSQL computes it.
 
-use super::expr::{columns_of, is_deep, is_volatile};
+use super::expr::{columns_of, is_deep};
 use super::{Lowerer, Scope};
 use crate::column::arrow_type;
 use crate::guarded::{Chain, guarded};
 use crate::ir::{BoolTest, Expr, ExprKind, rewrite};
+use crate::plan::has_volatile;
 use crate::registry::Registry;
 use crate::types::{Datum, TypeRef};
 use crate::vector::Failure;
@@ -15,7 +16,7 @@ use datafusion::logical_expr::Expr as DfExpr;
 impl Lowerer {
     /// `None`: it is to be computed row by row. So are calls with effects, which keep their order that way.
     pub(super) fn columnwise(&self, e: &Expr, scope: &Scope) -> Result<Option<DfExpr>> {
-        if scope.is_one_row || is_deep(e) || is_volatile(e) || columns_of(e).is_empty() {
+        if scope.is_one_row || is_deep(e) || has_volatile(e) || columns_of(e).is_empty() {
             return Ok(None);
         }
         match &e.kind {

@@ -1,14 +1,13 @@
 //! Which expressions are pinned: evaluated by a row program where the query has them, out of DataFusion's reach.
 
-use super::expr::{is_volatile, ranges};
-use super::from::{has_subquery, reads_system_column};
+use super::from::reads_system_column;
 use super::row_program::may_wait;
 use super::{Lowerer, Rel};
 use crate::bind::json_operation;
 use crate::ir::rewrite::{self, fingerprint};
 use crate::ir::{Aggregate, Distinct, Expr, ExprKind, FromItem, Properties, Query, Rewrite};
 use crate::key::key_expr;
-use crate::plan::{choose, conjunction, conjuncts_of};
+use crate::plan::{choose, conjunction, conjuncts_of, has_subquery, has_volatile, ranges_read};
 use crate::resources::error::from_df;
 use crate::table::TableCodec;
 use crate::types::TypeRef;
@@ -34,7 +33,7 @@ impl Lowerer {
     /// A predicate that only reads a setting remains a join condition or a one-time filter, as in PostgreSQL.
     pub(super) fn is_pinned_predicate(&self, e: &Expr) -> bool {
         self.is_pinned(e)
-            && (!self.properties(e).allows(Rewrite::Move) || (ranges(e).len() == 1 && !has_subquery(e)))
+            && (!self.properties(e).allows(Rewrite::Move) || (ranges_read(e).len() == 1 && !has_subquery(e)))
     }
 
     /// Adds the values of the pinned ones of `exprs` to the rows; columns replace them.
@@ -163,7 +162,7 @@ impl Lowerer {
             return Ok(rel);
         }
         let is_plain =
-            |e: &Expr| !has_subquery(e) && !reads_system_column(e) && !is_volatile(e) && !e.returns_set();
+            |e: &Expr| !has_subquery(e) && !reads_system_column(e) && !has_volatile(e) && !e.returns_set();
         let bounds =
             conjunction(filter.into_iter().flat_map(conjuncts_of).filter(|e| is_plain(e)).cloned().collect());
         let codec = TableCodec::of(&self.env.catalog, table.oid())?;

@@ -6,6 +6,7 @@ use crate::column::{arrow_type, scalar};
 use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, Properties, Rewrite, rewrite};
 use crate::key::key_expr;
 use crate::plan::order::{KeyClass, group_class, key_class};
+use crate::plan::{has_volatile, ranges_read};
 use crate::registry::{OperatorRow, Registry};
 use crate::scalar::{RowSource, row_function};
 use crate::types::datetime::MICROS_PER_DAY;
@@ -281,7 +282,7 @@ impl Lowerer {
             args.push(DfExpr::Column(found.column.clone()));
             types.push(found.ty.oid);
         }
-        let volatile = is_volatile(e);
+        let volatile = has_volatile(e);
         if volatile && !args.is_empty() {
             // DataFusion takes any function of constant columns for constant, but none without arguments.
             args.push(self.function(&Expr::constant(Datum::Bool(true), TypeRef::of(Oid::BOOL)), scope)?);
@@ -310,11 +311,6 @@ pub(super) fn columns_of(e: &Expr) -> Vec<ColumnRef> {
 pub(super) fn is_deep(e: &Expr) -> bool {
     const MAX_LEVELS: usize = 48;
     e.size().0 > MAX_LEVELS
-}
-
-/// Whether every evaluation may give another value.
-pub(super) fn is_volatile(e: &Expr) -> bool {
-    !e.own_properties(None).allows(Rewrite::Move)
 }
 
 /// The day that a constant timestamp begins: a date compares with it as with the timestamp.
@@ -359,22 +355,8 @@ fn padded(value: &Datum, width: usize) -> Datum {
 
 /// Both sides read columns, of different ranges: what a join can use.
 fn is_join(left: &Expr, right: &Expr) -> bool {
-    let (left, right) = (ranges(left), ranges(right));
+    let (left, right) = (ranges_read(left), ranges_read(right));
     !left.is_empty() && !right.is_empty() && left.iter().all(|r| !right.contains(r))
-}
-
-/// The ranges that an expression reads, outside subqueries.
-pub(super) fn ranges(e: &Expr) -> Vec<crate::ir::FromIndex> {
-    let mut found = vec![];
-    e.walk(&mut |e| {
-        if let ExprKind::Column(column) = &e.kind
-            && column.levels_up == 0
-            && !found.contains(&column.range)
-        {
-            found.push(column.range);
-        }
-    });
-    found
 }
 
 fn integer(ty: Oid) -> bool {

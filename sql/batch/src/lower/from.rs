@@ -2,10 +2,8 @@
 //! the rest goes above the joins, for DataFusion to push down. Volatile conjuncts stay there, and come last.
 
 use super::effects::{is_lazy, is_prelude};
-use super::expr::{is_volatile, ranges};
-use super::lateral::{inner_items, is_lateral, lateral_order, ranges_of};
+use super::lateral::{inner_items, is_lateral, lateral_order};
 use super::locking::{Pins, column_type};
-use super::order::Sizes;
 use super::partition_tree::PartitionTrees;
 use super::path_columns::wanted_paths;
 use super::row_program::may_wait;
@@ -15,13 +13,15 @@ use crate::catalog::Descriptor;
 use crate::decode::scanned_type;
 use crate::expr::{compile, table_function};
 use crate::ir::{
-    Expr, ExprKind, FromIndex, FromItem, FromKind, GivenSlot, JoinKind, Query, ROW_KEY, Rewrite,
+    Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, GivenSlot, JoinKind, Query, ROW_KEY, Rewrite,
     SampleMethod, TABLE_OID, rewrite,
 };
 use crate::leaf::{BATCH_ROWS, Leaf, LeafInput, PlanColumn, ROW_KEY_SLOT, ShownScan, TableSource};
+use crate::plan::decorrelate::{SemiJoin, is_never_null};
 use crate::plan::{
-    Access, BlockSample, Contents, Indexes, Reached, ReaderKind, conjuncts_of, guards_first, is_true,
-    needs_guards, predicate_cost, reach, reach_cheapest, table_size,
+    Access, BlockSample, Contents, Indexes, ItemSizes, Reached, ReaderKind, conjuncts_of, guards_first,
+    has_subquery, has_volatile, is_true, needs_guards, predicate_cost, ranges_read, reach, reach_cheapest,
+    table_size, take_inner_predicates,
 };
 use crate::registry::Registry;
 use crate::resources::error::from_df;
@@ -42,7 +42,7 @@ pub(super) struct FromCx {
     /// Conjuncts of WHERE and of inner joins, those that a table took removed.
     pub(super) conjuncts: Vec<Expr>,
     /// Tables that have been read.
-    sizes: Sizes,
+    sizes: ItemSizes,
     /// Rows that represent FROM items.
     pins: Pins,
     partition_trees: PartitionTrees,
@@ -61,7 +61,7 @@ impl Lowerer {
         rounds: Option<Arc<PartitionRounds>>,
     ) -> Result<Rel> {
         let (sizes, partition_trees) =
-            (Sizes::default(), PartitionTrees { rounds, ..PartitionTrees::default() });
+            (ItemSizes::default(), PartitionTrees { rounds, ..PartitionTrees::default() });
         let mut cx = FromCx {
             wanted: wanted_columns(query)?,
             paths: wanted_paths(query)?,
@@ -83,12 +83,11 @@ impl Lowerer {
         let from = std::mem::take(&mut query.from);
         let rel = match free_items(&from, query)? {
             Some(items) => {
-                let mut joined = vec![];
-                for item in items {
-                    let rel = self.join_item(None, item, JoinKind::Cross, None, true, query, &mut cx)?;
-                    joined.push((rel, item));
+                let mut rels = vec![];
+                for item in &items {
+                    rels.push(self.join_item(None, item, JoinKind::Cross, None, true, query, &mut cx)?);
                 }
-                self.join_in_order(joined, query, &mut cx.conjuncts, &cx.sizes)?
+                self.join_tree((&items, rels), query, &mut cx.conjuncts, &cx.sizes)?
             }
             None => {
                 let mut rel: Option<Rel> = None;
@@ -107,8 +106,8 @@ impl Lowerer {
             cx.conjuncts.into_iter().partition(|e| !has_subquery(e) && !self.is_pinned_predicate(e));
         let (mut rel, mut pinned) = (self.filter(rel, &plain)?, vec![]);
         for conjunct in others {
-            match self.unnest_filter(&rel, &conjunct, query)? {
-                Some(joined) => rel = joined,
+            match SemiJoin::of(&conjunct, &self.env.catalog, &|e| is_never_null(e, query))? {
+                Some(join) => rel = self.semi_join(rel, join)?,
                 None if self.is_pinned_predicate(&conjunct) => pinned.push(conjunct),
                 None => rel = self.filter(rel, &[conjunct])?,
             }
@@ -402,12 +401,18 @@ impl Lowerer {
         query: &Query,
     ) -> Result<Rel> {
         if let Some(entry) = query.ranges.get(range.0 as usize) {
-            for (column, own) in columns.iter().zip(&entry.columns) {
-                self.env.notes.note_label(&column.name, &entry.alias, &own.name);
-            }
+            self.label(&columns, entry);
         }
         let leaf = Leaf { source, columns: columns.clone(), env: self.env.clone() };
         self.named(range, self.scan(leaf)?, &columns, query)
+    }
+
+    /// Gives the columns of an item their names for EXPLAIN.
+    pub(super) fn label(&self, columns: &[PlanColumn], entry: &FromEntry) {
+        for (column, own) in columns.iter().zip(&entry.columns) {
+            let name = if own.name.is_empty() { "?column?" } else { &own.name };
+            self.env.notes.note_label(&column.name, &entry.alias, name);
+        }
     }
 
     pub(super) fn scan(&self, leaf: Leaf) -> Result<datafusion::logical_expr::LogicalPlan> {
@@ -444,8 +449,9 @@ impl Lowerer {
         };
         let paths = cx.paths.remove(&range).unwrap_or_default();
         let codec = TableCodec::with_path_columns(table, &self.env.catalog, paths)?;
-        let mine =
-            |e: &Expr| ranges(e) == [range] && !has_subquery(e) && !is_volatile(e) && !reads_system_column(e);
+        let mine = |e: &Expr| {
+            ranges_read(e) == [range] && !has_subquery(e) && !has_volatile(e) && !reads_system_column(e)
+        };
         let mut taken: Vec<Expr> = vec![];
         if filterable {
             (taken, cx.conjuncts) = std::mem::take(&mut cx.conjuncts).into_iter().partition(|e| mine(e));
@@ -557,7 +563,7 @@ impl Lowerer {
 /// See `FromCx::leaders`: the first item, and for aggregates any.
 fn leaders(query: &Query) -> Vec<FromIndex> {
     let mut all = vec![];
-    query.from.iter().for_each(|item| ranges_of(item, &mut all));
+    query.from.iter().for_each(|item| item.add_ranges(&mut all));
     if all.len() == 1 && !query.filter.as_ref().is_some_and(has_subquery) {
         all.clear();
     } else if !query.is_grouped() {
@@ -594,10 +600,6 @@ fn numbers(query: &Query, range: FromIndex) -> impl Iterator<Item = i16> {
     query.ranges[range.0 as usize].columns.iter().map(|c| c.number)
 }
 
-pub(super) fn has_subquery(e: &Expr) -> bool {
-    rewrite::any(e, &|e| matches!(e.kind, ExprKind::Subquery(_)))
-}
-
 /// Columns that the query and the queries in it read of its ranges.
 pub(super) fn wanted_columns(query: &mut Query) -> Result<FxHashMap<FromIndex, Vec<i16>>> {
     let mut wanted: FxHashMap<FromIndex, Vec<i16>> = FxHashMap::default();
@@ -618,27 +620,10 @@ pub(super) fn wanted_columns(query: &mut Query) -> Result<FxHashMap<FromIndex, V
 /// Whether a predicate references both sides of a join and nothing else, so that rows of the one are looked up for the other's.
 fn looks_up<'e>(mut conjuncts: impl Iterator<Item = &'e Expr>, left: &Rel, right: &Rel) -> bool {
     conjuncts.any(|conjunct| {
-        let reads = ranges(conjunct);
+        let reads = ranges_read(conjunct);
         let of = |rel: &Rel| reads.iter().filter(|range| rel.scope.has(**range)).count();
         of(left) > 0 && of(right) > 0 && of(left) + of(right) == reads.len()
     })
-}
-
-/// Predicates of inner joins are predicates of WHERE, as long as no outer join is above them.
-pub(super) fn take_inner_predicates(item: &mut FromItem, out: &mut Vec<Expr>) {
-    let FromItem::Join { kind, left, right, on, .. } = item else { return };
-    match kind {
-        JoinKind::Inner | JoinKind::Cross => {
-            if let Some(on) = on.take() {
-                out.extend(conjuncts_of(&on).into_iter().cloned());
-            }
-            take_inner_predicates(left, out);
-            take_inner_predicates(right, out);
-        }
-        JoinKind::Left => take_inner_predicates(left, out),
-        JoinKind::Right => take_inner_predicates(right, out),
-        JoinKind::Full => {}
-    }
 }
 
 /// Conjuncts in an order of evaluation that is safe: one that may fail also evaluates those that `guards_first` puts before it
@@ -648,11 +633,12 @@ fn guarded(conjuncts: &[Expr]) -> Vec<Expr> {
         if !may_fail(conjunct) {
             return conjunct.clone();
         }
-        let reads = ranges(conjunct);
+        let reads = ranges_read(conjunct);
         // DataFusion finds the keys of a hash join only in a plain AND.
         let is_opaque = needs_guards(conjunct) && !(reads.len() > 1 && is_equality(conjunct));
         let later = conjuncts[at + 1..].iter().filter(|e| is_opaque && !needs_guards(e));
-        let is_in_reach = |e: &&Expr| ranges(e).iter().all(|range| reads.contains(range)) && !is_volatile(e);
+        let is_in_reach =
+            |e: &&Expr| ranges_read(e).iter().all(|range| reads.contains(range)) && !has_volatile(e);
         let mut all: Vec<Expr> = conjuncts[..at].iter().chain(later).filter(is_in_reach).cloned().collect();
         if all.is_empty() {
             return conjunct.clone();

@@ -2,7 +2,6 @@
 
 mod rollup;
 
-use super::expr::is_volatile;
 use super::input_order::{lists, shows_order};
 use super::simpler_groups::{has_one_scale, simplify};
 use super::subquery::{innermost_calls, replace_calls};
@@ -17,7 +16,7 @@ use crate::leaf::PlanColumn;
 use crate::plan::grouping::grouping_value;
 use crate::plan::order::{KeyClass, group_class, key_class};
 use crate::plan::window::under_filter;
-use crate::plan::{CallOrder, conjuncts_of};
+use crate::plan::{CallOrder, conjuncts_of, has_volatile};
 use crate::registry::Registry;
 use crate::resources::error::from_df;
 use crate::types::{Datum, TypeRef};
@@ -100,7 +99,7 @@ impl Lowerer {
 
     /// Makes a volatile FILTER a column: the call and each of its arguments read it.
     pub(super) fn volatile_filter(&mut self, rel: Rel, filter: Option<&mut Expr>) -> Result<Rel> {
-        let Some(filter) = filter.filter(|filter| is_volatile(filter)) else { return Ok(rel) };
+        let Some(filter) = filter.filter(|filter| has_volatile(filter)) else { return Ok(rel) };
         let Rel { plan, mut scope } = self.subqueries(rel, std::slice::from_mut(filter))?;
         let name = self.name("p");
         let mut columns: Vec<DfExpr> = plan.schema().columns().into_iter().map(DfExpr::Column).collect();

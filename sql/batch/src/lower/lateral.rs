@@ -1,13 +1,13 @@
 //! Items of FROM that read what precedes them, and subqueries in the predicates of joins.
 
-use super::expr::ranges;
-use super::from::{FromCx, has_subquery};
+use super::from::FromCx;
 use super::{Lowerer, Rel};
 use crate::expr::table_function;
 use crate::ir::{
     ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, Target, rewrite,
 };
 use crate::leaf::PlanColumn;
+use crate::plan::{has_subquery, ranges_read};
 use crate::resources::error::from_df;
 use crate::types::Datum;
 use crate::unary::{SetCalls, Work};
@@ -47,12 +47,13 @@ impl Lowerer {
                         Some(on) if has_subquery(on) => (Some(on), None),
                         on => (None, on),
                     };
-                    let rel = self.lateral(left, *range, body, !inner, early)?;
+                    let rel =
+                        self.lateral(left, *range, (body, &query.ranges[range.0 as usize]), !inner, early)?;
                     self.filter_joined(rel, late)
                 }
                 _ if kind == JoinKind::Left => {
                     let body = filtered(*range, on, query)?;
-                    self.lateral(left, *range, &body, true, None)
+                    self.lateral(left, *range, (&body, &query.ranges[range.0 as usize]), true, None)
                 }
                 _ => Err(SqlError::internal("RIGHT or FULL JOIN with a lateral reference")),
             },
@@ -91,6 +92,7 @@ impl Lowerer {
         let reads = reads.collect::<Result<Vec<_>>>()?;
         let added: Vec<PlanColumn> =
             entry.columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect();
+        self.label(&added, entry);
         let work = Work::ProjectSet(SetCalls { calls, ordinality: *ordinality, outer });
         let builder = self.unary(LogicalPlanBuilder::from(rel.plan), work, reads, added.clone())?;
         rel.plan = builder.build().map_err(from_df)?;
@@ -162,7 +164,7 @@ pub(super) fn is_lateral(item: &FromItem, query: &Query) -> Result<bool> {
 
 fn read_outside(item: &FromItem, query: &Query) -> Result<Vec<FromIndex>> {
     let (mut inside, mut read) = (vec![], vec![]);
-    ranges_of(item, &mut inside);
+    item.add_ranges(&mut inside);
     let mut note = |e: &mut Expr, depth: u16| -> Result<()> {
         if let ExprKind::Column(c) = &e.kind
             && c.levels_up == depth
@@ -217,11 +219,11 @@ pub(super) fn lateral_order<'f>(
 ) -> Result<Vec<&'f FromItem>> {
     let all_of = |items: &[&FromItem]| {
         let mut all = vec![];
-        items.iter().for_each(|item| ranges_of(item, &mut all));
+        items.iter().for_each(|item| item.add_ranges(&mut all));
         all
     };
     let meets = |a: &[FromIndex], b: &[FromIndex]| a.iter().any(|range| b.contains(range));
-    let links: Vec<Vec<FromIndex>> = conjuncts.iter().map(ranges).collect();
+    let links: Vec<Vec<FromIndex>> = conjuncts.iter().map(ranges_read).collect();
     let linked = |a: &[FromIndex], b: &[FromIndex]| links.iter().any(|link| meets(link, a) && meets(link, b));
     let (mut items, mut is_moved) = (inner_items(from), false);
     for at in 2..items.len() {
@@ -240,16 +242,6 @@ pub(super) fn lateral_order<'f>(
 
 fn always(e: &Expr) -> bool {
     matches!(e.kind, ExprKind::Const(Datum::Bool(true)))
-}
-
-pub(super) fn ranges_of(item: &FromItem, out: &mut Vec<FromIndex>) {
-    match item {
-        FromItem::Range(range) => out.push(*range),
-        FromItem::Join { left, right, .. } => {
-            ranges_of(left, out);
-            ranges_of(right, out);
-        }
-    }
 }
 
 /// The columns that expressions read, each once.

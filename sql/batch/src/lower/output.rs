@@ -8,6 +8,7 @@ use crate::ir::rewrite::{self, fingerprint};
 use crate::ir::{ColumnRef, Distinct, Expr, ExprKind, Query, Rewrite, SortKey};
 use crate::key::key_expr;
 use crate::lock_rows::LockRows;
+use crate::plan::has_subquery;
 use crate::registry::Registry;
 use crate::resources::error::from_df;
 use crate::types::Datum;
@@ -280,5 +281,5 @@ fn is_costly(e: &Expr) -> bool {
         }
         _ => false,
     };
-    rewrite::any(e, &is_call) && !e.returns_set() && !super::from::has_subquery(e)
+    rewrite::any(e, &is_call) && !e.returns_set() && !has_subquery(e)
 }

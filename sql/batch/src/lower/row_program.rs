@@ -41,6 +41,7 @@ impl Lowerer {
         let mut added = vec![];
         for value in values {
             let column = PlanColumn { name: self.name("v"), ty: value.ty };
+            self.env.notes.note_value(&column.name, &value.kind);
             *value = self.made(&column.name, column.ty, &mut scope);
             added.push(column);
         }

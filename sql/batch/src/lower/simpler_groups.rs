@@ -5,12 +5,12 @@
 //! - `avg(x)` of exact numbers is `sum(x) / count(x)`, which other calls share.
 //! - `sum(x + 1), sum(x + 2)` are `sum(x)` and so many times `count(x)`.
 
-use super::expr::{columns_of, is_volatile};
-use super::from::has_subquery;
+use super::expr::columns_of;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::rewrite::{self, fingerprint};
 use crate::ir::{Aggregate, ColumnRef, Expr, ExprKind, FromKind, Query};
 use crate::plan::order::{KeyClass, group_class};
+use crate::plan::{has_subquery, has_volatile};
 use crate::registry::{ProcRow, Registry};
 use crate::types::datetime::unit::Unit;
 use crate::types::{Datum, TypeRef, order};
@@ -35,7 +35,7 @@ fn name_of(function: Oid) -> &'static str {
 
 /// Whether computing it twice, or not at all, shows in nothing but errors.
 fn is_plain(e: &Expr) -> bool {
-    !is_volatile(e) && !has_subquery(e)
+    !has_volatile(e) && !has_subquery(e)
 }
 
 fn drop_dependent_keys(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {

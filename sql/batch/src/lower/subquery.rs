@@ -7,11 +7,13 @@ use super::lateral::columns_of;
 use super::{Lowerer, Rel, Scope};
 use crate::apply::{ApplyNode, OuterColumn, OuterColumns};
 use crate::env::QueryEnv;
+use crate::explain::SUBPLAN;
 use crate::expr::row_comparison;
 use crate::expr::set_function::set_function;
 use crate::ir::rewrite::{self, GuardedSubquery};
 use crate::ir::{
-    ColumnRef, Expr, ExprKind, FromIndex, Properties, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
+    ColumnRef, Expr, ExprKind, FromEntry, FromIndex, Properties, Query, Rewrite, Subquery, SubqueryId,
+    SubqueryKind,
 };
 use crate::leaf::{LeafInput, PlanColumn};
 use crate::plan::order::key_class;
@@ -163,6 +165,7 @@ impl Lowerer {
             None => None,
         };
         let name = self.name("q");
+        self.env.notes.note_label(&name, "", SUBPLAN);
         let added = vec![PlanColumn { name: name.clone(), ty }];
         let reads = OuterColumns { columns: outer, left: left.len(), guard };
         let node = ApplyNode::new(rel.plan.clone(), sub, reads, added, self.env.clone());
@@ -278,7 +281,7 @@ impl Lowerer {
         &mut self,
         left: Rel,
         range: FromIndex,
-        query: &Query,
+        (query, entry): (&Query, &FromEntry),
         outer_join: bool,
         on: Option<&Expr>,
     ) -> Result<Rel> {
@@ -287,6 +290,7 @@ impl Lowerer {
         let sub = self.row_subplan(&query, outer_join)?;
         let added: Vec<PlanColumn> =
             sub.columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect();
+        self.label(&added, entry);
         let left = self.input_for(left, self.query_properties(&query))?;
         let reads = OuterColumns { columns: outer, left: 0, guard: None };
         let node = ApplyNode::new(left.plan, sub, reads, added.clone(), self.env.clone()).map_err(from_df)?;
@@ -330,6 +334,10 @@ impl Lowerer {
         let reads = reads.collect::<Result<Vec<_>>>()?;
         let added: Vec<PlanColumn> =
             calls.iter().map(|(_, call)| PlanColumn { name: self.name("r"), ty: call.ty }).collect();
+        added
+            .iter()
+            .zip(calls)
+            .for_each(|(column, (_, call))| self.env.notes.note_value(&column.name, &call.kind));
         let work = Work::ProjectSet(SetCalls { calls: functions, ordinality: false, outer: false });
         let builder = self.unary(LogicalPlanBuilder::from(rel.plan), work, reads, added.clone())?;
         rel.plan = builder.build().map_err(from_df)?;

@@ -1,12 +1,11 @@
 //! Scans of virtual tables: their predicates are evaluated before rows become columns.
 
-use super::expr::{is_volatile, ranges};
-use super::from::{FromCx, has_subquery};
+use super::from::FromCx;
 use super::{Lowerer, Rel, Scope};
 use crate::catalog::builtin::PG_CLASS;
 use crate::ir::{Expr, ExprKind, FromIndex, Query, rewrite};
 use crate::leaf::{Leaf, LeafInput, PlanColumn};
-use crate::plan::CatalogRead;
+use crate::plan::{CatalogRead, has_subquery, has_volatile, ranges_read};
 use crate::types::TypeRef;
 use crate::virtual_table::VirtualRead;
 use crate::{Oid, Result, SqlError};
@@ -24,7 +23,7 @@ impl Lowerer {
         let mut taken = vec![];
         if filterable {
             let mine = |e: &Expr| {
-                ranges(e) == [range] && !has_subquery(e) && !is_volatile(e) && !reads_system_column(e)
+                ranges_read(e) == [range] && !has_subquery(e) && !has_volatile(e) && !reads_system_column(e)
             };
             (taken, cx.conjuncts) = std::mem::take(&mut cx.conjuncts).into_iter().partition(|e| mine(e));
         }
@@ -37,6 +36,10 @@ impl Lowerer {
         let mut scope = Scope::default();
         for (number, c) in numbers.iter().zip(&columns) {
             scope.add(range, *number, &c.name, c.ty);
+            let entry = &query.ranges[range.0 as usize];
+            if let Some(own) = entry.columns.iter().find(|own| own.number == *number) {
+                self.env.notes.note_label(&c.name, &entry.alias, &own.name);
+            }
         }
         let lock = query.lock_on(range).copied().filter(|_| relation == PG_CLASS);
         let read = VirtualRead { read, columns: numbers, lock, reads: Default::default() };

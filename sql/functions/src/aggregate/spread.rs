@@ -27,6 +27,15 @@ impl Spread {
         Some(Spread { population, root })
     }
 
+    pub fn name(self) -> &'static str {
+        match (self.population, self.root) {
+            (false, false) => "variance",
+            (true, false) => "var_pop",
+            (false, true) => "stddev",
+            (true, true) => "stddev_pop",
+        }
+    }
+
     /// Of so many exact numbers with that sum and that sum of squares; `None`: they are too few.
     pub fn of_sums(self, rows: i64, sum: &Numeric, squares: &Numeric) -> Result<Option<Numeric>> {
         if rows < if self.population { 1 } else { 2 } {

@@ -20,6 +20,9 @@ pub const FETCH: f64 = 10.0;
 pub const ENTRY: f64 = 2.0;
 /// Beginning to read a span of rows or of an index.
 pub const SEEK: f64 = 50.0;
+/// A request to another node of the same region, and a row that such a node sends.
+pub(super) const ROUND_TRIP: f64 = 1000.0;
+const REMOTE_ROW: f64 = 5.0;
 /// A call of a user-defined function.
 pub const CALL: f64 = 20.0;
 /// An operator that an inverted index serves, on one row.
@@ -139,6 +142,18 @@ impl Contents<'_> {
             None => self.rows * ROW + joined,
         };
         if access.is_whole() { scan } else { scan.min(self.cost(access, ReaderKind::Row).0 + joined) }
+    }
+
+    /// What a read costs in addition if another node has the rows, after its first round trip. A scan gets them in pages. A row that
+    /// an index or a list names takes a round trip of its own.
+    pub(super) fn network_cost(&self, access: &Access) -> f64 {
+        let is_paged = matches!(access, Access::Key(_) | Access::Rows(_)) || access.is_covering();
+        self.named(access).rows * if is_paged { REMOTE_ROW } else { ROUND_TRIP }
+    }
+
+    /// The same in the batch executor, with the first round trip. It sends a large scan to the nodes that have the rows.
+    pub(super) fn network_cost_in_batches(&self, access: &Access) -> f64 {
+        ROUND_TRIP + self.network_cost(access).min(self.rows.min(LARGE_TABLE) * REMOTE_ROW)
     }
 
     /// The place of the alternative to take instead of the planned access path.

@@ -718,7 +718,7 @@ impl RowCompiler<'_> {
                 }
                 reject_value(column, overriding)?;
                 if !is_scalar(expr) {
-                    if !effects::has_subquery(expr) || Effect::of(expr, &self.cx.catalog) >= Effect::Session {
+                    if !super::has_subquery(expr) || Effect::of(expr, &self.cx.catalog) >= Effect::Session {
                         return self.source_in_steps(expr.clone());
                     }
                     computed.push(expr.clone());

@@ -38,7 +38,7 @@ pub(super) use calls::has_call;
 pub(super) use equality::sides;
 pub use group::{GroupCall, GroupPlan};
 pub use planner::{Cost, Sizes};
-pub use source::{HashJoin, InnerQuery, JoinStep, NestedSource, NestedTable};
+pub use source::{HashJoin, InnerQuery, JoinStep, NestedSource, NestedTable, StepKind};
 pub use subplans::{NestedSubPlan, PinnedFilter, Question, SubPlanKind};
 pub use window::WindowPlan;
 

@@ -1,13 +1,49 @@
-//! The order in which the predicates of one WHERE are evaluated, in both executors.
+//! The predicates of one WHERE: what they read, and the order in which both executors evaluate them.
 
 use super::table_read::depends_on_rows;
 use crate::Oid;
-use crate::ir::{BoolTest, CastKind, Expr, ExprKind, Rewrite, rewrite};
+use crate::bind::conjuncts_of;
+use crate::ir::{BoolTest, CastKind, Expr, ExprKind, FromIndex, FromItem, JoinKind, Rewrite, rewrite};
 use crate::types::TypeRef;
 
 /// PostgreSQL's default `COST` of a user-defined function; a built-in one costs 1.
 const USER_FUNCTION_COST: usize = 100;
 const SUBQUERY_COST: usize = 10_000;
+
+/// Predicates of inner joins are predicates of WHERE, as long as no outer join is above them.
+pub fn take_inner_predicates(item: &mut FromItem, out: &mut Vec<Expr>) {
+    let FromItem::Join { kind, left, right, on, .. } = item else { return };
+    match kind {
+        JoinKind::Inner | JoinKind::Cross => {
+            if let Some(on) = on.take() {
+                out.extend(conjuncts_of(&on).into_iter().cloned());
+            }
+            take_inner_predicates(left, out);
+            take_inner_predicates(right, out);
+        }
+        JoinKind::Left => take_inner_predicates(left, out),
+        JoinKind::Right => take_inner_predicates(right, out),
+        JoinKind::Full => {}
+    }
+}
+
+/// The items of its own query's FROM that an expression reads outside subqueries.
+pub fn ranges_read(e: &Expr) -> Vec<FromIndex> {
+    let mut found = vec![];
+    e.walk(&mut |e| {
+        if let ExprKind::Column(column) = &e.kind
+            && column.levels_up == 0
+            && !found.contains(&column.range)
+        {
+            found.push(column.range);
+        }
+    });
+    found
+}
+
+pub fn has_subquery(e: &Expr) -> bool {
+    rewrite::any(e, &|e| matches!(e.kind, ExprKind::Subquery(_)))
+}
 
 /// Volatile predicates are evaluated cheapest first, as in PostgreSQL.
 pub fn predicate_cost(predicate: &Expr) -> usize {

@@ -1,13 +1,18 @@
-//! Cardinality estimates for a table in FROM: from its statistics or, without them, from its bytes.
+//! Cardinality estimates. Here: a table in FROM, from its statistics or, without them, from its bytes.
 //!
 //! `passing`: the rows for which predicates are true. `named`: those that an access reads. `elements`: both for arrays.
-//! `terms`: both for inverted indexes.
+//! `terms`: both for inverted indexes. `item`: any item of FROM. `join`: several of them.
 
 mod elements;
+mod item;
+pub(super) mod join;
 mod named;
 mod passing;
 mod terms;
 
+pub use item::Estimator;
+pub(super) use item::rows_of_function;
+pub use join::ItemSizes;
 pub(crate) use named::Named;
 
 use crate::Result;

@@ -538,8 +538,8 @@ pub(super) fn depends_on_rows(expr: &Expr) -> bool {
     depends
 }
 
-/// Whether an expression calls a function that may wait or leave something to do.
-pub(super) fn has_volatile(expr: &Expr) -> bool {
+/// Whether each evaluation may give another value. Subqueries do not count.
+pub fn has_volatile(expr: &Expr) -> bool {
     !expr.own_properties(None).allows(Rewrite::Move)
 }
 

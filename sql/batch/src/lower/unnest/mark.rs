@@ -1,11 +1,12 @@
 //! A correlated EXISTS or IN whose value is needed, as under OR or in a select list, as mark joins: hash joins that keep every
 //! row and add whether it has a match.
 
-use super::{Cut, OUTPUTS};
+use crate::explain::SUBPLAN;
 use crate::ir::{BoolTest, CastKind, Expr, ExprKind, Rewrite, Subquery, SubqueryKind, rewrite};
-use crate::lower::from::{has_subquery, reads_system_column};
-use crate::lower::{Lowerer, Rel, column};
-use crate::plan::conjuncts_of;
+use crate::lower::from::reads_system_column;
+use crate::lower::{Lowered, Lowerer, Rel, column};
+use crate::plan::decorrelate::{Decorrelated, OUTPUTS, outputs_never_null, split_equality};
+use crate::plan::{conjuncts_of, has_subquery};
 use crate::resources::error::from_df;
 use crate::types::{Datum, TypeRef};
 use crate::vector::{self, Failure};
@@ -15,9 +16,12 @@ use datafusion::logical_expr::{
     BinaryExpr, Expr as DfExpr, JoinType, LogicalPlan, LogicalPlanBuilder, Operator,
 };
 
+/// The column that DataFusion's mark join adds.
+const MARK: &str = "mark";
+
 impl Lowerer {
     /// The value of the subquery, over columns that are added to the rows. It is needed only where `guard` is true. `None`: no
-    /// equality ties the subquery to the rows, or it is of another form.
+    /// equality relates the subquery to the rows, or it is of another form.
     pub(in crate::lower) fn unnest_marked(
         &mut self,
         rel: &mut Rel,
@@ -30,30 +34,32 @@ impl Lowerer {
             return Ok(None);
         }
         match &subquery.kind {
-            SubqueryKind::Exists => match self.cut(&subquery.query)? {
-                Some(cut) => self.mark_join(rel, cut, guard),
+            SubqueryKind::Exists => match Decorrelated::of_exists(&subquery.query, &self.env.catalog) {
+                Some(inner) => self.mark_join(rel, inner, guard),
                 None => Ok(None),
             },
-            SubqueryKind::Quantified { all: false, left, functions, negated, .. } => {
-                let Some(cut) = self.cut_in(subquery, left, functions)? else { return Ok(None) };
-                let value = self.marked_in(rel, cut, left, guard)?;
+            SubqueryKind::Quantified { left, negated, .. } => {
+                let Some(inner) = Decorrelated::of_in(subquery, &self.env.catalog)? else { return Ok(None) };
+                let value = self.marked_in(rel, inner, left, guard)?;
                 Ok(value.map(|value| if *negated { boolean(ExprKind::Not(Box::new(value))) } else { value }))
             }
             _ => Ok(None),
         }
     }
 
-    /// IN is true if a row is equal, else null if the comparison with a row is null. The last ties of `cut` compare `left`.
+    /// IN is true if a row is equal, else null if the comparison with a row is null. The last conditions of `inner` compare `left`.
     fn marked_in(
         &mut self,
         rel: &mut Rel,
-        cut: Cut,
+        inner: Decorrelated,
         left: &[Expr],
         guard: Option<&Expr>,
     ) -> Result<Option<Expr>> {
-        let (ties, comparisons) = cut.ties.split_at(cut.ties.len() - left.len());
-        let with =
-            |more: Option<Expr>| Cut { query: cut.query.clone(), ties: [ties, more.as_slice()].concat() };
+        let (conditions, comparisons) = inner.conditions.split_at(inner.conditions.len() - left.len());
+        let with = |more: Option<Expr>| Decorrelated {
+            query: inner.query.clone(),
+            conditions: [conditions, more.as_slice()].concat(),
+        };
         // Each join, and what else must hold for its match to make the result null.
         let unknown = match (left, comparisons) {
             // Without a filter over both sides, a join need not look at every pair of rows.
@@ -61,7 +67,7 @@ impl Lowerer {
                 if args.iter().all(|e| self.is_plain(e)) =>
             {
                 let mut joins = vec![(with(None), Some(is_null(left)))];
-                if !super::outputs_never_null(&cut.query) {
+                if !outputs_never_null(&inner.query) {
                     joins.push((with(Some(is_null(&args[1]))), None));
                 }
                 joins
@@ -72,11 +78,11 @@ impl Lowerer {
             }
         };
         let (mut joined, mut any_unknown) = (rel.clone(), vec![]);
-        for (cut, condition) in unknown {
-            let Some(mark) = self.mark_join(&mut joined, cut, guard)? else { return Ok(None) };
+        for (inner, condition) in unknown {
+            let Some(mark) = self.mark_join(&mut joined, inner, guard)? else { return Ok(None) };
             any_unknown.push(boolean(ExprKind::And([mark].into_iter().chain(condition).collect())));
         }
-        let Some(is_found) = self.mark_join(&mut joined, cut, guard)? else { return Ok(None) };
+        let Some(is_found) = self.mark_join(&mut joined, inner, guard)? else { return Ok(None) };
         *rel = joined;
         let null = Expr::constant(Datum::Null, TypeRef::of(Oid::BOOL));
         let null_or_false = boolean(ExprKind::And(vec![boolean(ExprKind::Or(any_unknown)), null]));
@@ -102,27 +108,33 @@ impl Lowerer {
     }
 
     /// An equality of which only the outer operand may fail, with that operand computed only where `guard` is true.
-    fn guarded_key(&self, tie: &Expr, guard: Option<&Expr>) -> Option<Expr> {
-        let (outer, inner) = super::split_equality(tie).filter(|(_, inner)| self.cannot_fail(inner))?;
-        let ExprKind::Call { function, operator, args } = &tie.kind else { return None };
-        let outer = guard.map_or(outer.clone(), |guard| outer.only_if(guard));
+    fn guarded_key(&self, condition: &Expr, guard: Option<&Expr>) -> Option<Expr> {
+        let (outer, inner) = split_equality(condition).filter(|(_, inner)| self.cannot_fail(inner))?;
+        let ExprKind::Call { function, operator, args } = &condition.kind else { return None };
+        let outer = guard.map_or(outer.clone(), |guard| outer.clone().only_if(guard));
         let is_outer_first =
             rewrite::any(&args[0], &|e| matches!(&e.kind, ExprKind::Column(c) if c.levels_up > 0));
-        let args = if is_outer_first { vec![outer, inner] } else { vec![inner, outer] };
+        let args = if is_outer_first { vec![outer, inner.clone()] } else { vec![inner.clone(), outer] };
         Some(boolean(ExprKind::Call { function: *function, operator: *operator, args }))
     }
 
     /// Adds whether the subquery has a row.
-    fn mark_join(&mut self, rel: &mut Rel, cut: Cut, guard: Option<&Expr>) -> Result<Option<Expr>> {
-        let Some(cut) = self.without_new_errors(cut, guard)? else { return Ok(None) };
-        let Some((inner, predicates)) = self.tied(rel, cut)? else { return Ok(None) };
+    fn mark_join(
+        &mut self,
+        rel: &mut Rel,
+        inner: Decorrelated,
+        guard: Option<&Expr>,
+    ) -> Result<Option<Expr>> {
+        let Some(inner) = self.without_new_errors(inner, guard)? else { return Ok(None) };
+        let (Lowered { plan: inner, .. }, predicates) = self.inner_side(rel, inner)?;
         let sides = Sides::of(predicates, &inner);
         if sides.keys.is_empty() {
             return Ok(None);
         }
         let name = self.name("q");
+        self.env.notes.note_label(MARK, "", SUBPLAN);
         let outputs = rel.plan.schema().columns().into_iter().map(DfExpr::Column);
-        let outputs: Vec<DfExpr> = outputs.chain([column("mark").alias(&name)]).collect();
+        let outputs: Vec<DfExpr> = outputs.chain([column(MARK).alias(&name)]).collect();
         let joined = sides.join(rel.plan.clone(), inner, || self.name("k"));
         rel.plan = joined.and_then(|joined| joined.project(outputs)?.build()).map_err(from_df)?;
         Ok(Some(self.made(&name, TypeRef::of(Oid::BOOL), &mut rel.scope)))
@@ -130,38 +142,38 @@ impl Lowerer {
 
     /// A join reads rows of the subquery that no outer row asks for. So the conjuncts that may fail become one filter of the
     /// join, which sees only pairs with equal keys for which `guard` is true. `None`: something else may fail.
-    fn without_new_errors(&self, cut: Cut, guard: Option<&Expr>) -> Result<Option<Cut>> {
-        let Cut { mut query, ties } = cut;
+    fn without_new_errors(&self, inner: Decorrelated, guard: Option<&Expr>) -> Result<Option<Decorrelated>> {
+        let Decorrelated { mut query, conditions } = inner;
         let own = query.filter.take();
         let (own, mut fallible): (Vec<Expr>, Vec<Expr>) = (own.iter().flat_map(conjuncts_of).cloned())
             .partition(|e| self.cannot_fail(e) || has_subquery(e) || reads_system_column(e));
-        let (mut ties, mut fallible_ties): (Vec<Expr>, Vec<Expr>) =
-            ties.into_iter().partition(|e| self.cannot_fail(e));
+        let (mut conditions, mut fallible_conditions): (Vec<Expr>, Vec<Expr>) =
+            conditions.into_iter().partition(|e| self.cannot_fail(e));
         query.filter = (!own.is_empty()).then(|| boolean(ExprKind::And(own)));
         let reads_output =
             |e: &Expr| rewrite::any(e, &|e| matches!(&e.kind, ExprKind::Column(c) if c.range == OUTPUTS));
-        let is_computed = ties.iter().chain(&fallible_ties).any(reads_output)
+        let is_computed = conditions.iter().chain(&fallible_conditions).any(reads_output)
             && !query.targets.iter().all(|target| self.cannot_fail(&target.expr));
         let loses_guards = guard.is_some() || !fallible.is_empty();
         if is_computed || loses_guards && !self.query_properties(&query).allows(Rewrite::Unguard) {
             return Ok(None);
         }
         let mut guard = guard.cloned();
-        guard.iter_mut().try_for_each(super::raise)?;
-        if let ([], [only]) = (&ties[..], &fallible_ties[..])
+        guard.iter_mut().try_for_each(|guard| rewrite::sink(guard, 1))?;
+        if let ([], [only]) = (&conditions[..], &fallible_conditions[..])
             && let Some(key) = self.guarded_key(only, guard.as_ref())
         {
-            (ties, fallible_ties) = (vec![key], vec![]);
+            (conditions, fallible_conditions) = (vec![key], vec![]);
         }
-        fallible.extend(fallible_ties);
+        fallible.extend(fallible_conditions);
         if !fallible.is_empty() {
-            // With the ties in it, the filter reads both sides, and DataFusion cannot push it below the join.
-            let before = guard.into_iter().chain(ties.iter().cloned());
+            // With the conditions in it, the filter reads both sides, and DataFusion cannot push it below the join.
+            let before = guard.into_iter().chain(conditions.iter().cloned());
             let is_true = |e| boolean(ExprKind::BoolTest { arg: Box::new(e), test: BoolTest::True });
             let filter = boolean(ExprKind::And(before.chain(fallible).map(is_true).collect()));
-            ties.push(filter);
+            conditions.push(filter);
         }
-        Ok(Some(Cut { query, ties }))
+        Ok(Some(Decorrelated { query, conditions }))
     }
 }
 

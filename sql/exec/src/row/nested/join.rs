@@ -5,7 +5,7 @@ use super::scan::{Scan, Tuple};
 use super::{Found, Row, Search, Stage};
 use crate::expr::Compiled;
 use crate::plan::cost::ROW;
-use crate::plan::{JoinStep, NestedQuery, NestedTable};
+use crate::plan::{JoinStep, NestedQuery, NestedTable, StepKind};
 use crate::resources::blocking_task::yield_on_network_thread;
 use crate::types::Datum;
 use std::collections::VecDeque;
@@ -102,7 +102,8 @@ impl Search<'_, '_> {
                 let (scan, filter) = match hashed {
                     Some(hashed) => hashed,
                     None => {
-                        let wanted = if step.first_match { 1 } else { wanted };
+                        let wanted =
+                            if matches!(step.kind, StepKind::Semi | StepKind::Anti) { 1 } else { wanted };
                         (self.open_measured(&step.table, &row, wanted).await?, step.table.filter.as_ref())
                     }
                 };
@@ -124,7 +125,7 @@ impl Search<'_, '_> {
             }
             let Some(matches) = matches else {
                 if let Some(Probe { mut row, has_matched: false, .. }) =
-                    level.probe.take().filter(|_| step.optional)
+                    level.probe.take().filter(|_| matches!(step.kind, StepKind::Left | StepKind::Anti))
                 {
                     clear(&step.table, &mut row);
                     self.emit(step, row, out)?;
@@ -134,8 +135,13 @@ impl Search<'_, '_> {
             if !matches {
                 continue;
             }
+            if step.kind == StepKind::Anti {
+                level.probe = None;
+                self.spend(ROW)?;
+                continue;
+            }
             probe.has_matched = true;
-            let row = match step.first_match || probe.scan.is_at_end() {
+            let row = match step.kind == StepKind::Semi || probe.scan.is_at_end() {
                 true => level.probe.take().map_or_else(Vec::new, |probe| probe.row),
                 false => take_item(&step.table, &mut probe.row),
             };

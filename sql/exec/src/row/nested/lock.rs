@@ -10,7 +10,7 @@ use crate::SqlError;
 use crate::access::child_tables;
 use crate::access::lock::{Taken, prefetch_selected, prefetch_window, take_selected};
 use crate::ir::{ROW_KEY, RowLock, TABLE_OID, XMIN};
-use crate::plan::{NestedQuery, NestedSource, NestedTable};
+use crate::plan::{NestedQuery, NestedSource, NestedTable, StepKind};
 use crate::types::Datum;
 use rustc_hash::FxHashSet;
 use txn::Key;
@@ -111,7 +111,7 @@ impl Search<'_, '_> {
             if !matches {
                 clear(&step.table, &mut row);
             }
-            if !(matches || step.optional) || !self.passes(step.after.as_ref(), &row)? {
+            if !(matches || step.kind == StepKind::Left) || !self.passes(step.after.as_ref(), &row)? {
                 return Ok(None);
             }
         }

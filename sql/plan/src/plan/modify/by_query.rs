@@ -5,7 +5,7 @@
 //! their expressions it is a column of range 0 whose number is above the table's.
 
 use super::RowCompiler;
-use super::effects::{Effect, has_side_effects, has_subquery};
+use super::effects::{Effect, has_side_effects};
 use super::steps::RowSteps;
 use crate::bind::conjuncts_of;
 use crate::catalog::Descriptor;
@@ -16,6 +16,7 @@ use crate::ir::{
     JoinKind, Modify, ModifyKind, Query, ROW_KEY, TABLE_OID, Target, XMIN, rewrite,
 };
 use crate::plan::QueryPlan;
+use crate::plan::has_subquery;
 use crate::plan::select::is_scalar;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};

@@ -5,6 +5,7 @@ use crate::bind::body::{leaves_trace, needs_session};
 use crate::bind::conjuncts_of;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{Expr, ExprKind, Modify, Properties, Query, Rewrite, Subquery, SubqueryKind, rewrite};
+use crate::plan::has_subquery;
 use crate::plan::nested::all_of;
 use crate::registry::Registry;
 use crate::{Oid, Result};
@@ -98,10 +99,6 @@ fn is_correlated(subquery: &Subquery) -> bool {
         query.for_each_expr(&mut |expr| found |= rewrite::any(expr, &is_outer));
     });
     found
-}
-
-pub(super) fn has_subquery(expr: &Expr) -> bool {
-    rewrite::any(expr, &|e| matches!(e.kind, ExprKind::Subquery(_)))
 }
 
 /// Whether a value has to wait for its row.

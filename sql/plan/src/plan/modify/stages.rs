@@ -3,7 +3,7 @@
 
 use super::RowExprs;
 use super::by_query::{Elsewhere, TARGET};
-use super::effects::{compute_ahead, has_side_effects, has_subquery, is_over_rows, take_filter};
+use super::effects::{compute_ahead, has_side_effects, is_over_rows, take_filter};
 use super::steps::PlanQuery;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::expand::{FIRST_MADE, expand_ranges};
@@ -12,6 +12,7 @@ use crate::ir::{
     rewrite,
 };
 use crate::plan::QueryPlan;
+use crate::plan::has_subquery;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
 

@@ -19,7 +19,7 @@ pub(super) fn settle_system_columns(query: &mut Query, open: &mut [Open]) -> Res
         let oid = || entry.columns.iter().find(|column| column.name == "oid");
         let null_marker = match kind {
             ItemKind::Optional => Some(oid().map(|column| (column.number, column.ty))?),
-            ItemKind::Inner | ItemKind::Semi => None,
+            ItemKind::Inner | ItemKind::Semi | ItemKind::FirstMatch | ItemKind::Anti => None,
         };
         Some(Catalog { range: *range, relation, null_marker })
     });

@@ -31,7 +31,7 @@ pub(super) struct Item {
     /// The columns that anything reads, system columns last, and the place of the first in the row.
     pub(super) columns: Vec<(i16, TypeRef)>,
     pub(super) at: usize,
-    /// The items that it reads, itself or in the predicate of its LEFT JOIN.
+    /// The items that it reads, itself or in its ON.
     pub(super) needs: Items,
     /// The places in the row that it reads itself.
     pub(super) reads: Vec<usize>,
@@ -43,14 +43,17 @@ pub(super) enum ItemKind {
     Inner,
     /// The right side of a LEFT JOIN.
     Optional,
-    /// See `semi_join`.
+    /// The inner side of a semi-join by equalities. It may be read first: then each of its distinct rows counts once.
     Semi,
+    /// The inner side of any other semi-join, and that of an anti-join. They follow the items that their conditions read.
+    FirstMatch,
+    Anti,
 }
 
 pub(super) struct Predicate {
     pub(super) expr: Expr,
     pub(super) items: Items,
-    /// The optional item whose ON has it.
+    /// The item whose ON has it: an optional one, or the inner side of a semi- or anti-join.
     pub(super) on: Option<usize>,
     /// It follows from others.
     pub(super) is_derived: bool,
@@ -71,7 +74,7 @@ pub(super) struct Join {
     pub(super) leader: Option<usize>,
 }
 
-/// An item while the query is taken apart: its range, and the predicates of its LEFT JOIN.
+/// An item while the query is taken apart: its range, and the predicates of its ON.
 pub(super) type Open = (FromIndex, ItemKind, Vec<Expr>);
 
 impl Join {
@@ -205,11 +208,13 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<Option<Vec<Op
     let mut filter = vec![];
     for conjunct in conjuncts {
         let range = FromIndex(query.ranges.len() as u32);
-        match semi_join(&conjunct, range, catalog)? {
-            Some((entry, ties)) => {
+        match semi_join(&conjunct, query, &open, catalog)? {
+            Some((entry, kind, mut conditions)) => {
                 query.ranges.push(entry);
-                open.push((range, ItemKind::Semi, vec![]));
-                filter.extend(ties);
+                if kind == ItemKind::Semi {
+                    filter.append(&mut conditions);
+                }
+                open.push((range, kind, conditions));
             }
             None => filter.push(conjunct),
         }

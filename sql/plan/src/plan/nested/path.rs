@@ -13,23 +13,18 @@ use super::source::{NestedSource, NestedTable};
 use super::{all_of, constant, sort_keys};
 use crate::Result;
 use crate::bind::conjuncts_of;
-use crate::expr::{EvalContext, table_function};
-use crate::ir::{
-    CTID, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, ROW_KEY, SortKey, TableFunction, rewrite,
-};
+use crate::expr::table_function;
+use crate::ir::{CTID, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, ROW_KEY, SortKey, rewrite};
 use crate::plan::PartitionTreeRead;
 use crate::plan::access::Access;
 use crate::plan::catalog_read::{CatalogRead, expected};
-use crate::plan::cost::{BATCH_ROW, FETCH, ROW, SEEK, WORTH};
+use crate::plan::cost::{BATCH_ROW, FETCH, ROUND_TRIP, ROW, SEEK, WORTH};
 use crate::plan::custom::has_parameter;
 use crate::plan::nearest::{as_distance, index_for};
-use crate::plan::pull_up::count;
-use crate::plan::size::{Contents, DISTINCT};
+use crate::plan::size::{Contents, DISTINCT, rows_of_function};
 use crate::plan::table_read::{Costed, choose, costed, depends_on_rows, sortable_keys};
 use crate::registry::Registry;
 use crate::table::TableCodec;
-use crate::types::Datum;
-use crate::types::datetime::interval;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -115,8 +110,8 @@ impl Request<'_> {
             FromKind::Subquery { query, .. } => return self.subquery(query),
             FromKind::Virtual(relation) => return self.catalog(*relation).map(|path| Some((path, None))),
             FromKind::Functions { calls, ordinality } => {
-                let rows =
-                    calls.iter().map(|call| rows_of_function(call, self.planner.eval)).fold(1.0, f64::max);
+                let each = calls.iter().map(|call| rows_of_function(call, self.planner.eval));
+                let rows = each.map(|rows| rows.unwrap_or(FEW_ROWS)).fold(1.0, f64::max);
                 let calls =
                     calls.iter().map(|call| table_function(call, &|_| None)).collect::<Result<Vec<_>>>()?;
                 let startup = calls.iter().filter(|call| call.is_user_defined()).count() as f64 * WORTH;
@@ -226,7 +221,9 @@ impl Request<'_> {
         let ((own, rest), contents) = (self.own_predicates()?, self.planner.contents(codec)?);
         let own: Vec<&Expr> = own.iter().collect();
         let (mut cheapest, sorted) = costed(codec, &own, &self.own_keys()?, &self.wanted(), &contents)?;
-        let batch_cost = self.batch_cost(&contents, &cheapest.read.access, cheapest.rows);
+        let is_remote = self.planner.is_remote(codec);
+        let batch_cost = self.batch_cost(&contents, &cheapest.read.access, cheapest.rows)
+            + if is_remote { contents.network_cost_in_batches(&cheapest.read.access) } else { 0.0 };
         if let Some((tids, rows)) = rest.iter().find_map(|predicate| self.tids(&predicate.expr))
             && cheapest.cost > SEEK + rows * FETCH
         {
@@ -239,9 +236,13 @@ impl Request<'_> {
             self.note_selectivity(codec, &bounds, &contents);
         }
         let min_rows = if cheapest.read.is_single() { self.min_matches(&contents)? } else { 0.0 };
-        let path = |Costed { read, cost, rows, presorted, .. }| {
+        let path = |Costed { read, cost, rows, presorted, .. }: Costed| {
             let startup = if read.access.arms().is_some() { cost / 2.0 } else { SEEK.min(cost) };
-            let (cost, is_single) = (Cost { once: 0.0, startup, run: cost - startup }, read.is_single());
+            let (mut cost, is_single) = (Cost { once: 0.0, startup, run: cost - startup }, read.is_single());
+            if is_remote {
+                cost.startup += ROUND_TRIP;
+                cost.run += contents.network_cost(&read.access);
+            }
             let rows = rows.max(min_rows);
             self.path(
                 Found { source: NestedSource::Stored(read), cost, rows, is_single, presorted, batch_cost },
@@ -399,28 +400,4 @@ pub(super) fn distinct(planner: &Planner<'_>, join: &Join, e: &Expr) -> Result<f
         }
         _ => Ok(FEW_ROWS),
     }
-}
-
-fn rows_of_function(function: &TableFunction, eval: &EvalContext<'_>) -> f64 {
-    let ExprKind::SetCall { function, args } = &function.call.kind else { return 1.0 };
-    let known = match (Registry::get().proc(*function).map(|row| row.name), &args[..]) {
-        (Some("unnest"), [Expr { kind: ExprKind::Const(Datum::Array(array)), .. }]) => {
-            Some(array.items.len() as f64)
-        }
-        (Some("generate_series"), [first, last]) => {
-            count(first).zip(count(last)).map(|(first, last)| (last - first) as f64 + 1.0)
-        }
-        (Some("generate_series"), [first, last, step]) => {
-            let micros =
-                |e: &Expr| match constant(e).ok().filter(|_| !depends_on_rows(e))?.eval(eval, &[]).ok()? {
-                    Datum::Timestamp(at) => Some(at as f64),
-                    Datum::Interval(span) => Some(interval::sort_key(&span) as f64),
-                    _ => None,
-                };
-            let steps = || Some((micros(last)? - micros(first)?) / micros(step)?);
-            steps().filter(|steps| steps.is_finite()).map(|steps| steps + 1.0)
-        }
-        _ => None,
-    };
-    known.map_or(FEW_ROWS, |rows| rows.max(1.0))
 }

@@ -110,6 +110,11 @@ impl<'p> Planner<'p> {
         Ok(contents)
     }
 
+    /// Whether all rows of a table are on other nodes.
+    pub(super) fn is_remote(&self, codec: &TableCodec) -> bool {
+        self.sizes.is_some_and(|sizes| !sizes.view.has_replica(&codec.span()))
+    }
+
     pub(super) fn batch_reader(&self) -> ReaderKind {
         self.sizes.map_or(ReaderKind::Batch, |sizes| ReaderKind::of_batches(sizes.view))
     }

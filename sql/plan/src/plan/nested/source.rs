@@ -17,10 +17,7 @@ pub struct JoinStep {
     /// Finds the matches of one row.
     pub table: Arc<NestedTable>,
     pub hash: Option<Box<HashJoin>>,
-    /// Of a LEFT JOIN: without a match its columns are null.
-    pub optional: bool,
-    /// Of a semi-join: one match is enough.
-    pub first_match: bool,
+    pub kind: StepKind,
     /// Predicates of WHERE that read an optional item, and no later one.
     pub after: Option<Compiled>,
     pub lock: Option<RowLock>,
@@ -29,6 +26,17 @@ pub struct JoinStep {
     /// Estimates for the join up to here.
     pub rows: f64,
     pub cost: Cost,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StepKind {
+    Inner,
+    /// A row without a match gets nulls for the item's columns.
+    Left,
+    /// One match is enough.
+    Semi,
+    /// Only the rows without a match go on.
+    Anti,
 }
 
 /// The other way to the matches: all rows of the item are read once.

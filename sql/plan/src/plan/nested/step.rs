@@ -5,7 +5,7 @@ use super::equality::sides;
 use super::from::{Item, ItemKind, Items, Join, Predicate};
 use super::path::{Path, Paths, PlannedSubqueries, Request, work_tables};
 use super::planner::{Cost, Planner};
-use super::source::{HashJoin, JoinStep, NestedSource};
+use super::source::{HashJoin, JoinStep, NestedSource, StepKind};
 use super::{all_of, constant};
 use crate::Result;
 use crate::expr::Compiled;
@@ -14,7 +14,7 @@ use crate::plan::cost::{ROW, ReaderKind};
 use rustc_hash::FxHashMap;
 use std::rc::Rc;
 
-/// The selectivity of a predicate of WHERE on an optional item.
+/// The selectivity of a predicate of WHERE on an optional item, and of an anti-join.
 const AFTER: f64 = 0.5;
 /// What a nested loop of the batch executor spends on a pair of rows.
 const BATCH_PAIR: f64 = 0.2;
@@ -43,6 +43,7 @@ impl Joined {
         let rows = self.path.table.rows;
         match join.items[self.at].kind {
             ItemKind::Optional => rows.max(1.0) * AFTER.powi(self.after.len() as i32),
+            ItemKind::Anti => AFTER,
             _ if self.first_match => rows.min(1.0),
             _ => rows,
         }
@@ -93,11 +94,16 @@ impl<'s> Steps<'s> {
         let positions =
             |test: &dyn Fn(&Predicate) -> bool| (0..all.len()).filter(|at| test(&all[*at])).collect();
         let (predicates, after): (Rc<[usize]>, Rc<[usize]>) = match kind {
-            ItemKind::Optional => (positions(&|it| it.on == Some(at)), positions(&is_due)),
+            ItemKind::Optional | ItemKind::FirstMatch | ItemKind::Anti => {
+                (positions(&|it| it.on == Some(at)), positions(&is_due))
+            }
             ItemKind::Inner | ItemKind::Semi => (positions(&is_due), Rc::default()),
         };
-        let first_match =
-            kind == ItemKind::Semi && all.iter().all(|it| !is_own(it) || it.is_derived || is_due(it));
+        let first_match = match kind {
+            ItemKind::Inner | ItemKind::Optional => false,
+            ItemKind::Semi => all.iter().all(|it| !is_own(it) || it.is_derived || is_due(it)),
+            ItemKind::FirstMatch | ItemKind::Anti => true,
+        };
         let (keys, rows) = if first_match { (&[][..], Some(1.0)) } else { (keys, rows) };
         let paths = self.paths(at, predicates.clone(), keys, rows, kind == ItemKind::Semi && !first_match)?;
         Ok(paths.map(|(path, sorted)| {
@@ -210,8 +216,12 @@ impl<'s> Steps<'s> {
         let step = JoinStep {
             table: joined.path.table.clone(),
             hash,
-            optional: item.kind == ItemKind::Optional,
-            first_match: joined.first_match,
+            kind: match item.kind {
+                ItemKind::Optional => StepKind::Left,
+                ItemKind::Anti => StepKind::Anti,
+                _ if joined.first_match => StepKind::Semi,
+                _ => StepKind::Inner,
+            },
             after: compiled(self.all(joined.after.iter().copied()))?,
             lock: item.lock,
             recheck: compiled(self.all(joined.predicates.iter().copied().filter(|_| locks)))?,

@@ -1,47 +1,54 @@
-//! The sizes of items of FROM that are not tables: queries, lists of values, outer joins.
+//! The sizes of the items of FROM: tables under their predicates, subqueries, lists of values and functions.
 
-use super::{Edge, Sizes, UNKNOWN_ROWS, edge, selectivity};
+use super::join::{ItemSizes, UNKNOWN_ROWS, rows_of_item, share_joined};
+use super::{Contents, TableSize, UNEQUAL, rows_of};
 use crate::Result;
+use crate::bind::conjuncts_of;
+use crate::expr::{EvalContext, compile};
 use crate::ir::{
-    ColumnRef, CteBody, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, SetOpKind,
+    ColumnRef, CteBody, Distinct, Expr, ExprKind, FromIndex, FromKind, Query, SetOpKind, TableFunction,
 };
-use crate::lower::Lowerer;
-use crate::lower::expr::ranges;
-use crate::lower::from::{has_subquery, take_inner_predicates};
-use crate::lower::lateral::ranges_of;
-use crate::plan::{Contents, TableSize, conjuncts_of, rows_of};
+use crate::plan::pull_up::count;
+use crate::plan::table_read::depends_on_rows;
+use crate::plan::{Sizes, has_subquery, ranges_read, take_inner_predicates};
+use crate::registry::Registry;
 use crate::table::TableCodec;
 use crate::types::Datum;
+use crate::types::datetime::interval;
 use std::collections::BTreeMap;
 
-/// The default selectivity of a predicate that table statistics cannot estimate.
-const PASSING: f64 = 0.333;
 /// Queries inside each other that are looked into. Each is sized again for all those around it.
 const MAX_DEPTH: u32 = 4;
 
-impl Lowerer {
+/// The statistics, with the parameter values of one execution.
+pub struct Estimator<'e> {
+    pub sizes: Sizes<'e>,
+    pub eval: &'e EvalContext<'e>,
+}
+
+impl Estimator<'_> {
     /// The size of an item under the conjuncts that are over it alone; `None`: nothing is known of it.
-    pub(super) fn size_of(
+    pub(in crate::plan) fn size_of(
         &self,
         range: FromIndex,
         query: &Query,
         conjuncts: &[Expr],
         depth: u32,
     ) -> Result<Option<TableSize>> {
-        let (env, entry) = (&self.env, &query.ranges[range.0 as usize]);
-        let own: Vec<&Expr> = conjuncts.iter().filter(|e| ranges(e) == [range] && !has_subquery(e)).collect();
-        let (store, eval) = (&env.session.node.statistics, env.eval(&self.client));
-        let size = match &entry.kind {
-            FromKind::Table(table) if env.catalog.table(table.oid()).is_some() => {
-                let codec = TableCodec::of(&env.catalog, table.oid())?;
-                return Ok(Some(Contents::of(store, &env.view, &codec, &eval)?.size(&env.catalog, &own)));
+        let (Sizes { store, view }, catalog) = (self.sizes, self.eval.call.catalog);
+        let own: Vec<&Expr> =
+            conjuncts.iter().filter(|e| ranges_read(e) == [range] && !has_subquery(e)).collect();
+        let size = match &query.ranges[range.0 as usize].kind {
+            FromKind::Table(table) if catalog.table(table.oid()).is_some() => {
+                let codec = TableCodec::of(catalog, table.oid())?;
+                return Ok(Some(Contents::of(store, view, &codec, self.eval)?.size(catalog, &own)));
             }
             FromKind::PartitionTree(table) => {
                 let mut rows = 0.0;
                 for child_table in
-                    env.catalog.partition_tree(table.oid()).iter().filter(|it| it.partitioned.is_none())
+                    catalog.partition_tree(table.oid()).iter().filter(|it| it.partitioned.is_none())
                 {
-                    rows += rows_of(store, &env.view, &*TableCodec::of(&env.catalog, child_table.oid)?)?;
+                    rows += rows_of(store, view, &*TableCodec::of(catalog, child_table.oid)?)?;
                 }
                 Some(of_rows(rows))
             }
@@ -52,14 +59,18 @@ impl Lowerer {
                     _ => None,
                 }
             }
+            FromKind::Functions { calls, .. } => {
+                let longest = |rows: f64, call| Some(rows.max(rows_of_function(call, self.eval)?));
+                calls.iter().try_fold(1.0, longest).map(of_rows)
+            }
             FromKind::Values(rows) => Some(of_rows(rows.len() as f64)),
             _ => None,
         };
-        let share = PASSING.powi(own.len() as i32);
+        let share = UNEQUAL.powi(own.len() as i32);
         Ok(size.map(|size| TableSize { passing: (size.passing * share).max(1.0), ..size }))
     }
 
-    pub(super) fn size_of_query(&self, query: &Query, depth: u32) -> Result<Option<TableSize>> {
+    pub(in crate::plan) fn size_of_query(&self, query: &Query, depth: u32) -> Result<Option<TableSize>> {
         let size = match &query.set_op {
             Some(_) if depth >= MAX_DEPTH => None,
             Some(op) if op.kind == SetOpKind::Union => {
@@ -70,10 +81,7 @@ impl Lowerer {
             Some(op) => self.size_of_query(&op.left, depth + 1)?,
             None => self.size_of_select(query, depth)?,
         };
-        let max = match query.limit.as_ref().map(|limit| &limit.kind) {
-            Some(ExprKind::Const(Datum::Int8(max))) => Some((*max as f64).max(1.0)),
-            _ => None,
-        };
+        let max = query.limit.as_ref().and_then(count).map(|max| (max as f64).max(1.0));
         Ok(match (size, max) {
             (Some(size), Some(max)) if max < size.all => Some(TableSize { all: max, passing: max, ..size }),
             (None, Some(max)) => Some(of_rows(max)),
@@ -87,10 +95,10 @@ impl Lowerer {
         }
         let mut from = query.from.clone();
         let mut conjuncts: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
-        let (mut items, mut sizes) = (vec![], Sizes::default());
+        let (mut items, mut sizes) = (vec![], ItemSizes::default());
         for item in &mut from {
             take_inner_predicates(item, &mut conjuncts);
-            ranges_of(item, &mut items);
+            item.add_ranges(&mut items);
         }
         for range in items {
             let Some(size) = self.size_of(range, query, &conjuncts, depth)? else { return Ok(None) };
@@ -104,7 +112,7 @@ impl Lowerer {
             Distinct::No => query.group_by.iter().collect(),
         };
         if !keys.is_empty() {
-            rows = rows.min(groups(&keys, &sizes)) * if query.having.is_some() { PASSING } else { 1.0 };
+            rows = rows.min(groups(&keys, &sizes)) * if query.having.is_some() { UNEQUAL } else { 1.0 };
         }
         let mut size = of_rows(rows);
         for (target, number) in query.targets.iter().zip(1..) {
@@ -127,7 +135,7 @@ fn column_of(e: &Expr) -> Option<ColumnRef> {
 }
 
 /// The combinations that some values have. An expression has no more than the columns in it.
-fn groups(keys: &[&Expr], sizes: &Sizes) -> f64 {
+fn groups(keys: &[&Expr], sizes: &ItemSizes) -> f64 {
     let mut columns = BTreeMap::<FromIndex, Vec<i16>>::new();
     for key in keys {
         key.walk(&mut |e| {
@@ -142,30 +150,31 @@ fn groups(keys: &[&Expr], sizes: &Sizes) -> f64 {
     columns.into_iter().map(of_item).product()
 }
 
-/// The selectivity of the equalities between items.
-pub(super) fn share_joined<'e>(conjuncts: impl Iterator<Item = &'e Expr>, sizes: &Sizes) -> f64 {
-    let edges: Vec<Edge> = conjuncts.filter_map(|e| edge(0, e)).collect();
-    let mut pairs = BTreeMap::<(FromIndex, FromIndex), Vec<&Edge>>::new();
-    for edge in &edges {
-        let (a, b) = (edge.left.range, edge.right.range);
-        pairs.entry((a.min(b), a.max(b))).or_default().push(edge);
-    }
-    pairs.values().map(|between| selectivity(between, sizes)).product()
-}
-
-/// An outer join gives at least the rows of the side that it keeps.
-pub(super) fn rows_of_item(item: &FromItem, sizes: &Sizes) -> f64 {
-    match item {
-        FromItem::Range(range) => sizes.get(range).map_or(UNKNOWN_ROWS, |size| size.passing.max(1.0)),
-        FromItem::Join { kind, left, right, on, .. } => {
-            let (left, right) = (rows_of_item(left, sizes), rows_of_item(right, sizes));
-            let matching = left * right * share_joined(on.iter().flat_map(conjuncts_of), sizes);
-            matching.max(match kind {
-                JoinKind::Left => left,
-                JoinKind::Right => right,
-                JoinKind::Full => left.max(right),
-                JoinKind::Inner | JoinKind::Cross => 1.0,
-            })
+/// The rows of a function in FROM, where its arguments tell them.
+pub(in crate::plan) fn rows_of_function(function: &TableFunction, eval: &EvalContext<'_>) -> Option<f64> {
+    let ExprKind::SetCall { function, args } = &function.call.kind else { return Some(1.0) };
+    let known = match (Registry::get().proc(*function).map(|row| row.name), &args[..]) {
+        (Some("unnest"), [Expr { kind: ExprKind::Const(Datum::Array(array)), .. }]) => {
+            Some(array.items.len() as f64)
         }
-    }
+        (Some("generate_series"), [first, last]) => {
+            count(first).zip(count(last)).map(|(first, last)| (last - first) as f64 + 1.0)
+        }
+        (Some("generate_series"), [first, last, step]) => {
+            let micros = |e: &Expr| match compile(e, &|_| None)
+                .ok()
+                .filter(|_| !depends_on_rows(e))?
+                .eval(eval, &[])
+                .ok()?
+            {
+                Datum::Timestamp(at) => Some(at as f64),
+                Datum::Interval(span) => Some(interval::sort_key(&span) as f64),
+                _ => None,
+            };
+            let steps = || Some((micros(last)? - micros(first)?) / micros(step)?);
+            steps().filter(|steps| steps.is_finite()).map(|steps| steps + 1.0)
+        }
+        _ => None,
+    };
+    known.map(|rows| rows.max(1.0))
 }

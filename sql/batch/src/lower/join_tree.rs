@@ -1,0 +1,47 @@
+//! The inner joins of one FROM, in the order that the planner chose.
+
+use super::{Lowerer, Rel};
+use crate::ir::{ColumnRef, Expr, ExprKind, FromItem, JoinKind, Query};
+use crate::plan::decorrelate::SemiJoin;
+use crate::plan::{Estimator, ItemSizes, JoinNode, JoinTree, Sizes};
+use crate::types::TypeRef;
+use crate::{Oid, Result, SqlError};
+
+impl Lowerer {
+    /// Joins all items, and takes the conjuncts that became join conditions. `None`: there is no item.
+    pub(super) fn join_tree(
+        &mut self,
+        (items, rels): (&[&FromItem], Vec<Rel>),
+        query: &Query,
+        conjuncts: &mut Vec<Expr>,
+        tables: &ItemSizes,
+    ) -> Result<Option<Rel>> {
+        let tree = {
+            let sizes = Sizes { store: &self.env.session.node.statistics, view: &self.env.view };
+            let estimator = Estimator { sizes, eval: &self.env.eval(&self.client) };
+            JoinTree::plan(&estimator, (query, self.statement), items, tables, conjuncts)?
+        };
+        let mut inputs: Vec<Option<Rel>> = rels.into_iter().map(Some).collect();
+        for node in tree.nodes {
+            let mut take =
+                |at: usize| inputs[at].take().ok_or_else(|| SqlError::internal("an input of two joins"));
+            let joined = match node {
+                JoinNode::Semi { outer, inner } => {
+                    self.semi_join(take(outer)?, SemiJoin { inner: *inner, is_anti: false })?
+                }
+                JoinNode::Inner { build, probe, conditions, keys, rows } => {
+                    let on = (!conditions.is_empty())
+                        .then(|| Expr::new(ExprKind::And(conditions), TypeRef::of(Oid::BOOL)));
+                    let joined = self.join(take(build)?, take(probe)?, JoinKind::Inner, on.as_ref())?;
+                    let name = |column: ColumnRef| joined.scope.get(column).ok().map(|it| &it.column.name);
+                    for (a, b) in keys.into_iter().filter_map(|[a, b]| name(a).zip(name(b))) {
+                        self.env.notes.note_join(a, b, rows);
+                    }
+                    joined
+                }
+            };
+            inputs.push(Some(joined));
+        }
+        Ok(inputs.pop().flatten())
+    }
+}
