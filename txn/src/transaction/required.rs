@@ -111,11 +111,9 @@ impl Transaction {
         self.required.iter().map(|(key, _)| key).filter(|key| span.contains(key)).cloned().collect()
     }
 
-    /// What `require` has demanded of the keys of a span becomes what `require_alive` demands.
-    pub fn require_only_alive(&mut self, span: &Span) {
-        for (_, require) in self.required.iter_mut().filter(|(key, _)| span.contains(key)) {
-            *require = Require::Alive;
-        }
+    /// Withdraws what `require` has demanded of the keys of a span.
+    pub fn forget_required(&mut self, span: &Span) {
+        self.required.retain(|(key, _)| !span.contains(key));
     }
 
     /// `Error::ReadConflict` if what a SERIALIZABLE transaction has read has changed already: it cannot commit any write.

@@ -305,8 +305,9 @@ impl Prepared {
                 .with_detail("They were stored in a range that was recovered with data loss.")
                 .with_hint("It can only be rolled back."));
         }
-        // A prepared transaction must be able to commit, and its table locks have blocked all DDL that affects it.
-        self.txn.require_only_alive(&catalog_span());
+        // A prepared transaction must be able to commit, and its table locks have blocked all DDL that affects it. A table whose lock
+        // it gave up at a savepoint may be gone.
+        self.txn.forget_required(&catalog_span());
         let serialized = self.txn.serialize();
         self.rows.delete(&mut self.txn);
         self.txn.commit_detached(&serialized).await.map(drop).map_err(txn_error)
