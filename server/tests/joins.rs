@@ -203,6 +203,28 @@ async fn the_batch_executor_joins_what_orms_write_for_exists(client: &Client) {
     client.batch_execute("reset phantom.executor").await.unwrap();
 }
 
+async fn a_semi_join_does_not_compare_all_pairs(client: &Client) {
+    let either = "select count(*) from task a where exists (select from task b where b.id = a.id + 1 or b.id = a.team limit 1)";
+    assert!(plan(client, either).await.contains("task_pkey"));
+    client.batch_execute("set phantom.executor = batch").await.unwrap();
+    assert!(plan(client, either).await.contains("SubPlan"));
+    let repeated = "select count(*) from task a where exists (select from task b where b.state = a.state)";
+    assert!(plan(client, repeated).await.contains("Group Key: b.state"));
+    assert_eq!(one(client, repeated).await, "20000");
+    let earlier =
+        "select id from team a where exists (select from team b where b.name = a.name and b.ctid < a.ctid)";
+    assert!(plan(client, earlier).await.contains("b.ctid"));
+    client.batch_execute("reset phantom.executor").await.unwrap();
+}
+
+async fn a_poll_reads_only_its_job_beside_a_subquery_that_locks(client: &Client) {
+    let free = "select id from team where id < 4 for update skip locked";
+    let poll = format!(
+        "select id from task where owner is null or team in ({free}) order by id limit 1 for update skip locked"
+    );
+    reads_at_most(client, &poll, "1", 20).await;
+}
+
 async fn a_limit_ends_what_has_no_end(client: &Client) {
     let endless = "with recursive r as (select 1 n union all select n + 1 from r) select name from r join team on id = n limit 2";
     reads_at_most(client, endless, "t1 t2", 10).await;
@@ -286,6 +308,8 @@ async fn joins_are_planned_by_cost() {
     an_aggregate_in_a_correlated_subquery_runs_once(&client).await;
     an_anti_join_comes_before_the_joins_that_multiply_rows(&client).await;
     the_batch_executor_joins_what_orms_write_for_exists(&client).await;
+    a_semi_join_does_not_compare_all_pairs(&client).await;
+    a_poll_reads_only_its_job_beside_a_subquery_that_locks(&client).await;
     a_limit_ends_what_has_no_end(&client).await;
     large_statements_are_planned(&client).await;
     no_predicate_passes_a_policy_or_a_barrier(&client).await;

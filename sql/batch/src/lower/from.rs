@@ -9,6 +9,7 @@ use super::path_columns::wanted_paths;
 use super::row_program::may_wait;
 use super::sample::Drawn;
 use super::{Lowered, Lowerer, Rel, Scope};
+use crate::bind::system_column_name;
 use crate::catalog::Descriptor;
 use crate::decode::scanned_type;
 use crate::expr::{compile, table_function};
@@ -17,7 +18,6 @@ use crate::ir::{
     SampleMethod, TABLE_OID, rewrite,
 };
 use crate::leaf::{BATCH_ROWS, Leaf, LeafInput, PlanColumn, ROW_KEY_SLOT, ShownScan, TableSource};
-use crate::plan::decorrelate::{SemiJoin, is_never_null};
 use crate::plan::{
     Access, BlockSample, Contents, Indexes, ItemSizes, Reached, ReaderKind, conjuncts_of, guards_first,
     has_subquery, has_volatile, is_true, needs_guards, predicate_cost, ranges_read, reach, reach_cheapest,
@@ -106,8 +106,8 @@ impl Lowerer {
             cx.conjuncts.into_iter().partition(|e| !has_subquery(e) && !self.is_pinned_predicate(e));
         let (mut rel, mut pinned) = (self.filter(rel, &plain)?, vec![]);
         for conjunct in others {
-            match SemiJoin::of(&conjunct, &self.env.catalog, &|e| is_never_null(e, query))? {
-                Some(join) => rel = self.semi_join(rel, join)?,
+            match self.as_semi_join(&conjunct, query)? {
+                Some((inner, kind)) => rel = self.semi_join(rel, inner, kind)?,
                 None if self.is_pinned_predicate(&conjunct) => pinned.push(conjunct),
                 None => rel = self.filter(rel, &[conjunct])?,
             }
@@ -481,6 +481,10 @@ impl Lowerer {
         let mut scope = Scope::default();
         for (number, c) in wanted.iter().zip(&columns) {
             scope.add(range, *number, &c.name, c.ty);
+            if *number < 0 {
+                let name = system_column_name(*number).unwrap_or("row key");
+                self.env.notes.note_label(&c.name, &query.ranges[range.0 as usize].alias, name);
+            }
         }
         if !is_partition_tree
             && matches!(read.access, Access::Rows(_))

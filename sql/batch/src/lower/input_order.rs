@@ -101,6 +101,7 @@ impl Lowerer {
     /// The rows with their numbers, and the key that sorts by these.
     pub(super) fn numbered(&self, rows: LogicalPlan) -> Result<(LogicalPlan, SortExpr)> {
         let ordinal = PlanColumn { name: self.name("n"), ty: TypeRef::of(Oid::INT8) };
+        self.env.notes.note_label(&ordinal.name, "", "row_number() OVER ()");
         let key = SortExpr::new(column(&ordinal.name), true, false);
         let rows = self.unary(rows.into(), Work::Number, vec![], vec![ordinal])?;
         Ok((rows.build().map_err(from_df)?, key))

@@ -2,12 +2,17 @@
 
 use super::{Lowerer, Rel};
 use crate::ir::{ColumnRef, Expr, ExprKind, FromItem, JoinKind, Query};
-use crate::plan::decorrelate::SemiJoin;
 use crate::plan::{Estimator, ItemSizes, JoinNode, JoinTree, Sizes};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
+use datafusion::logical_expr::JoinType;
 
 impl Lowerer {
+    pub(super) fn estimating<R>(&self, plan: impl FnOnce(&Estimator<'_>) -> R) -> R {
+        let sizes = Sizes { store: &self.env.session.node.statistics, view: &self.env.view };
+        plan(&Estimator { sizes, eval: &self.env.eval(&self.client) })
+    }
+
     /// Joins all items, and takes the conjuncts that became join conditions. `None`: there is no item.
     pub(super) fn join_tree(
         &mut self,
@@ -16,18 +21,16 @@ impl Lowerer {
         conjuncts: &mut Vec<Expr>,
         tables: &ItemSizes,
     ) -> Result<Option<Rel>> {
-        let tree = {
-            let sizes = Sizes { store: &self.env.session.node.statistics, view: &self.env.view };
-            let estimator = Estimator { sizes, eval: &self.env.eval(&self.client) };
-            JoinTree::plan(&estimator, (query, self.statement), items, tables, conjuncts)?
-        };
+        let tree = self.estimating(|estimator| {
+            JoinTree::plan(estimator, (query, self.statement), items, tables, conjuncts)
+        })?;
         let mut inputs: Vec<Option<Rel>> = rels.into_iter().map(Some).collect();
         for node in tree.nodes {
             let mut take =
                 |at: usize| inputs[at].take().ok_or_else(|| SqlError::internal("an input of two joins"));
             let joined = match node {
                 JoinNode::Semi { outer, inner } => {
-                    self.semi_join(take(outer)?, SemiJoin { inner: *inner, is_anti: false })?
+                    self.semi_join(take(outer)?, *inner, JoinType::LeftSemi)?
                 }
                 JoinNode::Inner { build, probe, conditions, keys, rows } => {
                     let on = (!conditions.is_empty())

@@ -7,15 +7,33 @@ use super::{Lowerer, Rel, column};
 use crate::Result;
 use crate::ir::expand::FIRST_MADE;
 use crate::ir::{Expr, FromIndex, Query};
-use crate::plan::decorrelate::{Decorrelated, SemiJoin};
+use crate::plan::decorrelate::{Decorrelated, SemiJoin, is_never_null};
 use crate::resources::error::from_df;
 use crate::types::TypeRef;
 use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlanBuilder};
 
 impl Lowerer {
-    pub(super) fn semi_join(&mut self, rel: Rel, SemiJoin { inner, is_anti }: SemiJoin) -> Result<Rel> {
+    /// Returns the inner side and the type of the join that a conjunct of the query's WHERE becomes, if it does.
+    pub(super) fn as_semi_join(
+        &self,
+        conjunct: &Expr,
+        query: &Query,
+    ) -> Result<Option<(Decorrelated, JoinType)>> {
+        match SemiJoin::of(conjunct, &self.env.catalog, &|e| is_never_null(e, query))? {
+            Some(SemiJoin { inner, is_anti, needs_limit: false }) if self.is_worth_joining(&inner)? => {
+                Ok(Some((inner, if is_anti { JoinType::LeftAnti } else { JoinType::LeftSemi })))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    fn is_worth_joining(&self, inner: &Decorrelated) -> Result<bool> {
+        self.estimating(|estimator| inner.is_worth_joining(estimator))
+    }
+
+    pub(super) fn semi_join(&mut self, rel: Rel, inner: Decorrelated, kind: JoinType) -> Result<Rel> {
+        let inner = self.estimating(|estimator| inner.deduplicated(estimator))?;
         let (inner, predicates) = self.inner_side(&rel, inner)?;
-        let kind = if is_anti { JoinType::LeftAnti } else { JoinType::LeftSemi };
         let joined = LogicalPlanBuilder::from(rel.plan).join_on(inner.plan, kind, predicates);
         Ok(Rel { plan: joined.and_then(LogicalPlanBuilder::build).map_err(from_df)?, scope: rel.scope })
     }

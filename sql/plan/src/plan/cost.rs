@@ -33,6 +33,10 @@ pub(super) const BATCH_ROW: f64 = 0.3;
 /// A row of a large table in a batch plan, and each of its values: most belong to rows that the keys of a join filter out.
 const BATCH_SCAN: f64 = 0.005;
 const BATCH_VALUE: f64 = 0.0015;
+/// A pair of rows that a join of the batch executor compares.
+pub(super) const BATCH_PAIR: f64 = 0.2;
+/// A correlated subquery that the batch executor runs again for a row, as under LATERAL or with a LIMIT.
+pub(super) const BATCH_APPLY: f64 = 1000.0;
 /// Planning for the batch executor, and starting it.
 pub(super) const BATCH_START: f64 = 12_288.0;
 /// Rows or work up to which no other plan is worth looking for.

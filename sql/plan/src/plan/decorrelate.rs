@@ -2,8 +2,12 @@
 //!
 //! A subquery may read the query around it only in conjuncts of its own WHERE and inner joins. Those become the conditions of the
 //! join, and the subquery gets the columns that they read as further outputs. Any other subquery runs for each outer row.
+//!
+//! `duplicates`: what the batch executor does about many inner rows with one key.
 
-use super::predicate::has_subquery;
+mod duplicates;
+
+use super::predicate::{has_subquery, needs_guards};
 use super::pull_up::count;
 use super::table_read::has_volatile;
 use crate::bind::conjuncts_of;
@@ -32,6 +36,8 @@ pub struct Decorrelated {
 pub struct SemiJoin {
     pub inner: Decorrelated,
     pub is_anti: bool,
+    /// It is an EXISTS with a LIMIT, and rows behind the first match may raise an error.
+    pub needs_limit: bool,
 }
 
 impl SemiJoin {
@@ -58,7 +64,8 @@ impl SemiJoin {
             }
             SubqueryKind::Scalar | SubqueryKind::Array => return Ok(None),
         };
-        Ok(inner.map(|inner| SemiJoin { inner, is_anti }))
+        let has_limit = matches!(subquery.kind, SubqueryKind::Exists) && subquery.query.limit.is_some();
+        Ok(inner.map(|inner| SemiJoin { needs_limit: has_limit && may_fail(&inner.query), inner, is_anti }))
     }
 }
 
@@ -67,7 +74,9 @@ impl Decorrelated {
     pub fn of_exists(query: &Query, catalog: &CatalogSnapshot) -> Option<Decorrelated> {
         let has_first_row =
             query.limit.as_ref().is_none_or(|limit| count(limit).is_some_and(|rows| rows > 0));
-        if !has_first_row || !only_filters(query) {
+        // PostgreSQL runs it for each row if an ON is correlated, so that condition keeps errors away.
+        let is_guarded = query.from.iter().any(has_correlated_on) && may_fail(query);
+        if !has_first_row || !only_filters(query) || is_guarded {
             return None;
         }
         let mut inner = Decorrelated::of_filter(query, catalog).filter(|it| !it.conditions.is_empty())?;
@@ -105,6 +114,7 @@ impl Decorrelated {
     pub fn of_aggregate(query: &Query, catalog: &CatalogSnapshot) -> Option<Decorrelated> {
         let is_one_group = query.aggregated
             && query.group_by.is_empty()
+            && query.grouping_sets.is_none()
             && query.having.is_none()
             && query.set_op.is_none()
             && query.windows.is_empty()
@@ -138,11 +148,6 @@ impl Decorrelated {
         let is_decorrelated =
             !conditions.iter().any(|e| rewrite::any(e, &is_out_of_reach)) && !query.is_correlated();
         is_decorrelated.then_some(Decorrelated { query, conditions })
-    }
-
-    /// Whether a condition compares a value of the subquery alone with one that reads nothing of it.
-    pub(super) fn has_inner_operand(condition: &Expr) -> bool {
-        matches!(&condition.kind, ExprKind::Call { args, .. } if inner_operand(args).is_some())
     }
 
     /// Makes the subquery compute the inner operands of its conditions, as outputs.
@@ -203,8 +208,20 @@ fn only_filters(query: &Query) -> bool {
         && !query.targets.iter().any(|target| target.expr.returns_set())
 }
 
+/// Whether an expression in the query can raise an error for some rows only.
+fn may_fail(query: &Query) -> bool {
+    let mut may_fail = false;
+    query.for_each_query(0, &mut |query, _| query.for_each_expr(&mut |e| may_fail |= needs_guards(e)));
+    may_fail
+}
+
 fn reads_level(e: &Expr, level: u16) -> bool {
     rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(c) if c.levels_up == level))
+}
+
+fn has_correlated_on(item: &FromItem) -> bool {
+    let FromItem::Join { left, right, on, .. } = item else { return false };
+    on.iter().any(|on| reads_level(on, 1)) || has_correlated_on(left) || has_correlated_on(right)
 }
 
 fn take_correlated(filter: &mut Option<Expr>, conditions: &mut Vec<Expr>) {

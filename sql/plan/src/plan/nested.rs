@@ -49,7 +49,9 @@ use super::pull_up::{merge_locked_tables, pull_up};
 use crate::bind::conjuncts_of;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::ir::{CastKind, Distinct, Expr, ExprKind, FromKind, Properties, Query, Rewrite, SortKey, rewrite};
+use crate::ir::{
+    CastKind, Distinct, Expr, ExprKind, FromKind, Properties, Query, Rewrite, SortKey, SubqueryKind, rewrite,
+};
 use crate::table::{TableCodec, VectorIndex};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState, functions};
@@ -380,11 +382,27 @@ fn fits(query: &Query, catalog: &CatalogSnapshot) -> bool {
     plain
 }
 
-/// A subquery gives all its rows at once here, so it would lock more than a LIMIT around it reaches.
+/// A subquery gives all its rows at once here, so it would lock more than a LIMIT around it reaches. That of an uncorrelated IN under
+/// OR does so in PostgreSQL too, which hashes it. Job queues poll this way.
 fn has_locking_subquery(query: &Query) -> bool {
-    let mut locks = false;
-    query.for_each_query(0, &mut |inner, depth| locks |= depth > 0 && !inner.locking.is_empty());
-    locks
+    let locking = |query: &Query| {
+        let mut count = 0;
+        query.for_each_query(0, &mut |inner, _| count += usize::from(!inner.locking.is_empty()));
+        count
+    };
+    let mut harmless = usize::from(!query.locking.is_empty());
+    for any in query.filter.iter().flat_map(conjuncts_of).filter(|e| matches!(e.kind, ExprKind::Or(_))) {
+        any.walk(&mut |e| match &e.kind {
+            ExprKind::Subquery(list)
+                if matches!(list.kind, SubqueryKind::Quantified { all: false, .. })
+                    && !list.query.is_correlated() =>
+            {
+                harmless += locking(&list.query);
+            }
+            _ => {}
+        });
+    }
+    locking(query) > harmless
 }
 
 fn has_window(expr: &Expr) -> bool {

@@ -35,8 +35,8 @@ impl Lowerer {
         }
         match &subquery.kind {
             SubqueryKind::Exists => match Decorrelated::of_exists(&subquery.query, &self.env.catalog) {
-                Some(inner) => self.mark_join(rel, inner, guard),
-                None => Ok(None),
+                Some(inner) if self.is_worth_joining(&inner)? => self.mark_join(rel, inner, guard),
+                _ => Ok(None),
             },
             SubqueryKind::Quantified { left, negated, .. } => {
                 let Some(inner) = Decorrelated::of_in(subquery, &self.env.catalog)? else { return Ok(None) };

@@ -12,7 +12,7 @@ use super::subplans::NestedSubPlan;
 use crate::Result;
 use crate::bind::{conjuncts_of, same_expr};
 use crate::ir::{Distinct, Expr, Query};
-use crate::plan::cost::{BATCH_ROW, ROW};
+use crate::plan::cost::{BATCH_APPLY, BATCH_ROW, ROW};
 use crate::plan::nearest::distance_key;
 use crate::plan::pull_up::count;
 use crate::plan::select::is_scalar;
@@ -23,10 +23,8 @@ const UNKNOWN_LIMIT: f64 = 50.0;
 const UNEVENNESS: f64 = 2.0;
 /// The selectivity of a predicate with a subquery, and of HAVING.
 const LATE: f64 = 0.5;
-/// What the batch executor spends on a correlated subquery for each row: as a join, and where it has to run it again, as under
-/// LATERAL or with a LIMIT.
+/// What the batch executor spends for each row on a correlated subquery that it joins.
 const BATCH_SUBPLAN: f64 = 2.0;
-const BATCH_APPLY: f64 = 1000.0;
 /// The batch executor spends this share of a call's cost, since it runs most functions inside their expressions.
 const BATCH_CALL: f64 = 0.5;
 

@@ -1,7 +1,6 @@
 //! `[NOT] IN (SELECT …)` and `[NOT] EXISTS` among the conjuncts of WHERE become items of FROM, so that the search for the join order
 //! places them.
 
-use super::equality::sides;
 use super::from::{ItemKind, Open};
 use super::has_subplan;
 use crate::Result;
@@ -19,11 +18,10 @@ pub(super) fn semi_join(
 ) -> Result<Option<(FromEntry, ItemKind, Vec<Expr>)>> {
     let is_inner = |range| open.iter().any(|(own, kind, _)| (*own, *kind) == (range, ItemKind::Inner));
     let is_not_null = |e: &Expr| not_null_range(e, query).is_some_and(is_inner);
-    let Some(SemiJoin { mut inner, is_anti }) = SemiJoin::of(conjunct, catalog, &is_not_null)? else {
+    let Some(SemiJoin { mut inner, is_anti, .. }) = SemiJoin::of(conjunct, catalog, &is_not_null)? else {
         return Ok(None);
     };
-    let is_equality = |e: &Expr| sides(e, catalog).is_some() && Decorrelated::has_inner_operand(e);
-    let kind = match inner.conditions.iter().all(is_equality) {
+    let kind = match inner.conditions.iter().all(|e| Decorrelated::is_key(e, catalog)) {
         _ if is_anti => ItemKind::Anti,
         true => ItemKind::Semi,
         false => ItemKind::FirstMatch,
@@ -50,7 +48,7 @@ fn may_join(inner: &Decorrelated, kind: ItemKind, outer: &Query, catalog: &Catal
     let outputs = query.targets.iter().filter(|target| !target.junk).count();
     !conditions.iter().any(has_subplan)
         && match kind {
-            // PostgreSQL makes joins of these two forms as well.
+            // An uncorrelated IN, and an EXISTS: PostgreSQL makes joins of them as well.
             ItemKind::Semi if outputs == conditions.len() => true,
             ItemKind::Semi if outputs == 0 => allows(Rewrite::Move),
             // The subquery would have to run again for a row that changes before it is locked.

@@ -10,14 +10,12 @@ use super::{all_of, constant};
 use crate::Result;
 use crate::expr::Compiled;
 use crate::ir::{Expr, ExprKind, FromKind, Query, SortKey, rewrite};
-use crate::plan::cost::{ROW, ReaderKind};
+use crate::plan::cost::{BATCH_APPLY, BATCH_PAIR, ROW, ReaderKind};
 use rustc_hash::FxHashMap;
 use std::rc::Rc;
 
 /// The selectivity of a predicate of WHERE on an optional item, and of an anti-join.
 const AFTER: f64 = 0.5;
-/// What a nested loop of the batch executor spends on a pair of rows.
-const BATCH_PAIR: f64 = 0.2;
 
 /// An item with its access path in one plan.
 #[derive(Clone)]
@@ -243,6 +241,13 @@ impl<'s> Steps<'s> {
             return Ok(joined.path.batch_cost);
         }
         let Steps { planner, join, .. } = *self;
+        if matches!(join.items[joined.at].kind, ItemKind::FirstMatch | ItemKind::Anti)
+            && self.keys(joined).len() < joined.predicates.len()
+        {
+            // See `decorrelate::duplicates`.
+            let pairs = self.hash_table(joined)?.map_or(f64::MAX, |(_, candidates)| candidates);
+            return Ok((pairs * BATCH_PAIR).min(BATCH_APPLY));
+        }
         let joins = || {
             join.predicates.iter().filter(|it| it.items & 1 << joined.at != 0 && it.items.count_ones() > 1)
         };
