@@ -174,3 +174,23 @@ async fn a_stable_call_bounds_an_index() {
         }
     }
 }
+
+#[tokio::test]
+async fn the_results_of_a_function_need_no_executor() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server, client) = start(dir.path()).await;
+    let squares = "create extension pg_stat_statements;
+        create function squares(last int) returns table (n int, square int) language plpgsql as
+            'begin for i in 1..last loop n := i; square := i * i; return next; end loop; end'";
+    client.batch_execute(squares).await.unwrap();
+    let numbered = "select ordinality, square + 1 from squares(2) with ordinality";
+    assert_eq!(query_rows(&client, numbered).await.unwrap(), ["1|2", "2|5"]);
+    assert_eq!(query_rows(&client, "select squares(2)").await.unwrap(), ["(1,1)", "(2,4)"]);
+    let plans = "select plan from pg_stat_statements_plans natural join pg_stat_statements where query like 'select%squares%'";
+    assert_eq!(query_rows(&client, plans).await.unwrap(), ["row", "row"]);
+    client.batch_execute("begin; declare c cursor for select square from squares(3)").await.unwrap();
+    assert_eq!(query_rows(&client, "fetch 2 from c").await.unwrap(), ["1", "4"]);
+    assert_eq!(query_rows(&client, "fetch 2 from c").await.unwrap(), ["9"]);
+    drop(client);
+    server.shutdown().await.unwrap();
+}

@@ -4,14 +4,20 @@
 use crate::access::instrument::Instrument;
 use crate::access::{ExecContext, Progress, RowSink};
 use crate::batch::{self, BatchRun, BatchState, GivenRows};
+use crate::expr::set_function::SideBySide;
 use crate::expr::{CallContext, EvalContext};
+use crate::functions::set;
 use crate::ir::Query;
-use crate::plan::{Calls, NestedPlan, Plan, QueryPlan, RowPart, RowRun, Sizes, StableCalls, mixed_plan};
+use crate::plan::{
+    CallPlan, Calls, FunctionScan, NestedPlan, Plan, QueryPlan, RowPart, RowRun, Sizes, StableCalls,
+    mixed_plan,
+};
 use crate::row::nested::{self, Measurements, Outcome, Rows, ends_statement};
 use crate::statistics::Size;
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -44,6 +50,8 @@ pub enum QueryState {
     Called(Box<(QueryState, Vec<Datum>)>),
     /// Its rows, and those that went out since the portal was last suspended.
     Found(Rows, u64),
+    /// The results of its `FunctionScan`, and the same count. The mutex makes a portal `Sync`, and is never locked.
+    Results(Box<(Arc<FunctionScan>, Mutex<SideBySide>)>, u64),
     /// With what is left of the query in a mixed plan.
     Batch(Box<(BatchState, Option<Query>)>),
 }
@@ -60,7 +68,7 @@ impl QueryState {
         match self {
             QueryState::Start(_) => 0,
             QueryState::Called(called) => called.0.sent(),
-            QueryState::Found(_, sent) => *sent,
+            QueryState::Found(_, sent) | QueryState::Results(_, sent) => *sent,
             QueryState::Batch(batch) => batch.0.sent(),
         }
     }
@@ -99,7 +107,16 @@ pub fn run<'r>(
                 QueryState::Start(given) => {
                     *state = start(std::mem::take(given), (plan, query), params, cx, max_rows).await?
                 }
-                QueryState::Found(rows, sent) => return send(rows, sent, max_rows, sink),
+                QueryState::Found(rows, sent) => return send(rows.map(Ok), sent, max_rows, sink),
+                QueryState::Results(results, sent) => {
+                    let (scan, results) = &mut **results;
+                    let project = |row: Result<Vec<Datum>>| {
+                        cx.cancel.check()?;
+                        let row = row?;
+                        scan.targets.iter().map(|target| target.eval(&eval, &row)).collect()
+                    };
+                    return send(results.get_mut().map(project), sent, max_rows, sink);
+                }
                 QueryState::Batch(batch) => {
                     let (state, rest) = &mut **batch;
                     let query = rest.as_ref().unwrap_or(&query.query);
@@ -194,8 +211,7 @@ async fn call_all(
     params.resize(calls.params, Datum::Null);
     for call in &calls.calls {
         let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params: &params };
-        let args = call.args.iter().map(|arg| arg.eval(&eval, &[])).collect::<Result<Vec<_>>>()?;
-        let mut results = cx.runner.call_function(call.function, &call.types, args, cx).await?;
+        let mut results = results_of(call, eval, cx).await?;
         params.push(results.next().transpose()?.unwrap_or(Datum::Null));
     }
     Ok(params)
@@ -211,6 +227,13 @@ async fn start(
     let (view, store) = (cx.txn.view(cx.node), &cx.node.statistics);
     let sizes = Sizes { store, view: &view };
     let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
+    // Only the executors measure their steps.
+    if let Some(scan) = query.function_scan(&eval)?.filter(|_| cx.instrument().is_none()) {
+        cx.note_outline(|| "row".into());
+        let mut rows = SideBySide::new(scan.ordinality);
+        rows.add_results(&scan.function, results_of(&scan.call, eval, cx).await?, &eval)?;
+        return Ok(QueryState::Results(Box::new((scan.clone(), Mutex::new(rows))), 0));
+    }
     let since = cx.now_if_measured();
     let run = match cx.instrument().map(|instrument| instrument.sample) {
         None => query.choose(sizes, &eval, &|table| store.tries.is_due(table))?,
@@ -255,6 +278,11 @@ async fn start(
     Ok(QueryState::Batch(Box::new((BatchState::over(given, noted), rest))))
 }
 
+async fn results_of(call: &CallPlan, eval: EvalContext<'_>, cx: &mut ExecContext<'_>) -> Result<set::Rows> {
+    let args = call.args.iter().map(|arg| arg.eval(&eval, &[])).collect::<Result<Vec<_>>>()?;
+    cx.runner.call_function(call.function, &call.types, args, cx).await
+}
+
 /// Where a run of the row executor counts; `keep` gives that to the instrument, if there is one.
 fn measured(
     query: &QueryPlan,
@@ -282,9 +310,14 @@ fn too_large_to_sample() -> SqlError {
         .with_hint("Add a filter, or a LIMIT.")
 }
 
-fn send(rows: &mut Rows, sent: &mut u64, max_rows: Option<u64>, sink: &mut dyn RowSink) -> Result<Progress> {
+fn send(
+    rows: impl Iterator<Item = Result<Vec<Datum>>>,
+    sent: &mut u64,
+    max_rows: Option<u64>,
+    sink: &mut dyn RowSink,
+) -> Result<Progress> {
     for (row, now) in rows.zip(1..) {
-        sink.row(&row)?;
+        sink.row(&row?)?;
         *sent += 1;
         if max_rows == Some(now) {
             *sent = 0;

@@ -19,7 +19,8 @@
 //! - `inner`, `body`: plans of the statements in functions. `prepared`: EXECUTE.
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
 //! - `modifying_cte`: data-modifying CTEs. `rewritten`: what rules make of a statement. `tables`: the tables a statement uses, and their locks.
-//! - `call`: a user-defined function, called by a statement of its own. `cursor`: queries whose rows know their places.
+//! - `call`: a user-defined function, called by a statement of its own; `function_scan`: the same in FROM.
+//! - `cursor`: queries whose rows know their places.
 //! - `cost_class`: what takes long though it touches few rows. `follower_safe`: what another node can run. `outline`: a plan in one line.
 //! - `footprint`: what a statement reads at its snapshot.
 //! - `prepare`: statement in, plan out. `pull_up`: the rewrites that both executors get.
@@ -42,6 +43,7 @@ pub mod explain;
 mod follower_safe;
 mod footprint;
 pub mod frame;
+mod function_scan;
 pub mod grouping;
 mod inner;
 mod join_tree;
@@ -92,6 +94,7 @@ pub use distance_scan::DistanceScan;
 pub use explain::scan::{Shown, nearest_scan, scan};
 pub use follower_safe::{FollowerSafe, is_follower_safe_expr};
 pub use footprint::Footprint;
+pub use function_scan::FunctionScan;
 pub use inner::{Planned, Plans, plan_inner};
 pub use join_tree::{JoinNode, JoinTree};
 pub use key_subquery::in_list;

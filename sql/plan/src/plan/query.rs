@@ -9,6 +9,7 @@ use super::access::{Access, TableRead};
 use super::choose::{executor, forced_to_rows};
 use super::cost::{BATCH_START, FETCH, ROW, ReaderKind, SMALL_JOB};
 use super::custom::{fold, fold_once, is_open_document_filter};
+use super::function_scan::FunctionScan;
 use super::nearest::distance_key;
 use super::nested::{Calls, NestedPlan, NestedQuery, NestedSource, Rewritten, Sizes, plan_nested, rewritten};
 use super::size::{Contents, rows_of};
@@ -38,6 +39,7 @@ const MAX_HELD_ROWS: i64 = 1000;
 pub struct QueryPlan {
     pub query: Query,
     stable_calls: OnceLock<Option<Box<StableCalls>>>,
+    function_scan: OnceLock<Option<Arc<FunctionScan>>>,
     /// `None`: only the batch executor can run it.
     rewritten: OnceLock<Option<Rewritten>>,
     /// A plan for tables of any size, for what has to be known of a statement before it runs.
@@ -73,6 +75,7 @@ impl QueryPlan {
         QueryPlan {
             query,
             stable_calls: OnceLock::new(),
+            function_scan: OnceLock::new(),
             rewritten,
             shape: None,
             generic,
@@ -106,6 +109,18 @@ impl QueryPlan {
         }
         let found = StableCalls::of(&self.query, eval)?.map(Box::new);
         Ok(self.stable_calls.get_or_init(|| found).as_deref())
+    }
+
+    /// What runs in place of an executor, if the query only calls a function.
+    pub fn function_scan(&self, eval: &EvalContext<'_>) -> Result<Option<&Arc<FunctionScan>>> {
+        let scan = match self.function_scan.get() {
+            Some(known) => known,
+            None => {
+                let found = FunctionScan::of(&self.query)?.map(Arc::new);
+                self.function_scan.get_or_init(|| found)
+            }
+        };
+        Ok(scan.as_ref().filter(|_| executor(eval.call.session) != "batch"))
     }
 
     pub fn shape(&self) -> Option<&NestedQuery> {
