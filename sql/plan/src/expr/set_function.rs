@@ -27,6 +27,8 @@ pub struct SetFunction {
     collation: Option<Oid>,
     /// The columns that its values spread over; empty where a value is a column.
     columns: Vec<(String, TypeRef)>,
+    /// Its values spread over `columns`, even if the row type has none.
+    is_spread: bool,
     /// The user-defined function that it calls.
     user: Option<Oid>,
     /// See `TableFunction::domain`.
@@ -73,6 +75,7 @@ pub(super) fn set_function_with(expr: &Expr, compile_arg: ArgCompiler<'_>) -> Re
             collation: call_collation(args),
             result: expr.ty.oid,
             columns: Vec::new(),
+            is_spread: false,
             user: None,
             domain: None,
         })
@@ -104,6 +107,7 @@ fn scalar(expr: &Expr, compile_arg: ArgCompiler<'_>) -> Result<SetFunction> {
         collation: None,
         result: expr.ty.oid,
         columns: Vec::new(),
+        is_spread: false,
         user: None,
         domain: None,
     })
@@ -125,6 +129,7 @@ pub(super) fn table_function_with(
     };
     Ok(SetFunction {
         columns,
+        is_spread: function.spread,
         user,
         domain: function.domain,
         ..set_function_with(&function.call, compile_arg)?
@@ -330,7 +335,7 @@ impl SideBySide {
     }
 
     fn push(&mut self, call: &SetFunction, values: Values) {
-        self.calls.push((values, (!call.columns.is_empty()).then_some(call.columns.len())));
+        self.calls.push((values, call.is_spread.then_some(call.columns.len())));
     }
 }
 
