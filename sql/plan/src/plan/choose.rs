@@ -23,7 +23,6 @@ use txn::ReadView;
 pub(super) fn executor(info: &SessionInfo) -> &str {
     match info.settings.get("phantom.executor").map_or("auto", String::as_str) {
         "auto" if info.settings.get("phantom.distribute").is_some_and(|mode| mode == "always") => "batch",
-        "random" => "auto",
         "point" => "row",
         "relational" => "batch",
         name => name,
@@ -32,9 +31,8 @@ pub(super) fn executor(info: &SessionInfo) -> &str {
 
 /// Under `phantom.executor = random`: whether the row executor runs a query or a part of one, whatever that costs. The same
 /// statement gets the same answers, so that a failed test can be repeated.
-pub(super) fn forced_to_rows(info: &SessionInfo, query: &Query) -> Option<bool> {
-    let is_random = info.settings.get("phantom.executor").is_some_and(|name| name == "random");
-    is_random.then(|| FxBuildHasher.hash_one(query.nodes()).count_ones().is_multiple_of(2))
+pub(super) fn forced_to_rows(executor: &str, query: &Query) -> Option<bool> {
+    (executor == "random").then(|| FxBuildHasher.hash_one(query.nodes()).count_ones().is_multiple_of(2))
 }
 
 /// Who reads a query's rows.
@@ -52,7 +50,7 @@ pub(super) fn plan_query(cx: &PlanContext, mut query: Query, reader: Reader) -> 
         return Ok(PlanKind::Query(Box::new(QueryPlan::new(query))));
     }
     let otherwise = |plan: &SelectPlan, query: Query| {
-        (executor == "auto" && may_gain(plan, &query)).then(|| Box::new(QueryPlan::new(query)))
+        (executor != "row" && may_gain(plan, &query)).then(|| Box::new(QueryPlan::new(query)))
     };
     // Whether another index and a sort cost less is for the estimates to say.
     let is_settled = |plan: &SelectPlan| {

@@ -1,7 +1,7 @@
 //! Mixed plans: in a query that the batch executor runs, the row executor computes the joins that it is cheaper for. Their rows
 //! are handed over as those of a WITH query.
 
-use super::choose::{executor, forced_to_rows};
+use super::choose::executor;
 use super::cost::SMALL_JOB;
 use super::nested::{Sizes, all_of, has_call, is_computable};
 use super::pull_up::{enclose, expand_joins, rows_reached};
@@ -33,8 +33,9 @@ pub struct RowPart {
 
 /// `None`: the batch executor does best alone.
 pub fn mixed_plan(query: &Query, sizes: Sizes<'_>, eval: &EvalContext<'_>) -> Result<Option<MixedPlan>> {
-    let is_random = forced_to_rows(eval.call.session, query).is_some();
-    if executor(eval.call.session) == "batch" || !(is_random || reads_many_rows(query, sizes, eval)?) {
+    let executor = executor(eval.call.session);
+    let is_random = executor == "random";
+    if executor == "batch" || !(is_random || reads_many_rows(query, sizes, eval)?) {
         return Ok(None);
     }
     let statement = query.properties(Some(eval.call.catalog));
@@ -65,7 +66,7 @@ struct Mixer<'m> {
     sizes: Sizes<'m>,
     eval: &'m EvalContext<'m>,
     statement: Properties,
-    /// See `forced_to_rows`.
+    /// See `choose::forced_to_rows`.
     is_random: bool,
     tried: usize,
     parts: Vec<RowPart>,

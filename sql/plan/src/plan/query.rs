@@ -123,6 +123,11 @@ impl QueryPlan {
         Ok(scan.as_ref().filter(|_| executor(eval.call.session) != "batch"))
     }
 
+    /// Whether it is a SELECT statement that was planned to run as such a call.
+    pub(super) fn is_function_scan(&self) -> bool {
+        self.is_read_at_once && FunctionScan::of(&self.query).is_ok_and(|scan| scan.is_some())
+    }
+
     pub fn shape(&self) -> Option<&NestedQuery> {
         self.shape.as_ref().map(|plan| &plan.query)
     }
@@ -142,7 +147,8 @@ impl QueryPlan {
         eval: &EvalContext<'_>,
         may_probe: &dyn Fn(Oid) -> bool,
     ) -> Result<Option<RowRun>> {
-        if executor(eval.call.session) == "batch" {
+        let executor = executor(eval.call.session);
+        if executor == "batch" {
             return Ok(None);
         }
         if let Some(shape) = self.shape.as_ref().filter(|shape| reads_narrow_range(&shape.query, eval.params))
@@ -159,7 +165,7 @@ impl QueryPlan {
             return Ok(None);
         }
         let (cost, of_batches) = (plan.query.cost.total(), BATCH_START + plan.query.batch_cost);
-        let forced = forced_to_rows(eval.call.session, &self.query);
+        let forced = forced_to_rows(executor, &self.query);
         if forced.unwrap_or(cost <= of_batches) {
             let budget = ALLOWANCE + of_batches.max(2.0 * cost) + searched_rows(&plan) * ROW;
             return Ok(Some(RowRun { plan, budget, probed: vec![] }));
