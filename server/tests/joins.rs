@@ -178,7 +178,7 @@ async fn an_aggregate_in_a_correlated_subquery_runs_once(client: &Client) {
 
 async fn an_anti_join_comes_before_the_joins_that_multiply_rows(client: &Client) {
     for unused in [
-        "not exists (select from task where id = m.id + 19990)",
+        "not exists (select from task where id = m.id and id > 10)",
         "m.id not in (select id from task where id > 10)",
     ] {
         let sql = format!(
@@ -223,6 +223,19 @@ async fn a_poll_reads_only_its_job_beside_a_subquery_that_locks(client: &Client)
         "select id from task where owner is null or team in ({free}) order by id limit 1 for update skip locked"
     );
     reads_at_most(client, &poll, "1", 20).await;
+}
+
+async fn a_list_of_its_rows_makes_an_outer_join_an_inner_one(client: &Client) {
+    let open = "select team from task where state = 'open'";
+    let sql =
+        format!("select count(t.doc) from task t left join team m on m.id = t.team where m.id in ({open})");
+    reads_at_most(client, &sql, "100", 120).await;
+}
+
+async fn outer_columns_have_their_names(client: &Client) {
+    let sql = "select doc from team m join task t on t.team = m.id and state <> '$1' where name = 't7'";
+    let shown = plan(client, sql).await;
+    assert!(shown.contains("Index Cond: (team = m.id)") && shown.contains("'$1'"), "{shown}");
 }
 
 async fn a_limit_ends_what_has_no_end(client: &Client) {
@@ -310,6 +323,8 @@ async fn joins_are_planned_by_cost() {
     the_batch_executor_joins_what_orms_write_for_exists(&client).await;
     a_semi_join_does_not_compare_all_pairs(&client).await;
     a_poll_reads_only_its_job_beside_a_subquery_that_locks(&client).await;
+    a_list_of_its_rows_makes_an_outer_join_an_inner_one(&client).await;
+    outer_columns_have_their_names(&client).await;
     a_limit_ends_what_has_no_end(&client).await;
     large_statements_are_planned(&client).await;
     no_predicate_passes_a_policy_or_a_barrier(&client).await;

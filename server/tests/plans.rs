@@ -175,7 +175,7 @@ async fn a_stable_call_bounds_an_index() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn the_results_of_a_function_need_no_executor() {
     let dir = tempfile::tempdir().unwrap();
     let (server, client) = start(dir.path()).await;

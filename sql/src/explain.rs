@@ -1,7 +1,8 @@
 //! EXPLAIN: a statement's plan as PostgreSQL shows plans.
 //!
 //! `run` executes the statement, with ANALYZE under an instrument. Then its plan becomes a tree (`plan::explain`): `row` and
-//! `nested` for the row executor and for changes, with `partition_tree`, `sql_batch::explain` for the rest; `query` picks one.
+//! `nested` for the row executor and for changes, with `partition_tree` and `outer_columns`, `sql_batch::explain` for the
+//! rest; `query` picks one.
 //! `actual` and `sample` add what was measured, `follow` and `profile` the sections behind the tree. `text` and `document` print it.
 //! `creation`: statements that make a table of a query.
 
@@ -10,6 +11,7 @@ mod creation;
 mod document;
 mod follow;
 mod nested;
+mod outer_columns;
 mod output;
 mod partition_tree;
 mod profile;

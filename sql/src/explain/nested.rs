@@ -2,13 +2,14 @@
 
 use super::Explaining;
 use super::actual::{above, actual, measured};
+use super::outer_columns::name_outer_columns;
 use super::row::{limited, table};
 use super::sample;
 use crate::access::ExecContext;
 use crate::bind::Names;
 use crate::catalog::virtual_table_by_oid;
 use crate::exec::row::nested::{Measurements, Stage};
-use crate::ir::{Expr, ExprKind, FromIndex, Query, SortKey, rewrite};
+use crate::ir::{Expr, ExprKind, Query, SortKey};
 use crate::pgcatalog::query_expression;
 use crate::plan::explain::{Actual, Detail, Estimate, Node, ROW_COST, Relation, per_loop};
 use crate::plan::{CatalogRead, Cost, JoinStep, NestedQuery, NestedSource, NestedTable, StepKind};
@@ -18,8 +19,7 @@ use crate::{Oid, Result};
 /// What a row begins with, and what the steps have done.
 pub(super) type Run<'r> = (&'r [Datum], &'r Measurements);
 
-/// `query`: what it was planned from, for the keys of its clauses. Columns of items that were
-/// read before appear in the predicates of a scan as parameters behind the statement's own.
+/// `query`: what it was planned from, for the keys of its clauses.
 pub(super) fn nested(
     explain: &Explaining<'_>,
     (query, nested): (&Query, &NestedQuery),
@@ -27,6 +27,7 @@ pub(super) fn nested(
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
     let mut node = steps(explain, nested, run, cx)?;
+    name_outer_columns(&mut node, nested);
     let result = measurements.of(nested, Stage::Result);
     let text = |expr: &Expr| query_expression(&explain.plan.catalog, cx.info, query, expr);
     // What needs all rows has the cost of the query, and its rows unless a limit cuts them.
@@ -95,7 +96,7 @@ fn steps(
         let actual = above(&outer, measurements.of(step, Stage::Join), result);
         let tables = query.steps[..=at].iter().map(JoinStep::planned);
         let sample = sample::of_tables(measurements.sample_of(step, Stage::Join), tables, cx);
-        let mut join = Node { actual, sample, ..joined(explain, (query, step), (outer, scan), cx)? };
+        let mut join = Node { actual, sample, ..joined(explain, step, (outer, scan), cx) };
         if let Some(hash) = step.hash.as_ref().filter(|hash| hash.after_lookups > 0)
             && measurements.of(&*hash.table, Stage::Read).is_some_and(|build| build.loops > 0)
         {
@@ -186,10 +187,10 @@ fn unique(query: &Query, text: &dyn Fn(&Expr) -> String) -> Node {
 
 fn joined(
     explain: &Explaining<'_>,
-    (query, step): (&NestedQuery, &JoinStep),
+    step: &JoinStep,
     (outer, inner): (Node, Node),
     cx: &ExecContext<'_>,
-) -> Result<Node> {
+) -> Node {
     let hash = step.hash.as_ref().filter(|hash| hash.after_lookups == 0);
     let has_keys = hash.is_some_and(|hash| !hash.inner.is_empty());
     let mut node = Node::new(if has_keys { "Hash Join" } else { "Nested Loop" });
@@ -204,11 +205,11 @@ fn joined(
         format!("{} {kind} Join", if has_keys { "Hash" } else { "Nested Loop" })
     });
     node.estimate = estimate(step.cost, step.rows);
-    let Some(hash) = hash else { return Ok(node.over(outer).over(inner)) };
+    let Some(hash) = hash else { return node.over(outer).over(inner) };
     if let Some(condition) = &hash.shown {
         node = node.detail(
             if has_keys { "Hash Cond" } else { "Join Filter" },
-            with_names(explain, query, condition, cx)?,
+            query_expression(&explain.plan.catalog, cx.info, &Query::default(), condition),
         );
     }
     let table = Node {
@@ -216,27 +217,7 @@ fn joined(
         actual: inner.actual,
         ..Node::new(if has_keys { "Hash" } else { "Materialize" })
     };
-    Ok(node.over(outer).over(table.over(inner)))
-}
-
-/// An expression over a query's row, with the names of its items' columns.
-fn with_names(
-    explain: &Explaining<'_>,
-    query: &NestedQuery,
-    expr: &Expr,
-    cx: &ExecContext<'_>,
-) -> Result<String> {
-    let (mut named, tables) = (expr.clone(), || query.steps.iter().map(|step| &step.table));
-    rewrite::replace(&mut named, &mut |e| {
-        let ExprKind::Param(number) = e.kind else { return Ok(None) };
-        Ok(tables().zip(0..).find_map(|(table, range)| {
-            let position = table.wanted.get((usize::from(number) - 1).checked_sub(table.at)?)?;
-            Some(Expr::column(FromIndex(range), *position as i16 + 1, e.ty))
-        }))
-    })?;
-    let items =
-        Query { ranges: tables().flat_map(|table| table.step.ranges.clone()).collect(), ..Query::default() };
-    Ok(query_expression(&explain.plan.catalog, cx.info, &items, &named))
+    node.over(outer).over(table.over(inner))
 }
 
 fn grouped(query: &Query, is_one_group: bool, text: &dyn Fn(&Expr) -> String) -> Node {

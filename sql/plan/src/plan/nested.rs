@@ -52,6 +52,7 @@ use crate::expr::{Compiled, EvalContext, compile};
 use crate::ir::{
     CastKind, Distinct, Expr, ExprKind, FromKind, Properties, Query, Rewrite, SortKey, SubqueryKind, rewrite,
 };
+use crate::registry::Registry;
 use crate::table::{TableCodec, VectorIndex};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState, functions};
@@ -394,7 +395,8 @@ fn has_locking_subquery(query: &Query) -> bool {
     for any in query.filter.iter().flat_map(conjuncts_of).filter(|e| matches!(e.kind, ExprKind::Or(_))) {
         any.walk(&mut |e| match &e.kind {
             ExprKind::Subquery(list)
-                if matches!(list.kind, SubqueryKind::Quantified { all: false, .. })
+                if let SubqueryKind::Quantified { all: false, functions, .. } = &list.kind
+                    && functions.iter().all(|function| Registry::get().equality(*function).is_some())
                     && !list.query.is_correlated() =>
             {
                 harmless += locking(&list.query);

@@ -5,7 +5,7 @@ use super::from::{ItemKind, Open};
 use super::has_subplan;
 use crate::Result;
 use crate::catalog::CatalogSnapshot;
-use crate::ir::{Expr, FromEntry, FromIndex, Query, Rewrite};
+use crate::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, Query, Rewrite};
 use crate::plan::decorrelate::{Decorrelated, SemiJoin, not_null_range};
 use crate::plan::{needs_guards, ranges_read};
 
@@ -36,7 +36,21 @@ pub(super) fn semi_join(
     let (item, conditions) = inner.into_item(range)?;
     // Otherwise the subquery has few distinct results, which a subplan remembers.
     let reads_item = conditions.iter().any(|e| ranges_read(e).contains(&range));
-    Ok(reads_item.then(|| (FromEntry::of_query(item, false), kind, conditions)))
+    Ok(reads_item.then(|| (named_entry(item), kind, conditions)))
+}
+
+/// For EXPLAIN, an output that is a column has its name, and a subquery of one item has that item's.
+fn named_entry(mut query: Query) -> FromEntry {
+    for target in &mut query.targets {
+        if let ExprKind::Column(ColumnRef { levels_up: 0, range, column }) = target.expr.kind
+            && let Some(item) = query.ranges.get(range.0 as usize)
+            && let Some(own) = item.columns.iter().find(|own| own.number == column)
+        {
+            target.name.clone_from(&own.name);
+        }
+    }
+    let alias = if let [only] = &query.ranges[..] { only.alias.clone() } else { String::new() };
+    FromEntry { alias, ..FromEntry::of_query(query, false) }
 }
 
 /// A join reads rows of the subquery that no outer row asks for, and may see outer rows that a later join drops.

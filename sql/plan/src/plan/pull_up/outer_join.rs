@@ -1,7 +1,9 @@
 //! Outer joins become inner ones where a predicate above them rejects the rows that they add.
 
 use crate::bind::conjuncts_of;
-use crate::ir::{BoolTest, CastKind, Expr, ExprKind, FromIndex, FromItem, JoinKind, Query};
+use crate::ir::{
+    BoolTest, CastKind, Expr, ExprKind, FromIndex, FromItem, JoinKind, Query, RowCompareOp, SubqueryKind,
+};
 use crate::registry::{Registry, TypeKind};
 
 pub(in crate::plan) fn reduce_outer_joins(query: &mut Query) {
@@ -51,6 +53,18 @@ pub(in crate::plan) fn required_by(predicate: &Expr) -> Vec<FromIndex> {
         ExprKind::IsNull { arg, negated: true } if is_scalar(arg) => nulled_by(arg),
         ExprKind::BoolTest { arg, test: BoolTest::True } => required_by(arg),
         ExprKind::ArrayOp { function, all: false, left, .. } if is_strict(*function) => nulled_by(left),
+        ExprKind::Subquery(subquery) => match &subquery.kind {
+            SubqueryKind::Quantified {
+                all: false,
+                negated: false,
+                op: RowCompareOp::Eq,
+                left,
+                functions,
+            } if functions.iter().all(|function| is_strict(*function)) => {
+                left.iter().flat_map(nulled_by).collect()
+            }
+            _ => vec![],
+        },
         _ => nulled_by(predicate),
     }
 }
