@@ -179,7 +179,7 @@ pub(super) fn referring(
         conjuncts.push(equals(args, ty, catalog)?);
     }
     let filter = Expr::new(ExprKind::And(conjuncts), TypeRef::of(Oid::BOOL));
-    let all = child.table.live_columns().map(|c| c.number as usize - 1).collect();
+    let all: Vec<usize> = child.table.live_columns().map(|c| c.number as usize - 1).collect();
     let read = Arc::new(plan::choose(child, FromIndex(0), Some(&filter), &[], false, all)?);
     Ok(kept.map_or(&read, |kept| kept.get_or_init(|| read.clone())).clone())
 }

@@ -27,6 +27,8 @@ pub struct TableRead {
     pub recheck: Option<Compiled>,
     /// Positions of the columns to decode.
     pub wanted: Vec<usize>,
+    /// See `Wanted`. In an index-only scan the other columns may be null.
+    pub(super) outputs: Vec<usize>,
     /// Whether rows come in the requested order.
     pub ordered: bool,
     /// A nested loop reads it through a vector index. `access` is then the access path of the filter alone.
@@ -63,7 +65,7 @@ pub enum Access {
     /// A span of the primary index.
     Rows(RangeBound),
     /// A span of a secondary index, by position among the table's indexes.
-    /// `is_covering`: its entries have all wanted columns, so no row is fetched.
+    /// `is_covering`: its entries have all needed columns, so no row is fetched.
     Index { index: usize, range: RangeBound, is_covering: bool },
     /// For each value of the first column of an index (`None`: the primary key), a span by the columns behind it. The filter is
     /// evaluated on each row.

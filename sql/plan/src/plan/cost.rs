@@ -7,7 +7,7 @@
 use super::access::{Access, TableRead};
 use super::custom::fold_once;
 use super::size::{Contents, Named};
-use super::table_read::choose;
+use super::table_read::{Wanted, choose};
 use crate::Result;
 use crate::expr::EvalContext;
 use crate::ir::rewrite;
@@ -242,7 +242,7 @@ impl TableRead {
         let Some(request) = &self.request else { return Ok(None) };
         let mut filter = request.filter.clone();
         rewrite::expr(&mut filter, 0, &mut |e, _| fold_once(e, eval))?;
-        let wanted = self.wanted.clone();
+        let wanted = Wanted { all: self.wanted.clone(), outputs: self.outputs.clone() };
         let mut read =
             choose(&self.codec, request.range, Some(&filter), &request.order_by, self.limited, wanted)?;
         Ok(Some(match read.cheapest_rival(contents) {

@@ -3,7 +3,7 @@
 use super::Pruning;
 use super::access::TableRead;
 use super::nearest::Nearest;
-use super::table_read::choose;
+use super::table_read::{Wanted, choose};
 use crate::bind::conjuncts_of;
 use crate::catalog::{CatalogSnapshot, ColumnMap};
 use crate::ir::{Expr, ExprKind, FromIndex, SortKey, rewrite};
@@ -86,8 +86,11 @@ impl PartitionTreeRead {
             let filter = self.filter.as_ref().map(own).transpose()?;
             let key = |key: &SortKey| Ok(SortKey { expr: own(&key.expr)?, ..*key });
             let order_by = self.order_by.iter().map(key).collect::<Result<Vec<_>>>()?;
-            let wanted = self.model.wanted.iter().map(|at| columns.position(*at).ok_or_else(no_column));
-            let wanted = wanted.collect::<Result<_>>()?;
+            let positions = |of_model: &[usize]| -> Result<Vec<usize>> {
+                of_model.iter().map(|at| columns.position(*at).ok_or_else(no_column)).collect()
+            };
+            let wanted =
+                Wanted { all: positions(&self.model.wanted)?, outputs: positions(&self.model.outputs)? };
             let mut read = choose(&codec, FromIndex(0), filter.as_ref(), &order_by, self.limited, wanted)?;
             if let Some(key) = order_by.first().filter(|_| self.is_by_distance) {
                 read.nearest =

@@ -2,7 +2,7 @@
 
 use super::QueryPlan;
 use super::access::{Access, TableRead};
-use super::table_read::{choose, has_volatile, slot_of};
+use super::table_read::{Wanted, choose, has_volatile, slot_of};
 use crate::Result;
 use crate::catalog::{CatalogSnapshot, Descriptor, NEXTVAL};
 use crate::expr::{Compiled, compile};
@@ -66,7 +66,9 @@ pub fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Se
     let codec = TableCodec::of(catalog, table.oid)?;
     let width = codec.width();
     let wanted = wanted_columns(visible.clone().chain(&query.filter), range, width);
-    let Some(wanted) = wanted else { return Ok(None) };
+    let Some(all) = wanted else { return Ok(None) };
+    let outputs = wanted_columns(visible.clone(), range, width).filter(|_| query.locking.is_empty());
+    let wanted = Wanted { outputs: outputs.unwrap_or_else(|| all.clone()), all };
     let read = choose(&codec, range, query.filter.as_ref(), &query.order_by, query.limit.is_some(), wanted)?;
     if !read.ordered {
         return Ok(None);

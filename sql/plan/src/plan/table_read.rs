@@ -3,14 +3,17 @@
 //!
 //! `range`: values for the first columns of a key, and the ends of a range behind them. `list`: several keys at once.
 //! `combined`: several access paths under OR and AND. `sorted`: the order that a path gives.
-//! `collated`: the collation keys of an index. `documents`: filters and sorts of documents.
+//! `collated`: the collation keys of an index. `documents`: filters and sorts of documents. `covering`: index-only scans.
 
 mod collated;
 mod combined;
+mod covering;
 mod documents;
 mod list;
 mod range;
 mod sorted;
+
+pub(super) use covering::Wanted;
 
 use super::access::{Access, RangeBound, Request, TableRead};
 use super::cost::ReaderKind;
@@ -69,8 +72,9 @@ pub fn choose(
     filter: Option<&Expr>,
     order_by: &[SortKey],
     limited: bool,
-    wanted: Vec<usize>,
+    wanted: impl Into<Wanted>,
 ) -> Result<TableRead> {
+    let Wanted { all: wanted, outputs } = wanted.into();
     let conjuncts = filter.map(conjuncts_of).unwrap_or_default();
     let chooser = Chooser {
         codec,
@@ -78,7 +82,7 @@ pub fn choose(
         conjuncts: &conjuncts,
         order_by,
         indexes: Indexes::All,
-        wanted: Some(&wanted),
+        outputs: Some(&outputs),
     };
     let (planned, others) = chooser.planned(limited)?;
     let guards = chooser.guards(&planned);
@@ -135,7 +139,7 @@ pub(super) fn costed(
     codec: &Arc<TableCodec>,
     conjuncts: &[&Expr],
     order_by: &[SortKey],
-    wanted: &[usize],
+    wanted: &Wanted,
     contents: &Contents<'_>,
 ) -> Result<(Costed, Option<Costed>)> {
     let chooser = Chooser {
@@ -144,7 +148,7 @@ pub(super) fn costed(
         conjuncts,
         order_by,
         indexes: Indexes::All,
-        wanted: Some(wanted),
+        outputs: Some(&wanted.outputs),
     };
     let (planned, others) = chooser.planned(false)?;
     let guards = chooser.guards(&planned);
@@ -169,7 +173,7 @@ pub(super) fn costed(
     let costed = |choice: Choice| -> Result<Costed> {
         let (cost, presorted, bounds) = (cost(&choice), presorted(&choice), choice.consumed.clone());
         Ok(Costed {
-            read: chooser.read(choice, &guards, false, wanted.to_vec())?,
+            read: chooser.read(choice, &guards, false, wanted.all.clone())?,
             cost,
             rows,
             presorted,
@@ -186,7 +190,7 @@ pub(super) fn sortable_keys(
     order_by: &[SortKey],
 ) -> Result<usize> {
     let chooser =
-        Chooser { codec, range: FromIndex(0), conjuncts, order_by, indexes: Indexes::All, wanted: None };
+        Chooser { codec, range: FromIndex(0), conjuncts, order_by, indexes: Indexes::All, outputs: None };
     Ok(chooser.choices()?.iter().map(|choice| chooser.order(&choice.access).0).max().unwrap_or(0))
 }
 
@@ -205,7 +209,7 @@ pub fn reach(
     indexes: Indexes,
 ) -> Result<Reached> {
     let conjuncts: Vec<&Expr> = conjuncts.iter().collect();
-    let chooser = Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes, wanted: None };
+    let chooser = Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes, outputs: None };
     Ok(chooser.reach(chooser.planned(false)?.0, &[], false, vec![]))
 }
 
@@ -233,9 +237,11 @@ pub fn reach_as(read: &TableRead, range: FromIndex, conjuncts: &[Expr]) -> Resul
         return Ok(Reached { rest: conjuncts.to_vec(), ..reach(&read.codec, range, &[], Indexes::Primary)? });
     }
     let kind = |access: &Access| (discriminant(access), access.index(), access.combines_lists());
-    reach_by(&read.codec, range, conjuncts, |_, others| {
+    let mut reached = reach_by(&read.codec, range, conjuncts, |_, others| {
         others.iter().position(|other| kind(&other.access) == kind(&read.access))
-    })
+    })?;
+    reached.rest.retain(|conjunct| !read.skips(conjunct, range));
+    Ok(reached)
 }
 
 /// `other` names an access path that is taken instead of the planned one.
@@ -247,7 +253,7 @@ fn reach_by(
 ) -> Result<Reached> {
     let conjuncts: Vec<&Expr> = conjuncts.iter().collect();
     let chooser =
-        Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes: Indexes::All, wanted: None };
+        Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes: Indexes::All, outputs: None };
     let (planned, mut others) = chooser.planned(false)?;
     Ok(match other(&planned, &others) {
         Some(at) => chooser.reach(others.swap_remove(at), &chooser.guards(&planned), false, vec![]),
@@ -262,8 +268,8 @@ struct Chooser<'a> {
     conjuncts: &'a [&'a Expr],
     order_by: &'a [SortKey],
     indexes: Indexes,
-    /// Positions of all columns that are read; `None`: the reader has its own.
-    wanted: Option<&'a [usize]>,
+    /// See `Wanted`. `None`: the reader has its own.
+    outputs: Option<&'a [usize]>,
 }
 
 /// An access with the conjuncts that it goes by, and how narrow it is.
@@ -283,7 +289,8 @@ impl Chooser<'_> {
 
     /// With its filters.
     fn read(&self, choice: Choice, first: &[usize], limited: bool, wanted: Vec<usize>) -> Result<TableRead> {
-        let Reached { mut read, rest, .. } = self.reach(choice, first, limited, wanted);
+        let Reached { mut read, mut rest, .. } = self.reach(choice, first, limited, wanted);
+        rest.retain(|conjunct| !read.skips(conjunct, self.range));
         read.recheck = if rest.len() == self.conjuncts.len() { None } else { self.whole_filter()? };
         read.filtered = super::select::wanted_columns(rest.iter(), self.range, self.codec.width());
         read.filter = match rest.len() {
@@ -318,6 +325,7 @@ impl Chooser<'_> {
             filtered: None,
             recheck: None,
             wanted,
+            outputs: self.outputs.unwrap_or_default().to_vec(),
             ordered: presorted == self.order_by.len(),
             limited,
             rivals,
@@ -389,7 +397,7 @@ impl Chooser<'_> {
             let parts = self.index_parts(i);
             let (range, consumed) = self.range(&parts, &comparisons)?;
             let score = score(&range) + u32::from(index.unique && range.equal.len() == parts.len());
-            let is_covering = self.is_covering(i);
+            let is_covering = self.is_covering(i, &consumed);
             all.push(Choice { score, access: Access::Index { index: i, range, is_covering }, consumed });
             all.extend(self.list(Some(i), &parts, &comparisons)?);
         }
@@ -434,10 +442,6 @@ impl Chooser<'_> {
         choice.score > 0
             || matches!(choice.access, Access::Skip { .. })
             || choice.access.index().is_none_or(|index| self.codec.indexes[index].predicate.is_some())
-    }
-
-    fn is_covering(&self, index: usize) -> bool {
-        self.wanted.is_some_and(|wanted| self.codec.is_covered(index, wanted))
     }
 
     /// Whether an index has every row that the filter lets pass.

@@ -31,6 +31,8 @@ pub(super) struct Item {
     /// The columns that anything reads, system columns last, and the place of the first in the row.
     pub(super) columns: Vec<(i16, TypeRef)>,
     pub(super) at: usize,
+    /// How often the query and its derived predicates name each of these columns.
+    pub(super) references: Vec<usize>,
     /// The items that it reads, itself or in its ON.
     pub(super) needs: Items,
     /// The places in the row that it reads itself.
@@ -104,6 +106,7 @@ impl Join {
             return Ok(None);
         }
         let implied = derived(&plain.iter().collect::<Vec<_>>(), &|place| join.item_of(place), catalog);
+        implied.iter().for_each(|predicate| join.add_references(predicate));
         let (gate, plain): (Vec<Expr>, Vec<Expr>) = plain.into_iter().partition(|e| join.items_of(e) == 0);
         (join.gate, join.late) = (all_of(gate), all_of(late));
         let written = plain.into_iter().map(|e| (e, None, false));
@@ -126,6 +129,17 @@ impl Join {
         }
         join.leader = join.leader_of(query, catalog);
         Ok(Some(join))
+    }
+
+    fn add_references(&mut self, predicate: &Expr) {
+        predicate.walk(&mut |e| {
+            if let ExprKind::Param(number) = e.kind
+                && let Some(item) = self.item_of(usize::from(number) - 1)
+            {
+                let item = &mut self.items[item];
+                item.references[usize::from(number) - 1 - item.at] += 1;
+            }
+        });
     }
 
     /// Whether a predicate reads one table, and calls only the functions of its indexes.
@@ -349,13 +363,23 @@ fn place_columns(query: &mut Query, open: &mut [Open], given: usize) -> Result<O
             return Ok(None);
         }
         let (entry, kind, reads) = (FromEntry::vacant(), *kind, vec![]);
-        items.push(Item { entry, kind, columns: columns.clone(), at, needs: 0, reads, lock });
+        items.push(Item {
+            entry,
+            kind,
+            columns: columns.clone(),
+            at,
+            references: vec![],
+            needs: 0,
+            reads,
+            lock,
+        });
         places[range.0 as usize] = at;
         at += columns.len();
     }
     if at > MAX_COLUMNS {
         return Ok(None);
     }
+    let mut references: Vec<Vec<usize>> = columns.iter().map(|own| vec![0; own.len()]).collect();
     for_all(query, open, &mut |e, depth| {
         if let ExprKind::Column(column) = e.kind
             && column.levels_up == depth
@@ -363,9 +387,13 @@ fn place_columns(query: &mut Query, open: &mut [Open], given: usize) -> Result<O
             let range = column.range.0 as usize;
             let own = columns[range].iter().take_while(|(number, _)| *number != column.column).count();
             e.kind = parameter(places[range] + own)?;
+            references[range][own] += 1;
         }
         Ok(())
     })?;
+    for (item, (range, ..)) in items.iter_mut().zip(open.iter()) {
+        item.references = std::mem::take(&mut references[range.0 as usize]);
+    }
     Ok(Some(items))
 }
 

@@ -22,7 +22,7 @@ use crate::plan::cost::{BATCH_ROW, FETCH, ROUND_TRIP, ROW, SEEK, WORTH};
 use crate::plan::custom::has_parameter;
 use crate::plan::nearest::{as_distance, index_for};
 use crate::plan::size::{Contents, DISTINCT, rows_of_function};
-use crate::plan::table_read::{Costed, choose, costed, depends_on_rows, sortable_keys};
+use crate::plan::table_read::{Costed, Wanted, choose, costed, depends_on_rows, sortable_keys};
 use crate::registry::Registry;
 use crate::table::TableCodec;
 use std::rc::Rc;
@@ -182,6 +182,26 @@ impl Request<'_> {
         self.item.columns.iter().filter_map(|(number, _)| position(*number)).collect()
     }
 
+    /// The columns of a table that evaluates `own`. A row that changes before it is locked meets all predicates again.
+    fn wanted_beside(&self, own: &[&Expr]) -> Wanted {
+        if self.join.items.iter().any(|item| item.lock.is_some()) {
+            return self.wanted().into();
+        }
+        let (Item { columns, references, .. }, mut in_own) = (self.item, vec![0; self.item.columns.len()]);
+        for predicate in own {
+            predicate.walk(&mut |e| {
+                if let ExprKind::Column(column) = e.kind
+                    && let Some(at) = columns.iter().position(|(number, _)| *number == column.column)
+                {
+                    in_own[at] += 1;
+                }
+            });
+        }
+        let all = self.wanted();
+        let outputs = (0..all.len()).filter(|at| in_own[*at] != references[*at]).map(|at| all[at]).collect();
+        Wanted { all, outputs }
+    }
+
     /// An expression with the item's columns as those of range 0; `None`: it reads a system column.
     fn own(&self, e: &Expr) -> Result<Option<Expr>> {
         let (mut own, mut is_plain) = (e.clone(), true);
@@ -220,7 +240,8 @@ impl Request<'_> {
         }
         let ((own, rest), contents) = (self.own_predicates()?, self.planner.contents(codec)?);
         let own: Vec<&Expr> = own.iter().collect();
-        let (mut cheapest, sorted) = costed(codec, &own, &self.own_keys()?, &self.wanted(), &contents)?;
+        let (mut cheapest, sorted) =
+            costed(codec, &own, &self.own_keys()?, &self.wanted_beside(&own), &contents)?;
         let is_remote = self.planner.is_remote(codec);
         let batch_cost = self.batch_cost(&contents, &cheapest.read.access, cheapest.rows)
             + if is_remote { contents.network_cost_in_batches(&cheapest.read.access) } else { 0.0 };
@@ -303,10 +324,12 @@ impl Request<'_> {
         // Without an index for the order, the partitions may still come in that of the first key.
         order_by.truncate(sortable_keys(codec, &own.iter().collect::<Vec<_>>(), &order_by)?.max(1));
         let distance = self.distance()?;
-        let vector_index = distance.and_then(|key| index_for(codec, &key, &Vec::from_iter(&own)));
+        let vector_index = distance.as_ref().and_then(|key| index_for(codec, key, &Vec::from_iter(&own)));
+        let wanted =
+            if distance.is_some() { self.wanted().into() } else { self.wanted_beside(&Vec::from_iter(&own)) };
         let filter = all_of(own);
         let limited = !order_by.is_empty();
-        let model = choose(codec, FromIndex(0), filter.as_ref(), &order_by, limited, self.wanted())?;
+        let model = choose(codec, FromIndex(0), filter.as_ref(), &order_by, limited, wanted)?;
         let mut read = PartitionTreeRead::new(model, filter.as_ref(), &order_by, limited, catalog)?;
         read.is_by_distance = order_by.len() == 1 && self.is_by_distance();
         let has_values = !filter.as_ref().is_some_and(has_parameter);

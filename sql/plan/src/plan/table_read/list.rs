@@ -32,7 +32,7 @@ impl Chooser<'_> {
             let score = 4 * columns as u32 - 1 + score(&after);
             let after = (!used.is_empty()).then(|| Box::new(after));
             consumed.append(&mut used);
-            let is_covering = index.is_some_and(|index| self.is_covering(index));
+            let is_covering = index.is_some_and(|index| self.is_covering(index, &consumed));
             let access =
                 Access::List(KeyList { index, columns, whole, items, after, further: vec![], is_covering });
             let choice = Choice { score, access, consumed };
@@ -64,6 +64,8 @@ impl Chooser<'_> {
                     list.further.push(bound(array, part)?);
                     consumed.push(conjunct);
                 }
+                // Its rows are only candidates.
+                list.is_covering = index.is_some_and(|index| self.is_covering(index, &[]));
                 all.push(Choice { score, access: Access::List(list), consumed });
             }
         }

@@ -36,7 +36,8 @@ impl Request<'_> {
         let ((own, rest), contents) = (self.own_predicates()?, self.planner.contents(codec)?);
         let own: Vec<&Expr> = own.iter().collect();
         let Some((index, _)) = index_for(codec, &key, &own) else { return Ok(None) };
-        let cheapest = || costed(codec, &own, &[], &self.wanted(), &contents).map(|(cheapest, _)| cheapest);
+        let cheapest =
+            || costed(codec, &own, &[], &self.wanted().into(), &contents).map(|(cheapest, _)| cheapest);
         let Costed { read, rows, .. } = cheapest()?;
         if read.is_single() {
             return Ok(None);

@@ -1,0 +1,51 @@
+//! Whether the entries of an index have all that a read needs (`table::covering`). A column need not be among them if only
+//! conjuncts read it that hold for each entry: those that bound the scan, and those that follow from a partial index's predicate.
+
+use super::Chooser;
+use crate::bind::{conjuncts_of, is_implied};
+use crate::ir::{Expr, FromIndex};
+use crate::plan::access::TableRead;
+use crate::plan::select::wanted_columns;
+use crate::table::IndexCodec;
+
+/// The columns that are read of a table, by their positions.
+pub struct Wanted {
+    pub(in crate::plan) all: Vec<usize>,
+    /// Those that anything but the filter reads. All, if the filter may be evaluated again.
+    pub(in crate::plan) outputs: Vec<usize>,
+}
+
+impl From<Vec<usize>> for Wanted {
+    fn from(all: Vec<usize>) -> Wanted {
+        Wanted { outputs: all.clone(), all }
+    }
+}
+
+impl Chooser<'_> {
+    /// `consumed`: the conjuncts that bound the scan.
+    pub(super) fn is_covering(&self, index: usize, consumed: &[usize]) -> bool {
+        if !self.outputs.is_some_and(|outputs| self.codec.is_covered(index, outputs)) {
+            return false;
+        }
+        self.conjuncts.iter().enumerate().all(|(at, conjunct)| {
+            (consumed.contains(&at) && !self.is_lossy(conjunct))
+                || holds_for_entries(&self.codec.indexes[index], conjunct, self.range)
+                || wanted_columns(std::iter::once(*conjunct), self.range, self.codec.width())
+                    .is_some_and(|columns| self.codec.is_covered(index, &columns))
+        })
+    }
+}
+
+impl TableRead {
+    /// Whether it is an index-only scan that leaves a conjunct to the index's predicate.
+    pub(super) fn skips(&self, conjunct: &Expr, range: FromIndex) -> bool {
+        let index = self.access.index().filter(|_| self.access.is_covering());
+        index.is_some_and(|index| holds_for_entries(&self.codec.indexes[index], conjunct, range))
+    }
+}
+
+/// An index's predicate is written over range 0.
+fn holds_for_entries(index: &IndexCodec, conjunct: &Expr, range: FromIndex) -> bool {
+    range == FromIndex(0)
+        && index.predicate.as_ref().is_some_and(|it| is_implied(conjunct, &conjuncts_of(&it.bound), range))
+}
