@@ -187,6 +187,16 @@ async fn samples_are_the_first_rows_of_each_step() {
             "(c.name=c2, c.id=2)"
         ]
     );
+    let prices =
+        "create table prices (id int primary key, amount numeric(4, 1)); create index on prices (amount);
+        insert into prices select g, g % 50 from generate_series(1, 1000) g";
+    client.batch_execute(prices).await.unwrap();
+    let query = "select id from prices where amount = 3";
+    assert_eq!(explained(&client, "sample 1", query, "Index Only Scan").await.unwrap().len(), 1);
+    assert_eq!(
+        explained(&client, "sample 1", query, "Sample: ").await.unwrap(),
+        ["(prices.id=3, prices.amount=3.0)"]
+    );
     assert!(explained(&client, "sample", "delete from orders", "").await.unwrap_err().starts_with("0A000"));
 }
 

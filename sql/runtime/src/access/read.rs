@@ -104,13 +104,19 @@ enum ReadSource {
 impl Cursor {
     /// Opens a cursor; a single key is looked up at once.
     pub async fn open(read: &TableRead, view: ReadView, eval: &EvalContext<'_>) -> Result<Cursor> {
-        Cursor::by(&read.codec, &read.access, read.direction, view, eval).await
+        Cursor::by(&read.codec, &read.access, read.direction, read.access.is_covering(), view, eval).await
+    }
+
+    /// As `open`, but an index-only scan fetches its rows too, so that they have all columns.
+    pub async fn open_fetching(read: &TableRead, view: ReadView, eval: &EvalContext<'_>) -> Result<Cursor> {
+        Cursor::by(&read.codec, &read.access, read.direction, false, view, eval).await
     }
 
     async fn by(
         codec: &TableCodec,
         access: &Access,
         direction: Direction,
+        is_covering: bool,
         view: ReadView,
         eval: &EvalContext<'_>,
     ) -> Result<Cursor> {
@@ -143,7 +149,7 @@ impl Cursor {
             direction,
             later: vec![].into_iter(),
             counted: None,
-            is_covering: access.is_covering(),
+            is_covering,
             seen: None,
             inlined: vec![],
             pending: None,

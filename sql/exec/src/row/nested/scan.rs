@@ -250,7 +250,11 @@ impl Search<'_, '_> {
         if read.nearest().is_some() {
             return Ok(self.open_nearest(read, row, wanted)?);
         }
-        let mut cursor = Cursor::open(read.get(), self.view.clone(), &self.over(row)).await?;
+        // A sample shows the columns of the index condition too.
+        let mut cursor = match self.measurements.max_sample() {
+            0 => Cursor::open(read.get(), self.view.clone(), &self.over(row)).await?,
+            _ => Cursor::open_fetching(read.get(), self.view.clone(), &self.over(row)).await?,
+        };
         let wanted = usize::try_from(wanted).unwrap_or(usize::MAX);
         cursor.read_ahead(if read.get().filter.is_some() { wanted.saturating_mul(2) } else { wanted });
         let values = vec![Datum::Null; read.get().codec.width()];

@@ -39,7 +39,7 @@ async fn union(
 ) -> Result<Option<Vec<Key>>> {
     let mut keys = vec![];
     for arm in arms {
-        let mut cursor = Cursor::by(codec, arm, Direction::Forward, view.clone(), eval).await?;
+        let mut cursor = Cursor::by(codec, arm, Direction::Forward, false, view.clone(), eval).await?;
         if !cursor.collect_keys(codec, MAX_KEYS, &mut keys).await? {
             return Ok(None);
         }
@@ -58,7 +58,10 @@ async fn intersection(
     let narrowest = 'turns: loop {
         for (at, arm) in arms.iter().enumerate() {
             if at == open.len() {
-                open.push((Cursor::by(codec, arm, Direction::Forward, view.clone(), eval).await?, vec![]));
+                open.push((
+                    Cursor::by(codec, arm, Direction::Forward, false, view.clone(), eval).await?,
+                    vec![],
+                ));
             }
             let (cursor, keys) = &mut open[at];
             if cursor.collect_keys(codec, max, keys).await? {
