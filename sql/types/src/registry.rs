@@ -175,6 +175,15 @@ impl Registry {
         self.operators_by_oid.get(&oid).copied()
     }
 
+    /// As `operator`, for `=`, `<>`, `<`, `<=`, `>` and `>=` of a type with an operator class. Only these agree with `compare`:
+    /// those of `box`, for example, compare areas.
+    pub fn comparison(&self, oid: Oid) -> Option<&'static OperatorRow> {
+        let has_class =
+            |ty| self.default_btree_opclass(ty).is_some() || self.default_hash_opclass(ty).is_some();
+        self.operator(oid)
+            .filter(|row| matches!(row.name, "=" | "<>" | "<" | "<=" | ">" | ">=") && has_class(row.left))
+    }
+
     /// Every built-in operator, by OID.
     pub fn operators(&self) -> &'static [OperatorRow] {
         self.operators

@@ -117,8 +117,7 @@ struct Comparison<'e> {
 fn comparison(expr: &Expr) -> Option<Comparison<'_>> {
     let ExprKind::Call { operator, args, .. } = &expr.kind else { return None };
     let [operand, value] = &args[..] else { return None };
-    let op = Registry::get().operator(*operator)?.name;
-    matches!(op, "=" | "<>" | "<" | "<=" | ">" | ">=").then_some(Comparison { operand, op, value })
+    Some(Comparison { operand, op: Registry::get().comparison(*operator)?.name, value })
 }
 
 impl Comparison<'_> {

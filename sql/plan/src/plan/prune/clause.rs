@@ -103,7 +103,7 @@ pub(super) enum Values {
 
 impl Op {
     pub(super) fn of(operator: Oid, function: Oid) -> Option<Op> {
-        Some(match Registry::get().operator(operator).filter(|row| row.function == function)?.name {
+        Some(match Registry::get().comparison(operator).filter(|row| row.function == function)?.name {
             "=" => Op::Eq,
             "<>" => Op::Ne,
             "<" => Op::Lt,
