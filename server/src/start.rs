@@ -97,6 +97,8 @@ impl Server {
         });
         let running = Some(run_role(&shared.role).await?);
         let listener = Arc::new(Listener { shared: shared.clone(), threads, elsewhere: Handle::current() });
+        // Before the first session: a client that has run a statement expects /metrics and the API to answer.
+        status.get_or_init(|| Backend { shared: shared.clone(), listener: Arc::downgrade(&listener) });
         let node = &shared.role.node;
         if let Some((net, rpc)) = node.net.as_ref().zip(rpc) {
             net.serve(&node.cluster, rpc, Box::new(RpcHost(Arc::downgrade(&listener))));
@@ -105,7 +107,6 @@ impl Server {
             listener.threads.accept_runtime().spawn(Listener::clone(&listener).run(sql, unix)),
         );
         let recording = AbortOnDropHandle::new(tokio::spawn(History::record(shared.role.clone())));
-        status.get_or_init(|| Backend { shared: shared.clone(), listener: Arc::downgrade(&listener) });
         let (password, read) = (shared.role.password.lock().take(), read.clone());
         Ok(Server {
             sql_addr,
