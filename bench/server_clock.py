@@ -1,5 +1,6 @@
 """The CPU time of the server at the other end of a connection, on Linux."""
 import contextlib
+import glob
 import os
 import sys
 import time
@@ -11,10 +12,11 @@ def peer_process(socket: int) -> int:
     sockets = [line.split() for table in Path("/proc/net").glob("tcp*") for line in table.read_text().splitlines()]
     ends = [(row[2], row[1]) for row in sockets if row[9] == str(os.fstat(socket).st_ino)]
     names = [f"socket:[{row[9]}]" for row in sockets if (row[1], row[2]) in ends]
-    for process in Path("/proc").glob("[0-9]*"):
+    for file in glob.glob("/proc/[0-9]*/fd/*"):
+        # Any other file of the server may close meanwhile.
         with contextlib.suppress(OSError):
-            if any(os.readlink(file) in names for file in (process / "fd").iterdir()):
-                return int(process.name)
+            if os.readlink(file) in names:
+                return int(Path(file).parts[2])
     sys.exit("cannot find a server's process: connect over TCP on this machine, as the server's user or root")
 
 
