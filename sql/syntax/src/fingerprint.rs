@@ -23,17 +23,12 @@ const EXCLUDED: &[&str] = &[
     "cast",
     "collate",
     "cube",
-    "current_time",
-    "current_timestamp",
-    "distinct",
     "escape",
     "except",
     "extract",
     "fetch",
     "intersect",
     "interval",
-    "localtime",
-    "localtimestamp",
     "obj_description",
     "over",
     "overlay",
@@ -52,6 +47,9 @@ const EXCLUDED: &[&str] = &[
     "within",
     "xmlparse",
 ];
+
+/// Words whose parentheses hold a precision.
+const CLOCKS: &[&str] = &["current_time", "current_timestamp", "localtime", "localtimestamp"];
 
 /// Words that a value may follow. After any other word a literal is typed, or something else than a value.
 const BEFORE_VALUES: &[&str] = &[
@@ -143,7 +141,12 @@ impl<'t> Around<'t> {
     fn allows(&mut self, token: Token<'t>) -> bool {
         let in_list = self.lists.last() == Some(&self.depth);
         let allowed = match (token, self.last) {
+            // A number after `DISTINCT ON` is an ordinal.
+            (Token::Word(word), Some(Token::Word(last))) if is_one_of(last, &["distinct"]) => {
+                !is_one_of(word, &["on"]) && !is_one_of(word, EXCLUDED)
+            }
             (Token::Word(word), _) => !is_one_of(word, EXCLUDED),
+            (Token::Symbol(b'('), Some(Token::Word(word))) => !is_one_of(word, CLOCKS),
             (Token::Parameter, _) if self.starts_item => false,
             (Token::Parameter, Some(Token::Word(word))) => is_one_of(word, BEFORE_VALUES),
             (Token::Parameter, Some(Token::Symbol(_))) => true,
@@ -378,6 +381,8 @@ mod tests {
             r#"UPDATE "t" SET "a" = CASE WHEN "b" > 1 THEN 'x' ELSE 'y' END WHERE "t"."id" = 5"#,
             r#"SELECT 1 AS "a" FROM "t" WHERE "t"."select ''" = 1 GROUP BY "t"."x" HAVING count(*) > 3 LIMIT 1"#,
             r#"SELECT "x" FROM "t" WHERE "id" = 5 ORDER BY "x", "y" LIMIT 3 OFFSET 7 FOR UPDATE"#,
+            r#"INSERT INTO "t" ("a", "at", "day") VALUES (1, CURRENT_TIMESTAMP, LOCALTIME)"#,
+            r#"SELECT DISTINCT "x" FROM "t" WHERE "id" BETWEEN 5 AND 9 ORDER BY "x""#,
         ] {
             assert!(print(text).is_some(), "{text}");
         }
@@ -394,6 +399,9 @@ mod tests {
             "select a, b from t order by -1",
             "select a, b from t order by (select 1 from u order by c limit 1), 2",
             "select a, b from t order by case when a = 5 then 1 else 0 end, 2",
+            "select distinct on (1) a, b from t",
+            "select current_timestamp(3)",
+            "select LOCALTIME (0)",
             "select E'x'",
             "select 'a\\b'",
             "select 'a'\n'b'",
