@@ -7,6 +7,7 @@ use super::distribute::Deferred;
 use super::env::QueryEnv;
 use super::key::key_type;
 use super::scan::{KeySet, ScanExec};
+use super::unary::UnaryExec;
 use super::wrap::{self, Plan, WrapExec};
 use crate::Oid;
 use datafusion::arrow::array::RecordBatch;
@@ -156,6 +157,7 @@ fn scans_of_column(plan: &Plan, at: usize, keyed: Option<Oid>) -> Vec<(&ScanExec
         || plan.is::<BroadcastExec>()
         || plan.is_network_boundary()
         || plan.name() == wrap::NAME
+        || plan.downcast_ref::<UnaryExec>().is_some_and(UnaryExec::passes_join_keys)
     {
         plan.children().into_iter().flat_map(|input| scans_of_column(input, at, keyed)).collect()
     } else {

@@ -303,6 +303,12 @@ impl UnaryExec {
         matches!(*self.recipe.work, Work::PartitionRounds(_))
     }
 
+    /// Whether the keys of a join above may narrow the scans below. Comparing them is leakproof, so they pass the barrier of row
+    /// security. A barrier that reads columns is there for side effects, which need all rows.
+    pub(super) fn passes_join_keys(&self) -> bool {
+        matches!(*self.recipe.work, Work::Barrier) && self.recipe.reads.is_empty()
+    }
+
     fn new(input: Arc<dyn ExecutionPlan>, recipe: Arc<Recipe>) -> UnaryExec {
         let added = schema_of(&recipe.added);
         let fields: Vec<Arc<Field>> = input.schema().fields().iter().chain(added.fields()).cloned().collect();
