@@ -6,7 +6,7 @@ use crate::bind::conjuncts_of;
 use crate::expr::compile;
 use crate::functions::args::bytes;
 use crate::functions::document::bounds::Interval;
-use crate::ir::ExprKind;
+use crate::ir::{Expr, ExprKind, rewrite};
 use crate::plan::TermSearch;
 use crate::plan::access::{Access, Edge, Inclusive, KeyItems, KeyList, RangeBound};
 use crate::plan::operand::{Bound, End};
@@ -32,12 +32,14 @@ struct Naming<'n> {
     /// Leading columns of the key that have no values, or those of a list.
     skipped: usize,
     is_known: bool,
+    /// The numbers of the columns that have values.
+    bound: SmallVec<[i16; 4]>,
 }
 
 impl Contents<'_> {
     /// The distinct values in the first column of an index, or of the primary key. Without statistics, all may differ.
     pub(in crate::plan) fn first_values(&self, index: Option<usize>) -> f64 {
-        let known = Naming { of: self, index, skipped: 0, is_known: true }.column(0);
+        let known = Naming::new(self, index, 0).column(0);
         known.map_or(self.rows, |(_, column)| column.distinct_of(self.rows))
     }
 
@@ -59,8 +61,7 @@ impl Contents<'_> {
 
     pub fn named(&self, access: &Access) -> Named {
         let skipped = usize::from(matches!(access, Access::Skip { .. }));
-        let mut naming =
-            Naming { of: self, index: access.index(), skipped, is_known: self.statistics.is_some() };
+        let mut naming = Naming::new(self, access.index(), skipped);
         let share = match access {
             Access::Key(_) | Access::Current(_) => return Named { rows: 1.0, is_known: true },
             Access::Rows(range) | Access::Index { range, .. } | Access::Skip { range, .. } => {
@@ -92,7 +93,7 @@ impl Contents<'_> {
                 None => 1.0,
             },
         };
-        let rows = (self.rows * share.min(1.0) * naming.in_index()).max(1.0);
+        let rows = (self.rows * naming.in_index(share.min(1.0))).max(1.0);
         Named { rows, is_known: naming.is_known }
     }
 }
@@ -105,6 +106,10 @@ fn length(array: Option<&Datum>) -> f64 {
 }
 
 impl<'n> Naming<'n> {
+    fn new(of: &'n Contents<'n>, index: Option<usize>, skipped: usize) -> Naming<'n> {
+        Naming { of, index, skipped, is_known: of.statistics.is_some(), bound: SmallVec::new() }
+    }
+
     /// The column at a place of the key, with its statistics.
     fn column(&mut self, place: usize) -> Option<(i16, &'n ColumnStatistics)> {
         let (of, place) = (self.of, place + self.skipped);
@@ -124,6 +129,7 @@ impl<'n> Naming<'n> {
                 .map(|known| (0, known)),
         };
         self.is_known &= found.is_some();
+        self.bound.extend(found.map(|(number, _)| number));
         found
     }
 
@@ -268,15 +274,18 @@ impl<'n> Naming<'n> {
         listed * list.after.as_ref().map_or(1.0, |after| self.range(after))
     }
 
-    /// The share of the table's rows that the index has.
-    fn in_index(&self) -> f64 {
+    /// The share of the table's rows that the index has among those that the bounds name.
+    fn in_index(&self, named: f64) -> f64 {
         let of = self.of;
-        let Some(index) = self.index.map(|index| &of.codec.indexes[index]) else { return 1.0 };
-        let Some(predicate) = &index.predicate else { return 1.0 };
+        let Some(index) = self.index.map(|index| &of.codec.indexes[index]) else { return named };
+        let Some(predicate) = &index.predicate else { return named };
         let share = || of.share_passing(&conjuncts_of(&predicate.bound));
-        match &of.statistics {
+        let indexed = match &of.statistics {
             Some(statistics) => *statistics.in_indexes.lock().entry(index.oid).or_insert_with(share),
             None => share(),
-        }
+        };
+        // Bounds on the predicate's own columns are not independent of it: `state = 'new'` under `state IN ('new', 'paid')`.
+        let is_free = |e: &Expr| matches!(e.kind, ExprKind::Column(it) if !self.bound.contains(&it.column));
+        if rewrite::any(&predicate.bound, &is_free) { named * indexed } else { named.min(indexed) }
     }
 }
