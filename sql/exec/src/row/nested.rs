@@ -188,7 +188,11 @@ impl<'s> Search<'s, '_> {
 
     /// To be called for rows that are kept for later.
     fn hold(&mut self, rows: &[Row]) -> Found<()> {
-        self.bytes += size_of_val(rows) + rows.iter().flatten().map(bytes_of).sum::<usize>();
+        self.hold_bytes(size_of_val(rows) + rows.iter().flatten().map(bytes_of).sum::<usize>())
+    }
+
+    fn hold_bytes(&mut self, bytes: usize) -> Found<()> {
+        self.bytes += bytes;
         let fits = self.bytes <= FREE_BYTES
             || !self.can_restart
             || (self.bytes <= MAX_BYTES && self.held.set(&self.cx.node.engine, self.bytes).is_ok());

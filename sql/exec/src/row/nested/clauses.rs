@@ -1,14 +1,14 @@
 //! From the joined rows of a query to its result: groups, windows, DISTINCT, ORDER BY, row locks, LIMIT and the select list.
 //!
 //! The rows pass these in parts: block by block if no clause compares them, else as many as are equal in the keys that the join
-//! has sorted (an incremental sort), else all at once. Rows from a vector index are one part, which ends at the limit.
+//! has sorted (an incremental sort), else all at once. Groups take theirs block by block. Rows from a vector index are one part, which ends at the limit.
 
 use super::group::Groups;
 use super::join::Join;
 use super::{Finding, Found, Row, Search, Stage};
 use crate::expr::Compiled;
 use crate::plan::cost::ROW;
-use crate::plan::{CallOrder, NestedQuery, NestedSubPlan, compare_keys, row_key};
+use crate::plan::{CallOrder, GroupPlan, NestedQuery, NestedSubPlan, compare_keys, row_key};
 use crate::row::select::row_count;
 use crate::types::Datum;
 use crate::{Oid, Result};
@@ -81,9 +81,12 @@ impl Search<'_, '_> {
         Box::pin(async move {
             let (query, mut given, since) = (run.query, vec![], self.measurements.now());
             while run.wants_rows() && given.is_empty() && run.join.is_some() {
-                let part = self.next_part(run).await?;
+                let part = match &query.groups {
+                    Some(plan) => Box::pin(self.next_groups(run, plan)).await?,
+                    None => self.next_part(run).await?,
+                };
                 let max_read = run.max_read().max(self.measurements.max_sample());
-                let mut ready = self.arrange(query, part, &run.first, max_read).await?.into_iter();
+                let mut ready = self.arrange(query, part, max_read).await?.into_iter();
                 let before = self.allocated();
                 while run.wants_rows()
                     && let Some(mut row) = ready.next()
@@ -133,6 +136,20 @@ impl Search<'_, '_> {
             targets.push(target.eval(&eval, &[])?);
         }
         Ok(targets)
+    }
+
+    /// The groups of the next part.
+    async fn next_groups(&mut self, run: &mut Run<'_>, plan: &GroupPlan) -> Found<Vec<Row>> {
+        let (query, mut groups) = (run.query, Groups::new(plan));
+        if query.presorted > 0 {
+            let part = self.next_part(run).await?;
+            self.add_to_groups(query, &mut groups, part).await?;
+        } else if let Some(mut join) = run.join.take() {
+            while let Some(block) = self.next_block(&mut join).await? {
+                self.add_to_groups(query, &mut groups, block).await?;
+            }
+        }
+        self.finish_groups(query, groups, &run.first).await
     }
 
     /// The next joined rows that need not be compared with later ones.
@@ -193,22 +210,17 @@ impl Search<'_, '_> {
         Ok(rows)
     }
 
-    /// A part after the clauses that compare rows. Only its first `max_read` rows are in order.
-    async fn arrange(
-        &mut self,
-        query: &NestedQuery,
-        mut rows: Vec<Row>,
-        first: &Row,
-        max_read: usize,
-    ) -> Found<Vec<Row>> {
-        if !query.defers_inner && !query.inner.is_empty() {
-            self.eval_subplans(&query.inner, &mut rows).await?;
+    /// A part, or its groups, after the clauses that compare rows. Only its first `max_read` rows are in order.
+    async fn arrange(&mut self, query: &NestedQuery, mut rows: Vec<Row>, max_read: usize) -> Found<Vec<Row>> {
+        if query.groups.is_none() {
+            if !query.defers_inner && !query.inner.is_empty() {
+                self.eval_subplans(&query.inner, &mut rows).await?;
+            }
+            if query.is_plain() {
+                return Ok(rows);
+            }
+            self.spend(rows.len() as f64 * ROW)?;
         }
-        if query.is_plain() {
-            return Ok(rows);
-        }
-        let sets = query.groups.as_ref().and_then(|plan| plan.sets.as_ref()).map_or(1, Vec::len);
-        self.spend((rows.len() * sets) as f64 * ROW)?;
         let mut since = self.measurements.now();
         let mut ended = |search: &mut Self, stage, rows: &[Row]| {
             search.measurements.add(query, stage, since, rows.len());
@@ -220,19 +232,6 @@ impl Search<'_, '_> {
             search.measurements.sample(query, stage, shown);
             since = search.measurements.now();
         };
-        if let Some(plan) = &query.groups {
-            let (mut groups, before) = (Groups::new(plan), self.allocated());
-            for row in &rows {
-                groups.add(row, self.call)?;
-                self.check_growth(before)?;
-            }
-            let none = if rows.is_empty() && (plan.keys.is_empty() || plan.sets.is_some()) {
-                self.no_row(query, first).await?
-            } else {
-                vec![]
-            };
-            rows = groups.finish(none, self.call)?;
-        }
         ended(self, Stage::Groups, &rows);
         for window in &query.windows {
             rows = self.window(window, rows)?;
@@ -251,14 +250,6 @@ impl Search<'_, '_> {
         }
         ended(self, Stage::Unique, &rows);
         Ok(rows)
-    }
-
-    /// The row that represents none, in a group without rows.
-    async fn no_row(&mut self, query: &NestedQuery, first: &Row) -> Found<Row> {
-        let mut row = first.clone();
-        row.resize(query.width + query.subplans.len(), Datum::Null);
-        self.eval_subplans(&query.inner, std::slice::from_mut(&mut row)).await?;
-        Ok(row)
     }
 
     /// Of rows with the same values of `keys` the first.

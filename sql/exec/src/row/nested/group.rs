@@ -1,9 +1,11 @@
-//! Groups of a few rows, and their aggregates.
+//! Groups and their aggregates. They take the joined rows block by block, so only what the groups retain counts as memory.
 
-use crate::expr::CallContext;
-use crate::expr::EvalContext;
+use super::{Found, Row, Search, Stage};
+use crate::expr::{CallContext, EvalContext};
 use crate::functions::{self, AggregateState};
-use crate::plan::{GroupCall, GroupPlan, compare_keys, row_key};
+use crate::plan::cost::ROW;
+use crate::plan::{GroupCall, GroupPlan, NestedQuery, compare_keys, row_key};
+use crate::resources::bytes_of;
 use crate::types::Datum;
 use crate::{Result, SqlError};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -17,6 +19,8 @@ pub(super) struct Groups<'p> {
     /// The keys of the last row, as values and as bytes. Their memory is reused.
     values: Vec<Datum>,
     key: Vec<u8>,
+    /// Bytes that it has grown by since the last block.
+    grown: usize,
 }
 
 struct Group {
@@ -36,12 +40,51 @@ struct GroupState {
     seen: FxHashSet<Vec<u8>>,
 }
 
-impl<'p> Groups<'p> {
-    pub(super) fn new(plan: &'p GroupPlan) -> Groups<'p> {
-        Groups { plan, known: FxHashMap::default(), groups: vec![], values: vec![], key: vec![] }
+impl Search<'_, '_> {
+    pub(super) async fn add_to_groups(
+        &mut self,
+        query: &NestedQuery,
+        groups: &mut Groups<'_>,
+        mut rows: Vec<Row>,
+    ) -> Found<()> {
+        if !query.inner.is_empty() {
+            self.eval_subplans(&query.inner, &mut rows).await?;
+        }
+        self.spend((rows.len() * groups.plan.sets.as_ref().map_or(1, Vec::len)) as f64 * ROW)?;
+        let (since, before) = (self.measurements.now(), self.allocated());
+        for row in &rows {
+            groups.add(row, self.call)?;
+            self.check_growth(before)?;
+        }
+        self.measurements.add(query, Stage::Groups, since, 0);
+        self.hold_bytes(std::mem::take(&mut groups.grown))
     }
 
-    pub(super) fn add(&mut self, row: &[Datum], call: CallContext<'_>) -> Result<()> {
+    /// Returns a row for each group. `first` is what the rows of the query begin with.
+    pub(super) async fn finish_groups(
+        &mut self,
+        query: &NestedQuery,
+        groups: Groups<'_>,
+        first: &Row,
+    ) -> Found<Vec<Row>> {
+        let (since, mut none) = (self.measurements.now(), vec![]);
+        if groups.groups.is_empty() && (groups.plan.keys.is_empty() || groups.plan.sets.is_some()) {
+            none.clone_from(first);
+            none.resize(query.width + query.subplans.len(), Datum::Null);
+            self.eval_subplans(&query.inner, std::slice::from_mut(&mut none)).await?;
+        }
+        let rows = groups.finish(none, self.call)?;
+        self.measurements.add(query, Stage::Groups, since, 0);
+        Ok(rows)
+    }
+}
+
+impl<'p> Groups<'p> {
+    pub(super) fn new(plan: &'p GroupPlan) -> Groups<'p> {
+        Groups { plan, known: FxHashMap::default(), groups: vec![], values: vec![], key: vec![], grown: 0 }
+    }
+
+    fn add(&mut self, row: &[Datum], call: CallContext<'_>) -> Result<()> {
         let (GroupPlan { keys, sets, calls, .. }, eval) = (self.plan, EvalContext { call, params: row });
         self.values.clear();
         for (key, _) in keys {
@@ -50,10 +93,9 @@ impl<'p> Groups<'p> {
         for set in 0..sets.as_ref().map_or(1, Vec::len) {
             let is_only_group = keys.is_empty() && sets.is_none() && !self.groups.is_empty();
             let at = if is_only_group { 0 } else { self.group_of(row, set)? };
-            calls
-                .iter()
-                .zip(&mut self.groups[at].calls)
-                .try_for_each(|(call, state)| state.add(call, &eval))?;
+            for (call, state) in calls.iter().zip(&mut self.groups[at].calls) {
+                self.grown += state.add(call, &eval)?;
+            }
         }
         Ok(())
     }
@@ -78,13 +120,15 @@ impl<'p> Groups<'p> {
         first.extend_from_slice(row);
         let shown = self.values.iter().enumerate().filter(|_| sets.is_some());
         let shown = shown.map(|(at, value)| if is_in_set(at) { value.clone() } else { Datum::Null });
+        let group = Group::new(calls, first, set, shown.collect())?;
+        self.grown += self.key.len() + group.bytes();
         self.known.insert(self.key.clone(), self.groups.len());
-        self.groups.push(Group::new(calls, first, set, shown.collect())?);
+        self.groups.push(group);
         Ok(self.groups.len() - 1)
     }
 
     /// Returns a row for each group, as `GroupPlan` describes it. `none` represents the first one of no rows.
-    pub(super) fn finish(mut self, none: Vec<Datum>, call: CallContext<'_>) -> Result<Vec<Vec<Datum>>> {
+    fn finish(mut self, none: Vec<Datum>, call: CallContext<'_>) -> Result<Vec<Vec<Datum>>> {
         let GroupPlan { keys, sets, calls, having } = self.plan;
         match sets {
             Some(sets) if self.groups.is_empty() => {
@@ -126,31 +170,43 @@ impl Group {
         };
         Ok(Group { first, calls: calls.iter().map(state).collect::<Result<_>>()?, set, keys })
     }
+
+    /// Before its first row is added.
+    fn bytes(&self) -> usize {
+        let states = self.calls.iter().map(|call| size_of::<GroupState>() + size_of_val(&*call.state));
+        size_of::<Group>() + self.first.iter().chain(&self.keys).map(bytes_of).chain(states).sum::<usize>()
+    }
 }
 
 impl GroupState {
-    fn add(&mut self, call: &GroupCall, eval: &EvalContext<'_>) -> Result<()> {
+    /// Returns the bytes that it has grown by.
+    fn add(&mut self, call: &GroupCall, eval: &EvalContext<'_>) -> Result<usize> {
         if !call.filter.as_ref().map_or(Ok(true), |filter| filter.passes(eval, &[]))? {
-            return Ok(());
+            return Ok(0);
         }
-        let mut args = SmallVec::<[Datum; 2]>::new();
+        let (mut args, mut grown) = (SmallVec::<[Datum; 2]>::new(), 0);
         for arg in &call.args {
             args.push(arg.eval(eval, &[])?);
         }
         if call.distinct {
-            let typed: Vec<_> = call.types.iter().copied().zip(&args).collect();
+            let typed: SmallVec<[_; 2]> = call.types.iter().copied().zip(&args).collect();
             let mut key = vec![];
             row_key(&typed, &mut key)?;
+            grown = size_of_val(&key) + key.len();
             if !self.seen.insert(key) {
-                return Ok(());
+                return Ok(0);
             }
         }
         if !call.order.is_empty() {
-            let keys = call.order.iter().map(|(key, _)| key.eval(eval, &[])).collect::<Result<_>>()?;
+            let keys: Vec<_> =
+                call.order.iter().map(|(key, _)| key.eval(eval, &[])).collect::<Result<_>>()?;
+            grown += 2 * size_of_val(&keys) + keys.iter().chain(&args).map(bytes_of).sum::<usize>();
             self.sorted.push((keys, args.into_vec()));
-            return Ok(());
+            return Ok(grown);
         }
-        self.state.accumulate(&eval.call.kernel(&call.types, call.returns), &args)
+        let before = self.state.bytes();
+        self.state.accumulate(&eval.call.kernel(&call.types, call.returns), &args)?;
+        Ok(grown + self.state.bytes().saturating_sub(before))
     }
 
     fn finish(mut self, one: &GroupCall, call: CallContext<'_>) -> Result<Datum> {
