@@ -147,7 +147,7 @@ async fn point(
     let mut values = vec![Datum::Null; read.codec.width()];
     let passes = match is_out_of_line(&row, &read.wanted) {
         true => Box::pin(decode_if_passes(read, &view, (&key, &row), eval, &mut values)).await?,
-        false => decode_and_test(read, (&key, &row), eval, &mut values)?,
+        false => decode_and_test(read, read.needed_columns(), (&key, &row), eval, &mut values)?,
     };
     drop(view);
     if !passes {
@@ -177,20 +177,21 @@ pub(crate) fn passes(read: &TableRead, eval: &EvalContext<'_>, values: &[Datum])
 #[inline]
 pub(crate) fn decode_and_test(
     read: &TableRead,
+    columns: &[usize],
     (key, row): (&[u8], &[u8]),
     eval: &EvalContext<'_>,
     values: &mut [Datum],
 ) -> Result<bool> {
     let tested = read.filter_columns();
     // A row that passes is opened twice, which pays only if most columns can wait.
-    if read.filter.is_some() && 2 * tested.len() < read.wanted.len() {
+    if read.filter.is_some() && 2 * tested.len() < columns.len() {
         read.codec.decode(key, row, tested, values)?;
         if !passes(read, eval, values)? {
             return Ok(false);
         }
-        return read.codec.decode(key, row, &read.wanted, values).map(|()| true);
+        return read.codec.decode(key, row, columns, values).map(|()| true);
     }
-    read.codec.decode(key, row, &read.wanted, values)?;
+    read.codec.decode(key, row, columns, values)?;
     passes(read, eval, values)
 }
 
@@ -355,7 +356,7 @@ pub(super) async fn scan(
                     cx.cancel.check()?;
                     Box::pin(decode_if_passes(read, view, (key, row), eval, values)).await?
                 }
-                false => decode_and_test(read, (key, row), eval, values)?,
+                false => decode_and_test(read, read.needed_columns(), (key, row), eval, values)?,
             };
             if !passes {
                 counts.removed += 1;

@@ -99,7 +99,7 @@ async fn gaps_in(
         while let Some(((row_key, row), view)) = rows.next_with_view() {
             let passes = match is_out_of_line(row, &read.wanted) {
                 true => decode_if_passes(&read, view, (row_key, row), &eval, &mut values).await?,
-                false => decode_and_test(&read, (row_key, row), &eval, &mut values)?,
+                false => decode_and_test(&read, &read.wanted, (row_key, row), &eval, &mut values)?,
             };
             if passes && gaps.overlaps(&values[last]) {
                 gaps.subtract(&values[last]);

@@ -21,7 +21,7 @@ pub struct TableRead {
     pub direction: Direction,
     /// Conjuncts that the access does not already guarantee, over the table's row.
     pub filter: Option<Compiled>,
-    /// Positions of the columns that `filter` reads. `None`: any of `wanted`. Whoever changes `filter` resets it.
+    /// Positions of the columns that `filter` reads. `None`: any of `wanted`. Whoever changes `filter` resets it, and `needed`.
     pub(super) filtered: Option<Vec<usize>>,
     /// The whole filter, when `filter` is only a part of it: for rows that changed since they were found.
     pub recheck: Option<Compiled>,
@@ -29,6 +29,8 @@ pub struct TableRead {
     pub wanted: Vec<usize>,
     /// See `Wanted`. In an index-only scan the other columns may be null.
     pub(super) outputs: Vec<usize>,
+    /// Those of `wanted` that are `outputs` or `filtered`, if that leaves any out.
+    pub(super) needed: Option<Vec<usize>>,
     /// Whether rows come in the requested order.
     pub ordered: bool,
     /// A nested loop reads it through a vector index. `access` is then the access path of the filter alone.
@@ -254,6 +256,11 @@ impl TableRead {
         self.filtered.as_ref().unwrap_or(&self.wanted)
     }
 
+    /// The columns that `filter` or anything after it reads. The access path answers for the other `wanted` ones.
+    pub fn needed_columns(&self) -> &[usize] {
+        self.needed.as_ref().unwrap_or(&self.wanted)
+    }
+
     /// Whether it is the model for a table's partitions, which have its keys and indexes. Tables that inherit need not.
     pub(crate) fn is_of_partitions(&self) -> bool {
         self.codec.table.partitioned.is_some()
@@ -261,7 +268,8 @@ impl TableRead {
 
     /// For an access that guarantees none of the conjuncts.
     fn filter_by_whole_predicate(&mut self) {
-        (self.filter, self.filtered) = (self.recheck.take().or(self.filter.take()), None);
+        self.filter = self.recheck.take().or(self.filter.take());
+        (self.filtered, self.needed) = (None, None);
     }
 
     /// Makes it the read of the row where a cursor is located.

@@ -4,7 +4,6 @@
 //! `SYSTEM` leaves the last bits of a key out of the hash if the key ends in an integer. Neighboring rows then form a block, and a
 //! scan can seek from one sampled block to the next.
 
-use crate::Oid;
 use crate::ir::SampleMethod;
 use crate::table::TableCodec;
 use rustc_hash::FxHasher;
@@ -27,13 +26,7 @@ pub struct BlockSample {
 impl BlockSample {
     /// Returns the `block_keys` of a table.
     pub fn block_keys_of(method: SampleMethod, codec: &TableCodec) -> u16 {
-        let is_integer =
-            |at: usize| matches!(codec.column_type(at).oid, Oid::INT2 | Oid::INT4 | Oid::INT8 | Oid::DATE);
-        if method == SampleMethod::System && codec.key_columns().last().is_none_or(is_integer) {
-            BLOCK_KEYS
-        } else {
-            1
-        }
+        if method == SampleMethod::System && codec.key_ends_in_integer() { BLOCK_KEYS } else { 1 }
     }
 
     pub(super) fn share(&self) -> f64 {

@@ -293,6 +293,11 @@ impl Chooser<'_> {
         rest.retain(|conjunct| !read.skips(conjunct, self.range));
         read.recheck = if rest.len() == self.conjuncts.len() { None } else { self.whole_filter()? };
         read.filtered = super::select::wanted_columns(rest.iter(), self.range, self.codec.width());
+        if let (Some(outputs), Some(filtered)) = (self.outputs, &read.filtered) {
+            let is_needed = |column: &usize| outputs.contains(column) || filtered.contains(column);
+            let leaves_out = outputs.len() < read.wanted.len() && !read.wanted.iter().all(is_needed);
+            read.needed = leaves_out.then(|| read.wanted.iter().copied().filter(is_needed).collect());
+        }
         read.filter = match rest.len() {
             0 => None,
             1 => Some(self.compile(&rest[0])?),
@@ -323,6 +328,7 @@ impl Chooser<'_> {
             direction,
             filter: None,
             filtered: None,
+            needed: None,
             recheck: None,
             wanted,
             outputs: self.outputs.unwrap_or_default().to_vec(),

@@ -252,6 +252,13 @@ impl TableCodec {
         self.key.is_empty()
     }
 
+    /// Whether keys that differ only in their last two bytes are consecutive integers, with no other key between them.
+    pub fn key_ends_in_integer(&self) -> bool {
+        let is_integer =
+            |at: usize| matches!(self.types[at].oid, Oid::INT2 | Oid::INT4 | Oid::INT8 | Oid::DATE);
+        self.key_columns().last().is_none_or(is_integer)
+    }
+
     /// All rows of the table.
     pub fn span(&self) -> Span {
         prefix_span(&self.prefix)

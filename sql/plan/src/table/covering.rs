@@ -3,10 +3,10 @@
 //! The INCLUDE columns are the value of an entry, in the format of a row. A unique index needs its values for row keys, so it gets
 //! second entries, which are not unique and lie under `second_prefix`.
 
-use super::codec::position;
+use super::codec::{RowEncoder, position};
 use super::current::UserTypes;
 use super::value::{from_key, key_round_trips, phys_kind, set_row};
-use super::{IndexSource, TableCodec};
+use super::{IndexCodec, IndexSource, TableCodec};
 use crate::Result;
 use crate::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, TableDescriptor};
 use crate::types::{Datum, TypeRef};
@@ -74,35 +74,57 @@ impl TableCodec {
         })
     }
 
-    /// Appends a row for each entry of an index. The columns that the entry lacks are null.
-    pub fn rows_of_entries(&self, index: usize, entries: &KvBlock, out: &mut KvBlock) -> Result<()> {
+    /// Appends a row for each entry of an index. Beside its key it has those of the `columns` that the entry has. The others are null.
+    pub fn rows_of_entries(
+        &self,
+        index: usize,
+        columns: &[usize],
+        entries: &KvBlock,
+        out: &mut KvBlock,
+    ) -> Result<()> {
         if entries.is_empty() {
             return Ok(());
         }
         let (index, mut encoder) = (&self.indexes[index], self.encoder()?);
         let (mut row_key, mut row) = (self.prefix().to_vec(), vec![]);
+        let has_values = !columns.iter().all(|column| self.is_only_in_key(*column));
         for (key, value) in entries.iter() {
-            for found in index.values(key) {
-                let (part, value) = found?;
-                if let IndexSource::Column(column) = part.source
-                    && key_round_trips(self.column_type(column).oid)
-                {
-                    encoder.set(column, &from_key(value, part.ty.oid)?);
-                }
+            if has_values {
+                self.set_from_entry(index, columns, (key, value), &mut encoder)?;
+                row.clear();
             }
-            if let Some(included) = &index.included {
-                let stored = RowReader::new(&included.layout, value)?;
-                for (place, &column) in included.columns.iter().enumerate() {
-                    if stored.presence(place) == Presence::Value {
-                        encoder.set(column, &self.value(&stored, place, column)?);
-                    }
-                }
+            if row.is_empty() {
+                encoder.finish(&mut row)?;
             }
-            row.clear();
-            encoder.finish(&mut row)?;
             row_key.truncate(self.prefix().len());
             row_key.extend_from_slice(index.row_suffix(key, value)?);
             out.push(&row_key, &row);
+        }
+        Ok(())
+    }
+
+    fn set_from_entry(
+        &self,
+        index: &IndexCodec,
+        columns: &[usize],
+        (key, value): (&[u8], &[u8]),
+        encoder: &mut RowEncoder<'_>,
+    ) -> Result<()> {
+        for found in index.values(key) {
+            let (part, value) = found?;
+            if let IndexSource::Column(column) = part.source
+                && columns.contains(&column)
+                && key_round_trips(self.column_type(column).oid)
+            {
+                encoder.set(column, &from_key(value, part.ty.oid)?);
+            }
+        }
+        let Some(included) = &index.included else { return Ok(()) };
+        let stored = RowReader::new(&included.layout, value)?;
+        for (place, &column) in included.columns.iter().enumerate() {
+            if columns.contains(&column) && stored.presence(place) == Presence::Value {
+                encoder.set(column, &self.value(&stored, place, column)?);
+            }
         }
         Ok(())
     }

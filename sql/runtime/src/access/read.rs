@@ -1,7 +1,9 @@
 //! Rows of one table, in blocks: by key, by a list of keys, by spans of the rows or of an index, by terms, by several of
 //! these. `span` computes the keys and spans that an access path names; `skip`: those of a skip scan.
-//! `combined` finds the keys of a union or an intersection. `fetch` reads rows by their keys.
+//! `combined` finds the keys of a union or an intersection. `fetch` reads rows by their keys, and `adjacent` scans those that
+//! are neighbors.
 
+mod adjacent;
 mod combined;
 mod fetch;
 mod read_ahead;
@@ -25,8 +27,10 @@ use crate::resources::blocking_task::yield_on_network_thread;
 use crate::table::{TableCodec, Through};
 use crate::types::Datum;
 use crate::{Result, SqlError, txn_error};
+use adjacent::AdjacentKeys;
 use fetch::{fetch_rows, fill_by_keys};
 use read_ahead::ReadAhead;
+use smallvec::SmallVec;
 use span::listed;
 use std::ops::Range;
 use storage::engine::{Direction, Span};
@@ -71,8 +75,8 @@ pub struct Cursor {
     later: std::vec::IntoIter<Span>,
     /// What its rows count for.
     counted: Option<Through>,
-    /// Its rows are made of index entries.
-    is_covering: bool,
+    /// If its rows are made of index entries: the columns that they need.
+    covered: Option<Columns>,
     /// Of an index that may have several entries for a row.
     seen: Option<Box<SeenRows>>,
     /// The session that computes entries, if the index may have orphans.
@@ -82,6 +86,8 @@ pub struct Cursor {
     /// A block as it is stored, and its rows that have not gone out: with their values they may fill many blocks.
     pending: Option<Box<(KvBlock, Range<usize>)>>,
 }
+
+type Columns = SmallVec<[usize; 4]>;
 
 enum ReadSource {
     /// Rows are in the block already, or there are none.
@@ -94,6 +100,8 @@ enum ReadSource {
         scan: Scan,
         index: usize,
         entries: KvBlock,
+        /// Bytes of the rows so far. Only the first ones go to the scan cache.
+        fetched: usize,
     },
     Terms(Box<Candidates>),
     Distance(Box<ByDistance>),
@@ -104,19 +112,20 @@ enum ReadSource {
 impl Cursor {
     /// Opens a cursor; a single key is looked up at once.
     pub async fn open(read: &TableRead, view: ReadView, eval: &EvalContext<'_>) -> Result<Cursor> {
-        Cursor::by(&read.codec, &read.access, read.direction, read.access.is_covering(), view, eval).await
+        let covered = read.access.is_covering().then(|| Columns::from_slice(read.needed_columns()));
+        Cursor::by(&read.codec, &read.access, read.direction, covered, view, eval).await
     }
 
     /// As `open`, but an index-only scan fetches its rows too, so that they have all columns.
     pub async fn open_fetching(read: &TableRead, view: ReadView, eval: &EvalContext<'_>) -> Result<Cursor> {
-        Cursor::by(&read.codec, &read.access, read.direction, false, view, eval).await
+        Cursor::by(&read.codec, &read.access, read.direction, None, view, eval).await
     }
 
     async fn by(
         codec: &TableCodec,
         access: &Access,
         direction: Direction,
-        is_covering: bool,
+        covered: Option<Columns>,
         view: ReadView,
         eval: &EvalContext<'_>,
     ) -> Result<Cursor> {
@@ -149,7 +158,7 @@ impl Cursor {
             direction,
             later: vec![].into_iter(),
             counted: None,
-            is_covering,
+            covered,
             seen: None,
             inlined: vec![],
             pending: None,
@@ -252,8 +261,8 @@ impl Cursor {
         self.view = self.view.clone().pinned();
         let mut entries = KvBlock::default();
         lookup(&self.view, &key).await?.inspect(|value| entries.push(&key, value));
-        if self.is_covering {
-            codec.rows_of_entries(index, &entries, &mut self.block)?;
+        if let Some(columns) = &self.covered {
+            codec.rows_of_entries(index, columns, &entries, &mut self.block)?;
         } else {
             let (index, session) = (&codec.indexes[index], self.session.as_deref());
             fetch_rows(&self.view, codec, index, session, &entries, &mut self.block).await?;
@@ -330,7 +339,7 @@ impl Cursor {
         let scan = self.view.scan(first, self.direction).caching();
         self.start(match index {
             None => ReadSource::Rows(scan),
-            Some(index) => ReadSource::Index { scan, index, entries: KvBlock::default() },
+            Some(index) => ReadSource::Index { scan, index, entries: KvBlock::default(), fetched: 0 },
         });
     }
 
@@ -405,7 +414,7 @@ impl Cursor {
             self.block.clear();
             self.at = 0;
             let rows = self.ahead;
-            let is_scan = self.is_covering || matches!(self.source, ReadSource::Rows(_));
+            let is_scan = self.covered.is_some() || matches!(self.source, ReadSource::Rows(_));
             self.ahead = BLOCK_ROWS.min(if is_scan {
                 rows * GROWTH
             } else {
@@ -419,20 +428,22 @@ impl Cursor {
                     scan.next_block(rows, BLOCK_BYTES, &mut self.block).await.map_err(txn_error)?
                         && !scan.is_at_end()
                 }
-                ReadSource::Index { scan, index, entries } => {
+                ReadSource::Index { scan, index, entries, fetched } => {
                     entries.clear();
-                    let rows = if self.is_covering { rows } else { rows.min(self.max_fetched) };
+                    let rows = if self.covered.is_some() { rows } else { rows.min(self.max_fetched) };
                     let more = scan.next_block(rows, BLOCK_BYTES, entries).await.map_err(txn_error)?;
+                    let (at, index, out) = (*index, &codec.indexes[*index], &mut self.block);
                     if let Some(seen) = &mut self.seen {
-                        *entries = seen.first_entries(&codec.indexes[*index], entries)?;
+                        *entries = seen.first_entries(index, entries)?;
                     }
-                    match self.is_covering {
-                        true => codec.rows_of_entries(*index, entries, &mut self.block)?,
-                        false => {
-                            let (index, session) = (&codec.indexes[*index], self.session.as_deref());
-                            fetch_rows(&self.view, codec, index, session, entries, &mut self.block).await?
-                        }
+                    if let Some(columns) = &self.covered {
+                        codec.rows_of_entries(at, columns, entries, out)?;
+                    } else if let Some(keys) = AdjacentKeys::of(&self.view, codec, index, entries)? {
+                        Box::pin(keys.fetch(&self.view, index, *fetched < FETCH_BYTES, out)).await?;
+                    } else {
+                        fetch_rows(&self.view, codec, index, self.session.as_deref(), entries, out).await?;
                     }
+                    *fetched += out.bytes();
                     more && !scan.is_at_end()
                 }
                 ReadSource::Sample(sample, rest) => {
@@ -505,7 +516,7 @@ pub fn table_cursor(view: ReadView, span: Span, columns: &[usize]) -> Cursor {
         direction: Direction::Forward,
         later: vec![].into_iter(),
         counted: None,
-        is_covering: false,
+        covered: None,
         seen: None,
         session: None,
         inlined: columns.to_vec(),

@@ -283,7 +283,7 @@ impl Search<'_, '_> {
                 let Reading { cursor, read, values } = &mut **reading;
                 let read = read.get();
                 while let Some(found) = cursor.next_if(|stored| !is_out_of_line(stored, &read.wanted)) {
-                    if decode_and_test(read, found, &self.over(row), values)? {
+                    if decode_and_test(read, read.needed_columns(), found, &self.over(row), values)? {
                         let places = row[table.at..].iter_mut().zip(&read.wanted);
                         places.for_each(|(place, at)| {
                             *place = std::mem::replace(&mut values[*at], Datum::Null)
@@ -399,7 +399,8 @@ impl Search<'_, '_> {
         row: &Row,
         values: &mut [Datum],
     ) -> Result<Option<Tuple>> {
-        let passes = decode_and_test(read, (key, bytes), &self.over(row), values)?;
+        // A sample shows the columns of the index condition too.
+        let passes = decode_and_test(read, &read.wanted, (key, bytes), &self.over(row), values)?;
         passes.then(|| stored_tuple((table, read), key, values)).transpose()
     }
 

@@ -39,7 +39,7 @@ async fn union(
 ) -> Result<Option<Vec<Key>>> {
     let mut keys = vec![];
     for arm in arms {
-        let mut cursor = Cursor::by(codec, arm, Direction::Forward, false, view.clone(), eval).await?;
+        let mut cursor = Cursor::by(codec, arm, Direction::Forward, None, view.clone(), eval).await?;
         if !cursor.collect_keys(codec, MAX_KEYS, &mut keys).await? {
             return Ok(None);
         }
@@ -59,7 +59,7 @@ async fn intersection(
         for (at, arm) in arms.iter().enumerate() {
             if at == open.len() {
                 open.push((
-                    Cursor::by(codec, arm, Direction::Forward, false, view.clone(), eval).await?,
+                    Cursor::by(codec, arm, Direction::Forward, None, view.clone(), eval).await?,
                     vec![],
                 ));
             }
@@ -102,7 +102,7 @@ impl Cursor {
         while keys.len() <= max {
             let (before, rows) = (keys.len(), (max + 1 - keys.len()).min(BLOCK_ROWS));
             let more = match &mut self.source {
-                ReadSource::Index { scan, index, entries } => {
+                ReadSource::Index { scan, index, entries, .. } => {
                     entries.clear();
                     let more = scan.next_block(rows, BLOCK_BYTES, entries).await.map_err(txn_error)?;
                     keys.extend(row_keys(codec, &codec.indexes[*index], entries.iter())?);
