@@ -126,6 +126,41 @@ async fn queries_in_from_have_their_sizes_in_the_order_of_joins(client: &Client)
     assert_eq!(one(client, query).await, "1");
 }
 
+async fn lookups_that_take_less_than_planning_the_joins_stay_in_the_row_executor(client: &Client) {
+    let query = |last: &str| {
+        format!(
+            "select count(c.plain) from t a join t b on b.id = a.plain join t c on c.kind = b.id
+             where a.day between '2020-01-11' and '{last}'"
+        )
+    };
+    let shown = plan(client, &query("2020-01-30")).await;
+    assert!(shown.matches("Nested Loop").count() == 2 && !shown.contains("Columnar"), "{shown}");
+    let shown = plan(client, &query("2022-01-01")).await;
+    assert!(shown.contains("Columnar"), "{shown}");
+}
+
+async fn a_partial_index_is_not_narrowed_twice_by_one_column(client: &Client) {
+    let table = "create table job as select i as id, case when i % 20 = 0 then 'new' else 'done' end as state
+                 from generate_series(1, 4000) i";
+    for step in [table, "create index open on job (state, id) where state in ('new', 'held')", "analyze job"]
+    {
+        client.batch_execute(step).await.unwrap();
+    }
+    let shown = one(client, "explain select id from job where state = 'new'").await;
+    assert!(shown.contains("using open") && shown.contains(" rows=200 "), "{shown}");
+}
+
+/// The rows together are larger than what the row executor may hold.
+async fn groups_hold_only_what_their_aggregates_retain(client: &Client) {
+    for (call, restarts) in [("max(length(s))", false), ("cardinality(array_agg(s))", true)] {
+        let query = format!(
+            "explain analyze select {call} from generate_series(1, 4000) i, lateral (values (repeat('x', 20000 + i))) v (s)"
+        );
+        let shown = query_rows(client, &query).await.unwrap().join("\n");
+        assert_eq!(shown.contains("Restarted From"), restarts, "{shown}");
+    }
+}
+
 /// One table serves all: it takes longer to fill than they take.
 #[tokio::test(flavor = "multi_thread")]
 async fn access_paths_and_executors_are_chosen_by_cost() {
@@ -135,6 +170,9 @@ async fn access_paths_and_executors_are_chosen_by_cost() {
     a_wide_range_of_an_index_loses_against_a_scan(&client).await;
     many_rows_go_to_the_batch_executor_at_once(&client).await;
     queries_in_from_have_their_sizes_in_the_order_of_joins(&client).await;
+    lookups_that_take_less_than_planning_the_joins_stay_in_the_row_executor(&client).await;
+    a_partial_index_is_not_narrowed_twice_by_one_column(&client).await;
+    groups_hold_only_what_their_aggregates_retain(&client).await;
     drop(client);
     server.shutdown().await.unwrap();
 }

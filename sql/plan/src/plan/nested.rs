@@ -43,7 +43,7 @@ pub use subplans::{NestedSubPlan, PinnedFilter, Question, SubPlanKind};
 pub use window::WindowPlan;
 
 use super::access::TableRead;
-use super::cost::{BATCH_START, SMALL_JOB};
+use super::cost::{BATCH_JOIN, BATCH_START, SMALL_JOB};
 use super::order::{CallOrder, is_sortable};
 use super::pull_up::{merge_locked_tables, pull_up};
 use crate::bind::conjuncts_of;
@@ -70,6 +70,8 @@ pub struct NestedPlan {
     pub(super) assumptions: Vec<planner::Assumption>,
     /// It may search these. A session that wants exact results of one runs the query in the batch executor.
     pub(super) vector_indexes: Vec<Arc<VectorIndex>>,
+    /// What the batch executor would spend on the statement, from its planning on.
+    pub(super) batch_cost: f64,
     pub locks_rows: bool,
     pub calls: Calls,
     pub(super) outline: OnceLock<Arc<str>>,
@@ -78,7 +80,7 @@ pub struct NestedPlan {
 impl NestedPlan {
     /// What the cheaper executor is expected to spend.
     pub fn min_cost(&self) -> f64 {
-        self.query.cost.total().min(BATCH_START + self.query.batch_cost)
+        self.query.cost.total().min(self.batch_cost)
     }
 }
 
@@ -143,6 +145,29 @@ impl NestedQuery {
             NestedSource::Values(_) => true,
             source => source.model().is_some_and(found),
         }) && self.subqueries().all(|query| query.finds_its_rows(found))
+    }
+
+    /// Whether all that it reads is stored rows, or comes from them or from VALUES, and so counts against its budget.
+    pub(super) fn only_scans(&self) -> bool {
+        let mut scans = true;
+        self.for_each_source(&mut |source| {
+            scans &= !matches!(
+                source,
+                NestedSource::Catalog(_) | NestedSource::Functions { .. } | NestedSource::Given(_)
+            );
+        });
+        scans
+    }
+
+    /// The joins that bring all its items together, those of its subqueries too.
+    fn joins(&self) -> usize {
+        let mut items = 0_usize;
+        self.for_each_source(&mut |source| items += usize::from(source.queries().is_empty()));
+        items.saturating_sub(1)
+    }
+
+    fn for_each_source(&self, visit: &mut dyn FnMut(&NestedSource)) {
+        self.for_each_query(&mut |query| query.steps.iter().for_each(|step| visit(&step.planned().source)));
     }
 
     /// Returns the queries in its expressions.
@@ -212,6 +237,7 @@ pub(super) fn plan_nested(
     // Calls may have to run again after a restart. That is worth risking only where an index can save much.
     let rows: f64 = planner.tables.borrow().iter().map(|(_, rows)| rows).sum();
     Ok(planned.filter(|_| calls == Calls::None || rows > SMALL_JOB).map(|query| NestedPlan {
+        batch_cost: BATCH_START + query.joins() as f64 * BATCH_JOIN + query.batch_cost,
         query,
         tables: planner.tables.take(),
         assumptions: planner.assumptions.take(),

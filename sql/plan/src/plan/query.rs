@@ -7,7 +7,7 @@
 
 use super::access::{Access, TableRead};
 use super::choose::{executor, forced_to_rows};
-use super::cost::{BATCH_START, FETCH, ROW, ReaderKind, SMALL_JOB};
+use super::cost::{FETCH, ROW, ReaderKind, SMALL_JOB};
 use super::custom::{fold, fold_once, is_open_document_filter};
 use super::function_scan::FunctionScan;
 use super::nearest::distance_key;
@@ -164,7 +164,7 @@ impl QueryPlan {
         {
             return Ok(None);
         }
-        let (cost, of_batches) = (plan.query.cost.total(), BATCH_START + plan.query.batch_cost);
+        let (cost, of_batches) = (plan.query.cost.total(), plan.batch_cost);
         let forced = forced_to_rows(executor, &self.query);
         if forced.unwrap_or(cost <= of_batches) {
             let budget = ALLOWANCE + of_batches.max(2.0 * cost) + searched_rows(&plan) * ROW;
@@ -187,13 +187,13 @@ impl QueryPlan {
             .and_then(|generic| generic.plan.as_ref())
             .filter(|plan| plan.calls == Calls::None && plan.vector_indexes.is_empty());
         // A system catalog may have to be built first.
-        plan.is_some_and(|plan| plan.query.cost.total() < PLANNING && plan.query.finds_its_rows(&|_| true))
+        plan.is_some_and(|plan| plan.query.cost.total() < PLANNING && plan.query.only_scans())
             && !self.needs_values.load(Ordering::Relaxed)
     }
 
     /// Whether the row executor can run it, and reads nothing but stored rows for it.
     pub(super) fn only_scans(&self) -> bool {
-        self.shape().is_some_and(|shape| shape.finds_its_rows(&|_| true))
+        self.shape().is_some_and(NestedQuery::only_scans)
     }
 
     /// Whether it wants the nearest rows of one table that has a vector index. Where the values of its parameters matter, it gets
