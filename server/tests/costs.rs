@@ -152,10 +152,15 @@ async fn a_partial_index_is_not_narrowed_twice_by_one_column(client: &Client) {
 
 /// The rows together are larger than what the row executor may hold.
 async fn groups_hold_only_what_their_aggregates_retain(client: &Client) {
-    for (call, restarts) in [("max(length(s))", false), ("cardinality(array_agg(s))", true)] {
-        let query = format!(
-            "explain analyze select {call} from generate_series(1, 4000) i, lateral (values (repeat('x', 20000 + i))) v (s)"
-        );
+    // The first row of each group is small.
+    let rows = "generate_series(1, 4000) i, lateral (values (repeat('x', i / 2001 * 40000))) v (s)";
+    for (call, groups, restarts) in [
+        ("max(s)", 1, false),
+        ("max(s)", 2000, true),
+        ("any_value(nullif(s, ''))", 2000, true),
+        ("array_agg(s)", 1, true),
+    ] {
+        let query = format!("explain analyze select {call} is null from {rows} group by i % {groups}");
         let shown = query_rows(client, &query).await.unwrap().join("\n");
         assert_eq!(shown.contains("Restarted From"), restarts, "{shown}");
     }

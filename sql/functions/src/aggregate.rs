@@ -31,6 +31,7 @@ pub use ordered::{Hypothetical, hypothetical};
 use rustc_hash::FxHashMap;
 use spread::NumericSpread;
 pub use spread::Spread;
+use sql_types::memory::bytes_of;
 use sql_types::registry::Registry;
 use sql_types::types::sql_json::{Keys, Nulls};
 use sql_types::types::{Datum, Interval};
@@ -62,6 +63,22 @@ pub trait AggregateState: Send {
     /// Bytes held beyond the state itself.
     fn bytes(&self) -> usize {
         0
+    }
+}
+
+/// The one value that a state retains.
+struct Kept {
+    value: Datum,
+    /// The most that it has held beyond itself. Callers add up how `AggregateState::bytes` grows, so that must not go up and down.
+    peak_bytes: usize,
+}
+
+impl Kept {
+    const NONE: Kept = Kept { value: Datum::Null, peak_bytes: 0 };
+
+    fn set(&mut self, value: Datum) {
+        self.peak_bytes = self.peak_bytes.max(bytes_of(&value) - size_of::<Datum>());
+        self.value = value;
     }
 }
 
@@ -108,7 +125,7 @@ struct StartExtreme {
 
 impl AggregateKernel for StartExtreme {
     fn start(&self) -> Box<dyn AggregateState> {
-        Box::new(Extreme { ty: self.ty, greatest: self.greatest, value: Datum::Null })
+        Box::new(Extreme { ty: self.ty, greatest: self.greatest, kept: Kept::NONE })
     }
 
     fn start_moving(&self) -> Box<dyn AggregateState> {

@@ -1,6 +1,6 @@
 //! min and max.
 
-use super::AggregateState;
+use super::{AggregateState, Kept};
 use crate::KernelContext;
 use sql_types::memory::bytes_of;
 use sql_types::types::{Datum, compare};
@@ -22,26 +22,31 @@ fn replaces(ty: Oid, greatest: bool, later: &Datum, earlier: &Datum) -> bool {
 pub(super) struct Extreme {
     pub(super) ty: Oid,
     pub(super) greatest: bool,
-    pub(super) value: Datum,
+    pub(super) kept: Kept,
 }
 
 impl AggregateState for Extreme {
     fn accumulate(&mut self, cx: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
+        let best = &self.kept.value;
         if let Some(value) = args.first().filter(|value| !value.is_null())
-            && (self.value.is_null() || replaces(ordered_as(self.ty, cx), self.greatest, value, &self.value))
+            && (best.is_null() || replaces(ordered_as(self.ty, cx), self.greatest, value, best))
         {
-            self.value = value.clone();
+            self.kept.set(value.clone());
         }
         Ok(())
     }
 
     fn retract(&mut self, cx: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
         let ty = ordered_as(self.ty, cx);
-        Ok(args.iter().all(|value| value.is_null() || compare(ty, value, &self.value).is_ne()))
+        Ok(args.iter().all(|value| value.is_null() || compare(ty, value, &self.kept.value).is_ne()))
     }
 
     fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
-        Ok(self.value.clone())
+        Ok(self.kept.value.clone())
+    }
+
+    fn bytes(&self) -> usize {
+        self.kept.peak_bytes
     }
 }
 

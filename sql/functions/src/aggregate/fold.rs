@@ -1,6 +1,6 @@
 //! Aggregates that keep one value: bool_and, the bit ones, intersections of ranges.
 
-use super::AggregateState;
+use super::{AggregateState, Kept};
 use crate::{KernelContext, ScalarFn, args};
 use sql_types::Result;
 use sql_types::types::Datum;
@@ -48,21 +48,25 @@ impl AggregateState for BoolCounts {
 /// An aggregate that combines its value with each row's by a function.
 pub(super) struct Fold {
     with: ScalarFn,
-    value: Datum,
+    kept: Kept,
 }
 
 impl AggregateState for Fold {
     fn accumulate(&mut self, cx: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
         match args.first() {
             None | Some(Datum::Null) => {}
-            Some(value) if self.value.is_null() => self.value = value.clone(),
-            Some(value) => self.value = (self.with)(cx, &[self.value.clone(), value.clone()])?,
+            Some(value) if self.kept.value.is_null() => self.kept.set(value.clone()),
+            Some(value) => self.kept.set((self.with)(cx, &[self.kept.value.clone(), value.clone()])?),
         }
         Ok(())
     }
 
     fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
-        Ok(self.value.clone())
+        Ok(self.kept.value.clone())
+    }
+
+    fn bytes(&self) -> usize {
+        self.kept.peak_bytes
     }
 }
 
@@ -86,5 +90,5 @@ pub(super) fn fold_bits(
 }
 
 pub(super) fn fold(with: ScalarFn) -> Fold {
-    Fold { with, value: Datum::Null }
+    Fold { with, kept: Kept::NONE }
 }
