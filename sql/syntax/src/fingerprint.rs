@@ -295,7 +295,8 @@ impl Scanner<'_> {
         if has_fraction {
             return self.literal(Literal::Numeric(SmolStr::new(number)));
         }
-        let value: i64 = number.parse().ok()?;
+        // With a minus sign, 2147483648 is an integer.
+        let value: i64 = number.parse().ok().filter(|value| *value != -i64::from(i32::MIN))?;
         self.literal(i32::try_from(value).map_or(Literal::Int8(value), Literal::Int4))
     }
 
@@ -407,6 +408,7 @@ mod tests {
             "select 'a'\n'b'",
             "select 1.2.3",
             "select 1e3",
+            "select -2147483648",
             "select $1",
             "select date '2020-01-01'",
             "select timestamp with time zone '2020-01-01'",
