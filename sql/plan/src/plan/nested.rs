@@ -147,27 +147,13 @@ impl NestedQuery {
         }) && self.subqueries().all(|query| query.finds_its_rows(found))
     }
 
-    /// Whether all that it reads is stored rows, or comes from them or from VALUES, and so counts against its budget.
-    pub(super) fn only_scans(&self) -> bool {
-        let mut scans = true;
-        self.for_each_source(&mut |source| {
-            scans &= !matches!(
-                source,
-                NestedSource::Catalog(_) | NestedSource::Functions { .. } | NestedSource::Given(_)
-            );
-        });
-        scans
-    }
-
     /// The joins that bring all its items together, those of its subqueries too.
     fn joins(&self) -> usize {
         let mut items = 0_usize;
-        self.for_each_source(&mut |source| items += usize::from(source.queries().is_empty()));
+        self.for_each_query(&mut |query| {
+            items += query.steps.iter().filter(|step| step.planned().source.queries().is_empty()).count();
+        });
         items.saturating_sub(1)
-    }
-
-    fn for_each_source(&self, visit: &mut dyn FnMut(&NestedSource)) {
-        self.for_each_query(&mut |query| query.steps.iter().for_each(|step| visit(&step.planned().source)));
     }
 
     /// Returns the queries in its expressions.

@@ -187,13 +187,13 @@ impl QueryPlan {
             .and_then(|generic| generic.plan.as_ref())
             .filter(|plan| plan.calls == Calls::None && plan.vector_indexes.is_empty());
         // A system catalog may have to be built first.
-        plan.is_some_and(|plan| plan.query.cost.total() < PLANNING && plan.query.only_scans())
+        plan.is_some_and(|plan| plan.query.cost.total() < PLANNING && plan.query.finds_its_rows(&|_| true))
             && !self.needs_values.load(Ordering::Relaxed)
     }
 
     /// Whether the row executor can run it, and reads nothing but stored rows for it.
     pub(super) fn only_scans(&self) -> bool {
-        self.shape().is_some_and(NestedQuery::only_scans)
+        self.shape().is_some_and(|shape| shape.finds_its_rows(&|_| true))
     }
 
     /// Whether it wants the nearest rows of one table that has a vector index. Where the values of its parameters matter, it gets
