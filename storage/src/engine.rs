@@ -19,10 +19,12 @@ pub mod btree;
 pub mod hybrid;
 pub mod lsm;
 pub mod mem;
+mod read_mode;
 
 pub use any::{AnyEngine, AnyIter, AnySnapshot, DynSnapshot};
 pub use batch::{BatchReader, Op, WriteBatch};
 pub use hybrid::{btree_span, is_in_btree, reaches_btree};
+pub use read_mode::ReadMode;
 
 use crate::{Result, Ts};
 
@@ -51,15 +53,6 @@ pub struct ApplyState {
 impl ApplyState {
     /// Given to `Engine::apply`: the range has no state afterwards.
     pub const ABSENT: ApplyState = ApplyState { applied: 0, term: u64::MAX };
-}
-
-/// Whether a call may wait for the disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReadMode {
-    /// Wait for the disk.
-    Block,
-    /// Return `Error::WouldBlock` instead of waiting. A point read of the LSM predicts this, and rarely does wait.
-    CacheOnly,
 }
 
 /// Old versions that garbage collection has removed.

@@ -383,7 +383,7 @@ impl TxnDb {
         match self.read_engine(hash, key, ts, ReadMode::CacheOnly) {
             Err(Error::Storage(storage::Error::WouldBlock)) => {
                 let (db, key) = (self.clone(), key.to_vec());
-                off_thread(move || db.read_engine(hash, &key, ts, ReadMode::Block)).await
+                disk_read(move || db.read_engine(hash, &key, ts, ReadMode::Block)).await
             }
             result => result,
         }
@@ -469,6 +469,13 @@ pub struct Gauges {
     pub gc_safe_point: Ts,
     /// Old versions removed since the start.
     pub collected: Collected,
+}
+
+/// As `off_thread`, for a short read. A thread that may block does it itself, which saves waking three others.
+pub(crate) async fn disk_read<T: Send + 'static>(
+    f: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
+    if ReadMode::of_thread() == ReadMode::Block { f() } else { off_thread(f).await }
 }
 
 /// Runs work that may wait for the disk away from the threads of the network. Without a runtime (a

@@ -5,7 +5,7 @@
 //! snapshot whenever it likes; it does so every few seconds, to let the engine drop files.
 //!
 //! The first blocks come from memory, on the calling thread, as far as memory has them: short scans hop nowhere. What would wait
-//! for the disk, and all later blocks with rows, are read on another thread, unless the scan cache has them (`cached`).
+//! for the disk, and all later blocks with rows, are read on a thread that may block, unless the scan cache has them (`cached`).
 
 mod cached;
 
@@ -18,7 +18,7 @@ use storage::Ts;
 use storage::engine::{Direction, ReadMode, Span};
 
 use crate::buffer::Position;
-use crate::db::off_thread;
+use crate::db::disk_read;
 use crate::key::{self, Coverage};
 use crate::large::Large;
 use crate::large::Unresolved;
@@ -166,7 +166,7 @@ impl Scan {
             return Ok(false);
         };
         let mut block = std::mem::take(out);
-        let (core, block) = off_thread(move || {
+        let (core, block) = disk_read(move || {
             core.fill(ReadMode::Block, max_rows, max_bytes, &mut block)?;
             Ok((core, block))
         })

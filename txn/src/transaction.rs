@@ -28,7 +28,7 @@ use storage::mvcc::TxnTag;
 use crate::buffer::{Buffer, Position, Write};
 use crate::change_log::{ChangeList, ListSavepoint};
 use crate::commit::{self, Commit};
-use crate::db::off_thread;
+use crate::db::disk_read;
 use crate::distributed::{self, Exported};
 use crate::injected::Bug;
 use crate::large::{Large, spill};
@@ -348,7 +348,7 @@ impl Transaction {
         }
         let Some(large) = self.large.get().filter(|large| large.covers(key)) else { return Ok(None) };
         let (db, large, key) = (self.db.clone(), large.clone(), key.to_vec());
-        let own = off_thread(move || large.read(&db, &key, Position(u64::MAX))).await?;
+        let own = disk_read(move || large.read(&db, &key, Position(u64::MAX))).await?;
         Ok(own.map(|write| Latest { row: write.row, source: LatestSource::Own }))
     }
 
@@ -371,7 +371,7 @@ impl Transaction {
             .filter(|large| large.covers(key) && large.contents.read().spilled_between(limit, end));
         let Some(large) = large else { return Ok(false) };
         let (db, large, key) = (self.db.clone(), large.clone(), key.to_vec());
-        let spilled = off_thread(move || large.read(&db, &key, end)).await?;
+        let spilled = disk_read(move || large.read(&db, &key, end)).await?;
         Ok(spilled.is_some_and(|write| write.at >= limit))
     }
 

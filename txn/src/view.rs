@@ -14,7 +14,7 @@ use storage::Ts;
 use storage::engine::{Direction, ReadMode, Span};
 
 use crate::buffer::{Buffer, Position};
-use crate::db::off_thread;
+use crate::db::{disk_read, off_thread};
 use crate::large::Large;
 use crate::pins::Pin;
 use crate::reads::ReadSet;
@@ -161,7 +161,7 @@ impl ReadView {
             }
             if overlay.spilled(key) {
                 let (db, overlay, key) = (self.db.clone(), overlay.clone(), key.to_vec());
-                let spilled = off_thread(move || overlay.get_spilled(&db, &key));
+                let spilled = disk_read(move || overlay.get_spilled(&db, &key));
                 if let Some(own) = spilled.await? {
                     return Ok(own);
                 }

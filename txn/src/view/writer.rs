@@ -1,6 +1,6 @@
 //! The transaction that wrote a row.
 
-use crate::db::off_thread;
+use crate::db::disk_read;
 use crate::{ReadView, Result};
 
 /// The transaction that wrote the version which a view shows.
@@ -21,7 +21,7 @@ impl ReadView {
             }
             if overlay.spilled(key) {
                 let (db, overlay, key) = (self.db.clone(), overlay.clone(), key.to_vec());
-                if off_thread(move || overlay.get_spilled(&db, &key)).await?.is_some() {
+                if disk_read(move || overlay.get_spilled(&db, &key)).await?.is_some() {
                     return Ok(Writer::Own);
                 }
             }

@@ -6,7 +6,11 @@ use crate::expr::{CallContext, EvalContext};
 use crate::info::SessionInfo;
 use crate::table::{IndexCodec, TableCodec};
 use crate::{Result, SqlError, SqlState, txn_error};
+use storage::engine::ReadMode;
 use txn::{Key, KvBlock, Lookup, ReadView};
+
+/// Up to so many rows, a thread that may block reads them sooner than others can be woken for it.
+const FEW_ROWS: usize = 16;
 
 /// A row by its key, without waiting when it is in the cache.
 pub async fn lookup(view: &ReadView, key: &Key) -> Result<Option<bytes::Bytes>> {
@@ -35,7 +39,7 @@ pub(super) async fn fill_by_keys(
                 let row_bytes = out.bytes() / out.len().max(1);
                 let fitting = BLOCK_BYTES.saturating_sub(out.bytes()) / row_bytes.max(1);
                 let later = keys.as_slice().iter().take(left.min(fitting)).cloned().collect();
-                Box::pin(view.load_into_cache(later)).await;
+                load_together(view, later).await;
             }
         }
         if out.bytes() >= BLOCK_BYTES {
@@ -43,6 +47,12 @@ pub(super) async fn fill_by_keys(
         }
     }
     Ok(keys.len() > 0)
+}
+
+async fn load_together(view: &ReadView, keys: Vec<Key>) {
+    if keys.len() > FEW_ROWS || ReadMode::of_thread() == ReadMode::CacheOnly {
+        Box::pin(view.load_into_cache(keys)).await;
+    }
 }
 
 /// An entry and its row have the same snapshot, so a missing row means an orphan, or else corruption.
@@ -86,7 +96,7 @@ pub(super) async fn fetch_rows(
         }
         if cached == Lookup::Wait && !std::mem::replace(&mut has_loaded, true) {
             let later = row_keys(codec, index, entries.iter().skip(at + 1))?;
-            Box::pin(view.load_into_cache(later)).await;
+            load_together(view, later).await;
         }
         let Some(row) = view.get(&key).await.map_err(txn_error)? else {
             missing_row(index)?;

@@ -4,7 +4,7 @@ use super::PassContext;
 use crate::access::out_of_line::ValueSource;
 use crate::access::read::{Cursor, lookup};
 use crate::plan::{CallOrder, NestedTable, compare_keys};
-use crate::resources::blocking_task::yield_on_network_thread;
+use crate::resources::blocking_task::{concurrent_reads, yield_on_network_thread};
 use crate::row::nested::scan::{Tuple, stored_tuple};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
@@ -80,7 +80,7 @@ impl Ranking {
         for keys in keys.chunks(CONCURRENT_FETCHES) {
             cx.cancel.check()?;
             let lookups: Vec<_> = keys.iter().map(|key| lookup(cx.view, key)).collect();
-            let rows = try_join_all(lookups).await?;
+            let rows = concurrent_reads(try_join_all(lookups)).await?;
             for (key, row) in keys.iter().zip(rows) {
                 let Some(row) = row else { continue };
                 let Some(distance) = self.score((&key[..], &row[..]), cx).await? else { continue };
