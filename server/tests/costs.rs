@@ -129,11 +129,11 @@ async fn queries_in_from_have_their_sizes_in_the_order_of_joins(client: &Client)
 async fn lookups_that_take_less_than_planning_the_joins_stay_in_the_row_executor(client: &Client) {
     let query = |last: &str| {
         format!(
-            "select count(c.plain) from t a join t b on b.id = a.plain join t c on c.kind = b.id
+            "select count(c.plain) from t a join t b on b.id = a.plain join t c on c.id = b.plain
              where a.day between '2020-01-11' and '{last}'"
         )
     };
-    let shown = plan(client, &query("2020-01-30")).await;
+    let shown = plan(client, &query("2020-03-10")).await;
     assert!(shown.matches("Nested Loop").count() == 2 && !shown.contains("Columnar"), "{shown}");
     let shown = plan(client, &query("2022-01-01")).await;
     assert!(shown.contains("Columnar"), "{shown}");
@@ -146,21 +146,26 @@ async fn a_partial_index_is_not_narrowed_twice_by_one_column(client: &Client) {
     {
         client.batch_execute(step).await.unwrap();
     }
-    let shown = one(client, "explain select id from job where state = 'new'").await;
+    let shown =
+        query_rows(client, "explain select count(*) from job where state = 'new'").await.unwrap().join("\n");
     assert!(shown.contains("using open") && shown.contains(" rows=200 "), "{shown}");
 }
 
 /// The rows together are larger than what the row executor may hold.
 async fn groups_hold_only_what_their_aggregates_retain(client: &Client) {
     // The first row of each group is small.
-    let rows = "generate_series(1, 4000) i, lateral (values (repeat('x', i / 2001 * 40000))) v (s)";
+    let table =
+        "create table wide as select i, repeat('x', i / 501 * 160000) as s from generate_series(1, 1000) i";
+    for step in [table, "analyze wide"] {
+        client.batch_execute(step).await.unwrap();
+    }
     for (call, groups, restarts) in [
         ("max(s)", 1, false),
-        ("max(s)", 2000, true),
-        ("any_value(nullif(s, ''))", 2000, true),
+        ("max(s)", 500, true),
+        ("any_value(nullif(s, ''))", 500, true),
         ("array_agg(s)", 1, true),
     ] {
-        let query = format!("explain analyze select {call} is null from {rows} group by i % {groups}");
+        let query = format!("explain analyze select {call} is null from wide group by i % {groups}");
         let shown = query_rows(client, &query).await.unwrap().join("\n");
         assert_eq!(shown.contains("Restarted From"), restarts, "{shown}");
     }
