@@ -152,7 +152,14 @@ async fn a_partial_index_is_not_narrowed_twice_by_one_column(client: &Client) {
 }
 
 /// The rows together are larger than what the row executor may hold.
-async fn groups_hold_only_what_their_aggregates_retain(client: &Client) {
+#[tokio::test(flavor = "multi_thread")]
+async fn groups_hold_only_what_their_aggregates_retain() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut options = support::options(dir.path());
+    // The batch executor needs room for the one array.
+    options.memory = Some("4GiB".to_owned());
+    let server = support::start(options).await;
+    let client = support::connect(&server).await;
     // The first row of each group is small.
     let table =
         "create table wide as select i, repeat('x', i / 501 * 160000) as s from generate_series(1, 1000) i";
@@ -166,9 +173,11 @@ async fn groups_hold_only_what_their_aggregates_retain(client: &Client) {
         ("array_agg(s)", 1, true),
     ] {
         let query = format!("explain analyze select {call} is null from wide group by i % {groups}");
-        let shown = query_rows(client, &query).await.unwrap().join("\n");
+        let shown = query_rows(&client, &query).await.unwrap().join("\n");
         assert_eq!(shown.contains("Restarted From"), restarts, "{shown}");
     }
+    drop(client);
+    server.shutdown().await.unwrap();
 }
 
 /// One table serves all: it takes longer to fill than they take.
@@ -182,7 +191,6 @@ async fn access_paths_and_executors_are_chosen_by_cost() {
     queries_in_from_have_their_sizes_in_the_order_of_joins(&client).await;
     lookups_that_take_less_than_planning_the_joins_stay_in_the_row_executor(&client).await;
     a_partial_index_is_not_narrowed_twice_by_one_column(&client).await;
-    groups_hold_only_what_their_aggregates_retain(&client).await;
     drop(client);
     server.shutdown().await.unwrap();
 }
