@@ -39,7 +39,7 @@ pub(super) const BATCH_PAIR: f64 = 0.2;
 pub(super) const BATCH_APPLY: f64 = 1000.0;
 /// Planning for the batch executor, and starting it.
 pub(super) const BATCH_START: f64 = 12_288.0;
-/// What each further item of FROM adds to that: DataFusion plans a join anew for each execution, in about a millisecond.
+/// What each further item of FROM adds to that: DataFusion plans a join again for each execution, in about a millisecond.
 pub(super) const BATCH_JOIN: f64 = 20_000.0;
 /// Rows or work up to which no other plan is worth looking for.
 pub(super) const SMALL_JOB: f64 = 8192.0;
