@@ -158,11 +158,12 @@ pub(super) const WARM_WRITES: (&str, &str) =
 /// The blocks of a deleted file leave the cache at once. The value is the one that RocksDB recommends.
 pub(super) const UNCACHE: (&str, &str) = ("uncache_aggressiveness", "300");
 
-/// These files hold spill areas. They are short-lived and read by cursors, so neither compression nor a filter would pay.
+/// These files hold spill areas. They are read by cursors, so a filter would not pay. Compression does, although they are
+/// short-lived: each byte takes new room in the page cache, and is synced.
 fn staged_intent(cache: &Cache) -> Options {
     let mut options = Options::default();
     options.set_block_based_table_factory(&blocks(cache, 16 * KIB));
-    options.set_compression_type(DBCompressionType::None);
+    options.set_compression_type(DBCompressionType::Lz4);
     options
 }
 
