@@ -1,22 +1,19 @@
 //! Writes in bulk: gathered in runs without order, written as sorted files bypassing the write buffer.
 //!
-//! A `Run` is an arena of keys and rows, with an entry each, by index. Once it is sorted its owner can look for duplicates;
-//! then the `Load` writes it to the spill area of its transaction, on another thread, while the owner gathers the next one.
+//! Once a `Run` is sorted its owner can look for duplicates. Then the `Load` writes it to the spill area of its transaction,
+//! on another thread, while the owner gathers the next one.
 //! Others may want the same keys: `Load::bulk_lock` keeps them off before the look for duplicates. For everybody, the transaction
 //! itself included, these are the same spilled writes as those of a buffer that ran over (`large`).
 //!
 //! A transaction that is aborted while a run is being written: the run checks whether its spill area
 //! still counts, and proposes its files in the same step (`Large::unless_ended`). The removal of the spill area is proposed after that.
 
-mod sort;
-
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::cpu;
 
 use tokio::task::JoinHandle;
 
+use crate::buffer::run::{Run, RunWrite};
 use crate::buffer::{Expect, Position};
 use crate::db::off_thread;
 use crate::key::{check_prefix_free, index_prefix};
@@ -34,162 +31,12 @@ const FEW_BYTES: usize = 4 << 20;
 /// early, and input without order still gives few files.
 const FIRST_RUN: usize = 8 << 20;
 
+/// The files of input in key order do not overlap, so its runs grow only to this fraction of what has been written. Short runs
+/// reuse their memory, and the statement waits less for the last one.
+const ORDERED_RUN_DIVISOR: usize = 16;
+
 /// Bytes that a run grows by before the account of open transactions is notified of it.
 const STEP: usize = 64 << 10;
-
-/// Indexes of a run that is taken for one table's.
-const FEW_INDEXES: usize = 32;
-
-/// Writes that are worth a file. Indexes with fewer share one: a run may be of a thousand partitions.
-const FILE_WRITES: usize = 16_384;
-
-/// In writes. Those of a sorted run lie all over its arena.
-const PREFETCH_DISTANCE: usize = 12;
-/// Represents "any key may be written".
-const NOT_UNIQUE: u32 = u32::MAX;
-
-/// Keys to be written, with their rows.
-#[derive(Default)]
-pub struct Run {
-    arena: Vec<u8>,
-    /// By index, in the caller's numbering.
-    entries: Vec<Vec<Entry>>,
-    /// Of all indexes.
-    writes: usize,
-}
-
-#[derive(Clone, Copy)]
-struct Entry {
-    at: u32,
-    key: u32,
-    row: u32,
-    constraint: u32,
-    mark: u64,
-}
-
-/// One write of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RunWrite<'r> {
-    pub key: &'r [u8],
-    pub row: &'r [u8],
-    /// The constraint that fails if the key exists; `None`: it may.
-    pub unique: Option<u32>,
-    /// What the caller gave: a line number.
-    pub mark: u64,
-}
-
-impl Run {
-    pub fn new(indexes: usize) -> Run {
-        Run { arena: vec![], entries: vec![vec![]; indexes], writes: 0 }
-    }
-
-    /// Adds a write to an index, which may be a new one. The run must stay below 4 GiB.
-    pub fn push(&mut self, index: usize, write: RunWrite<'_>) {
-        if index >= self.entries.len() {
-            self.entries.resize_with(index + 1, Vec::new);
-        }
-        self.writes += 1;
-        let at = u32::try_from(self.arena.len()).expect("a run is far smaller than 4 GiB");
-        self.arena.extend_from_slice(write.key);
-        self.arena.extend_from_slice(write.row);
-        self.entries[index].push(Entry {
-            at,
-            key: write.key.len() as u32,
-            row: write.row.len() as u32,
-            constraint: write.unique.unwrap_or(NOT_UNIQUE),
-            mark: write.mark,
-        });
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.writes == 0
-    }
-
-    /// Memory that the run takes.
-    pub fn bytes(&self) -> usize {
-        self.arena.len() + self.writes * size_of::<Entry>()
-    }
-
-    /// Empties the run and keeps its memory.
-    pub fn clear(&mut self) {
-        self.arena.clear();
-        // Of many tables the next run may fill others: each would keep the room of its fullest.
-        match self.entries.len() > FEW_INDEXES {
-            true => self.entries.fill_with(Vec::new),
-            false => self.entries.iter_mut().for_each(Vec::clear),
-        }
-        self.writes = 0;
-    }
-
-    /// Brings every index into key order; writes of one key stay in the order of their adding.
-    pub fn sort(&mut self) {
-        let arena = &self.arena;
-        let key = |entry: &Entry| &arena[entry.at as usize..][..entry.key as usize];
-        for entries in &mut self.entries {
-            sort::by_bytes(entries, &key);
-        }
-    }
-
-    /// The writes of one index.
-    pub fn index(&self, index: usize) -> impl DoubleEndedIterator<Item = RunWrite<'_>> + Clone {
-        let entries = &self.entries[index];
-        entries.iter().enumerate().map(move |(at, entry)| {
-            if let Some(soon) = entries.get(at + PREFETCH_DISTANCE) {
-                cpu::prefetch(&self.arena[soon.at as usize..]);
-                cpu::prefetch(&self.arena[soon.at as usize + soon.key as usize..]);
-            }
-            let (key, rest) = self.arena[entry.at as usize..].split_at(entry.key as usize);
-            RunWrite {
-                key,
-                row: &rest[..entry.row as usize],
-                unique: (entry.constraint != NOT_UNIQUE).then_some(entry.constraint),
-                mark: entry.mark,
-            }
-        })
-    }
-
-    pub fn indexes(&self) -> Range<usize> {
-        0..self.entries.len()
-    }
-
-    /// The indexes of a sorted run that have writes, in key order, by the file that they go to.
-    fn files(&self) -> Vec<Vec<usize>> {
-        let first = |index| Some((self.index(index).next()?.key, index));
-        let mut all: Vec<(&[u8], usize)> = self.indexes().filter_map(first).collect();
-        all.sort_unstable();
-        let (mut files, mut writes) = (Vec::<Vec<usize>>::new(), 0);
-        for (_, index) in all {
-            let own = self.entries[index].len();
-            writes += own;
-            match files.last_mut().filter(|_| writes <= FILE_WRITES) {
-                Some(file) => file.push(index),
-                None => {
-                    files.push(vec![index]);
-                    writes = own;
-                }
-            }
-        }
-        files
-    }
-
-    /// The keys of one index that have to be new.
-    pub(crate) fn new_keys(&self, index: usize) -> impl Iterator<Item = &[u8]> {
-        self.index(index).filter(|write| write.unique.is_some()).map(|write| write.key)
-    }
-
-    /// Whether a sorted run writes the key, as a new one.
-    pub(crate) fn makes(&self, key: &[u8]) -> bool {
-        let of = |entry: &Entry| &self.arena[entry.at as usize..][..entry.key as usize];
-        self.entries.iter().any(|entries| {
-            let (Some(first), Some(last)) = (entries.first(), entries.last()) else { return false };
-            key >= of(first)
-                && key <= of(last)
-                && entries
-                    .binary_search_by(|entry| of(entry).cmp(key))
-                    .is_ok_and(|at| entries[at].constraint != NOT_UNIQUE)
-        })
-    }
-}
 
 /// A load of rows and index entries into one transaction, in sorted runs: `push` until `is_full`, `sort`, `bulk_lock` if
 /// others may write the same keys, look for duplicates in `run`, `write`; at the end `finish`. Nothing else may be
@@ -200,6 +47,10 @@ pub struct Load {
     bulk_lock: Option<BulkLock>,
     /// The run is written at the latest when it has so many bytes.
     max: usize,
+    /// Bytes of the runs before it.
+    written: usize,
+    /// The last key of each index in those runs. `None`: they overlap.
+    ends: Option<Vec<Key>>,
     memory: Share,
     /// What `memory` knows of, and what it returned.
     noted: usize,
@@ -216,7 +67,19 @@ impl Load {
         let memory = db.participant.memory.share();
         let (run, max) = (Run::new(indexes), FIRST_RUN);
         let (bulk_lock, large, running, free) = (None, None, None, None);
-        Load { run, bulk_lock, max, memory, noted: 0, full: false, large, running, free }
+        Load {
+            run,
+            bulk_lock,
+            max,
+            written: 0,
+            ends: Some(vec![]),
+            memory,
+            noted: 0,
+            full: false,
+            large,
+            running,
+            free,
+        }
     }
 
     /// Adds a write to an index.
@@ -289,8 +152,8 @@ impl Load {
             }
         };
         self.settle().await?;
-        (self.max, self.noted, self.full) = (self.max.saturating_mul(2), 0, false);
-        let indexes = self.run().entries.len();
+        self.size_next_run();
+        let indexes = self.run().indexes().len();
         let next = self.free.take().unwrap_or_else(|| Run::new(indexes));
         let run = Sorted { bulk_lock: self.bulk_lock.take(), run: std::mem::replace(&mut self.run, next) };
         let at = txn.buffer.write().spilled_run();
@@ -332,6 +195,16 @@ impl Load {
         self.settle().await
     }
 
+    fn size_next_run(&mut self) {
+        self.written += self.run().bytes();
+        self.ends = self.ends.take().and_then(|ends| ends_behind(self.run(), ends));
+        self.max = match self.ends {
+            Some(_) => FIRST_RUN.max(self.written / ORDERED_RUN_DIVISOR),
+            None => self.max.saturating_mul(2),
+        };
+        (self.noted, self.full) = (0, false);
+    }
+
     async fn settle(&mut self) -> Result<()> {
         if let Some(running) = self.running.take() {
             self.free = running.await.map_err(|failed| Error::Cluster(Box::new(failed)))??;
@@ -339,6 +212,21 @@ impl Load {
         }
         Ok(())
     }
+}
+
+/// Moves the `ends` of the indexes to the last keys of a sorted run. `None`: it has a key that does not lie behind them.
+fn ends_behind(run: &Run, mut ends: Vec<Key>) -> Option<Vec<Key>> {
+    ends.resize(run.indexes().len().max(ends.len()), Key::copy_from_slice(&[]));
+    for (index, end) in run.indexes().zip(&mut ends) {
+        let (Some(first), Some(last)) = (run.index(index).next(), run.index(index).next_back()) else {
+            continue;
+        };
+        if first.key <= &end[..] {
+            return None;
+        }
+        *end = Key::copy_from_slice(last.key);
+    }
+    Some(ends)
 }
 
 /// A run in flight, bulk-locked or not.
@@ -375,7 +263,7 @@ impl Transaction {
     }
 
     fn write_run(&mut self, run: &Run) {
-        for write in (0..run.entries.len()).flat_map(|index| run.index(index)) {
+        for write in run.indexes().flat_map(|index| run.index(index)) {
             let (key, row) = (Key::copy_from_slice(write.key), write.row.to_vec().into());
             match write.unique {
                 Some(constraint) => self.insert(key, row, constraint),
@@ -412,31 +300,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_gives_its_writes_back_in_key_order() {
-        let mut run = Run::new(2);
-        for (index, key, mark) in [(0, "b", 1), (1, "y", 1), (0, "a", 2), (1, "x", 2), (0, "b", 3)] {
-            let unique = (index == 0).then_some(7);
-            run.push(index, RunWrite { key: key.as_bytes(), row: b"row", unique, mark });
-        }
-        run.sort();
-        let marks = |index| run.index(index).map(|write| (write.key[0], write.mark)).collect::<Vec<_>>();
-        assert_eq!(marks(0), [(b'a', 2), (b'b', 1), (b'b', 3)]);
-        assert_eq!(marks(1), [(b'x', 2), (b'y', 1)]);
-        let last = run.index(0).next_back().unwrap();
-        assert_eq!(last, RunWrite { key: b"b", row: b"row", unique: Some(7), mark: 3 });
-        run.clear();
-        assert!(run.is_empty() && run.bytes() == 0);
-    }
-
-    #[test]
-    fn small_indexes_share_a_file_in_key_order() {
-        let mut run = Run::new(0);
-        for (index, key, writes) in
-            [(0, "c", 1), (1, "b", FILE_WRITES), (3, "e", 2), (4, "a", 1), (5, "d", 1)]
-        {
-            let write = RunWrite { key: key.as_bytes(), row: b"", unique: None, mark: 0 };
-            (0..writes).for_each(|_| run.push(index, write));
-        }
-        assert_eq!(run.files(), [vec![4], vec![1], vec![0, 5, 3]]);
+    fn runs_are_in_order_until_one_index_overlaps() {
+        let after = |ends: Vec<Key>, keys: &[(usize, &str)]| {
+            let mut run = Run::new(0);
+            for (index, key) in keys {
+                run.push(*index, RunWrite { key: key.as_bytes(), row: b"", unique: None, mark: 0 });
+            }
+            ends_behind(&run, ends)
+        };
+        let ends = after(vec![], &[(0, "a"), (0, "c"), (1, "x")]).unwrap();
+        let ends = after(ends, &[(0, "d")]).unwrap();
+        assert!(after(ends.clone(), &[(0, "e"), (1, "y"), (2, "b")]).is_some());
+        assert!(after(ends.clone(), &[(0, "e"), (1, "w"), (1, "y")]).is_none());
+        assert!(after(ends, &[(0, "d")]).is_none());
     }
 }

@@ -76,7 +76,8 @@ mod view;
 use txn_buffer::{self as buffer, key_changes};
 use txn_keys as key;
 
-pub use bulk::{Load, Run, RunWrite};
+pub use buffer::run::{Run, RunWrite};
+pub use bulk::Load;
 pub use change_log::{ChangeEvent, ChangeReader, LoggedCommit, Lsn};
 pub use cluster::keys::{ARCHIVE_SID, change_log as change_log_spans, data_outside_tables};
 pub use cluster::{Route, SpanSet, SplitAt, placement};

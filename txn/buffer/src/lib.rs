@@ -8,8 +8,11 @@
 //!
 //! A write replaces the key's last one in place if no view or savepoint lies between the two; otherwise
 //! both stay. So do a delete and a row next to it: `key_changes` is made from them.
+//!
+//! A load gathers its writes in a `run` instead.
 
 pub mod key_changes;
+pub mod run;
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Large;
-use crate::bulk::Run;
+use crate::buffer::run::Run;
 use crate::db::off_thread;
 use crate::distributed::large::bulk_locks as remote;
 use crate::lock::wait::{await_end, within};
