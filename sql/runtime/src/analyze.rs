@@ -34,7 +34,9 @@ use tokio_util::task::AbortOnDropHandle;
 use txn::ReadView;
 
 /// A table up to this size is read whole in about the time that key ranges of it take.
-const WHOLE: Budget = Budget { rows: 500_000, bytes: 64 << 20 };
+const WHOLE: Budget = Budget { rows: MAX_WHOLE_ROWS, bytes: 64 << 20 };
+/// With a bounded `Extent`, a table of more rows is sampled by key ranges.
+pub const MAX_WHOLE_ROWS: u64 = 500_000;
 /// The statement reads so much of a table for an exact count of its rows: a few seconds.
 const WHOLE_ON_REQUEST: Budget = Budget { rows: 10_000_000, bytes: 2 << 30 };
 /// How far a count of the rows may be from their estimate and still be believed.

@@ -29,6 +29,8 @@ const KEY_RANGE_ROWS: usize = 128;
 const KEY_RANGE_BYTES: usize = 256 << 10;
 /// Bytes from which the halves of a cell are weighed on the way to its key range: of fewer the engine counts the entries.
 const ESTIMATED_BYTES: u64 = 4 << 20;
+/// The first cells are weighed even below that. Counting for all of them would read a table of a million rows four times.
+const COUNTED_CELLS: usize = 64;
 /// The smallest share of a half: rows that are in memory have next to no bytes.
 const MIN_SHARE: f64 = 0.1;
 /// The share of the table that may be short of rows in the sample, so that one unlikely key range does not empty it.
@@ -38,7 +40,7 @@ struct Cell {
     span: Span,
     /// Of the table, as far as is known.
     share: f64,
-    /// 0: not weighed.
+    /// Half of its parent's if it was not weighed.
     bytes: u64,
     /// Its first key and that of a row beyond a key range from there, if it is known to have one.
     head: Option<(Vec<u8>, Vec<u8>)>,
@@ -150,8 +152,9 @@ impl Walk<'_> {
         while open.len() + done.len() < (ALL_BYTES / self.widest).clamp(MIN_CELLS, CELLS)
             && let Some(largest) = (0..open.len()).max_by(|a, b| open[*a].by_size(&open[*b]))
         {
+            let min_estimated = if open.len() + done.len() < COUNTED_CELLS { 0 } else { ESTIMATED_BYTES };
             let cell = open.swap_remove(largest);
-            match self.look(&cell, 0).await? {
+            match self.look(&cell, min_estimated).await? {
                 Found::KeyRange(_) => done.push(cell),
                 Found::Halves(halves) => open.extend(halves),
             }
@@ -211,7 +214,7 @@ impl Walk<'_> {
         let high = Span { lo: middle, hi: cell.span.hi.clone() };
         let (below, above) = match cell.bytes >= min_estimated {
             true => (self.bytes(&low).await?, self.bytes(&high).await?),
-            false => (0, 0),
+            false => (cell.bytes / 2, cell.bytes / 2),
         };
         let part = ((below + 1) as f64 / (below + above + 2) as f64).clamp(MIN_SHARE, 1.0 - MIN_SHARE);
         Ok([

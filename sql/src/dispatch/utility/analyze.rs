@@ -14,9 +14,6 @@ use crate::syntax::VacuumTarget;
 use crate::{Oid, Result, SqlError, SqlState, analyze};
 use rustc_hash::FxHashSet;
 
-/// Of a table with more rows, VACUUM ANALYZE reads only a sample.
-const VACUUM_READS_ROWS: i64 = 1_000_000;
-
 /// Garbage collection removes old versions automatically, so VACUUM only runs its ANALYZE.
 pub(crate) async fn vacuum(
     vacuum: bool,
@@ -72,7 +69,7 @@ pub(crate) async fn vacuum(
         let is_partitioned = catalog.table(table).is_some_and(|table| table.partitioned.is_some());
         let extent =
             match stats(table).filter(|_| vacuum && !is_partitioned).map(|stats| stats.live_rows(known)) {
-                Some(rows) if rows > VACUUM_READS_ROWS => {
+                Some(rows) if rows > analyze::MAX_WHOLE_ROWS.cast_signed() => {
                     analyze::Extent::Bounded { counted: rows.cast_unsigned() }
                 }
                 _ => analyze::Extent::Requested,
