@@ -4,6 +4,7 @@
 //! of a predicate or of groups.
 
 use crate::explain::PlanNotes;
+use crate::leaf::shared_of;
 use crate::scan::ScanExec;
 use crate::wrap::Plan;
 use datafusion::common::JoinType;
@@ -57,6 +58,9 @@ impl Estimates {
     fn by_inputs(&self, plan: &Plan, inputs: &[Estimate]) -> Estimate {
         if let Some(size) = plan.downcast_ref::<ScanExec>().map(|scan| &scan.plan().size) {
             return Estimate { rows: size.passing, selectivity: (size.passing / size.all.max(1.0)).min(1.0) };
+        }
+        if let Some(shared) = shared_of(plan) {
+            return self.of(&shared.plan);
         }
         match inputs {
             [build, probe] if let Some(join) = plan.downcast_ref::<HashJoinExec>() => {

@@ -8,6 +8,7 @@ mod boundary;
 mod names;
 mod notes;
 mod partition_tree;
+mod shared;
 
 pub(crate) use notes::{PlanNotes, SUBPLAN};
 
@@ -17,6 +18,7 @@ use super::distribute::{Coordinator, with_stages};
 use super::env::{GivenRows, QueryEnv};
 use super::estimate::Estimates;
 use super::evaluate::Evaluate;
+use super::leaf::shared_of;
 use super::lower::{Lowerer, ThreadMode};
 use super::measure::Totals;
 use super::physical::Planned;
@@ -52,6 +54,7 @@ use datafusion_distributed::NetworkBoundaryExt;
 use futures::future::BoxFuture;
 use names::Names;
 use parking_lot::Mutex;
+use shared::Ctes;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -72,8 +75,10 @@ impl BatchRun {
         let names = Names::new(&self.plan, &self.env, options.verbose);
         let coordinator = self.plan.downcast_ref::<WrapExec<Coordinator>>().map(|root| &root.wrapping);
         let estimates = Estimates::new(self.env.notes.clone());
+        let ctes = Ctes::default();
         let mut root = Printer {
             env: &self.env,
+            ctes: &ctes,
             coordinator,
             names,
             estimates: &estimates,
@@ -82,6 +87,7 @@ impl BatchRun {
             is_subplan: false,
         }
         .node(&self.plan)?;
+        root.children.splice(0..0, ctes.into_inner().into_iter().map(|(_, node)| node));
         if self.has_results && !shows_steps {
             root.redact();
         }
@@ -134,6 +140,7 @@ pub fn explain<'a>(
 
 struct Printer<'a> {
     env: &'a Arc<QueryEnv>,
+    ctes: &'a Ctes,
     coordinator: Option<&'a Coordinator>,
     names: Names,
     estimates: &'a Estimates,
@@ -330,6 +337,9 @@ impl Printer<'_> {
         node.title = title;
         for child in plan.children() {
             node = node.over(self.node(child)?);
+        }
+        if let Some(shared) = shared_of(plan) {
+            node = self.with_shared(node, shared)?;
         }
         if let Some(recursive) = plan.downcast_ref::<RecursiveExec>() {
             let names = Names::new(&recursive.next, self.env, self.options.verbose);

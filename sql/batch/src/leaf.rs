@@ -238,6 +238,14 @@ impl LeafExec {
     }
 }
 
+/// The result that an operator reads, if that is computed once for all its readers.
+pub(super) fn shared_of(plan: &Arc<dyn ExecutionPlan>) -> Option<&Arc<Shared>> {
+    match &plan.downcast_ref::<LeafExec>()?.source {
+        LeafSource::Shared { shared, .. } => Some(shared),
+        _ => None,
+    }
+}
+
 /// One partition, bounded, in no particular order.
 pub(super) fn properties_of(schema: SchemaRef) -> PlanProperties {
     PlanProperties::new(
@@ -253,7 +261,10 @@ impl DisplayAs for LeafExec {
         match &self.source {
             LeafSource::Values { .. } => f.write_str("Values Scan"),
             LeafSource::Functions { .. } => f.write_str("Function Scan"),
-            LeafSource::Shared { .. } => f.write_str("CTE Scan"),
+            LeafSource::Shared { shared, .. } => match &shared.name {
+                Some(name) => write!(f, "CTE Scan on {name}"),
+                None => f.write_str("Materialize"),
+            },
             LeafSource::WorkTable { .. } => f.write_str("WorkTable Scan"),
             LeafSource::Rows { cte: Some(name), .. } => write!(f, "CTE Scan on {name}"),
             LeafSource::Rows { cte: None, .. } => f.write_str("Result"),

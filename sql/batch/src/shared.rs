@@ -4,6 +4,7 @@
 use super::demand::{GATHERED_ROWS, compact, gathered};
 use super::distribute::{Coordinator, with_stages};
 use super::env::QueryEnv;
+use super::measure::rerun;
 use super::physical::Planned;
 use super::size::{BATCH_BYTES, long_bytes};
 use super::store::BatchStore;
@@ -19,7 +20,7 @@ use datafusion::common::Result as DfResult;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::execution_plan::{execute_stream, reset_plan_states};
+use datafusion::physical_plan::execution_plan::execute_stream;
 use futures::{Stream, StreamExt, stream};
 use std::fmt;
 use std::sync::Arc;
@@ -28,6 +29,8 @@ use tokio::sync::{Mutex, OnceCell};
 
 /// A result that several places of a query read: planned once, by the first of them.
 pub(super) struct SharedPlan {
+    /// That of its WITH query. A subquery has none.
+    name: Option<String>,
     pub(super) logical: LogicalPlan,
     pub(super) env: Arc<QueryEnv>,
     /// Work tables whose rows it may depend on.
@@ -39,12 +42,14 @@ pub(super) struct SharedPlan {
 
 impl SharedPlan {
     pub(super) fn new(
+        name: Option<String>,
         logical: LogicalPlan,
         env: Arc<QueryEnv>,
         around: Vec<Arc<WorkTable>>,
         properties: Properties,
     ) -> Arc<SharedPlan> {
         Arc::new(SharedPlan {
+            name,
             logical,
             env,
             around,
@@ -60,9 +65,13 @@ impl SharedPlan {
             if !self.is_lazy && self.around.is_empty() {
                 let threads =
                     if state.config().target_partitions() > 1 { Threads::All } else { Threads::One };
-                plan = with_stages(Planned { plan, threads }, &self.env, false).await.map_err(to_df)?.plan;
+                plan = with_stages(Planned { plan, threads }, &self.env, self.env.reruns.get().is_some())
+                    .await
+                    .map_err(to_df)?
+                    .plan;
             }
             Ok(Arc::new(Shared {
+                name: self.name.clone(),
                 plan: if self.is_lazy { plan } else { gathered(plan, None) },
                 is_lazy: self.is_lazy,
                 env: self.env.clone(),
@@ -82,7 +91,8 @@ impl fmt::Debug for SharedPlan {
 
 /// The plan and, once it ran, its rows.
 pub(super) struct Shared {
-    plan: Arc<dyn ExecutionPlan>,
+    pub(super) name: Option<String>,
+    pub(super) plan: Arc<dyn ExecutionPlan>,
     env: Arc<QueryEnv>,
     around: Vec<Arc<WorkTable>>,
     is_lazy: bool,
@@ -129,8 +139,11 @@ impl Shared {
             Some(computed) => computed,
             none => {
                 let is_distributed = self.plan.is::<WrapExec<Coordinator>>();
-                let plan =
-                    if is_distributed { self.plan.clone() } else { reset_plan_states(self.plan.clone())? };
+                let plan = if is_distributed {
+                    self.plan.clone()
+                } else {
+                    rerun(&self.plan, self.env.reruns.get())?
+                };
                 let input = Some(execute_stream(plan, context.clone())?);
                 none.insert(Computed {
                     params,

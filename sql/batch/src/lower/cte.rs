@@ -38,7 +38,7 @@ impl Lowerer {
                 None
             } else if cte.recursive && is_shared {
                 let lowered = self.recursive(body, index)?;
-                Some(self.shared(lowered, body, properties))
+                Some(self.shared(&cte.name, lowered, body, properties))
             } else if cte.recursive {
                 Some(Cte::Recursive(Arc::new((**body).clone()), here + 1))
             } else if is_shared {
@@ -46,7 +46,7 @@ impl Lowerer {
                 let is_seen = std::mem::replace(&mut self.order_is_seen, true);
                 let lowered = self.query(body)?;
                 self.order_is_seen = is_seen;
-                Some(self.shared(lowered, body, properties))
+                Some(self.shared(&cte.name, lowered, body, properties))
             } else {
                 Some(Cte::Inline(Arc::new((**body).clone()), here + 1))
             };
@@ -77,7 +77,7 @@ impl Lowerer {
     }
 
     /// Inside a recursive term, what reads other CTEs is recomputed in every round.
-    fn shared(&self, lowered: Lowered, body: &Query, properties: Properties) -> Cte {
+    fn shared(&self, name: &str, lowered: Lowered, body: &Query, properties: Properties) -> Cte {
         let reads_ctes = reads_outer_cte(body);
         let around = self.frames.iter().flatten().filter_map(|cte| match cte {
             Some(Cte::Work(table, _)) if reads_ctes => Some(table.clone()),
@@ -85,7 +85,13 @@ impl Lowerer {
         });
         let properties = Properties { is_ordered: lowered.is_ordered, ..properties };
         Cte::Shared(
-            SharedPlan::new(lowered.plan, self.env.clone(), around.collect(), properties),
+            SharedPlan::new(
+                Some(name.to_owned()),
+                lowered.plan,
+                self.env.clone(),
+                around.collect(),
+                properties,
+            ),
             lowered.columns,
             properties,
         )

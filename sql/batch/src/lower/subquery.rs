@@ -258,7 +258,7 @@ impl Lowerer {
     /// The rows of such an item. Its environment keeps its parameters, so they are computed once.
     pub(super) fn computed_once(&self, item: &Query) -> Result<LeafInput> {
         let (lowered, env) = self.nested(item, false)?;
-        Ok(LeafInput::Shared(SharedPlan::new(lowered.plan, env, vec![], Properties::default())))
+        Ok(LeafInput::Shared(SharedPlan::new(None, lowered.plan, env, vec![], Properties::default())))
     }
 
     /// The plan of a subquery whose rows are read as they are.
