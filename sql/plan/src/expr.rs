@@ -7,7 +7,7 @@
 //!
 //! `call`: what functions know of their statement; `builtin`: how they are found. `set_function`: those that return rows.
 //! `json`: the forms of SQL/JSON. `assign`: modifiers and domains of types that are known only at run time.
-//! `sorted_list`: long IN lists. `domain`: the checks of domains. `routine`: the bodies of user-defined functions.
+//! `sorted_list` and `value_list`: IN lists. `domain`: the checks of domains. `routine`: the bodies of user-defined functions.
 //! `tableless`: the queries of bodies that run without a session. `sort_key`: the order of rows.
 //! `stored_calls`: privileges on what checks of domains and partition keys call. `comparison`: operators that need no call.
 
@@ -26,6 +26,7 @@ mod sorted_list;
 mod special;
 mod stored_calls;
 mod tableless;
+mod value_list;
 
 pub use assign::constrain;
 pub use builtin::is_built;

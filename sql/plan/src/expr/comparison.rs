@@ -17,6 +17,10 @@ impl Comparison {
     /// `None`: the call does more than test `types::compare`, as under a collation or across time zones.
     pub(super) fn of(call: &Expr) -> Option<Comparison> {
         let ExprKind::Call { function, operator, .. } = call.kind else { return None };
+        Comparison::of_operator(function, operator)
+    }
+
+    pub(super) fn of_operator(function: Oid, operator: Oid) -> Option<Comparison> {
         let row = Registry::get().operator(operator).filter(|row| row.function == function)?;
         let is_plain = match row.left {
             Oid::INT2 | Oid::INT4 | Oid::INT8 => matches!(row.right, Oid::INT2 | Oid::INT4 | Oid::INT8),

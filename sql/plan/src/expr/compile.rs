@@ -8,6 +8,7 @@ use super::json::JsonCall;
 use super::sorted_list::SortedList;
 use super::special::map_array;
 use super::tableless::{Scope, TablelessSubquery};
+use super::value_list::ValueList;
 use crate::bind::{call_collation, call_types};
 use crate::ir::{
     ARRAY_STORE, ArrayElementCast, CastKind, ColumnRef, Expr, ExprKind, FromIndex, HSTORE_STORE, JSONB_STORE,
@@ -99,6 +100,10 @@ impl Compiler<'_> {
                 let items = self.boxed(array)?;
                 if let Some(list) = SortedList::of(*operator, *all, &items) {
                     return Ok(Node::Among { left: self.boxed(left)?, list: Box::new(list) });
+                }
+                if let Some(comparison) = ValueList::comparison(*function, *operator) {
+                    let list = Box::new(ValueList::new(comparison, *operator, *all, *items));
+                    return Ok(Node::Listed { left: self.boxed(left)?, list });
                 }
                 // The function gets elements.
                 let element = Registry::get().array_element(array.ty.oid).map_or(array.ty, TypeRef::of);

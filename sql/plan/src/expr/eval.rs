@@ -6,6 +6,7 @@ use super::call::CallContext;
 use super::comparison::Comparison;
 use super::json::JsonCall;
 use super::sorted_list::SortedList;
+use super::value_list::{ListValues, ValueList};
 use super::{DomainRules, routine, special};
 use crate::functions::KernelContext;
 use crate::ir::{BoolTest, RowCompareOp, SessionValue};
@@ -37,7 +38,7 @@ pub(super) struct Callee {
 
 impl Callee {
     /// No other immutable function makes a `bigint` of one smaller integer.
-    fn is_integer_cast(&self) -> bool {
+    pub(super) fn is_integer_cast(&self) -> bool {
         self.is_immutable && self.result == Oid::INT8 && matches!(*self.args, [Oid::INT2 | Oid::INT4])
     }
 
@@ -179,6 +180,10 @@ pub(super) enum Node {
         left: Box<Node>,
         list: Box<SortedList>,
     },
+    Listed {
+        left: Box<Node>,
+        list: Box<ValueList>,
+    },
     Subscript {
         arg: Box<Node>,
         indexes: Vec<Node>,
@@ -217,6 +222,19 @@ impl Compiled {
             }
         }
         Ok(true)
+    }
+
+    /// The values of IN lists that a filter searches one by one, and that a custom plan would sort.
+    pub fn listed_values(&self, params: &[Datum]) -> usize {
+        fn of(node: &Node, params: &[Datum]) -> usize {
+            match node {
+                Node::Listed { list, .. } => list.sortable_values(params),
+                Node::And(items) | Node::Or(items) => items.iter().map(|item| of(item, params)).sum(),
+                Node::Not(arg) => of(arg, params),
+                _ => 0,
+            }
+        }
+        of(&self.0, params)
     }
 
     /// The constant that this expression is, if it is one.
@@ -396,6 +414,7 @@ impl Evaluation<'_, '_> {
                 Some(value) => Ok(list.test(value)),
                 None => Ok(list.test(&self.node(left, operand)?)),
             },
+            Node::Listed { left, list } => self.listed(&self.value(left, operand)?, list, operand),
             Node::Subscript { arg, indexes } => {
                 let array = self.node(arg, operand)?;
                 special::subscript(&array, &self.all(indexes, operand)?)
@@ -516,6 +535,26 @@ impl Evaluation<'_, '_> {
             }
         }
         Ok(Datum::Null)
+    }
+
+    fn listed(&self, left: &Datum, list: &ValueList, operand: &Datum) -> Result<Datum> {
+        match &list.values {
+            ListValues::Each(items) => {
+                let mut missing = None;
+                let values = items.iter().map_while(|item| {
+                    let value = self.in_place(item);
+                    missing = value.is_none().then_some(item);
+                    value
+                });
+                let verdict = list.test(left, values);
+                // Evaluating a parameter that is missing raises the error.
+                missing.map_or(Ok(verdict), |item| self.node(item, operand))
+            }
+            ListValues::Array(array) => Ok(match self.value(array, operand)? {
+                Datum::Array(array) => list.test(left, array.items.iter()),
+                _ => Datum::Null,
+            }),
+        }
     }
 
     /// `left op ANY/ALL (array)`: SQL's three-valued quantifiers.

@@ -16,22 +16,22 @@ pub(super) struct SortedList {
 }
 
 impl SortedList {
-    /// Of `= ANY` or `<> ALL`, for the types of keys.
+    /// The type that the list is sorted as. Only `= ANY` and `<> ALL` have one, for the types of keys.
+    pub(super) fn key_type(operator: Oid, all: bool) -> Option<Oid> {
+        let operator =
+            Registry::get().operator(operator).filter(|row| row.name == if all { "<>" } else { "=" })?;
+        match (operator.left, operator.right) {
+            (Oid::INT2 | Oid::INT4 | Oid::INT8, Oid::INT2 | Oid::INT4 | Oid::INT8) => Some(Oid::INT8),
+            (Oid::TEXT, Oid::TEXT) | (Oid::UUID, Oid::UUID) => Some(operator.left),
+            _ => None,
+        }
+    }
+
     pub(super) fn of(operator: Oid, all: bool, array: &Node) -> Option<SortedList> {
         let Node::Const(Datum::Array(list)) = array else { return None };
-        let operator = Registry::get().operator(operator)?;
-        let is_key = matches!(operator.left, Oid::INT2 | Oid::INT4 | Oid::INT8 | Oid::TEXT | Oid::UUID);
-        let is_integer = |ty| matches!(ty, Oid::INT2 | Oid::INT4 | Oid::INT8);
-        let is_alike =
-            operator.left == operator.right || (is_integer(operator.left) && is_integer(operator.right));
-        if list.items.is_empty() || !is_key || !is_alike || operator.name != if all { "<>" } else { "=" } {
-            return None;
-        }
+        let ty = SortedList::key_type(operator, all).filter(|_| !list.items.is_empty())?;
         let mut items: Vec<Datum> = list.items.iter().map(|item| widened(item).into_owned()).collect();
-        let (ty, has_null) = (
-            if is_integer(operator.left) { Oid::INT8 } else { operator.left },
-            items.iter().any(Datum::is_null),
-        );
+        let has_null = items.iter().any(Datum::is_null);
         items.retain(|item| !item.is_null());
         items.sort_unstable_by(|a, b| compare(ty, a, b));
         Some(SortedList { ty, items, has_null, is_negated: all })
