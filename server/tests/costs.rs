@@ -139,6 +139,32 @@ async fn lookups_that_take_less_than_planning_the_joins_stay_in_the_row_executor
     assert!(shown.contains("Columnar"), "{shown}");
 }
 
+async fn a_scan_of_a_large_table_takes_longer_than_planning_the_joins(client: &Client) {
+    let query = "select count(d.day) from t a join t b on b.id = a.id + 1 join t c on c.id = b.id + 1
+                 join t d on d.id = c.id + 1 where a.plain = 5";
+    let shown = plan(client, query).await;
+    assert!(shown.contains("Columnar"), "{shown}");
+    assert_eq!(one(client, query).await, "60");
+}
+
+async fn both_executors_read_the_same_sample(client: &Client) {
+    let sample = "select count(*), sum(id) from t tablesample system (5)";
+    let repeatable = format!("{sample} repeatable (7) where plain < 500");
+    let mut results = vec![];
+    for executor in ["row", "batch", "auto"] {
+        query_rows(client, &format!("set phantom.executor = {executor}")).await.unwrap();
+        results.push(one(client, &repeatable).await);
+    }
+    assert!(results[0] == results[1] && results[1] == results[2], "{results:?}");
+    let rows: usize = results[0].split_once('|').unwrap().0.parse().unwrap();
+    assert!((750..3000).contains(&rows), "{rows}");
+    let shown = plan(client, sample).await;
+    assert!(shown.contains("Sample Scan") && !shown.contains("Sample\n"), "{shown}");
+    // A cached plan has no seed.
+    query_rows(client, &format!("prepare drawn as {sample}")).await.unwrap();
+    assert_ne!(one(client, "execute drawn").await, one(client, "execute drawn").await);
+}
+
 async fn a_partial_index_is_not_narrowed_twice_by_one_column(client: &Client) {
     let table = "create table job as select i as id, case when i % 20 = 0 then 'new' else 'done' end as state
                  from generate_series(1, 4000) i";
@@ -190,6 +216,8 @@ async fn access_paths_and_executors_are_chosen_by_cost() {
     many_rows_go_to_the_batch_executor_at_once(&client).await;
     queries_in_from_have_their_sizes_in_the_order_of_joins(&client).await;
     lookups_that_take_less_than_planning_the_joins_stay_in_the_row_executor(&client).await;
+    a_scan_of_a_large_table_takes_longer_than_planning_the_joins(&client).await;
+    both_executors_read_the_same_sample(&client).await;
     a_partial_index_is_not_narrowed_twice_by_one_column(&client).await;
     drop(client);
     server.shutdown().await.unwrap();

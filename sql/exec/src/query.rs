@@ -162,6 +162,7 @@ fn savepoint(
     cx.take_notices();
     let (effects, opened, notices) =
         (cx.info.effects.mark(), cx.info.objects.opened_mark(), cx.notices.len());
+    let random = cx.info.random.mark();
     // The calls and the query share a snapshot, even if the savepoint opens the store's transaction.
     cx.txn.view(cx.node);
     let statement = cx.txn.outer_statement();
@@ -173,6 +174,7 @@ fn savepoint(
             cx.txn.rollback_to(&savepoint)?;
             cx.txn.resume(statement);
             cx.info.effects.back_to(effects);
+            cx.info.random.back_to(random);
             cx.info.objects.close_since(opened);
             cx.take_notices();
             cx.notices.truncate(notices);

@@ -11,6 +11,9 @@ use sql_types::types::{Datum, Numeric};
 #[derive(Debug, Default)]
 pub struct Random(Mutex<Option<[u64; 2]>>);
 
+/// A state of the generator. A query that restarts draws the same numbers again.
+pub struct RandomMark(Option<[u64; 2]>);
+
 impl Random {
     /// `seed` lies between -1 and 1.
     pub fn seed(&self, seed: f64) {
@@ -22,6 +25,15 @@ impl Random {
             mixed ^ mixed >> 31
         };
         *self.0.lock() = Some([next(), next()]);
+    }
+
+    /// Returns what puts the generator back into its present state.
+    pub fn mark(&self) -> RandomMark {
+        RandomMark(*self.0.lock())
+    }
+
+    pub fn back_to(&self, RandomMark(state): RandomMark) {
+        *self.0.lock() = state;
     }
 
     pub fn is_seeded(&self) -> bool {

@@ -33,7 +33,7 @@ impl Drawn {
         else {
             return None;
         };
-        Some(BlockSample { percent: *percent, seed: *seed, block_keys: self.block_keys })
+        Some(BlockSample { percent: *percent, seed: Some(*seed), block_keys: self.block_keys })
             .filter(BlockSample::is_worth_seeking)
     }
 }

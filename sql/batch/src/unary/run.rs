@@ -223,7 +223,7 @@ impl Running {
                 let message = "sample percentage must be between 0 and 100";
                 return Err(SqlError::new(SqlState::INVALID_TABLESAMPLE_ARGUMENT, message));
             }
-            let sample = BlockSample { percent: *percent, seed: *seed, block_keys };
+            let sample = BlockSample { percent: *percent, seed: Some(*seed), block_keys };
             if sample.contains(key) {
                 selected.push(row as u32);
             }

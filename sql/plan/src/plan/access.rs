@@ -41,7 +41,7 @@ pub struct TableRead {
     pub(super) rivals: Vec<TableRead>,
     /// An access path that a further predicate narrows was left out, because it lacks the requested order.
     pub(super) forgoes_index: bool,
-    /// What it was chosen for, if the values of parameters may allow other access paths.
+    /// What it was chosen for, if the values of parameters may allow other access paths or a faster filter.
     pub(super) request: Option<Box<Request>>,
 }
 
@@ -51,6 +51,8 @@ pub(super) struct Request {
     pub(super) range: FromIndex,
     pub(super) filter: Expr,
     pub(super) order_by: Vec<SortKey>,
+    /// Otherwise the values only let the filter sort a list.
+    pub(super) may_narrow: bool,
     /// Nothing is known of the rows without those values, as with a filter of documents.
     pub(super) needs_values: bool,
 }
@@ -82,7 +84,7 @@ pub enum Access {
     Union(Vec<Access>),
     /// The same for the rows that all of them find. An arm that turns out to be much wider than another is left out.
     Intersection(Vec<Access>),
-    /// The blocks of a sample, and some rows beside them: its reader still tests each key.
+    /// The blocks of a sample: the filter is evaluated on each of their rows.
     Sample(BlockSample),
 }
 

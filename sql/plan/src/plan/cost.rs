@@ -4,7 +4,7 @@
 //! the others as its alternatives, and each execution chooses among them. The unit is a stored row that a scan reads and
 //! decodes.
 
-use super::access::{Access, TableRead};
+use super::access::{Access, Request, TableRead};
 use super::custom::fold_once;
 use super::size::{Contents, Named};
 use super::table_read::{Wanted, choose};
@@ -48,12 +48,24 @@ const IN_COLUMNS: f64 = 0.05;
 const OPEN_COLUMNS: f64 = 1000.0;
 /// Rows from which a table may be read by columns.
 pub(super) const LARGE_TABLE: f64 = 50_000.0;
+/// What a row of such a table costs in addition when the row executor scans all of it: the scan cache holds only the first rows.
+/// Lookups in it miss the caches too, so this counts only in the choice of the executor.
+pub(super) const UNCACHED_ROW: f64 = 2.0;
+/// A shorter list of parameters is searched about as fast as a sorted one.
+const MIN_SORTED_VALUES: usize = 16;
+/// Comparisons with the values of such a list that take as long as planning with them does.
+const MAX_LIST_COMPARISONS: f64 = 30_000.0;
 /// What an alternative has to save: less is within the error of the estimates.
 pub(super) const WORTH: f64 = 500.0;
 /// Added for a whole table, which may have grown since its statistics.
 const GROWN: f64 = 2000.0;
 /// Rows that an index is given in the batch executor while nothing is known of them.
 const MAX_ASSUMED: f64 = 10_000.0;
+
+/// Whether a filter compares `rows` with so many `values` that it needs a custom plan, which sorts them.
+pub(super) fn is_worth_sorting(rows: f64, values: usize) -> bool {
+    values >= MIN_SORTED_VALUES && rows * values as f64 > MAX_LIST_COMPARISONS
+}
 
 /// Who reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -223,9 +235,13 @@ impl TableRead {
         let path = self.cheapest_rival(&contents).map_or(AccessPath::Planned, AccessPath::Rival);
         let cost = |read: &TableRead| contents.cost(&read.access, ReaderKind::Row).0;
         let known = cost(self.by(&path));
-        let needs_values = self.request.as_ref().is_some_and(|request| request.needs_values);
-        let custom = if known > WORTH || needs_values { self.custom(&contents, eval)? } else { None };
-        let is_better = |custom: &TableRead| match needs_values {
+        let Some(request) = &self.request else { return Ok(path) };
+        let listed = self.by(&path).filter.as_ref().map_or(0, |filter| filter.listed_values(eval.params));
+        let sorts = is_worth_sorting(known, listed);
+        let is_tried = sorts || request.needs_values || (request.may_narrow && known > WORTH);
+        let custom = is_tried.then(|| self.custom(request, &contents, eval)).transpose()?;
+        let is_better = |custom: &TableRead| match request.needs_values {
+            _ if sorts => cost(custom) < known + WORTH,
             true => !custom.access.is_whole() && cost(custom) < known + WORTH,
             false => cost(custom) < known / 2.0,
         };
@@ -240,17 +256,21 @@ impl TableRead {
     }
 
     /// The cheapest access path with the values of the parameters in the filter.
-    fn custom(&self, contents: &Contents<'_>, eval: &EvalContext<'_>) -> Result<Option<TableRead>> {
-        let Some(request) = &self.request else { return Ok(None) };
+    fn custom(
+        &self,
+        request: &Request,
+        contents: &Contents<'_>,
+        eval: &EvalContext<'_>,
+    ) -> Result<TableRead> {
         let mut filter = request.filter.clone();
         rewrite::expr(&mut filter, 0, &mut |e, _| fold_once(e, eval))?;
         let wanted = Wanted { all: self.wanted.clone(), outputs: self.outputs.clone() };
         let mut read =
             choose(&self.codec, request.range, Some(&filter), &request.order_by, self.limited, wanted)?;
-        Ok(Some(match read.cheapest_rival(contents) {
+        Ok(match read.cheapest_rival(contents) {
             Some(at) => read.rivals.swap_remove(at),
             None => read,
-        }))
+        })
     }
 
     /// It gives the same rows, and in the requested order if this one does.

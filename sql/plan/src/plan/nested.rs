@@ -6,7 +6,7 @@
 //! subquery finds the row around it among its parameters.
 //!
 //! 1. Rewrites: `cte` inlines WITH queries, `union` makes an item of a set operation, `sets` of functions that return sets, `extremes`
-//!    turns `min` and `max` into first rows.
+//!    turns `min` and `max` into first rows. `locking` says which subqueries may lock rows below a LIMIT.
 //! 2. `from` lists items and predicates, with `semi_join` and `lift` for subqueries in WHERE and `equality` for what follows.
 //! 3. `order` searches the join orders. `step` joins one item by lookups or a hash table, `path` finds its access paths, and
 //!    `planner` has the sizes. The result is in the types of `source`.
@@ -22,6 +22,7 @@ mod extremes;
 mod from;
 mod group;
 mod lift;
+mod locking;
 mod order;
 mod path;
 mod planner;
@@ -42,21 +43,20 @@ pub use source::{HashJoin, InnerQuery, JoinStep, NestedSource, NestedTable, Step
 pub use subplans::{NestedSubPlan, PinnedFilter, Question, SubPlanKind};
 pub use window::WindowPlan;
 
+use super::BlockSample;
 use super::access::TableRead;
-use super::cost::{BATCH_JOIN, BATCH_START, SMALL_JOB};
+use super::cost::{BATCH_JOIN, BATCH_START, LARGE_TABLE, UNCACHED_ROW};
 use super::order::{CallOrder, is_sortable};
 use super::pull_up::{merge_locked_tables, pull_up};
 use crate::bind::conjuncts_of;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::ir::{
-    CastKind, Distinct, Expr, ExprKind, FromKind, Properties, Query, Rewrite, SortKey, SubqueryKind, rewrite,
-};
-use crate::registry::Registry;
+use crate::ir::{CastKind, Distinct, Expr, ExprKind, FromKind, Properties, Query, Rewrite, SortKey, rewrite};
 use crate::table::{TableCodec, VectorIndex};
-use crate::types::TypeRef;
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState, functions};
 use from::Join;
+use locking::LockedBelowLimit;
 use planner::{Demand, Planner};
 use std::sync::{Arc, OnceLock};
 use subplans::SubPlanBuilder;
@@ -81,6 +81,31 @@ impl NestedPlan {
     /// What the cheaper executor is expected to spend.
     pub fn min_cost(&self) -> f64 {
         self.query.cost.total().min(self.batch_cost)
+    }
+
+    /// Whether the row executor is expected to be the faster one.
+    pub(super) fn beats_batches(&self) -> bool {
+        let query = &self.query;
+        let stops_early = query.limit.is_some() && query.can_stop_early();
+        let whole =
+            query.steps.iter().map(JoinStep::planned).filter(|table| {
+                !stops_early && table.source.stored().is_some_and(|read| read.access.is_whole())
+            });
+        let uncached: f64 = whole.map(|table| table.cost.run).filter(|rows| *rows >= LARGE_TABLE).sum();
+        query.cost.total() + uncached * UNCACHED_ROW <= self.batch_cost
+    }
+
+    /// The most values that one filter compares a row with, and that a custom plan would sort.
+    pub(super) fn listed_values(&self, params: &[Datum]) -> usize {
+        let mut most = 0;
+        self.query.for_each_query(&mut |query| {
+            for table in query.steps.iter().map(JoinStep::planned) {
+                let of_source = table.source.model().and_then(|read| read.filter.as_ref());
+                let filters = table.filter.iter().chain(of_source).chain(&query.late);
+                most = filters.map(|filter| filter.listed_values(params)).fold(most, usize::max);
+            }
+        });
+        most
     }
 }
 
@@ -220,9 +245,7 @@ pub(super) fn plan_nested(
         Err(error) if error.code() == SqlState::FEATURE_NOT_SUPPORTED => None,
         planned => planned?,
     };
-    // Calls may have to run again after a restart. That is worth risking only where an index can save much.
-    let rows: f64 = planner.tables.borrow().iter().map(|(_, rows)| rows).sum();
-    Ok(planned.filter(|_| calls == Calls::None || rows > SMALL_JOB).map(|query| NestedPlan {
+    Ok(planned.map(|query| NestedPlan {
         batch_cost: BATCH_START + query.joins() as f64 * BATCH_JOIN + query.batch_cost,
         query,
         tables: planner.tables.take(),
@@ -251,15 +274,29 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
     merge_locked_tables(&mut rest, catalog)?;
     sets::move_to_from(&mut rest)?;
     extremes::look_at_ends(&mut rest, catalog)?;
-    if !planner.spend(rest.nodes() / planner::NODES_PER_EFFORT) || !fits(&rest, catalog) {
+    let locked = LockedBelowLimit::of(&rest);
+    if !planner.spend(rest.nodes() / planner::NODES_PER_EFFORT)
+        || !fits(&rest, catalog)
+        || locked == LockedBelowLimit::NeedsBatch
+    {
+        return Ok(None);
+    }
+    // Each scan draws its own sample, so the table must be read only once.
+    let is_read_once = given == planner.params && demand.loops <= 1.0;
+    let sample = if is_read_once { BlockSample::of(&rest, planner.eval)? } else { None };
+    if sample.is_none() && !rest.samples.is_empty() {
         return Ok(None);
     }
     let sorted_by = rest.order_by.len();
     sort_by_distinct_keys(&mut rest);
     let Some(mut join) = Join::take(&mut rest, catalog, given, planner.params)? else { return Ok(None) };
-    let Some((steps, mut estimate)) = estimate::cheapest(planner, &join, &rest, demand)? else {
+    if sample.is_some() && join.items.len() > 1 {
         return Ok(None);
-    };
+    }
+    join.sample = sample;
+    let found = estimate::cheapest(planner, &join, &rest, demand)?;
+    let found = found.filter(|(_, estimate)| locked == LockedBelowLimit::Nothing || !estimate.can_stop_early);
+    let Some((steps, mut estimate)) = found else { return Ok(None) };
     rest.ctes.clear();
     let is_approximate =
         estimate.presorted > 0 && rest.limit.is_some() && join.distance_key(&rest, catalog).is_some();
@@ -377,9 +414,7 @@ fn fits(query: &Query, catalog: &CatalogSnapshot) -> bool {
             }
         }
         && query.set_op.is_none()
-        && !(query.limit.is_some() && has_locking_subquery(query))
         && (query.locking.is_empty() || !query.secured)
-        && query.samples.is_empty()
         && (groups || !query.is_grouped())
         && query.order_by.iter().all(|key| sortable(&key.expr))
         && [&query.limit, &query.offset].into_iter().flatten().all(|count| !has_subplan(count));
@@ -393,30 +428,6 @@ fn fits(query: &Query, catalog: &CatalogSnapshot) -> bool {
         if is_function(expr) { operands(expr).iter().for_each(&mut visit) } else { visit(expr) }
     });
     plain
-}
-
-/// A subquery gives all its rows at once here, so it would lock more than a LIMIT around it reaches. That of an uncorrelated IN under
-/// OR does so in PostgreSQL too, which hashes it. Job queues poll this way.
-fn has_locking_subquery(query: &Query) -> bool {
-    let locking = |query: &Query| {
-        let mut count = 0;
-        query.for_each_query(0, &mut |inner, _| count += usize::from(!inner.locking.is_empty()));
-        count
-    };
-    let mut harmless = usize::from(!query.locking.is_empty());
-    for any in query.filter.iter().flat_map(conjuncts_of).filter(|e| matches!(e.kind, ExprKind::Or(_))) {
-        any.walk(&mut |e| match &e.kind {
-            ExprKind::Subquery(list)
-                if let SubqueryKind::Quantified { all: false, functions, .. } = &list.kind
-                    && functions.iter().all(|function| Registry::get().equality(*function).is_some())
-                    && !list.query.is_correlated() =>
-            {
-                harmless += locking(&list.query);
-            }
-            _ => {}
-        });
-    }
-    locking(query) > harmless
 }
 
 fn has_window(expr: &Expr) -> bool {

@@ -27,6 +27,8 @@ pub enum Derivation {
     Value,
     /// The null of `IS NULL`.
     Null,
+    /// A date or timestamp that its operator converts to the column's type, as this cast does with slot 0.
+    WidenedTime(Box<Compiled>),
     /// An end of the texts that begin as a pattern does.
     Prefix(PatternSyntax, End),
     /// A date or timestamp of another type than the column's. `cast` converts slot 0.
@@ -45,6 +47,7 @@ impl Bound {
         let value = self.value.eval(eval, &[]);
         Ok(match (&self.derivation, value) {
             (Derivation::Value | Derivation::Null, value) => Some(value?),
+            (Derivation::WidenedTime(cast), value) => Some(widened(cast, value?, eval)),
             // The filter decides whether its error is raised.
             (_, Err(_)) => None,
             (_, Ok(Datum::Null)) => Some(Datum::Null),
@@ -62,6 +65,12 @@ impl Bound {
     pub(super) fn is_null(&self) -> bool {
         matches!(self.derivation, Derivation::Null)
     }
+}
+
+/// A value beyond the range of timestamps compares as lying between all finite ones and infinity.
+fn widened(cast: &Compiled, value: Datum, eval: &EvalContext<'_>) -> Datum {
+    let is_late = matches!(value, Datum::Date(0..) | Datum::Timestamp(0..));
+    cast.eval(eval, &[value]).unwrap_or(Datum::Timestamp(if is_late { i64::MAX - 1 } else { i64::MIN + 1 }))
 }
 
 /// The local date or time of an instant. Near a change of the zone's offset, the wider of the results under both offsets.

@@ -7,7 +7,7 @@
 
 use super::access::{Access, TableRead};
 use super::choose::{executor, forced_to_rows};
-use super::cost::{FETCH, ROW, ReaderKind, SMALL_JOB};
+use super::cost::{FETCH, ROW, ReaderKind, SMALL_JOB, is_worth_sorting};
 use super::custom::{fold, fold_once, is_open_document_filter};
 use super::function_scan::FunctionScan;
 use super::nearest::distance_key;
@@ -166,7 +166,7 @@ impl QueryPlan {
         }
         let (cost, of_batches) = (plan.query.cost.total(), plan.batch_cost);
         let forced = forced_to_rows(executor, &self.query);
-        if forced.unwrap_or(cost <= of_batches) {
+        if forced.unwrap_or_else(|| plan.beats_batches()) {
             let budget = ALLOWANCE + of_batches.max(2.0 * cost) + searched_rows(&plan) * ROW;
             return Ok(Some(RowRun { plan, budget, probed: vec![] }));
         }
@@ -187,13 +187,14 @@ impl QueryPlan {
             .and_then(|generic| generic.plan.as_ref())
             .filter(|plan| plan.calls == Calls::None && plan.vector_indexes.is_empty());
         // A system catalog may have to be built first.
-        plan.is_some_and(|plan| plan.query.cost.total() < PLANNING && plan.query.finds_its_rows(&|_| true))
-            && !self.needs_values.load(Ordering::Relaxed)
+        plan.is_some_and(|plan| {
+            plan.query.cost.total() < PLANNING && plan.query.finds_its_rows(&never_blocks)
+        }) && !self.needs_values.load(Ordering::Relaxed)
     }
 
     /// Whether the row executor can run it, and reads nothing but stored rows for it.
     pub(super) fn only_scans(&self) -> bool {
-        self.shape().is_some_and(|shape| shape.finds_its_rows(&|_| true))
+        self.shape().is_some_and(|shape| shape.finds_its_rows(&never_blocks))
     }
 
     /// Whether it wants the nearest rows of one table that has a vector index. Where the values of its parameters matter, it gets
@@ -228,7 +229,9 @@ impl QueryPlan {
         let (cost, futile) = (generic.query.cost.total(), self.futile.load(Ordering::Relaxed));
         // Later values may allow a far better plan. The limit bounds what is lost then.
         let max_cost = if futile < MAX_FUTILE { PLANNING } else { SMALL_JOB };
-        let is_costly = cost > max_cost || self.needs_values.load(Ordering::Relaxed);
+        let is_costly = cost > max_cost
+            || self.needs_values.load(Ordering::Relaxed)
+            || is_worth_sorting(cost, generic.listed_values(eval.params));
         if query.params == 0 || !(is_costly || is_misjudged(&generic, sizes, eval)?) {
             return Ok(Some(generic));
         }
@@ -290,6 +293,11 @@ fn searched_rows(plan: &NestedPlan) -> f64 {
         }
     });
     rows
+}
+
+/// A sample waits for the disk on the thread that reads it.
+fn never_blocks(read: &TableRead) -> bool {
+    !matches!(read.access, Access::Sample(_))
 }
 
 fn has_small_result(query: &NestedQuery, eval: &EvalContext<'_>) -> bool {

@@ -4,8 +4,12 @@
 //! `SYSTEM` leaves the last bits of a key out of the hash if the key ends in an integer. Neighboring rows then form a block, and a
 //! scan can seek from one sampled block to the next.
 
-use crate::ir::SampleMethod;
+use super::custom::fold;
+use crate::Result;
+use crate::expr::EvalContext;
+use crate::ir::{Expr, ExprKind, FromKind, Query, SampleMethod, rewrite};
 use crate::table::TableCodec;
+use crate::types::Datum;
 use rustc_hash::FxHasher;
 use std::hash::{Hash, Hasher};
 use storage::key::prefix_end;
@@ -18,12 +22,36 @@ const MAX_SEEKING_PERCENT: f32 = 10.0;
 #[derive(Clone, Copy, Debug)]
 pub struct BlockSample {
     pub percent: f32,
-    pub seed: f64,
+    /// `None`: each scan draws one.
+    pub seed: Option<f64>,
     /// The number of keys in a block. With 1, each row is drawn by itself.
     pub block_keys: u16,
 }
 
 impl BlockSample {
+    /// The sample of a query that reads one table, if its arguments are constants and a scan gains by seeking its blocks.
+    pub(super) fn of(query: &Query, eval: &EvalContext<'_>) -> Result<Option<BlockSample>> {
+        let ([sample], [entry], []) = (&query.samples[..], &query.ranges[..], &query.locking[..]) else {
+            return Ok(None);
+        };
+        let FromKind::Table(table) = &entry.kind else { return Ok(None) };
+        let Some(table) = eval.call.catalog.table(table.oid()) else { return Ok(None) };
+        let folded = |e: &Expr| -> Result<ExprKind> {
+            let mut e = e.clone();
+            rewrite::expr(&mut e, 0, &mut |e, _| fold(e, eval))?;
+            Ok(e.kind)
+        };
+        let ExprKind::Const(Datum::Float4(percent)) = folded(&sample.size)? else { return Ok(None) };
+        let seed = match sample.seed.as_ref().map(folded).transpose()? {
+            None => None,
+            Some(ExprKind::Const(Datum::Float8(seed))) => Some(seed),
+            Some(_) => return Ok(None),
+        };
+        let codec = TableCodec::of(eval.call.catalog, table.oid)?;
+        let block_keys = BlockSample::block_keys_of(sample.method, &codec);
+        Ok(Some(BlockSample { percent, seed, block_keys }).filter(BlockSample::is_worth_seeking))
+    }
+
     /// Returns the `block_keys` of a table.
     pub fn block_keys_of(method: SampleMethod, codec: &TableCodec) -> u16 {
         if method == SampleMethod::System && codec.key_ends_in_integer() { BLOCK_KEYS } else { 1 }
@@ -56,7 +84,7 @@ impl BlockSample {
 
     fn has_block(&self, head: &[u8], block: u16) -> bool {
         let mut hasher = FxHasher::default();
-        (self.seed.to_bits(), head, block).hash(&mut hasher);
+        (self.seed.map_or(0, f64::to_bits), head, block).hash(&mut hasher);
         // That hash is linear in the block. The finalizer of SplitMix64 makes neighbors independent.
         let mut hash = hasher.finish();
         hash = (hash ^ (hash >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

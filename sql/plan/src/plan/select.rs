@@ -2,7 +2,7 @@
 
 use super::QueryPlan;
 use super::access::{Access, TableRead};
-use super::table_read::{Wanted, choose, has_volatile, slot_of};
+use super::table_read::{Order, Wanted, choose_if, has_volatile, slot_of};
 use crate::Result;
 use crate::catalog::{CatalogSnapshot, Descriptor, NEXTVAL};
 use crate::expr::{Compiled, compile};
@@ -69,10 +69,11 @@ pub fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Se
     let Some(all) = wanted else { return Ok(None) };
     let outputs = wanted_columns(visible.clone(), range, width).filter(|_| query.locking.is_empty());
     let wanted = Wanted { outputs: outputs.unwrap_or_else(|| all.clone()), all };
-    let read = choose(&codec, range, query.filter.as_ref(), &query.order_by, query.limit.is_some(), wanted)?;
-    if !read.ordered {
+    let (filter, limited) = (query.filter.as_ref(), query.limit.is_some());
+    let Some(read) = choose_if(&codec, range, filter, &query.order_by, limited, wanted, Order::Required)?
+    else {
         return Ok(None);
-    }
+    };
     let targets = visible.map(|e| compile(e, &|c| slot_of(c, range, width))).collect::<Result<_>>()?;
     let lock = query.lock_on(range).copied();
     let one = matches!(read.access, Access::Key(_)) && limit.is_none() && offset.is_none();

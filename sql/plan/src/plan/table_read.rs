@@ -27,7 +27,7 @@ use crate::expr::{Compiled, compile};
 use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex, Properties, Rewrite, SortKey, rewrite};
 use crate::table::{IndexSource, TableCodec};
 use crate::types::TypeRef;
-use crate::{Oid, Result};
+use crate::{Oid, Result, SqlError};
 use std::mem::discriminant;
 use std::sync::Arc;
 use storage::key::ColumnOrder;
@@ -74,7 +74,27 @@ pub fn choose(
     limited: bool,
     wanted: impl Into<Wanted>,
 ) -> Result<TableRead> {
-    let Wanted { all: wanted, outputs } = wanted.into();
+    let read = choose_if(codec, range, filter, order_by, limited, wanted.into(), Order::Optional)?;
+    read.ok_or_else(|| SqlError::internal("a table without an access path"))
+}
+
+/// Whether a read is of use without the requested order.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Order {
+    Optional,
+    Required,
+}
+
+/// As `choose`. `None`: the planned access path lacks the required order, and no filter has been compiled.
+pub(super) fn choose_if(
+    codec: &Arc<TableCodec>,
+    range: FromIndex,
+    filter: Option<&Expr>,
+    order_by: &[SortKey],
+    limited: bool,
+    Wanted { all: wanted, outputs }: Wanted,
+    order: Order,
+) -> Result<Option<TableRead>> {
     let conjuncts = filter.map(conjuncts_of).unwrap_or_default();
     let chooser = Chooser {
         codec,
@@ -85,6 +105,9 @@ pub fn choose(
         outputs: Some(&outputs),
     };
     let (planned, others) = chooser.planned(limited)?;
+    if order == Order::Required && !chooser.is_ordered(&planned.access) {
+        return Ok(None);
+    }
     let guards = chooser.guards(&planned);
     let consumed = planned.consumed.clone();
     let mut read = chooser.read(planned, &[], limited, wanted.clone())?;
@@ -105,22 +128,26 @@ pub fn choose(
     };
     let needs_values =
         codec.has_documents() && !read.is_single() && filter.is_some_and(has_open_document_filter);
-    let may_narrow = |filter: &&Expr| {
-        !read.is_single()
-            && (needs_values
-                || has_optional_predicate(filter)
-                || (has_parameter(filter) && has_computed_index()))
-    };
-    let request = |filter: &Expr| {
-        Box::new(Request { range, filter: filter.clone(), order_by: order_by.to_vec(), needs_values })
-    };
-    read.request = filter.filter(may_narrow).map(request);
+    if let Some(filter) = filter.filter(|_| !read.is_single()) {
+        let may_narrow =
+            needs_values || has_optional_predicate(filter) || (has_parameter(filter) && has_computed_index());
+        let has_list = read.paths().flat_map(|path| &path.filter).any(|filter| filter.listed_values(&[]) > 0);
+        read.request = (may_narrow || has_list).then(|| {
+            Box::new(Request {
+                range,
+                filter: filter.clone(),
+                order_by: order_by.to_vec(),
+                may_narrow,
+                needs_values,
+            })
+        });
+    }
     let may_use_index = limited
         && !read.is_single()
         && !codec.indexes.is_empty()
         && filter.is_some_and(has_optional_predicate);
     read.forgoes_index |= (needs_values || may_use_index) && !order_by.is_empty();
-    Ok(read)
+    Ok(Some(read))
 }
 
 /// An access path with its estimates for one read.
@@ -233,7 +260,7 @@ pub fn reach_as(read: &TableRead, range: FromIndex, conjuncts: &[Expr]) -> Resul
         reached.read.find_by_tids(tids.clone());
         return Ok(Reached { rest: conjuncts.to_vec(), ..reached });
     }
-    if matches!(read.access, Access::Distance(_)) {
+    if matches!(read.access, Access::Distance(_) | Access::Sample(_)) {
         return Ok(Reached { rest: conjuncts.to_vec(), ..reach(&read.codec, range, &[], Indexes::Primary)? });
     }
     let kind = |access: &Access| (discriminant(access), access.index(), access.combines_lists());

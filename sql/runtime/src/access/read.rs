@@ -241,7 +241,8 @@ impl Cursor {
             Access::Sample(sample) => {
                 // Between two seeks no scan holds the snapshot.
                 cursor.view = cursor.view.clone().pinned();
-                cursor.start(ReadSource::Sample(*sample, codec.span()));
+                let seed = Some(sample.seed.unwrap_or_else(rand::random));
+                cursor.start(ReadSource::Sample(BlockSample { seed, ..*sample }, codec.span()));
             }
             Access::Distance(scan) => match ByDistance::open(&cursor.view, codec, scan, eval)? {
                 Some(rows) => cursor.start(ReadSource::Distance(rows)),
@@ -483,8 +484,8 @@ pub fn row_span(read: &TableRead, eval: &EvalContext<'_>) -> Result<Option<Span>
     }
 }
 
-/// Reads as many rows as a block of the sample can have, and moves `rest` to the next block that is sampled. Only the batch
-/// executor samples, and its threads may wait for the disk.
+/// Reads as many rows as a block of the sample can have, keeps those that are sampled, and moves `rest` to the next such block.
+/// It waits for the disk: a statement that samples never runs on a network thread.
 async fn fill_by_sample(
     view: &ReadView,
     sample: &BlockSample,
@@ -496,6 +497,10 @@ async fn fill_by_sample(
     scan.next_block_blocking(sample.block_keys.into(), BLOCK_BYTES, out).map_err(txn_error)?;
     let Some(last) = out.len().checked_sub(1) else { return Ok(false) };
     rest.lo = sample.next_block(out.key(last));
+    if !out.iter().all(|(key, _)| sample.contains(key)) {
+        let read = std::mem::take(out);
+        read.iter().filter(|(key, _)| sample.contains(key)).for_each(|(key, row)| out.push(key, row));
+    }
     Ok(rest.lo < rest.hi)
 }
 

@@ -12,9 +12,9 @@ use crate::ir::{
     CTID, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, ROW_KEY, Rewrite,
     RowLock, TABLE_OID, XMIN, rewrite,
 };
-use crate::plan::guards_first;
 use crate::plan::nearest::distance_key;
 use crate::plan::pull_up::{enclose, expand_joins, reduce_outer_joins};
+use crate::plan::{BlockSample, guards_first};
 use crate::registry::Registry;
 use crate::types::TypeRef;
 use crate::{Oid, Result};
@@ -74,6 +74,8 @@ pub(super) struct Join {
     pub(super) width: usize,
     /// A subquery whose order the rows have to keep.
     pub(super) leader: Option<usize>,
+    /// TABLESAMPLE of its only item.
+    pub(super) sample: Option<BlockSample>,
 }
 
 /// An item while the query is taken apart: its range, and the predicates of its ON.
@@ -97,7 +99,8 @@ impl Join {
             item.reads = reads_of_entry(&item.entry, &query.ctes);
         }
         query.ranges.clear();
-        let mut join = Join { items, predicates: vec![], gate: None, late: None, width, leader: None };
+        let mut join =
+            Join { items, predicates: vec![], gate: None, late: None, width, leader: None, sample: None };
         let filter = query.filter.take();
         let conjuncts = filter.iter().flat_map(conjuncts_of).cloned();
         let (late, plain): (Vec<Expr>, Vec<Expr>) =

@@ -12,10 +12,9 @@ use super::planner::{Assumption, Cost, Planner};
 use super::source::{NestedSource, NestedTable};
 use super::{all_of, constant, sort_keys};
 use crate::Result;
-use crate::bind::conjuncts_of;
+use crate::bind::{conjuncts_of, same_expr};
 use crate::expr::table_function;
 use crate::ir::{CTID, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, ROW_KEY, SortKey, rewrite};
-use crate::plan::PartitionTreeRead;
 use crate::plan::access::Access;
 use crate::plan::catalog_read::{CatalogRead, expected};
 use crate::plan::cost::{BATCH_ROW, FETCH, ROUND_TRIP, ROW, SEEK, WORTH};
@@ -23,6 +22,7 @@ use crate::plan::custom::has_parameter;
 use crate::plan::nearest::{as_distance, index_for};
 use crate::plan::size::{Contents, DISTINCT, rows_of_function};
 use crate::plan::table_read::{Costed, Wanted, choose, costed, depends_on_rows, sortable_keys};
+use crate::plan::{BlockSample, PartitionTreeRead};
 use crate::registry::Registry;
 use crate::table::TableCodec;
 use std::rc::Rc;
@@ -96,7 +96,11 @@ impl Request<'_> {
         }
         let found = match &self.item.entry.kind {
             FromKind::Table(table) => {
-                return self.table(&TableCodec::of(self.planner.catalog, table.oid())?).map(Some);
+                let codec = TableCodec::of(self.planner.catalog, table.oid())?;
+                return match self.join.sample {
+                    Some(sample) => self.sampled_table(&codec, sample),
+                    None => self.table(&codec).map(Some),
+                };
             }
             FromKind::PartitionTree(table) => {
                 let codec = TableCodec::of(self.planner.catalog, table.oid())?;
@@ -273,6 +277,24 @@ impl Request<'_> {
         Ok((path(cheapest)?, sorted.map(path).transpose()?))
     }
 
+    /// `None`: its predicates have an index. The batch executor reads by that, and tests each key.
+    fn sampled_table(&self, codec: &Arc<TableCodec>, sample: BlockSample) -> Result<Option<Paths>> {
+        let ((own, rest), contents) = (self.own_predicates()?, self.planner.contents(codec)?);
+        let own: Vec<&Expr> = own.iter().collect();
+        let (Costed { mut read, rows, .. }, _) =
+            costed(codec, &own, &[], &self.wanted_beside(&own), &contents)?;
+        if !(matches!(read.access, Access::Rows(_)) && read.access.is_whole()) {
+            return Ok(None);
+        }
+        read.access = Access::Sample(sample);
+        let (run, rows) = (contents.cost_of_lookup(&read.access), (rows * sample.share()).max(1.0));
+        // The batch executor seeks the same blocks, and then takes their rows one by one too.
+        let batch_cost = BATCH_TABLE + run + rows * 2.0 * ROW;
+        let (source, cost) = (NestedSource::Stored(read), Cost { run, ..Cost::default() });
+        let found = Found { source, cost, rows, is_single: false, presorted: 0, batch_cost };
+        Ok(Some((self.path(found, &rest)?, None)))
+    }
+
     /// What the item's `ctid` is equal to, a value or an array, with the rows that this names.
     fn tids<'e>(&self, predicate: &'e Expr) -> Option<(&'e Expr, f64)> {
         let own = |e: &Expr| self.item.columns.get(slot(e)?.checked_sub(self.item.at)?);
@@ -307,10 +329,15 @@ impl Request<'_> {
 
     /// Records what was assumed of a table's own predicates with parameters.
     fn note_selectivity(&self, codec: &Arc<TableCodec>, conjuncts: &[&Expr], contents: &Contents<'_>) {
-        let is_own = self.order_by.is_empty() && self.predicates.iter().all(|predicate| predicate.is_local);
+        let is_own = self.predicates.iter().all(|predicate| predicate.is_local);
         let predicates: Vec<&Expr> =
             conjuncts.iter().copied().filter(|e| is_own && has_parameter(e)).collect();
-        if !predicates.is_empty() {
+        let is_same = |known: &Assumption| {
+            known.codec.table.oid == codec.table.oid
+                && known.predicates.len() == predicates.len()
+                && known.predicates.iter().zip(&predicates).all(|(a, b)| same_expr(a, b))
+        };
+        if !predicates.is_empty() && !self.planner.assumptions.borrow().iter().any(is_same) {
             let (codec, rows) = (codec.clone(), contents.rows * contents.share_passing(&predicates));
             let predicates = predicates.into_iter().cloned().collect();
             self.planner.assumptions.borrow_mut().push(Assumption { codec, predicates, rows });

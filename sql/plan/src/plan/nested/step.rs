@@ -202,7 +202,10 @@ impl<'s> Steps<'s> {
     pub(super) fn finish(&mut self, joined: &Joined, is_repeated: bool) -> Result<(JoinStep, f64)> {
         let item = &self.join.items[joined.at];
         let is_stored = item.entry.kind.table().is_some();
-        let whole = if is_stored { self.whole(joined)? } else { None };
+        // The path of a plain table under its local predicates has the estimate already, whatever its order.
+        let is_local = joined.predicates.iter().all(|at| self.join.predicates[*at].is_local)
+            && joined.path.table.source.stored().is_some_and(|read| read.codec.vector_indexes.is_empty());
+        let whole = if is_stored && !is_local { self.whole(joined)? } else { None };
         // A SERIALIZABLE transaction conflicts with the writers of all that it reads.
         let may_switch = is_repeated
             && joined.path.presorted == 0

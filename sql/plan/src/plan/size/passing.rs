@@ -14,6 +14,9 @@ use crate::types::datetime::MICROS_PER_DAY;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
+/// Of a longer OR, so many arms represent all. ORMs write hundreds of one shape.
+const MAX_ESTIMATED_ARMS: usize = 16;
+
 /// What predicates say of one column's values.
 struct ColumnRestrictions<'e> {
     /// The narrowest one.
@@ -140,7 +143,11 @@ impl Contents<'_> {
         }
         match &predicate.kind {
             ExprKind::And(_) => of(predicate),
-            ExprKind::Or(any) => 1.0 - any.iter().map(|arm| 1.0 - of(arm)).product::<f64>(),
+            ExprKind::Or(any) => {
+                let arms = any.iter().step_by(any.len().div_ceil(MAX_ESTIMATED_ARMS).max(1));
+                let represented = any.len() as f64 / arms.len().max(1) as f64;
+                1.0 - arms.map(|arm| 1.0 - of(arm)).product::<f64>().powf(represented)
+            }
             ExprKind::Not(inner) => 1.0 - of(inner),
             ExprKind::Call { operator, .. } => match operator_name(*operator) {
                 "<" | "<=" | ">" | ">=" => UNEQUAL,

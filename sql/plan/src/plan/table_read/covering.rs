@@ -4,7 +4,7 @@
 use super::Chooser;
 use crate::bind::{conjuncts_of, is_implied};
 use crate::ir::{Expr, FromIndex};
-use crate::plan::access::TableRead;
+use crate::plan::access::{Access, TableRead};
 use crate::plan::select::wanted_columns;
 use crate::table::IndexCodec;
 
@@ -37,10 +37,12 @@ impl Chooser<'_> {
 }
 
 impl TableRead {
-    /// Whether it is an index-only scan that leaves a conjunct to the index's predicate.
+    /// Whether it leaves a conjunct to the predicate of its index. Other access paths may fall back to a scan of the table.
     pub(super) fn skips(&self, conjunct: &Expr, range: FromIndex) -> bool {
-        let index = self.access.index().filter(|_| self.access.is_covering());
-        index.is_some_and(|index| holds_for_entries(&self.codec.indexes[index], conjunct, range))
+        let index =
+            self.access.index().filter(|_| matches!(self.access, Access::Index { .. } | Access::List(_)));
+        let index = index.map(|index| &self.codec.indexes[index]).filter(|index| !index.may_have_orphans);
+        index.is_some_and(|index| holds_for_entries(index, conjunct, range))
     }
 }
 

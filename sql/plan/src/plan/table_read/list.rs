@@ -4,7 +4,7 @@ use super::range::{Comparison, bound};
 use super::{Choice, Chooser, Part, comparable, depends_on_rows, score};
 use crate::bind::conjuncts_of;
 use crate::ir::{Expr, ExprKind};
-use crate::plan::access::{Access, KeyItems, KeyList, RangeBound};
+use crate::plan::access::{Access, KeyItems, KeyList};
 use crate::plan::operand::Bound;
 use crate::registry::Registry;
 use crate::{Oid, Result};
@@ -91,10 +91,9 @@ impl Chooser<'_> {
         parts: &[Part<'_>],
         comparisons: &[Comparison<'_>],
     ) -> Result<Option<(KeyItems, usize, Vec<usize>)>> {
-        let (RangeBound { equal, .. }, mut consumed) = self.range(parts, comparisons)?;
+        let (equal, mut consumed) = self.prefix(parts, comparisons)?;
         let Some(part) = parts.get(equal.len()) else { return Ok(None) };
         let Some(array) = self.array_for(conjunct, part) else { return Ok(None) };
-        consumed.truncate(equal.len());
         consumed.push(conjunct);
         let columns = equal.len() + 1;
         Ok(Some((KeyItems::Array { before: equal, array: bound(array, part)? }, columns, consumed)))
@@ -108,7 +107,7 @@ impl Chooser<'_> {
         parts: &[Part<'_>],
         comparisons: &[Comparison<'_>],
     ) -> Result<Option<(KeyItems, usize, Vec<usize>)>> {
-        let alone = self.range(parts, comparisons)?.0.equal.len();
+        let alone = self.prefix(parts, comparisons)?.0.len();
         let mut found = vec![];
         for arm in arms {
             let own = conjuncts_of(arm);
@@ -116,7 +115,7 @@ impl Chooser<'_> {
             let before = self.conjuncts.len();
             let numbered = own.iter().enumerate().filter_map(|(i, e)| self.comparison(before + i, e));
             let both: Vec<Comparison<'_>> = comparisons.iter().cloned().chain(numbered).collect();
-            let (RangeBound { equal, .. }, consumed) = self.range(parts, &both)?;
+            let (equal, consumed) = self.prefix(parts, &both)?;
             if equal.len() <= alone {
                 return Ok(None);
             }

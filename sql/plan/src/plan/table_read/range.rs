@@ -85,16 +85,17 @@ impl Chooser<'_> {
         all
     }
 
-    /// Ends of the range that predicates imply without being comparisons of the key's type. They stay in the filter.
+    /// Ends of the range that predicates imply without being comparisons of the key's type. Those that are
+    /// lossy stay in the filter.
     fn implied_edges(&self, part: &Part<'_>, range: &mut RangeBound, used: &mut Vec<usize>) -> Result<()> {
         for (conjunct, expr) in self.conjuncts.iter().enumerate() {
             for end in [End::Lower, End::Upper] {
                 if let Some(widest) = self.widest_end(expr, part, end) {
                     range.add(end, Edge { values: vec![bound(&widest, part)?], inclusive: Inclusive::Yes });
                 }
-                let Some((value, derivation)) = self.implied(expr, part, end)? else { continue };
+                let Some((value, derivation, inclusive)) = self.implied(expr, part, end)? else { continue };
                 let values = vec![Bound { derivation, ..bound(value, part)? }];
-                if range.add(end, Edge { values, inclusive: Inclusive::Yes }) {
+                if range.add(end, Edge { values, inclusive }) {
                     used.push(conjunct);
                 }
             }
@@ -127,13 +128,13 @@ impl Chooser<'_> {
         expr: &'e Expr,
         part: &Part<'_>,
         end: End,
-    ) -> Result<Option<(&'e Expr, Derivation)>> {
+    ) -> Result<Option<(&'e Expr, Derivation, Inclusive)>> {
         if let Some((operand, syntax, pattern)) = pattern_match(expr) {
             let is_open = matches!(&pattern.kind, ExprKind::Const(Datum::Text(text)) if syntax.prefix_end(text, part.ty, end).is_none());
             let fits = (comparable(part.ty, Oid::TEXT) || part.ty == Oid::BPCHAR)
                 && self.is(operand, part)
                 && !is_open;
-            return Ok(fits.then_some((pattern, Derivation::Prefix(syntax, end))));
+            return Ok(fits.then_some((pattern, Derivation::Prefix(syntax, end), Inclusive::Yes)));
         }
         let is_time = |ty| matches!(ty, Oid::DATE | Oid::TIMESTAMP | Oid::TIMESTAMPTZ);
         let Some((operand, op, value)) = sides(expr).filter(|_| is_time(part.ty)) else { return Ok(None) };
@@ -146,7 +147,21 @@ impl Chooser<'_> {
         let arg = Box::new(Expr::column(self.range, 1, value.ty));
         let cast = ExprKind::Cast { kind: CastKind::Function(cast.function), arg, explicit: true };
         let cast = Box::new(compile(&Expr::new(cast, TypeRef::of(part.ty)), &|_| Some(0))?);
-        Ok(Some((value, Derivation::Time { cast, has_zone: value.ty.oid == Oid::TIMESTAMPTZ, end })))
+        Ok(Some(match self.widens_time((operand, op, value)) {
+            true => (value, Derivation::WidenedTime(cast), op.inclusive()),
+            false => (
+                value,
+                Derivation::Time { cast, has_zone: value.ty.oid == Oid::TIMESTAMPTZ, end },
+                Inclusive::Yes,
+            ),
+        }))
+    }
+
+    /// Whether an inequality converts its value to its operand's type of time. The converted value is then an exact end.
+    fn widens_time(&self, (operand, op, value): (&Expr, Op, &Expr)) -> bool {
+        let types = (value.ty.oid, self.type_of(operand));
+        op != Op::Eq
+            && matches!(types, (Oid::DATE, Oid::TIMESTAMP) | (Oid::DATE | Oid::TIMESTAMP, Oid::TIMESTAMPTZ))
     }
 
     pub(super) fn comparison<'e>(&self, conjunct: usize, expr: &'e Expr) -> Option<Comparison<'e>> {
@@ -172,55 +187,62 @@ impl Chooser<'_> {
         fits.then_some(Comparison { conjunct, operand, op, value })
     }
 
-    /// The longest equality prefix, then a range on the columns behind it; and the conjuncts that this goes by,
-    /// those of the prefix first, one per column.
+    /// The values of the longest equality prefix, and a conjunct for each.
+    pub(super) fn prefix(
+        &self,
+        parts: &[Part<'_>],
+        comparisons: &[Comparison<'_>],
+    ) -> Result<(Vec<Bound>, Vec<usize>)> {
+        let (mut equal, mut consumed) = (vec![], vec![]);
+        for part in parts {
+            let Some((value, conjunct)) = self.equal_value(part, comparisons)? else { break };
+            equal.push(value);
+            consumed.push(conjunct);
+        }
+        Ok((equal, consumed))
+    }
+
+    /// The one value that a conjunct leaves a column, and that conjunct.
+    fn equal_value(&self, part: &Part<'_>, comparisons: &[Comparison<'_>]) -> Result<Option<(Bound, usize)>> {
+        if let Some(eq) = comparisons.iter().find(|c| c.op == Op::Eq && self.is(c.operand, part)) {
+            return Ok(Some((bound(eq.value, part)?, eq.conjunct)));
+        }
+        let mut equalities = comparisons.iter().filter(|c| c.op == Op::Eq && !part.is_inexact);
+        if let Some((eq, collation)) = equalities.find_map(|c| Some((c, self.collation_of(c.operand, part)?)))
+        {
+            return Ok(Some((bound(&eq.value.clone().collation_key(collation), part)?, eq.conjunct)));
+        }
+        let Some(conjunct) = self.conjuncts.iter().position(|e| self.tests_null(e, part, false)) else {
+            return Ok(None);
+        };
+        let null = Expr::constant(Datum::Null, TypeRef::of(part.ty));
+        Ok(Some((Bound { derivation: Derivation::Null, ..bound(&null, part)? }, conjunct)))
+    }
+
+    /// The `prefix`, then a range on the columns behind it; and the conjuncts that this goes by, those of the prefix first.
     pub(super) fn range(
         &self,
         parts: &[Part<'_>],
         comparisons: &[Comparison<'_>],
     ) -> Result<(RangeBound, Vec<usize>)> {
-        let mut range = RangeBound::default();
-        let mut consumed = vec![];
-        for (at, part) in parts.iter().enumerate() {
-            if let Some(eq) = comparisons.iter().find(|c| c.op == Op::Eq && self.is(c.operand, part)) {
-                range.equal.push(bound(eq.value, part)?);
-                consumed.push(eq.conjunct);
-                continue;
-            }
-            let mut equalities = comparisons.iter().filter(|c| c.op == Op::Eq && !part.is_inexact);
-            if let Some((eq, collation)) =
-                equalities.find_map(|c| Some((c, self.collation_of(c.operand, part)?)))
+        let (equal, mut consumed) = self.prefix(parts, comparisons)?;
+        let (behind, mut range) = (&parts[equal.len()..], RangeBound { equal, ..RangeBound::default() });
+        let Some(part) = behind.first().filter(|part| part.is_in_order()) else {
+            return Ok((range, consumed));
+        };
+        self.row_edges(behind, &mut range, &mut consumed)?;
+        for c in comparisons.iter().filter(|c| c.op != Op::Eq && self.is(c.operand, part)) {
+            if range
+                .add(c.op.end(), Edge { values: vec![bound(c.value, part)?], inclusive: c.op.inclusive() })
             {
-                range.equal.push(bound(&eq.value.clone().collation_key(collation), part)?);
-                consumed.push(eq.conjunct);
-                continue;
+                consumed.push(c.conjunct);
             }
-            if let Some(conjunct) = self.conjuncts.iter().position(|e| self.tests_null(e, part, false)) {
-                let null = Expr::constant(Datum::Null, TypeRef::of(part.ty));
-                range.equal.push(Bound { derivation: Derivation::Null, ..bound(&null, part)? });
-                consumed.push(conjunct);
-                continue;
-            }
-            if !part.is_in_order() {
-                break;
-            }
-            self.row_edges(&parts[at..], &mut range, &mut consumed)?;
-            for c in comparisons.iter().filter(|c| c.op != Op::Eq && self.is(c.operand, part)) {
-                if range.add(
-                    c.op.end(),
-                    Edge { values: vec![bound(c.value, part)?], inclusive: c.op.inclusive() },
-                ) {
-                    consumed.push(c.conjunct);
-                }
-            }
-            self.implied_edges(part, &mut range, &mut consumed)?;
-            for (conjunct, _) in
-                self.conjuncts.iter().enumerate().filter(|(_, e)| self.tests_null(e, part, true))
-            {
-                range.present = Some(part.order);
-                consumed.push(conjunct);
-            }
-            break;
+        }
+        self.implied_edges(part, &mut range, &mut consumed)?;
+        for (conjunct, _) in self.conjuncts.iter().enumerate().filter(|(_, e)| self.tests_null(e, part, true))
+        {
+            range.present = Some(part.order);
+            consumed.push(conjunct);
         }
         Ok((range, consumed))
     }
@@ -237,8 +259,9 @@ impl Chooser<'_> {
 
     /// Whether an access path that goes by a conjunct may still give rows that fail it.
     pub(super) fn is_lossy(&self, conjunct: &Expr) -> bool {
-        let is_converted =
-            |(operand, _, value): (&Expr, Op, &Expr)| !comparable(self.type_of(operand), value.ty.oid);
+        let is_converted = |(operand, op, value): (&Expr, Op, &Expr)| {
+            !comparable(self.type_of(operand), value.ty.oid) && !self.widens_time((operand, op, value))
+        };
         let is_document_filter = super::documents::implied(conjunct)
             .any(|part| matches!(part.kind, ExprKind::Call { function: document::MATCH, .. }));
         is_document_filter

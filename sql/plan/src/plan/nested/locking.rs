@@ -1,0 +1,65 @@
+//! Subqueries that lock rows, below a LIMIT. A subquery gives all its rows at once in the row executor, so it could lock more than
+//! the LIMIT reaches. Two forms cannot, and job queues poll with both.
+
+use crate::bind::conjuncts_of;
+use crate::ir::{ExprKind, FromKind, Query, SubqueryKind};
+use crate::registry::Registry;
+
+/// What a query's locking subqueries require of its plan.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum LockedBelowLimit {
+    Nothing,
+    /// They are in FROM, with limits of their own. A plan that sorts all rows reads them to their ends, as PostgreSQL's does.
+    NeedsFullSort,
+    NeedsBatch,
+}
+
+impl LockedBelowLimit {
+    pub(super) fn of(query: &Query) -> LockedBelowLimit {
+        if query.limit.is_none() {
+            return LockedBelowLimit::Nothing;
+        }
+        match locking_queries(query) - usize::from(!query.locking.is_empty()) - in_hashed_lists(query) {
+            0 => LockedBelowLimit::Nothing,
+            count if query.locking.is_empty() && count == limited_in_from(query) => {
+                LockedBelowLimit::NeedsFullSort
+            }
+            _ => LockedBelowLimit::NeedsBatch,
+        }
+    }
+}
+
+/// Counts the query itself too.
+fn locking_queries(query: &Query) -> usize {
+    let mut count = 0;
+    query.for_each_query(0, &mut |inner, _| count += usize::from(!inner.locking.is_empty()));
+    count
+}
+
+/// PostgreSQL hashes the subquery of an uncorrelated IN under OR, which locks all its rows.
+fn in_hashed_lists(query: &Query) -> usize {
+    let mut count = 0;
+    for any in query.filter.iter().flat_map(conjuncts_of).filter(|e| matches!(e.kind, ExprKind::Or(_))) {
+        any.walk(&mut |e| match &e.kind {
+            ExprKind::Subquery(list)
+                if let SubqueryKind::Quantified { all: false, functions, .. } = &list.kind
+                    && functions.iter().all(|function| Registry::get().equality(*function).is_some())
+                    && !list.query.is_correlated() =>
+            {
+                count += locking_queries(&list.query);
+            }
+            _ => {}
+        });
+    }
+    count
+}
+
+fn limited_in_from(query: &Query) -> usize {
+    let of_item = |kind: &FromKind| match kind {
+        FromKind::Subquery { query, .. } => {
+            usize::from(!query.locking.is_empty() && query.limit.is_some()) + limited_in_from(query)
+        }
+        _ => 0,
+    };
+    query.ranges.iter().map(|entry| of_item(&entry.kind)).sum()
+}
