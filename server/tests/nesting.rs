@@ -65,6 +65,30 @@ async fn a_statement_that_expands_too_far_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_chain_of_materialized_queries_ends_before_the_stack_does() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = support::start(support::options(dir.path())).await;
+    let client = support::connect(&server).await;
+    let chain = |links: usize, joins: usize| {
+        let joins =
+            String::from_iter((0..joins).map(|n| format!(" left join (values (1)) v{n} (a) using (a)")));
+        let link = |n: usize| format!(", w{n} as materialized (select a from w{}{joins})", n - 1);
+        format!(
+            "with w1 as materialized (select 1 a){} table w{links}",
+            String::from_iter((2..=links).map(link))
+        )
+    };
+    client.batch_execute("set phantom.executor = batch").await.unwrap();
+    for query in [chain(800, 0), chain(200, 10)] {
+        assert_eq!(one(&client, &query).await, "1");
+        client.batch_execute(&format!("explain {query}")).await.unwrap();
+    }
+    for query in [chain(801, 0), chain(700, 20)] {
+        assert_eq!(client.batch_execute(&query).await.unwrap_err().code().unwrap().code(), "54001");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_operand_of_any_is_parsed_once() {
     let dir = tempfile::tempdir().unwrap();
     let server = support::start(support::options(dir.path())).await;

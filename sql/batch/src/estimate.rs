@@ -16,6 +16,9 @@ use rustc_hash::FxHashMap;
 use std::cell::RefCell;
 use std::sync::Arc;
 
+/// A deeper chain of WITH queries is not followed: that would take too much of the stack.
+const MAX_FOLLOWED_DEPTH: u32 = 1000;
+
 #[derive(Clone, Copy)]
 struct Estimate {
     rows: f64,
@@ -59,7 +62,9 @@ impl Estimates {
         if let Some(size) = plan.downcast_ref::<ScanExec>().map(|scan| &scan.plan().size) {
             return Estimate { rows: size.passing, selectivity: (size.passing / size.all.max(1.0)).min(1.0) };
         }
-        if let Some(shared) = shared_of(plan) {
+        if let Some(shared) = shared_of(plan)
+            && shared.label.as_ref().is_none_or(|label| label.depth <= MAX_FOLLOWED_DEPTH)
+        {
             return self.of(&shared.plan);
         }
         match inputs {

@@ -76,7 +76,7 @@ impl BatchRun {
         let coordinator = self.plan.downcast_ref::<WrapExec<Coordinator>>().map(|root| &root.wrapping);
         let estimates = Estimates::new(self.env.notes.clone());
         let ctes = Ctes::default();
-        let mut root = Printer {
+        let printer = Printer {
             env: &self.env,
             ctes: &ctes,
             coordinator,
@@ -85,9 +85,9 @@ impl BatchRun {
             options,
             hides_rows: !shows_steps,
             is_subplan: false,
-        }
-        .node(&self.plan)?;
-        root.children.splice(0..0, ctes.into_inner().into_iter().map(|(_, node)| node));
+        };
+        let mut root = printer.node(&self.plan)?;
+        root.children.splice(0..0, printer.cte_plans()?);
         if self.has_results && !shows_steps {
             root.redact();
         }

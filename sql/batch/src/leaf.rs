@@ -4,7 +4,7 @@ use super::column::{ValueBuilder, arrow_type};
 use super::env::QueryEnv;
 use super::measure::OutputMetrics;
 use super::scan::{PartitionTree, ScanExec, ScanPlan};
-use super::shared::{Shared, SharedPlan, WorkTable};
+use super::shared::{Label, Shared, SharedPlan, WorkTable};
 use super::size::BATCH_BYTES;
 use super::virtual_table::VirtualRead;
 use crate::expr::set_function::SideBySide;
@@ -261,8 +261,8 @@ impl DisplayAs for LeafExec {
         match &self.source {
             LeafSource::Values { .. } => f.write_str("Values Scan"),
             LeafSource::Functions { .. } => f.write_str("Function Scan"),
-            LeafSource::Shared { shared, .. } => match &shared.name {
-                Some(name) => write!(f, "CTE Scan on {name}"),
+            LeafSource::Shared { shared, .. } => match &shared.label {
+                Some(Label { name, .. }) => write!(f, "CTE Scan on {name}"),
                 None => f.write_str("Materialize"),
             },
             LeafSource::WorkTable { .. } => f.write_str("WorkTable Scan"),

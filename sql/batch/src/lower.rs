@@ -149,6 +149,8 @@ pub(super) struct Lowerer {
     root: u32,
     /// The factor by which NOT MATERIALIZED queries may have multiplied each other.
     cte_copies: usize,
+    /// The greatest `Label::depth` that the WITH query which is being planned has read.
+    read_depth: Arc<std::sync::atomic::AtomicU32>,
 }
 
 /// Queries inside queries: deeper ones are rejected before the stack ends.
@@ -172,6 +174,7 @@ impl Lowerer {
             statement: Properties::default(),
             root: 1,
             cte_copies: 1,
+            read_depth: Arc::default(),
         }
     }
 

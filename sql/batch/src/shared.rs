@@ -27,10 +27,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::{Mutex, OnceCell};
 
+/// Which WITH query a result is.
+#[derive(Clone)]
+pub(super) struct Label {
+    pub(super) name: String,
+    /// The operators on the longest way down through it and the WITH queries that it reads. Each takes a frame of the stack.
+    pub(super) depth: u32,
+}
+
 /// A result that several places of a query read: planned once, by the first of them.
 pub(super) struct SharedPlan {
-    /// That of its WITH query. A subquery has none.
-    name: Option<String>,
+    /// A subquery has none.
+    pub(super) label: Option<Label>,
     pub(super) logical: LogicalPlan,
     pub(super) env: Arc<QueryEnv>,
     /// Work tables whose rows it may depend on.
@@ -42,14 +50,14 @@ pub(super) struct SharedPlan {
 
 impl SharedPlan {
     pub(super) fn new(
-        name: Option<String>,
+        label: Option<Label>,
         logical: LogicalPlan,
         env: Arc<QueryEnv>,
         around: Vec<Arc<WorkTable>>,
         properties: Properties,
     ) -> Arc<SharedPlan> {
         Arc::new(SharedPlan {
-            name,
+            label,
             logical,
             env,
             around,
@@ -71,7 +79,7 @@ impl SharedPlan {
                     .plan;
             }
             Ok(Arc::new(Shared {
-                name: self.name.clone(),
+                label: self.label.clone(),
                 plan: if self.is_lazy { plan } else { gathered(plan, None) },
                 is_lazy: self.is_lazy,
                 env: self.env.clone(),
@@ -91,7 +99,7 @@ impl fmt::Debug for SharedPlan {
 
 /// The plan and, once it ran, its rows.
 pub(super) struct Shared {
-    pub(super) name: Option<String>,
+    pub(super) label: Option<Label>,
     pub(super) plan: Arc<dyn ExecutionPlan>,
     env: Arc<QueryEnv>,
     around: Vec<Arc<WorkTable>>,

@@ -5,12 +5,17 @@ use super::{Cte, Lowered, Lowerer, Rel};
 use crate::ir::{CteBody, ExprKind, FromIndex, FromKind, Properties, Query, Rewrite};
 use crate::leaf::{LeafInput, PlanColumn};
 use crate::plan::key_subquery;
-use crate::shared::SharedPlan;
-use crate::{Result, SqlError};
+use crate::shared::{Label, SharedPlan};
+use crate::{Result, SqlError, SqlState};
+use datafusion::logical_expr::LogicalPlan;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// NOT MATERIALIZED queries that read each other multiply their copies. Beyond this factor they are shared all the same.
 const MAX_CTE_COPIES: usize = 16;
+/// The greatest `Label::depth`. Planning a shared query takes as much stack as `MIN_CTE_DEPTH` operators do.
+const MAX_CTE_DEPTH: u32 = 800 * MIN_CTE_DEPTH;
+const MIN_CTE_DEPTH: u32 = 12;
 
 impl Lowerer {
     /// CTEs that are read more than once, or declared MATERIALIZED, become shared results. A volatile one runs once, however it
@@ -34,11 +39,12 @@ impl Lowerer {
             };
             let properties =
                 Properties { may_be_endless: cte.recursive || self.reads_recursive(body), ..properties };
+            let depth_around = self.read_depth.swap(0, Relaxed);
             let planned = if readers == 0 {
                 None
             } else if cte.recursive && is_shared {
                 let lowered = self.recursive(body, index)?;
-                Some(self.shared(&cte.name, lowered, body, properties))
+                Some(self.shared(&cte.name, lowered, body, properties)?)
             } else if cte.recursive {
                 Some(Cte::Recursive(Arc::new((**body).clone()), here + 1))
             } else if is_shared {
@@ -46,10 +52,11 @@ impl Lowerer {
                 let is_seen = std::mem::replace(&mut self.order_is_seen, true);
                 let lowered = self.query(body)?;
                 self.order_is_seen = is_seen;
-                Some(self.shared(&cte.name, lowered, body, properties))
+                Some(self.shared(&cte.name, lowered, body, properties)?)
             } else {
                 Some(Cte::Inline(Arc::new((**body).clone()), here + 1))
             };
+            self.read_depth.store(depth_around, Relaxed);
             self.frames[here].push(planned);
         }
         Ok(())
@@ -77,24 +84,20 @@ impl Lowerer {
     }
 
     /// Inside a recursive term, what reads other CTEs is recomputed in every round.
-    fn shared(&self, name: &str, lowered: Lowered, body: &Query, properties: Properties) -> Cte {
+    fn shared(&self, name: &str, lowered: Lowered, body: &Query, properties: Properties) -> Result<Cte> {
+        let depth = self.read_depth.load(Relaxed) + height(&lowered.plan).max(MIN_CTE_DEPTH);
+        if depth > MAX_CTE_DEPTH {
+            return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
+        }
+        let label = Some(Label { name: name.to_owned(), depth });
         let reads_ctes = reads_outer_cte(body);
         let around = self.frames.iter().flatten().filter_map(|cte| match cte {
             Some(Cte::Work(table, _)) if reads_ctes => Some(table.clone()),
             _ => None,
         });
         let properties = Properties { is_ordered: lowered.is_ordered, ..properties };
-        Cte::Shared(
-            SharedPlan::new(
-                Some(name.to_owned()),
-                lowered.plan,
-                self.env.clone(),
-                around.collect(),
-                properties,
-            ),
-            lowered.columns,
-            properties,
-        )
+        let plan = SharedPlan::new(label, lowered.plan, self.env.clone(), around.collect(), properties);
+        Ok(Cte::Shared(plan, lowered.columns, properties))
     }
 
     /// A WITH query as an item of FROM.
@@ -115,6 +118,7 @@ impl Lowerer {
                 (self.derived(range, lowered?, query)?, self.query_properties(&body))
             }
             Cte::Shared(shared, columns, properties) => {
+                self.read_depth.fetch_max(shared.label.as_ref().map_or(0, |label| label.depth), Relaxed);
                 let mut rel = self.leaf(range, LeafInput::Shared(shared), self.renamed(&columns), query)?;
                 rel.scope.is_ordered = properties.is_ordered && self.order_is_seen;
                 if rel.scope.is_ordered {
@@ -139,6 +143,10 @@ impl Lowerer {
     fn renamed(&self, columns: &[PlanColumn]) -> Vec<PlanColumn> {
         columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect()
     }
+}
+
+fn height(plan: &LogicalPlan) -> u32 {
+    1 + plan.inputs().into_iter().map(height).max().unwrap_or(0)
 }
 
 /// Whether a CTE is read in a place that runs once for each run of `query`.

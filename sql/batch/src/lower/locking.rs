@@ -121,6 +121,7 @@ impl Requery {
             next: self.next.clone(),
             cost_class: Arc::new(CostClass::new(ThreadMode::Single)),
             cte_copies: 1,
+            read_depth: Arc::default(),
             order_is_seen: false,
             statement: Properties::default(),
             root: 1,

@@ -239,6 +239,7 @@ impl Lowerer {
             statement: self.statement,
             root: self.depth.get() + 1,
             cte_copies: self.cte_copies,
+            read_depth: self.read_depth.clone(),
             depth: Cell::new(self.depth.get()),
             pins: Default::default(),
         };

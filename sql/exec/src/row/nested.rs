@@ -22,7 +22,7 @@ use crate::access::CatalogReads;
 use crate::access::{ExecContext, child_tables};
 use crate::batch::GivenRows;
 use crate::expr::{CallContext, Compiled, EvalContext};
-use crate::plan::{Calls, RowRun, TableUse};
+use crate::plan::{Calls, NestedQuery, RowRun, TableUse};
 use crate::resources::{HeldBytes, bytes_of};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -97,6 +97,7 @@ pub async fn run(
         view: if calls == Calls::None { view } else { view.pinned() },
         calls,
         can_restart: true,
+        without_row: Some(query),
         call: eval.call,
         cx,
         given,
@@ -132,6 +133,8 @@ struct Search<'s, 'c> {
     view: ReadView,
     call: CallContext<'s>,
     cx: &'s mut ExecContext<'c>,
+    /// The outermost query, until the select list of its first row is computed.
+    without_row: Option<&'s NestedQuery>,
     given: &'s GivenRows,
     measurements: &'s Measurements,
     /// The statement's parameters, which every row begins with.

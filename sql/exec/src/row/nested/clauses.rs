@@ -114,7 +114,7 @@ impl Search<'_, '_> {
                         continue;
                     }
                     if query.defers_inner && !query.inner.is_empty() {
-                        self.eval_subplans(&query.inner, std::slice::from_mut(&mut row)).await?;
+                        self.eval_output_subplans(query, &mut row).await?;
                     }
                     given.push(self.targets(query, &row)?);
                     self.check_growth(before)?;

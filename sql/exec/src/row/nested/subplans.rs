@@ -1,6 +1,6 @@
 //! Subqueries and calls in expressions are evaluated per row. Subqueries are memoized for equal rows.
 
-use super::{Found, MAX_BYTES, Row, Search, Stage};
+use super::{Found, MAX_BYTES, Row, Search, Stage, Stop};
 use crate::functions::aggregate::nest;
 use crate::plan::cost::{CALL, ROW};
 use crate::plan::{CallPlan, Calls, InnerQuery, NestedQuery, NestedSubPlan, Question, SubPlanKind, hash_key};
@@ -38,6 +38,17 @@ impl Search<'_, '_> {
             }
         }
         Ok(())
+    }
+
+    /// Appends the results that the select list needs for a row of the result. Every plan makes the calls for the statement's
+    /// first row, so their errors are final. A restart would run them again, twice as often for each function around them.
+    pub(super) async fn eval_output_subplans(&mut self, query: &NestedQuery, row: &mut Row) -> Found<()> {
+        let is_first = self.without_row.take_if(|outermost| std::ptr::eq(*outermost, query)).is_some();
+        let has_only_calls = || !query.inner.iter().any(|it| matches!(it.kind, SubPlanKind::Query(..)));
+        match self.eval_subplans(&query.inner, std::slice::from_mut(row)).await {
+            Err(Stop::Failed(error)) if is_first && has_only_calls() => Err(Stop::Fatal(error)),
+            result => result,
+        }
     }
 
     async fn subplan_result(&mut self, subplan: &NestedSubPlan, row: &Row) -> Found<Datum> {

@@ -7,7 +7,7 @@
 use super::has_subplan;
 use crate::Oid;
 use crate::catalog::{CatalogSnapshot, stored_functions};
-use crate::ir::{Distinct, Expr, ExprKind, FromKind, Properties, Query, Rewrite, rewrite};
+use crate::ir::{CastKind, Distinct, Expr, ExprKind, FromKind, Properties, Query, Rewrite, rewrite};
 use crate::registry::Registry;
 
 /// What a plan's calls mean for a restart in the batch executor.
@@ -65,8 +65,30 @@ pub(super) fn calls_of(query: &Query, catalog: &CatalogSnapshot) -> Option<Calls
     // The error of a stable call and the lock of a child table may both need a restart.
     let is_volatile = |function: &Oid| Properties::of_function(*function, Some(catalog)).is_volatile;
     let may_restart = has_child_tables || !functions.iter().all(is_volatile);
-    let sees_effects = statement.locks_rows || (statement.changes_settings && statement.reads_settings);
+    let reads_settings = || statement.reads_settings || has_stable_value_before_call(query);
+    let sees_effects = statement.locks_rows || (statement.changes_settings && reads_settings());
     (!may_restart && !sees_effects).then_some(Calls::WithSideEffects)
+}
+
+/// The calls of a select list run before the rest of it. A value that is written earlier would see the time zone or the role that
+/// one of them sets.
+fn has_stable_value_before_call(query: &Query) -> bool {
+    fn is_stable(e: &Expr) -> bool {
+        if is_call(e) {
+            return false;
+        }
+        let mut found = match &e.kind {
+            ExprKind::Session(_) | ExprKind::Cast { kind: CastKind::InOut, .. } => true,
+            ExprKind::Call { function, .. } | ExprKind::Cast { kind: CastKind::Function(function), .. } => {
+                Properties::of_function(*function, None).is_stable
+            }
+            _ => false,
+        };
+        e.for_each_child(&mut |child| found |= is_stable(child));
+        found
+    }
+    let last = query.targets.iter().rposition(|target| has_call(&target.expr));
+    last.is_some_and(|last| query.targets[..=last].iter().any(|target| is_stable(&target.expr)))
 }
 
 /// The other built-in functions leave work to their statement, or read what it has changed in the session.

@@ -1,6 +1,6 @@
 //! Conjuncts that name several keys at once: `column = ANY (array)`, and predicates under OR that all name one.
 
-use super::range::{Comparison, bound};
+use super::range::Comparison;
 use super::{Choice, Chooser, Part, comparable, depends_on_rows, score};
 use crate::bind::conjuncts_of;
 use crate::ir::{Expr, ExprKind};
@@ -61,7 +61,7 @@ impl Chooser<'_> {
                     self.list(index, &parts, comparisons)?
             {
                 for (conjunct, array, part) in arrays {
-                    list.further.push(bound(array, part)?);
+                    list.further.push(self.bound(array, part)?);
                     consumed.push(conjunct);
                 }
                 // Its rows are only candidates.
@@ -96,7 +96,7 @@ impl Chooser<'_> {
         let Some(array) = self.array_for(conjunct, part) else { return Ok(None) };
         consumed.push(conjunct);
         let columns = equal.len() + 1;
-        Ok(Some((KeyItems::Array { before: equal, array: bound(array, part)? }, columns, consumed)))
+        Ok(Some((KeyItems::Array { before: equal, array: self.bound(array, part)? }, columns, consumed)))
     }
 
     /// Predicates of which one has to hold, each with values for the first columns.

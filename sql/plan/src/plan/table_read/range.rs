@@ -7,6 +7,7 @@ use crate::functions::document;
 use crate::ir::{CastKind, Expr, ExprKind, Rewrite, RowCompareOp};
 use crate::plan::access::{Edge, Inclusive, RangeBound};
 use crate::plan::operand::{Bound, Derivation, End};
+use crate::plan::predicate::guards_first;
 use crate::plan::prefix::PatternSyntax;
 use crate::registry::{Registry, TypeKind};
 use crate::types::{Datum, TypeRef};
@@ -91,7 +92,10 @@ impl Chooser<'_> {
         for (conjunct, expr) in self.conjuncts.iter().enumerate() {
             for end in [End::Lower, End::Upper] {
                 if let Some(widest) = self.widest_end(expr, part, end) {
-                    range.add(end, Edge { values: vec![bound(&widest, part)?], inclusive: Inclusive::Yes });
+                    range.add(
+                        end,
+                        Edge { values: vec![self.bound(&widest, part)?], inclusive: Inclusive::Yes },
+                    );
                 }
                 let Some((value, derivation, inclusive)) = self.implied(expr, part, end)? else { continue };
                 let values = vec![Bound { derivation, ..bound(value, part)? }];
@@ -205,12 +209,12 @@ impl Chooser<'_> {
     /// The one value that a conjunct leaves a column, and that conjunct.
     fn equal_value(&self, part: &Part<'_>, comparisons: &[Comparison<'_>]) -> Result<Option<(Bound, usize)>> {
         if let Some(eq) = comparisons.iter().find(|c| c.op == Op::Eq && self.is(c.operand, part)) {
-            return Ok(Some((bound(eq.value, part)?, eq.conjunct)));
+            return Ok(Some((self.bound(eq.value, part)?, eq.conjunct)));
         }
         let mut equalities = comparisons.iter().filter(|c| c.op == Op::Eq && !part.is_inexact);
         if let Some((eq, collation)) = equalities.find_map(|c| Some((c, self.collation_of(c.operand, part)?)))
         {
-            return Ok(Some((bound(&eq.value.clone().collation_key(collation), part)?, eq.conjunct)));
+            return Ok(Some((self.bound(&eq.value.clone().collation_key(collation), part)?, eq.conjunct)));
         }
         let Some(conjunct) = self.conjuncts.iter().position(|e| self.tests_null(e, part, false)) else {
             return Ok(None);
@@ -232,9 +236,10 @@ impl Chooser<'_> {
         };
         self.row_edges(behind, &mut range, &mut consumed)?;
         for c in comparisons.iter().filter(|c| c.op != Op::Eq && self.is(c.operand, part)) {
-            if range
-                .add(c.op.end(), Edge { values: vec![bound(c.value, part)?], inclusive: c.op.inclusive() })
-            {
+            if range.add(
+                c.op.end(),
+                Edge { values: vec![self.bound(c.value, part)?], inclusive: c.op.inclusive() },
+            ) {
                 consumed.push(c.conjunct);
             }
         }
@@ -245,6 +250,25 @@ impl Chooser<'_> {
             consumed.push(conjunct);
         }
         Ok((range, consumed))
+    }
+
+    /// A value that may fail is computed only if the conjuncts that read no row hold, as in `$1 <> '' AND day > $1::date`.
+    /// Otherwise it is null, which no row matches.
+    pub(super) fn bound(&self, value: &Expr, part: &Part<'_>) -> Result<Bound> {
+        if matches!(value.kind, ExprKind::Const(_) | ExprKind::Param(_)) || !value.properties(None).may_fail {
+            return bound(value, part);
+        }
+        let mut guards =
+            Vec::from_iter(self.conjuncts.iter().copied().filter(|e| !depends_on_rows(e)).cloned());
+        if guards.is_empty() {
+            return bound(value, part);
+        }
+        guards_first(&mut guards);
+        let guarded = guards.into_iter().rfold(value.clone(), |value, guard| {
+            let ty = value.ty;
+            Expr::new(ExprKind::Case { operand: None, arms: vec![(guard, value)], otherwise: None }, ty)
+        });
+        bound(&guarded, part)
     }
 
     /// Whether a conjunct is `column IS [NOT] NULL`; a composite value has a meaning of its own for that.
@@ -281,7 +305,8 @@ impl Chooser<'_> {
                     && part.order.sort == parts[0].order.sort
             };
             let fitting = operands.iter().zip(values).zip(parts).take_while(fits);
-            let found = fitting.map(|((_, value), part)| bound(value, part)).collect::<Result<Vec<_>>>()?;
+            let found =
+                fitting.map(|((_, value), part)| self.bound(value, part)).collect::<Result<Vec<_>>>()?;
             if found.is_empty() {
                 continue;
             }
