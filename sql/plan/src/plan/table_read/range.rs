@@ -98,7 +98,7 @@ impl Chooser<'_> {
                     );
                 }
                 let Some((value, derivation, inclusive)) = self.implied(expr, part, end)? else { continue };
-                let values = vec![Bound { derivation, ..bound(value, part)? }];
+                let values = vec![Bound { derivation, ..self.bound(value, part)? }];
                 if range.add(end, Edge { values, inclusive }) {
                     used.push(conjunct);
                 }
