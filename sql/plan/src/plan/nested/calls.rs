@@ -55,7 +55,7 @@ pub(super) fn calls_of(query: &Query, catalog: &CatalogSnapshot) -> Option<Calls
     if functions.is_empty() {
         return Some(Calls::None);
     }
-    if !fits || !functions.iter().copied().all(is_supported) {
+    if !fits || repeats_set_call(query) || !functions.iter().copied().all(is_supported) {
         return None;
     }
     let statement = query.properties(Some(catalog));
@@ -68,6 +68,16 @@ pub(super) fn calls_of(query: &Query, catalog: &CatalogSnapshot) -> Option<Calls
     let reads_settings = || statement.reads_settings || has_stable_value_before_call(query);
     let sees_effects = statement.locks_rows || (statement.changes_settings && reads_settings());
     (!may_restart && !sees_effects).then_some(Calls::WithSideEffects)
+}
+
+/// Whether the select list calls a user-defined function for a set with the same arguments in each row. As an item of FROM, it would
+/// run only once.
+fn repeats_set_call(query: &Query) -> bool {
+    let is_repeated = |e: &Expr| {
+        matches!(e.kind, ExprKind::SetCall { function, .. } if function >= Oid::FIRST_USER)
+            && !rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(_)))
+    };
+    !query.from.is_empty() && query.targets.iter().any(|target| rewrite::any(&target.expr, &is_repeated))
 }
 
 /// The calls of a select list run before the rest of it. A value that is written earlier would see the time zone or the role that
