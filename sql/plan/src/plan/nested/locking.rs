@@ -9,7 +9,7 @@ use crate::registry::Registry;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum LockedBelowLimit {
     Nothing,
-    /// They are in FROM, with limits of their own. A plan that sorts all rows reads them to their ends, as PostgreSQL's does.
+    /// They are LATERAL, with limits of their own. A plan that sorts all rows reads them to their ends, as PostgreSQL's does.
     NeedsFullSort,
     NeedsBatch,
 }
@@ -57,7 +57,8 @@ fn in_hashed_lists(query: &Query) -> usize {
 fn limited_in_from(query: &Query) -> usize {
     let of_item = |kind: &FromKind| match kind {
         FromKind::Subquery { query, .. } => {
-            usize::from(!query.locking.is_empty() && query.limit.is_some()) + limited_in_from(query)
+            let is_limited = !query.locking.is_empty() && query.limit.is_some() && query.is_correlated();
+            usize::from(is_limited) + limited_in_from(query)
         }
         _ => 0,
     };
