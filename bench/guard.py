@@ -29,12 +29,26 @@ INSERT INTO branch SELECT n, 0 FROM generate_series(0, 99) n;
 CREATE TABLE history (id bigserial PRIMARY KEY, account int REFERENCES account) WITH (autovacuum_enabled = off);
 CREATE FUNCTION balance_of(n int) RETURNS int LANGUAGE plpgsql
   AS 'DECLARE b int; BEGIN SELECT balance INTO b FROM account WHERE id = n; RETURN b; END';
+DO $$BEGIN FOR n IN 1..500 LOOP
+  EXECUTE format('CREATE TABLE other_%s (id serial PRIMARY KEY, name text UNIQUE, n int CHECK (n > 0))', n);
+END LOOP; END$$;
 ANALYZE;
 """
 READ = "SELECT balance FROM account WHERE id = :id;"
 UPDATE = "UPDATE account SET balance = balance + 1 WHERE id = :id;"
 INSERT = "INSERT INTO history (account) VALUES (:id);"
 UPSERT = "INSERT INTO branch VALUES (:id % 100, 0) ON CONFLICT (id) DO UPDATE SET balance = branch.balance + 1;"
+
+# Its cost must not grow with the number of other tables.
+MIGRATION = """
+BEGIN;
+CREATE TABLE draft (id serial PRIMARY KEY, account int REFERENCES account);
+ALTER TABLE draft ADD note text, ADD sent date;
+CREATE INDEX ON draft (note);
+ALTER TABLE draft DROP sent;
+DROP TABLE draft;
+COMMIT;
+"""
 
 
 class Workload(NamedTuple):
@@ -57,6 +71,7 @@ WORKLOADS = {
     "insert": Workload(INSERT),
     "upsert": Workload(UPSERT),
     "transaction": Workload("\n".join(["BEGIN;", UPDATE, READ, UPSERT, INSERT, "COMMIT;"]), 100),
+    "migration": Workload(MIGRATION, 10, "simple"),
 }
 
 

@@ -2,12 +2,13 @@
 //!
 //! - `descriptor`: what an object is, as stored.
 //! - `CatalogSnapshot`: an immutable, versioned view of all descriptors of one database; a
-//!   transaction with DDL of its own works on a private copy, a `TxnCatalog`.
+//!   transaction with DDL of its own works on a private copy, a `TxnCatalog`. `update` changes one.
 //! - `rows`: types whose values are rows; `partition_tree`: partition trees; `inherited`: what children inherit; `collations`, `text_search`.
 //! - `unmigrated`: partitioned tables as older builds have left them.
 //! - `keys`: types that keys can have. `table_group`: tables that split together. `sequences`, `sagas`.
 //! - `tablespaces`: their names; `placement`: the policies that they give to storage.
 //! - `expressions`: where expressions are stored; `bindings` and `stored_text`: how they refer to objects.
+//! - `referrers`: the objects that refer to a relation or a type.
 //! - `references`: foreign keys and indexes across partitions. `naming`: generated names.
 //! - `builtin`: the relations and rows that every database has; `changed_builtins`: what it has changed about them.
 //! - `publications`: the tables that they have, and replica identities.
@@ -35,6 +36,7 @@ mod partition_tree;
 pub mod placement;
 mod publications;
 mod references;
+mod referrers;
 mod rows;
 pub mod sagas;
 pub mod sequences;
@@ -44,6 +46,7 @@ mod table_group;
 mod tablespaces;
 mod text_search;
 mod unmigrated;
+mod update;
 
 pub use bindings::{
     Bindings, CALL_KEY, CATALOG_18_KEY, EXTENSION_KEY, OPERATOR_KEY, SCHEMA_KEY, SQL_18_KEY, literal_key,
@@ -78,17 +81,22 @@ pub use text_search::TextSearchKind;
 
 use crate::Oid;
 use crate::memo::Memo;
-use crate::registry::extension::{self, Known};
-use crate::registry::{RangeRow, Registry};
+use crate::registry::{RangeRow, Registry, extension};
 use crate::types::TypeRef;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use rustc_hash::FxHasher;
+use std::hash::BuildHasherDefault;
 use std::sync::Arc;
 use storage::Ts;
 
 /// The name prefix of temporary schemas.
 pub(crate) const TEMPORARY_SCHEMA: &str = "pg_temp_";
 
-/// All descriptors visible at one timestamp. Cheap to clone, copied on write.
+// Persistent collections: a changed copy shares all but one path with its original.
+type HashedMap<K, V> = rpds::HashTrieMapSync<K, V, BuildHasherDefault<FxHasher>>;
+type OrderedMap<K, V> = rpds::RedBlackTreeMapSync<K, V>;
+type OrderedSet<K> = rpds::RedBlackTreeSetSync<K>;
+
+/// All descriptors visible at one timestamp. A clone takes constant time, and a change logarithmic time.
 #[derive(Clone, Debug, Default)]
 pub struct CatalogSnapshot {
     /// Commit timestamp of the newest descriptor in it; plans are cached under it.
@@ -96,41 +104,47 @@ pub struct CatalogSnapshot {
     /// Distinguishes the snapshots of transactions with uncommitted DDL; 0 for committed snapshots.
     pub local_version: u32,
     pub database: Oid,
-    objects: Arc<HashMap<Oid, Arc<Descriptor>>>,
+    objects: HashedMap<Oid, Arc<Descriptor>>,
     /// (schema, relation name) -> relation (tables, indexes, sequences, views, composite types share a
     /// name space).
-    relations: Arc<BTreeMap<(Oid, String), Oid>>,
-    schemas: Arc<BTreeMap<String, Oid>>,
-    types: Arc<BTreeMap<(Oid, String), Oid>>,
+    relations: OrderedMap<(Oid, String), Oid>,
+    schemas: OrderedMap<String, Oid>,
+    types: OrderedMap<(Oid, String), Oid>,
     /// Array type -> its element type, for types that are not built in.
-    arrays: Arc<HashMap<Oid, Oid>>,
+    arrays: HashedMap<Oid, Oid>,
     /// Functions of a name, whatever their arguments.
-    functions: Arc<BTreeMap<(Oid, String), Vec<Oid>>>,
-    collations: Arc<BTreeMap<(Oid, String), Oid>>,
+    functions: OrderedMap<(Oid, String), Vec<Oid>>,
+    collations: OrderedMap<(Oid, String), Oid>,
     /// Operators by name and OID, whatever their schemas and operands.
-    operators: Arc<BTreeSet<(String, Oid)>>,
-    operator_families: Arc<BTreeSet<Oid>>,
-    sagas: Arc<BTreeMap<(Oid, String), Oid>>,
-    publications: Arc<BTreeMap<String, Oid>>,
-    roles: Arc<BTreeMap<String, Oid>>,
-    databases: Arc<BTreeMap<String, Oid>>,
-    tablespaces: Arc<BTreeMap<String, Oid>>,
-    extensions: Arc<BTreeMap<String, Oid>>,
-    text_search: Arc<BTreeMap<(TextSearchKind, Oid, String), Oid>>,
-    event_triggers: Arc<BTreeMap<String, Oid>>,
-    subscriptions: Arc<BTreeMap<String, Oid>>,
+    operators: OrderedSet<(String, Oid)>,
+    operator_families: OrderedSet<Oid>,
+    sagas: OrderedMap<(Oid, String), Oid>,
+    publications: OrderedMap<String, Oid>,
+    roles: OrderedMap<String, Oid>,
+    databases: OrderedMap<String, Oid>,
+    tablespaces: OrderedMap<String, Oid>,
+    extensions: OrderedMap<String, Oid>,
+    text_search: OrderedMap<(TextSearchKind, Oid, String), Oid>,
+    event_triggers: OrderedMap<String, Oid>,
+    subscriptions: OrderedMap<String, Oid>,
     /// By relation and name.
-    rules: Arc<BTreeMap<(Oid, String), Oid>>,
+    rules: OrderedMap<(Oid, String), Oid>,
     /// Built-in object -> the record of its changes.
-    builtins: Arc<HashMap<(BuiltinClass, Oid), Oid>>,
+    builtins: HashedMap<(BuiltinClass, Oid), Oid>,
     /// Table -> its indexes, in creation (OID) order.
-    indexes: Arc<HashMap<Oid, Vec<Oid>>>,
+    indexes: OrderedMap<Oid, Vec<Oid>>,
     /// Referenced table -> tables with a foreign key to it.
-    referenced_by: Arc<HashMap<Oid, Vec<Oid>>>,
+    referenced_by: OrderedMap<Oid, Vec<Oid>>,
     /// Table -> its partitions, or the tables that inherit from it, in creation (OID) order. No list is empty.
-    children: Arc<HashMap<Oid, Vec<Oid>>>,
+    children: OrderedMap<Oid, Vec<Oid>>,
     /// Table -> its shadow table.
-    shadow_tables: Arc<HashMap<Oid, Oid>>,
+    shadow_tables: HashedMap<Oid, Oid>,
+    /// Pairs of a name and an object that has it, or has a constraint with it.
+    names: OrderedSet<(String, Oid)>,
+    /// Pairs of an OID and an object that refers to it.
+    referrers: OrderedSet<(Oid, Oid)>,
+    /// The objects whose texts may have one.
+    row_literals: OrderedSet<Oid>,
     /// What was compiled from its objects: shared by its clones and dropped by the first change.
     pub compiled: Arc<Memo<Oid>>,
     /// Set if this is a historical catalog with the current privileges.
@@ -163,6 +177,12 @@ impl CatalogSnapshot {
 
     pub fn objects(&self) -> impl Iterator<Item = &Arc<Descriptor>> {
         self.objects.values()
+    }
+
+    /// The objects of all kinds and schemas that have a name, or a constraint with it, oldest first.
+    pub fn objects_by_name(&self, name: &str) -> impl Iterator<Item = &Descriptor> + use<'_> {
+        let named = self.names.range((name.to_owned(), Oid::NONE)..=(name.to_owned(), Oid(u32::MAX)));
+        named.filter_map(|(_, oid)| Some(&**self.get(*oid)?))
     }
 
     pub fn schema(&self, name: &str) -> Option<Oid> {
@@ -236,14 +256,8 @@ impl CatalogSnapshot {
 
     /// All that the column owns, oldest first.
     pub fn sequences_of_column(&self, table: Oid, column: i16) -> Vec<Oid> {
-        struct Owned(BTreeSet<((Oid, i16), Oid)>);
-        let entry = |object: &Arc<Descriptor>| match &**object {
-            Descriptor::Sequence(sequence) => Some((sequence.owned_by?, sequence.oid)),
-            _ => None,
-        };
-        let owned = self.compiled.get_or_put(Oid::NONE, || Owned(self.objects().filter_map(entry).collect()));
-        let owner = (table, column);
-        owned.0.range((owner, Oid::NONE)..=(owner, Oid(u32::MAX))).map(|(_, sequence)| *sequence).collect()
+        let owned = self.owned_sequences(table).filter(|it| it.owned_by == Some((table, column)));
+        owned.map(|sequence| sequence.oid).collect()
     }
 
     /// The sequence of an identity column, which a partition may share with a table above it.
@@ -290,6 +304,11 @@ impl CatalogSnapshot {
     /// Tables whose foreign keys point at `table`.
     pub fn referencing(&self, table: Oid) -> impl Iterator<Item = &TableDescriptor> {
         self.referenced_by.get(&table).into_iter().flatten().filter_map(|oid| self.table(*oid))
+    }
+
+    /// Tables with a foreign key to a table that has children. Only these have `derived_keys`.
+    pub fn referencing_parents(&self) -> impl Iterator<Item = &TableDescriptor> {
+        self.children.keys().flat_map(|parent| self.referencing(*parent))
     }
 
     /// The enum or domain of that name in a schema; `type_named` knows row types too.
@@ -472,156 +491,6 @@ impl CatalogSnapshot {
 
     pub fn schemas(&self) -> impl Iterator<Item = (&str, Oid)> {
         self.schemas.iter().map(|(name, oid)| (name.as_str(), *oid))
-    }
-
-    /// Adds or replaces one descriptor.
-    pub fn put(&mut self, descriptor: Descriptor) {
-        self.compiled = Arc::default();
-        self.remove(descriptor.oid());
-        let oid = descriptor.oid();
-        let name = descriptor.name().to_owned();
-        match &descriptor {
-            Descriptor::Database(_) => drop(Arc::make_mut(&mut self.databases).insert(name, oid)),
-            Descriptor::Role(_) => drop(Arc::make_mut(&mut self.roles).insert(name, oid)),
-            Descriptor::Tablespace(_) => drop(Arc::make_mut(&mut self.tablespaces).insert(name, oid)),
-            Descriptor::Publication(_) => drop(Arc::make_mut(&mut self.publications).insert(name, oid)),
-            Descriptor::Schema(_) => drop(Arc::make_mut(&mut self.schemas).insert(name, oid)),
-            Descriptor::Type(t) => {
-                Arc::make_mut(&mut self.types).insert((t.schema, name), oid);
-                Arc::make_mut(&mut self.arrays).insert(t.array_oid, oid);
-            }
-            Descriptor::Foreign(_) => {}
-            Descriptor::EventTrigger(_) => drop(Arc::make_mut(&mut self.event_triggers).insert(name, oid)),
-            Descriptor::Subscription(_) => drop(Arc::make_mut(&mut self.subscriptions).insert(name, oid)),
-            Descriptor::TextSearchConfiguration(it) => {
-                Arc::make_mut(&mut self.text_search)
-                    .insert((TextSearchKind::Configuration, it.schema, name), oid);
-            }
-            Descriptor::TextSearchDictionary(it) => {
-                Arc::make_mut(&mut self.text_search)
-                    .insert((TextSearchKind::Dictionary, it.schema, name), oid);
-            }
-            Descriptor::Rule(r) => drop(Arc::make_mut(&mut self.rules).insert((r.relation, name), oid)),
-            Descriptor::Operator(_) => drop(Arc::make_mut(&mut self.operators).insert((name, oid))),
-            Descriptor::OperatorFamily(_) => drop(Arc::make_mut(&mut self.operator_families).insert(oid)),
-            Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).insert((s.schema, name), oid)),
-            Descriptor::Collation(c) => {
-                Arc::make_mut(&mut self.collations).insert((c.schema, name), oid);
-            }
-            Descriptor::Function(f) => {
-                Arc::make_mut(&mut self.functions).entry((f.schema, name)).or_default().push(oid);
-            }
-            Descriptor::Table(t) => {
-                Arc::make_mut(&mut self.relations).insert((t.schema, name), oid);
-                for parent in t.parents() {
-                    let children = Arc::make_mut(&mut self.children).entry(parent).or_default();
-                    children.insert(children.partition_point(|child| *child < oid), oid);
-                }
-                for key in &t.foreign_keys {
-                    let referencing =
-                        Arc::make_mut(&mut self.referenced_by).entry(key.referenced_table).or_default();
-                    if !referencing.contains(&oid) {
-                        referencing.push(oid);
-                    }
-                }
-            }
-            Descriptor::Index(i) => {
-                Arc::make_mut(&mut self.relations).insert((i.schema, name), oid);
-                let of_table = Arc::make_mut(&mut self.indexes).entry(i.table).or_default();
-                of_table.push(oid);
-                of_table.sort_unstable();
-            }
-            Descriptor::Sequence(s) => drop(Arc::make_mut(&mut self.relations).insert((s.schema, name), oid)),
-            Descriptor::View(v) => drop(Arc::make_mut(&mut self.relations).insert((v.schema, name), oid)),
-            Descriptor::Composite(c) => {
-                Arc::make_mut(&mut self.relations).insert((c.schema, name), oid);
-            }
-            Descriptor::Extension(e) => {
-                for ty in extension::named(&name).into_iter().flat_map(Known::types) {
-                    Arc::make_mut(&mut self.types).insert((e.schema, ty.name.to_owned()), ty.oid);
-                    if ty.elem != Oid::NONE {
-                        Arc::make_mut(&mut self.arrays).insert(ty.oid, ty.elem);
-                    }
-                }
-                Arc::make_mut(&mut self.extensions).insert(name, oid);
-            }
-            Descriptor::Builtin(b) => {
-                Arc::make_mut(&mut self.builtins).insert((b.class, b.object), oid);
-            }
-            Descriptor::ShadowTable(s) => {
-                Arc::make_mut(&mut self.shadow_tables).insert(s.table.oid, oid);
-            }
-        }
-        Arc::make_mut(&mut self.objects).insert(oid, Arc::new(descriptor));
-    }
-
-    /// Removes a descriptor; nothing happens when it is not there.
-    pub fn remove(&mut self, oid: Oid) {
-        self.compiled = Arc::default();
-        let Some(old) = Arc::make_mut(&mut self.objects).remove(&oid) else { return };
-        let name = old.name().to_owned();
-        match &*old {
-            Descriptor::Database(_) => drop(Arc::make_mut(&mut self.databases).remove(&name)),
-            Descriptor::Role(_) => drop(Arc::make_mut(&mut self.roles).remove(&name)),
-            Descriptor::Tablespace(_) => drop(Arc::make_mut(&mut self.tablespaces).remove(&name)),
-            Descriptor::Publication(_) => drop(Arc::make_mut(&mut self.publications).remove(&name)),
-            Descriptor::Schema(_) => drop(Arc::make_mut(&mut self.schemas).remove(&name)),
-            Descriptor::Type(t) => {
-                Arc::make_mut(&mut self.types).remove(&(t.schema, name));
-                Arc::make_mut(&mut self.arrays).remove(&t.array_oid);
-            }
-            Descriptor::Foreign(_) => {}
-            Descriptor::EventTrigger(_) => drop(Arc::make_mut(&mut self.event_triggers).remove(&name)),
-            Descriptor::Subscription(_) => drop(Arc::make_mut(&mut self.subscriptions).remove(&name)),
-            Descriptor::TextSearchConfiguration(_) | Descriptor::TextSearchDictionary(_) => {
-                Arc::make_mut(&mut self.text_search).retain(|_, known| *known != oid);
-            }
-            Descriptor::Rule(r) => drop(Arc::make_mut(&mut self.rules).remove(&(r.relation, name))),
-            Descriptor::Operator(_) => drop(Arc::make_mut(&mut self.operators).remove(&(name, oid))),
-            Descriptor::OperatorFamily(_) => drop(Arc::make_mut(&mut self.operator_families).remove(&oid)),
-            Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).remove(&(s.schema, name))),
-            Descriptor::Collation(c) => drop(Arc::make_mut(&mut self.collations).remove(&(c.schema, name))),
-            Descriptor::Function(f) => {
-                if let Some(of_name) = Arc::make_mut(&mut self.functions).get_mut(&(f.schema, name)) {
-                    of_name.retain(|function| *function != oid);
-                }
-            }
-            Descriptor::Table(t) => {
-                Arc::make_mut(&mut self.relations).remove(&(t.schema, name));
-                for key in &t.foreign_keys {
-                    unlist(&mut self.referenced_by, key.referenced_table, oid);
-                }
-                t.parents().for_each(|parent| unlist(&mut self.children, parent, oid));
-            }
-            Descriptor::Index(i) => {
-                Arc::make_mut(&mut self.relations).remove(&(i.schema, name));
-                if let Some(of_table) = Arc::make_mut(&mut self.indexes).get_mut(&i.table) {
-                    of_table.retain(|index| *index != oid);
-                }
-            }
-            Descriptor::Sequence(s) => drop(Arc::make_mut(&mut self.relations).remove(&(s.schema, name))),
-            Descriptor::View(v) => drop(Arc::make_mut(&mut self.relations).remove(&(v.schema, name))),
-            Descriptor::Composite(c) => drop(Arc::make_mut(&mut self.relations).remove(&(c.schema, name))),
-            Descriptor::Extension(e) => {
-                for ty in extension::named(&name).into_iter().flat_map(Known::types) {
-                    Arc::make_mut(&mut self.types).remove(&(e.schema, ty.name.to_owned()));
-                    Arc::make_mut(&mut self.arrays).remove(&ty.oid);
-                }
-                Arc::make_mut(&mut self.extensions).remove(&name);
-            }
-            Descriptor::Builtin(b) => drop(Arc::make_mut(&mut self.builtins).remove(&(b.class, b.object))),
-            Descriptor::ShadowTable(s) => drop(Arc::make_mut(&mut self.shadow_tables).remove(&s.table.oid)),
-        }
-    }
-}
-
-/// Removes an object from another's list, and removes the list if it becomes empty.
-fn unlist(lists: &mut Arc<HashMap<Oid, Vec<Oid>>>, of: Oid, object: Oid) {
-    let lists = Arc::make_mut(lists);
-    let Some(list) = lists.get_mut(&of) else { return };
-    list.retain(|listed| *listed != object);
-    if list.is_empty() {
-        lists.remove(&of);
     }
 }
 

@@ -29,7 +29,7 @@ impl AsOfCatalog {
 impl CatalogSnapshot {
     /// This catalog with the roles of `now`, and its owners, privileges and policies for the objects that are still there.
     pub fn with_privileges_of(self: Arc<Self>, now: &CatalogSnapshot) -> Arc<CatalogSnapshot> {
-        if Arc::ptr_eq(&self.objects, &now.objects) {
+        if self.objects.ptr_eq(&now.objects) {
             return self;
         }
         let mut mixed = CatalogSnapshot::clone(&self);

@@ -65,7 +65,7 @@ impl TxnCatalog {
         for change in &self.changes {
             match change {
                 Change::Put(own) if [Oid::NONE, snapshot.database].contains(&own.database()) => {
-                    snapshot.put(Descriptor::clone(own));
+                    snapshot.put(own.clone());
                 }
                 Change::Remove { database, oid } if [Oid::NONE, snapshot.database].contains(database) => {
                     snapshot.remove(*oid);
@@ -77,10 +77,10 @@ impl TxnCatalog {
     }
 
     pub fn put(&mut self, descriptor: Descriptor) {
-        let snapshot = Arc::make_mut(&mut self.snapshot);
+        let (snapshot, descriptor) = (Arc::make_mut(&mut self.snapshot), Arc::new(descriptor));
         snapshot.put(descriptor.clone());
         snapshot.local_version = next_version();
-        self.changes.push(Change::Put(Arc::new(descriptor)));
+        self.changes.push(Change::Put(descriptor));
     }
 
     /// Records an object of another database: it is no part of this snapshot.

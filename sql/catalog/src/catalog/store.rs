@@ -311,7 +311,7 @@ pub(super) fn apply(all: &mut HashMap<Oid, CatalogSnapshot>, change: &Change) {
         Change::Put(descriptor) => match home(descriptor) {
             Home::Shared => {
                 for snapshot in all.values_mut() {
-                    snapshot.put(Descriptor::clone(descriptor));
+                    snapshot.put(descriptor.clone());
                 }
                 if let Descriptor::Database(database) = &**descriptor
                     && !all.contains_key(&database.oid)
@@ -321,7 +321,7 @@ pub(super) fn apply(all: &mut HashMap<Oid, CatalogSnapshot>, change: &Change) {
             }
             Home::Database(database) => {
                 if let Some(snapshot) = all.get_mut(&database) {
-                    snapshot.put(Descriptor::clone(descriptor));
+                    snapshot.put(descriptor.clone());
                 }
             }
         },
@@ -344,7 +344,7 @@ fn new_database(all: &HashMap<Oid, CatalogSnapshot>, database: Oid) -> CatalogSn
     let mut snapshot = CatalogSnapshot { database, ..Default::default() };
     if let Some(any) = all.values().next() {
         for descriptor in any.objects().filter(|d| matches!(home(d), Home::Shared)) {
-            snapshot.put(Descriptor::clone(descriptor));
+            snapshot.put(descriptor.clone());
         }
     }
     snapshot

@@ -313,9 +313,7 @@ async fn set_owner(oid: Oid, role: &RoleName, cx: &mut ExecContext<'_>) -> Resul
     let new = role::resolve(role, cx)?;
     let catalog = cx.txn.catalog().snapshot();
     // Objects that belong to a table have the table's owner.
-    let owned = catalog.objects().filter(
-        |d| matches!(&***d, Descriptor::Sequence(s) if s.owned_by.is_some_and(|(table, _)| table == oid)),
-    );
+    let owned = catalog.owned_sequences(oid).filter_map(|sequence| catalog.get(sequence.oid));
     let all: Vec<Descriptor> = owned.chain(catalog.get(oid)).map(|d| Descriptor::clone(d)).collect();
     for mut descriptor in all {
         if matches!(descriptor, Descriptor::Index(_)) {
@@ -340,11 +338,8 @@ async fn set_schema(oid: Oid, schema: &Ident, cx: &mut ExecContext<'_>) -> Resul
         let message = "cannot move an owned sequence into another schema";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
     }
-    let parts = catalog.objects().filter(|d| match &***d {
-        Descriptor::Index(index) => index.table == oid,
-        Descriptor::Sequence(s) => s.owned_by.is_some_and(|(table, _)| table == oid),
-        _ => false,
-    });
+    let parts = catalog.indexes_of(oid).map(|it| it.oid).chain(catalog.owned_sequences(oid).map(|it| it.oid));
+    let parts = parts.filter_map(|part| catalog.get(part));
     let all: Vec<Descriptor> =
         catalog.get(oid).into_iter().chain(parts).map(|d| Descriptor::clone(d)).collect();
     for mut descriptor in all {

@@ -78,8 +78,11 @@ pub(super) fn reject_sorted(catalog: &CatalogSnapshot, relation: Oid) -> Result<
     }
 }
 
-/// An index whose columns are, or have inside, values of a type.
+/// An index whose columns are, or have inside, values of a row type.
 fn sorted_by(catalog: &CatalogSnapshot, ty: Oid) -> Option<&str> {
+    if !catalog.is_row_type_used(ty) {
+        return None;
+    }
     let indexes = catalog.objects().filter_map(|object| match &**object {
         Descriptor::Index(index) if index.is_sorted() => Some(index),
         _ => None,
@@ -209,8 +212,7 @@ fn holder<'c>(catalog: &'c CatalogSnapshot, ty: Oid) -> Option<(&'c str, &'c str
         Descriptor::Type(domain) if catalog.domain(domain.oid)?.base.oid == ty => holder(catalog, domain.oid),
         _ => None,
     };
-    let found = catalog.objects().filter_map(|object| Some((object.oid(), within(object)?)));
-    found.min().map(|(_, column)| column)
+    catalog.referrers(ty).find_map(within)
 }
 
 /// Reports 42809 for a type that goes with its table.

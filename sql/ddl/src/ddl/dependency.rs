@@ -2,12 +2,11 @@
 //!
 //! An automatic dependent, such as a table's index, is dropped silently with its object. A normal dependent prevents the drop,
 //! unless CASCADE drops both. `all_of` finds all dependents of some objects, in drop order. `keys` searches keys and triggers,
-//! `texts` stored expressions and `bound` their bindings; `named` avoids needless searches, and `message` reports the result.
+//! `texts` stored expressions and `bound` their bindings, and `message` reports the result.
 
 mod bound;
 mod keys;
 mod message;
-mod named;
 mod operator_family;
 mod texts;
 
@@ -30,7 +29,7 @@ use crate::pgcatalog::class_of;
 use crate::registry::RangeRow;
 use crate::registry::extension::{self, Known};
 use crate::words::FunctionLanguage;
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 
 /// Something that can be dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -103,13 +102,7 @@ pub(super) fn all_of(catalog: &CatalogSnapshot, objects: &[Object]) -> Vec<Depen
     if objects.is_empty() {
         return vec![];
     }
-    let mut search = Search {
-        catalog,
-        named: named::all(catalog),
-        open: vec![],
-        found: vec![],
-        places: FxHashMap::default(),
-    };
+    let mut search = Search { catalog, open: vec![], found: vec![], places: FxHashMap::default() };
     for object in objects {
         search.visit(Dependent { object: *object, on: None, dependency_kind: DependencyKind::Use });
     }
@@ -130,7 +123,6 @@ struct Search<'c> {
     found: Vec<Dependent>,
     /// Where an object is in `found`.
     places: FxHashMap<Object, usize>,
-    named: FxHashSet<Oid>,
 }
 
 impl Search<'_> {
@@ -148,7 +140,7 @@ impl Search<'_> {
             return;
         }
         self.open.push(one.object);
-        let mut next = dependents(self.catalog, one.object, &self.named);
+        let mut next = dependents(self.catalog, one.object);
         next.sort_by_key(|(object, _)| (through_array(self.catalog, *object, one.object), order(*object)));
         for (object, dependency_kind) in next {
             self.visit(Dependent { object, on: Some(one.object), dependency_kind });
@@ -188,11 +180,7 @@ fn order(object: Object) -> (std::cmp::Reverse<Oid>, i16) {
 }
 
 /// The direct dependents of an object.
-fn dependents(
-    catalog: &CatalogSnapshot,
-    object: Object,
-    named: &FxHashSet<Oid>,
-) -> Vec<(Object, DependencyKind)> {
+fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, DependencyKind)> {
     let mut found = vec![];
     let mut add = |object, dependency_kind| found.push((object, dependency_kind));
     keys::dependents(catalog, object, &mut add);
@@ -201,22 +189,17 @@ fn dependents(
         operator_family::dependents(catalog, oid, &mut add);
         of_publication(catalog, oid, &mut add);
         catalog.rules_of(oid).for_each(|rule| add(Object::Whole(rule.oid), DependencyKind::Part));
-        if named.contains(&oid) {
-            bound::of_object(catalog, oid, &mut add);
-        }
-        if let Some(key) = catalog.index(oid).filter(|index| index.primary && named.contains(&index.table)) {
+        bound::of_object(catalog, oid, &mut add);
+        if let Some(key) = catalog.index(oid).filter(|index| index.primary) {
             bound::of_primary_key(catalog, key, &mut add);
         }
     }
     match object {
         Object::Whole(oid) => match catalog.get(oid).map(|d| &**d) {
             Some(Descriptor::Table(table)) => {
-                if [oid, derived::row_type(oid), derived::row_array(oid)].iter().any(|it| named.contains(it))
-                {
-                    of_relation(catalog, oid, &mut add);
-                    of_type(catalog, derived::row_type(oid), &mut add);
-                    owned_sequences(catalog, oid, None, &mut add);
-                }
+                of_relation(catalog, oid, &mut add);
+                of_type(catalog, derived::row_type(oid), &mut add);
+                catalog.owned_sequences(oid).for_each(|it| add(Object::Whole(it.oid), DependencyKind::Part));
                 let indexes = catalog.indexes_of(oid).map(|i| Object::Whole(i.oid));
                 let keys = table.foreign_keys.iter().map(|k| Object::Constraint(oid, k.oid));
                 let defaults = table.live_columns().filter(|c| c.default.is_some());
@@ -251,9 +234,7 @@ fn dependents(
                 typed.for_each(|table| add(Object::Whole(table.oid), DependencyKind::Use));
             }
             Some(Descriptor::Sequence(_)) => {
-                if named.contains(&oid) {
-                    of_relation(catalog, oid, &mut add);
-                }
+                of_relation(catalog, oid, &mut add);
                 texts::of_sequence(catalog, oid, &mut add);
             }
             Some(Descriptor::Type(_)) => {
@@ -344,7 +325,7 @@ fn dependents(
             }
             _ => {}
         },
-        Object::Column(table, number) => of_column(catalog, table, number, named, &mut add),
+        Object::Column(table, number) => of_column(catalog, table, number, &mut add),
         Object::Default(..)
         | Object::Constraint(..)
         | Object::Trigger(..)
@@ -415,13 +396,24 @@ fn stored_queries(catalog: &CatalogSnapshot) -> impl Iterator<Item = (Oid, &Stor
     catalog.objects().flat_map(|object| object.stored_queries().iter().map(|query| (object.oid(), query)))
 }
 
+/// As `stored_queries`, of the `referrers` of an object.
+fn referring_queries(catalog: &CatalogSnapshot, oid: Oid) -> impl Iterator<Item = (Oid, &StoredQuery)> {
+    catalog
+        .referrers(oid)
+        .flat_map(|object| object.stored_queries().iter().map(|query| (object.oid(), query)))
+}
+
+fn referring_tables(catalog: &CatalogSnapshot, oid: Oid) -> impl Iterator<Item = &TableDescriptor> {
+    catalog.referrers(oid).filter_map(|object| catalog.table(object.oid()))
+}
+
 fn of_relation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
-    for (view, query) in stored_queries(catalog) {
+    for (view, query) in referring_queries(catalog, oid) {
         if query.relations.iter().any(|r| r.oid == oid) {
             add(Object::Whole(view), DependencyKind::Use);
         }
     }
-    for table in tables(catalog) {
+    for table in referring_tables(catalog, oid) {
         for policy in &table.row_security.policies {
             if policy.using_relations.iter().chain(&policy.check_relations).any(|r| r.oid == oid) {
                 add(Object::Policy(table.oid, policy.oid), DependencyKind::Use);
@@ -435,31 +427,15 @@ fn of_relation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, 
     }
 }
 
-fn owned_sequences(
-    catalog: &CatalogSnapshot,
-    table: Oid,
-    column: Option<i16>,
-    add: &mut dyn FnMut(Object, DependencyKind),
-) {
-    for object in catalog.objects() {
-        if let Descriptor::Sequence(sequence) = &**object
-            && sequence.owned_by.is_some_and(|(t, c)| t == table && column.is_none_or(|column| c == column))
-        {
-            add(Object::Whole(sequence.oid), DependencyKind::Part);
-        }
-    }
-}
-
 fn of_type(catalog: &CatalogSnapshot, ty: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     let array = catalog.user_array_of(ty);
     let uses = |oid: Oid| oid == ty || Some(oid) == array;
-    for table in tables(catalog) {
-        for column in table.live_columns().filter(|c| uses(c.ty.oid)) {
-            add(Object::Column(table.oid, column.number), DependencyKind::Use);
-        }
-    }
-    for object in catalog.objects() {
-        match &**object {
+    for object in catalog.referrers(ty) {
+        match object {
+            Descriptor::Table(table) => {
+                let users = table.live_columns().filter(|c| uses(c.ty.oid));
+                users.for_each(|c| add(Object::Column(table.oid, c.number), DependencyKind::Use));
+            }
             Descriptor::Type(other) => {
                 let base = match &other.definition {
                     TypeDefinition::Domain(domain) => Some(domain.base.oid),
@@ -573,15 +549,12 @@ fn of_column(
     catalog: &CatalogSnapshot,
     table: Oid,
     number: i16,
-    named: &FxHashSet<Oid>,
     add: &mut dyn FnMut(Object, DependencyKind),
 ) {
-    if named.contains(&table) {
-        owned_sequences(catalog, table, Some(number), add);
-        readers_of_column(catalog, table, number)
-            .into_iter()
-            .for_each(|reader| add(reader, DependencyKind::Use));
+    for sequence in catalog.sequences_of_column(table, number) {
+        add(Object::Whole(sequence), DependencyKind::Part);
     }
+    readers_of_column(catalog, table, number).into_iter().for_each(|reader| add(reader, DependencyKind::Use));
     let Some(descriptor) = catalog.table(table) else { return };
     if descriptor.column(number).is_some_and(|column| column.default.is_some()) {
         add(Object::Default(table, number), DependencyKind::Part);

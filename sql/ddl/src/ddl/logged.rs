@@ -11,13 +11,8 @@ pub(super) async fn table(cx: &mut ExecContext<'_>, mut table: TableDescriptor, 
     if std::mem::replace(&mut table.persistence, wanted) == wanted {
         return Ok(());
     }
-    let owned = cx.txn.catalog().snapshot().objects().filter_map(|object| match &**object {
-        Descriptor::Sequence(it) if it.owned_by.is_some_and(|(owner, _)| owner == table.oid) => {
-            Some(it.clone())
-        }
-        _ => None,
-    });
-    let owned: Vec<SequenceDescriptor> = owned.collect();
+    let owned: Vec<SequenceDescriptor> =
+        cx.txn.catalog().snapshot().owned_sequences(table.oid).cloned().collect();
     for found in owned {
         sequence(cx, found, logged).await?;
     }

@@ -2,6 +2,7 @@
 //! columns, and they are rewritten. Their other names have bindings.
 
 use super::partition_tree::{self, Inheritable, rejected};
+use super::renamed_type::may_contain_name;
 use super::stored::StoredText;
 use super::{change, check, column as columns, constraint as constraints, index};
 use crate::access::ExecContext;
@@ -9,9 +10,11 @@ use crate::bind::{bind_policy, bind_stored_expr};
 use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
 use crate::{Oid, Result, SqlError, SqlState};
 
-/// How many of the expressions that tables keep do not bind.
-fn unbound(cx: &ExecContext<'_>) -> usize {
+/// How many of the expressions that tables keep do not bind. Those without one of a column's `names` are left out: a rename
+/// cannot affect them. A policy may read the column by a NATURAL JOIN.
+fn unbound(cx: &ExecContext<'_>, names: [&str; 2]) -> usize {
     let catalog = cx.txn.catalog().snapshot();
+    let has_name = |text: &&String| names.iter().any(|name| may_contain_name(text, name));
     let of_table = |table: &TableDescriptor| {
         let policies = table.row_security.policies.iter();
         let conditions = policies.flat_map(|policy| policy.using().into_iter().chain(policy.check()));
@@ -20,8 +23,10 @@ fn unbound(cx: &ExecContext<'_>) -> usize {
         let checks = table.checks.iter().map(|check| &check.expr);
         let texts = checks.chain(table.columns.iter().filter_map(|column| column.generated.as_ref()));
         let key = table.partitioned.iter().flat_map(|key| &key.columns).filter_map(|part| part.expr.as_ref());
-        let texts =
-            texts.chain(key).filter(|text| bind_stored_expr(catalog, text, Some(table), None).is_err());
+        let texts = texts
+            .chain(key)
+            .filter(has_name)
+            .filter(|text| bind_stored_expr(catalog, text, Some(table), None).is_err());
         conditions.count() + texts.count()
     };
     let tables = catalog.objects().filter_map(|d| match &**d {
@@ -32,8 +37,8 @@ fn unbound(cx: &ExecContext<'_>) -> usize {
 }
 
 /// Reports 0A000 for a renaming that an expression would miss; `before`: how many did not bind without it.
-fn reject_loss(before: usize, cx: &ExecContext<'_>) -> Result<()> {
-    if unbound(cx) > before {
+fn reject_loss(before: usize, names: [&str; 2], cx: &ExecContext<'_>) -> Result<()> {
+    if unbound(cx, names) > before {
         return Err(SqlError::not_built(
             "renaming what a check, a partition key or a policy names in this way",
         ));
@@ -67,7 +72,7 @@ pub(super) async fn column(
     only: bool,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
-    let before = unbound(cx);
+    let before = unbound(cx, [old, &new]);
     let found = cx.txn.catalog().snapshot().get(oid).cloned();
     match found.as_deref() {
         Some(Descriptor::View(view)) => {
@@ -90,7 +95,7 @@ pub(super) async fn column(
         }
         None => return Err(SqlError::internal("relation vanished during DDL")),
     }
-    reject_loss(before, cx)
+    reject_loss(before, [old, &new], cx)
 }
 
 /// Renames a column of a table and of all below it.

@@ -7,6 +7,7 @@ use super::composite::holds;
 use super::respell::{Edits, attach};
 use crate::bind::{Mentions, TextKind, mentions, stored_mentions};
 use crate::catalog::store::encode;
+use crate::catalog::stored_text::may_have_row_literal;
 use crate::catalog::{
     Bindings, CatalogSnapshot, Column, Descriptor, EXTENSION_KEY, FunctionDescriptor, Partition,
     PartitionBound, RangeEdge, SCHEMA_KEY, StoredQuery, TableDescriptor, TypeDefinition, TypeDescriptor,
@@ -94,10 +95,16 @@ impl Renamed {
         after: &CatalogSnapshot,
         session: &SessionInfo,
     ) -> Result<Vec<Descriptor>> {
+        let candidates: Vec<&Descriptor> = match self {
+            Renamed::Attributes { row_type } if !before.is_row_type_used(row_type) => {
+                after.with_row_literals().collect()
+            }
+            _ => after.objects().map(|object| &**object).collect(),
+        };
         let renaming = Renaming::new(self, before, after, session);
         let mut changed = vec![];
-        for old in after.objects().filter(|object| renaming.may_concern(object)) {
-            let mut new = Descriptor::clone(old);
+        for old in candidates.into_iter().filter(|object| renaming.may_concern(object)) {
+            let mut new = old.clone();
             renaming.object(&mut new);
             if encode(old)? != encode(&new)? {
                 changed.push(new);
@@ -106,6 +113,12 @@ impl Renamed {
         changed.sort_by_key(Descriptor::oid);
         Ok(changed)
     }
+}
+
+/// Whether a text may have a name, in any case and with any quotes.
+pub(super) fn may_contain_name(text: &str, name: &str) -> bool {
+    let text = text.to_ascii_lowercase();
+    name.to_ascii_lowercase().split(['"', '\'']).all(|part| text.contains(part))
 }
 
 /// The columns of a relation. None of a partition: a rename would search the catalog once for each.
@@ -144,17 +157,10 @@ impl<'c> Renaming<'c> {
         let name = match &self.what {
             Renamed::Object { name, .. } => name,
             Renamed::Label { .. } => return text.contains(['\'', '$']),
-            Renamed::Attributes { .. } => {
-                return text
-                    .split('(')
-                    .rev()
-                    .skip(1)
-                    .any(|before| before.trim_end().ends_with(['\'', '"', '{', '$']));
-            }
+            Renamed::Attributes { .. } => return may_have_row_literal(text),
             Renamed::Extension { .. } => return text.contains('.'),
         };
-        let text = text.to_ascii_lowercase();
-        name.to_ascii_lowercase().split(['"', '\'']).all(|part| text.contains(part))
+        may_contain_name(text, name)
     }
 
     fn may_concern(&self, object: &Descriptor) -> bool {

@@ -8,6 +8,7 @@ use crate::access::ExecContext;
 use crate::bind::{
     Names, TextKind, bind_expr_text, bind_stored_expr, functions_called, mentions, stored_mentions,
 };
+use crate::catalog::stored_text::nextval_text;
 use crate::catalog::{
     Bindings, CatalogSnapshot, Descriptor, NEXTVAL, StoredRelation, TableDescriptor, function_oid_name,
 };
@@ -60,7 +61,7 @@ impl StoredText {
 
     /// The next value of a sequence.
     pub(super) fn nextval(sequence: Oid) -> StoredText {
-        StoredText { text: format!("nextval('{sequence}'::regclass)"), over: Over::Row }
+        StoredText { text: nextval_text(sequence), over: Over::Row }
     }
 
     /// Byte offsets of a column's name in the text, each with whether it is in a subquery; nothing when it does not bind.

@@ -162,10 +162,7 @@ pub(super) async fn empty(cx: &mut ExecContext<'_>, oid: Oid) -> Result<()> {
 
 async fn restart_sequences(cx: &mut ExecContext<'_>, tables: &FxHashSet<Oid>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
-    let owned = catalog.objects().filter_map(|d| match &**d {
-        Descriptor::Sequence(s) if s.owned_by.is_some_and(|(t, _)| tables.contains(&t)) => Some(s.clone()),
-        _ => None,
-    });
+    let owned = tables.iter().flat_map(|table| catalog.owned_sequences(*table)).cloned();
     for mut sequence in owned.collect::<Vec<_>>() {
         let last = sequence.start;
         sequence.position = Some(SequencePosition { state: cx.node.next_oid().await?, last, called: false });

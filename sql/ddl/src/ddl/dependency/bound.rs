@@ -1,6 +1,6 @@
 //! Dependents whose stored query or expression is bound to an object or to a column.
 
-use super::{DependencyKind, Object, stored_queries, tables};
+use super::{DependencyKind, Object, referring_queries, referring_tables};
 use crate::Oid;
 use crate::bind::{TextKind, bind_view_neutrally, keys_relied_on, stored_mentions};
 use crate::catalog::{
@@ -22,10 +22,10 @@ pub(super) fn holder(object: Oid, owner: ExpressionOwner) -> Object {
     }
 }
 
-/// The holders of the expressions that pass a test.
-pub(super) fn holders(catalog: &CatalogSnapshot, test: impl Fn(&str) -> bool) -> Vec<Object> {
+/// The holders of the expressions that pass a test, among the `referrers` of an object.
+pub(super) fn holders(catalog: &CatalogSnapshot, of: Oid, test: impl Fn(&str) -> bool) -> Vec<Object> {
     let mut found = vec![];
-    for object in catalog.objects() {
+    for object in catalog.referrers(of) {
         object.for_each_expression(&mut |owner, text| {
             found.extend(test(text).then(|| holder(object.oid(), owner)))
         });
@@ -36,10 +36,11 @@ pub(super) fn holders(catalog: &CatalogSnapshot, test: impl Fn(&str) -> bool) ->
 /// What names an object, its row type or its array type.
 pub(super) fn of_object(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     let names = |objects: &[(String, Oid)]| objects.iter().any(|(_, it)| catalog.defining_object(*it) == oid);
-    let views =
-        stored_queries(catalog).filter(|(_, query)| names(&query.types)).map(|(view, _)| Object::Whole(view));
+    let views = referring_queries(catalog, oid)
+        .filter(|(_, query)| names(&query.types))
+        .map(|(view, _)| Object::Whole(view));
     views
-        .chain(holders(catalog, |text| names(&Bindings::of(text).objects)))
+        .chain(holders(catalog, oid, |text| names(&Bindings::of(text).objects)))
         .for_each(|user| add(user, DependencyKind::Use));
 }
 
@@ -49,7 +50,7 @@ pub(super) fn of_primary_key(
     key: &IndexDescriptor,
     add: &mut dyn FnMut(Object, DependencyKind),
 ) {
-    for (view, query) in stored_queries(catalog) {
+    for (view, query) in referring_queries(catalog, key.table) {
         if query.relations.iter().any(|relation| relation.oid == key.table)
             && bind_view_neutrally(catalog, query)
                 .is_ok_and(|bound| keys_relied_on(&bound).contains(&key.oid))
@@ -68,15 +69,16 @@ pub(in crate::ddl) fn readers_of_column(
     let row_type = derived::row_type(relation);
     let selects =
         |all: &[StoredRowType]| all.iter().any(|row| row.oid == row_type && row.used.contains(&number));
-    let mut found = holders(catalog, |text| selects(&Bindings::of(text).row_types));
-    for (view, query) in stored_queries(catalog) {
+    let mut found = holders(catalog, relation, |text| selects(&Bindings::of(text).row_types));
+    for (view, query) in referring_queries(catalog, relation) {
         if selects(&query.row_types)
             || query.relations.iter().any(|it| it.oid == relation && it.used.contains(&number))
         {
             found.push(Object::Whole(view));
         }
     }
-    for table in tables(catalog) {
+    let others = referring_tables(catalog, relation).filter(|table| table.oid != relation);
+    for table in others.chain(catalog.table(relation)) {
         let reads = |PolicyPredicate { text, relations }: PolicyPredicate<'_>| {
             let columns = || stored_mentions(catalog, text, TextKind::Policy(table, relations)).columns;
             (table.oid == relation || relations.iter().any(|it| it.oid == relation))

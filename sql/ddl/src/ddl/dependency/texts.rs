@@ -5,10 +5,10 @@ use super::{DependencyKind, Object, stored_queries};
 use crate::bind::{
     TextKind, bind_policy, bind_stored_expr, bind_trigger_condition, bind_view_neutrally, stored_mentions,
 };
+use crate::catalog::stored_text::stored_sequences;
 use crate::catalog::{
     CatalogSnapshot, Descriptor, ExpressionOwner, PolicyPredicate, domain_row, function_oid_name,
 };
-use crate::ddl::stored::StoredText;
 use crate::info::SessionInfo;
 use crate::ir::{CastKind, Expr, ExprKind, rewrite};
 use crate::oid::derived;
@@ -129,8 +129,7 @@ fn conversions(mut expr: Expr) -> Vec<(CastKind, Oid)> {
 
 /// The defaults that are the next value of a sequence.
 pub(super) fn of_sequence(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
-    let call = StoredText::nextval(oid);
-    holders(catalog, |text| text.contains(&*call))
+    holders(catalog, oid, |text| stored_sequences(text).any(|sequence| sequence == oid))
         .into_iter()
         .for_each(|user| add(user, DependencyKind::Use));
 }
