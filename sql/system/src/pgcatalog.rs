@@ -83,10 +83,12 @@ pub(crate) use views::{builtin_index_definition, view_definition};
 
 use crate::Oid;
 use crate::bind::Names;
+use crate::catalog::builtin::{self, Row};
 use crate::catalog::{CatalogSnapshot, Descriptor, VirtualTable, virtual_tables_in};
 use crate::info::SessionInfo;
 use crate::shared::SequenceState;
 use crate::statistics::StatisticsStore;
+use crate::types::Datum;
 
 /// There are no multixacts, so the oldest one is always the first.
 const FIRST_MULTIXACT: Oid = Oid(1);
@@ -126,6 +128,12 @@ impl<'a> CatalogCx<'a> {
         self.name.is_none_or(|wanted| wanted == name)
     }
 
+    /// The wanted ones of a catalog's built-in rows, whose second column is their name.
+    fn builtin_rows(&self, catalog: &'static str) -> impl Iterator<Item = Row> {
+        let is_wanted = |row: &&Row| matches!(&row[1], Datum::Text(name) if self.wants(name));
+        builtin::rows(catalog).iter().filter(is_wanted).cloned()
+    }
+
     /// The wanted ones of the built-in relations.
     fn virtual_tables(&self) -> impl Iterator<Item = &'static VirtualTable> {
         virtual_tables_in(self.session.postgres_version()).iter().filter(|table| self.wants(table.name))
@@ -133,9 +141,16 @@ impl<'a> CatalogCx<'a> {
 
     /// What `pick` takes of the wanted objects, by OID.
     fn all<T>(&self, pick: impl Fn(&'a Descriptor) -> Option<T>) -> Vec<T> {
-        let wanted = self.catalog.objects().filter(|object| self.wants(object.name()));
+        if let Some(name) = self.name {
+            return self
+                .catalog
+                .objects_by_name(name)
+                .filter(|it| it.name() == name)
+                .filter_map(pick)
+                .collect();
+        }
         let mut found: Vec<(Oid, T)> =
-            wanted.filter_map(|object| Some((object.oid(), pick(object)?))).collect();
+            self.catalog.objects().filter_map(|object| Some((object.oid(), pick(object)?))).collect();
         found.sort_unstable_by_key(|(oid, _)| *oid);
         found.into_iter().map(|(_, picked)| picked).collect()
     }

@@ -1,8 +1,8 @@
 //! The cache of system catalog rows. They are computed once, with an index on each column that a query has looked up.
 //!
 //! Rows that depend only on the schema are cached for all sessions, for the most recently used catalog versions. Rows that also
-//! depend on the session (its settings, its role's privileges) are computed for each query. A query that names one
-//! object gets only its rows, unless all are cached.
+//! depend on the session (its settings, its role's privileges) are computed for each query. A query that names a few
+//! objects gets only their rows, unless all are cached.
 
 use super::{CatalogCx, source, versions};
 use crate::catalog::builtin::Row;
@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use sql_types::version::PostgresVersion;
 use std::borrow::Cow;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use storage::Ts;
 
@@ -21,6 +21,8 @@ use storage::Ts;
 const MAX_ROWS: usize = 30_000;
 /// If a key matches this few rows, no other key is tried.
 const FEW: usize = 4;
+/// A longer list of OIDs reads all rows, which are then cached.
+const MAX_LISTED: usize = 16;
 
 /// Catalogs whose rows depend only on the schema, the search path and the statistics.
 const SCHEMA_CATALOGS: &[&str] = &[
@@ -195,7 +197,9 @@ impl CatalogCache {
             [value] => source::rows_of(table, cx, key.position, value),
             _ => None,
         });
-        if let Some(rows) = of_one_object {
+        if let Some(rows) =
+            of_one_object.or_else(|| keys.iter().find_map(|key| of_few_objects(table, cx, key)))
+        {
             return Ok(Arc::new(CatalogRows { whole: false, ..complete(rows?) }));
         }
         let rows = Arc::new(match builtin {
@@ -228,6 +232,22 @@ impl CatalogCache {
             fits
         });
     }
+}
+
+/// The rows for a short list of OIDs, if they are cheaper to compute than all.
+fn of_few_objects(table: &VirtualTable, cx: &CatalogCx<'_>, key: &KeyValues) -> Option<Result<Vec<Row>>> {
+    let as_oid = |value: &Datum| if let Datum::Oid(oid) = value { Some(*oid) } else { None };
+    if !(2..=MAX_LISTED).contains(&key.values.len()) {
+        return None;
+    }
+    let mut all = vec![];
+    for oid in key.values.iter().map(as_oid).collect::<Option<BTreeSet<Oid>>>()? {
+        match source::rows_of(table, cx, key.position, &Datum::Oid(oid))? {
+            Ok(rows) => all.extend(rows.into_iter().filter(|row| as_oid(&row[key.position]) == Some(oid))),
+            Err(error) => return Some(Err(error)),
+        }
+    }
+    Some(Ok(all))
 }
 
 impl std::fmt::Debug for CatalogCache {

@@ -12,6 +12,7 @@ use crate::registry::Registry;
 use crate::types::Datum;
 use crate::words::Deferral;
 use crate::{Oid, Result};
+use std::collections::BTreeSet;
 
 struct Constraint<'a> {
     oid: Oid,
@@ -115,23 +116,30 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     if only != Oid::NONE && only < Oid::FIRST_USER {
         return Ok(builtin::rows_of("pg_constraint", 7, only));
     }
-    let mut rows = match only {
-        Oid::NONE => builtin::rows("pg_constraint").to_vec(),
-        _ => Vec::new(),
-    };
-    if only == Oid::NONE {
-        tables(cx).into_iter().for_each(|table| of_table(cx, table, &mut rows));
-        of_domains(cx, &mut rows);
-    } else if let Some(table) = cx.catalog.table(only) {
-        of_table(cx, table, &mut rows);
+    let mut rows = vec![];
+    if only != Oid::NONE {
+        cx.catalog.table(only).into_iter().for_each(|table| of_table(cx, table, &mut rows));
+        return Ok(rows);
     }
+    let holders = holders(cx);
+    rows.extend(cx.builtin_rows("pg_constraint"));
+    holders.iter().filter_map(|oid| cx.catalog.table(*oid)).for_each(|table| of_table(cx, table, &mut rows));
+    of_domains(cx, &holders, &mut rows);
     Ok(rows)
 }
 
-fn of_domains(cx: &CatalogCx<'_>, rows: &mut Vec<Row>) {
+/// The objects that may have a wanted constraint.
+fn holders(cx: &CatalogCx<'_>) -> BTreeSet<Oid> {
+    let Some(name) = cx.name else { return cx.catalog.objects().map(|object| object.oid()).collect() };
+    let holder =
+        |object: &Descriptor| cx.catalog.index(object.oid()).map_or(object.oid(), |index| index.table);
+    let with_derived_keys = cx.catalog.referencing_parents().map(|table| table.oid);
+    cx.catalog.objects_by_name(name).map(holder).chain(with_derived_keys).collect()
+}
+
+fn of_domains(cx: &CatalogCx<'_>, among: &BTreeSet<Oid>, rows: &mut Vec<Row>) {
     let Some(view) = virtual_table("pg_catalog", "pg_constraint") else { return };
-    for descriptor in cx.catalog.objects() {
-        let Descriptor::Type(ty) = &**descriptor else { continue };
+    for ty in among.iter().filter_map(|oid| cx.catalog.type_by_oid(*oid)) {
         let TypeDefinition::Domain(domain) = &ty.definition else { continue };
         let checks = domain.checks.iter().map(|check| {
             let condition = expression::domain_check(&cx.names(), domain, &check.expr, Style::Plain);

@@ -270,9 +270,11 @@ const BY_NAME: &[(&str, &str)] = &[
     ("columns", "table_name"),
     ("key_column_usage", "table_name"),
     ("pg_class", "relname"),
+    ("pg_constraint", "conname"),
     ("pg_indexes", "tablename"),
     ("pg_proc", "proname"),
     ("pg_tables", "tablename"),
+    ("pg_type", "typname"),
     ("pg_views", "viewname"),
     ("table_constraints", "table_name"),
     ("tables", "table_name"),
@@ -334,6 +336,8 @@ pub(super) fn rows_of(
         (VirtualSource::Keyed(rows, key), Datum::Oid(oid)) if key == position && *oid != Oid::NONE => {
             Some(rows(cx, *oid))
         }
+        // The names of NOT NULL constraints are computed.
+        _ if table.name == "pg_constraint" && cx.session.behavior().has_not_null_constraints => None,
         (_, Datum::Text(name)) if BY_NAME.contains(&(table.name, table.columns.get(position)?.name)) => {
             Some(rows(table, &CatalogCx { name: Some(name), ..*cx }))
         }

@@ -120,12 +120,14 @@ fn as_created(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     if only != Oid::NONE {
         return Ok(one(&names, only).into_iter().collect());
     }
-    let mut rows = builtin::rows("pg_type").to_vec();
+    let mut rows: Vec<Row> = cx.builtin_rows("pg_type").collect();
     rows.extend(builtin::brought("pg_type", cx.catalog));
-    let mut objects: Vec<_> = cx.catalog.objects().collect();
-    objects.sort_unstable_by_key(|d| d.oid());
+    let mut objects = cx.all(Some);
+    if let Some(element) = cx.name.and_then(|name| name.strip_prefix('_')) {
+        objects.extend(CatalogCx { name: Some(element), ..*cx }.all(Some));
+    }
     for descriptor in objects {
-        let ty = match &**descriptor {
+        let ty = match descriptor {
             Descriptor::Type(ty) => ty.oid,
             other => derived::row_type(other.oid()),
         };
